@@ -9,6 +9,8 @@ import (
 var (
 	//go:embed codec.js
 	codec string
+	//go:embed client/runtime.js
+	runtime string
 	//go:embed client/api.js
 	api string
 	//go:embed client/remember.js
@@ -35,6 +37,6 @@ var (
 // Client returns the JavaScript client as one module, by concatenating its files in dependency order. Top-level names must
 // therefore be unique across the files, and each import must be on one line.
 func Client() []byte {
-	inner := exports.ReplaceAllString(codec+api+remember+events+transport+connection, "")
+	inner := exports.ReplaceAllString(codec+runtime+api+remember+events+transport+connection, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))
 }

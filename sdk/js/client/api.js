@@ -1,5 +1,7 @@
 // The HTTP API of a node: requests to it, and new rooms.
 
+import { timeoutSignal, uniqueID } from "./runtime.js";
+
 /**
  * The address of an app.
  * @typedef {object} App
@@ -35,8 +37,13 @@ export async function post({ nodes, app }, path, time, body, headers) {
   let failure;
   for (const node of addresses(nodes)) {
     try {
-      const request = { method: "POST", headers, body: /** @type {BodyInit} */ (body), signal: AbortSignal.timeout(time) };
-      const answer = await fetch(`${node}/${String(app).toLowerCase()}/${path}`, request), json = await answer.json().catch(() => {});
+      const url = `${node}/${String(app).toLowerCase()}/${path}`;
+      const request = { method: "POST", headers, body: /** @type {BodyInit} */ (body), signal: timeoutSignal(time) };
+      new Request(url, request); // throws for an invalid URL or header, which `fetch` would report like a failure of the network
+      const answer = await fetch(url, request).catch((cause) => {
+        throw new Error(node + " cannot be reached", { cause });
+      });
+      const json = await answer.json().catch(() => {});
       if (answer.ok && json) return json;
       const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
       const error = Object.assign(new Error(message), { code: json?.code, status: answer.status });
@@ -46,8 +53,8 @@ export async function post({ nodes, app }, path, time, body, headers) {
       }
       failure = error;
       if (json?.code && answer.status < 500) break; // only a node's own rejection holds for all nodes
-    } catch {
-      failure = new Error(node + " cannot be reached");
+    } catch (error) {
+      failure = error;
     }
   }
   throw failure;
@@ -60,8 +67,9 @@ export async function post({ nodes, app }, path, time, body, headers) {
  */
 export async function createRoom({ token, data = "", backendVersion = "", ...app }) {
   warnUnknown("createRoom", app, "nodes, app, token, data, backendVersion");
-  const key = crypto.getRandomValues(new Uint8Array(16)).join(""); // keeps a retry on another node from creating a second room
+  const key = uniqueID().join(""); // keeps a retry on another node from creating a second room
   return (await post(app, "create?backendVersion=" + encodeURIComponent(backendVersion), 30_000, data, {
     Authorization: token, "Idempotency-Key": key,
+    "Content-Type": "application/octet-stream", // React Native on Android sends no body without a type
   })).stateId;
 }

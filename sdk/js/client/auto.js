@@ -10,16 +10,22 @@ try {
 
 /** Returns a node's JSON response. It rejects the error page or the default page of a proxy. @param {string} url */
 async function get(url) {
-  const answer = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT) }), json = await answer.json();
-  if (!answer.ok) throw new Error(`${url} has status ${answer.status}`);
-  return json;
+  const controller = new AbortController(); // React Native may lack AbortSignal.timeout, and nodes serve this file without imports
+  const timer = setTimeout(() => controller.abort(), TIMEOUT);
+  try {
+    const answer = await fetch(url, { cache: "no-store", signal: controller.signal }), json = await answer.json();
+    if (!answer.ok) throw new Error(`${url} has status ${answer.status}`);
+    return json;
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 /** Returns the reachable regions, nearest first. @param {string} node */
 async function measure(node) {
-  const found = [], { protocol, pathname } = new URL(node);
+  const found = [], [protocol, , , ...prefix] = node.split("/"); // React Native's URL may not implement these parts
   // A region that names no path prefix has the same one as `node`.
-  for (const { host, port, path = pathname.replace(/\/$/, "") } of await get(node + "/discovery/v2/ping")) {
+  for (const { host, port, path = ["", ...prefix].join("/") } of await get(node + "/discovery/v2/ping")) {
     const url = `${protocol}//${/^[^[]*:/.test(host) ? `[${host}]` : host}:${port}${path}`;
     try {
       await get(url + "/livez"); // opens the connection

@@ -3,6 +3,7 @@ import { addresses, createRoom, warnUnknown } from "./api.js";
 import { codeOfStatus, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
 import { login, logout, remembered, userOf } from "./remember.js";
+import { quotaError, uniqueID } from "./runtime.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
 /** @typedef {import("./api.js").App} App */
 /** @typedef {import("./codec.js").Frame} Frame */
@@ -72,7 +73,7 @@ export class Room {
   #keep;
   /** @type {Record<keyof Events, Set<any>>} */
   #listeners = { message: new Set(), status: new Set(), waiting: new Set(), gap: new Set(), lost: new Set(), moved: new Set() };
-  #id = crypto.getRandomValues(new Uint8Array(16)); // identifies this client across reconnects
+  #id = uniqueID(); // identifies this client across reconnects
   /** Messages that the backend has not acknowledged. @type {{ seq: number, bytes: Uint8Array }[]} */
   #kept = [];
   #seq = 0; // sequence number of the last message sent
@@ -145,7 +146,7 @@ export class Room {
 
   /**
    * Sends a message and returns its sequence number. Messages are queued while the client is disconnected. Throws if the queue is
-   * full.
+   * full, or the room is closed.
    *
    * An unreliable message is dropped if it cannot be sent immediately. Messages over 1,000 bytes are always sent reliably.
    * @param {string | ArrayBufferView} data @param {{ unreliable?: boolean }} [how]
@@ -162,7 +163,7 @@ export class Room {
     }
     if (bytes.length > LARGEST) throw new RangeError("message exceeds 16 MiB: send less");
     if (this.#kept.length && this.buffered + bytes.length + COST * this.#kept.length > this.#keep) {
-      throw new DOMException(`${this.buffered} bytes are unacknowledged: send less, or raise the keep option`, "QuotaExceededError");
+      throw quotaError(`${this.buffered} bytes are unacknowledged: send less, or raise the keep option`);
     }
     const message = { seq: ++this.#seq, bytes };
     this.#kept.push(message);
@@ -268,10 +269,10 @@ export class Room {
    * @returns {Promise<Reconnect>}
    */
   async #connect(nodes) {
-    const { app, room, version, backendVersion, unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
-    const [node] = nodes, text = await this.#getToken(nodes), token = encoder.encode(text);
+    const { app, room, version = "", backendVersion = "", unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
+    const [node] = nodes, text = await this.#getToken(nodes), token = encoder.encode(text ?? ""); // Hermes would encode "undefined"
     this.user = userOf(text);
-    signal.throwIfAborted();
+    if (this.#end) return "never";
     if (token.length > MAX_TOKEN) return this.#handleEnd({ code: 4002, reason: `The token has ${token.length} bytes, and the limit is ${MAX_TOKEN}` });
     const pipe = unreliable && await openWebTransport(node, app, signal, certificateHash) || await openWebSocket(node, app, WebSocket, signal);
     return new Promise((resolve) => {

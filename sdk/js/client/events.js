@@ -1,5 +1,7 @@
 // Events and errors that the client reports to the application.
 
+import { decodeText } from "./runtime.js";
+
 /** @typedef {"connecting" | "connected" | "reconnecting" | "closed"} Status */
 
 /**
@@ -30,7 +32,7 @@ export const WAIT_REASONS = ["no-backend", "silent-backend", "moving", "no-quoru
 /** The bytes of a message. `String(message)` is its text. */
 export class Message extends Uint8Array {
   toString() {
-    return new TextDecoder().decode(this);
+    return decodeText(this);
   }
 }
 

@@ -1,6 +1,7 @@
 // Guests' logins, and keeping one across reloads and tabs.
 
 import { post, warnUnknown } from "./api.js";
+import { decodeText } from "./runtime.js";
 /** @import { App } from "./api.js" */
 
 /**
@@ -26,7 +27,7 @@ let lastChange = Promise.resolve();
 function claimsOf(token) {
   try {
     const text = atob(token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"));
-    return { ...JSON.parse(new TextDecoder().decode(Uint8Array.from(text, (c) => c.charCodeAt(0)))) };
+    return { ...JSON.parse(decodeText(Uint8Array.from(text, (c) => c.charCodeAt(0)))) };
   } catch {
     return {};
   }

@@ -1,6 +1,7 @@
 // The WebSocket and WebTransport transports.
 
 import { GO_AWAY, encode } from "./codec.js";
+import { timeoutSignal } from "./runtime.js";
 
 /**
  * An open connection: a stream of bytes and, on WebTransport, datagrams.
@@ -50,15 +51,18 @@ export async function openWebSocket(node, app, Socket, signal) {
   if (/** @type {string} */ (ws.binaryType) !== "nodebuffer") ws.binaryType = "arraybuffer"; // the package ws would copy each Buffer
   /** @type {Pipe} */
   const pipe = {
-    transport: "websocket", onbytes() {}, onend() {}, close: () => ws.close(), waiting: () => ws.bufferedAmount,
+    transport: "websocket", onbytes() {}, onend() {}, close: () => ws.close(),
+    waiting: () => ws.bufferedAmount ?? 0, // React Native does not count
     write: (b) => ws.send(/** @type {Uint8Array<ArrayBuffer>} */ (b)),
   };
   ws.onmessage = ({ data }) => pipe.onbytes(data.buffer ? data : new Uint8Array(data));
   await open(new Promise((resolve, reject) => {
     ws.onopen = resolve;
+    let cause = ""; // Node names it in the error, React Native in a close event right after that, and a browser nowhere
     // An error ends the connection too, because the WebSocket of Node 22 emits no close event after it.
-    ws.onerror = ws.onclose = (/** @type {any} */ { code = 1006, reason }) => {
-      reject(new Error(node + " cannot be reached"));
+    ws.onerror = ws.onclose = (/** @type {any} */ { code = 1006, reason, message }) => {
+      cause ||= message || reason;
+      queueMicrotask(() => reject(new Error(cause ? `${node}: ${cause}` : node + " cannot be reached")));
       pipe.onend(code, reason);
     };
   }), ws, signal);
@@ -76,7 +80,7 @@ let failures = 0, avoidUntil = 0, /** @type {Promise<any>} */ attempt = Promise.
 export function openWebTransport(node, app, signal, hash) {
   return attempt = attempt.then(async () => {
     if (!globalThis.WebTransport || Date.now() < avoidUntil) return;
-    const answer = await fetch(node + "/webtransport.json", { signal: AbortSignal.timeout(OPEN_TIME) }).catch(() => {});
+    const answer = await fetch(node + "/webtransport.json", { signal: timeoutSignal(OPEN_TIME) }).catch(() => {});
     if (!answer) return; // an unreachable node does not count as a WebTransport failure
     try {
       const pipe = await tryWebTransport(node, app, signal, answer, hash);

@@ -95,7 +95,7 @@ export declare class Room {
     on<E extends keyof Events>(event: E, listener: Events[E]): () => void;
     /**
      * Sends a message and returns its sequence number. Messages are queued while the client is disconnected. Throws if the queue is
-     * full.
+     * full, or the room is closed.
      *
      * An unreliable message is dropped if it cannot be sent immediately. Messages over 1,000 bytes are always sent reliably.
      * @param {string | ArrayBufferView} data @param {{ unreliable?: boolean }} [how]

@@ -1,0 +1,13 @@
+/**
+ * Returns 16 random bytes that are unique, but may be guessable. Nodes and backends use such an ID only together with its user.
+ * @returns {Uint8Array}
+ */
+export declare const uniqueID: () => Uint8Array;
+/** Decodes UTF-8. An invalid sequence becomes U+FFFD. @param {Uint8Array} bytes */
+export declare function decodeText(bytes: Uint8Array): string;
+/** Returns a signal that aborts after `time` milliseconds. @param {number} time */
+export declare function timeoutSignal(time: number): AbortSignal;
+/** Returns the error for a full queue. @param {string} message */
+export declare function quotaError(message: string): DOMException | (Error & {
+    name: string;
+});
