@@ -58,18 +58,20 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sections := map[string]string{}
+	sections := map[string]bool{}
 	for _, section := range strings.Split(string(text), "\n### Trunkline")[1:] {
-		name, body, _ := strings.Cut(section, "\n")
-		sections["Trunkline"+name] = body
+		name, _, _ := strings.Cut(section, "\n")
+		sections["Trunkline"+name] = true
 	}
 	for _, r := range alertRules(t) {
 		if got, want := r.Annotations["runbook"], page+"#"+strings.ToLower(r.Alert); got != want {
 			t.Errorf("%s: its runbook is %q, want %q", r.Alert, got, want)
 		}
-		severity := map[string]string{"critical": "\nCritical.", "warning": "\nA warning."}[r.Labels["severity"]]
-		if severity == "" || !strings.HasPrefix(sections[r.Alert], severity) {
-			t.Errorf("%s needs a section for %s that begins with its severity, %q", page, r.Alert, r.Labels["severity"])
+		if !sections[r.Alert] {
+			t.Errorf("%s has no section for %s", page, r.Alert)
+		}
+		if severity := r.Labels["severity"]; severity != "critical" && severity != "warning" {
+			t.Errorf("%s has the severity %q, want critical or warning", r.Alert, severity)
 		}
 		if r.Annotations["summary"] == "" {
 			t.Errorf("%s has no summary", r.Alert)

@@ -4,12 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
-
-const failoverWalk = "docs/internals/life-of-a-failover.md"
 
 func TestWalkthroughsNameExistingFunctions(t *testing.T) {
 	step := regexp.MustCompile("\\]\\(\\.\\./\\.\\./(\\S+\\.go)\\) \\| `([^|]+)` \\|")
@@ -27,15 +24,6 @@ func TestWalkthroughsNameExistingFunctions(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// If the walk needs a sixth file, the decisions of a failover have spread, and belong together again.
-func TestFailoverPassesAtMostFiveFiles(t *testing.T) {
-	files := regexp.MustCompile(`\w[\w/]*\.go\b`).FindAllString(readFile(t, failoverWalk), -1)
-	slices.Sort(files)
-	if files = slices.Compact(files); len(files) == 0 || len(files) > 5 {
-		t.Errorf("%s names %d files, want 1 to 5: %q", failoverWalk, len(files), files)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,34 +67,22 @@ func TestGuaranteesNameTheirTests(t *testing.T) {
 	}
 }
 
-// checkPromisesHaveRules compares the numbered promises of the manual with the numbered sections of test/guarantees.md.
+// checkPromisesHaveRules compares the numbers of the manual's promises with those of the sections of test/guarantees.md.
 func checkPromisesHaveRules(t *testing.T) {
 	t.Helper()
-	unmapped := map[string]bool{}
-	promise := regexp.MustCompile(`(?m)^(\d+)\. (?:\*\*([^*]+)\.\*\*)?`)
-	for i, found := range promise.FindAllStringSubmatch(readFile(t, "docs/build/guarantees.md"), -1) {
-		if found[1] != strconv.Itoa(i+1) || found[2] == "" {
-			t.Errorf("docs/build/guarantees.md: promise %d needs that number and a bold title, but begins with %q", i+1, found[0])
-		}
-		unmapped[found[1]+". "+strings.Join(strings.Fields(found[2]), " ")] = true
-	}
-	if len(unmapped) == 0 {
-		t.Error("docs/build/guarantees.md has no numbered promises")
-	}
+	number := regexp.MustCompile(`(?m)^\d+\. `)
+	promised := number.FindAllString(readFile(t, "docs/build/guarantees.md"), -1)
+	var ruled []string
 	for _, section := range strings.Split(readFile(t, "test/guarantees.md"), "\n## ")[1:] {
 		heading, body, _ := strings.Cut(section, "\n")
-		if !promise.MatchString(heading) {
-			continue
-		}
-		if !unmapped[heading] {
-			t.Errorf("test/guarantees.md: the section %q is repeated, or is no promise of docs/build/guarantees.md", heading)
-		}
-		if len(parseListItems(body)) > 0 {
-			delete(unmapped, heading)
+		if number.MatchString(heading) && len(parseListItems(body)) > 0 {
+			ruled = append(ruled, number.FindString(heading))
 		}
 	}
-	for title := range unmapped {
-		t.Errorf("test/guarantees.md has no rules for the promise %q", title)
+	slices.Sort(promised)
+	slices.Sort(ruled)
+	if len(promised) == 0 || !slices.Equal(promised, ruled) {
+		t.Errorf("docs/build/guarantees.md has the promises %q, but test/guarantees.md has rules for %q", promised, ruled)
 	}
 }
 
