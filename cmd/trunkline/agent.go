@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -71,15 +72,28 @@ func (c *agentCommand) Run(ctx context.Context, w *cli) error {
 		cancel()
 	}()
 	<-ctx.Done()
-	select {
-	case err = <-ended:
-	case <-w.signals:
-		err = errors.New("stopped by a second signal, before all requests and messages had finished")
-	}
-	if err != nil {
+	if err := awaitStop(ended, w.signals); err != nil {
 		return errors.New(sdkFieldsToFlags.Replace(err.Error()))
 	}
 	return nil
+}
+
+// duplicateSignalWindow is as long as a node's. One Ctrl-C arrives twice if a launcher also passes it on.
+const duplicateSignalWindow = 200 * time.Millisecond
+
+// awaitStop returns the result of an agent that has begun to stop, or an error after a second signal.
+func awaitStop(ended <-chan error, signals <-chan os.Signal) error {
+	began := time.Now()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-signals:
+			if time.Since(began) >= duplicateSignalWindow {
+				return errors.New("stopped by a second signal, before all requests and messages had finished")
+			}
+		}
+	}
 }
 
 func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {

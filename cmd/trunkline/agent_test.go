@@ -1,6 +1,24 @@
 package main
 
-import "testing"
+import (
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestAgentTakesADuplicateOfItsStopSignalForOne(t *testing.T) {
+	for delay, wantForced := range map[time.Duration]bool{time.Millisecond: false, time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			ended, signals := make(chan error, 1), make(chan os.Signal, 1)
+			time.AfterFunc(delay, func() { signals <- os.Interrupt })
+			time.AfterFunc(time.Minute, func() { ended <- nil })
+			if err := awaitStop(ended, signals); (err != nil) != wantForced {
+				t.Errorf("with another signal after %v, the agent ended with %v", delay, err)
+			}
+		})
+	}
+}
 
 func TestAgentUsesTLSForRemoteNodes(t *testing.T) {
 	secretFile := writeFile(t, "app.secret", "secret", 0o600)

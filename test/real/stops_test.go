@@ -144,7 +144,10 @@ func stopTwice(s *slowSite) {
 	post := s.begin("POST", "busy/slow")
 	old.Terminate()
 	harness.WaitFor(s.t, "the stop to begin", func() bool { return s.owner.Backends(s.app)["old"].Health == "degraded" })
-	old.Terminate()
+	harness.WaitFor(s.t, "a signal that is no duplicate to end the agent", func() bool {
+		old.Terminate()
+		return !old.Running()
+	})
 	if old.Wait() == nil {
 		s.t.Error("the agent has cut a request off, and reports success")
 	}
