@@ -1,38 +1,46 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/starter"
 )
 
 type newCommand struct {
-	Dir string `arg:"" help:"New or empty folder for the project."`
+	Dir         string          `arg:"" help:"New or empty folder for the project."`
+	InstallWith starter.Manager `placeholder:"npm|pnpm" help:"Package manager that installs both SDKs and this program from its registry. Without one, the project gets copies of them."`
 }
 
 func (c *newCommand) Run(w *cli) error {
 	if c.Dir == "" {
 		return usageErrorf("the folder's name is empty; use 'trunkline new my-game'")
 	}
+	if !slices.Contains([]starter.Manager{starter.Vendored, starter.NPM, starter.PNPM}, c.InstallWith) {
+		return usageErrorf("--install-with must be npm or pnpm, not %q", c.InstallWith)
+	}
 	dir := filepath.Clean(c.Dir)
-	if err := starter.Write(dir); err != nil {
+	if err := starter.Write(dir, c.InstallWith); err != nil {
 		return err
 	}
-	if err := starter.CopyProgram(dir); err != nil {
-		w.warn(fmt.Sprintf("cannot copy this program into the project, so 'npm run dev' needs trunkline in PATH: %v", err))
+	if c.InstallWith == starter.Vendored {
+		if err := starter.CopyProgram(dir); err != nil {
+			w.warn(fmt.Sprintf("cannot copy this program into the project, so 'npm run dev' needs trunkline in PATH: %v", err))
+		}
 	}
 	_, err := fmt.Fprintf(w.stdout, `Wrote a game with a lobby to %s. To play it, with Node 20.19 or later:
 
   cd %s
-  npm install
-  npm run dev
+  %[3]s install
+  %[3]s run dev
 
 Then open the address that it prints in two windows. README.md leads to the tutorial.
-`, dir, quotePath(dir, runtime.GOOS))
+`, dir, quotePath(dir, runtime.GOOS), cmp.Or(c.InstallWith, starter.NPM))
 	return err
 }
 

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline"
 )
 
 func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
@@ -16,6 +19,35 @@ func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestNewWithAPackageManagerDependsOnThisVersionAndCopiesNothing(t *testing.T) {
+	for _, manager := range []string{"npm", "pnpm"} {
+		dir, term := t.TempDir(), newTestCLI("")
+		code := runCLI(t, term, "new", "--install-with", manager, dir)
+		if code != exitOK || !strings.Contains(term.out.String(), "\n  "+manager+" install\n  "+manager+" run dev\n") {
+			t.Fatalf("exit status %d, output:\n%s%s", code, &term.out, &term.err)
+		}
+		text := contentOf(t, filepath.Join(dir, "package.json"))
+		var manifest struct{ Dependencies, DevDependencies map[string]string }
+		err := json.Unmarshal([]byte(text), &manifest)
+		got := [3]string{manifest.Dependencies["@trunkline/client"], manifest.Dependencies["@trunkline/backend"], manifest.DevDependencies["@trunkline/cli"]}
+		if version := trunkline.Version(); err != nil || got != [3]string{version, version, version} || strings.Contains(text, "vendor") {
+			t.Errorf("package.json (error: %v):\n%s", err, text)
+		}
+		for name, want := range map[string]bool{"vendor": false, ".trunkline": false, "pnpm-workspace.yaml": manager == "pnpm"} {
+			if _, err := os.Stat(filepath.Join(dir, name)); (err == nil) != want {
+				t.Errorf("with %s, %s exists: %t, want %t", manager, name, err == nil, want)
+			}
+		}
+	}
+}
+
+func TestNewRefusesAnUnknownPackageManager(t *testing.T) {
+	term := newTestCLI("")
+	if runCLI(t, term, "new", "--install-with", "pip", t.TempDir()) != exitUsage || !strings.Contains(term.err.String(), "npm or pnpm") {
+		t.Errorf("got %q", &term.err)
 	}
 }
 

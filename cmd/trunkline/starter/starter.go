@@ -1,5 +1,5 @@
-// Package starter writes the project of `trunkline new`: a small game, both JavaScript packages, and a copy of the program that its
-// `npm run dev` starts. It starts no goroutines.
+// Package starter writes the project of `trunkline new`: a small game that either has copies of both JavaScript packages and of the
+// program, or depends on their npm packages. It starts no goroutines.
 package starter
 
 import (
@@ -30,26 +30,33 @@ var bystanders = []string{
 
 // Write creates the project in dir, which must be missing or have only bystanders. After a failure, it removes the files that it has
 // written.
-func Write(dir string) error {
+func Write(dir string, manager Manager) error {
 	if err := checkEmpty(dir); err != nil {
 		return err
 	}
 	template, _ := fs.Sub(embedded, "template") // fails only for an invalid name
 	err := os.CopyFS(dir, withoutGitignore{template})
 	if err == nil {
-		err = os.CopyFS(filepath.Join(dir, "vendor"), js.Packages)
+		err = addPackages(dir, manager)
 	}
 	if err == nil {
 		err = appendGitignore(dir, template)
 	}
 	if err != nil {
 		written, _ := fs.Glob(withoutGitignore{template}, "*")
-		for _, name := range append(written, "vendor") {
+		for _, name := range append(written, "vendor", pnpmSettingsFile) {
 			_ = os.RemoveAll(filepath.Join(dir, name))
 		}
 		return fmt.Errorf("create project: %w", err)
 	}
 	return nil
+}
+
+func addPackages(dir string, manager Manager) error {
+	if manager == Vendored {
+		return os.CopyFS(filepath.Join(dir, "vendor"), js.Packages)
+	}
+	return dependOnRegistry(dir, manager)
 }
 
 func checkEmpty(dir string) error {

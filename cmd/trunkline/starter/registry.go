@@ -1,0 +1,64 @@
+package starter
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/trunkline-edge/trunkline"
+)
+
+// A Manager is the package manager that installs Trunkline's packages into a project.
+type Manager string
+
+const (
+	Vendored Manager = "" // none: the project has copies of the packages in its folder vendor
+	NPM      Manager = "npm"
+	PNPM     Manager = "pnpm"
+)
+
+const pnpmSettingsFile = "pnpm-workspace.yaml"
+
+const pnpmSettings = `packages: ["."]
+# pnpm wants a decision on each install script. esbuild works without its own.
+allowBuilds:
+  esbuild: false
+`
+
+var (
+	vendoredPackage = regexp.MustCompile(`"file:vendor/[^"]+"`)
+	devDependencies = regexp.MustCompile(`"devDependencies":\s*\{`)
+)
+
+// dependOnRegistry makes the template's files in dir depend on the published packages of this program's version.
+func dependOnRegistry(dir string, manager Manager) error {
+	path := filepath.Join(dir, "package.json")
+	manifest, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	manifest, err = registryManifest(manifest, trunkline.Version())
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(path, manifest, 0o666); err != nil {
+		return err
+	}
+	if manager == PNPM {
+		return os.WriteFile(filepath.Join(dir, pnpmSettingsFile), []byte(pnpmSettings), 0o666)
+	}
+	return nil
+}
+
+// registryManifest replaces each vendored package of a package.json by a version, and adds the launcher. It edits the text, because a
+// map would lose the order of the keys.
+func registryManifest(manifest []byte, version string) ([]byte, error) {
+	manifest = vendoredPackage.ReplaceAll(manifest, fmt.Appendf(nil, "%q", version))
+	manifest = devDependencies.ReplaceAll(manifest, fmt.Appendf(nil, `$0 "@trunkline/cli": %q,`, version))
+	var indented bytes.Buffer
+	err := json.Indent(&indented, manifest, "", "  ")
+	return indented.Bytes(), err
+}
