@@ -1,4 +1,5 @@
 # Publishes the version in VERSION when its tag is pushed: git tag v0.4.0 && git push origin v0.4.0
+# After a failure, choose "Re-run failed jobs". Each step replaces or skips what an earlier attempt has published.
 name: Release
 on:
   push: {tags: ["v*"]}
@@ -21,7 +22,11 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(cat VERSION)"
       - uses: actions/setup-go@v6
         with: {go-version: "1.26"}
+      - uses: actions/setup-node@v6
+        with: {node-version: 24}
       - run: make release
+      - uses: actions/upload-artifact@v4
+        with: {name: npm, path: dist/npm, overwrite: true, if-no-files-found: error}
       - name: Container image and Helm chart
         run: |
           version=$(cat VERSION)
@@ -35,5 +40,23 @@ jobs:
           helm push ".build/trunkline-$version.tgz" "oci://$REGISTRY/charts"
       - name: Archives, packages and checksums
         run: |
-          gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --title "Trunkline $(cat VERSION)" \
-            --notes "[Changes]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)"
+          gh release view "$GITHUB_REF_NAME" >/dev/null || gh release create "$GITHUB_REF_NAME" --draft --verify-tag \
+            --title "Trunkline $(cat VERSION)" --notes "[Changes]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)"
+          gh release upload "$GITHUB_REF_NAME" dist/trunkline* dist/SHA256SUMS --clobber
+          gh release edit "$GITHUB_REF_NAME" --draft=false
+  # npm never replaces a version, so this job comes last, and every attempt gets the same tarballs.
+  npm:
+    needs: publish
+    runs-on: ubuntu-24.04
+    permissions: {contents: read, id-token: write} # for trusted publishing and provenance
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with: {node-version: 24, registry-url: "https://registry.npmjs.org"} # trusted publishing needs npm 11.5.1
+      - uses: actions/download-artifact@v4
+        with: {name: npm, path: dist/npm}
+      - run: node deploy/npm/publish.js dist/npm
+        env:
+          NPM_CONFIG_PROVENANCE: "true"
+          # npm uses the token only for a package that does not trust this workflow, which a new package cannot do yet.
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds a release into dist: an archive for each platform, packages for Linux, both npm packages, and checksums.
+# Builds a release into dist: an archive for each platform, packages for Linux, the npm packages in dist/npm, and checksums.
 # `make release` runs it. The same commit and the same versions of Go and Node give the same bytes.
 #
 #   release.sh VERSION NFPM PLATFORM...      such as linux_amd64
@@ -45,10 +45,8 @@ for platform in "$@"; do
 	linux_*) for format in deb rpm; do "$nfpm" package -f deploy/package/nfpm.yaml -p $format -t dist/; done ;;
 	esac
 done
-for package in client backend; do
-	cp -r "sdk/js/$package" "$build/$package"
-	cp LICENSE "$build/$package"
-	(cd "$build/$package" && npm pkg set version="$VERSION")
-	npm pack --loglevel warn --pack-destination dist "$build/$package"
-done
-cd dist && sha256sum -- * >SHA256SUMS && cat SHA256SUMS
+node deploy/npm/pack.js "$VERSION" "$build" dist/npm "$@"
+# Only the SDKs go beside the archives, because `npm install dist/trunkline-*.tgz` would fail on another platform's program.
+cp dist/npm/trunkline-{client,backend}-"$VERSION".tgz dist
+(cd dist/npm && sha256sum -- *.tgz >SHA256SUMS)
+cd dist && sha256sum -- trunkline* >SHA256SUMS && cat SHA256SUMS npm/SHA256SUMS
