@@ -285,10 +285,10 @@ soak-faults: build ## run scenarios F33 and F47, up to three random faults at on
 # ---------------------------------------------------------------- releases
 
 PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64
-release: build $(NFPM) ## build archives, packages and checksums in dist
+release: build $(NFPM) ## build archives, Linux and npm packages, and checksums in dist
 	deploy/package/release.sh "$$(cat VERSION)" $(NFPM) $(PLATFORMS)
 
-packages: $(JS_TOOLS) ## build the packages, and install them as docs/operations/install.md says (needs root)
+packages: $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## build the packages, and install them as docs/operations/install.md says (needs root)
 	$(MAKE) release PLATFORMS=$(HOST)
 	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/packages
 
@@ -379,4 +379,4 @@ npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgre
 	touch $@
 
 clean: ## remove all generated files
-	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules test/real/node_modules test/postgres/node_modules examples/*/node_modules $(JS)/node_modules
+	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules test/real/node_modules test/postgres/node_modules test/packages/node_modules examples/*/node_modules $(JS)/node_modules

@@ -33,6 +33,12 @@ func TestChatRunsAsInstalledFromAFreshClone(t *testing.T) {
 			p.checkHook(name == "path")
 		})
 	}
+	t.Run("Go SDK", func(t *testing.T) {
+		t.Parallel()
+		p := newProject(t, env)
+		p.write("main.go", `package main; import "github.com/trunkline-edge/trunkline/sdk"; func main() { _ = sdk.Handlers{} }`)
+		p.run(installPage(t, "go mod edit") + "go build")
+	})
 	t.Run("release", func(t *testing.T) {
 		t.Parallel()
 		p, deb := newProject(t, env), debianPackage(t)
@@ -87,16 +93,34 @@ func (p project) write(name, text string) {
 	harness.Check(p.t, os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
 }
 
+func (p project) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(p.dir, name))
+	harness.Check(p.t, err)
+	return string(text)
+}
+
 func (p project) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Env = p.dir, p.env
 	return cmd
 }
 
-func (p project) run(script string) {
+// run runs a shell script that must succeed, and returns its output.
+func (p project) run(script string) string {
 	p.t.Helper()
-	if out, err := p.command("sh", "-eu", "-c", script).CombinedOutput(); err != nil {
+	out, err := p.command("sh", "-eu", "-c", script).CombinedOutput()
+	if err != nil {
 		p.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+// fails runs a shell script that must fail, and print the message.
+func (p project) fails(script, message string) {
+	p.t.Helper()
+	out, err := p.command("sh", "-eu", "-c", script).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), message) {
+		p.t.Errorf("%s: got %v, want a failure with %q; output:\n%s", script, err, message, out)
 	}
 }
 
@@ -134,6 +158,7 @@ func (p project) checkHook(linked bool) {
 func (p project) checkChat(binary string) {
 	t := p.t
 	p.run(installPage(t, "examples/chat/backend.mjs"))
+	p.run(`cp -R "$ROOT/sdk/js/node_modules/ws" node_modules`) // npm is offline
 	p.write("client.mjs", installPage(t, "node:readline"))
 	node := harness.NewLocalDev(t)
 	node.Binary = binary
@@ -142,7 +167,7 @@ func (p project) checkChat(binary string) {
 		return harness.Start(t, "backend", p.command("env", "TMPDIR="+p.dir, "node", "backend.mjs", node.Tunnel), nil)
 	}
 	backend := startBackend()
-	client := harness.Start(t, "client", p.command("node", "--experimental-websocket", "client.mjs", "http://"+node.Client), nil)
+	client := harness.Start(t, "client", p.command("node", "client.mjs", "http://"+node.Client), nil)
 	awaitOutput := func(text string) {
 		harness.WaitFor(t, "the client to print "+text, func() bool { return strings.Contains(client.Log(), text) })
 	}

@@ -29,12 +29,18 @@ func TestServiceOfThePackageStarts(t *testing.T) {
 	harness.Check(t, err)
 }
 
-// debianPackage returns the path of the release's package for this machine.
-func debianPackage(t *testing.T) string {
+// distFolder returns the folder that `make release` has filled.
+func distFolder(t *testing.T) string {
 	dist := os.Getenv("TRUNKLINE_DIST")
 	if dist == "" {
 		testenv.SkipOrFail(t, "TRUNKLINE_DIST is not set; run `make packages`")
 	}
+	return dist
+}
+
+// debianPackage returns the path of the release's package for this machine.
+func debianPackage(t *testing.T) string {
+	dist := distFolder(t)
 	testenv.NeedTools(t, "dpkg")
 	arch, err := exec.CommandContext(t.Context(), "dpkg", "--print-architecture").Output()
 	harness.Check(t, err)
