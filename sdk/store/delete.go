@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// tombstoneContent distinguishes a deleted room from one without a commit.
+const tombstoneContent = "deleted"
+
 var errDeleted = errors.New("the room was deleted; open it again")
 
 // deletion is the progress of [Writer.Delete].
@@ -24,7 +27,7 @@ func (w *Writer) Delete(ctx context.Context) error { return w.DeleteKeeping(ctx,
 
 // DeleteKeeping is like [Writer.Delete], but Open returns the given requests until the room's next commit.
 func (w *Writer) DeleteKeeping(ctx context.Context, requests []Request) (err error) {
-	tombstone := State{Content: []byte("deleted"), Requests: requests}
+	tombstone := State{Content: []byte(tombstoneContent), Requests: requests}
 	if err := tombstone.check(); err != nil {
 		return fmt.Errorf("delete %s: %w", w.folder, err)
 	}

@@ -69,6 +69,17 @@ func (d Dir) List(_ context.Context, folder string) ([]string, error) {
 	return f.Readdirnames(0)
 }
 
+// Folders implements [FolderLister].
+func (d Dir) Folders(context.Context) (names []string, err error) {
+	entries, err := os.ReadDir(string(d))
+	for _, entry := range entries {
+		if !entry.Type().IsRegular() { // a link may lead to a folder
+			names = append(names, entry.Name())
+		}
+	}
+	return names, err
+}
+
 // Delete implements [Bucket].
 func (d Dir) Delete(_ context.Context, folder, name string) error {
 	if err := os.Remove(filepath.Join(string(d), folder, name)); !errors.Is(err, fs.ErrNotExist) {

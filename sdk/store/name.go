@@ -25,16 +25,16 @@ func isRoomName(name string) bool {
 	return name != "" && len(name) <= wire.MaxRoomName && utf8.ValidString(name)
 }
 
-func (w *Writer) readName(ctx context.Context) (string, error) {
-	if w.nameFile == "" {
+// readName returns "" if the room has no name file.
+func readName(ctx context.Context, bucket Bucket, folder, file string) (string, error) {
+	if file == "" {
 		return "", nil
 	}
-	data, err := w.bucket.Read(ctx, w.folder, w.nameFile)
+	data, err := bucket.Read(ctx, folder, file)
 	if errors.Is(err, fs.ErrNotExist) { // a Delete has removed it
-		w.nameFile = ""
 		return "", nil
 	} else if err == nil && !isRoomName(string(data)) {
-		return "", fmt.Errorf("the file %s/%s is damaged; write the room's name to it", w.folder, w.nameFile)
+		return "", fmt.Errorf("the file %s/%s is damaged; write the room's name to it", folder, file)
 	}
 	return string(data), err
 }

@@ -43,10 +43,11 @@ const (
 		WHEN to_regclass('{table}') IS NULL THEN 'missing'
 		WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('{table}')) <> 'p' THEN 'unlogged'
 		ELSE 'ready' END`
-	createSQL = `INSERT INTO {table} (prefix, folder, name, data) VALUES ($1, $2, $3, $4) ON CONFLICT (prefix, folder, name) DO NOTHING RETURNING name`
-	readSQL   = `SELECT data FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
-	listSQL   = `SELECT name FROM {table} WHERE prefix = $1 AND folder = $2`
-	deleteSQL = `DELETE FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
+	createSQL  = `INSERT INTO {table} (prefix, folder, name, data) VALUES ($1, $2, $3, $4) ON CONFLICT (prefix, folder, name) DO NOTHING RETURNING name`
+	readSQL    = `SELECT data FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
+	listSQL    = `SELECT name FROM {table} WHERE prefix = $1 AND folder = $2`
+	foldersSQL = `SELECT DISTINCT folder FROM {table} WHERE prefix = $1`
+	deleteSQL  = `DELETE FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
 	// flushSQL changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
 	flushSQL = `DO $$ BEGIN
 		INSERT INTO {table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
@@ -115,7 +116,16 @@ func (p Postgres) Read(ctx context.Context, folder, name string) ([]byte, error)
 
 // List implements [Bucket].
 func (p Postgres) List(ctx context.Context, folder string) (names []string, err error) {
-	rows, err := p.query(ctx, listSQL, p.Prefix, folder)
+	return p.queryNames(ctx, listSQL, p.Prefix, folder)
+}
+
+// Folders implements [FolderLister].
+func (p Postgres) Folders(ctx context.Context) ([]string, error) {
+	return p.queryNames(ctx, foldersSQL, p.Prefix)
+}
+
+func (p Postgres) queryNames(ctx context.Context, statement string, args ...any) (names []string, err error) {
+	rows, err := p.query(ctx, statement, args...)
 	for _, name := range rows {
 		names = append(names, string(name))
 	}

@@ -73,34 +73,52 @@ func (s S3) Delete(ctx context.Context, folder, name string) error {
 func (s S3) List(ctx context.Context, folder string) (names []string, err error) {
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
-	prefix := s.key(folder, "") + "/"
+	names, _, err = s.list(ctx, s.key(folder, "")+"/", false)
+	return names, err
+}
+
+// Folders implements [FolderLister]. The default deadline applies to each page of the listing.
+func (s S3) Folders(ctx context.Context) ([]string, error) {
+	_, folders, err := s.list(ctx, strings.TrimPrefix(s.key("", "")+"/", "/"), true)
+	return folders, err
+}
+
+// list returns the names of the files below a prefix. If grouped is set, it names each folder there instead of its files.
+func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folders []string, err error) {
 	for query, seen := (url.Values{}), map[string]bool{}; ; {
+		if grouped {
+			query.Set("delimiter", "/")
+		}
 		query.Set("list-type", "2")
 		query.Set("prefix", prefix)
 		if seen[query.Encode()] {
-			return nil, fmt.Errorf("list %s: the server truncates the listing without a new continuation token; use a server that supports ListObjectsV2", prefix)
+			return nil, nil, fmt.Errorf("list %s: the server truncates the listing without a new continuation token; use a server that supports ListObjectsV2", prefix)
 		}
 		seen[query.Encode()] = true
 		get := s3Request{bucket: s, method: http.MethodGet, query: query}
 		body, err := get.run(ctx)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		var page struct {
 			XMLName               xml.Name `xml:"ListBucketResult"`
 			Keys                  []string `xml:"Contents>Key"`
+			Folders               []string `xml:"CommonPrefixes>Prefix"`
 			IsTruncated           bool
 			NextContinuationToken string
 		}
 		if err := xml.Unmarshal(body, &page); err != nil {
-			return nil, fmt.Errorf("list %s: %w; check the bucket's URL", prefix, err)
+			return nil, nil, fmt.Errorf("list %s: %w; check the bucket's URL", prefix, err)
 		}
 		for _, key := range page.Keys {
-			names = append(names, path.Base(key))
+			files = append(files, path.Base(key))
+		}
+		for _, folder := range page.Folders {
+			folders = append(folders, path.Base(folder))
 		}
 		switch {
 		case !page.IsTruncated:
-			return names, nil
+			return files, folders, nil
 		case page.NextContinuationToken != "":
 			query = url.Values{"continuation-token": {page.NextContinuationToken}}
 		case len(page.Keys) > 0:

@@ -21,5 +21,6 @@ func TestRealS3Server(t *testing.T) {
 		import { s3Bucket } from "../js/backend/backend.js";
 		import { testBucket } from "../js/backend/testing.js";
 		await testBucket(%s, %[1]s);`, jsBucket))
+	store.InspectWithBothSDKs(t, bucket, jsBucket)
 	store.ShareRooms(t, bucket, jsBucket)
 }

@@ -52,7 +52,11 @@ func (s fakeS3) serve(r *http.Request) *http.Response {
 	case key == "":
 		page := "<ListBucketResult>"
 		for key := range s {
-			if strings.HasPrefix(key, r.URL.Query().Get("prefix")) {
+			prefix := r.URL.Query().Get("prefix")
+			rest, matches := strings.CutPrefix(key, prefix)
+			if folder, _, inFolder := strings.Cut(rest, "/"); matches && inFolder && r.URL.Query().Has("delimiter") {
+				page += "<CommonPrefixes><Prefix>" + prefix + folder + "/</Prefix></CommonPrefixes>"
+			} else if matches {
 				page += "<Contents><Key>" + key + "</Key></Contents>"
 			}
 		}

@@ -1,7 +1,8 @@
 // Package store commits a room's content to a [Bucket] that all backends of an app share. The room's epoch is
 // the fencing token: after a backend has opened a room, every commit of an earlier backend fails.
 //
-// Most backends only set sdk.BackendConfig.Store to a [Dir], a [Postgres] or an [S3]. The package starts no goroutines.
+// Most backends only set sdk.BackendConfig.Store to a [Dir], a [Postgres] or an [S3]. Tools look into a store with
+// [ListRooms] and [ReadRoom]. The package starts no goroutines.
 // docs/internals/design/store.md explains the rules and the format, which sdk/js/backend/store.js shares.
 package store
 
@@ -47,6 +48,7 @@ func (e *EpochError) Unwrap() error { return ErrFenced }
 const (
 	maxOpenAttempts = 32
 	nameLength      = 16
+	folderPrefix    = "room-"
 )
 
 // Writer commits the states of one room in one epoch. It is not safe for concurrent use.
@@ -66,7 +68,7 @@ type Writer struct {
 	inherited []Request // the keys of a deleted room, which pass from seal to seal until the next commit
 }
 
-func folderName(room wire.RoomID) string { return "room-" + room.String() }
+func folderName(room wire.RoomID) string { return folderPrefix + room.String() }
 
 // Exists reports whether a room was ever opened, even if it was deleted since. Unlike [Open], it writes nothing.
 func Exists(ctx context.Context, bucket Bucket, room wire.RoomID) (bool, error) {
@@ -100,7 +102,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	var last uint64
 	if len(numbers) > 0 {
 		last = slices.Max(numbers)
-		newest, err := w.read(ctx, last)
+		newest, err := readRecord(ctx, w.bucket, w.folder, last)
 		if err != nil {
 			return State{}, err
 		}
@@ -117,7 +119,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	}
 	loaded := record{state: State{Requests: w.inherited}}
 	if w.current > 0 {
-		if loaded, err = w.read(ctx, w.current); err != nil {
+		if loaded, err = readRecord(ctx, w.bucket, w.folder, w.current); err != nil {
 			return State{}, err
 		} else if loaded.kind != kindState { // a paused opener has reused the number of the deleted state
 			return State{}, errRaced
@@ -132,7 +134,10 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 			return State{}, err
 		}
 	}
-	loaded.state.Name, err = w.readName(ctx)
+	loaded.state.Name, err = readName(ctx, w.bucket, w.folder, w.nameFile)
+	if loaded.state.Name == "" {
+		w.nameFile = ""
+	}
 	return loaded.state, err
 }
 
@@ -240,8 +245,8 @@ func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []ui
 	return numbers, nameFile, err
 }
 
-func (w *Writer) read(ctx context.Context, number uint64) (record, error) {
-	data, err := w.bucket.Read(ctx, w.folder, recordName(number))
+func readRecord(ctx context.Context, bucket Bucket, folder string, number uint64) (record, error) {
+	data, err := bucket.Read(ctx, folder, recordName(number))
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{}, fmt.Errorf("record %d is missing: %w", number, errRaced)
 	} else if err != nil {
@@ -249,9 +254,9 @@ func (w *Writer) read(ctx context.Context, number uint64) (record, error) {
 	}
 	r, err := decodeRecord(data)
 	if errors.Is(err, errNewer) {
-		return record{}, fmt.Errorf("a newer SDK has written record %d of the folder %s; upgrade this backend's SDK", number, w.folder)
+		return record{}, fmt.Errorf("a newer SDK has written record %d of the folder %s; upgrade this backend's SDK", number, folder)
 	} else if err != nil {
-		return record{}, fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, w.folder)
+		return record{}, fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, folder)
 	}
 	return r, nil
 }

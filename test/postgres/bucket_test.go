@@ -72,6 +72,25 @@ func TestStartCheck(t *testing.T) {
 	refuses("a standby", location{url: server.URL, table: "granted"}, "connect to the primary")
 }
 
+func TestReadRoomOnlyReads(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	forBothSDKs(t, "creates no table", func(t *testing.T, run driver) {
+		expectError(t, run(t.Context(), "inspect", location{url: server.URL}), `"trunkline_files" does not exist`)
+	})
+	for id, prefix := range []string{"chess", "go"} {
+		bucket := store.Postgres{DB: openDB(t, server.URL), Prefix: prefix}
+		harness.Check(t, bucket.Prepare(t.Context()))
+		writer, _, err := store.Open(t.Context(), bucket, wire.RoomID(id), 1)
+		harness.Check(t, err)
+		harness.Check(t, writer.Commit(t.Context(), store.State{Name: "Lobby", Content: []byte("hi")}))
+	}
+	execute(t, server.URL, "CREATE ROLE reader; GRANT SELECT ON trunkline_files TO reader")
+	forBothSDKs(t, "needs only SELECT", func(t *testing.T, run driver) {
+		harness.Check(t, run(t.Context(), "inspect", location{url: server.URL + "&options=-crole%3Dreader", prefix: "chess"}))
+	})
+}
+
 // raceForTable commits a new table while the backend's own CREATE TABLE waits for that transaction.
 func raceForTable(t *testing.T, server *pgtest.Server, run driver) {
 	db := openDB(t, server.URL)

@@ -90,6 +90,13 @@ func runInGo(ctx context.Context, action string, at location) error {
 	if action == "rules" {
 		return buckettest.TestBucket(ctx, bucket, bucket)
 	}
+	if action == "inspect" {
+		room, err := store.ReadRoom(ctx, bucket, "Lobby")
+		if err == nil && string(room.Content) != "hi" {
+			return fmt.Errorf("got the room %+v", room)
+		}
+		return err
+	}
 	_, err = store.Check(ctx, bucket)
 	return err
 }

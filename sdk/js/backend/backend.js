@@ -28,6 +28,7 @@ import { PROBE_MS, Tunnel } from "./tunnel.js";
 export { CloseError, Room, Session };
 export { directoryBucket } from "./buckets.js";
 export { fetchRoom } from "./fetch.js";
+export { listRooms, readRoom } from "./inspect.js";
 export { postgresBucket } from "./postgres.js";
 export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
@@ -35,6 +36,7 @@ export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
 /** @typedef {import("./store.js").Bucket} Bucket */
+/** @typedef {import("./inspect.js").RoomSnapshot} RoomSnapshot */
 /** @typedef {import("./requests.js").Caller} Caller */
 /** @template [SessionData=any] @typedef {import("./failures.js").Failure<SessionData>} Failure */
 /**

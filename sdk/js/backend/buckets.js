@@ -75,6 +75,7 @@ export function directoryBucket(root) {
     read: (folder, name) => readLimited(join(root, folder, name)).catch(ignore("ENOENT")),
     // A missing mount must not look like a new room.
     list: async (folder) => await readdir(join(root, folder)).catch(ignore("ENOENT")) ?? stat(root).then(() => []),
+    folders: async () => (await readdir(root, { withFileTypes: true })).filter((entry) => !entry.isFile()).map((entry) => entry.name),
     delete: (folder, name) => unlink(join(root, folder, name)).catch(ignore("ENOENT")),
   };
 }

@@ -2,7 +2,7 @@
 
 import { checkText, warnOnce, warnUnknownKeys } from "./checks.js";
 import { SetupError } from "./store.js";
-/** @import { Bucket } from "./store.js" */
+/** @import { Bucket, ReadOnlyBucket } from "./store.js" */
 
 /**
  * A Pool of the package pg, or anything else that runs each statement in a transaction of its own, on the primary server.
@@ -34,6 +34,7 @@ const statements = (table) => ({
   create: `INSERT INTO ${table} (prefix, folder, name, data) VALUES ($1, $2, $3, $4) ON CONFLICT (prefix, folder, name) DO NOTHING RETURNING name`,
   read: `SELECT data FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
   list: `SELECT name FROM ${table} WHERE prefix = $1 AND folder = $2`,
+  folders: `SELECT DISTINCT folder FROM ${table} WHERE prefix = $1`,
   delete: `DELETE FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
   // This changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
   flush: `DO $$ BEGIN
@@ -70,12 +71,21 @@ export function postgresBucket(pool, options = {}) {
       await query(pool, sql.flush);
       return false;
     },
+    delete: async (folder, name) => void await run(sql.delete, folder, name),
+    ...readingMethods(sql, run),
+    readOnly: readingMethods(sql, (text, ...values) => query(pool, text, [prefix, ...values])), // `run` would create the table
+  };
+}
+
+/** @param {ReturnType<typeof statements>} sql @param {(text: string, ...values: unknown[]) => Promise<any[]>} run @returns {ReadOnlyBucket} */
+function readingMethods(sql, run) {
+  return {
     async read(folder, name) {
       const [row] = await run(sql.read, folder, name);
       return row && Buffer.from(row.data.buffer, row.data.byteOffset, row.data.byteLength); // some drivers return a Uint8Array
     },
     list: async (folder) => (await run(sql.list, folder)).map((row) => row.name),
-    delete: async (folder, name) => void await run(sql.delete, folder, name),
+    folders: async () => (await run(sql.folders)).map((row) => row.folder),
   };
 }
 

@@ -52,6 +52,7 @@ export function s3Bucket(options) {
   /** @param {string} method @param {string} folder @param {string} name @param {Buffer} [body] */
   const request = (method, folder, name, body) =>
     new S3Request(credentials, method, `${base}/${escape(key(folder, name)).replaceAll("%2F", "/")}`, body);
+  const listing = (/** @type {string} */ query) => new S3Request(credentials, "GET", `${base}/?${query}`);
   /** @type {Bucket & Versioning} */
   const bucket = {
     location: `${base}/${options.prefix ?? ""}`,
@@ -63,7 +64,8 @@ export function s3Bucket(options) {
     }),
     read: (folder, name) => withDeadline((signal) => request("GET", folder, name).run(signal, 404)),
     delete: (folder, name) => withDeadline(async (signal) => void await request("DELETE", folder, name).run(signal, 404)),
-    list: (folder) => withDeadline((signal) => list(key(folder, "/"), (query) => new S3Request(credentials, "GET", `${base}/?${query}`).run(signal))),
+    list: (folder) => withDeadline((signal) => list(key(folder, "/"), false, (query) => listing(query).run(signal))),
+    folders: () => list(key("/"), true, (query) => withDeadline((signal) => listing(query).run(signal))),
     isVersioned: () => withDeadline(async (signal) => {
       const get = request("GET", ID_FOLDER, ID_NAME);
       await get.run(signal, 404);
@@ -82,15 +84,19 @@ export async function warnIfVersioned(bucket, log) {
     "use a bucket without versioning, or a lifecycle rule with NoncurrentVersionExpiration and ExpiredObjectDeleteMarker");
 }
 
-/** Returns the names of the files on all pages of a listing. @param {string} prefix @param {(query: string) => Promise<unknown>} getPage */
-async function list(prefix, getPage) {
-  const first = `list-type=2&prefix=${escape(prefix)}`, names = [], seen = new Set();
+/**
+ * Returns the names of the files on all pages of a listing, or those of the folders.
+ * @param {string} prefix @param {boolean} ofFolders @param {(query: string) => Promise<unknown>} getPage
+ */
+async function list(prefix, ofFolders, getPage) {
+  const first = `${ofFolders ? "delimiter=%2F&" : ""}list-type=2&prefix=${escape(prefix)}`, names = [], seen = new Set();
   for (let query = first; !seen.has(query);) {
     seen.add(query);
     const page = String(await getPage(query));
     if (!/<\/ListBucketResult>|<ListBucketResult[^>]*\/>/.test(page)) throw new Error(`list ${prefix}: the response is not a listing; check the bucket's URL`);
     const keys = elements(page, "Key"), [token] = elements(page, "NextContinuationToken"), last = keys.at(-1);
-    for (const key of keys) names.push(posix.basename(key));
+    const found = ofFolders ? elements(page, "Prefix").filter((folder) => folder !== prefix) : keys; // the page repeats the request's prefix
+    for (const key of found) names.push(posix.basename(key));
     if (elements(page, "IsTruncated")[0]?.trim() !== "true") return names;
     if (token) query = `continuation-token=${escape(token)}&${first}`;
     else if (last) query = `${first}&start-after=${escape(last)}`;

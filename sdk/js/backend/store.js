@@ -15,7 +15,11 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  * @property {(folder: string, name: string) => Promise<Buffer | undefined>} read returns a file if it exists
  * @property {(folder: string) => Promise<string[]>} list returns the names of a folder's files
  * @property {(folder: string, name: string) => Promise<void>} delete removes a file if it exists
+ * @property {() => Promise<string[]>} [folders] returns the names of all folders, for `listRooms`
+ * @property {ReadOnlyBucket} [readOnly] replaces the bucket in `listRooms` and `readRoom`, if its own reads may write
  */
+
+/** @typedef {Pick<Bucket, "read" | "list" | "folders">} ReadOnlyBucket */
 
 /** @typedef {{ client: string, seq: number }} Message one message. `client` is the client ID in hex, followed by the user ID */
 
@@ -36,7 +40,10 @@ const MAX_OPEN_ATTEMPTS = 32;
  * The file with the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing. A writer other
  * than the room's first appends its seal's number, so that a paused deletion cannot remove the name of a later room.
  */
-const NAME_FILE = "name", MAX_NAME = 64;
+const NAME_FILE = "name";
+export const MAX_NAME = 64;
+/** The content that distinguishes a deleted room from one without a commit. */
+export const TOMBSTONE = "deleted";
 /** The start of the name of a temporary file, which a crash can leave behind. */
 export const TEMP_PREFIX = "tmp-";
 
@@ -62,17 +69,27 @@ export const recordName = (number) => String(number).padStart(16, "0");
 const isNameFile = (file) => /^name(-\d{16})?$/.test(file);
 
 /** @param {string} room */
-function folderName(room) {
+export function folderName(room) {
   if (!/^[0-9a-z]{1,13}$/.test(room)) throw new TypeError("open stored room: invalid room ID; pass room.id");
   return `room-${room}`;
 }
 
 /** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
-const recordNumbers = (files) => files.filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
+export const recordNumbers = (files) => files.filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
 
-/** Returns the room's name, unless it has none or a deletion has removed it. @param {Bucket} bucket @param {string} folder @param {string[]} files */
-async function readName(bucket, folder, files) {
-  const file = files.filter(isNameFile).sort().at(-1), data = file && await bucket.read(folder, file);
+/** Returns a record unless it is missing. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
+export async function readRecord(bucket, folder, number) {
+  const data = await bucket.read(folder, recordName(number)), record = data && decodeRecord(data, folder);
+  if (data && !record) throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
+  return record;
+}
+
+/** @param {string[]} files */
+export const newestNameFile = (files) => files.filter(isNameFile).sort().at(-1);
+
+/** Returns the room's name, unless it has none or a deletion has removed it. @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files */
+export async function readName(bucket, folder, files) {
+  const file = newestNameFile(files), data = file && await bucket.read(folder, file);
   if (!data) return undefined;
   if (!data.length || data.length > MAX_NAME || !isUtf8(data)) throw new Error(`open ${folder}: the file ${file} is damaged; write the room's name to it`);
   return String(data);
@@ -120,11 +137,7 @@ export const isStored = async (bucket, room) => recordNumbers(await bucket.list(
  */
 export async function openStore(bucket, room, epoch) {
   const folder = folderName(room);
-  const read = async (/** @type {number} */ number) => {
-    const data = await bucket.read(folder, recordName(number)), record = data && decodeRecord(data, folder);
-    if (data && !record) throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
-    return record;
-  };
+  const read = (/** @type {number} */ number) => readRecord(bucket, folder, number);
   for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
     const last = recordNumbers(await bucket.list(folder)).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0, state: {} };
     if (!newest) continue;
@@ -234,7 +247,7 @@ export class Writer {
   async #createTombstone(requests) {
     await this.#finishPending();
     const files = await this.#bucket.list(this.#folder), records = recordNumbers(files).filter((number) => number < this.#numbers.next);
-    await this.#create(this.#pending = encodeRecord(SEAL, this.#epoch, 0, { content: Buffer.from("deleted"), requests }));
+    await this.#create(this.#pending = encodeRecord(SEAL, this.#epoch, 0, { content: Buffer.from(TOMBSTONE), requests }));
     return [...records.map(recordName), ...files.filter((file) => isNameFile(file) || file.startsWith(TEMP_PREFIX))];
   }
 

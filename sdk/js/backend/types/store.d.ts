@@ -20,7 +20,16 @@ export type Bucket = {
      * removes a file if it exists
      */
     delete: (folder: string, name: string) => Promise<void>;
+    /**
+     * returns the names of all folders, for `listRooms`
+     */
+    folders?: () => Promise<string[]>;
+    /**
+     * replaces the bucket in `listRooms` and `readRoom`, if its own reads may write
+     */
+    readOnly?: ReadOnlyBucket;
 };
+export type ReadOnlyBucket = Pick<Bucket, "read" | "list" | "folders">;
 export type Message = {
     client: string;
     seq: number;
@@ -55,6 +64,9 @@ export type State = {
      */
     name?: string;
 };
+export declare const MAX_NAME = 64;
+/** The content that distinguishes a deleted room from one without a commit. */
+export declare const TOMBSTONE = "deleted";
 /** The start of the name of a temporary file, which a crash can leave behind. */
 export declare const TEMP_PREFIX = "tmp-";
 /** Marks a wrapper of a bucket that has passed `checkStore`. @param {Bucket} bucket */
@@ -68,6 +80,31 @@ export declare class FencedError extends Error {
 }
 /** @param {number} number */
 export declare const recordName: (number: number) => string;
+/** @param {string} room */
+export declare function folderName(room: string): string;
+/** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
+export declare const recordNumbers: (files: string[]) => number[];
+/** Returns a record unless it is missing. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
+export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number): Promise<{
+    kind: number;
+    epoch: bigint;
+    base: number;
+    state: {
+        content: Buffer;
+        handled: Message[];
+        failed: Message[];
+        requests?: Buffer | undefined;
+        alarm?: {
+            time: number;
+            retries: number;
+        } | undefined;
+        connected?: string[] | undefined;
+    };
+} | undefined>;
+/** @param {string[]} files */
+export declare const newestNameFile: (files: string[]) => string | undefined;
+/** Returns the room's name, unless it has none or a deletion has removed it. @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files */
+export declare function readName(bucket: ReadOnlyBucket, folder: string, files: string[]): Promise<string | undefined>;
 /** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
 export declare const ID_FOLDER = "store", ID_NAME = "id";
 /** A bucket is unusable, and the message says what to do. */

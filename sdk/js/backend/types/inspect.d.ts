@@ -1,0 +1,30 @@
+import type { Alarm } from "./record.js";
+import type { Bucket } from "./store.js";
+export type RoomSnapshot = {
+    id: string;
+    /**
+     * absent if the store does not have it
+     */
+    name?: string;
+    /**
+     * that of the last backend that has opened the room
+     */
+    epoch: bigint;
+    /**
+     * absent if the room is deleted or has no commit yet
+     */
+    content?: Buffer;
+    alarm?: Alarm;
+    deleted: boolean;
+};
+/**
+ * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket needs the method `folders`.
+ * @param {Bucket} bucket @returns {Promise<string[]>}
+ */
+export declare function listRooms(bucket: Bucket): Promise<string[]>;
+/**
+ * Returns the last commit of a room, or undefined if no backend has stored the room. Unlike `openStore`, it only reads, so the room's
+ * backend may go on committing meanwhile. An ID works with any bucket. For a name, it searches all rooms of `listRooms`.
+ * @param {Bucket} bucket @param {string} nameOrId @returns {Promise<RoomSnapshot | undefined>}
+ */
+export declare function readRoom(bucket: Bucket, nameOrId: string): Promise<RoomSnapshot | undefined>;

@@ -1,0 +1,205 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file reads rooms for tools, and never writes. sdk/js/backend/inspect.js is its twin.
+
+// FolderLister is a [Bucket] that can list its folders, as [Dir], [Postgres] and [S3] do.
+type FolderLister interface {
+	// Folders returns the names of the bucket's folders in any order.
+	Folders(ctx context.Context) ([]string, error)
+}
+
+// Room is what a store has of a room at one moment.
+type Room struct {
+	ID wire.RoomID
+	// Name is empty if the store does not have it.
+	Name string
+	// Epoch is that of the last backend that has opened the room.
+	Epoch wire.Epoch
+	// Content is nil if the room is deleted or has no commit yet.
+	Content []byte
+	Alarm   Alarm
+	Deleted bool
+}
+
+var (
+	// ErrNoRoom means that no backend has stored the room.
+	ErrNoRoom = errors.New("the store has no such room")
+	// ErrNoStore means that no backend has used the bucket.
+	ErrNoStore = errors.New("it has neither rooms nor the file store/id")
+
+	errNoFolders = errors.New("the bucket has no method Folders; add one, or read a room by its ID")
+)
+
+const maxReadAttempts = 64
+
+// ListRooms returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket must be
+// a [FolderLister].
+func ListRooms(ctx context.Context, bucket Bucket) ([]wire.RoomID, error) {
+	ids, err := listRooms(ctx, bucket)
+	if err != nil {
+		return nil, fmt.Errorf("list the store %s: %w", describe(bucket), err)
+	}
+	return ids, nil
+}
+
+func listRooms(ctx context.Context, bucket Bucket) (ids []wire.RoomID, err error) {
+	lister, ok := bucket.(FolderLister)
+	if !ok {
+		return nil, errNoFolders
+	}
+	folders, err := lister.Folders(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range folders {
+		text, isRoom := strings.CutPrefix(folder, folderPrefix)
+		if id, isID := parseID(text); isRoom && isID {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) > 0 {
+		slices.Sort(ids)
+		return slices.Compact(ids), nil
+	}
+	_, err = bucket.Read(ctx, idFolder, idName)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, ErrNoStore
+	}
+	return nil, err
+}
+
+// parseID accepts only the canonical form, because any other text is a name.
+func parseID(text string) (id wire.RoomID, ok bool) {
+	id, err := wire.ParseRoomID(text)
+	return id, err == nil && id.String() == text
+}
+
+// ReadRoom returns the last commit of a room, or [ErrNoRoom]. Unlike [Open], it only reads, so the room's backend may go on
+// committing meanwhile.
+//
+// An ID works with any bucket. For a name, ReadRoom searches all rooms of a [FolderLister], so in a large store pass the ID from
+// [wire.RoomOf].
+func ReadRoom(ctx context.Context, bucket Bucket, nameOrID string) (room Room, err error) {
+	id, isID := parseID(nameOrID)
+	if !isID {
+		id, err = findByName(ctx, bucket, nameOrID)
+	}
+	if err == nil {
+		room, err = readRoom(ctx, bucket, id)
+	}
+	if err != nil {
+		return Room{}, fmt.Errorf("read stored room %.64q: %w", nameOrID, err)
+	}
+	return room, nil
+}
+
+func findByName(ctx context.Context, bucket Bucket, name string) (wire.RoomID, error) {
+	if !isRoomName(name) {
+		return 0, wire.ErrRoomName
+	}
+	ids, err := ListRooms(ctx, bucket)
+	if err != nil {
+		return 0, err
+	}
+	var found []wire.RoomID
+	for _, id := range ids {
+		_, file, err := listFolder(ctx, bucket, folderName(id))
+		if err != nil {
+			return 0, err
+		} else if file == "" {
+			continue
+		}
+		data, err := bucket.Read(ctx, folderName(id), file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return 0, err
+		} else if string(data) == name {
+			found = append(found, id)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return 0, ErrNoRoom
+	case 1:
+		return found[0], nil
+	}
+	return 0, fmt.Errorf("several apps share the store, and the rooms %v have this name; use an ID", found)
+}
+
+func readRoom(ctx context.Context, bucket Bucket, id wire.RoomID) (Room, error) {
+	folder := folderName(id)
+	room, nameFile, err := readNewest(ctx, bucket, folder)
+	if err == nil && room.Content != nil { // otherwise the file may belong to a deleted room
+		room.Name, err = readName(ctx, bucket, folder, nameFile)
+	}
+	room.ID = id
+	return room, err
+}
+
+// readNewest reads a folder while its writers create and delete records. docs/internals/design/store.md explains the rules.
+func readNewest(ctx context.Context, bucket Bucket, folder string) (room Room, nameFile string, err error) {
+	var listed uint64 // the newest record of the previous listing
+	var read uint64   // the record that room comes from, or 0
+	for range maxReadAttempts {
+		numbers, nameFile, err := listFolder(ctx, bucket, folder)
+		if err != nil {
+			return Room{}, "", err
+		} else if len(numbers) == 0 {
+			return Room{}, "", ErrNoRoom
+		}
+		newest := slices.Max(numbers)
+		if newest == read {
+			return room, nameFile, nil
+		}
+		// A fast writer deletes a record before a distant reader gets it, so aim at the one that will be the newest by then.
+		target := newest
+		if listed > 0 && newest > listed {
+			target += (newest - listed) / 2
+		}
+		listed = newest
+		later, err := readRoomAt(ctx, bucket, folder, target)
+		switch {
+		case errors.Is(err, errRaced):
+		case err != nil:
+			return Room{}, "", err
+		case read > 0 && later.Epoch == room.Epoch: // the writer has gone on, so the earlier record was not that of a fenced one
+			return room, nameFile, nil
+		default:
+			room, read = later, target
+		}
+	}
+	return Room{}, "", fmt.Errorf("a record is missing; try again if a backend has the room, or else restore the folder %s from a backup", folder)
+}
+
+// readRoomAt returns the room as of one record, or errRaced if a writer has deleted a part of it.
+func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64) (Room, error) {
+	r, err := readRecord(ctx, bucket, folder, number)
+	if err != nil {
+		return Room{}, err
+	}
+	room := Room{Epoch: r.epoch}
+	if r.kind == kindSeal && r.base == 0 {
+		room.Deleted = string(r.state.Content) == tombstoneContent
+		return room, nil
+	}
+	if r.kind == kindSeal {
+		r, err = readRecord(ctx, bucket, folder, r.base)
+		if err != nil {
+			return Room{}, err
+		} else if r.kind != kindState {
+			return Room{}, errRaced
+		}
+	}
+	room.Content, room.Alarm = r.state.Content, r.state.Alarm
+	return room, nil
+}
