@@ -1,0 +1,160 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// parallelReads is the number of rooms that a list reads at a time.
+const parallelReads = 16
+
+type storeCommand struct {
+	List storeListCommand `cmd:"" help:"List the saved rooms, with the start of their content."`
+	Show storeShowCommand `cmd:"" help:"Print a saved room's content, alarm and epoch."`
+}
+
+type storeListCommand struct {
+	storeFlags
+	outputFlags
+	Limit int    `help:"Maximum number of rooms to list, from 1 to 10000." placeholder:"N" default:"1000"`
+	After string `help:"Pagination cursor, as printed at the end of the previous page." placeholder:"ROOM"`
+}
+
+func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
+	if err := checkLimit(c.Limit); err != nil {
+		return err
+	}
+	bucket, err := c.bucket()
+	if err != nil {
+		return err
+	}
+	ids, err := c.listFromCursor(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	var list storedRoomList
+	if len(ids) > c.Limit {
+		ids = ids[:c.Limit]
+		list.Next = ids[c.Limit-1].String()
+	}
+	list.Rooms = c.readRooms(ctx, bucket, ids)
+	if err := c.print(w, list, func(t io.Writer) { list.write(t) }); err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(list.Rooms, func(room storedRoom) bool { return room.Error != "" }); i >= 0 {
+		return fmt.Errorf("not every room is readable: %s", list.Rooms[i].Error)
+	}
+	return nil
+}
+
+func (c *storeListCommand) listFromCursor(ctx context.Context, bucket listableBucket) ([]wire.RoomID, error) {
+	after, err := wire.ParseRoomID(c.After)
+	if c.After != "" && err != nil {
+		return nil, usageErrorf("invalid --after: %w", err)
+	}
+	ids, err := store.ListRooms(ctx, bucket)
+	if err != nil {
+		return nil, adviseOnLocation(ctx, bucket, err)
+	}
+	return slices.DeleteFunc(ids, func(id wire.RoomID) bool { return c.After != "" && id <= after }), nil
+}
+
+// readRooms also describes a room that it cannot read, so that one damaged room does not hide the others.
+func (c *storeListCommand) readRooms(ctx context.Context, bucket store.Bucket, ids []wire.RoomID) []storedRoom {
+	rooms := make([]storedRoom, len(ids))
+	var reads errgroup.Group
+	reads.SetLimit(parallelReads)
+	for i, id := range ids {
+		reads.Go(func() error {
+			room, err := store.ReadRoom(ctx, bucket, id.String())
+			switch {
+			case errors.Is(err, store.ErrNoRoom): // the folder's first record is still being written
+				rooms[i] = describeStoredRoom(store.Room{ID: id})
+			case err != nil:
+				rooms[i] = storedRoom{Room: id.String(), Status: "unreadable", Error: err.Error()}
+			case c.JSON:
+				rooms[i] = describeStoredRoom(room).withContent(room.Content)
+			default:
+				rooms[i] = describeStoredRoom(room)
+			}
+			return nil
+		})
+	}
+	_ = reads.Wait()
+	return rooms
+}
+
+type storeShowCommand struct {
+	storeFlags
+	outputFlags
+	Room string `arg:"" help:"Name or ID of the room."`
+	App  string `help:"Full ID of the room's app, which saves the search for a room's name." placeholder:"ID"`
+	Raw  bool   `help:"Whether to print only the content, byte for byte, for a file or a pipe."`
+}
+
+func (c *storeShowCommand) Run(ctx context.Context, w *cli) error {
+	if c.Raw && c.JSON {
+		return usageErrorf("--raw and --json are mutually exclusive; remove one")
+	}
+	room, err := c.read(ctx)
+	if err != nil {
+		return err
+	}
+	described := describeStoredRoom(room)
+	switch {
+	case c.JSON:
+		return printJSON(w.stdout, described.withContent(room.Content))
+	case !c.Raw:
+		if err := c.print(w, described, described.write); err != nil {
+			return err
+		}
+		_, err = io.WriteString(w.stdout, formatContent(room.Content))
+	case room.Content == nil:
+		err = fmt.Errorf("room %q is %s, and has no content", c.Room, described.Status)
+	case isCharDevice(w.stdout) && escapeControls(string(room.Content)) != string(room.Content): // this also finds invalid UTF-8
+		err = errors.New("the content is not safe for a terminal; redirect it to a file, or remove --raw")
+	default:
+		_, err = w.stdout.Write(room.Content)
+	}
+	return err
+}
+
+func (c *storeShowCommand) read(ctx context.Context) (store.Room, error) {
+	nameOrID, err := c.resolveRoom()
+	if err != nil {
+		return store.Room{}, err
+	}
+	bucket, err := c.bucket()
+	if err != nil {
+		return store.Room{}, err
+	}
+	room, err := store.ReadRoom(ctx, bucket, nameOrID)
+	if !errors.Is(err, store.ErrNoRoom) {
+		return room, adviseOnLocation(ctx, bucket, err)
+	}
+	if _, err := store.ListRooms(ctx, bucket); err != nil { // the room may be missing because the location is wrong
+		return room, adviseOnLocation(ctx, bucket, err)
+	}
+	return room, fmt.Errorf("room %q is not in the store; see 'trunkline store list', where a deleted room has only its ID", c.Room)
+}
+
+// resolveRoom returns the room's ID if the app is known, and otherwise the argument.
+func (c *storeShowCommand) resolveRoom() (string, error) {
+	if err := checkRoom(c.Room); err != nil || c.App == "" {
+		return c.Room, err
+	}
+	app, err := wire.ParseAppID(c.App)
+	if err != nil {
+		return "", usageErrorf("invalid --app: %w; see 'trunkline apps list --json'", err)
+	}
+	id, err := wire.RoomOf(app, c.Room)
+	return id.String(), err
+}

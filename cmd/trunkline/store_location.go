@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// maxProbedFolders limits the search for stores below a wrong location.
+const maxProbedFolders = 32
+
+// storeFlags locate a store. No flag takes credentials, because other users can read a process's arguments.
+type storeFlags struct {
+	Store  string `help:"Directory of the store, or HTTP address of its S3 bucket, whose credentials come from the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY." placeholder:"DIR|URL" default:".trunkline/rooms"`
+	Prefix string `help:"Folder of the app's store within the directory or bucket." placeholder:"FOLDER"`
+	Region string `help:"Region of the S3 bucket. Default: the region in its address, or else AWS_REGION." placeholder:"REGION"`
+}
+
+type listableBucket interface {
+	store.Bucket
+	store.FolderLister
+}
+
+// bucket's errors never repeat an address, because a mistaken one may hold a password.
+func (f *storeFlags) bucket() (listableBucket, error) {
+	if !strings.Contains(f.Store, "://") {
+		return store.Dir(filepath.Join(f.Store, f.Prefix)), nil
+	}
+	address, err := url.Parse(f.Store)
+	switch {
+	case strings.HasPrefix(f.Store, "postgres"):
+		return nil, usageErrorf("invalid --store: this command has no driver for PostgreSQL; call readRoom or store.ReadRoom of a backend SDK")
+	case err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https":
+		return nil, usageErrorf("invalid --store: use a directory, or a bucket's HTTP address such as https://BUCKET.s3.REGION.amazonaws.com")
+	case address.User != nil || strings.ContainsAny(f.Store, "?#"):
+		return nil, usageErrorf("invalid --store: the address must have no user and no query; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	}
+	return store.S3{URL: f.Store, Prefix: f.Prefix, Region: f.Region}, nil
+}
+
+// adviseOnLocation adds the next step to an error that comes from a wrong location. It returns any other error as it is.
+func adviseOnLocation(ctx context.Context, bucket listableBucket, err error) error {
+	if !errors.Is(err, store.ErrNoStore) && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if stores := storesBelow(ctx, bucket); len(stores) > 0 {
+		return fmt.Errorf("%w; it contains the stores %q, so add one of them to --prefix", err, stores)
+	}
+	return fmt.Errorf("%w; set --store and --prefix to the store of your backends", err)
+}
+
+// storesBelow returns the folders of a bucket that are stores themselves, such as those of several apps.
+func storesBelow(ctx context.Context, bucket listableBucket) (stores []string) {
+	folders, _ := bucket.Folders(ctx)
+	for _, folder := range folders[:min(len(folders), maxProbedFolders)] {
+		if _, err := bucket.Read(ctx, path.Join(folder, "store"), "id"); err == nil {
+			stores = append(stores, folder)
+		}
+	}
+	return stores
+}

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// previewLength is the number of characters of a room's content that a list shows.
+const previewLength = 48
+
+// storedRoomList is the output of 'store list'.
+type storedRoomList struct {
+	Rooms []storedRoom `json:"rooms"`
+	Next  string       `json:"next,omitempty"` // the value of --after for the next page
+}
+
+// storedRoom is the output of 'store show'.
+type storedRoom struct {
+	Room          string       `json:"room"`
+	Name          string       `json:"name,omitempty"`
+	Status        string       `json:"status"`                 // "saved", "empty", "deleted" or "unreadable"
+	Epoch         uint64       `json:"epoch,omitempty,string"` // a string, because JavaScript would round the number
+	Alarm         *storedAlarm `json:"alarm,omitempty"`
+	Size          int          `json:"size"`
+	Content       *string      `json:"content,omitempty"`       // if it is text
+	ContentBase64 []byte       `json:"contentBase64,omitempty"` // if it is binary
+	Error         string       `json:"error,omitempty"`
+
+	preview string
+}
+
+type storedAlarm struct {
+	Time    time.Time `json:"time"`
+	Retries uint8     `json:"retries"`
+}
+
+// describeStoredRoom leaves out the whole content, so that a long list needs little memory.
+func describeStoredRoom(room store.Room) storedRoom {
+	out := storedRoom{Room: room.ID.String(), Name: room.Name, Status: "saved", Epoch: uint64(room.Epoch), Size: len(room.Content)}
+	switch {
+	case room.Deleted:
+		out.Status = "deleted"
+	case room.Content == nil:
+		out.Status = "empty"
+	case !isText(room.Content):
+		out.preview = "(binary)"
+	default:
+		out.preview = fmt.Sprintf("%.*s", previewLength, room.Content)
+		if len(out.preview) < len(room.Content) {
+			out.preview += "..."
+		}
+	}
+	if room.Alarm.Time != 0 {
+		out.Alarm = &storedAlarm{Time: time.UnixMilli(room.Alarm.Time).UTC(), Retries: room.Alarm.Retries}
+	}
+	return out
+}
+
+func (r storedRoom) withContent(content []byte) storedRoom {
+	if !isText(content) {
+		r.ContentBase64 = content
+	} else if content != nil {
+		r.Content = new(string(content))
+	}
+	return r
+}
+
+func isText(content []byte) bool { return utf8.Valid(content) && !bytes.Contains(content, []byte{0}) }
+
+func (l storedRoomList) write(t io.Writer) {
+	writeRow(t, "ROOM", "NAME", "STATUS", "EPOCH", "ALARM", "BYTES", "CONTENT")
+	for _, r := range l.Rooms {
+		writeRow(t, r.Room, orDash(r.Name), r.Status, formatOr("%d", r.Epoch, "-"), r.Alarm.format(), r.Size, cmp.Or(r.preview, r.Error, "-"))
+	}
+	if l.Next != "" {
+		writeRow(t, "more: --after "+l.Next)
+	}
+}
+
+func (r storedRoom) write(t io.Writer) {
+	writeRow(t, "room", r.Room)
+	writeRow(t, "name", orDash(r.Name))
+	writeRow(t, "status", r.Status)
+	writeRow(t, "epoch", r.Epoch)
+	writeRow(t, "alarm", r.Alarm.format())
+	writeRow(t, "bytes", r.Size)
+}
+
+func (a *storedAlarm) format() string {
+	if a == nil {
+		return "-"
+	}
+	text := a.Time.Local().Format(time.DateTime)
+	if a.Retries > 0 {
+		text += fmt.Sprintf(" (retry %d)", a.Retries)
+	}
+	return text
+}
+
+// formatContent returns a paragraph that is safe for a terminal: text with its control characters escaped, or else a hex dump.
+func formatContent(content []byte) string {
+	switch {
+	case len(content) == 0:
+		return ""
+	case isText(content):
+		return "\n" + strings.TrimSuffix(escapeControls(string(content)), "\n") + "\n"
+	}
+	return "\n" + hex.Dump(content)
+}

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/formats"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// runStore runs a subcommand of 'store', and returns its standard output followed by its errors.
+func runStore(t *testing.T, wantStatus int, dir string, args ...string) string {
+	t.Helper()
+	term := newTestCLI("")
+	if status := runCLI(t, term, append([]string{"store", args[0], "--store", dir}, args[1:]...)...); status != wantStatus {
+		t.Errorf("%q: status %d, want %d", args, status, wantStatus)
+	}
+	return term.out.String() + term.err.String()
+}
+
+func expectMatch(t *testing.T, got, pattern string) {
+	t.Helper()
+	if !regexp.MustCompile(pattern).MatchString(got) {
+		t.Errorf("no match for %s in:\n%s", pattern, got)
+	}
+}
+
+func saveRoom(t *testing.T, dir string, id wire.RoomID, name, content string) {
+	t.Helper()
+	writer, _, err := store.Open(t.Context(), store.Dir(dir), id, 1<<63+1)
+	testenv.Check(t, err)
+	testenv.Check(t, writer.Commit(t.Context(), store.State{Name: name, Content: []byte(content)}))
+}
+
+func TestStoreShowsTheRoomsOfEveryReleaseAndChangesNothing(t *testing.T) {
+	t.Parallel()
+	for _, release := range formats.Releases {
+		if release.Level < 3 { // sdk/store has the rooms of 0.2.0
+			continue
+		}
+		root := formats.Unpack(t, release.Commit).Path("stores")
+		before := readTree(t, root)
+		expectMatch(t, runStore(t, exitFailed, root, "list"), `contains the stores \["go" "js"\]`)
+		expectMatch(t, runStore(t, exitFailed, root, "show", "held"), `contains the stores \["go" "js"\]`)
+		for _, app := range storedApps {
+			list := runStore(t, exitOK, root, "list", "--prefix", app)
+			expectMatch(t, list, `\nresting +\S+ +saved +\d+ +2128-\S+ \S+ +22 +message;order;release;\n`)
+			expectMatch(t, list, `\nfailed .* \(retry 1\) +6 +order;\n`)
+			expectMatch(t, list, `\ndeleted +- +deleted +\d+ +- +0 +-\n`)
+			expectMatch(t, runStore(t, exitOK, root, "show", "held", "--prefix", app), `epoch +\d+\nalarm +2128-.*\nbytes +6\n\norder;\n$`)
+			expectMatch(t, runStore(t, exitOK, root, "show", "held", "--prefix", app, "--json"), `"time": "2128-06-11T08:53:20Z"`)
+			expectMatch(t, runStore(t, exitFailed, root, "show", "deleted", "--prefix", app, "--raw"), "is deleted, and has no content")
+		}
+		if !reflect.DeepEqual(readTree(t, root), before) {
+			t.Error("the commands have changed the store")
+		}
+	}
+}
+
+func TestStoredContentIsSafeForATerminalAndAvailableUnchanged(t *testing.T) {
+	t.Parallel()
+	for content, shown := range map[string]string{
+		"a\x1b[2J\r\u009b\u202e\nb": `a\x1b[2J\r\u009b\u202e` + "\nb\n",
+		"\x9b2J\xff":                "9b 32 4a ff",
+		"\x00\x1b":                  "00 1b",
+		"":                          "bytes   0\n",
+	} {
+		dir, name := t.TempDir(), "x\x1b[1m"
+		saveRoom(t, dir, 1, name, content)
+		for _, args := range [][]string{{"list"}, {"list", "--json"}, {"show", name}, {"show", name, "--json"}} {
+			if out := runStore(t, exitOK, dir, args...); escapeControls(out) != out {
+				t.Errorf("%q printed %q", args, out)
+			}
+		}
+		expectMatch(t, runStore(t, exitOK, dir, "show", "1"), regexp.QuoteMeta(shown))
+		if got := runStore(t, exitOK, dir, "show", "1", "--raw"); got != content {
+			t.Errorf("--raw printed %q, want %q", got, content)
+		}
+		var list struct {
+			Rooms []struct {
+				Epoch, Content string
+				ContentBase64  []byte
+			}
+		}
+		testenv.Check(t, json.Unmarshal([]byte(runStore(t, exitOK, dir, "list", "--json")), &list))
+		if room := list.Rooms[0]; room.Content+string(room.ContentBase64) != content || room.Epoch != "9223372036854775809" {
+			t.Errorf("--json printed %+v for %q", room, content)
+		}
+	}
+}
+
+func TestStoreListGoesOnAfterADamagedRoom(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for id := range wire.RoomID(3) {
+		saveRoom(t, dir, id, "", strings.Repeat("é", 100))
+	}
+	testenv.Check(t, os.Truncate(filepath.Join(dir, "room-0", "0000000000000002"), 50))
+	expectMatch(t, runStore(t, exitFailed, dir, "list", "--limit", "2"),
+		`\n0 +- +unreadable .*record 2 is damaged.*\n1 +- +saved .* 200 +é{48}\.\.\.\nmore: --after 1\ntrunkline: not every room`)
+	expectMatch(t, runStore(t, exitOK, dir, "list", "--after", "1"), `CONTENT\n2 .*\n$`)
+}
+
+func TestStoreShowTellsTheRoomsOfTwoAppsApart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, secret := range []string{"chess", "go"} {
+		id, err := wire.RoomOf(wire.AppIDOf(secret), "Main hall")
+		testenv.Check(t, err)
+		saveRoom(t, dir, id, "Main hall", secret)
+	}
+	expectMatch(t, runStore(t, exitFailed, dir, "show", "Main hall"), "several apps share the store")
+	expectMatch(t, runStore(t, exitOK, dir, "show", "Main hall", "--raw", "--app", wire.AppIDOf("go").String()), "^go$")
+	expectMatch(t, runStore(t, exitFailed, dir, "show", "Attic"), `room "Attic" is not in the store`)
+}
+
+func TestStoreRejectsAWrongLocation(t *testing.T) {
+	t.Parallel()
+	empty := t.TempDir()
+	for _, dir := range []string{empty, filepath.Join(empty, "missing")} {
+		for _, args := range [][]string{{"list"}, {"show", "1"}, {"show", "Main hall"}} {
+			expectMatch(t, runStore(t, exitFailed, dir, args...), "set --store and --prefix")
+		}
+	}
+	if entries, _ := os.ReadDir(empty); len(entries) > 0 {
+		t.Errorf("the commands have created %v", entries)
+	}
+	for address, want := range map[string]string{
+		"s3://games/chess":                    "HTTP address",
+		"postgres://ann:canary@127.0.0.1/db":  "no driver for PostgreSQL",
+		"http://ann:canary@127.0.0.1/games":   "no user and no query",
+		"http://127.0.0.1/games?token=canary": "no user and no query",
+	} {
+		if out := runStore(t, exitUsage, address, "list"); !strings.Contains(out, want) || strings.Contains(out, "canary") {
+			t.Errorf("%s: got %q, want %q", address, out, want)
+		}
+	}
+}
