@@ -62,8 +62,8 @@ type Event struct {
 	NodeID string `json:"nodeId,omitempty"` // the client's node, or else the backend's owner node
 	Region string `json:"region,omitempty"`
 
-	Code   uint64 `json:"code,omitempty"` // Code, Reason and Fault are as in Disconnect
-	Reason string `json:"reason,omitempty"`
+	Code   uint64 `json:"code,omitempty"`   // Code, Reason and Fault are as in Disconnect
+	Reason string `json:"reason,omitempty"` // with CauseHandlerFailed, the handler's name
 	Fault  string `json:"fault,omitempty"`
 
 	RTTMillis    float64 `json:"rttMillis,omitempty"`

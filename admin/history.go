@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -46,6 +47,10 @@ type Assignment struct {
 	// PauseMillis is the longest time that a node held its sessions between this backend and the next. It is 0 if no node
 	// has measured a pause.
 	PauseMillis float64 `json:"pauseMillis,omitempty"`
+	// FailedHandler is the last handler whose failure has made the backend release or refuse the room. It has its name in the
+	// JavaScript SDK, such as "message". The error's text stays on the backend, because it may hold game data.
+	FailedHandler string    `json:"failedHandler,omitempty"`
+	FailedAt      time.Time `json:"failedAt,omitzero"`
 }
 
 // Cause tells why a room has left a backend.
@@ -53,37 +58,47 @@ type Cause string
 
 // docs/operations/troubleshooting.md explains these causes.
 const (
-	CauseDisconnected Cause = "backend-disconnected"
-	CauseSilent       Cause = "backend-silent"
-	CauseShutdown     Cause = "backend-shutdown"
-	CauseGone         Cause = "backend-gone"
-	CauseNodeLost     Cause = "node-lost"
-	CauseMoved        Cause = "moved"
-	CauseReleased     Cause = "released"
-	CauseNotAccepted  Cause = "not-accepted"
-	CauseRemoved      Cause = "removed"
-	CauseRecovered    Cause = "cluster-recovered"
-	CauseAppDeleted   Cause = "app-deleted"
-	CauseUnknown      Cause = "unknown"
+	CauseDisconnected  Cause = "backend-disconnected"
+	CauseSilent        Cause = "backend-silent"
+	CauseShutdown      Cause = "backend-shutdown"
+	CauseGone          Cause = "backend-gone"
+	CauseNodeLost      Cause = "node-lost"
+	CauseMoved         Cause = "moved"
+	CauseReleased      Cause = "released"
+	CauseHandlerFailed Cause = "handler-failed"
+	CauseNotAccepted   Cause = "not-accepted"
+	CauseRemoved       Cause = "removed"
+	CauseRecovered     Cause = "cluster-recovered"
+	CauseAppDeleted    Cause = "app-deleted"
+	CauseUnknown       Cause = "unknown"
 )
 
 var causeSentences = map[Cause]string{
-	CauseDisconnected: "the backend crashed or lost its connection",
-	CauseSilent:       "the backend stopped responding",
-	CauseShutdown:     "the backend shut down",
-	CauseGone:         "the backend crashed, stopped responding or shut down",
-	CauseNodeLost:     "the owner node lost its lease or was removed",
-	CauseMoved:        "the room was moved on command, followed its players, or left an unhealthy backend",
-	CauseReleased:     "the backend released the room",
-	CauseNotAccepted:  "the backend never accepted the room",
-	CauseRemoved:      "the node removed the room, because backends crashed while loading it",
-	CauseRecovered:    "the cluster was recovered or restored",
-	CauseAppDeleted:   "the app was deleted",
-	CauseUnknown:      "no responding node has recorded the cause",
+	CauseDisconnected:  "the backend crashed or lost its connection",
+	CauseSilent:        "the backend stopped responding",
+	CauseShutdown:      "the backend shut down",
+	CauseGone:          "the backend crashed, stopped responding or shut down",
+	CauseNodeLost:      "the owner node lost its lease or was removed",
+	CauseMoved:         "the room was moved on command, followed its players, or left an unhealthy backend",
+	CauseReleased:      "the backend released the room",
+	CauseHandlerFailed: "a handler failed",
+	CauseNotAccepted:   "the backend never accepted the room",
+	CauseRemoved:       "the node removed the room, because backends crashed while loading it",
+	CauseRecovered:     "the cluster was recovered or restored",
+	CauseAppDeleted:    "the app was deleted",
+	CauseUnknown:       "no responding node has recorded the cause",
 }
 
 // Sentence explains the cause in plain words. It returns the name of a cause that this version does not know.
 func (c Cause) Sentence() string { return cmp.Or(causeSentences[c], string(c)) }
+
+// SentenceFor is like Sentence, but names the handler of CauseHandlerFailed.
+func (c Cause) SentenceFor(handler string) string {
+	if c == CauseHandlerFailed && handler != "" {
+		return fmt.Sprintf("the handler %q failed", handler)
+	}
+	return c.Sentence()
+}
 
 // IsTimeout reports whether the nodes detect the failure by a timeout. The clients then wait longer than the measured pause.
 func (c Cause) IsTimeout() bool { return c == CauseSilent || c == CauseNodeLost }

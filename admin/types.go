@@ -184,7 +184,7 @@ type Room struct {
 	App         string `json:"appId"`
 	Room        string `json:"room"`
 	Name        string `json:"name,omitempty"` // set only if the responding node has sessions in the room
-	Status      string `json:"status"`         // "firm", "pending", "tentative", "free", or "resting" while it only waits for its alarm
+	Status      string `json:"status"`         // "firm", "pending", "tentative", "free" if its backend is gone, or "resting" while it only waits for its alarm
 	Backend     uint64 `json:"backend"`
 	BackendName string `json:"backendName,omitempty"`
 	NodeID      string `json:"nodeId,omitempty"` // owner node of the backend

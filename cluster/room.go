@@ -54,6 +54,12 @@ func (p *Proposer) ReleaseAttached(ctx context.Context, app wire.AppID, room wir
 	return wrapf(outcomeError(p.commit(ctx, cmd)), "release room %s", room)
 }
 
+// ReportFailure tells all nodes that a handler of a room has failed. It needs placement.FailuresLevel.
+func (p *Proposer) ReportFailure(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, handler wire.Handler) error {
+	err := outcomeError(p.commit(ctx, &placement.ReportFailure{App: app, Room: room, Epoch: epoch, Handler: handler}))
+	return wrapf(err, "report the failure of room %s", room)
+}
+
 // HoldReminder makes a room's reminder due at once. It commits even if the reminder is held, which disarms any earlier Rest that is
 // still on its way. It returns placement.ErrStale if the row has another epoch, or if its backend is gone.
 func (p *Proposer) HoldReminder(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {

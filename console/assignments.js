@@ -15,23 +15,27 @@ const CAUSES = {
   "node-lost": "the owner node lost its lease or was removed",
   moved: "the room was moved on command, followed its players, or left an unhealthy backend",
   released: "the backend released the room",
+  "handler-failed": "a handler failed",
   "not-accepted": "the backend never accepted the room",
   removed: "the node removed the room, because backends crashed while loading it",
   "cluster-recovered": "the cluster was recovered or restored",
   "app-deleted": "the app was deleted",
 };
 
-export const causeText = (cause) => CAUSES[cause] ?? "the cause was not recorded";
+export function causeText(cause, failedHandler) {
+  if (cause === "handler-failed" && failedHandler) return `the handler "${failedHandler}" failed`;
+  return CAUSES[cause] ?? "the cause was not recorded";
+}
 
 const compareEpochs = (a, b) => Number(BigInt(a.epoch ?? 0) - BigInt(b.epoch ?? 0));
 
 /** Returns one admin.Assignment for each epoch. The nodes' memory has the recent ones, and the events survive a restart. */
 function merge(recent, events) {
   const byEpoch = new Map(recent.map((assignment) => [assignment.epoch, { ...assignment }]));
-  for (const { kind, epoch, time, backend, nodeId, cause, waitedMillis = 0 } of events.filter((event) => event.kind.startsWith("room-"))) {
+  for (const { kind, epoch, time, backend, nodeId, cause, reason, waitedMillis = 0 } of events.filter((event) => event.kind.startsWith("room-"))) {
     const recorded = kind === "room-assigned" ? { start: time } : { end: iso(Date.parse(time) - waitedMillis), cause };
     const known = byEpoch.get(epoch);
-    byEpoch.set(epoch, { epoch, backendName: backend, nodeId, ...known, ...recorded });
+    byEpoch.set(epoch, { epoch, backendName: backend, nodeId, ...known, ...recorded, ...reason && { failedHandler: reason } });
   }
   const assignments = [...byEpoch.values()].sort((a, b) => compareEpochs(a, b));
   for (const move of events.filter(({ kind }) => kind === "moved")) {
@@ -72,14 +76,14 @@ function lane(assignment) {
 }
 
 function steps(app, assignment) {
-  const { start, end, backendName, nodeId, cause, pause, unserved } = assignment;
+  const { start, end, backendName, nodeId, cause, failedHandler, pause, unserved } = assignment;
   const link = backendLink(app, backendName);
   const waited = unserved
     ? ` A connection ended after a wait of ${formatWait(unserved.to - unserved.from, cause)}.`
     : pause && ` The players waited ${formatPause(assignment)}.`;
   return [
     start && { time: start, text: ["Assigned to backend ", link, nodeId && ` at ${nodeId}`, "."] },
-    end && { time: end, text: ["Left backend ", link, `: ${causeText(cause)}.`, waited], warning: Boolean(pause) },
+    end && { time: end, text: ["Left backend ", link, `: ${causeText(cause, failedHandler)}.`, waited], warning: Boolean(pause || failedHandler) },
   ].filter(Boolean);
 }
 
@@ -93,7 +97,7 @@ export function assignmentTimeline({ app, range, why, events, silent, csv }) {
     From: ({ start }) => start ? timestamp(start) : "–",
     Until: ({ end }) => end ? timestamp(end) : "–",
     Pause: formatPause,
-    Cause: ({ cause }) => cause && causeText(cause),
+    Cause: ({ cause, failedHandler }) => cause && causeText(cause, failedHandler),
   };
   return [
     timeline({ title: "Backends of this room", axis: fitAxis(range, rows), lanes: rows.map(lane), legend, silent, csv }, () => table(rows, columns)),

@@ -1,7 +1,7 @@
-// Says that a room's code has crashed its backends.
+// Says that a room's code has failed or has crashed its backends, or that its backend is gone.
 
 import { h } from "./dom.js";
-import { timestamp } from "./widgets.js";
+import { backendLink, timestamp } from "./widgets.js";
 
 /** @type {Record<string, string>} */
 const ACTIONS = {
@@ -16,4 +16,26 @@ const ACTIONS = {
 /** @param {{ handler: string, action: string, time: string }} crash */
 export function crashNotice({ handler, action, time }) {
   return h("p.bad", `The handler "${handler}" of this room crashed or blocked a backend at `, timestamp(time), `. ${ACTIONS[action] ?? ""}`);
+}
+
+/**
+ * Describes the last failure of a handler, if there is one.
+ * @param {string} app @param {{ backendName: string, failedHandler?: string, failedAt?: string }[]} assignments
+ */
+export function failureNotice(app, assignments) {
+  const last = assignments.findLast(({ failedHandler }) => failedHandler);
+  return last && h("p.bad",
+    `The handler "${last.failedHandler}" of this room failed on backend `, backendLink(app, last.backendName),
+    last.failedAt && [" at ", timestamp(last.failedAt)], ". Only the backend has the error, so see its log.");
+}
+
+/** @param {string} app @param {string} backendName */
+export function backendGoneNotice(app, backendName) {
+  return h("p.bad", "Its backend ", backendLink(app, backendName), " is gone. The room needs a client, and a backend that is not draining.");
+}
+
+/** Names what keeps a room from running, if anything does. @param {{ status: string, crash?: { action: string } }} room */
+export function roomProblem({ status, crash }) {
+  if (crash?.action === "quarantined") return "quarantined";
+  return status === "free" ? "backend gone" : "";
 }

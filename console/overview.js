@@ -1,6 +1,7 @@
 // The overview: live numbers, the map, events, and rooms by backend.
 
 import { lineChart, sparkline } from "./chart.js";
+import { roomProblem } from "./crash.js";
 import { h } from "./dom.js";
 import { worldMap } from "./map.js";
 import { request, runAction, state } from "./state.js";
@@ -18,7 +19,8 @@ export function view() {
     h("section.two-thirds",
       h("h2", "Backends and their rooms"),
       live.backends.length ? h("div.backends", live.backends.map(backendCard)) : noBackendAdvice(),
-      omissions(live.backends.length, { total: live.samples.at(-1).backends }, "trunkline backends")),
+      omissions(live.backends.length, { total: live.samples.at(-1).backends }, "trunkline backends"),
+      roomsWithoutBackend(live.rooms)),
   ];
 }
 
@@ -67,7 +69,17 @@ function linkActions(links) {
 }
 
 function roomTile(room) {
-  return h("a", { href: roomHref(room), title: count(room.sessions, "player") }, room.name || room.room, " ", h("b", room.sessions));
+  const problem = roomProblem(room);
+  return h("a", { href: roomHref(room), title: count(room.sessions, "player") },
+    room.name || room.room, " ", h("b", room.sessions), problem && h("span.bad", ` ${problem}`));
+}
+
+function roomsWithoutBackend(rooms) {
+  const orphans = rooms.filter(({ status }) => status === "free");
+  return orphans.length > 0 && [
+    h("h2", "Rooms whose backend is gone"),
+    h("div.room-tiles", sortRooms(orphans.slice(0, MAX_TILES)).map(roomTile), orphans.length > MAX_TILES && h("a", { href: "#rooms" }, "more")),
+  ];
 }
 
 function backendCard(backend) {

@@ -1,7 +1,7 @@
 // One room: its sessions and its backends over time. The page also shows a room that no longer exists.
 
 import { assignmentTimeline } from "./assignments.js";
-import { crashNotice } from "./crash.js";
+import { backendGoneNotice, crashNotice, failureNotice } from "./crash.js";
 import { h, isolatedText } from "./dom.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
 import { loadEvents, missingEvents, orError } from "./records.js";
@@ -60,6 +60,8 @@ export function view(parameters, { why, list }) {
         alarm && [" · ", alarm.time ? ["Next alarm: ", timestamp(alarm.time)] : "It may have an alarm in its store"],
         !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
         " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
+      status === "free" && backendGoneNotice(app, backendName),
+      failureNotice(app, why.assignments),
       why.room.crash && crashNotice(why.room.crash),
       exists && table(why.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),
       omissions(why.sessions.length, { ...why, total: why.totalSessions }, `trunkline sessions ${room}`)),

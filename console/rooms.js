@@ -1,5 +1,6 @@
 // The list of rooms.
 
+import { roomProblem } from "./crash.js";
 import { h } from "./dom.js";
 import { state } from "./state.js";
 import { appName, backendLink, field, form, formatNumber, omissions, roomHref, sortRooms, table } from "./widgets.js";
@@ -11,6 +12,7 @@ export function view() {
     App: state.viewer.apps.length > 1 && ((room) => appName(room.appId)),
     Players: (room) => formatNumber(room.sessions),
     Backend: (room) => backendLink(room.appId, room.backendName) || "none",
+    Problem: rooms.some(roomProblem) && ((room) => roomProblem(room) && h("span.dot.bad", roomProblem(room))),
     "Owner node": (room) => room.nodeId && `${room.nodeId} (${room.region})`,
   };
   const openRoom = ({ room }) => location.assign(roomHref({ room, appId: state.app }));

@@ -262,6 +262,10 @@ func (p *fakePlacer) Transfer(_ context.Context, app wire.AppID, id wire.RoomID,
 	return p.resultError(p.apply(&placement.Transfer{App: app, Room: id, Expect: epoch, To: to, Gen: gen}))
 }
 
+func (p *fakePlacer) ReportFailure(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, handler wire.Handler) error {
+	return p.resultError(p.apply(&placement.ReportFailure{App: app, Room: id, Epoch: epoch, Handler: handler}))
+}
+
 func (p *fakePlacer) Untaint(_ context.Context, app wire.AppID, id wire.RoomID, name string) error {
 	return p.resultError(p.apply(&placement.Untaint{App: app, Room: id, BackendName: name}))
 }

@@ -61,6 +61,7 @@ const (
 	KindAdoptStore     Kind = 26
 	KindReserveVersion Kind = 41
 	KindCancelReminder Kind = 114
+	KindReportFailure  Kind = 42
 
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65

@@ -15,6 +15,7 @@ const (
 	BackendAdded                         // Backend has registered for the first time
 	BackendMoved                         // Backend has registered again, at another owner node
 	BackendDraining                      // Backend has begun to drain
+	HandlerFailed                        // Handler of Room has failed in Epoch
 )
 
 // Event describes one effect of a command. Unlike a Change, it carries the state that the command is about to replace.
@@ -25,6 +26,7 @@ type Event struct {
 	Room    wire.RoomID
 	Epoch   wire.Epoch
 	Pending bool // the room was created, but its backend has not accepted it
+	Handler wire.Handler
 	Backend Backend
 	Node    string // name of the backend's owner node, or empty if that node's lease has ended earlier
 }

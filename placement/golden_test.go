@@ -69,6 +69,7 @@ func sampleCommands() []Command {
 		&AdoptStore{App: app, Backend: 6},
 		&ReserveVersion{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10), Until: 1_700_000_000_000},
 		&CancelReminder{App: app, Room: 8},
+		&ReportFailure{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10), Handler: wire.HandlerMessage},
 		&PutRecord{Name: "certificates/edge.key", Expect: 22, Data: []byte{23}},
 		&DeleteRecords{Name: "certificates"},
 		&TakeLock{Name: "issue", Lease: 3},

@@ -92,7 +92,8 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 			&TakeLock{name, lease}, &DropLock{name, lease}, &PutBan{Ban{App: app, User: name, Expires: int64(r.IntN(9))}},
 			&RemoveBan{app, name}, &ExpireBans{int64(r.IntN(9))}, &SetAppOptions{set}, &SetAppHTTP{SetAppOptions{set}}, &FillKey{app, Secret{app, [32]byte{2}}},
 			&SetProfile{uint8(r.IntN(2))}, &FinishProfile{}, &PutRoute{Route{Host: name, App: app, Rules: []string{node}}}, &DeleteRoute{app, name},
-			&FillStore{b.ID, store}, &AdoptStore{app, b.ID}, &ReserveVersion{app, room, row.Epoch, 9}, &CancelReminder{app, room})
+			&FillStore{b.ID, store}, &AdoptStore{app, b.ID}, &ReserveVersion{app, room, row.Epoch, 9}, &CancelReminder{app, room},
+			&ReportFailure{app, room, row.Epoch, wire.HandlerMessage})
 	}
 	return pick(&DeleteApp{app, version}, &BindNode{node, [32]byte{1}}, &Revoke{node, 3}, &Exclude{node}, unbind, unbind,
 		&Recover{index + 1, [16]byte{1, byte(index)}, 3})

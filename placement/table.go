@@ -273,6 +273,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindRelease:           func() Command { return new(Release) },
 	KindRegisterAttempt:   func() Command { return new(RegisterAttempt) },
 	KindReleaseAttached:   func() Command { return new(ReleaseAttached) },
+	KindReportFailure:     func() Command { return new(ReportFailure) },
 	KindUntaint:           func() Command { return new(Untaint) },
 	KindClaim:             func() Command { return new(Claim) },
 	KindSetApp:            func() Command { return new(SetApp) },

@@ -297,7 +297,7 @@ func (a *roomAlarm) run() {
 	st.abandon()
 	st.amend().Alarm = nextTry(alarm, 1)
 	a.logFailure(alarm, 1, err)
-	r.releaseAfterPanic()
+	r.releaseAfterPanic(wire.HandlerAlarm)
 }
 
 // callHandler returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.

@@ -45,7 +45,7 @@ func (r *Room) handleMove(att *attachment) {
 		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
 		r.withUplink(att, tunnel.Uplink.SaveFailed)
 		if r.stored.isAbandoned() { // the room could never commit again
-			r.releaseAfterPanic()
+			r.releaseOrEvict()
 		}
 		return
 	}

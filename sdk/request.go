@@ -111,7 +111,7 @@ func (q *request) run() {
 		if r.stored != nil {
 			q.respond()
 			r.stored.skipDelay = true // no one repeats the request
-			r.releaseAfterPanic()
+			r.releaseAfterPanic(wire.HandlerRequest)
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -259,12 +260,13 @@ func (c *committer) handleFailure(err error) {
 		c.invalidSaves++
 	}
 	if c.invalidSaves >= maxInvalidSaves { // the room is about to pause, and no handler could then repair its content
+		r.trace.reportFailure(wire.HandlerSave)
 		st.abandon()
 	}
 	switch {
 	case st.abandoned:
 		st.log.Warn("cannot save a room, releasing it", "room", r.id, "err", err)
-		r.releaseAfterPanic()
+		r.releaseOrEvict()
 		return
 	case rejected && r.b.store.Health() == Healthy:
 		c.rejections++

@@ -279,6 +279,9 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		}
 		return nil
 	})
+	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended && mayPass(err) { // any other error rejects the room
+		r.trace.reportFailure(handler)
+	}
 	if err != nil || loading && r.stored.content() != nil && !r.deleting.Load() {
 		return err
 	}
@@ -336,7 +339,7 @@ func (r *Room) handleDo(f func()) error {
 	r.stored.beginDo()
 	err := r.guard().call("Do", nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
-		r.releaseAfterPanic()
+		r.releaseAfterPanic(wire.HandlerDo)
 		return ErrGone
 	}
 	return err
@@ -384,6 +387,9 @@ func (r *Room) callGone() {
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
 	err = r.guard().callWithoutRecovery(handlerSave, func() (err error) { content, err = r.b.handlers.Save(r); return err })
+	if errors.Is(err, errPanic) && r.stored != nil { // without a store, the room stays
+		r.trace.reportFailure(wire.HandlerSave)
+	}
 	return content, err
 }
 

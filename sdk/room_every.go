@@ -48,7 +48,7 @@ func (t *ticker) tick() {
 	elapsed := now.Sub(t.last)
 	t.last = now
 	r.commits.ticked(now.Sub(t.due))
-	r.guard().callTimer(handlerEvery, func() { t.f(elapsed) })
+	r.guard().callTimer(handlerEvery, wire.HandlerEvery, func() { t.f(elapsed) })
 	if t.ctx.Err() == nil {
 		now = lease.Now()
 		wait := t.interval - now.Sub(t.due)%t.interval

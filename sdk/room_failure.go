@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // minRoomAge limits how often a room whose ticks fail is reloaded.
@@ -103,11 +104,11 @@ func (g handlerGuard) callWithoutRecovery(name string, handler func() error) (er
 
 // callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
 // client's doing, so the room stays until it has reached minRoomAge.
-func (g handlerGuard) callTimer(name string, f func()) {
+func (g handlerGuard) callTimer(name string, reported wire.Handler, f func()) {
 	r := g.room
 	if err := g.call(name, nil, func() error { f(); return nil }); errors.Is(err, errPanic) {
 		sleep.For(r.ctx, minRoomAge-time.Since(r.acceptedAt))
-		r.releaseAfterPanic()
+		r.releaseAfterPanic(reported)
 	}
 }
 
@@ -128,8 +129,14 @@ func (g handlerGuard) callError(f Failure) Recovery {
 	return recovery
 }
 
-// releaseAfterPanic releases the room, because its state may be inconsistent.
-func (r *Room) releaseAfterPanic() {
+// releaseAfterPanic tells the node which handler has failed, and releases the room, because its state may be inconsistent.
+func (r *Room) releaseAfterPanic(handler wire.Handler) {
+	r.trace.reportFailure(handler)
+	r.releaseOrEvict()
+}
+
+// releaseOrEvict gives up the room, even while the tunnel is down.
+func (r *Room) releaseOrEvict() {
 	if r.Release() != nil && !r.inPhase(phaseSaving) {
 		r.b.removeRoom(r)
 		r.evict()

@@ -75,7 +75,7 @@ func (j *rejoins) finish() {
 	r.trace.begin(wire.HandlerDo, clientKey{}, 0)
 	if r.inPhase(phaseActive) {
 		j.done, j.missing = true, nil
-		r.guard().callTimer("Rejoined", func() { r.b.handlers.Rejoined(r) })
+		r.guard().callTimer("Rejoined", wire.HandlerRejoined, func() { r.b.handlers.Rejoined(r) })
 	}
 }
 

@@ -199,7 +199,7 @@ func (st *storedRoom) tryCheckpoint() *store.State {
 		return new(st.latest.state)
 	}
 	if st.abandoned {
-		st.room.releaseAfterPanic()
+		st.room.releaseOrEvict()
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (st *storedRoom) isUnchangedSince(before *store.State) bool {
 	}
 	content, err := r.callSave()
 	if st.abandoned {
-		r.releaseAfterPanic()
+		r.releaseOrEvict()
 	}
 	return err == nil && r.alarm.get() == before.Alarm && bytes.Equal(content, before.Content)
 }

@@ -102,7 +102,7 @@ func (s *Session) reject(err error) {
 	switch {
 	case errors.Is(err, errPanic):
 		_ = s.Close(wire.CodeInternal, "") // keep this client from triggering the same panic on the next backend
-		s.room.releaseAfterPanic()
+		s.room.releaseAfterPanic(wire.HandlerJoin)
 	case errors.Is(err, errContinued):
 		_ = s.Close(wire.CodeInternal, "")
 	default:
@@ -158,7 +158,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 	if failed {
 		r.sendAcks()
-		r.releaseAfterPanic()
+		r.releaseAfterPanic(wire.HandlerMessage)
 	}
 }
 

@@ -26,13 +26,13 @@ func (s *Session) setConnected(connected bool) bool {
 // disconnect and reconnect run on the room's worker, for a session that has joined.
 func (s *Session) disconnect() {
 	if s.setConnected(false) {
-		s.call("Disconnect", wire.HandlerLeave, s.room.b.handlers.Disconnect)
+		s.call("Disconnect", wire.HandlerLeave, wire.HandlerDisconnect, s.room.b.handlers.Disconnect)
 	}
 }
 
 func (s *Session) reconnect() {
 	if s.setConnected(true) {
-		s.call("Reconnect", wire.HandlerJoin, s.room.b.handlers.Reconnect)
+		s.call("Reconnect", wire.HandlerJoin, wire.HandlerReconnect, s.room.b.handlers.Reconnect)
 	}
 }
 
@@ -53,11 +53,11 @@ func (s *Session) handleSilence(att *attachment, channel uint32, silent bool) {
 func (s *Session) callLeave() {
 	s.setConnected(false)
 	s.room.commits.left(s.client)
-	s.call("Leave", wire.HandlerLeave, s.room.b.handlers.Leave)
+	s.call("Leave", wire.HandlerLeave, wire.HandlerLeave, s.room.b.handlers.Leave)
 }
 
-// call runs an optional handler, which a trace reports as the given one.
-func (s *Session) call(name string, traced wire.Handler, handler func(*Room, *Session)) {
+// call runs an optional handler, which the node knows as traced while it runs, and as failed after a panic.
+func (s *Session) call(name string, traced, failed wire.Handler, handler func(*Room, *Session)) {
 	if handler == nil {
 		return
 	}
@@ -67,7 +67,7 @@ func (s *Session) call(name string, traced wire.Handler, handler func(*Room, *Se
 		return
 	}
 	if err := r.guard().call(name, s, func() error { handler(r, s); return nil }); errors.Is(err, errPanic) {
-		r.releaseAfterPanic()
+		r.releaseAfterPanic(failed)
 	}
 }
 

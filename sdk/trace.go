@@ -18,6 +18,7 @@ type roomTrace struct {
 	epoch      wire.Epoch
 	on         atomic.Bool
 	hasSkipped atomic.Bool
+	failed     atomic.Bool   // reportFailure has sent its frame
 	answer     chan struct{} // signaled when the node lets a handler start
 	told       *attachment   // the tunnel that knows of a call which has not ended; owned by the room's worker
 
@@ -125,6 +126,17 @@ func (t *roomTrace) end() {
 		t.told.tun.SendTrace(tunnel.Trace{Kind: wire.TraceEnd, Room: t.room.id, Epoch: t.epoch})
 		t.told.scheduleFlush()
 		t.told = nil
+	}
+}
+
+// reportFailure tells the node which handler's failure is about to end the room. Later failures follow from the first one.
+func (t *roomTrace) reportFailure(handler wire.Handler) {
+	r := t.room
+	r.mu.Lock()
+	att := r.uplinkAtt
+	r.mu.Unlock()
+	if att.tun.SupportsTraces() && !t.failed.Swap(true) {
+		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceFailed, Room: r.id, Epoch: r.epoch, Code: uint16(handler)})
 	}
 }
 

@@ -192,6 +192,9 @@
 // end of the tunnel. If TraceAlarmFailed names the stored alarm of a room that B is about to load, B counts its crashes as failed runs.
 // TraceSkip precedes the Open of a session. B treats its message as handled without calling the handler, and tells the sender.
 //
+// With or without a trace, B sends TraceFailed before the RoomRelease or RoomRefuse of a room that it gives up because a handler has
+// failed. The frame names only the Handler, because the error's text may hold game data.
+//
 // # Unreliable messages
 //
 // A message with the flag Unreliable is dropped if it would have to wait. It is never acknowledged, resent or fragmented.

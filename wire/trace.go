@@ -17,9 +17,10 @@ const (
 	TraceGoOn                             // like TraceGo, and the room stops asking
 	TraceAlarmFailed                      // the alarm with the time index has crashed code backends
 	TraceSkip                             // the client's message with the number index must reach no handler
+	TraceFailed                           // the room is about to be released or refused, because the handler code has failed
 )
 
-// Handler identifies a handler of a backend SDK. It is the code field of TraceStart and TraceAsk.
+// Handler identifies a handler of a backend SDK. It is the code field of TraceStart, TraceAsk and TraceFailed.
 type Handler uint16
 
 // The handlers that run a room's code. Later versions may add others.
@@ -34,9 +35,16 @@ const (
 	HandlerSave
 	HandlerDo
 	HandlerRelease
+	HandlerEvery // only TraceFailed uses this one and the following ones
+	HandlerDisconnect
+	HandlerReconnect
+	HandlerRejoined
 )
 
-var handlerNames = [...]string{"unknown", "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release"}
+var handlerNames = [...]string{
+	"unknown", "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release",
+	"every", "disconnect", "reconnect", "rejoined",
+}
 
 // String returns the handler's name in the JavaScript SDK.
 func (h Handler) String() string {

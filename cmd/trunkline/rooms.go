@@ -72,12 +72,23 @@ func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	}
 	list, err := client.Rooms(ctx, app, c.After, c.Limit)
 	return c.printResult(w, list, err, func(t io.Writer) {
-		writeRow(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH")
+		writeRow(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH", "PROBLEM")
 		for _, s := range list.Rooms {
-			writeRow(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
+			writeRow(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region),
+				s.Sessions, s.Epoch, roomProblem(s))
 		}
 		writeNextPage(t, list)
 	})
+}
+
+func roomProblem(room admin.Room) string {
+	switch {
+	case room.Crash != nil && room.Crash.Action == "quarantined":
+		return "quarantined"
+	case room.Status == "free":
+		return "backend-gone"
+	}
+	return "-"
 }
 
 func (c *roomListCommand) listResting(ctx context.Context, w *cli, client *admin.Client, app appID) error {

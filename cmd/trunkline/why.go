@@ -31,6 +31,12 @@ func (c *roomWhyCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 
 func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now time.Time) {
 	writeRow(t, describeLocation(name, e, now))
+	if e.Room.Status == "free" {
+		writeRow(t, "Its backend "+e.Room.BackendName+" is gone.")
+	}
+	if failure := describeLastFailure(e.Assignments); failure != "" {
+		writeRow(t, failure)
+	}
 	if version := e.Room.RequiredVersion; version != "" {
 		writeRow(t, fmt.Sprintf("It requires a backend with version %q.", version))
 	}
@@ -58,7 +64,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t)
 		writeRow(t, "FORMER BACKEND", "NODE", "FROM", "UNTIL", "PAUSE", "CAUSE")
 		for _, a := range former {
-			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), a.Cause.Sentence())
+			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), a.Cause.SentenceFor(a.FailedHandler))
 		}
 	}
 	if len(e.Sessions) > 0 {
@@ -89,6 +95,21 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 		text += " The backend has not accepted the room yet."
 	}
 	return text
+}
+
+// describeLastFailure returns "" if no handler has failed.
+func describeLastFailure(assignments []admin.Assignment) string {
+	for _, a := range slices.Backward(assignments) {
+		if a.FailedHandler == "" {
+			continue
+		}
+		when := ""
+		if !a.FailedAt.IsZero() {
+			when = " at " + formatTime(a.FailedAt)
+		}
+		return fmt.Sprintf("Its handler %q failed on backend %s%s. Only the backend has the error, so see its log.", a.FailedHandler, a.BackendName, when)
+	}
+	return ""
 }
 
 func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {

@@ -115,6 +115,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 		isolation: room.NewIsolator(), ended: make(chan struct{}),
 	}
 	t.tracer.init(t)
+	t.failures.init(t)
 	if refusal = o.register(ctx, app, reg, t); refusal == "" {
 		t.run(ctx, reg.Holds)
 	}

@@ -179,6 +179,7 @@ func (t *Tunnel) startRelease(r *room.Room, epoch wire.Epoch, rest *int64) {
 		release = t.prepareRest(r.ID, epoch, *rest)
 	}
 	t.owner.freezeWhile(r, nil, func(ctx context.Context) {
+		t.failures.await(ctx, r.ID)
 		if hasMembers {
 			t.reserveVersion(ctx, r.ID, epoch)
 		}

@@ -102,7 +102,11 @@ func (x *tracer) callIn(f tunnel.Trace) crashes.Call {
 
 // Traced implements tunnel.TraceReceiver.
 func (t *Tunnel) Traced(f tunnel.Trace) {
-	if t.tracer.sender != nil {
+	switch {
+	case t.tracer.sender == nil:
+	case f.Kind == wire.TraceFailed:
+		t.failures.propose(f)
+	default:
 		t.tracer.receive(f)
 	}
 }

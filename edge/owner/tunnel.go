@@ -36,6 +36,7 @@ type Tunnel struct {
 	debug       *debugWait // nil without Config.WaitForDebugger
 	superseded  atomic.Bool
 	tracer      tracer
+	failures    failureReports
 	isolation   *room.Isolator
 	ended       chan struct{} // closed when the reader has returned and the rooms are paused
 	holdsLeaves atomic.Bool   // see HoldLeaves

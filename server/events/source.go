@@ -36,6 +36,7 @@ var tableKinds = map[placement.EventKind]string{
 func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	e := Event{AppID: change.App, Scope: Local, Rooms: change.Backend.Rows, Draining: change.Backend.Draining, Event: admin.Event{
 		Time: time.Now(), Kind: tableKinds[change.Kind], Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause,
+		Reason: reasonOf(a),
 	}}
 	ofRoom := change.Kind == placement.Assigned || change.Kind == placement.Unassigned
 	if ofRoom {
@@ -49,6 +50,14 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 		e.Scope = Logged
 	}
 	s.Stream.Publish(e)
+}
+
+// reasonOf returns the value of Event.Reason for the end of an assignment.
+func reasonOf(a admin.Assignment) string {
+	if a.Cause == admin.CauseHandlerFailed {
+		return a.FailedHandler
+	}
+	return ""
 }
 
 // Attached reports that a backend has attached to this node.
@@ -82,9 +91,11 @@ func (s *Source) Held(h edge.Hold) {
 			case h.Epoch:
 			case 0:
 				e.Kind, e.Backend, e.Previous, e.Cause = admin.EventUnserved, "", before.BackendName, before.Cause
+				e.Reason = reasonOf(before)
 			default:
 				e.Kind, e.Epoch, e.Backend = admin.EventMoved, uint64(h.Next), after.BackendName
 				e.Previous, e.Cause = before.BackendName, cmp.Or(before.Cause, admin.CauseUnknown)
+				e.Reason = reasonOf(before)
 			}
 		}
 		s.Stream.Publish(e)

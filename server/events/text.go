@@ -14,7 +14,7 @@ import (
 // Describe returns the value of Event.Text.
 func Describe(e *admin.Event) string {
 	room, backend := cmp.Or(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
-	reason := capitalize(e.Reason)
+	reason, cause := capitalize(e.Reason), e.Cause.SentenceFor(e.Reason)
 	switch e.Kind {
 	case admin.EventJoined:
 		return fmt.Sprintf("Joined room %s at node %s over %s.", room, e.NodeID, e.Transport)
@@ -24,7 +24,7 @@ func Describe(e *admin.Event) string {
 		return fmt.Sprintf("Held, because backend %s stopped serving room %s. The client stayed connected.", backend, room)
 	case admin.EventMoved:
 		return fmt.Sprintf("Continued on backend %s after %s. The room had left %s, because %s.",
-			backend, formatWait(e), cmp.Or(e.Previous, "its backend"), e.Cause.Sentence())
+			backend, formatWait(e), cmp.Or(e.Previous, "its backend"), cause)
 	case admin.EventContinued:
 		return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
 	case admin.EventUnserved:
@@ -41,13 +41,13 @@ func Describe(e *admin.Event) string {
 		return fmt.Sprintf("Room %s was assigned to backend %s.", room, backend)
 	case admin.EventRoomUnassigned:
 		if since := time.Duration(e.WaitedMillis) * time.Millisecond; since >= time.Second {
-			return fmt.Sprintf("Room %s had lost backend %s %v earlier, because %s.", room, backend, since.Round(time.Second), e.Cause.Sentence())
+			return fmt.Sprintf("Room %s had lost backend %s %v earlier, because %s.", room, backend, since.Round(time.Second), cause)
 		}
-		return fmt.Sprintf("Room %s left backend %s, because %s.", room, backend, e.Cause.Sentence())
+		return fmt.Sprintf("Room %s left backend %s, because %s.", room, backend, cause)
 	case admin.EventBackendAttached:
 		return fmt.Sprintf("Backend %s attached to node %s.", backend, e.NodeID)
 	case admin.EventBackendEnded:
-		return fmt.Sprintf("Backend %s ended, because %s.", backend, e.Cause.Sentence())
+		return fmt.Sprintf("Backend %s ended, because %s.", backend, cause)
 	case admin.EventLimited:
 		return "The log omits the remaining events of this minute, because there were too many."
 	}

@@ -3,6 +3,7 @@ package history
 import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 var endCauses = map[placement.EndReason]admin.Cause{
@@ -38,4 +39,17 @@ func causeOf(e *placement.Event) admin.Cause {
 		return admin.CauseReleased
 	}
 	return admin.CauseUnknown
+}
+
+// blameHandler corrects the cause of a release that follows a handler's failure. known is the assignment before its end, or nil.
+func blameHandler(ended, known *admin.Assignment) {
+	if ended.Cause != admin.CauseReleased || known == nil {
+		return
+	}
+	switch known.FailedHandler {
+	case "":
+	case wire.HandlerCreate.String(), wire.HandlerLoad.String(): // these end in a refusal, so a later attempt has started the room
+	default:
+		ended.Cause, ended.FailedHandler = admin.CauseHandlerFailed, known.FailedHandler
+	}
 }

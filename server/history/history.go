@@ -102,8 +102,12 @@ func (h *History) observe(e placement.Event) {
 			h.releaseEnded(e.Backend.ID)
 		} else {
 			a.End, a.Cause = at, causeOf(&e)
+			blameHandler(&a, h.find(e.App, e.Room, e.Epoch))
 		}
 		h.record(&e, a)
+	case placement.HandlerFailed:
+		h.recordFailure(&e, at)
+		return
 	case placement.BackendEnded:
 		a.Cause = causeOf(&e)
 		if e.Backend.Rows > 0 {
@@ -143,6 +147,12 @@ func (h *History) releaseEnded(id wire.BackendID) {
 		if b.rooms--; b.rooms == 0 {
 			delete(h.ended, id)
 		}
+	}
+}
+
+func (h *History) recordFailure(e *placement.Event, at time.Time) {
+	if a := h.find(e.App, e.Room, e.Epoch); a != nil {
+		a.FailedHandler, a.FailedAt = e.Handler.String(), at
 	}
 }
 
@@ -221,12 +231,22 @@ func (p *app) dropRoom() int {
 func (h *History) RecordPause(appID wire.AppID, id wire.RoomID, epoch wire.Epoch, pause time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if p := h.apps[appID]; p != nil && p.rooms[id] != nil {
-		assignments := p.rooms[id].assignments
-		if i, found := findEpoch(assignments, uint64(epoch)); found {
-			assignments[i].PauseMillis = max(assignments[i].PauseMillis, float64(pause.Microseconds())/1000)
-		}
+	if a := h.find(appID, id, epoch); a != nil {
+		a.PauseMillis = max(a.PauseMillis, float64(pause.Microseconds())/1000)
 	}
+}
+
+// find returns a recorded assignment, or nil. The caller holds h.mu.
+func (h *History) find(appID wire.AppID, id wire.RoomID, epoch wire.Epoch) *admin.Assignment {
+	p := h.apps[appID]
+	if p == nil || p.rooms[id] == nil {
+		return nil
+	}
+	assignments := p.rooms[id].assignments
+	if i, found := findEpoch(assignments, uint64(epoch)); found {
+		return &assignments[i]
+	}
+	return nil
 }
 
 // Room returns this node's history of a room. It always includes the room's current row.

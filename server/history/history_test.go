@@ -208,3 +208,27 @@ func TestRestartedNodeAdmitsWhatItDoesNotKnow(t *testing.T) {
 		w.expect(restored.Room(appA, 7), "a@n1 unknown, b@n2 unknown, incomplete: restart")
 	})
 }
+
+func TestFailedHandlerExplainsOnlyItsOwnRelease(t *testing.T) {
+	withFixture(t, func(w *fixture) {
+		app := wire.AppID{1}
+		w.apply(&placement.RaiseLevel{Level: placement.FailuresLevel})
+		w.apply(&placement.SetApp{App: app, Secrets: []placement.Secret{{Hash: app}}})
+		backend := w.register(app, "a", w.n1)
+		for _, handler := range []wire.Handler{wire.HandlerMessage, 0, wire.HandlerLoad} {
+			epoch := w.create(app, 1, backend)
+			w.apply(&placement.Confirm{App: app, Room: 1, Epoch: epoch})
+			if handler != 0 {
+				w.apply(&placement.ReportFailure{App: app, Room: 1, Epoch: epoch, Handler: handler})
+			}
+			w.apply(&placement.Release{App: app, Room: 1, Epoch: epoch})
+		}
+		h := Merge([]admin.RoomHistory{w.Room(app, 1)})
+		w.expect(h, "a@n1 handler-failed, a@n1 released, a@n1 released")
+		for i, want := range []string{"message", "", "load"} {
+			if a := h.Assignments[i]; a.FailedHandler != want || a.FailedAt.IsZero() != (want == "") {
+				t.Errorf("got %+v, want the handler %q", a, want)
+			}
+		}
+	})
+}

@@ -42,6 +42,9 @@ func mergeAssignment(sorted []admin.Assignment, a admin.Assignment) []admin.Assi
 		known.Cause, known.NodeID = cmp.Or(a.Cause, known.Cause), cmp.Or(a.NodeID, known.NodeID)
 	}
 	known.Start, known.End = earliest(known.Start, a.Start), earliest(known.End, a.End)
+	if known.FailedAt.IsZero() && a.FailedHandler != "" {
+		known.FailedHandler, known.FailedAt = a.FailedHandler, a.FailedAt
+	}
 	known.PauseMillis = max(known.PauseMillis, a.PauseMillis)
 	return sorted
 }

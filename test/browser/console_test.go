@@ -40,6 +40,7 @@ func TestConsole(t *testing.T) {
 	t.Run("room and disconnects", func(t *testing.T) { testRoomAndDisconnects(t, browser, node) })
 	t.Run("names with a direction or dots", func(t *testing.T) { testAwkwardNames(t, browser, node) })
 	t.Run("alarm", func(t *testing.T) { testAlarmOfARoom(t, browser) })
+	t.Run("failed handler and gone backend", func(t *testing.T) { testFailedHandlerAndGoneBackend(t, browser) })
 	t.Run("eight tabs", func(t *testing.T) { testEightTabs(t, browser, node) })
 	t.Run("overview and dev actions", func(t *testing.T) { testOverviewWithBots(t, browser) })
 	t.Run("login and restart", func(t *testing.T) { testLoginAndRestart(t, browser) })
@@ -104,6 +105,26 @@ func testAlarmOfARoom(t *testing.T, browser *harness.Browser) {
 	tab.Click("td button", "Disconnect")
 	tab.WaitText("p.muted", "This room is resting")
 	tab.WaitUntil(showsAlarm)
+}
+
+func testFailedHandlerAndGoneBackend(t *testing.T, browser *harness.Browser) {
+	node, app := harness.NewLocalDev(t).Start(), harness.DevApp
+	backend := app.StartBackend(t, sdk.Handlers{Message: func(*sdk.Room, *sdk.Session, []byte) { panic("secret-move") }}, node.Tunnel)
+	client := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "duel", Token: app.IssueToken(t, node, "ann")})
+	client.SendText(t, "secret-move")
+
+	tab := browser.OpenWindow(t, consoleURL(node, "room?room=duel"))
+	tab.WaitText("p.bad", `The handler "message" of this room failed on backend`)
+	tab.WaitText("li", `: the handler "message" failed.`)
+	tab.WaitText("p.muted", "on backend")
+	tab.WaitUntil(`!/secret-move|released the room|is gone/.test(document.body.textContent)`)
+
+	backend.Stop()
+	tab.WaitText("p.bad", "is gone")
+	tab.Click("nav a", "Rooms")
+	tab.WaitText("[data-heading=Problem]", "backend gone")
+	checkFitsPhone(tab)
+	browser.OpenWindow(t, consoleURL(node, "")).WaitText(".room-tiles a", "backend gone")
 }
 
 // Chromium allows six connections per host, so the seventh tab loads only if hidden tabs close their streams.

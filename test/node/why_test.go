@@ -5,6 +5,7 @@ package node
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,6 +64,42 @@ func TestRoomsWhyExplainsAReleasedRoom(t *testing.T) {
 	if _, err := n.AdminAPI().ExplainRoom(t.Context(), admin.Filter{Room: "never", App: app.ID}); err == nil {
 		t.Error("the node explained a room that never existed")
 	}
+}
+
+func TestEveryNodeNamesAFailedHandlerAndAGoneBackend(t *testing.T) {
+	t.Parallel()
+	nodes, app := harness.NewCluster(t, 3, harness.NewDev, "--no-announce-nodes").Start(), harness.NewApp("why-failed")
+	owner, edge := nodes[1], nodes[2]
+	backend := app.StartBackend(t, sdk.Handlers{
+		Load: func(r *sdk.Room) error {
+			if r.Name() == "broken" {
+				panic("secret-move")
+			}
+			return nil
+		},
+		Message: func(*sdk.Room, *sdk.Session, []byte) { panic("secret-move") },
+	}, owner.Tunnel)
+	join := func(room string) *harness.Client {
+		return app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + edge.Client}, Room: room, Token: app.IssueToken(t, edge, "ann")})
+	}
+	join("lobby").SendText(t, "secret-move")
+	join("broken")
+	for _, n := range nodes {
+		expectOutput(t, n, `(?s)Its handler "message" failed on backend \S+ at \w+ .*CAUSE\n[^\n]* the handler "message" failed\n`, "rooms", "why", "lobby")
+		expectOutput(t, n, `Its handler "load" failed`, "rooms", "why", "broken")
+	}
+	expectOutput(t, nodes[0], `left backend \S+, because the handler "message" failed`, "events", "--kind", "room-unassigned")
+	expectOutput(t, nodes[0], `had left \S+, because the handler "message" failed`, "events", "--kind", "moved")
+	for _, path := range []string{"/v1/rooms/lobby/why", "/v1/rooms/broken/why", "/v1/events", "/v1/disconnects"} {
+		if status, body := owner.Do("GET", "http://"+owner.Admin+path, nil, ""); status != 200 || strings.Contains(body, "secret-move") {
+			t.Errorf("GET %s: %d %s", path, status, body)
+		}
+	}
+
+	id := createRooms(t, owner, app, 1)[0]
+	backend.Stop()
+	expectOutput(t, edge, `\nIts backend \S+ is gone\.\n`, "rooms", "why", id)
+	expectOutput(t, edge, `\n`+id+` .* backend-gone\n`, "rooms", "list")
 }
 
 func TestRoomsWhyShowsTheNextAlarm(t *testing.T) {

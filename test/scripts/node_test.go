@@ -2,6 +2,7 @@ package scripts
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -19,7 +20,7 @@ const (
 	roomID    wire.RoomID = 2
 	leaseTime             = 400 * time.Millisecond
 	features              = wire.FeatureRegion | wire.FeatureLease | wire.FeatureMoves | wire.FeatureResume | wire.FeatureSave |
-		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips
+		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips | wire.FeatureTrace
 )
 
 // channel is a client's connection or a request.
@@ -42,6 +43,7 @@ type fakeTunnel struct {
 	lastChannel uint32
 	noLease     bool
 	holdEpoch   wire.Epoch // of the last AlarmHold
+	failed      []string   // the handlers of all TraceFailed frames
 }
 
 func accept(t *testing.T, ln net.Listener) net.Conn {
@@ -85,6 +87,12 @@ func (n *fakeTunnel) update(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	change()
+}
+
+func (n *fakeTunnel) failedHandlers() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return cmp.Or(strings.Join(n.failed, " "), "nothing")
 }
 
 func (n *fakeTunnel) addChannel(c *channel) uint32 {
@@ -136,6 +144,10 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 		n.events.add("room", "cannot save")
 	case wire.Handled:
 		n.events.add("room", fmt.Sprintf("handled %s %d", f.User, f.Index))
+	case wire.Trace:
+		if wire.TraceKind(f.Size) == wire.TraceFailed {
+			n.failed = append(n.failed, wire.Handler(f.Code).String())
+		}
 	case wire.Alarm:
 		n.handleAlarm(f)
 	case wire.Accept, wire.Ack, wire.Lost, wire.Data, wire.Close, wire.Repeat, wire.Gap:

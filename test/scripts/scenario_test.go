@@ -131,6 +131,8 @@ func (s *scenario) run(text string) {
 		}
 	case "frame":
 		s.expectFrame(rest)
+	case "reported":
+		s.compare(s.tunnel.failedHandlers(), rest)
 	case "stored":
 		s.compare(s.store.describe(s.t), rest)
 	case "wait":

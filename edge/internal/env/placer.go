@@ -33,6 +33,8 @@ type Placer interface {
 	ReserveVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, until time.Time) error
 	// ReleaseAttached is like Release, but fails if the room's backend has reattached since generation gen.
 	ReleaseAttached(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen) error
+	// ReportFailure tells all nodes that a handler of the room has failed. It changes no row.
+	ReportFailure(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, handler wire.Handler) error
 	// HoldReminder makes the room's reminder due at once, if the row has the given epoch. It always commits.
 	HoldReminder(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	// Rest is like ReleaseAttached, and also sets the room's reminder to a time in Unix milliseconds. The time 0 removes it.

@@ -257,7 +257,10 @@ export class Committer {
     const { uplink, id: room, epoch, phase } = this.#room, { store } = this.#router;
     if (phase === "gone") return; // `saveLast` follows
     if (!store?.hasThrown(error)) this.#invalidSaves++;
-    if (this.#invalidSaves >= MAX_INVALID_SAVES) this.#stored.abandon(); // the room is about to pause, and no handler could then repair its content
+    if (this.#invalidSaves >= MAX_INVALID_SAVES) { // the room is about to pause, and no handler could then repair its content
+      this.#room.trace.reportFailure("save");
+      this.#stored.abandon();
+    }
     this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
     if (this.#stored.abandoned) return this.#room.release();
     this.#rejections = store?.hasThrown(error) && !store.health ? this.#rejections + 1 : 0;

@@ -70,9 +70,10 @@ export class Failures {
     return false;
   }
 
-  /** Logs an exception and releases the room, because its state may be inconsistent. @param {string} handler @param {unknown} error */
+  /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
   giveUp(handler, error) {
     this.#room.trace.end();
+    this.#room.trace.reportFailure(handler);
     this.log(handler, error);
     this.#room.stored?.abandon();
     this.#room.release();

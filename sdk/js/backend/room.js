@@ -207,6 +207,7 @@ export class RoomState {
           this.#refuse(new CloseError(1011, "the backend cannot use its store; try again"));
           return this.#router.log.error(`trunkline: cannot start the stored room ${this.api.id}:`, error);
         }
+        this.trace.reportFailure(handler); // the refusal may end the room's epoch
         this.#refuse(new CloseError(1011));
         return this.failures.giveUp(handler, error);
       }

@@ -7,9 +7,11 @@ import { watch } from "./watchdog.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
-const START = 1, ASK = 2, END = 3, ON = 4, ON_ASKING = 5, GO = 6, GO_ON = 7, ALARM_FAILED = 8, SKIP = 9;
+const START = 1, ASK = 2, END = 3, ON = 4, ON_ASKING = 5, GO = 6, GO_ON = 7, ALARM_FAILED = 8, SKIP = 9, FAILED = 10;
 /** The handlers in the order of their numbers, from 1. */
-const HANDLERS = /** @type {const} */ (["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release"]);
+const HANDLERS = /** @type {const} */ ([
+  "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined",
+]);
 
 /** Resolves when the last handler that was announced on a tunnel has started. @type {WeakMap<Tunnel, Promise<void>>} */
 const lastStarts = new WeakMap();
@@ -30,6 +32,7 @@ export class RoomTrace {
   /** The tunnel that knows of a call which has not ended. @type {Tunnel | undefined} */
   #told;
   #endWait = () => {};
+  #failed = false;
 
   /** @param {RoomState} room */
   constructor(room) {
@@ -77,6 +80,17 @@ export class RoomTrace {
   end() {
     this.#told?.send({ type: TRACE, size: END, room: this.#room.id, epoch: this.#room.epoch });
     this.#told = undefined;
+  }
+
+  /**
+   * Tells the node which handler's failure is about to end the room. Later failures follow from the first one.
+   * @param {typeof HANDLERS[number]} handler
+   */
+  reportFailure(handler) {
+    const { id: room, epoch, uplink: { tunnel } } = this.#room;
+    if (this.#failed || !(tunnel.features & FEATURE_TRACE)) return;
+    this.#failed = true;
+    tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: HANDLERS.indexOf(handler) + 1 });
   }
 
   /** Ends the wait for the node's answer. Call it when the room has lost its tunnel or has left. */

@@ -28,8 +28,8 @@ export declare class Failures {
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
      */
     report(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
-    /** Logs an exception and releases the room, because its state may be inconsistent. @param {string} handler @param {unknown} error */
-    giveUp(handler: string, error: unknown): void;
+    /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
+    giveUp(handler: Failure["handler"], error: unknown): void;
     /** @param {string} handler @param {unknown} error */
     log(handler: string, error: unknown): void;
 }

@@ -1,7 +1,7 @@
 import type { Frame } from "./codec.js";
 import type { RoomState } from "./room.js";
 /** The handlers in the order of their numbers, from 1. */
-declare const HANDLERS: readonly ["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release"];
+declare const HANDLERS: readonly ["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined"];
 /** Reports whether a frame can precede the frame that loads its room. @param {Required<Frame>} frame */
 export declare const precedesLoad: ({ size }: Required<Frame>) => boolean;
 /** The trace of one room. */
@@ -25,6 +25,11 @@ export declare class RoomTrace {
     }): Promise<void>;
     /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
     end(): void;
+    /**
+     * Tells the node which handler's failure is about to end the room. Later failures follow from the first one.
+     * @param {typeof HANDLERS[number]} handler
+     */
+    reportFailure(handler: typeof HANDLERS[number]): void;
     /** Ends the wait for the node's answer. Call it when the room has lost its tunnel or has left. */
     interrupt(): void;
     /** Ends a trace whose time has passed. Call it only when the room is idle, because a crash may wait behind a long backlog. */

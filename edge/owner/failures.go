@@ -1,0 +1,62 @@
+package owner
+
+import (
+	"context"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// failureReports commits the failures of handlers that one tunnel's backend reports. It is safe for concurrent use.
+type failureReports struct {
+	tunnel *Tunnel
+
+	mu       sync.Mutex
+	inFlight map[wire.RoomID]chan struct{} // each channel is closed when its proposal has ended
+}
+
+func (r *failureReports) init(t *Tunnel) {
+	r.tunnel = t
+	r.inFlight = map[wire.RoomID]chan struct{}{}
+}
+
+// propose handles wire.TraceFailed in the background. A room has one proposal at a time, so that a backend cannot cause one
+// commit for each frame.
+func (r *failureReports) propose(f tunnel.Trace) {
+	t := r.tunnel
+	if t.env.Table.Level() < placement.FailuresLevel || !t.isAssigned(f.Room, f.Epoch) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.inFlight[f.Room] != nil {
+		return
+	}
+	r.inFlight[f.Room] = make(chan struct{})
+	t.env.Go(func(ctx context.Context) {
+		defer r.finish(f.Room)
+		if err := t.env.Placer.ReportFailure(ctx, t.backend.App, f.Room, f.Epoch, wire.Handler(f.Code)); err != nil {
+			t.env.LogFailedProposal("report failure", t.backend.App, f.Room, err)
+		}
+	})
+}
+
+func (r *failureReports) finish(id wire.RoomID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.inFlight[id])
+	delete(r.inFlight, id)
+}
+
+// await blocks while a room's failure is being proposed. Call it before the room's release, so that every node knows its cause.
+func (r *failureReports) await(ctx context.Context, id wire.RoomID) {
+	r.mu.Lock()
+	ended := r.inFlight[id]
+	r.mu.Unlock()
+	if ended != nil {
+		chans.Wait(ctx, ended)
+	}
+}
