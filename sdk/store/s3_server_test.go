@@ -21,6 +21,8 @@ func TestRealS3Server(t *testing.T) {
 		import { s3Bucket } from "../js/backend/backend.js";
 		import { testBucket } from "../js/backend/testing.js";
 		await testBucket(%s, %[1]s);`, jsBucket))
-	store.InspectWithBothSDKs(t, bucket, jsBucket)
 	store.ShareRooms(t, bucket, jsBucket)
+
+	bucket.Prefix += "-inspected"
+	store.InspectWithBothSDKs(t, bucket, fmt.Sprintf("s3Bucket({ url: %q, prefix: %q })", bucket.URL, bucket.Prefix))
 }
