@@ -282,7 +282,7 @@ type resources struct {
 }
 
 // checkReleased allows for the links and pooled connections between nodes, which stay open after their first use. So do each node's
-// poller for parked clients, with its goroutine, and its pipe for yielding.
+// loop, with its goroutine and descriptors, and its pipe for yielding.
 func (now resources) checkReleased(before resources, nodes int) error {
 	pairs := nodes * (nodes - 1)
 	if now.serving > before.serving || now.goroutines > before.goroutines+30*pairs+nodes || now.files > before.files+15*pairs+3*nodes {

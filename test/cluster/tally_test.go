@@ -119,13 +119,17 @@ func (l *tallies) count(room *tallyRoom, version string) (err error) {
 	return err
 }
 
+// passingStatuses has 0 for no response, and 408 because a node that is paused or cut off cannot read a request in time.
+var passingStatuses = []int{
+	0, http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+}
+
 // postUntilAnswered retries after the failures that may pass.
 func (l *tallies) postUntilAnswered(room *tallyRoom, body, version string) (response string, err error) {
 	var status int
 	harness.Poll(2*harness.Timeout, func() bool {
 		status, response = l.post(room, body, version)
-		mayPass := status == 0 || status == http.StatusTooManyRequests || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
-		return !mayPass || l.t.Failed()
+		return !slices.Contains(passingStatuses, status) || l.t.Failed()
 	})
 	if status != http.StatusOK {
 		err = fmt.Errorf("%s: I8: request %q to room %s: status %d: %s", time.Now().Format("15:04:05.000"), body, room.id, status, response)
