@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 const (
 	maxInFlight   = 16 << 20        // Write blocks while more than this many bytes are in flight
+	writeOverhead = 128             // bytes that each write counts in addition, so that tiny ones are bounded too
 	lingerTimeout = 5 * time.Second // time allowed to deliver a closed connection's remaining data
 )
 
@@ -59,7 +61,7 @@ func (d Delayed) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		_ = nc.Close()
 		return nil, ctx.Err()
 	}
-	return newDelayedConn(nc, oneWay), nil
+	return delayWrites(nc, oneWay), nil
 }
 
 // Listen listens on addr. Writes on accepted connections are delayed.
@@ -90,7 +92,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newDelayedConn(nc, l.network.oneWayDelay(nc.RemoteAddr())), nil
+	return delayWrites(nc, l.network.oneWayDelay(nc.RemoteAddr())), nil
 }
 
 type packetConn struct {
@@ -109,6 +111,7 @@ func (p packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 type delayedConn struct {
 	net.Conn
 	link *Link
+	path func() Path
 
 	mu       sync.Mutex
 	changed  sync.Cond
@@ -116,13 +119,29 @@ type delayedConn struct {
 	err      error
 }
 
-func newDelayedConn(nc net.Conn, oneWay time.Duration) net.Conn {
+func delayWrites(nc net.Conn, oneWay time.Duration) net.Conn {
 	if oneWay <= 0 {
 		return nc
 	}
-	c := &delayedConn{Conn: nc, link: &Link{path: Path{Delay: oneWay}}}
+	return newDelayedConn(nc, func() Path { return Path{Delay: oneWay} })
+}
+
+func newDelayedConn(nc net.Conn, path func() Path) *delayedConn {
+	c := &delayedConn{Conn: nc, link: NewLink(rand.Uint64()), path: path}
 	c.changed.L = &c.mu
 	return c
+}
+
+// send calls deliver after the current path's delay, and after all earlier deliveries.
+func (c *delayedConn) send(deliver func()) {
+	c.link.SetPath(c.path())
+	c.link.sendReliably(deliver)
+}
+
+func (c *delayedConn) bytesInFlight() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.inFlight
 }
 
 func (c *delayedConn) Write(b []byte) (int, error) {
@@ -135,10 +154,11 @@ func (c *delayedConn) Write(b []byte) (int, error) {
 		return 0, c.err
 	}
 	b = bytes.Clone(b)
-	c.inFlight += len(b)
-	c.link.enqueue(func() {
+	size := len(b) + writeOverhead
+	c.inFlight += size
+	c.send(func() {
 		_, err := c.Conn.Write(b)
-		c.completeWrite(len(b), err)
+		c.completeWrite(size, err)
 	})
 	return len(b), nil
 }
@@ -155,9 +175,30 @@ func (c *delayedConn) completeWrite(n int, err error) {
 // Close interrupts reads immediately. It closes the socket after the data in flight has been delivered.
 func (c *delayedConn) Close() error {
 	c.completeWrite(0, net.ErrClosed)
-	defer c.link.enqueue(func() { _ = c.Conn.Close() })
-	_ = c.Conn.SetWriteDeadline(time.Now().Add(c.link.path.Delay + lingerTimeout))
-	return c.Conn.SetReadDeadline(time.Unix(1, 0))
+	c.interrupt()
+	c.send(func() { _ = c.Conn.Close() })
+	return nil
+}
+
+// interrupt ends reads, and limits the time in which the peer must take the data in flight.
+func (c *delayedConn) interrupt() {
+	p := c.path()
+	_ = c.Conn.SetWriteDeadline(time.Now().Add(p.Delay + p.Jitter + p.resendDelay() + lingerTimeout))
+	_ = c.Conn.SetReadDeadline(time.Unix(1, 0))
+}
+
+// CloseWrite ends the output after the data in flight has been delivered.
+func (c *delayedConn) CloseWrite() error {
+	c.send(func() { _ = closeWrite(c.Conn) })
+	return nil
+}
+
+// closeWrite half-closes nc, or closes it fully if it cannot do that.
+func closeWrite(nc net.Conn) error {
+	if half, ok := nc.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nc.Close()
 }
 
 // SetDeadline applies to reads only, because a write deadline would also discard data in flight.

@@ -1,10 +1,11 @@
 // Package netsim simulates network delay, packet loss and partitions. It does not model bandwidth or duplicate packets.
 //
 // A [Path] describes the delay and loss from one host to another, and a [Link] applies them to packets. [Delayed] wraps real
-// sockets in links for `trunkline dev --rtt`. In tests, test/faultnet applies the simulation to real processes, and
-// cluster/clustertest applies it to in-memory sockets.
+// sockets in links for `trunkline dev --rtt`, and [LastMile] those of clients for `trunkline dev --lag`. In tests, test/faultnet
+// applies the simulation to real processes, and cluster/clustertest applies it to in-memory sockets.
 //
-// A Link runs one goroutine while it has packets in flight. It does not need to be closed.
+// A Link runs one goroutine while it has packets in flight. It does not need to be closed. An active [Conn] runs two more,
+// which end after its Close.
 package netsim
 
 import (
@@ -31,6 +32,12 @@ func (p Path) ArrivalTime(random *rand.Rand) time.Time {
 
 // ShouldDrop reports whether to drop a packet. It returns true with probability p.Loss.
 func (p Path) ShouldDrop(random *rand.Rand) bool { return p.Loss > 0 && random.Float64() < p.Loss }
+
+// minResendDelay is the shortest retransmission timeout of TCP on Linux.
+const minResendDelay = 200 * time.Millisecond
+
+// resendDelay returns how much later a stream's data arrives if its packet is lost.
+func (p Path) resendDelay() time.Duration { return max(2*p.Delay, minResendDelay) }
 
 // maxQueue is the maximum number of packets in flight on a link. Send drops packets beyond this limit.
 const maxQueue = 4000
@@ -91,14 +98,25 @@ func (l *Link) Send(deliver func()) {
 	}
 	l.mu.Unlock()
 	if !drop {
-		l.enqueue(deliver)
+		l.enqueue(deliver, 0)
 	}
 }
 
-func (l *Link) enqueue(deliver func()) {
+// sendReliably is like Send, but a lost packet arrives late, and holds up those behind it. The caller must bound the queue.
+func (l *Link) sendReliably(deliver func()) {
+	var late time.Duration
+	l.mu.Lock()
+	if l.path.ShouldDrop(l.random) {
+		late = l.path.resendDelay()
+	}
+	l.mu.Unlock()
+	l.enqueue(deliver, late)
+}
+
+func (l *Link) enqueue(deliver func(), late time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queue = append(l.queue, packet{l.path.ArrivalTime(l.random), deliver})
+	l.queue = append(l.queue, packet{l.path.ArrivalTime(l.random).Add(late), deliver})
 	if len(l.queue) == 1 {
 		go l.drain()
 	}

@@ -1,0 +1,201 @@
+package netsim
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// LastMile is the network between a server and all its clients. The zero value is a perfect network. It is safe for concurrent use.
+type LastMile struct{ path atomic.Pointer[Path] }
+
+// SetPath sets the delay and loss of each direction, also for the open connections.
+func (m *LastMile) SetPath(p Path) { m.path.Store(&p) }
+
+// Path returns the delay and loss of each direction.
+func (m *LastMile) Path() Path {
+	if p := m.path.Load(); p != nil {
+		return *p
+	}
+	return Path{}
+}
+
+// Wrap returns the server's end of a connection whose client is behind the last mile.
+func (m *LastMile) Wrap(nc net.Conn) *Conn { return &Conn{Conn: nc, network: m} }
+
+// Conn delays both directions of a connection. Until the last mile has a fault, it is inactive: it runs no goroutine, and its
+// user may read and write the wrapped connection directly. Once it is active, it stays so, because data may be in flight.
+//
+// A nil Conn is never active, and has no delay or loss.
+type Conn struct {
+	net.Conn
+	network *LastMile
+	exempt  atomic.Bool
+	relay   atomic.Pointer[relay] // nil while the Conn is inactive
+
+	mu           sync.Mutex
+	closed       bool
+	receiving    bool // the relay reads the wrapped connection
+	readDeadline time.Time
+}
+
+// Rewrap returns a Conn for nc, which replaces the connection of an inactive Conn.
+func (c *Conn) Rewrap(nc net.Conn) *Conn {
+	if c == nil {
+		return nil
+	}
+	return c.network.Wrap(nc)
+}
+
+// Exempt ends the delay and loss for this connection.
+func (c *Conn) Exempt() {
+	if c != nil {
+		c.exempt.Store(true)
+	}
+}
+
+func (c *Conn) path() Path {
+	if c == nil || c.exempt.Load() {
+		return Path{}
+	}
+	return c.network.Path()
+}
+
+// RoundTrip returns the simulated round-trip time, without jitter.
+func (c *Conn) RoundTrip() time.Duration { return 2 * c.path().Delay }
+
+// LosesMessage decides whether an unreliable message is lost, for one that does not travel as a datagram.
+func (c *Conn) LosesMessage() bool { return c != nil && c.drawLoss() }
+
+func (c *Conn) drawLoss() bool { return rand.Float64() < c.path().Loss }
+
+// IsActive reports whether all further reads and writes must use c.
+func (c *Conn) IsActive() bool { return c != nil && c.activeRelay() != nil }
+
+// activeRelay activates c if the last mile has a fault. It returns nil if c is inactive.
+func (c *Conn) activeRelay() *relay {
+	if r := c.relay.Load(); r != nil || c.path() == (Path{}) {
+		return r
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.relay.Load() == nil && !c.closed {
+		c.relay.Store(startRelay(c.Conn, c.path))
+	}
+	return c.relay.Load()
+}
+
+// InFlight returns roughly how many written bytes have yet to reach the wrapped connection.
+func (c *Conn) InFlight() int {
+	if c == nil || c.relay.Load() == nil {
+		return 0
+	}
+	return c.relay.Load().toClient.bytesInFlight()
+}
+
+// startReceiving must be called by the reader, which would otherwise compete with the relay for the input.
+func (c *Conn) startReceiving(r *relay) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.receiving || c.closed {
+		return
+	}
+	c.receiving = true
+	_ = c.Conn.SetReadDeadline(time.Time{})
+	_ = r.input.SetReadDeadline(c.readDeadline)
+	go r.receive(c.Conn)
+}
+
+// AwaitArrival makes up for the delay of input that the reader has taken from the wrapped connection. Only the reader may call it,
+// before its first Read of an active Conn.
+func (c *Conn) AwaitArrival() {
+	r := c.activeRelay()
+	if r == nil {
+		return
+	}
+	arrived := make(chan struct{})
+	r.toServer.send(func() { close(arrived) })
+	c.startReceiving(r) // later input is on its way meanwhile
+	<-arrived
+}
+
+func (c *Conn) Read(b []byte) (int, error) {
+	if r := c.activeRelay(); r != nil {
+		c.startReceiving(r)
+		return r.input.Read(b)
+	}
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.AwaitArrival() // the last mile may have changed during the read
+	}
+	return n, err
+}
+
+func (c *Conn) Write(b []byte) (int, error) { return c.writer().Write(b) }
+
+// SetWriteDeadline limits the wait of Write for space. It does not affect the data in flight.
+func (c *Conn) SetWriteDeadline(t time.Time) error { return c.writer().SetWriteDeadline(t) }
+
+func (c *Conn) writer() net.Conn {
+	if r := c.activeRelay(); r != nil {
+		return r.output
+	}
+	return c.Conn
+}
+
+// SetReadDeadline sets the deadline of Read, and of direct reads while c is inactive.
+func (c *Conn) SetReadDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readDeadline = t
+	if c.receiving {
+		return c.relay.Load().input.SetReadDeadline(t)
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
+// SetDeadline sets the read and write deadlines.
+func (c *Conn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+// CloseWrite ends the output, behind the data in flight.
+func (c *Conn) CloseWrite() error {
+	r := c.activeRelay()
+	if r == nil {
+		return closeWrite(c.Conn)
+	}
+	r.halfClosed.Store(true)
+	return r.output.Close()
+}
+
+// Close interrupts reads and writes at once. It closes the wrapped connection after the data in flight has been delivered.
+func (c *Conn) Close() error {
+	c.mu.Lock()
+	r, wasClosed := c.relay.Load(), c.closed
+	c.closed = true
+	c.mu.Unlock()
+	switch {
+	case wasClosed:
+		return net.ErrClosed
+	case r == nil:
+		return c.Conn.Close()
+	}
+	r.close()
+	return nil
+}
+
+// DelayDatagrams returns a function that sends a copy of a datagram across the last mile, and never blocks. Those that are not
+// lost reach deliver in order, one at a time.
+func (c *Conn) DelayDatagrams(deliver func(datagram []byte)) (send func(datagram []byte)) {
+	link := NewLink(rand.Uint64())
+	return func(datagram []byte) {
+		datagram = bytes.Clone(datagram)
+		link.SetPath(c.path())
+		link.Send(func() { deliver(datagram) })
+	}
+}
