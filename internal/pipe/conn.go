@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
@@ -44,6 +45,7 @@ type Conn struct {
 	raw       syscall.RawConn // nil if the underlying connection has no file descriptor
 	writeFunc func(fd uintptr) bool
 	socket    *loop.Socket // the underlying connection after EnterLoop, or nil
+	simulated *netsim.Conn // nil without Simulate
 
 	// out and outErr are the argument and result of writeSocket. They are owned by the goroutine that set c.writing.
 	out    []byte
@@ -187,9 +189,10 @@ func (c *Conn) drain() {
 			return
 		}
 		out, stall := c.pending, time.Duration(c.stall)*time.Millisecond
+		simulated := c.simulated
 		c.pending = nil
 		c.mu.Unlock()
-		err := c.writeAll(out, stall)
+		err := c.writeAll(out, stall, simulated)
 		c.Charge(-chargedSize(out))
 		ReturnBuffer(out)
 		if err != nil {
@@ -200,23 +203,27 @@ func (c *Conn) drain() {
 }
 
 // writeAll writes all of p. It returns ErrSlow if the peer reads nothing for stall.
-func (c *Conn) writeAll(p []byte, stall time.Duration) error {
+func (c *Conn) writeAll(p []byte, stall time.Duration, simulated *netsim.Conn) error {
+	to, isSocket := c.Conn, c.raw != nil
+	if simulated.IsActive() {
+		to, isSocket = simulated, false
+	}
 	defer func() {
-		_ = c.Conn.SetWriteDeadline(time.Time{})
+		_ = to.SetWriteDeadline(time.Time{})
 		c.queued.Add(-int64(len(p))) // p is empty unless the write failed
 	}()
 	for len(p) > 0 {
-		if err := c.Conn.SetWriteDeadline(time.Now().Add(stall)); err != nil {
+		if err := to.SetWriteDeadline(time.Now().Add(stall)); err != nil {
 			return err
 		}
 		var n int
 		var err error
-		if c.raw != nil {
+		if isSocket {
 			var rest []byte
 			rest, err = c.tryWrite(p, true)
 			n = len(p) - len(rest)
 		} else {
-			n, err = c.Conn.Write(p)
+			n, err = to.Write(p)
 		}
 		p = p[n:]
 		c.queued.Add(-int64(n))
@@ -269,7 +276,7 @@ func (c *Conn) fail(cause error) error {
 	if c.err == nil {
 		c.err = cause
 	}
-	nc, linger, drained := c.Conn, c.linger, c.onDrained
+	nc, linger, drained := c.Stream(), c.linger, c.onDrained
 	c.linger = nil
 	c.queued.Add(-int64(len(c.pending)))
 	ReturnBuffer(c.pending)
@@ -311,7 +318,7 @@ func (c *Conn) CloseAfterFlush(linger time.Duration) {
 // is the number of undelivered bytes at the previous check, and idle is the time without progress.
 func (c *Conn) startLingerTimerLocked(linger time.Duration, lastUndelivered int, idle time.Duration) {
 	c.linger = time.AfterFunc(linger, func() {
-		left := c.Pending() + c.unackedBytes()
+		left := c.Undelivered()
 		if c.raw == nil {
 			left++ // delivery cannot be confirmed without a socket
 		}
@@ -331,7 +338,7 @@ func (c *Conn) startLingerTimerLocked(linger time.Duration, lastUndelivered int,
 
 // closeWrite half-closes the connection, or closes it fully if half-closing is unsupported.
 func (c *Conn) closeWrite() {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+	if half, ok := c.Stream().(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()
 		return
 	}

@@ -7,6 +7,7 @@
 //   - [Shared] is a message that many Writers send from a single copy.
 //   - [Budget] limits the buffer memory of many connections.
 //   - [Conn.TakeSlot] and [Yield] keep the work of many connections from delaying other goroutines.
+//   - [Conn.Simulate] adds the delay and loss of 'trunkline dev'.
 //
 // The package does not interpret the bytes and does not log. The code that runs for every message is in io.go.
 //

@@ -28,7 +28,7 @@ func (rd *Reader) Fill(n int) (_ []byte, failed error) {
 	for rd.w-rd.r < n {
 		rd.err = nil
 		var err error
-		if rd.base != nil {
+		if rd.base != nil && !rd.base.simulated.IsActive() {
 			err = rd.base.raw.Read(rd.readFunc)
 		} else {
 			err = rd.readBlocking()
@@ -88,6 +88,9 @@ func (rd *Reader) makeSpace() {
 
 // readPlain is the RawConn callback for a plain socket. It returns false to wait for input.
 func (rd *Reader) readPlain(fd uintptr) bool {
+	if rd.base.simulated.IsActive() {
+		return true // Fill reads again
+	}
 	rd.makeSpace()
 	n, err := rd.base.readSocket(int(fd), rd.buf[rd.w:])
 	rd.w += n
@@ -96,6 +99,9 @@ func (rd *Reader) readPlain(fd uintptr) bool {
 
 // readTLS is the RawConn callback for TLS. It decrypts records until the socket is empty or the buffer is full.
 func (rd *Reader) readTLS(fd uintptr) bool {
+	if rd.base.simulated.IsActive() {
+		return true // Fill reads again
+	}
 	rd.makeSpace()
 	rd.base.rawFD, rd.base.shortRead = int32(fd), false
 	got := 0
@@ -138,7 +144,7 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 		if c.ReleaseSlot() {
 			defer c.retakeSlot(&err)
 		}
-		return c.Conn.Read(p)
+		return c.Stream().Read(p)
 	}
 	if c.shortRead || len(p) == 0 {
 		return 0, ErrWouldBlock
@@ -365,7 +371,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 		c.mu.Unlock()
 		return 0, net.ErrClosed
 	}
-	if c.writing || c.raw == nil {
+	if c.writing || !c.usesSocket() {
 		return c.enqueueAndUnlock(p, len(p))
 	}
 	c.writing = true
@@ -380,7 +386,7 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 		return upper.Write(p)
 	}
 	c.mu.Lock()
-	exclusive := !c.writing && c.raw != nil
+	exclusive := !c.writing && c.usesSocket()
 	c.writing = c.writing || exclusive // makes Write collect the TLS records in c.pending
 	c.mu.Unlock()
 	n, err := upper.Write(p)

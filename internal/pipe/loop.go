@@ -12,7 +12,7 @@ func (c *Conn) EnterLoop(g *loop.Group) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	tc, isTCP := c.Conn.(*net.TCPConn)
-	if g == nil || !isTCP || c.writing || c.err != nil {
+	if g == nil || !isTCP || c.writing || c.err != nil || c.simulated.IsActive() {
 		return false
 	}
 	socket := g.Adopt(tc)
@@ -20,6 +20,7 @@ func (c *Conn) EnterLoop(g *loop.Group) bool {
 		return false
 	}
 	c.Conn, c.socket = socket, socket
+	c.simulated = c.simulated.Rewrap(socket)
 	c.raw, _ = socket.SyscallConn() // it cannot fail
 	return true
 }
@@ -44,7 +45,8 @@ func (c *Conn) FlushAfterTurn(f loop.Flusher, size int) {
 	}
 }
 
-// TryFill is like Fill, but returns ErrWouldBlock instead of waiting. It requires [Conn.InLoop].
+// TryFill is like Fill, but returns ErrWouldBlock instead of waiting. It requires [Conn.InLoop]. On an active simulated network,
+// it leaves the loop and waits.
 func (rd *Reader) TryFill(n int) ([]byte, error) {
 	rd.noWait = true
 	b, err := rd.Fill(n)

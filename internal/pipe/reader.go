@@ -69,9 +69,12 @@ func (rd *Reader) Append(p []byte) {
 // Truncate drops all but the first n unread bytes. The buffer stays valid.
 func (rd *Reader) Truncate(n int) { rd.w = rd.r + n }
 
-// readBlocking reads once from a connection without a file descriptor.
+// readBlocking reads once from a connection without a file descriptor, or from its simulated network.
 func (rd *Reader) readBlocking() error {
-	if c, ok := rd.c.(*Conn); ok && rd.buf == nil && c.peeked < 0 {
+	if rd.base != nil {
+		rd.base.LeaveLoop()
+	}
+	if c, ok := rd.c.(*Conn); ok && rd.buf == nil && c.peeked < 0 && !c.simulated.IsActive() {
 		if waiter, ok := c.Conn.(interface{ Await() error }); ok {
 			if err := waiter.Await(); err != nil {
 				return err

@@ -1,6 +1,7 @@
 package pipe
 
 import (
+	"cmp"
 	"syscall"
 	"time"
 )
@@ -22,6 +23,14 @@ type TCPInfo struct {
 
 // Stats returns the connection's totals. It supports TCP on Linux, and connections with a Stats method.
 func (c *Conn) Stats() Stats {
+	stats := c.transportStats()
+	if stats != (Stats{}) {
+		stats.RTT += c.simulated.RoundTrip()
+	}
+	return stats
+}
+
+func (c *Conn) transportStats() Stats {
 	switch inner := c.Conn.(type) {
 	case syscall.Conn:
 		info, _ := TCPInfoOf(inner)
@@ -33,7 +42,7 @@ func (c *Conn) Stats() Stats {
 }
 
 // RTT returns Stats.RTT, or 0 if it is unknown.
-func (c *Conn) RTT() time.Duration { return c.Stats().RTT }
+func (c *Conn) RTT() time.Duration { return cmp.Or(c.Stats().RTT, c.simulated.RoundTrip()) }
 
 // PeerHasLeft reports whether the connection has ended, even behind unread input. It supports only TCP on Linux.
 func (c *Conn) PeerHasLeft() bool {
@@ -45,5 +54,5 @@ func (c *Conn) PeerHasLeft() bool {
 	return ok && info.Closing
 }
 
-// Undelivered returns the number of written bytes that the peer has not acknowledged. Outside Linux, it equals Pending.
-func (c *Conn) Undelivered() int { return c.Pending() + c.unackedBytes() }
+// Undelivered returns the number of written bytes that the peer has not acknowledged. Outside Linux, it omits those in the kernel.
+func (c *Conn) Undelivered() int { return c.Pending() + c.simulated.InFlight() + c.unackedBytes() }
