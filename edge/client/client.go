@@ -15,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -252,6 +253,8 @@ type Deps struct {
 	Nodes *nodelist.Directory
 	// Tunnels, if set, lets backends open their tunnels on the HTTP port.
 	Tunnels Tunnels
+	// LastMile, if set, is a simulated network in front of all clients. It does not affect tunnels.
+	LastMile *netsim.LastMile
 	// Recorder observes the sessions.
 	Recorder Recorder
 	// OnRequest, if set, is called for each HTTP request to a room of a known app, when its response begins. statusClass is such as

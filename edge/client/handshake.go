@@ -172,6 +172,7 @@ func (hs *handshake) serveTCP(ctx context.Context) {
 	if !hs.resolveAddr(hs.srv.cfg.ProxyTCP) || !hs.admitAddr(hs.sourceAddr) || !hs.negotiateTLS(hs.srv.tcpTLS, ratelimit.Contains(hs.srv.cfg.PlainFrom, hs.peerAddr())) {
 		return
 	}
+	hs.enterLastMile()
 	b, err := hs.rd.Fill(len(wire.Magic))
 	if err != nil {
 		hs.countFailure("silent")

@@ -63,7 +63,11 @@ func (hs *handshake) hasNegotiatedHTTP2() bool {
 
 // serveUpgrade serves the WebSocket whose head is raw, at the start of the input.
 func (hs *handshake) serveUpgrade(ctx context.Context, h *http1.Request, raw []byte) {
-	switch site, forRoom := hs.srv.sites.Find(string(h.Host), string(h.Path), string(h.Query)); {
+	site, forRoom := hs.srv.sites.Find(string(h.Host), string(h.Path), string(h.Query))
+	if forRoom || !hs.srv.isTunnelPath(h.Path) {
+		hs.enterLastMileWithRequest()
+	}
+	switch {
 	case h.HasBody:
 		hs.countFailure("bad_request")
 		hs.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")

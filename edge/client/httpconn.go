@@ -60,6 +60,7 @@ const (
 
 // passTo transfers ownership of the connection, including the bytes already read, to an HTTP server.
 func (hs *handshake) passTo(ctx context.Context, server *httpServer) {
+	hs.enterLastMileWithRequest()
 	s := hs.srv
 	c := &httpConn{Conn: hs.nc, ctx: ctx, handshake: hs, buffered: bytes.Clone(hs.rd.Buffered()), drained: make(chan struct{}, 1)}
 	if tc, ok := hs.nc.(*tls.Conn); ok {
@@ -178,7 +179,7 @@ func (c *httpConn) discardInput() {
 	pc := c.handshake.pc
 	for {
 		_ = pc.SetReadDeadline(time.Now().Add(c.handshake.srv.cfg.Linger))
-		n, err := io.Copy(io.Discard, pc.Conn)
+		n, err := io.Copy(io.Discard, pc.Stream())
 		if !errors.Is(err, os.ErrDeadlineExceeded) || n == 0 && pc.Undelivered() == 0 {
 			return
 		}

@@ -311,7 +311,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 			n.c.rejectMessage(wire.CodeTooBig, int(n.c.maxMessage))
 			return false
 		}
-		if n.acceptUnreliableSeq(f.Seq) {
+		if !n.c.pc.Simulated().LosesMessage() && n.acceptUnreliableSeq(f.Seq) {
 			n.c.flushAfterTurn(n.c.session.QueueDatagram(f.Payload), len(f.Payload))
 		}
 		return true

@@ -37,13 +37,15 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 		if !hs.resolveAddr(false) || !hs.admitAddr(hs.sourceAddr) {
 			return
 		}
+		hs.enterLastMile()
 		hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
 		c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller size, because a WebTransport client holds its read buffer even while idle
 		c.app = info.App
 		n := newNative(c)
 		n.writeDatagram, n.flushDatagrams, c.transport = info.Send, info.Flush, n
+		fromClient := n.delayDatagrams()
 		if hs.join(ctx) {
-			receive = n.receiveDatagram
+			receive = fromClient
 		}
 	})
 	return receive

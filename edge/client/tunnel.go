@@ -54,6 +54,7 @@ func (hs *handshake) upgradeForTunnel(h *http1.Request, raw []byte) {
 }
 
 func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
+	hs.pc.Simulated().Exempt() // a proxy may have used the connection for a client's request
 	if _, ok := hs.switchProtocols(raw, wire.TunnelSubprotocol, ""); !ok {
 		return
 	}

@@ -37,6 +37,7 @@ func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
 	switch {
 	case c.closed.Load() != nil:
 	case unreliable && c.sendDatagram(payload):
+	case unreliable && c.pc.Simulated().LosesMessage():
 	case unreliable && len(b)+c.pc.Pending() > unreliableDropThreshold:
 		c.srv.counters.DroppedFull.Add(1)
 	default:
