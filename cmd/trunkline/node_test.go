@@ -13,7 +13,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -362,44 +361,6 @@ func TestListedAppLifecycle(t *testing.T) {
 	for _, secret := range []string{created.Secret, added.Secret, token} {
 		if log := a.err.String() + b.err.String(); strings.Contains(log, secret) {
 			t.Errorf("a secret is in the log:\n%s", log)
-		}
-	}
-}
-
-func TestSecondSignalStopsAtOnce(t *testing.T) {
-	t.Parallel()
-	a := startNode(t, "dev", "--drain", "10m", "--log-level", "info")
-	startEcho(t, a)
-	// The node disconnects clients gradually over five minutes, so some are still connected when the second signal arrives.
-	var clients sync.WaitGroup
-	t.Cleanup(clients.Wait)
-	for range 8 {
-		typing, typed := io.Pipe()
-		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
-		term.stdin = typing
-		clients.Go(func() { run(context.Background(), []string{"connect", "abc"}, &term.cli) })
-		t.Cleanup(func() {
-			term.signal <- syscall.SIGINT
-			_ = typed.Close()
-		})
-		term.err.await(t, "connected")
-	}
-	a.signal <- syscall.SIGTERM
-	a.err.await(t, "the node is stopping")
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
-	for a.status != nil {
-		select {
-		case status := <-a.status:
-			a.status = nil
-			if status != exitFailed || !strings.Contains(a.err.String(), "by a second signal") {
-				t.Errorf("status %d: %s", status, a.err.String())
-			}
-		case <-again.C:
-			select {
-			case a.signal <- syscall.SIGTERM:
-			default:
-			}
 		}
 	}
 }

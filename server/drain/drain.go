@@ -85,8 +85,11 @@ func (d *Drainer) ForShutdown(ctx context.Context) {
 	stop := owner.StopWithin(d.StopTime)
 	clientCtx, cancel := context.WithTimeout(ctx, d.StopTime)
 	defer cancel()
-	// Spread the reconnects over half of the time to avoid a burst at the other nodes.
-	_ = d.Clients.Redirect(clientCtx, math.MaxInt, d.StopTime/2, true) // fails only if the context ends
+	var spread time.Duration // without another node, the clients can only wait for this one's restart
+	if d.AnyNodeIsReady() {
+		spread = d.StopTime / 2 // avoids a burst of reconnects at the other nodes
+	}
+	_ = d.Clients.Redirect(clientCtx, math.MaxInt, spread, true) // fails only if the context ends
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	requests.Go(func() { _ = d.Clients.Drain(clientCtx, 0) }) // likewise
