@@ -82,7 +82,7 @@ export const field = (name, label, attributes) =>
 
 export function noBackendAdvice() {
   const nextStep = state.viewer.dev
-    ? ["Start one, for example with ", h("code", "node examples/chat/backend.mjs")]
+    ? ["Start yours, or create a game with ", h("code", "trunkline new my-game")]
     : "Start one with the app's secret.";
   return h("p.muted", "No backend is attached. ", nextStep);
 }

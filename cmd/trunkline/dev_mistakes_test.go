@@ -48,7 +48,8 @@ func TestDevWarnsOfAMissingBackendAndOfATokenOfAnEarlierRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	launchClient(t, "ws://"+earlier.ports.Client[0], token)
-	earlier.err.await(t, "the dev app has no backend; start a backend, such as 'node examples/chat/backend.mjs "+earlier.ports.Tunnel[0])
+	earlier.err.await(t, "the dev app has no backend; start your backend with the node address "+earlier.ports.Tunnel[0]+
+		", or create a game with 'trunkline new my-game'")
 	launchClient(t, "ws://"+later.ports.Client[0], token)
 	later.err.await(t, "token is from an earlier run")
 }

@@ -48,8 +48,8 @@ func (n *Node) warnOfMissingBackend(app wire.AppID) {
 	switch {
 	case app == bots.App || slices.ContainsFunc(n.cluster.Table().Backends(app), isLive):
 	case app == wire.AppIDOf(Secret):
-		n.cfg.Warnings.Warn("a client is waiting, but the dev app has no backend; start a backend, such as " +
-			"'node examples/chat/backend.mjs " + n.addr("tunnel") + "'")
+		n.cfg.Warnings.Warn("a client is waiting, but the dev app has no backend; start your backend with the node address " + n.addr("tunnel") +
+			", or create a game with 'trunkline new my-game'")
 	default:
 		n.cfg.Warnings.Warn("a client is waiting, but its app has no backend; start a backend, or use the app ID that 'trunkline dev' printed",
 			"app", app.String())
