@@ -17,7 +17,7 @@ type Viewer struct {
 	Apps       []ViewerApp `json:"apps"`
 	ClientURL  string      `json:"clientUrl"`  // the only other origin to which the console may connect
 	Dev        bool        `json:"dev"`        // whether 'trunkline dev' runs the node
-	DevActions bool        `json:"devActions"` // whether the viewer can use the endpoints under /v1/dev/
+	DevActions bool        `json:"devActions"` // whether the viewer can stop the backends of bots, and cut links
 }
 
 // ViewerApp is an app that a viewer can see. The dev app is named "dev".
@@ -51,6 +51,8 @@ type Live struct {
 	Links    []LiveLink  `json:"links"`    // empty in the stream of one app
 	Backends []Backend   `json:"backends"` // the first MaxLiveBackends
 	Rooms    []Room      `json:"rooms"`    // the MaxLiveRooms with the most sessions
+
+	Network *DevNetwork `json:"network,omitempty"` // only from 'trunkline dev'
 }
 
 // Maximum lengths of the lists in [Live].

@@ -13,6 +13,7 @@ import * as cluster from "./cluster.js";
 import * as disconnects from "./disconnects.js";
 import { h, render } from "./dom.js";
 import { logIn, loginForm, logOut } from "./login.js";
+import { networkReminder } from "./network.js";
 import * as overview from "./overview.js";
 import * as people from "./people.js";
 import * as play from "./playground.js";
@@ -116,6 +117,7 @@ function draw() {
     h("header.row",
       h("b", "Trunkline"),
       viewer && [h("nav", Object.entries(MENU).filter(canOpen).map(menuLink)), appSelector(viewer)],
+      networkReminder(live?.network),
       live && clusterHealth(),
       viewer?.loggedIn && h("button.compact", { onclick: logOut }, "Log out")),
     alert && h("div.alert.row.bad", { role: "alert" },

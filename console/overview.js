@@ -3,6 +3,7 @@
 import { lineChart, sparkline } from "./chart.js";
 import { h } from "./dom.js";
 import { worldMap } from "./map.js";
+import { networkControls } from "./network.js";
 import { request, runAction, state } from "./state.js";
 import { backendLink, count, formatNumber, formatRoundTrip, noBackendAdvice, omissions, roomHref, sortRooms, timestamp } from "./widgets.js";
 
@@ -12,6 +13,7 @@ export function view() {
   const { live, viewer } = state;
   return [
     figures(live.samples),
+    networkControls(live.network),
     h("section.two-thirds", h("h2", "Nodes and links"), worldMap(live), viewer.devActions && linkActions(live.links)),
     h("section.third", h("h2", "What happened"), eventList(live.events)),
     h("section.third", regionChart(live)),

@@ -32,7 +32,8 @@ type DevConfig struct {
 	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" case:"lower" group:"TLS"`
 	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
 
-	RouteFlags `group:"The dev app's route"`
+	NetworkFlags `group:"A bad network"`
+	RouteFlags   `group:"The dev app's route"`
 }
 
 // RouteFlags holds the settings that `trunkline dev` shares with `trunkline apps route set`.
@@ -74,7 +75,7 @@ func (c *DevConfig) Check() error {
 		return fmt.Errorf("invalid --bots %d: must be between 0 and %d", c.Bots, maxBots)
 	}
 	_, routeErr := c.devRoute()
-	return cmp.Or(c.Config.Check(), routeErr, c.checkNodes(), c.checkLoopback())
+	return cmp.Or(c.Config.Check(), routeErr, c.checkNetwork(), c.checkNodes(), c.checkLoopback())
 }
 
 // Dev runs one or more development nodes until a stop signal arrives or a node fails. The caller must validate c with
@@ -167,6 +168,7 @@ func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
 	banner := dev.Banner{Version: r.proc.Version, CAFile: r.caFile, DataDir: s.DataDir, TLS: s.TLS, DNSZone: s.DNSZone, InsecureUDP: s.InsecureUDP}
 	banner.Route = r.dev.Route
+	banner.Network = r.dev.Network.Get()
 	banner.HTTPSError = listenHTTPS(s, b, dev.HTTPSPort)
 	banner.Addrs = b.addresses()
 	local, _ := machineAddrs() // on error, the banner just has no address for other devices

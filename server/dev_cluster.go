@@ -93,7 +93,8 @@ func (c *DevConfig) newCluster(configs []Config) *dev.Cluster {
 		}
 	}
 	cluster := dev.NewCluster(members, c.Bots, len(c.RTT) > 0)
-	cluster.Route, _ = c.devRoute() // validated by Check
+	cluster.Route, _ = c.devRoute()         // validated by Check
+	_ = cluster.Network.Set(c.devNetwork()) // likewise
 	return cluster
 }
 

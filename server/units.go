@@ -86,6 +86,22 @@ func (s *Size) UnmarshalText(text []byte) error {
 	return nil
 }
 
+// Percent is a flag such as 2% or 0.5%. Any value but 0 needs its sign, because 0.02 could mean either 2% or 0.02%.
+type Percent float64
+
+func (p Percent) String() string { return strconv.FormatFloat(float64(p), 'f', -1, 64) + "%" }
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (p *Percent) UnmarshalText(text []byte) error {
+	digits, hasSign := strings.CutSuffix(string(text), "%")
+	n, err := strconv.ParseFloat(digits, 64)
+	if err != nil || math.IsNaN(n) || !hasSign && n != 0 {
+		return fmt.Errorf("invalid percentage %q: use a number with a percent sign, such as 2%% or 0.5%%", text)
+	}
+	*p = Percent(n)
+	return nil
+}
+
 // ConnLimit is a connection limit flag: a number, or "half" for half of the file descriptor limit.
 type ConnLimit int
 

@@ -39,6 +39,7 @@ func (*devCommand) Help() string {
 
   trunkline dev                            one node, with the console at http://localhost:7180
   trunkline dev --bots 20                  with simulated players
+  trunkline dev --lag 100ms --loss 2%      with a bad network for clients
   trunkline dev --nodes 5 --rtt us,eu,ap   five nodes in three simulated regions
   trunkline dev --room 'path:/{room}'      for an unchanged server; add --login server if it has its own login
   trunkline dev --allow-remote             reachable from phones in your network

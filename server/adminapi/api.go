@@ -65,6 +65,8 @@ type Dev struct {
 	Nodes int // in this process
 	// Mint signs a token of Node.DevApp with the app's key. Such a token outlasts a restart, unlike the keys of an in-memory node.
 	Mint func(auth.Identity) (string, error)
+	// Network is the simulated network in front of the clients.
+	Network DevNetwork
 	// StopBackend and CutLink simulate faults. They are nil without --bots.
 	StopBackend, CutLink admin.Endpoint
 }
@@ -171,5 +173,9 @@ func (a *API) nextLive(ctx context.Context, app string, after time.Time) (admin.
 	if _, err := parseHexID("app ID", app); app != "" && err != nil {
 		return admin.Live{}, err
 	}
-	return a.Live.Next(ctx, app, after)
+	next, err := a.Live.Next(ctx, app, after)
+	if dev := a.node.Dev; dev != nil {
+		next.Network = new(dev.Network.Get())
+	}
+	return next, err
 }

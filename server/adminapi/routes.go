@@ -98,6 +98,8 @@ func (a *API) routes() []route {
 		{"POST /v1/keys/{id}/use", operator, anytime, withKey(a.cluster.useKey)},
 		{"DELETE /v1/keys/{id}", operator, anytime, withKey(a.cluster.dropKey)},
 
+		{"GET /v1/dev/network", operator, anytime, a.node.Dev.getNetwork},
+		{"POST /v1/dev/network", operator, anytime, withBody(a.node.Dev.setNetwork)},
 		{"POST /v1/dev/backends/{id}/stop", operator, faults, stopBackend},
 		{"POST /v1/dev/links/{a}/{b}/cut", operator, faults, cutLink},
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -18,6 +19,7 @@ type Banner struct {
 	RemoteAddr string              // the client address for other devices, if the port is bound on all interfaces
 	HTTPSError string              // why HTTPSPort could not be bound
 	Route      *Route              // nil without --room
+	Network    admin.DevNetwork
 
 	Version, CAFile       string
 	DataDir, TLS, DNSZone string // the values of these flags
@@ -40,6 +42,10 @@ func (b Banner) text(members []Member, hasBots bool) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "Open %s\n\n", consoleURL(addrs["admin"][0]))
 	fmt.Fprintf(&out, "Trunkline %s is up: %s, %s.\n\n", b.Version, nodes, storage)
+	if n := b.Network; n != (admin.DevNetwork{}) {
+		fmt.Fprintf(&out, "Clients have a bad network: %v ms of lag, %v ms of jitter and %v%% loss. The console can change it.\n\n",
+			n.LagMillis, n.JitterMillis, n.LossPercent)
+	}
 	line := func(name, description string, addrs ...string) {
 		if len(addrs) > 0 {
 			fmt.Fprintf(&out, "  %-8s %-40s %s\n", name, strings.Join(addrs, " "), description)
@@ -97,6 +103,9 @@ Clients of the room "lobby" then connect to:
   (TOKEN is from 'trunkline token'. If your server has its own login, add --login server.)
 {{- end}}
 {{- else}}
+
+A new game, with its backend:
+  trunkline new my-game
 
 Backend (in a clone of Trunkline):
   node examples/chat/backend.mjs {{.Tunnel}}

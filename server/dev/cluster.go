@@ -35,7 +35,8 @@ type Member struct {
 
 // Cluster holds what the nodes of one process share.
 type Cluster struct {
-	Route *Route // nil without --room
+	Route   *Route // nil without --room
+	Network Network
 
 	members []Member
 	delayed bool

@@ -61,12 +61,13 @@ func (n *Node) ConfigureCluster(cfg *cluster.Config) {
 	}
 }
 
-// ConfigureAdmin adds the dev app's tokens and, with bots, the simulated faults. It must be called before the cluster runs.
+// ConfigureAdmin adds the dev app's tokens, the bad network and, with bots, the simulated faults. It must be called before the cluster runs.
 func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	n.cluster = parts.Cluster
 	parts.Dev = &adminapi.Dev{Nodes: len(n.members), Mint: func(id auth.Identity) (string, error) {
 		return sdk.IssueToken(Secret, sdk.UserToken{User: id.ID, Name: id.Name, Lifetime: n.cfg.TokenTTL})
 	}}
+	parts.Dev.Network = &n.Network
 	if n.bots != nil {
 		parts.Dev.StopBackend, parts.Dev.CutLink = n.stopBackend, n.cutLink
 	}
@@ -88,9 +89,11 @@ func (n *Node) ConfigureAPI(cfg *api.Config, deps *api.Deps) {
 	cfg.ExemptLoopback, deps.Tokens = true, warningTokens{deps.Tokens, n}
 }
 
-// ConfigureClients exempts this machine from the limits, helps a user who has chosen the wrong port, and adds the dev app's route.
+// ConfigureClients exempts this machine from the limits, helps a user who has chosen the wrong port, and adds the bad network
+// and the dev app's route.
 func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
 	cfg.ExemptLoopback, deps.OnWrongPort, deps.Handler = true, n.warnOfWrongPort, redirectBrowsers(deps.Handler, consoleURL(n.addr("admin")))
+	deps.LastMile = &n.Network.lastMile
 	if n.Route == nil {
 		return
 	}

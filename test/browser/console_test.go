@@ -32,11 +32,12 @@ func checkFitsPhone(tab *harness.Tab) {
 func TestConsole(t *testing.T) {
 	browser, node := harness.StartBrowser(t), harness.NewLocalDev(t).Start()
 	t.Run("no backend", func(t *testing.T) {
-		browser.OpenWindow(t, consoleURL(node, "play")).WaitText("main", "node examples/chat/backend.mjs")
+		browser.OpenWindow(t, consoleURL(node, "play")).WaitText("main", "trunkline new my-game")
 	})
 	(&fixture{t: t, nodes: harness.Cluster{node}}).startEchoBackend()
 	t.Run("playground", func(t *testing.T) { testPlayground(t, browser, node) })
 	t.Run("request", func(t *testing.T) { testPlaygroundRequest(t, browser, node) })
+	t.Run("bad network", func(t *testing.T) { testBadNetwork(t, browser) })
 	t.Run("room and disconnects", func(t *testing.T) { testRoomAndDisconnects(t, browser, node) })
 	t.Run("names with a direction or dots", func(t *testing.T) { testAwkwardNames(t, browser, node) })
 	t.Run("alarm", func(t *testing.T) { testAlarmOfARoom(t, browser) })

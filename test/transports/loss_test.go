@@ -41,7 +41,7 @@ func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 			ctx := harness.Context(t)
 			harness.Check(t, p.roundTrip(ctx, "hello"))
 			proxy.SetPath(netsim.Path{Loss: loss, Delay: oneWay})
-			unreliable, reliable, err := p.measureRoundTrips(ctx)
+			unreliable, reliable, err := p.measureRoundTrips(ctx, 300)
 			harness.Check(t, errors.Join(err, p.finish(ctx)))
 			lost, late, after := unreliable.countLostAndLate()
 			_, reliableLate, _ := reliable.countLostAndLate()
@@ -78,9 +78,8 @@ func (all roundTripTimes) countLostAndLate() (lost, late, after int) {
 	return lost, late, after
 }
 
-// measureRoundTrips sends unreliable and reliable messages in pairs, and returns their round-trip times.
-func (p *player) measureRoundTrips(ctx context.Context) (unreliable, reliable roundTripTimes, err error) {
-	const count = 300
+// measureRoundTrips sends count pairs of an unreliable and a reliable message, and returns their round-trip times.
+func (p *player) measureRoundTrips(ctx context.Context, count int) (unreliable, reliable roundTripTimes, err error) {
 	sent := make([]time.Time, count)
 	unreliable, reliable = make(roundTripTimes, count), make(roundTripTimes, count)
 	tick := time.NewTicker(10 * time.Millisecond)

@@ -1,0 +1,51 @@
+// The bad network that `trunkline dev` simulates for clients: a form that changes it, and a reminder for the header.
+
+import { h } from "./dom.js";
+import { request, runAction, state, update } from "./state.js";
+import { form } from "./widgets.js";
+
+/** @typedef {{ lagMillis: number, jitterMillis: number, lossPercent: number }} Network admin.DevNetwork */
+
+/** @param {Network} network */
+const isBad = (network) => Object.values(network).some((value) => value > 0);
+
+/** @param {Partial<Network>} wanted An omitted value becomes 0. */
+function change(wanted) {
+  return runAction(async () => {
+    const network = await request("POST", "dev/network", wanted);
+    update({ live: state.live && { ...state.live, network } });
+  });
+}
+
+/** @param {Record<keyof Network, string>} fields */
+function submit({ lagMillis, jitterMillis, lossPercent }) {
+  return change({ lagMillis: Number(lagMillis), jitterMillis: Number(jitterMillis), lossPercent: Number(lossPercent) });
+}
+
+/**
+ * Describes the form, which only an operator of `trunkline dev` gets.
+ * @param {Network | undefined} network
+ */
+export function networkControls(network) {
+  if (!network || state.viewer.role !== "operator") return false;
+  // The key replaces typed text when the node reports another value.
+  const input = (/** @type {keyof Network} */ name, /** @type {string} */ label) =>
+    h("label", label, " ", h("input", { name, type: "number", min: 0, step: "any", value: network[name], key: network[name] }));
+  return h("section", { id: "network" },
+    h("h2", "A bad network for all clients"),
+    form(submit,
+      input("lagMillis", "Lag per round trip (ms)"),
+      input("jitterMillis", "Jitter (ms)"),
+      input("lossPercent", "Loss (%)"),
+      h("button.primary", "Apply"),
+      h("button", { type: "button", disabled: !isBad(network), onclick: () => change({}) }, "Turn off")));
+}
+
+/**
+ * Describes a link to the form while the network is bad.
+ * @param {Network | undefined} network
+ */
+export function networkReminder(network) {
+  if (!network || !isBad(network)) return false;
+  return h("a", { href: "#overview" }, `Bad network: ${network.lagMillis} ms lag, ${network.jitterMillis} ms jitter, ${network.lossPercent}% loss`);
+}

@@ -1,0 +1,50 @@
+package dev
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
+)
+
+// MaxLag is the highest lag, and also the highest jitter.
+const MaxLag = 5 * time.Second
+
+// Network is the bad network in front of the clients of all nodes. The zero value is a perfect one. It is safe for concurrent use.
+type Network struct {
+	lastMile netsim.LastMile
+
+	mu       sync.Mutex
+	settings admin.DevNetwork
+}
+
+// Get returns the current settings.
+func (n *Network) Get() admin.DevNetwork {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.settings
+}
+
+// Set changes the network, also for the connected clients. It fails if a value is out of range.
+func (n *Network) Set(to admin.DevNetwork) error {
+	maxMillis := float64(MaxLag.Milliseconds())
+	switch {
+	case to.LagMillis < 0 || to.LagMillis > maxMillis:
+		return fmt.Errorf("invalid lagMillis %v: must be between 0 and %v", to.LagMillis, maxMillis)
+	case to.JitterMillis < 0 || to.JitterMillis > maxMillis:
+		return fmt.Errorf("invalid jitterMillis %v: must be between 0 and %v", to.JitterMillis, maxMillis)
+	case to.LossPercent < 0 || to.LossPercent > 100:
+		return fmt.Errorf("invalid lossPercent %v: must be between 0 and 100", to.LossPercent)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.settings = to
+	n.lastMile.SetPath(netsim.Path{Delay: oneWay(to.LagMillis), Jitter: oneWay(to.JitterMillis), Loss: to.LossPercent / 100})
+	return nil
+}
+
+func oneWay(roundTripMillis float64) time.Duration {
+	return time.Duration(roundTripMillis * float64(time.Millisecond) / 2)
+}
