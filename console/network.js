@@ -1,7 +1,7 @@
 // The bad network that `trunkline dev` simulates for clients: a form that changes it, and a reminder for the header.
 
 import { h } from "./dom.js";
-import { request, runAction, state, update } from "./state.js";
+import { request, runAction } from "./state.js";
 import { form } from "./widgets.js";
 
 /** @typedef {{ lagMillis: number, jitterMillis: number, lossPercent: number }} Network admin.DevNetwork */
@@ -9,13 +9,8 @@ import { form } from "./widgets.js";
 /** @param {Network} network */
 const isBad = (network) => Object.values(network).some((value) => value > 0);
 
-/** @param {Partial<Network>} wanted An omitted value becomes 0. */
-function change(wanted) {
-  return runAction(async () => {
-    const network = await request("POST", "dev/network", wanted);
-    update({ live: state.live && { ...state.live, network } });
-  });
-}
+/** @param {Partial<Network>} wanted An omitted value becomes 0. The live stream then reports the result. */
+const change = (wanted) => runAction(() => request("POST", "dev/network", wanted));
 
 /** @param {Record<keyof Network, string>} fields */
 function submit({ lagMillis, jitterMillis, lossPercent }) {
@@ -23,11 +18,11 @@ function submit({ lagMillis, jitterMillis, lossPercent }) {
 }
 
 /**
- * Describes the form, which only an operator of `trunkline dev` gets.
+ * Describes the form, if the node is one of `trunkline dev`.
  * @param {Network | undefined} network
  */
 export function networkControls(network) {
-  if (!network || state.viewer.role !== "operator") return false;
+  if (!network) return false;
   // The key replaces typed text when the node reports another value.
   const input = (/** @type {keyof Network} */ name, /** @type {string} */ label) =>
     h("label", label, " ", h("input", { name, type: "number", min: 0, step: "any", value: network[name], key: network[name] }));

@@ -13,7 +13,7 @@ export function view() {
   const { live, viewer } = state;
   return [
     figures(live.samples),
-    networkControls(live.network),
+    viewer.role === "operator" && networkControls(live.network),
     h("section.two-thirds", h("h2", "Nodes and links"), worldMap(live), viewer.devActions && linkActions(live.links)),
     h("section.third", h("h2", "What happened"), eventList(live.events)),
     h("section.third", regionChart(live)),
