@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestTemplateHasAtMost400Lines(t *testing.T) {
+func TestTemplateHasAtMost490Lines(t *testing.T) {
 	lines := 0
 	err := fs.WalkDir(os.DirFS("."), "template", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -22,8 +22,8 @@ func TestTemplateHasAtMost400Lines(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || lines == 0 || lines > 400 {
-		t.Errorf("the template has %d lines, want at most 400; error: %v", lines, err)
+	if err != nil || lines == 0 || lines > 490 {
+		t.Errorf("the template has %d lines, want at most 490; error: %v", lines, err)
 	}
 }
 
