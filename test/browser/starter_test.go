@@ -4,7 +4,9 @@ package browser
 
 import (
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,22 +31,21 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project.checkCloneWithoutProgram()
 	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev", "--", "--port", "0"), nil)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
-	ann, bob := openStarter(t, browser, url), openStarter(t, browser, url)
+	ann, bob := browser.OpenStarter(t, url), browser.OpenStarter(t, url)
 
 	// A phone can reach only the page's port, and must not read the node's data there.
+	ann.WaitText("nav", "Matches: 0")
 	ann.WaitUntil(`performance.getEntriesByType("resource").every(({ name }) => name.startsWith(location.origin))`)
 	harness.Check(t, os.WriteFile(filepath.Join(project.dir, ".trunkline", "rooms", "secret"), nil, 0o600))
 	ann.WaitUntil(`(() => { const r = new XMLHttpRequest(); r.open("GET", "/.trunkline/rooms/secret", false); r.send(); return r.status === 403 })()`)
 
-	first := pair(ann, bob)
-	ann.drop(0, 0)
-	bob.drop(1, 1)
-	ann.drop(2, 0)
-	bob.drop(3, 1)
-	ann.WaitUntil(`$$(".board i[class]").length === 4`)
-	ann.WaitUntil(`globalThis.beforeReload = true`)
-	ann.Call("Page.reload", harness.Params{}, nil)
-	ann.WaitUntil(`!globalThis.beforeReload`)
+	first := ann.Pair(bob)
+	ann.Drop(0, 0)
+	bob.Drop(1, 1)
+	ann.Drop(2, 0)
+	bob.Drop(3, 1)
+	ann.WaitDiscs(4)
+	ann.Reload()
 	ann.WaitText("h2", "Your turn") // she still has her seat, and her join has followed the commit of the last move
 	if !project.stores(first) {
 		t.Errorf("the store has no record of match %s", first)
@@ -52,39 +53,35 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 
 	// Bob leaves and Ann moves after the backend has handled its last event.
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGSTOP))
-	bob.leaveMatch()
-	ann.drop(4, 0)
+	bob.LeaveMatch()
+	ann.Drop(4, 0)
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGKILL))
 	ann.WaitUntil(`$$(".board .seat0").length === 3 && $$(".board .seat1").length === 2`)
 	ann.WaitText("main .seat1", "(away)")
 	bob.WaitText("nav .seat1", "(away)")
 	bob.Click("nav button", "Find me a match") // leads back to his seat
 	ann.WaitUntil(`!$(".away")`)
-	bob.drop(5, 1)
-	ann.drop(6, 0)
+	bob.Drop(5, 1)
+	ann.Drop(6, 0)
 	bob.WaitUntil(`$("h2").textContent === $("main .seat0").textContent + " wins"`)
 	bob.WaitText("nav", "Matches: 0")
 
 	// The next match loses its players and then its backend, so only its alarm can end it.
-	second := pair(ann, bob)
-	project.edit("server/game.ts", "TURN_MS = 30_000, RESULT_MS = 5000", "TURN_MS = 4000, RESULT_MS = 0")
-	bob.leaveMatch()
+	second := ann.Pair(bob)
+	project.edit("server/game.ts", "TURN_MS = 30_000, OVERTIME_MS = 20_000, RESULT_MS = 5000", "TURN_MS = 4000, OVERTIME_MS = 1000, RESULT_MS = 0")
+	bob.LeaveMatch()
 	bob.WaitText("nav .seat1", "(away)")
-	ann.drop(0, 3)
+	ann.Drop(0, 3)
 	ann.WaitUntil(`$(".board .seat0")`)
-	ann.leaveMatch()
+	ann.LeaveMatch()
 	ann.WaitUntil(`$$("nav .away").length === 2`)
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGKILL))
 	ann.WaitText("nav", "Matches: 0")
 	bob.WaitText("nav", "Matches: 0")
 	harness.WaitFor(t, "both matches to be deleted", func() bool { return !project.stores(first) && !project.stores(second) })
 
-	backend := project.backendPID()
-	project.dev.Signal(syscall.SIGINT)
-	harness.WaitFor(t, "Ctrl-C to stop the page, the node and the backend", func() bool {
-		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", backend))
-		return len(command) == 0 && !listens(strings.Split(url, "/")[2]) && !listens(project.ip+":8080")
-	})
+	project.interruptDev()
+	project.checkDebugger()
 }
 
 // starterProject is a folder that `trunkline new` has written.
@@ -134,6 +131,32 @@ func (p *starterProject) checkCloneWithoutProgram() {
 	}
 }
 
+// checkDebugger also restarts the backend, which must get the debugger's port again.
+func (p *starterProject) checkDebugger() {
+	cmd := p.command("npm", "run", "dev", "--", "--port", "0", "--inspect")
+	cmd.Env = append(cmd.Env, "NODE_OPTIONS=--inspect-port="+p.ip+":9229")
+	p.dev = harness.Start(p.t, "inspect", cmd, nil)
+	first := p.lastPrinted(`Debugger listening on (\S+)`)
+	p.edit("server/game.ts", "ROWS = 6", "ROWS = 5")
+	harness.WaitFor(p.t, "the next backend's debugger", func() bool { return p.lastPrinted(`Debugger listening on (\S+)`) != first })
+	response, err := http.Get("http://" + p.ip + ":9229/json")
+	harness.Check(p.t, err)
+	defer response.Body.Close()
+	if targets, err := io.ReadAll(response.Body); !strings.Contains(string(targets), "server/main.ts") {
+		p.t.Errorf("the debugger offers %s, want the backend; error: %v", targets, err)
+	}
+	p.interruptDev()
+}
+
+func (p *starterProject) interruptDev() {
+	backend, page := p.backendPID(), p.lastPrinted(`Play at http://([^/]+)`)
+	p.dev.Signal(syscall.SIGINT)
+	harness.WaitFor(p.t, "Ctrl-C to stop the page, the node and the backend", func() bool {
+		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", backend))
+		return len(command) == 0 && !listens(page) && !listens(p.ip+":8080")
+	})
+}
+
 // lastPrinted waits until `npm run dev` has printed the pattern, and returns the group of its last match.
 func (p *starterProject) lastPrinted(pattern string) string {
 	p.t.Helper()
@@ -170,36 +193,6 @@ func (p *starterProject) stores(room string) bool {
 		record, _ := os.ReadFile(path)
 		return strings.Contains(string(record), `"columns"`)
 	})
-}
-
-type starterWindow struct{ *harness.Tab }
-
-func openStarter(t *testing.T, browser *harness.Browser, url string) starterWindow {
-	tab := browser.OpenWindow(t, url)
-	tab.AllowFailedRequests, tab.AllowHints = true, true // Vite's client polls its stopped server
-	tab.WaitText("nav", "Matches: 0")
-	return starterWindow{tab}
-}
-
-// pair lets both players find a match, in which the first one begins. It returns the match's ID.
-func pair(first, second starterWindow) string {
-	first.Click("nav button", "Find me a match")
-	first.WaitText("h2", "Waiting for an opponent")
-	second.WaitText("nav a", "Join")
-	second.Click("nav button", "Find me a match")
-	first.WaitText("h2", "Your turn")
-	second.WaitText("nav a", "Watch")
-	return first.WaitUntil(`location.hash.slice(1)`)
-}
-
-// drop waits until the board has the given number of discs, and clicks a column.
-func (w starterWindow) drop(discs, column int) {
-	w.WaitUntil(fmt.Sprintf(`$$(".board i[class]").length === %d`, discs))
-	w.Click(fmt.Sprintf(".board button:nth-child(%d)", column+1), "")
-}
-
-func (w starterWindow) leaveMatch() {
-	w.WaitUntil(`location.hash = "", !$(".board")`)
 }
 
 func listens(address string) bool {

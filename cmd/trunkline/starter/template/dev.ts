@@ -1,13 +1,18 @@
-// Runs a Trunkline node, the backend and Vite. --port sets the page's port, and --host opens the page to your network.
+// Runs a Trunkline node, the backend and Vite. --port sets the page's port, --host opens the page to your network, and --inspect lets a
+// debugger attach to the backend.
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, watch } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { createServer } from "vite";
 
-const { host, port } = parseArgs({ options: { host: { type: "boolean" }, port: { type: "string", default: "5173" } } }).values;
-const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`, portsFile = `.trunkline/ports-${process.pid}.json`;
-const program = process.env.TRUNKLINE ?? (existsSync(copy) ? copy : "trunkline");
+const options = { host: { type: "boolean" }, port: { type: "string", default: "5173" }, inspect: { type: "boolean" } } as const;
+const { host, port, inspect } = parseArgs({ options }).values;
+
+const launcher = await import("@trunkline/cli" as string).catch(() => undefined); // a project from `trunkline new` has a copy instead
+const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`;
+const program = process.env.TRUNKLINE || launcher?.binaryPath() || (existsSync(copy) ? copy : "trunkline");
+const portsFile = `.trunkline/ports-${process.pid}.json`;
 const flags = ["--data-dir", ".trunkline/node", "--ports-file", portsFile, "--drain", "0s", "--log-level", "warn"];
 mkdirSync(".trunkline/rooms", { recursive: true });
 const node = spawn(program, ["dev", ...flags], { stdio: ["ignore", "ignore", "inherit"] }).on("exit", (code) => process.exit(code ?? 1));
@@ -28,13 +33,14 @@ const vite = await (await createServer({ clearScreen: false, server: { host, por
 console.log(`Play at ${vite.resolvedUrls?.local[0]} in two windows. Trunkline's console is at http://${ports.admin[0]}`);
 for (const address of vite.resolvedUrls?.network ?? []) console.log(`Other devices open ${address}`);
 
+const backendArgs = [...inspect ? ["--inspect"] : [], "--import", "tsx", "server/main.ts"];
 let onEdit = () => {};
 watch("server", { recursive: true }, () => onEdit());
 for (;;) {
   const started = Date.now(), edited = new Promise<void>((resolve) => onEdit = resolve).then(() => sleep(100));
-  const child = backend = spawn(process.execPath, ["--import", "tsx", "server/main.ts"], { stdio: "inherit" });
+  const child = backend = spawn(process.execPath, backendArgs, { stdio: "inherit" });
   console.log(`The backend is process ${child.pid}.`);
-  void edited.then(() => child.kill());
+  void edited.then(() => child.kill(inspect ? "SIGKILL" : "SIGTERM")); // at a breakpoint, the backend cannot handle SIGTERM
   const code = await new Promise((resolve) => child.on("exit", resolve));
   await (code && Date.now() - started < 3000 ? edited : Promise.race([edited, sleep(1000)])); // a backend that cannot start needs an edit
 }

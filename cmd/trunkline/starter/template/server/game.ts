@@ -1,19 +1,25 @@
 // The rules, and the types that the page shares.
-export const COLUMNS = 7, ROWS = 6, TURN_MS = 30_000, RESULT_MS = 5000;
+export const COLUMNS = 7, ROWS = 6, TURN_MS = 30_000, OVERTIME_MS = 20_000, RESULT_MS = 5000;
 
-/** A column lists the seats of its discs from the bottom. At `deadline`, the turn ends, or the finished match is deleted. */
-export type Game = { players: { user: string; name: string }[]; columns: number[][]; turn: number; deadline: number; result?: string };
-export type Player = Game["players"][number] & { online: boolean };
-export type View = Omit<Game, "players"> & { players: Player[]; seat: number; now: number };
-export type LobbyView = { matches: { id: string; players: Player[] }[]; found?: string };
+/** Raise it when the saved state or a message changes its shape. saved.ts then migrates the rooms, and open pages reload. */
+export const VERSION = 2;
 
-export const newGame = (): Game => ({ players: [], columns: Array.from({ length: COLUMNS }, () => []), turn: 0, deadline: 0 });
+/** A column lists the seats of its discs from the bottom. At `deadline`, the overtime begins, or the finished match is deleted. */
+export type Game = { players: User[]; columns: number[][]; moves: number; turn: number; deadline: number; result?: string };
+export type User = { user: string; name: string };
+export type Player = User & { online: boolean };
+export type View = Omit<Game, "players"> & { version: number; players: Player[]; seat: number; now: number; overtimeEnds: number };
+export type LobbyView = { version: number; matches: { id: string; players: Player[] }[]; found?: string };
+
+export const newGame = (): Game =>
+  ({ players: [], columns: Array.from({ length: COLUMNS }, () => []), moves: 0, turn: 0, deadline: Date.now() + TURN_MS });
 
 /** Drops a disc, unless the move is illegal. */
 export function play(game: Game, seat: number, x: number) {
   if (game.result || game.players.length < 2 || seat !== game.turn || !(game.columns[x]?.length < ROWS)) return;
   const y = game.columns[x].push(seat) - 1;
   const run = (dx: number, dy: number, n = 1): number => game.columns[x + n * dx]?.[y + n * dy] === seat ? run(dx, dy, n + 1) : n - 1;
+  game.moves++;
   game.turn = 1 - seat;
   game.deadline = Date.now() + TURN_MS;
   if ([[1, 0], [0, 1], [1, 1], [1, -1]].some(([dx, dy]) => run(dx, dy) + run(-dx, -dy) >= 3)) end(game, `${game.players[seat].name} wins`);

@@ -1,0 +1,59 @@
+package harness
+
+import (
+	"fmt"
+	"testing"
+)
+
+// StarterWindow is a player of the game that `trunkline new` writes.
+type StarterWindow struct{ *Tab }
+
+// OpenStarter loads the game's page in a new window.
+func (b *Browser) OpenStarter(t *testing.T, url string) StarterWindow {
+	tab := b.OpenWindow(t, url)
+	tab.AllowFailedRequests, tab.AllowHints = true, true // the clients of Vite and Trunkline poll a stopped server
+	return StarterWindow{tab}
+}
+
+// Pair lets two players of an empty lobby find a match, in which w begins. It returns the match's ID.
+func (w StarterWindow) Pair(second StarterWindow) string {
+	w.t.Helper()
+	w.WaitText("nav", "Matches: 0")
+	second.WaitText("nav", "Matches: 0")
+	w.Click("nav button", "Find me a match")
+	w.WaitText("h2", "Waiting for an opponent")
+	second.WaitText("nav a", "Join")
+	second.Click("nav button", "Find me a match")
+	w.WaitText("h2", "Your turn")
+	w.WaitText("main .seat0", "(you)")
+	second.WaitText("main .seat1", "(you)")
+	second.WaitText("nav a", "Your match")
+	return w.WaitUntil(`location.hash.slice(1)`)
+}
+
+// WaitDiscs waits until the board has the given number of discs.
+func (w StarterWindow) WaitDiscs(discs int) {
+	w.t.Helper()
+	w.WaitUntil(fmt.Sprintf(`$$(".board i[class]").length === %d`, discs))
+}
+
+// Drop waits until the board has the given number of discs, and clicks a column.
+func (w StarterWindow) Drop(discs, column int) {
+	w.t.Helper()
+	w.WaitDiscs(discs)
+	w.Click(fmt.Sprintf(".board button:nth-child(%d)", column+1), "")
+}
+
+// LeaveMatch returns to the lobby.
+func (w StarterWindow) LeaveMatch() {
+	w.t.Helper()
+	w.WaitUntil(`location.hash = "", !$(".board")`)
+}
+
+// Reload returns when the old page has gone.
+func (w StarterWindow) Reload() {
+	w.t.Helper()
+	w.WaitUntil(`globalThis.beforeReload = true`)
+	w.Call("Page.reload", Params{}, nil)
+	w.WaitUntil(`!globalThis.beforeReload`)
+}
