@@ -64,15 +64,22 @@ func freshClone(t *testing.T) []string {
 var codeBlock = regexp.MustCompile("(?s)```\\w*\n(.*?)```")
 
 // installPage returns the first code block of install.md that contains text.
-func installPage(t *testing.T, text string) string {
-	page, err := os.ReadFile("../../docs/operations/install.md")
+func installPage(t *testing.T, text string) string { return blockOf(t, "operations/install.md", text) }
+
+func readPage(t *testing.T, page string) string {
+	text, err := os.ReadFile("../../docs/" + page)
 	harness.Check(t, err)
-	for _, block := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+	return string(text)
+}
+
+// blockOf returns the first code block of a page in docs that contains text.
+func blockOf(t *testing.T, page, text string) string {
+	for _, block := range codeBlock.FindAllStringSubmatch(readPage(t, page), -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
 		}
 	}
-	t.Fatalf("install.md has no code block with %q", text)
+	t.Fatalf("%s has no code block with %q", page, text)
 	return ""
 }
 

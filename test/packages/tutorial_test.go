@@ -1,0 +1,191 @@
+//go:build e2e
+
+package packages
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+const tutorial = "build/tutorial.md"
+
+func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
+	t.Parallel()
+	checkServiceFile(t)
+	user := startReleaseRegistry(t).newUser(t)
+	user.run(strings.TrimSuffix(blockOf(t, tutorial, "npm create"), "npm run dev\n"))
+	game := user.in("my-game")
+	site := startSite(game)
+	first := site.build()
+	renameField(game) // before the match, whose clock would run during a slow build
+	second := site.build()
+
+	// Each player has a host of her own, because the windows of one origin are one user.
+	browser, hosts := harness.StartBrowser(t), []*staticHost{startHost(t, first), startHost(t, first)}
+	backend := site.startBackend(first)
+	ann, bob := browser.OpenStarter(t, hosts[0].url), browser.OpenStarter(t, hosts[1].url)
+	match := ann.Pair(bob)
+	checkFitsPhone(bob)
+	ann.Drop(0, 0)
+	bob.Drop(1, 1)
+
+	// This move never leaves the browser, so only the page can keep it through the reload.
+	ann.WaitDiscs(2)
+	ann.WaitUntil(`WebSocket.prototype.send = () => {}`)
+	ann.Drop(2, 0)
+	ann.Reload()
+	bob.Drop(3, 1)
+
+	// A spectator gets the new page before the new backend runs, and the players get it afterwards.
+	earlyHost := startHost(t, second)
+	eve := browser.OpenStarter(t, earlyHost.url+"#"+match)
+	earlyHost.checkWaitsWithoutReload(eve)
+	ann.WaitDiscs(4)
+	backend.Stop()
+	ann.Drop(4, 0)
+	site.startBackend(second)
+	eve.WaitDiscs(5)
+	hosts[0].checkWaitsWithoutReload(ann)
+	for _, host := range hosts {
+		host.release.Store(&second)
+	}
+	bob.Drop(5, 1)
+	ann.Drop(6, 0)
+	for _, window := range []harness.StarterWindow{ann, bob, eve} {
+		window.WaitDiscs(7)
+		window.WaitUntil(`$("h2").textContent === $("main .seat0").firstChild.textContent + " wins"`)
+	}
+}
+
+// checkServiceFile needs systemd, which the machines of CI need not have.
+func checkServiceFile(t *testing.T) {
+	if _, err := exec.LookPath("systemd-analyze"); err != nil {
+		t.Log("systemd-analyze is missing, so only the service's command and variables are tested")
+		return
+	}
+	path := filepath.Join(t.TempDir(), "my-game.service")
+	harness.Check(t, os.WriteFile(path, []byte(blockOf(t, tutorial, "[Service]")), 0o644))
+	if out, err := exec.Command("systemd-analyze", "verify", path).CombinedOutput(); err != nil || strings.Contains(string(out), "my-game") {
+		t.Errorf("systemd-analyze ended with %v, and printed:\n%s", err, out)
+	}
+}
+
+// group returns the group of the pattern's first match.
+func group(t *testing.T, pattern, text string) string {
+	t.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if found == nil {
+		t.Fatalf("found no %s in:\n%s", pattern, text)
+	}
+	return found[1]
+}
+
+// renameField makes the edits of the tutorial's last step.
+func renameField(game project) {
+	t := game.t
+	files := group(t, "Rename `columns` to `board` in (`.*`)\\. ", readPage(t, tutorial))
+	game.run(`sed -i 's/\bcolumns\b/board/g' ` + strings.NewReplacer("`", "", " and ", " ").Replace(files))
+	for _, file := range []string{"server/game.ts", "server/saved.ts"} {
+		_, diff, _ := strings.Cut(blockOf(t, tutorial, "--- "+file), "\n")
+		var before, after string
+		for line := range strings.Lines(diff) {
+			if line[0] != '+' {
+				before += line[1:]
+			}
+			if line[0] != '-' {
+				after += line[1:]
+			}
+		}
+		text := game.read(file)
+		if !strings.Contains(text, before) {
+			t.Fatalf("%s does not have the tutorial's lines:\n%s", file, before)
+		}
+		game.write(file, strings.Replace(text, before, after, 1))
+	}
+}
+
+func checkFitsPhone(window harness.StarterWindow) {
+	for _, size := range [][2]int{{667, 375}, {375, 667}} {
+		window.Call("Emulation.setDeviceMetricsOverride", harness.Params{"width": size[0], "height": size[1], "deviceScaleFactor": 2, "mobile": true}, nil)
+		window.WaitUntil(fmt.Sprintf(`innerWidth === %d && $$("main > *").map((element) => element.getBoundingClientRect())
+			.every(({ top, right, bottom }) => top >= 0 && right <= innerWidth && bottom <= innerHeight)`, size[0]))
+	}
+}
+
+// site is the tutorial's server, with a node from the project's own packages.
+type site struct {
+	game project
+	// settings replaces the tutorial's placeholders.
+	settings *strings.Replacer
+}
+
+func startSite(game project) *site {
+	t := game.t
+	ip := harness.NewIP()
+	node := game.start("node", "npx trunkline serve --data-dir ../node --tls off --client-addr :8080 --bind-addr "+ip+" --admin-addr "+ip+":7180")
+	awaitPrinted(t, node, `(the node is up)`)
+	app := game.run("npx trunkline apps create --admin " + ip + ":7180")
+	settings := strings.NewReplacer("https://edge.example.com", "http://"+ip+":8080", "/var/lib/my-game", t.TempDir(),
+		"APP-ID", group(t, `appId\s+(\S+)`, app), "=SECRET", "="+group(t, `appSecret\s+(\S+)`, app))
+	return &site{game, settings}
+}
+
+// build returns a folder outside the project, with `web` and `main.mjs`.
+func (s *site) build() (release string) {
+	release = s.game.t.TempDir()
+	s.game.run(s.settings.Replace(blockOf(s.game.t, tutorial, "npm run build")))
+	s.game.run(fmt.Sprintf("cp -r dist/web %[1]q; cp dist/server/main.js %[1]q/main.mjs", release))
+	return release
+}
+
+// startBackend runs the command of the service file, with its variables.
+func (s *site) startBackend(release string) *harness.Process {
+	t := s.game.t
+	service := blockOf(t, tutorial, "[Service]")
+	variables := append(strings.Fields(blockOf(t, tutorial, "APP_SECRET=")), group(t, `Environment=(.*)`, service))
+	server := s.game
+	server.env = append(strings.Fields(s.settings.Replace(strings.Join(variables, " "))), server.env...)
+	return server.start("backend", strings.Replace(group(t, `ExecStart=(.*)`, service), "/opt/my-game", release, 1))
+}
+
+// staticHost serves a release's page.
+type staticHost struct {
+	t       *testing.T
+	url     string
+	release atomic.Pointer[string]
+	// checks counts the page's requests for itself.
+	checks atomic.Int32
+}
+
+func startHost(t *testing.T, release string) *staticHost {
+	h := &staticHost{t: t}
+	h.release.Store(&release)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/" && r.Header.Get("Sec-Fetch-Dest") == "empty" {
+			h.checks.Add(1)
+		}
+		http.FileServer(http.Dir(filepath.Join(*h.release.Load(), "web"))).ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	h.url = server.URL
+	return h
+}
+
+// checkWaitsWithoutReload waits for more than one round of checks, in which the lobby and the match each ask once.
+func (h *staticHost) checkWaitsWithoutReload(window harness.StarterWindow) {
+	window.WaitText("h2", "Updating the game")
+	window.WaitUntil(`globalThis.samePage = true`)
+	before := h.checks.Load()
+	harness.WaitFor(h.t, "the page to look for another build", func() bool { return h.checks.Load() > before+2 })
+	window.WaitUntil(`globalThis.samePage`)
+}
