@@ -12,7 +12,7 @@ import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
 import { FEATURE_GRACE, NODES, encodeRegistration } from "./bodies.js";
-import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
+import { CloseError, HANDLER_NAMES, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
 import { DEGRADED } from "./monitor.js";
@@ -103,9 +103,6 @@ export { issueToken } from "./token.js";
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
   "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
-];
-const HANDLER_NAMES = [
-  "create", "load", "join", "leave", "disconnect", "reconnect", "rejoined", "message", "request", "alarm", "save", "error", "release",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */

@@ -1,6 +1,7 @@
 // A real backend that a test can crash. It needs no hook in the SDK: it stands between the backend and its node, store and handlers.
 
 import { serve } from "./backend.js";
+import { HANDLER_NAMES, checkKeys } from "./checks.js";
 import { Relay } from "./kit-relay.js";
 /** @import { Room, Session } from "./api.js" */
 /** @import { Backend, Handlers, Options } from "./backend.js" */
@@ -48,6 +49,7 @@ export class TestBackend {
   /** @param {Handlers} handlers @param {{ port: number, journal: Journal, actions: Actions, onAlarm: (room: Room) => void }} test */
   constructor(handlers, { port, journal, actions, onAlarm }) {
     if (typeof handlers !== "object" || !handlers) throw new TypeError("missing handlers: call startApp(t, { load, join, message, save })");
+    checkKeys("handler", handlers, HANDLER_NAMES);
     this.#handlers = handlers;
     this.#journal = journal;
     this.#actions = actions;
@@ -116,13 +118,13 @@ export class TestBackend {
 
   /** Returns the handlers for `serve`. They tell the test what has run, and call none of the user's after the crash. @returns {Handlers} */
   #observedHandlers() {
-    const guarded = Object.entries(this.#handlers).filter(([, handler]) => handler).map(([name, handler]) => {
-      const call = /** @type {(...args: unknown[]) => unknown} */ (handler);
-      return [name, (/** @type {unknown[]} */ ...args) => this.#crashed ? undefined : call.apply(this.#handlers, args)];
+    const handlers = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (this.#handlers);
+    const guarded = HANDLER_NAMES.filter((name) => handlers[name]).map((name) => {
+      return [name, (/** @type {unknown[]} */ ...args) => this.#crashed ? undefined : handlers[name](...args)];
     });
     /** @type {Handlers} */
     const own = Object.fromEntries(guarded);
-    /** @param {"join" | "leave" | "disconnect" | "reconnect"} name @param {boolean} connected @returns {Handlers["join"]} */
+    /** @param {"leave" | "disconnect" | "reconnect"} name @param {boolean} connected @returns {Handlers["join"]} */
     const track = (name, connected) => async (room, session) => {
       await own[name]?.(room, session);
       if (connected) this.#connected.set(session, room);
@@ -131,7 +133,10 @@ export class TestBackend {
     };
     return {
       ...own,
-      join: track("join", true),
+      join: async (room, session) => {
+        await own.join?.(room, session);
+        this.#confirmJoin(room, session);
+      },
       reconnect: track("reconnect", true),
       disconnect: track("disconnect", false),
       leave: track("leave", false),
@@ -157,6 +162,17 @@ export class TestBackend {
       },
       release: (room) => this.#crashed ? this.#lostRooms.push(room) : this.#release(room),
     };
+  }
+
+  /**
+   * Counts a session as connected in a later task of its room. If `join` has closed the session, it has left by then.
+   * @param {Room} room @param {Session} session
+   */
+  #confirmJoin(room, session) {
+    void room.do(() => {
+      if (session.connected) this.#connected.set(session, room);
+      this.#journal.changed();
+    });
   }
 
   /**

@@ -148,9 +148,10 @@ export class Player {
     await this.#settle("leave");
   }
 
-  /** Waits until the session is closed, and returns the code and the reason. @returns {Promise<CloseError>} */
+  /** Waits until the session is closed and `leave` has run, and returns the code and the reason. @returns {Promise<CloseError>} */
   async closed() {
     await this.#journal.until(`the session of ${quote(this.user)} to be closed`, () => this.#session.end);
+    await this.#settle("leave");
     return /** @type {CloseError} */ (this.#session.end);
   }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError, fetchRoom } from "../backend/backend.js";
 import { startApp } from "../backend/testing.js";
 import { BINARY } from "./node.js";
@@ -140,6 +141,31 @@ describe("the test kit", { concurrency: 4 }, () => {
     await eve.send("x");
     assert.equal((await eve.closed()).code, 4601);
     await assert.rejects(eve.next(), /closed with code 4601 'Cheat'/);
+  });
+
+  test("a join that closes its session is a refusal", async (t) => {
+    const app = await startApp(t, { join: (room, session) => session.close(4600, "Full") }, PATIENT);
+    for (let i = 0; i < 30; i++) await assert.rejects(app.join(`room ${i}`, "eve"), { code: 4600 });
+  });
+
+  test("closed waits for the handler leave", async (t) => {
+    const calls = [], leave = () => sleep(100).then(() => calls.push("leave"));
+    const app = await startApp(t, { message: (room, session) => session.close(4600), leave }, PATIENT), eve = await app.join("room", "eve");
+    eve.post("x");
+    await eve.closed();
+    assert.deepEqual(calls, ["leave"]);
+  });
+
+  test("handlers may be the methods of a class", async (t) => {
+    class Greeter {
+      #greeting = "hello";
+      message(room, session) {
+        session.send(this.#greeting);
+      }
+    }
+    const ann = await (await startApp(t, new Greeter(), PATIENT)).join("room", "ann");
+    await ann.send("hi");
+    assert.equal(await ann.next(), "hello");
   });
 
   test("an exception ends the current wait, and the test", async (t) => {

@@ -57,6 +57,6 @@ export declare class Player {
     reconnect(): Promise<void>;
     /** Leaves the room, and waits for the handler `leave`. */
     leave(): Promise<void>;
-    /** Waits until the session is closed, and returns the code and the reason. @returns {Promise<CloseError>} */
+    /** Waits until the session is closed and `leave` has run, and returns the code and the reason. @returns {Promise<CloseError>} */
     closed(): Promise<CloseError>;
 }
