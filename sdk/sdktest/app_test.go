@@ -204,6 +204,33 @@ func TestRefusalIsNoFailure(t *testing.T) {
 	}
 }
 
+func TestJoinThatClosesItsSessionIsARefusal(t *testing.T) {
+	t.Parallel()
+	app := start(t, sdk.Handlers{Join: func(_ *sdk.Room, s *sdk.Session) error { return s.Close(4600, "Full") }}, sdktest.Config{})
+	for i := range 100 {
+		_, err := app.TryJoin(strconv.Itoa(i), sdk.UserToken{User: "eve"})
+		if refusal, ok := errors.AsType[*sdk.CloseError](err); !ok || refusal.Code != 4600 {
+			t.Fatalf("join %d: got %v, want code 4600", i, err)
+		}
+	}
+}
+
+func TestClosedWaitsForLeave(t *testing.T) {
+	t.Parallel()
+	c := new(calls)
+	app := start(t, sdk.Handlers{
+		Message: func(_ *sdk.Room, s *sdk.Session, _ []byte) { s.Close(4600, "Cheat") },
+		Leave: func(*sdk.Room, *sdk.Session) {
+			time.Sleep(100 * time.Millisecond) // the close reaches the player first
+			c.add("leave")
+		},
+	}, sdktest.Config{})
+	eve := app.Join("room", "eve")
+	eve.Post("x")
+	eve.Closed()
+	expect(t, c.take(), "leave")
+}
+
 func TestPanicCanBeExpected(t *testing.T) {
 	t.Parallel()
 	handlers := counter(new(calls))

@@ -33,7 +33,8 @@ func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
 			return err
 		}
 	}
-	b.setConnected(s, true)
+	// The session counts from a later turn of its room. If Join has closed it, it has left by then.
+	go r.Do(func() { b.setConnected(s, s.Connected()) })
 	return nil
 }
 

@@ -151,10 +151,11 @@ func (p *Player) Leave() {
 	p.settle("leave")
 }
 
-// Closed waits until the session is closed, and returns the code and the reason.
+// Closed waits until the session is closed and Handlers.Leave has run, and returns the code and the reason.
 func (p *Player) Closed() *sdk.CloseError {
 	p.app.t.Helper()
 	p.journal.until(fmt.Sprintf("the session of %q to be closed", p.User), func() bool { return p.end != nil })
+	p.settle("leave")
 	return p.end
 }
 
