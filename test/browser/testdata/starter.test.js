@@ -52,7 +52,7 @@ test("a room that the page cannot open is no match", async (t) => {
 test("a user who opens many addresses at once gets one seat, and the others leave no trace in the lobby", async (t) => {
   const app = await start(t), ids = [1, 2, 3, 4, 5].map((n) => `m000000000${n}`);
   const joins = await Promise.allSettled(ids.map((id) => app.join(id, "ann")));
-  assert.deepEqual(joins.map(({ reason }) => reason?.code).sort(), [4600, 4600, 4600, 4600, undefined]);
+  assert.deepEqual(joins.map(({ reason }) => reason?.code).sort(), [4101, 4101, 4101, 4101, undefined]); // not final, so a page retries
   for (const id of ids) await app.fireAlarm(id);
   assert.equal(await app.do("lobby", ({ data }) => Object.keys(data.matches).length), 1);
 });

@@ -31,8 +31,8 @@ async function report(room: Room<Match>, players: Player[], newcomer?: string) {
 /** Asks the lobby first, because only that knows whether the user has another match. */
 async function takeSeat(room: Room<Match>, { user, name }: User) {
   const outcome = await report(room, [...players(room), { user, name, online: true }], user);
-  if (outcome === "refused") throw new CloseError(4600, "You already have an open match");
-  if (outcome === "failed") throw new CloseError(4100, "Waiting for the lobby…"); // the page tries again
+  if (outcome === "refused") throw new CloseError(4101, "You already have an open match"); // after both codes, the page tries again
+  if (outcome === "failed") throw new CloseError(4100, "Waiting for the lobby…");
   room.data.game.players.push({ user, name });
   room.data.game.deadline = Date.now() + TURN_MS;
 }
