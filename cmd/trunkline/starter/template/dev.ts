@@ -1,19 +1,21 @@
 // Runs a Trunkline node, the backend and Vite. --port sets the page's port, --host opens the page to your network, and --inspect lets a
-// debugger attach to the backend.
+// debugger attach to the backend. --lag, --jitter and --loss go to the node, which then simulates a bad network.
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, watch } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { createServer } from "vite";
 
-const options = { host: { type: "boolean" }, port: { type: "string", default: "5173" }, inspect: { type: "boolean" } } as const;
-const { host, port, inspect } = parseArgs({ options }).values;
+const flag = { type: "boolean" } as const, text = { type: "string" } as const;
+const options = { host: flag, port: text, inspect: flag, lag: text, jitter: text, loss: text };
+const { host, port = "5173", inspect, ...network } = parseArgs({ options }).values;
 
 const launcher = await import("@trunkline/cli" as string).catch(() => undefined); // a project from `trunkline new` has a copy instead
 const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`;
 const program = process.env.TRUNKLINE || launcher?.binaryPath() || (existsSync(copy) ? copy : "trunkline");
 const portsFile = `.trunkline/ports-${process.pid}.json`;
 const flags = ["--data-dir", ".trunkline/node", "--ports-file", portsFile, "--drain", "0s", "--log-level", "warn"];
+for (const [name, value] of Object.entries(network)) flags.push(`--${name}=${value}`);
 mkdirSync(".trunkline/rooms", { recursive: true });
 const node = spawn(program, ["dev", ...flags], { stdio: ["ignore", "ignore", "inherit"] }).on("exit", (code) => process.exit(code ?? 1));
 node.on("error", ({ message }) => {
