@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -152,6 +153,13 @@ func (a *crashingApp) expectVerdict(handler, action string) (room string) {
 	return room
 }
 
+func (a *crashingApp) expectQuarantineInList(room string) {
+	list, err := a.nodes[1].CLI("rooms", "list", "--app", a.ID, "--admin", "http://"+a.nodes[1].Admin)
+	if marked := regexp.MustCompile(`(?m)^(\S+) .* quarantined$`).FindAllStringSubmatch(string(list), -1); len(marked) != 1 || marked[0][1] != room {
+		a.t.Errorf("want the mark of a quarantine on room %s alone, got (%v):\n%s", room, err, list)
+	}
+}
+
 func (a *crashingApp) expectStops(n int) {
 	if got := len(a.stops.All()); got != n {
 		a.t.Errorf("%d backends have stopped, want %d", got, n)
@@ -236,6 +244,8 @@ func (a *crashingApp) load() {
 	if err != nil || !strings.Contains(string(why), `Its handler "load" crashed`) || !strings.Contains(metrics, series) {
 		a.t.Errorf("the metrics lack %s, or the room is explained as %s (%v)", series, why, err)
 	}
+
+	a.expectQuarantineInList(room)
 
 	// A retry costs one backend. The next one has the fix.
 	retry := func() {
