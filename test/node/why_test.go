@@ -3,7 +3,9 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -100,6 +102,25 @@ func TestEveryNodeNamesAFailedHandlerAndAGoneBackend(t *testing.T) {
 	backend.Stop()
 	expectOutput(t, edge, `\nIts backend \S+ is gone\.\n`, "rooms", "why", id)
 	expectOutput(t, edge, `\n`+id+` .* backend-gone\n`, "rooms", "list")
+}
+
+func TestRoomThatCannotLoadCostsNoCommitForEachRequest(t *testing.T) {
+	t.Parallel()
+	const requests = 100
+	n, app := harness.NewDev(t).Start(), harness.NewApp("why-load")
+	app.StartBackend(t, sdk.Handlers{
+		Load:    func(*sdk.Room) error { return context.DeadlineExceeded },
+		Request: func(*sdk.Room, http.ResponseWriter, *http.Request, sdk.Caller) {},
+	}, n.Tunnel)
+	header := http.Header{"Authorization": {"Bearer " + app.IssueToken(t, n, "ann")}}
+	before := n.Metric("trunkline_raft_commit_index")
+	for range requests {
+		n.Do(http.MethodPost, "http://"+n.Client+"/room/broken/", header, "")
+	}
+	if commits := n.Metric("trunkline_raft_commit_index") - before; commits > requests/2 {
+		t.Errorf("%d requests have caused %v commits", requests, commits)
+	}
+	expectOutput(t, n, `Its handler "load" failed`, "rooms", "why", "broken")
 }
 
 func TestRoomsWhyShowsTheNextAlarm(t *testing.T) {
