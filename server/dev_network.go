@@ -10,9 +10,9 @@ import (
 
 // NetworkFlags holds the bad network with which `trunkline dev` starts.
 type NetworkFlags struct {
-	Lag    Duration `help:"Simulated delay of each client's round trip, such as 100ms. Each direction gets half." placeholder:"TIME" default:"0s"`
-	Jitter Duration `help:"Upper bound of a random delay that each round trip gets in addition to --lag." placeholder:"TIME" default:"0s"`
-	Loss   Percent  `help:"Simulated packet loss in each direction, such as 2%. It drops unreliable messages, and delays reliable ones." placeholder:"PERCENT" default:"0%"`
+	Lag    Duration `help:"Simulated delay of each client's round trip, such as 100ms, or 0 for none. Each direction gets half." placeholder:"TIME" default:"0s"`
+	Jitter Duration `help:"Upper bound of a random delay that each round trip gets in addition to --lag, or 0 for none." placeholder:"TIME" default:"0s"`
+	Loss   Percent  `help:"Simulated packet loss in each direction, such as 2%, or 0 for none. It drops unreliable messages, and delays reliable ones." placeholder:"PERCENT" default:"0%"`
 }
 
 func (f *NetworkFlags) checkNetwork() error {

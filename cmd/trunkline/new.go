@@ -13,22 +13,23 @@ import (
 )
 
 type newCommand struct {
-	Dir         string          `arg:"" help:"New or empty folder for the project."`
-	InstallWith starter.Manager `placeholder:"npm|pnpm" help:"Package manager that installs both SDKs and this program from its registry. Without one, the project gets copies of them."`
+	Dir         string `arg:"" help:"New or empty folder for the project."`
+	InstallWith string `placeholder:"npm|pnpm" help:"Package manager that installs both SDKs and this program from its registry. Without one, the project gets copies of them."`
 }
 
 func (c *newCommand) Run(w *cli) error {
 	if c.Dir == "" {
 		return usageErrorf("the folder's name is empty; use 'trunkline new my-game'")
 	}
-	if !slices.Contains([]starter.Manager{starter.Vendored, starter.NPM, starter.PNPM}, c.InstallWith) {
+	manager := starter.Manager(strings.ToLower(c.InstallWith))
+	if !slices.Contains([]starter.Manager{starter.Vendored, starter.NPM, starter.PNPM}, manager) {
 		return usageErrorf("--install-with must be npm or pnpm, not %q", c.InstallWith)
 	}
 	dir := filepath.Clean(c.Dir)
-	if err := starter.Write(dir, c.InstallWith); err != nil {
+	if err := starter.Write(dir, manager); err != nil {
 		return err
 	}
-	if c.InstallWith == starter.Vendored {
+	if manager == starter.Vendored {
 		if err := starter.CopyProgram(dir); err != nil {
 			w.warn(fmt.Sprintf("cannot copy this program into the project, so 'npm run dev' needs trunkline in PATH: %v", err))
 		}
@@ -40,7 +41,7 @@ func (c *newCommand) Run(w *cli) error {
   %[3]s run dev
 
 Then open the address that it prints in two windows. README.md leads to the tutorial.
-`, dir, quotePath(dir, runtime.GOOS), cmp.Or(c.InstallWith, starter.NPM))
+`, dir, quotePath(dir, runtime.GOOS), cmp.Or(manager, starter.NPM))
 	return err
 }
 

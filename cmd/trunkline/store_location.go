@@ -19,7 +19,7 @@ const maxProbedFolders = 32
 // storeFlags locate a store. No flag takes credentials, because other users can read a process's arguments.
 type storeFlags struct {
 	Store  string `help:"Directory of the store, or HTTP address of its S3 bucket, whose credentials come from the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY." placeholder:"DIR|URL" default:".trunkline/rooms"`
-	Prefix string `help:"Folder of the app's store within the directory or bucket." placeholder:"FOLDER"`
+	Prefix string `help:"Prefix of the app's store within the bucket, or the name of its subfolder." placeholder:"PREFIX"`
 	Region string `help:"Region of the S3 bucket. Default: the region in its address, or else AWS_REGION." placeholder:"REGION"`
 }
 

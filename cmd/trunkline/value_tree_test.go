@@ -61,6 +61,8 @@ func (v treeValue) sample() string {
 		return "abc"
 	case v.Tag.PlaceHolder == "TIME":
 		return "10s"
+	case v.Tag.PlaceHolder == "PERCENT":
+		return "10%"
 	}
 	return "10"
 }

@@ -28,7 +28,7 @@ func (s *flagResolver) cleanValues(k *kong.Kong) {
 func isCaseless(v *kong.Value) bool { return v.Enum != "" || v.Tag.Get("case") == "lower" }
 
 func isPath(v *kong.Value) bool {
-	return v.Tag.PlaceHolder == "FILE" || v.Tag.PlaceHolder == "DIR" || v.Name == "file" || v.Name == "dir"
+	return slices.Contains([]string{"FILE", "DIR", "DIR|URL"}, v.Tag.PlaceHolder) || v.Name == "file" || v.Name == "dir"
 }
 
 func isAddress(v *kong.Value) bool {
