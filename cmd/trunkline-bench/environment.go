@@ -9,10 +9,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -87,6 +89,17 @@ func (e *environment) startApp(ctx context.Context, s *server, tr transport, bac
 	}
 	t := newTarget(s, tr, wire.AppIDOf(secret).String())
 	return t, retry(ctx, setupTimeout, func() error { return t.ensureUsersAndRooms(ctx, 1, 1) })
+}
+
+// startAgent runs `trunkline agent` for a new app, and returns the app's secret.
+func (e *environment) startAgent(ctx context.Context, s *server, args ...string) (*process.Process, sdk.Secret, error) {
+	secret, secretFile := rand.Text(), filepath.Join(e.dir, "app.secret")
+	if err := os.WriteFile(secretFile, []byte(secret), 0o600); err != nil {
+		return nil, "", err
+	}
+	args = append([]string{"agent", "--app-secret-file", secretFile, "--node", s.tunnelAddr}, args...)
+	agent, err := e.group.Start(ctx, process.Command{Name: "agent", Path: e.group.Trunkline, Args: args})
+	return agent, sdk.Secret(secret), err
 }
 
 func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast bool) (*target, error) {

@@ -33,6 +33,7 @@ type commands struct {
 	Uploads    uploadsCommand   `cmd:"" help:"Measure large uploads, and another room's round trips meanwhile. Hops 1 to 3 are the client's node, the owner node and an agent, or three Caddys."`
 	Fanout     fanoutCommand    `cmd:"" set:"conns=1000" help:"Measure broadcasts to all clients of one room."`
 	Create     createCommand    `cmd:"" set:"conns=10000" help:"Measure clients that each log in, create a room and connect to it."`
+	ColdJoin   coldJoinCommand  `cmd:"" set:"conns=20" help:"Measure joins for which an agent starts a process, beside the time that the same program needs to listen."`
 	Idle       idleCommand      `cmd:"" set:"conns=3000" help:"Measure the memory of idle connections."`
 	Isolation  isolationCommand `cmd:"" set:"conns=3000" set:"nodes=2" set:"duration=3s" help:"Measure the latency of four apps while a fifth app broadcasts."`
 	Cluster    clusterCommand   `cmd:"" help:"Measure how the cost of each node grows with the size of the cluster. Needs Linux, unshare and iproute2."`
@@ -49,6 +50,7 @@ type commands struct {
 	CrowdBackend crowdBackendCommand `cmd:"" hidden:""`
 	CrowdClients crowdClientsCommand `cmd:"" hidden:""`
 	StormClients stormClientsCommand `cmd:"" hidden:""`
+	RoomServer   roomServerCommand   `cmd:"" hidden:""`
 	GameBackend  gameBackendCommand  `cmd:"" hidden:""`
 }
 

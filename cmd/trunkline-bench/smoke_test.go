@@ -45,6 +45,7 @@ func TestSmoke(t *testing.T) {
 		"fanout --window 2" + brief:                       2,
 		"isolation --nodes 1" + brief:                     3,
 		"storm --players 10 --duration 100ms --warmup 0s": 1,
+		"cold-join --startup 10ms":                        2,
 		"idle --duration 0s":                              2,
 		"create --against " + binary:                      2,
 	} {

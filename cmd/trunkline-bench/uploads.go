@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -56,17 +55,11 @@ func (c *uploadsCommand) measureNodes(ctx context.Context, e *environment, binar
 	if err != nil {
 		return sample{}, err
 	}
-	secret, secretFile := rand.Text(), filepath.Join(e.dir, "app.secret")
-	if err := os.WriteFile(secretFile, []byte(secret), 0o600); err != nil {
-		return sample{}, err
-	}
-	agent, err := e.group.Start(ctx, process.Command{Name: "agent", Path: binary, Args: []string{
-		"agent", "--app-secret-file", secretFile, "--node", nodes.tunnelAddr, "http://" + origin.clientAddr,
-	}})
+	agent, secret, err := e.startAgent(ctx, nodes, "http://"+origin.clientAddr)
 	if err != nil {
 		return sample{}, err
 	}
-	token, err := sdk.IssueToken(sdk.Secret(secret), sdk.UserToken{User: "uploader"})
+	token, err := sdk.IssueToken(secret, sdk.UserToken{User: "uploader"})
 	if err != nil {
 		return sample{}, err
 	}
