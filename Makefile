@@ -32,6 +32,7 @@ AZURE       := $(PROVIDERS)/registry.opentofu.org/hashicorp/azurerm/4.74.0
 MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
 KUBERNETES  := $(TOOLS)/kubernetes-1.34.3/bin
 MINIO       := $(TOOLS)/minio-2025.01.20.14.49.07/bin
+JUPYTER     := $(TOOLS)/jupyter-2.21.1/bin
 RUNTIMES    := $(TOOLS)/bun-1.3.11-deno-2.8.0-node-24.13.0/bin
 DOTNET      := $(TOOLS)/dotnet-8.0.408/lib/dotnet
 OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
@@ -182,8 +183,9 @@ transports: build csharp ## test every client on every transport
 examples: build npm csharp ## test the programs in examples
 	@$(LOGGED) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/examples
 
-real: build npm ## test with real proxies, clients and servers on both sides of a node
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
+# Jupyter's folder comes last in PATH, so that its Python and its tools replace none of the system's.
+real: build npm $(JUPYTER) ## test with real proxies, clients and servers on both sides of a node (needs micromamba)
+	@$(LOGGED) env PATH="$$PATH:$(JUPYTER)" $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
 
 s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs micromamba)
 	@$(LOGGED) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store
@@ -344,6 +346,9 @@ $(TOOLS)/dotnet-%/lib/dotnet:
 
 $(RUNTIMES):
 	micromamba create -qy -p $(@D) -c conda-forge bun=1.3.11 deno=2.8.0 nodejs=24.13.0
+
+$(TOOLS)/jupyter-%/bin:
+	micromamba create -qy -p $(@D) -c conda-forge jupyter_server=$* ipykernel=7.4.0 python=3.13
 
 $(TOOLS)/minio-%/bin:
 	micromamba create -qy -p $(@D) -c conda-forge minio-server=$*

@@ -94,7 +94,7 @@ func startFleet(t testing.TB) *fleet {
 		_, err := nodes[0].AdminAPI().CreateApp(t.Context(), admin.CreateAppRequest{Secret: d.app.Secret})
 		harness.Check(t, err)
 		for _, node := range f.nodes[:2] {
-			d.addMachine(node, documentedCommand(t, library, "agent"))
+			d.addMachine(node, documentedCommand(t, "agent.md", library, "agent"))
 		}
 		f.deployments = append(f.deployments, d)
 	}
@@ -112,7 +112,7 @@ func startFleet(t testing.TB) *fleet {
 
 // startClients gives each client a host name of its own, because the order of a name's addresses decides the client's node.
 func (f *fleet) startClients(d *deployment) {
-	route := documentedCommand(f.t, d.library, "apps")
+	route := documentedCommand(f.t, "agent.md", d.library, "apps")
 	var urls, env []string
 	hosts := map[string][]string{}
 	for i, user := range []string{"ann", "bob"} {
@@ -202,14 +202,14 @@ func (f *fleet) stop() {
 	}
 }
 
-// documentedCommand returns the arguments of the command with the given verb in a server's row of docs/build/agent.md, or nil.
-func documentedCommand(t testing.TB, library, verb string) []string {
+// documentedCommand returns the arguments of the command with the given verb in a server's row of a page in docs/build, or nil.
+func documentedCommand(t testing.TB, file, library, verb string) []string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/build/agent.md")
+	page, err := os.ReadFile("../../docs/build/" + file)
 	harness.Check(t, err)
 	row := regexp.MustCompile(`(?m)^\| (Python's )?` + regexp.QuoteMeta(library) + ` .*$`).Find(page)
 	if row == nil {
-		t.Fatalf("agent.md has no row for %s", library)
+		t.Fatalf("%s has no row for %s", file, library)
 	}
 	command := regexp.MustCompile("`trunkline (" + verb + " .*?)`").FindSubmatch(row)
 	if command == nil {
