@@ -247,8 +247,12 @@ func (f agentFixture) token() string {
 func (f agentFixture) dial(room string) webSocketEnd { return f.dialWithToken(room, f.token()) }
 
 func (f agentFixture) dialWithToken(room, token string) webSocketEnd {
+	return f.dialPath("/agent/"+url.PathEscape(room), token)
+}
+
+func (f agentFixture) dialPath(path, token string) webSocketEnd {
 	dialer := ws.Dialer{NetDial: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(harness.NewIP())}}).DialContext}
-	conn, buffered, _, err := dialer.Dial(harness.Context(f.T), "ws://"+f.clientNode.Client+"/agent/"+url.PathEscape(room)+"?token="+token)
+	conn, buffered, _, err := dialer.Dial(harness.Context(f.T), "ws://"+f.clientNode.Client+path+"?token="+token)
 	harness.Check(f.T, err)
 	f.Cleanup(func() { conn.Close() })
 	end := webSocketEnd{t: f.T, conn: conn, reader: conn, side: ws.StateClientSide}
