@@ -1,5 +1,6 @@
 // Package agent makes an existing WebSocket or HTTP server a backend. It opens one connection to that server for each session,
 // and reconnects either that connection or the client when the server restarts. HTTP requests pass through a reverse proxy.
+// With a [ProcessConfig], the agent starts such a server for each room.
 //
 // Messages for the server wait in memory, up to 1 MiB per session and 256 MiB in total. Each session has two goroutines.
 // [Agent.Run] owns them, and waits for them before returning.
@@ -17,7 +18,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -39,19 +39,20 @@ type Config struct {
 	Keep bool
 	// Binary makes all messages from SDK clients binary. By default, valid UTF-8 is sent as text.
 	Binary bool
+	// Process, if set, gives each room a server process of its own.
+	Process *ProcessConfig
 	// Backend configures the tunnel and the log.
 	Backend sdk.BackendConfig
 }
 
-// Agent relays the sessions and requests of one tunnel to one server.
+// Agent relays the sessions and requests of one tunnel to one server, or to a process for each room.
 type Agent struct {
 	cfg            Config
 	backend        *sdk.Backend
-	server         *serverHealth
-	hang           *hangWatch
-	engineIO       string   // the URL's parameter EIO, which is empty unless the server uses Socket.IO
-	pinned         []string // see pathMap
-	transport      *http.Transport
+	shared         *upstream // the server of all rooms; nil with a launcher
+	launcher       *launcher // nil without Config.Process
+	engineIO       string    // the URL's parameter EIO, which is empty unless the server uses Socket.IO
+	pinned         []string  // see pathMap
 	buffers        copyBuffers
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions
 	outages        outages
@@ -68,6 +69,21 @@ type Agent struct {
 
 // New validates cfg and returns an agent.
 func New(cfg Config) (*Agent, error) {
+	cfg.Backend.Log, cfg.Backend.ManualUpgrade = cmp.Or(cfg.Backend.Log, slog.Default()), true
+	var processes *launcher
+	if cfg.Process != nil {
+		var err error
+		if processes, err = newLauncher(cfg); err != nil {
+			return nil, err
+		}
+		cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
+		cfg.Reconnect = cfg.Reconnect || !cfg.Keep
+		cfg.Backend.Capacity, cfg.Backend.Load = cfg.Process.MaxRooms, processes.limits.load
+	}
+	return newAgent(cfg, processes)
+}
+
+func newAgent(cfg Config, processes *launcher) (*Agent, error) {
 	u, err := parseServerURL(cfg.ServerURL)
 	if err != nil {
 		return nil, err
@@ -75,21 +91,20 @@ func New(cfg Config) (*Agent, error) {
 	if cfg.Reconnect && cfg.Keep {
 		return nil, errors.New("agent: Config.Reconnect and Config.Keep are both set; choose one")
 	}
-	u.Scheme = webSocketScheme(u.Scheme)
-	cfg.Backend.Log, cfg.Backend.ManualUpgrade = cmp.Or(cfg.Backend.Log, slog.Default()), true
 	cfg.Backend.Proxy = cfg.Backend.Store == nil
 	a := &Agent{
-		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u), transport: newTransport(),
+		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u), launcher: processes,
 		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}), flushing: make(chan struct{}),
 		slowHandshake: serverTimeout,
 		warnings:      loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
-	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
-	a.server.stopTime = cmp.Or(cfg.Backend.FinishWithin, tunnel.DefaultFinishTime)
-	a.hang = newHangWatch(a.serverReacts, a.reportHang)
-	a.hang.patience = cfg.HangWait
+	if processes == nil {
+		a.shared = newUpstream(cfg.ServerURL, u, a.reportHealth, a.reportHang)
+		a.shared.health.stopTime = cmp.Or(cfg.Backend.FinishWithin, tunnel.DefaultFinishTime)
+		a.shared.hang.patience = cfg.HangWait
+	}
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{
-		NewRoom: openRoom,
+		NewRoom: a.openRoom,
 		Join:    a.join,
 		Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { s.Data.(*relay).enqueue(data) },
 		Leave:   func(_ *sdk.Room, s *sdk.Session) { s.Data.(*relay).leave(s.CloseStatus()) },
@@ -104,22 +119,40 @@ func New(cfg Config) (*Agent, error) {
 }
 
 // Run relays sessions until ctx is canceled. It then lets requests finish within Backend.FinishWithin, and flushes the sessions' queues.
+// With Config.Process, it first lets the rooms finish, and at last waits for the end of their processes.
 // It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
+	if a.launcher != nil {
+		defer a.launcher.running.Wait()
+	} else {
+		defer a.shared.transport.CloseIdleConnections()
+	}
 	defer a.goroutines.Wait()
-	defer a.transport.CloseIdleConnections()
 	tunnelCtx, closeTunnel := context.WithCancel(context.WithoutCancel(ctx))
 	defer closeTunnel()
 	defer context.AfterFunc(ctx, func() {
-		close(a.stopping)
-		a.backend.FinishRequests()
+		a.finishWork(tunnelCtx)
 		close(a.flushing)
 		a.flushAll()
 		closeTunnel()
 	})()
-	a.goroutines.Go(func() { a.server.run(tunnelCtx) })
-	a.goroutines.Go(func() { a.hang.run(tunnelCtx) })
+	if a.launcher != nil {
+		a.goroutines.Go(func() { a.launcher.watch(tunnelCtx, a.backend) })
+	} else {
+		a.goroutines.Go(func() { a.shared.watch(tunnelCtx) })
+	}
 	return a.backend.Run(tunnelCtx)
+}
+
+// finishWork waits for the running rooms if they may finish, and otherwise for the requests.
+func (a *Agent) finishWork(ctx context.Context) {
+	if a.launcher != nil {
+		a.launcher.finish(ctx)
+	}
+	close(a.stopping)
+	if a.launcher == nil || a.launcher.cfg.FinishWithin == 0 {
+		a.backend.FinishRequests()
+	}
 }
 
 func (a *Agent) reportHealth(health sdk.Health) {
@@ -133,7 +166,7 @@ func (a *Agent) reportHealth(health sdk.Health) {
 }
 
 func (a *Agent) reportHang(health sdk.Health) {
-	if a.server.setHang(health) {
+	if a.shared.health.setHang(health) {
 		a.cfg.Backend.Log.Warn("the server accepts connections but does not answer, so new rooms go to other agents; check the server")
 	}
 }
@@ -148,16 +181,30 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	case s.Resumed() && r.reconnects && r.usesMarker:
 		return errRoomMoved
 	}
+	useOf(room).begin()
+	if a.launcher != nil {
+		if r.match, err = a.launcher.enter(room, starterOf(s.User(), s.Info().Addr, r.upgrade.flags), nil); err != nil {
+			return a.refuseJoin(room, err)
+		}
+	}
 	isPending := r.upgrade.isPending // such a client sends no message before the server has responded
 	r.ctx, r.stop = context.WithCancelCause(room.Context())
 	s.Data = r
-	useOf(room).begin()
 	a.activeRelays.Store(r, nil)
 	a.goroutines.Go(r.run)
-	if !isPending && (len(room.Sessions()) > 1 || a.awaitServer(room, r)) {
+	if !isPending && (r.match != nil || len(room.Sessions()) > 1 || a.awaitServer(room, r)) {
 		r.sendHello()
 	}
 	return nil
+}
+
+// refuseJoin returns the result of Join for a session that gets no process.
+func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
+	defer useOf(room).end(rejectedRoomTTL)
+	if a.launcher.sendsElsewhere(room, err) {
+		return nil // no further handler runs for the session, which follows its room
+	}
+	return err
 }
 
 func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
@@ -168,7 +215,7 @@ func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
 		return nil, err
 	}
 	r := &relay{
-		agent: a, session: s, url: target, header: http.Header{}, queue: newQueue(a.queueBudget), left: make(chan struct{}),
+		agent: a, server: a.shared, session: s, url: target, header: http.Header{}, queue: newQueue(a.queueBudget), left: make(chan struct{}),
 		responded: make(chan struct{}, 1), keepAlives: make(chan message, 1), reconnects: a.cfg.Reconnect, engineIO: a.engineIO,
 		usesMarker: isPlain, usesControl: isPlain && info.Version == wire.AgentControlVersion,
 	}

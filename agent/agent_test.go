@@ -22,7 +22,7 @@ func newTestRelay(t *testing.T, cfg Config, budget *semaphore.Weighted) *relay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay{agent: a, session: new(sdk.Session), queue: newQueue(budget)}
+	r := &relay{agent: a, server: a.shared, session: new(sdk.Session), queue: newQueue(budget)}
 	r.ctx, r.stop = context.WithCancelCause(t.Context())
 	return r
 }
@@ -164,7 +164,7 @@ func TestSessionWaitsForAPausedServerWithOneConnection(t *testing.T) {
 	defer ln.Close()
 	r, degraded := newTestRelay(t, Config{}, nil), make(chan sdk.Health, 2)
 	r.url, _ = roomURL("ws://"+ln.Addr().String(), "")
-	r.agent.slowHandshake, r.agent.server.report = time.Millisecond, func(h sdk.Health) { degraded <- h }
+	r.agent.slowHandshake, r.server.health.report = time.Millisecond, func(h sdk.Health) { degraded <- h }
 	dialed := make(chan error)
 	go func() {
 		_, err := r.dial()

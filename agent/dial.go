@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 )
 
-// answerTimeout is how long a server has for the request of serverAnswers.
+// answerTimeout is how long a server has for the request of upstream.answers.
 const answerTimeout = time.Second
 
 // dial connects to the server, and records what the result shows about its health.
@@ -24,30 +24,30 @@ func (r *relay) dial() (*serverConn, error) {
 		r.watchHandshake(ctx)
 		cancel()
 	})
-	r.agent.hang.beginWait()
+	r.server.hang.beginWait()
 	conn, err := dialServer(ctx, r.url, wsdial.Options{
 		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
 		Extensions: r.upgrade.extensions,
 	})
-	r.agent.hang.endWait(isAnswer(err))
+	r.server.hang.endWait(isAnswer(err))
 	if err == nil {
-		r.agent.hang.watchSocket(r.url, conn)
+		r.server.hang.watchSocket(r.url, conn)
 	}
 	cancel()
 	watching.Wait()
 	if err != nil && (r.ctx.Err() != nil || r.upgrade.passesRefusal() && errors.Is(err, context.Canceled)) {
 		return nil, err
 	}
-	if r.upgrade.passesRefusal() && isDropped(err) && r.agent.server.isRunning(r.ctx) {
+	if r.upgrade.passesRefusal() && isDropped(err) && r.server.health.isRunning(r.ctx) {
 		err = errServerDropped
 	}
 	explained := r.upgrade.explainDial(err)
 	if isRefused := errors.Is(explained, errRefusedUpgrade); err != nil && !isRefused {
 		r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
-	} else if isRefused && meansDown(err) && r.agent.serverAnswers(r.ctx) {
+	} else if isRefused && meansDown(err) && r.server.answers(r.ctx) {
 		err = explained // 503 concerns only this client, as with a room that is full
 	}
-	if r.agent.server.dialed(err); !meansDown(err) {
+	if r.server.health.dialed(err); !meansDown(err) {
 		chans.Wake(r.responded)
 	}
 	return conn, explained
@@ -65,15 +65,15 @@ func isAnswer(err error) bool {
 func (r *relay) watchHandshake(ctx context.Context) {
 	a := r.agent
 	for sleep.For(ctx, a.slowHandshake) {
-		answered, left := a.server.hasAnswered(a.slowHandshake/2), chans.IsClosed(r.left)
+		answered, left := r.server.health.hasAnswered(a.slowHandshake/2), chans.IsClosed(r.left)
 		if !r.upgrade.passesRefusal() && (answered || left) {
 			return
 		}
 		if r.upgrade.passesRefusal() && !answered {
-			answered = a.serverAnswers(ctx) || ctx.Err() != nil
+			answered = r.server.answers(ctx) || ctx.Err() != nil
 		}
 		if !answered {
-			a.server.dialed(context.DeadlineExceeded)
+			r.server.health.dialed(context.DeadlineExceeded)
 		}
 		if left {
 			return
@@ -81,14 +81,14 @@ func (r *relay) watchHandshake(ctx context.Context) {
 	}
 }
 
-// serverAnswers reports whether the server responds at a URL that no client has chosen, and not with a gateway's status.
-func (a *Agent) serverAnswers(ctx context.Context) bool {
+// answers reports whether the server responds at a URL that no client has chosen, and not with a gateway's status.
+func (s *upstream) answers(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	u, err := roomURL(a.cfg.ServerURL, "")
+	u, err := roomURL(s.url, "")
 	if err != nil {
 		return false
 	}
-	status, err := a.get(ctx, u, http.Header{})
+	status, err := s.get(ctx, u, http.Header{})
 	return err == nil && !meansDown(wsdial.StatusError(status))
 }

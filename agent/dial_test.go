@@ -36,7 +36,7 @@ func TestOneClientsPathDoesNotMakeTheServerCountAsDown(t *testing.T) {
 			}))
 			defer server.Close()
 			var down atomic.Bool
-			r.agent.cfg.ServerURL, r.agent.server.report = server.URL, func(sdk.Health) { down.Store(true) }
+			r.server.url, r.server.health.report = server.URL, func(sdk.Health) { down.Store(true) }
 			if test.path == "/hang" {
 				r.agent.slowHandshake = time.Millisecond
 			}

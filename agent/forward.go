@@ -60,8 +60,10 @@ func statusOf(failure *sdk.CloseError) int {
 		return http.StatusBadRequest
 	case errOtherRoom:
 		return http.StatusForbidden
-	case errServerUnreachable:
+	case errServerUnreachable, errStartFailed, errKeepsFailing, errNoLease, errAgentFull, errAgentStopping, errTooManyRooms, errTooManyStarts:
 		return http.StatusServiceUnavailable
+	case errMatchOver:
+		return http.StatusGone
 	}
 	return http.StatusBadGateway
 }

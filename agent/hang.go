@@ -262,10 +262,10 @@ func (w *hangWatch) probeOnce(ctx context.Context) bool {
 
 var errReacted = errors.New("the server has reacted")
 
-// serverReacts reports whether the server answers or drops any of three requests before ctx ends. Many servers ignore the paths that
+// reacts reports whether the server answers or drops any of three requests before ctx ends. Many servers ignore the paths that
 // they do not know, or all that is no upgrade. The upgrade lacks its key, so it opens no session.
-func (a *Agent) serverReacts(ctx context.Context) bool {
-	home, err := roomURL(a.cfg.ServerURL, "")
+func (s *upstream) reacts(ctx context.Context) bool {
+	home, err := roomURL(s.url, "")
 	if err != nil {
 		return true
 	}
@@ -276,7 +276,7 @@ func (a *Agent) serverReacts(ctx context.Context) bool {
 	var requests sync.WaitGroup
 	ask := func(u *url.URL, header http.Header) {
 		requests.Go(func() {
-			_, _ = a.get(ctx, u, header) // serverHealth judges statuses and closed ports
+			_, _ = s.get(ctx, u, header) // serverHealth judges statuses and closed ports
 			if deadline, _ := ctx.Deadline(); time.Now().Before(deadline) {
 				cancel(errReacted)
 			}
@@ -285,16 +285,16 @@ func (a *Agent) serverReacts(ctx context.Context) bool {
 	ask(unknown, http.Header{})
 	if sleep.For(ctx, probeTimeout/2) {
 		ask(home, http.Header{})
-		ask(cmp.Or(a.hang.upgradeURL.Load(), home), upgrade)
+		ask(cmp.Or(s.hang.upgradeURL.Load(), home), upgrade)
 	}
 	requests.Wait()
 	return errors.Is(context.Cause(ctx), errReacted)
 }
 
 // get returns the status of a request without the URL's query. With it, Socket.IO might open a session.
-func (a *Agent) get(ctx context.Context, u *url.URL, header http.Header) (int, error) {
+func (s *upstream) get(ctx context.Context, u *url.URL, header http.Header) (int, error) {
 	target := &url.URL{Scheme: strings.Replace(u.Scheme, "ws", "http", 1), Host: u.Host, Path: u.Path, RawPath: u.RawPath}
-	response, err := a.transport.RoundTrip((&http.Request{Method: http.MethodGet, URL: target, Header: header}).WithContext(ctx))
+	response, err := s.transport.RoundTrip((&http.Request{Method: http.MethodGet, URL: target, Header: header}).WithContext(ctx))
 	if err != nil {
 		return 0, err
 	}

@@ -117,8 +117,8 @@ func TestProbeNeedsOnlyOneKindOfAnswer(t *testing.T) {
 			defer server.Close()
 			a := newTestRelay(t, Config{}, nil).agent
 			a.cfg.ServerURL = server.URL
-			defer a.transport.CloseIdleConnections()
-			if got, want := a.hang.probeOnce(t.Context()), name != "nothing"; got != want {
+			defer a.shared.transport.CloseIdleConnections()
+			if got, want := a.shared.hang.probeOnce(t.Context()), name != "nothing"; got != want {
 				t.Errorf("the probe returns %t, want %t", got, want)
 			}
 		})

@@ -44,7 +44,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 	_ = room.Do(func() { // fails if the room is already released
 		useOf(room).leaving.Broadcast()
 		wait := flushTimeout
-		if a.server.takesNoMessages() {
+		if a.shared != nil && a.shared.health.takesNoMessages() {
 			wait = 0
 		}
 		ctx, cancel := context.WithTimeout(room.Context(), wait)

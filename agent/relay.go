@@ -51,6 +51,8 @@ var (
 type relay struct {
 	agent       *Agent
 	session     *sdk.Session
+	match       *match    // nil if all rooms share a server
+	server      *upstream // with a match, the process that the relay has last found
 	url         *url.URL
 	host        string // the client's header Host, or empty at /agent/
 	header      http.Header
@@ -135,7 +137,7 @@ func (r *relay) run() {
 	r.stop(err)
 	r.queue.discard()
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
-	defer useOf(r.session.Room()).end(r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
+	defer useOf(r.session.Room()).endIn(r.match, r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
 	if ok {
 		r.warnOfSize(cause)
 		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
@@ -190,7 +192,12 @@ func (r *relay) connectLoop() error {
 	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
 	for {
-		recovery := r.agent.server.recovered.Next()
+		if isNew, err := r.findProcess(); err != nil {
+			return err
+		} else if isNew {
+			downSince = time.Now()
+		}
+		recovery := r.server.health.recovered.Next()
 		conn, err := r.dial()
 		if err == nil {
 			connectedAt := time.Now()
@@ -198,7 +205,7 @@ func (r *relay) connectLoop() error {
 			if err = r.explainEnd(r.serve(conn, writeDelay, isRejoin)); time.Since(connectedAt) >= stableAfter {
 				downSince, delay = time.Now(), minRetryDelay
 			}
-			isRejoin, recovery = true, r.agent.server.recovered.Next()
+			isRejoin, recovery = true, r.server.health.recovered.Next()
 		}
 		if _, final := errors.AsType[*sdk.CloseError](err); final {
 			return err
@@ -219,9 +226,32 @@ func (r *relay) connectLoop() error {
 	}
 }
 
+// findProcess waits until the room's process listens, if it has one, and reports whether that is new to the relay.
+func (r *relay) findProcess() (isNew bool, err error) {
+	if r.match == nil {
+		return false, nil
+	}
+	server, err := r.match.await(r.ctx)
+	if err != nil || server == r.server {
+		return false, err
+	}
+	address := *r.url // the hang watch may still read the old one
+	address.Host = server.host
+	r.server, r.url = server, &address
+	if r.upgrade.paths != nil {
+		r.upgrade.paths.server.Host = server.host
+	}
+	return true, nil
+}
+
 // explainEnd decides what follows an established connection. It returns a *sdk.CloseError unless the agent should reconnect.
 func (r *relay) explainEnd(err error) error {
 	closed, deliberate := errors.AsType[*sdk.CloseError](err)
+	if r.match != nil && !deliberate && !chans.IsClosed(r.left) {
+		if reason := r.match.explainBreak(r.ctx, r.server); reason != nil {
+			return reason
+		}
+	}
 	keeps := !r.reconnects && r.namespaces.canRejoin(r.engineIO)
 	switch {
 	case deliberate && keeps && closed != errReconnectSocketIO && closed != errOtherProtocol &&
@@ -240,7 +270,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	if r.upgrade.paths != nil {
 		grace = shortGrace
 	}
-	defer r.agent.server.disconnected(grace)
+	defer r.server.health.disconnected(grace)
 	defer conn.Close()
 	defer context.AfterFunc(r.ctx, func() { r.disconnect(conn) })()
 	if err := r.acceptUpgrade(conn.response); err != nil {

@@ -46,6 +46,8 @@ func (b *copyBuffers) Get() []byte {
 type exchange struct {
 	agent   *Agent
 	room    *sdk.Room
+	match   *match    // nil if all rooms share a server
+	server  *upstream // with a match, the process that the exchange has last found
 	caller  sdk.Caller
 	paths   *pathMap
 	leaving <-chan struct{} // closed when the room begins to move
@@ -64,24 +66,34 @@ func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request
 	if err == nil {
 		err = a.checkRequest(room, server, req)
 	}
-	if err != nil {
-		respondWithFailure(w, err)
-		use.end(rejectedRoomTTL)
+	var m *match
+	if err == nil && a.launcher != nil {
+		m, err = a.launcher.enter(room, starterOf(caller.User, caller.Addr, sdk.RequestFlags(req)), nil)
+	}
+	if err == nil {
+		sdk.Detach(req, &exchange{
+			agent: a, room: room, match: m, server: a.shared, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(),
+			roomTTL: rejectedRoomTTL,
+		})
 		return
 	}
-	x := &exchange{agent: a, room: room, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(), roomTTL: rejectedRoomTTL}
-	sdk.Detach(req, x)
+	defer use.end(rejectedRoomTTL)
+	if a.launcher != nil && a.launcher.sendsElsewhere(room, err) {
+		sdk.Detach(req, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(sdk.ErrUnhandled) }))
+		return
+	}
+	respondWithFailure(w, err)
 }
 
 func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	defer x.setCounted(false)
 	defer func() {
-		if useOf(x.room).end(x.roomTTL); x.answered {
-			x.agent.server.disconnected(shortGrace)
+		if useOf(x.room).endIn(x.match, x.roomTTL); x.answered {
+			x.server.health.disconnected(shortGrace)
 		}
 	}()
 	if isUpload(req) {
-		x.upload = &upload{body: req.Body, watch: x.agent.hang, began: time.Now()}
+		x.upload = &upload{body: req.Body, began: time.Now()}
 		defer x.upload.end()
 	}
 	proxy := httputil.ReverseProxy{
@@ -107,7 +119,7 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
 		defer context.AfterFunc(x.room.Context(), func() {
-			if x.agent.server.hangs() {
+			if shared := x.agent.shared; shared != nil && shared.health.hangs() {
 				cancel()
 			}
 		})()
@@ -149,15 +161,20 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	a, ctx, start := x.agent, req.Context(), time.Now()
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
-		recovery := a.server.recovered.Next()
-		if a.server.hangs() && x.leavesSoon(ctx, recovery) {
+		if isNew, err := x.findProcess(req); err != nil {
+			return nil, err
+		} else if isNew {
+			start = time.Now()
+		}
+		recovery := x.server.health.recovered.Next()
+		if x.server.health.hangs() && x.leavesSoon(ctx, recovery) {
 			return nil, sdk.ErrUnhandled
 		}
 		x.setCounted(!isLongPoll(req))
 		response, err := x.attempt(req)
 		x.setCounted(x.counted && err == nil && !isEndless(req, response))
 		if err == nil {
-			a.server.responded()
+			x.server.health.responded()
 			x.upgrades = response.Header["Upgrade"]
 			x.answered, x.roomTTL = true, x.roomTTLAfter(req, response.StatusCode)
 			return response, nil
@@ -167,10 +184,10 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		a.warn("an HTTP request has failed; check that the server is running at the agent's URL", withoutResponse(err))
-		if !isUnreached(err) && a.server.isRunning(ctx) {
+		if !isUnreached(err) && x.server.health.isRunning(ctx) {
 			return nil, err
 		}
-		a.server.dialed(err)
+		x.server.health.dialed(err)
 		if !isUnreached(err) && (!isReadOnly(req) || x.upload != nil) {
 			return nil, err
 		}
@@ -187,13 +204,32 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
+// findProcess waits until the room's process listens, if it has one, and reports whether that is new to the exchange. It points req,
+// which is the proxy's own copy, at that process.
+func (x *exchange) findProcess(req *http.Request) (isNew bool, err error) {
+	if x.match == nil {
+		return false, nil
+	}
+	server, err := x.match.await(req.Context())
+	if err != nil && x.room.Context().Err() != nil {
+		return false, sdk.ErrUnhandled
+	}
+	if err != nil || server == x.server {
+		return false, err
+	}
+	x.server = server
+	x.paths.server.Host = server.host
+	req.URL.Host = server.host
+	return true, nil
+}
+
 // setCounted states whether a server that stops listening keeps its rooms for this request.
 func (x *exchange) setCounted(counted bool) {
 	switch {
 	case counted && !x.counted:
-		x.agent.server.requests.Add(1)
+		x.server.health.requests.Add(1)
 	case !counted && x.counted:
-		x.agent.server.requests.Add(-1)
+		x.server.health.requests.Add(-1)
 	}
 	x.counted = counted
 }
@@ -208,15 +244,16 @@ func isEndless(req *http.Request, response *http.Response) bool {
 
 // attempt sends the request once, under the hang watch.
 func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
-	a := x.agent
+	s := x.server
 	if x.upload != nil {
-		return x.upload.roundTrip(a.transport, req)
+		x.upload.setWatch(s.hang)
+		return x.upload.roundTrip(s.transport, req)
 	}
-	a.hang.beginWait()
-	response, err := a.transport.RoundTrip(req)
-	a.hang.endWait(err == nil)
+	s.hang.beginWait()
+	response, err := s.transport.RoundTrip(req)
+	s.hang.endWait(err == nil)
 	if err == nil {
-		a.hang.watchResponse(response)
+		s.hang.watchResponse(response)
 	}
 	return response, err
 }

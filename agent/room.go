@@ -32,7 +32,7 @@ type roomUse struct {
 
 func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
 
-func openRoom(room *sdk.Room, creator string, _ []byte) error {
+func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) (err error) {
 	room.Data = &roomUse{timer: time.AfterFunc(doubtfulRoomTTL, func() {
 		_ = room.Do(func() { // fails only if the room is already gone
 			if use := useOf(room); use.isIdle() && room.Release() != nil {
@@ -40,10 +40,19 @@ func openRoom(room *sdk.Room, creator string, _ []byte) error {
 			}
 		})
 	})}
-	if creator != "" {
-		useOf(room).begin()
-		useOf(room).end(emptyRoomTTL)
+	if creator == "" {
+		return nil
 	}
+	var m *match
+	useOf(room).begin()
+	if a.launcher != nil {
+		m, err = a.launcher.enter(room, starterOf(creator, "", 0), data)
+	}
+	if err != nil { // the node offers the room to another backend
+		useOf(room).timer.Stop()
+		return err
+	}
+	useOf(room).endIn(m, emptyRoomTTL)
 	return nil
 }
 
@@ -69,6 +78,31 @@ func (u *roomUse) end(ttl time.Duration) {
 	if u.users--; u.users == 0 {
 		u.timer.Reset(time.Until(u.keepUntil))
 	}
+}
+
+// endIn is like end, but leaves the time to the client's match, if it has one.
+func (u *roomUse) endIn(m *match, ttl time.Duration) {
+	if m != nil {
+		m.endUse()
+	} else {
+		u.end(ttl)
+	}
+}
+
+// shorten replaces the time for which earlier clients keep the room.
+func (u *roomUse) shorten(ttl time.Duration) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.keepUntil = time.Now().Add(ttl)
+	if u.users == 0 {
+		u.timer.Reset(ttl)
+	}
+}
+
+func (u *roomUse) hasUsers() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.users > 0
 }
 
 func (u *roomUse) isIdle() bool {

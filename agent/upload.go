@@ -53,8 +53,21 @@ func (u *upload) bind(info httptrace.GotConnInfo) {
 	u.unbind = context.AfterFunc(httpConnOf(info.Conn).ctx, func() { u.body.Close() })
 }
 
+// setWatch precedes roundTrip. The watch changes if a room's process has restarted since a failed dial.
+func (u *upload) setWatch(watch *hangWatch) {
+	if u.watch == watch {
+		return
+	}
+	if u.watch != nil {
+		u.watch.uploads.Delete(u)
+	}
+	u.watch = watch
+}
+
 func (u *upload) end() {
-	u.watch.uploads.Delete(u)
+	if u.watch != nil {
+		u.watch.uploads.Delete(u)
+	}
 	if u.unbind != nil {
 		u.unbind()
 	}

@@ -23,6 +23,10 @@ const (
 // the backend reports Degraded and then Failed by itself, unless h is worse.
 func (b *Backend) SetHealth(h Health) { b.health.Store(uint32(h)) }
 
+// HasLease reports whether the backend may run handlers now. Without a lease, its rooms may have moved to other backends, so work
+// that goes on outside the handlers should not continue for long.
+func (b *Backend) HasLease() bool { return b.lease.Held() }
+
 // StopMessages prepares a backend for its exit. Running handlers finish, Handlers.Message is no longer called, and the
 // backend becomes Degraded. The remaining messages stay unacknowledged, so the rooms' next backends receive them. The exception is
 // a client that leaves meanwhile: no one would resend its messages, so Handlers.Message receives them before Handlers.Leave.

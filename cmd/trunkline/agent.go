@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/trunkline-edge/trunkline/agent"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -19,7 +21,7 @@ import (
 )
 
 type agentCommand struct {
-	URL            string          `arg:"" name:"url" help:"URL of the server, such as http://localhost:3000 or ws://localhost:3000/rooms/{room}. {room} stands for the room's name."`
+	URL            string          `arg:"" name:"url" help:"URL of the server, such as http://localhost:3000 or ws://localhost:3000/rooms/{room}. {room} stands for the room's name. With a command, the port must be {port}."`
 	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
 	Node           []string        `help:"Tunnel addresses of one or more nodes, or URLs of their client ports, such as wss://edge.example.com." placeholder:"HOST:PORT|URL" default:"localhost:7147"`
 	LearnNodes     bool            `help:"Whether to also try the other nodes that a directly reached node announces." default:"true" negatable:""`
@@ -28,11 +30,12 @@ type agentCommand struct {
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
 	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
 	ServerWait     server.Duration `help:"Maximum time to keep clients and requests waiting while the server is unreachable." placeholder:"TIME" default:"30s"`
-	HangWait       server.Duration `help:"Time for which the server may answer nothing before its rooms move and its requests end. Less than the default has no effect." placeholder:"TIME" default:"6s" zero:"invalid"`
-	FinishWithin   server.Duration `help:"Maximum time for HTTP requests to finish when the agent stops or their room moves. Event streams are not waited for." placeholder:"TIME" default:"20s" zero:"invalid"`
-	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription. 'auto' is 'keep' at /agent/ and for SDK clients, and otherwise 'reconnect'." enum:"auto,keep,reconnect" default:"auto"`
+	HangWait       server.Duration `help:"Time for which the server may answer nothing before its rooms move and its requests end. Less than the default has no effect. With a command, the process is then restarted, and the default is 30s." placeholder:"TIME" default:"6s" zero:"invalid"`
+	FinishWithin   server.Duration `help:"Maximum time for HTTP requests to finish when the agent stops or their room moves. Event streams are not waited for. With a command, setting it also lets running rooms continue that long after SIGTERM." placeholder:"TIME" default:"20s"`
+	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription. 'auto' is 'keep' at /agent/ and for SDK clients, and otherwise 'reconnect', as it always is with a command." enum:"auto,keep,reconnect" default:"auto"`
 	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
 	rawSecretFlag
+	processFlags
 }
 
 // sdkFieldsToFlags rewrites the hints in the SDK's errors, which name Go fields, for the command line.
@@ -42,7 +45,14 @@ var sdkFieldsToFlags = strings.NewReplacer(
 	"pass exactly those bytes and set ExactSecret, also where you issue tokens", "leave --app-secret-file as it is, or see docs/reference/text-files.md",
 )
 
-func (c *agentCommand) Run(ctx context.Context, w *cli) error {
+func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) error {
+	cfg := agent.Config{
+		ServerURL: c.URL, ServerWait: c.ServerWait.Duration(), HangWait: c.HangWait.Duration(), Binary: c.Binary,
+		Reconnect: c.OnRestart == "reconnect", Keep: c.OnRestart == "keep",
+	}
+	if err := c.configureProcesses(&cfg, parsed); err != nil {
+		return err
+	}
 	backend, err := c.backendConfig()
 	if err != nil {
 		return err
@@ -56,10 +66,8 @@ func (c *agentCommand) Run(ctx context.Context, w *cli) error {
 		}
 		return a
 	}}))
-	a, err := agent.New(agent.Config{
-		ServerURL: c.URL, ServerWait: c.ServerWait.Duration(), HangWait: c.HangWait.Duration(), Binary: c.Binary, Backend: backend,
-		Reconnect: c.OnRestart == "reconnect", Keep: c.OnRestart == "keep",
-	})
+	cfg.Backend = backend
+	a, err := agent.New(cfg)
 	if err != nil {
 		return usageError{err}
 	}
@@ -105,6 +113,9 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 		return cfg, usageErrorf("invalid --backend-version %.64q: must be at most %d bytes", c.BackendVersion, wire.MaxVersionText)
 	}
 	cfg.FinishWithin = c.FinishWithin.Duration()
+	if len(c.Command) > 0 { // rooms may get any time, unlike requests
+		cfg.FinishWithin = min(max(cfg.FinishWithin, time.Millisecond), tunnel.MaxFinishTime)
+	}
 	if cfg.FinishWithin < time.Millisecond || cfg.FinishWithin > tunnel.MaxFinishTime {
 		return cfg, usageErrorf("invalid --finish-within %s: must be between 1ms and 1h", c.FinishWithin)
 	}

@@ -5,7 +5,7 @@ type commands struct {
 	Dev   devCommand   `cmd:"" help:"Run an in-memory node for local development."`
 	Demo  demoCommand  `cmd:"" help:"Run a small cluster, kill a backend and a node, and check every message."`
 	Serve serveCommand `cmd:"" help:"Run a node."`
-	Agent agentCommand `cmd:"" help:"Connect an existing WebSocket or HTTP server to a node as a backend."`
+	Agent agentCommand `cmd:"" help:"Connect an existing WebSocket or HTTP server to a node as a backend, or start one for each room."`
 
 	Keygen keygenCommand `cmd:"" help:"Generate a cluster key file."`
 

@@ -75,7 +75,9 @@ func allValues() (values []treeValue) {
 			return
 		}
 		for _, value := range command.Positional {
-			values = append(values, treeValue{value, command, resolver})
+			if _, isCommand := value.Target.Interface().(commandLine); !isCommand { // the same
+				values = append(values, treeValue{value, command, resolver})
+			}
 		}
 		for _, flag := range command.Flags {
 			values = append(values, treeValue{flag.Value, command, resolver})

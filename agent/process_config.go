@@ -1,0 +1,95 @@
+package agent
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	portPlaceholder   = "{port}"
+	roomIDPlaceholder = "{room-id}"
+	// processHangWait is longer than a shared server's, because it ends a match, and a game may pause to load a level.
+	processHangWait = 30 * time.Second
+)
+
+// ProcessConfig makes an agent start one process for each room. Config.ServerURL must then have "{port}" as its port, and
+// Config.Reconnect is the default for all clients. A process that answers nothing for Config.HangWait, by default 30 seconds, is
+// killed. All processes stop when the agent has had no lease for Config.ServerWait.
+//
+// On Linux, the agent runs the calling program once more for each process, as the parent that ends all its descendants. That copy
+// may run the init functions of some packages, but never main.
+type ProcessConfig struct {
+	// Command is the program and its arguments, in which "{port}" stands for the port to listen on, and "{room-id}" for the room's
+	// ID as 16 hexadecimal digits. No shell reads them.
+	Command []string
+	// MaxRooms limits the processes, and replaces Backend.Capacity. It is required.
+	MaxRooms int
+	// MaxRoomsPerUser limits the running rooms that one user, or one address without a token, has started. The default is 3, or
+	// less if that would fill the agent. Callers with the app's secret are exempt from this limit and the next two.
+	MaxRoomsPerUser int
+	// MaxRoomsPerAddress is the same for all users at one address other than loopback. The default is three quarters of MaxRooms,
+	// and at least MaxRoomsPerUser.
+	MaxRoomsPerAddress int
+	// StartsPerMinute limits the rate at which one user or address starts rooms. The default is 30.
+	StartsPerMinute int
+	// StartTimeout is how long a process may take to accept a connection. The default is 30 seconds.
+	StartTimeout time.Duration
+	// Idle is how long a process runs without a session or a request. The default is one minute.
+	Idle time.Duration
+	// StopTimeout is the time between SIGTERM and SIGKILL. The default is 10 seconds.
+	StopTimeout time.Duration
+	// FinishWithin is how long running rooms may continue after the context of [Agent.Run] has ended. If it is zero, only requests
+	// are waited for, within Backend.FinishWithin.
+	FinishWithin time.Duration
+}
+
+// portInURL matches a URL whose port is the placeholder.
+var portInURL = regexp.MustCompile(`^\w+://[^/?#]+:\{port\}([/?#]|$)`)
+
+// withPort returns the URL of the process that listens on port.
+func withPort(serverURL, port string) string {
+	return strings.ReplaceAll(serverURL, portPlaceholder, port)
+}
+
+// check validates c for an agent's URL and secret.
+func (c *ProcessConfig) check(serverURL, secret string) error {
+	switch {
+	case len(c.Command) == 0:
+		return errors.New("agent: ProcessConfig.Command is empty; name the program that serves one room")
+	case c.MaxRooms < 1:
+		return errors.New("agent: ProcessConfig.MaxRooms must be at least 1")
+	case min(c.MaxRoomsPerUser, c.MaxRoomsPerAddress, c.StartsPerMinute) < 0, min(c.StartTimeout, c.Idle, c.StopTimeout, c.FinishWithin) < 0:
+		return errors.New("agent: the limits and times in ProcessConfig must not be negative")
+	case !portInURL.MatchString(serverURL):
+		return fmt.Errorf("invalid server URL %.64q: each room's process has its own port, so use the form ws://127.0.0.1:{port}", serverURL)
+	}
+	for _, arg := range c.Command {
+		if revealsSecret(arg, secret) {
+			return errors.New("invalid command: it contains the app's secret, which every user of the machine could read there")
+		}
+		if strings.Contains(arg, roomPlaceholder) {
+			return fmt.Errorf("invalid argument %.64q: clients choose a room's name, so use {room-id}, or read TRUNKLINE_ROOM", arg)
+		}
+	}
+	if _, err := exec.LookPath(c.Command[0]); err != nil {
+		return fmt.Errorf("cannot run the command %.64q: %w", c.Command[0], errors.Unwrap(err))
+	}
+	return nil
+}
+
+func (c ProcessConfig) withDefaults() ProcessConfig {
+	c.Command = slices.Clone(c.Command)
+	c.MaxRoomsPerUser = cmp.Or(c.MaxRoomsPerUser, min(3, c.MaxRooms-1), 1)
+	c.MaxRoomsPerAddress = cmp.Or(c.MaxRoomsPerAddress, max(c.MaxRooms*3/4, c.MaxRoomsPerUser))
+	c.StartsPerMinute = cmp.Or(c.StartsPerMinute, 30)
+	c.StartTimeout = cmp.Or(c.StartTimeout, 30*time.Second)
+	c.Idle = cmp.Or(c.Idle, time.Minute)
+	c.StopTimeout = cmp.Or(c.StopTimeout, 10*time.Second)
+	return c
+}

@@ -1,0 +1,137 @@
+package agent
+
+import (
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// refusalMemory is how long a refusal counts as load. It outlasts the polling interval of an autoscaler.
+	refusalMemory = 2 * time.Minute
+	maxRefusals   = 10_000
+)
+
+var (
+	errAgentFull     = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The agent runs as many rooms as it may; try again later"}
+	errTooManyRooms  = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "This user or address has started too many rooms; try again when one has ended"}
+	errTooManyStarts = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "This user or address starts rooms too often; try again later"}
+)
+
+// starter is the caller for whom a process starts. The zero value has the app's secret, and no limits of its own.
+type starter struct {
+	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
+	addr netip.Addr // invalid if it is unknown or loopback
+}
+
+func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
+	if flags&wire.RequestServer != 0 {
+		return s
+	}
+	ip, _ := netip.ParseAddr(addr) // a create has none
+	s.user = "user " + user
+	if flags&wire.RequestAnonymous != 0 {
+		s.user = "host " + ratelimit.Host(ip).String()
+	}
+	if !ip.IsLoopback() {
+		s.addr = ip
+	}
+	return s
+}
+
+// roomLimits decides who may start a room. It is safe for concurrent use.
+type roomLimits struct {
+	cfg        ProcessConfig
+	userStarts *ratelimit.Buckets[string]
+	addrStarts ratelimit.AddrBuckets
+	userRooms  ratelimit.Quota[string]
+	addrRooms  ratelimit.AddrQuota
+
+	mu       sync.Mutex
+	rooms    int
+	refusals map[string]time.Time // by user, so that no single one can order many machines; by room for callers with the secret
+}
+
+func newRoomLimits(cfg ProcessConfig) *roomLimits {
+	perSecond := float64(cfg.StartsPerMinute) / 60
+	return &roomLimits{
+		cfg: cfg, refusals: map[string]time.Time{},
+		userStarts: ratelimit.NewBuckets[string](perSecond, cfg.StartsPerMinute),
+		addrStarts: ratelimit.NewAddrBuckets(perSecond, cfg.StartsPerMinute),
+	}
+}
+
+// admit counts a room for s until release.
+func (l *roomLimits) admit(room wire.RoomID, s starter) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser || !l.admitAddress(s.addr) {
+		return errTooManyRooms
+	}
+	if err := l.checkStart(room, s); err != nil {
+		l.releaseAddress(s.addr)
+		return err
+	}
+	l.rooms++
+	if s.user != "" {
+		l.userRooms.Acquire(s.user, l.cfg.MaxRoomsPerUser)
+	}
+	return nil
+}
+
+// checkStart applies the limits that hold no place for s. The caller holds l.mu.
+func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
+	now, key := time.Now(), s.user
+	if key == "" {
+		key = room.String()
+	}
+	if l.rooms >= l.cfg.MaxRooms {
+		if len(l.refusals) < maxRefusals {
+			l.refusals[key] = now
+		}
+		return errAgentFull
+	}
+	if s.user != "" && !l.userStarts.Allow(s.user, now) || s.addr.IsValid() && !l.addrStarts.Allow(s.addr, now) {
+		return errTooManyStarts
+	}
+	delete(l.refusals, key)
+	return nil
+}
+
+func (l *roomLimits) admitAddress(addr netip.Addr) bool {
+	return !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress)
+}
+
+func (l *roomLimits) releaseAddress(addr netip.Addr) {
+	if addr.IsValid() {
+		l.addrRooms.Release(addr)
+	}
+}
+
+func (l *roomLimits) release(s starter) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rooms--
+	l.releaseAddress(s.addr)
+	if s.user != "" {
+		l.userRooms.Release(s.user)
+	}
+}
+
+// load is the BackendConfig.Load. The cluster counts the rooms itself and without delay, so this reports only the demand that a full
+// agent has refused.
+func (l *roomLimits) load() float64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.refusals, func(_ string, at time.Time) bool { return time.Since(at) >= refusalMemory })
+	if l.rooms < l.cfg.MaxRooms || len(l.refusals) == 0 {
+		return 0
+	}
+	const leastExcess = 0.002 // reports are cut to thousandths
+	return 1 + max(float64(len(l.refusals))/float64(l.cfg.MaxRooms), leastExcess)
+}

@@ -1,0 +1,261 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/supervisor"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// exitWait is how long a session whose connection has broken waits for its process's exit, whose status decides the close code.
+const exitWait = time.Second
+
+var (
+	errMatchOver    = &sdk.CloseError{Code: wire.CodeNormal, Reason: "The room's process has finished"}
+	errStartFailed  = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process failed to start; see the agent's log"}
+	errKeepsFailing = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process keeps failing; try again in a minute"}
+
+	errHung = errors.New("the process has stopped answering")
+)
+
+// match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
+type match struct {
+	launcher *launcher
+	room     *sdk.Room
+	use      *roomUse
+	data     []byte // the body of the create
+	log      *slog.Logger
+	done     chan struct{} // closed when the last process has ended
+
+	ctx    context.Context // its cause is what the clients are told, unless the room has left
+	cancel context.CancelCauseFunc
+
+	mu        sync.Mutex
+	starter   starter
+	isCounted bool      // in launcher.limits
+	listening *upstream // nil while no process listens
+	changed   chans.Signal
+}
+
+// newMatch takes over a place that s has got from the launcher's limits.
+func newMatch(l *launcher, room *sdk.Room, s starter, data []byte) *match {
+	m := &match{
+		launcher: l, room: room, use: useOf(room), data: slices.Clone(data), starter: s, isCounted: true,
+		log: l.log.With("room", room.ID().String()), done: make(chan struct{}),
+	}
+	m.ctx, m.cancel = context.WithCancelCause(room.Context())
+	return m
+}
+
+// chargeAddress counts a room without an address, as after a create, for that of its first client.
+func (m *match) chargeAddress(s starter) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.isCounted || m.starter.user == "" || m.starter.addr.IsValid() {
+		return nil
+	}
+	if !m.launcher.limits.admitAddress(s.addr) {
+		return errTooManyRooms
+	}
+	m.starter.addr = s.addr
+	return nil
+}
+
+// end stops the process. It first frees the room's place, because a client that learns of the end may return at once.
+func (m *match) end(cause error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.isCounted {
+		m.isCounted = false
+		m.launcher.limits.release(m.starter)
+	}
+	if m.ctx.Err() == nil {
+		m.use.shorten(rejectedRoomTTL)
+	}
+	m.cancel(cause)
+}
+
+// endUse follows a call of roomUse.begin. A process costs the same whatever it has told a client, so all keep it equally long.
+func (m *match) endUse() {
+	m.mu.Lock() // orders this with end
+	defer m.mu.Unlock()
+	if m.ctx.Err() != nil {
+		m.use.end(rejectedRoomTTL)
+	} else {
+		m.use.end(m.launcher.cfg.Idle)
+	}
+}
+
+// run starts processes until the match ends. The room's previous process goes first, because it may still be saving.
+func (m *match) run(previous *match) {
+	defer close(m.done)
+	defer m.end(nil)
+	defer context.AfterFunc(m.ctx, func() { m.end(nil) })() // the room has left
+	if previous != nil {
+		<-previous.done
+	}
+	if m.launcher.slots.Acquire(m.ctx, 1) != nil {
+		return
+	}
+	defer m.launcher.slots.Release(1)
+	for m.ctx.Err() == nil {
+		output := newProcessOutput(m.log)
+		hasListened, err := m.runProcess(output)
+		if cause := m.judge(hasListened, err, output.finish()); cause != nil {
+			m.end(cause)
+		}
+		m.publish(nil)
+	}
+}
+
+// judge logs the end of a process, and returns the reason to end the match, or nil for a restart.
+func (m *match) judge(hasListened bool, err error, output string) error {
+	failures, id := &m.launcher.failures, m.room.ID()
+	switch {
+	case m.ctx.Err() != nil:
+		m.log.Info("stopped a room's process", "reason", stopReason(m.ctx))
+		return nil
+	case err == nil:
+		m.log.Info("a room's process has finished")
+		return errMatchOver
+	}
+	failures.addFailure(id, hasListened)
+	if !hasListened {
+		m.log.Error("a room's process failed to start", "err", err, "output", output)
+		return errStartFailed
+	}
+	m.log.Error("a room's process has crashed", "err", err, "output", output)
+	switch {
+	case failures.isBanned(id):
+		return errKeepsFailing
+	case !m.use.hasUsers():
+		return errServerRestarted
+	}
+	return nil
+}
+
+func stopReason(ctx context.Context) string {
+	if errors.Is(context.Cause(ctx), errNoLease) {
+		return "the agent has no lease, so the room may have moved"
+	}
+	return "the room is idle or has left this agent"
+}
+
+// runProcess returns when one process and its descendants have ended. The error is nil if it has listened and exited with 0.
+func (m *match) runProcess(output *processOutput) (hasListened bool, err error) {
+	l := m.launcher
+	reservation, err := reservePort(l.hostname) // a crashed process's port may be unusable for a minute
+	if err != nil {
+		return false, err
+	}
+	defer reservation.release()
+	program, err := l.template.fill(m.room, reservation.port, m.data)
+	if err != nil {
+		return false, err
+	}
+	defer os.Remove(program.TempFile)
+	m.log.Info("started a room's process", "port", reservation.port)
+	tree, err := supervisor.Start(program, output)
+	if err != nil {
+		return false, err
+	}
+	hasListened = m.serve(tree, reservation.port)
+	switch hasExited := chans.IsClosed(tree.Done()); {
+	case m.ctx.Err() != nil:
+		tree.Stop(l.cfg.StopTimeout)
+		return hasListened, nil
+	case hasExited && !hasListened && tree.Err() == nil:
+		return false, errors.New("it exited with status 0 before it listened; it must stay in the foreground")
+	case hasExited:
+		return hasListened, tree.Err()
+	}
+	tree.Stop(0)
+	if hasListened {
+		return true, errHung
+	}
+	return false, fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", reservation.port, l.hostname, l.cfg.StartTimeout)
+}
+
+// serve offers a process to the clients once it listens. It returns when the process exits, hangs or is late, or the match ends.
+func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
+	l, began := m.launcher, time.Now()
+	ctx, cancel := context.WithCancel(m.ctx)
+	defer cancel()
+	l.running.Go(func() {
+		<-tree.Done()
+		cancel()
+	})
+	text := withPort(l.serverURL, port)
+	u, _ := parseServerURL(text) // newLauncher has checked it with another port
+	server := newUpstream(text, u, func(sdk.Health) {}, func(health sdk.Health) {
+		if health == sdk.Failed {
+			cancel()
+		}
+	})
+	server.hang.patience = l.hangWait
+	if !m.awaitListening(ctx, server) {
+		return false
+	}
+	m.log.Info("a room's process listens", "after", time.Since(began).Round(time.Millisecond))
+	l.failures.addStart()
+	m.publish(server)
+	server.watch(ctx)
+	return true
+}
+
+// awaitListening counts as a use of the room, so that the idle time of a created room begins when its process is ready.
+func (m *match) awaitListening(ctx context.Context, server *upstream) bool {
+	m.use.begin()
+	defer m.endUse()
+	ctx, cancel := context.WithTimeout(ctx, m.launcher.cfg.StartTimeout)
+	defer cancel()
+	return awaitPort(ctx, server.health.probe)
+}
+
+func (m *match) publish(server *upstream) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.listening = server
+	m.changed.Broadcast()
+}
+
+// await returns the process as soon as it listens, or the reason for the end of the match or of ctx.
+func (m *match) await(ctx context.Context) (*upstream, error) {
+	return m.awaitThat(ctx, func(server *upstream) bool { return server != nil })
+}
+
+// explainBreak returns the reason for the end of the match, if that is why a connection to server has ended.
+func (m *match) explainBreak(ctx context.Context, server *upstream) (reason *sdk.CloseError) {
+	ctx, cancel := context.WithTimeout(ctx, exitWait)
+	defer cancel()
+	_, _ = m.awaitThat(ctx, func(current *upstream) bool { return current != server })
+	reason, _ = errors.AsType[*sdk.CloseError](context.Cause(m.ctx))
+	return reason
+}
+
+func (m *match) awaitThat(ctx context.Context, wanted func(*upstream) bool) (*upstream, error) {
+	for m.ctx.Err() == nil {
+		m.mu.Lock()
+		server, changed := m.listening, m.changed.Next()
+		m.mu.Unlock()
+		if wanted(server) {
+			return server, nil
+		}
+		select {
+		case <-changed:
+		case <-m.ctx.Done():
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return nil, context.Cause(m.ctx)
+}

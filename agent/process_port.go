@@ -1,0 +1,85 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"runtime"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+)
+
+const (
+	// The range is below those from which systems give out ports themselves, so no other socket gets a port by chance while its
+	// process starts.
+	firstPort    = 20000
+	portCount    = 10000
+	portAttempts = 100
+	// portCheckTimeout matters on Windows, which takes seconds to report a closed port.
+	portCheckTimeout = 20 * time.Millisecond
+	// listenPoll is the time between two connects to a process that starts. It adds to a cold join.
+	listenPoll = 4 * time.Millisecond
+)
+
+// reservedPorts is the set of the ports that this program's agents have given out.
+var reservedPorts sync.Map
+
+// portReservation keeps other rooms from a port on which its process does not listen yet, or no longer. Their clients would
+// otherwise meet in one process.
+type portReservation struct {
+	port string
+	lock io.Closer // on Linux, an abstract socket that excludes the machine's other agents
+}
+
+// reservePort finds a port that is free on host.
+func reservePort(host string) (r *portReservation, err error) {
+	for range portAttempts {
+		r = &portReservation{port: strconv.Itoa(firstPort + rand.N(portCount))}
+		if _, taken := reservedPorts.LoadOrStore(r.port, nil); taken {
+			continue
+		}
+		if err = r.claim(host); err == nil {
+			return r, nil
+		}
+		r.release()
+	}
+	return nil, fmt.Errorf("find a free port on %s: %w", host, err)
+}
+
+func (r *portReservation) claim(host string) (err error) {
+	if runtime.GOOS == "linux" {
+		if r.lock, err = net.Listen("unix", "@trunkline-port-"+r.port); err != nil {
+			return err
+		}
+	}
+	// A trial listen would not do. A fork on another thread could keep a copy of that socket, which would pass for the room's process.
+	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, r.port), portCheckTimeout)
+	if err != nil {
+		return nil
+	}
+	_ = conn.Close()
+	return errors.New("the port is in use")
+}
+
+func (r *portReservation) release() {
+	if r.lock != nil {
+		_ = r.lock.Close()
+	}
+	reservedPorts.Delete(r.port)
+}
+
+// awaitPort reports whether probe has succeeded before ctx has ended.
+func awaitPort(ctx context.Context, probe func(context.Context) error) bool {
+	for sleep.For(ctx, listenPoll) {
+		if probe(ctx) == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,78 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/supervisor"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// This file decides what a room's process is told.
+
+// minEmbeddedSecret is the length from which a secret within a longer text is no coincidence.
+const minEmbeddedSecret = 8
+
+// serviceVariables lead to the credentials and sockets that systemd has given to the agent.
+var serviceVariables = []string{"CREDENTIALS_DIRECTORY", "NOTIFY_SOCKET", "LISTEN_FDS", "LISTEN_FDNAMES", "LISTEN_PID"}
+
+func revealsSecret(text, secret string) bool {
+	return secret != "" && (strings.TrimSpace(text) == secret || len(secret) >= minEmbeddedSecret && strings.Contains(text, secret))
+}
+
+// inheritedEnvironment returns environ without the agent's settings and secrets, and without what each process gets anew.
+func inheritedEnvironment(environ []string, secret string) []string {
+	return slices.DeleteFunc(slices.Clone(environ), func(pair string) bool {
+		name, value, _ := strings.Cut(pair, "=")
+		name = strings.ToUpper(name)
+		isSetting := name == "PORT" || strings.HasPrefix(name, "TRUNKLINE_") || slices.Contains(serviceVariables, name)
+		hasProxyLogin := strings.HasSuffix(name, "_PROXY") && strings.Contains(value, "@")
+		return isSetting || hasProxyLogin || revealsSecret(value, secret)
+	})
+}
+
+// programTemplate is what the processes of all rooms have in common.
+type programTemplate struct {
+	command []string
+	env     []string
+}
+
+// fill returns the program for one start. The caller removes its TempFile, which has the data of the room's create.
+func (t programTemplate) fill(room *sdk.Room, port string, data []byte) (p supervisor.Program, err error) {
+	if p.Path, err = exec.LookPath(t.command[0]); err != nil {
+		return p, err
+	}
+	// The usual form of an ID is text of the client's choice, such as "lobby".
+	placeholders := strings.NewReplacer(portPlaceholder, port, roomIDPlaceholder, fmt.Sprintf("%016x", uint64(room.ID())))
+	for _, arg := range t.command {
+		p.Args = append(p.Args, placeholders.Replace(arg))
+	}
+	if p.TempFile, err = writeTempFile(data); err != nil {
+		return p, fmt.Errorf("write the room's data: %w", err)
+	}
+	p.Env = slices.Concat(t.env, []string{
+		"PORT=" + port,
+		"TRUNKLINE_ROOM=" + strings.ReplaceAll(room.Name(), "\x00", "\uFFFD"),
+		"TRUNKLINE_ROOM_ID=" + room.ID().String(),
+		"TRUNKLINE_EPOCH=" + strconv.FormatUint(uint64(room.Epoch()), 10),
+		"TRUNKLINE_ROOM_DATA=" + p.TempFile,
+	})
+	return p, nil
+}
+
+func writeTempFile(data []byte) (name string, err error) {
+	file, err := os.CreateTemp("", "trunkline-room-")
+	if err != nil {
+		return "", err
+	}
+	_, err = file.Write(data)
+	if err = errors.Join(err, file.Close()); err != nil {
+		_ = os.Remove(file.Name())
+	}
+	return file.Name(), err
+}

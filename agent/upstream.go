@@ -1,0 +1,37 @@
+package agent
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// upstream is one server with what the agent knows of it: the server of all rooms, or one run of a room's process.
+type upstream struct {
+	url       string // like Config.ServerURL
+	host      string // of url, with its port if it has one
+	health    *serverHealth
+	hang      *hangWatch
+	transport *http.Transport
+}
+
+// newUpstream takes a URL as text and parsed. onHealth gets each change of the health, and onHang each result of the hang watch.
+func newUpstream(text string, u *url.URL, onHealth, onHang func(sdk.Health)) *upstream {
+	addr := wsdial.Addr(&url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host})
+	s := &upstream{url: text, host: u.Host, health: newServerHealth(addr, onHealth), transport: newTransport()}
+	s.hang = newHangWatch(s.reacts, onHang)
+	return s
+}
+
+// watch checks the server until ctx ends.
+func (s *upstream) watch(ctx context.Context) {
+	defer s.transport.CloseIdleConnections()
+	var watches sync.WaitGroup
+	watches.Go(func() { s.health.run(ctx) })
+	watches.Go(func() { s.hang.run(ctx) })
+	watches.Wait()
+}

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/trunkline-edge/trunkline/agent"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+// commandLine is another program's command. Unlike a list, it is neither split at commas nor trimmed.
+type commandLine []string
+
+// processFlags are the agent's settings for one process per room.
+type processFlags struct {
+	Command            commandLine     `arg:"" optional:"" help:"Program to start for each room, with its arguments, after '--'. {port} stands for the port to listen on, and {room-id} for the room's ID in hexadecimal."`
+	MaxRooms           int             `group:"One process for each room" help:"Maximum number of processes. Required with a command." placeholder:"N" zero:"invalid"`
+	MaxRoomsPerUser    int             `group:"One process for each room" help:"Maximum number of running rooms that one user, or one address without a token, has started. Default: 3, or less if that would fill the agent." placeholder:"N" zero:"invalid"`
+	MaxRoomsPerAddress int             `group:"One process for each room" help:"Maximum number of running rooms that all users at one address, other than loopback, have started. Default: three quarters of --max-rooms, and at least --max-rooms-per-user." placeholder:"N" zero:"invalid"`
+	StartsPerMinute    int             `group:"One process for each room" help:"Maximum number of rooms that one user or address may start in a minute." placeholder:"N" default:"30" zero:"invalid"`
+	StartTimeout       server.Duration `group:"One process for each room" help:"Maximum time until a process accepts connections." placeholder:"TIME" default:"30s" zero:"invalid"`
+	Idle               server.Duration `group:"One process for each room" help:"Time without sessions and requests after which a process is stopped." placeholder:"TIME" default:"1m" zero:"invalid"`
+	StopTimeout        server.Duration `group:"One process for each room" help:"Time between SIGTERM and SIGKILL for a process." placeholder:"TIME" default:"10s" zero:"invalid"`
+}
+
+// configureProcesses sets cfg.Process if there is a command, and otherwise rejects what would need one.
+func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Context) error {
+	var given []string
+	for _, step := range parsed.Path {
+		if step.Flag == nil {
+			continue
+		}
+		if step.Flag.Group != nil && len(c.Command) == 0 {
+			return usageErrorf("--%s needs a command; add it after the URL, as in -- ./server --port {port}", step.Flag.Name)
+		}
+		given = append(given, step.Flag.Name)
+	}
+	switch {
+	case len(c.Command) == 0 && strings.Contains(c.URL, ":{port}"):
+		return usageErrorf("{port} in the URL needs a command; add it after the URL, as in -- ./server --port {port}")
+	case len(c.Command) == 0:
+		return nil
+	case c.MaxRooms == 0:
+		return usageErrorf("--max-rooms is required with a command (%.64q); set it to the number of processes that this machine can run", c.Command[0])
+	case min(c.MaxRooms, c.MaxRoomsPerUser, c.MaxRoomsPerAddress, c.StartsPerMinute) < 0:
+		return usageErrorf("--max-rooms, --max-rooms-per-user, --max-rooms-per-address and --starts-per-minute must be more than 0")
+	}
+	cfg.Process = &agent.ProcessConfig{
+		Command: c.Command, MaxRooms: c.MaxRooms, MaxRoomsPerUser: c.MaxRoomsPerUser, MaxRoomsPerAddress: c.MaxRoomsPerAddress,
+		StartsPerMinute: c.StartsPerMinute, StartTimeout: c.StartTimeout.Duration(), Idle: c.Idle.Duration(), StopTimeout: c.StopTimeout.Duration(),
+	}
+	if slices.Contains(given, "finish-within") {
+		cfg.Process.FinishWithin = c.FinishWithin.Duration()
+	}
+	if !slices.Contains(given, "hang-wait") {
+		cfg.HangWait = 0 // package agent has a longer default for processes
+	}
+	return nil
+}

@@ -1,0 +1,23 @@
+//go:build unix && !linux
+
+package supervisor
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// child is the program itself, as the leader of a process group.
+type child struct{ cmd *exec.Cmd }
+
+func startChild(p Program, cmd *exec.Cmd) (*child, error) {
+	cmd.Path, cmd.Args = p.Path, p.Args
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	return &child{cmd}, cmd.Start()
+}
+
+func (c *child) terminate() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGTERM) }
+
+func (c *child) kill() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) }
+
+func (c *child) cleanUp() { c.kill() }

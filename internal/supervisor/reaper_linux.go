@@ -1,0 +1,173 @@
+package supervisor
+
+import (
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file runs in the supervisor process.
+
+const (
+	// processName is the supervisor's only argument.
+	processName = "room-supervisor"
+	// These statuses follow the convention of shells.
+	statusCannotRun  = 127
+	statusSignalBase = 128
+	// killInterval is the longest time between two searches for children to kill. No signal announces an adoption.
+	killInterval = 20 * time.Millisecond
+)
+
+func init() {
+	isSetID := os.Getuid() != os.Geteuid() || os.Getgid() != os.Getegid() // such a program must not run its caller's command
+	if len(os.Args) != 1 || os.Args[0] != processName || isSetID {
+		return
+	}
+	status, err := supervise()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		status = statusCannotRun
+	}
+	syscall.Exit(status) // os.Exit would run the hooks of the race detector and of coverage
+}
+
+// supervise runs the program that standard input describes, and returns its status once no descendant is left.
+func supervise() (status int, err error) {
+	r := reaper{exits: make(chan os.Signal, 1), stops: make(chan os.Signal, 1), terminated: map[int]bool{}}
+	signal.Notify(r.exits, unix.SIGCHLD)
+	signal.Notify(r.stops, unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
+	var p Program
+	if err := gob.NewDecoder(os.Stdin).Decode(&p); err != nil {
+		return 0, fmt.Errorf("read the command: %w", err)
+	}
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		return 0, fmt.Errorf("become a subreaper: %w", err)
+	}
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
+	if r.program, err = startProgram(p); err != nil {
+		return 0, fmt.Errorf("run %s: %w", p.Path, err)
+	}
+	abandoned := make(chan struct{})
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		close(abandoned)
+	}()
+	if r.watch(abandoned) && p.TempFile != "" {
+		_ = os.Remove(p.TempFile)
+	}
+	r.killAll()
+	return r.status, nil
+}
+
+// startProgram runs on the main thread, as all of init does. Pdeathsig depends on that thread's life.
+func startProgram(p Program) (pid int, err error) {
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		return 0, err
+	}
+	defer null.Close()
+	return syscall.ForkExec(p.Path, p.Args, &syscall.ProcAttr{
+		Env: p.Env, Files: []uintptr{null.Fd(), os.Stdout.Fd(), os.Stderr.Fd()},
+		Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL},
+	})
+}
+
+// reaper waits for the program and for adopted descendants. It signals only its own children and the program's group. One goroutine
+// does both, so no ID can pass to another process between the search and the signal.
+type reaper struct {
+	exits, stops chan os.Signal
+	program      int // its process ID, which is also that of its group
+	hasExited    bool
+	status       int
+	terminated   map[int]bool // the children outside the group that have got SIGTERM
+}
+
+// watch returns when the remaining descendants must be killed, and reports whether abandoned is the cause. After a stop signal they
+// may outlast the program, because that may be a script that does not wait for its server.
+func (r *reaper) watch(abandoned <-chan struct{}) bool {
+	for isStopping := false; r.reap() && (isStopping || !r.hasExited); {
+		if isStopping {
+			r.terminateAdopted()
+		}
+		select {
+		case <-r.exits:
+		case <-abandoned:
+			return true
+		case <-r.stops:
+			if !isStopping {
+				_ = unix.Kill(-r.program, unix.SIGTERM)
+			}
+			isStopping = true
+		}
+	}
+	return false
+}
+
+// reap collects the children that have exited, and reports whether any remain.
+func (r *reaper) reap() bool {
+	for {
+		var status unix.WaitStatus
+		pid, err := unix.Wait4(-1, &status, unix.WNOHANG|unix.WALL, nil)
+		if pid <= 0 {
+			return !errors.Is(err, unix.ECHILD)
+		}
+		if pid != r.program || r.hasExited {
+			continue
+		}
+		r.hasExited = true
+		r.status = status.ExitStatus()
+		if status.Signaled() {
+			r.status = statusSignalBase + int(status.Signal())
+		}
+	}
+}
+
+func (r *reaper) terminateAdopted() {
+	for _, pid := range children() {
+		if group, _ := unix.Getpgid(pid); group != r.program && !r.terminated[pid] {
+			r.terminated[pid] = true
+			_ = unix.Kill(pid, unix.SIGTERM)
+		}
+	}
+}
+
+// killAll kills one generation after another, because the children of a killed process become this process's own.
+func (r *reaper) killAll() {
+	for r.reap() {
+		for _, pid := range children() {
+			_ = unix.Kill(pid, unix.SIGKILL)
+		}
+		select {
+		case <-r.exits:
+		case <-time.After(killInterval):
+		}
+	}
+}
+
+// children asks the kernel which processes it may wait for, without collecting any.
+func children() (pids []int) {
+	for _, pid := range allProcesses() {
+		if unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), unix.WEXITED|unix.WNOHANG|unix.WNOWAIT|unix.WALL, nil) == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+func allProcesses() (pids []int) {
+	entries, _ := os.ReadDir("/proc") // the supervisor was started through it
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
