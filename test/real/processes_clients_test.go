@@ -30,7 +30,7 @@ type world struct {
 	Players []string
 }
 
-// player is a client of one room. It never reconnects, and its log closes with its connection.
+// player is a client of one room. It never reconnects.
 type player struct {
 	name, room, token string
 	node              *harness.Node
@@ -114,8 +114,7 @@ func findOrStartKernel(t *testing.T, p *player) string {
 	t.Helper()
 	call := func(method string, result any) {
 		t.Helper()
-		xsrf := http.Header{"Cookie": {"_xsrf=abcd"}, "X-Xsrftoken": {"abcd"}}
-		status, body := p.node.Do(method, p.url("http", "/api/kernels"), xsrf, "")
+		status, body := p.node.Do(method, p.url("http", "/api/kernels"), nil, "")
 		if status/100 != 2 {
 			t.Fatalf("%s of the kernels of %s: status %d: %s", method, p.room, status, body)
 		}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -145,16 +146,17 @@ func (r *processRoom) checkAgent(agent *harness.Process) {
 	}
 }
 
-// killProcess waits until the room's clients have been disconnected. The next player must find an empty world.
+// killProcess waits until the room's clients have been told to reconnect. It asks their nodes, because Godot 3.2 does not report
+// that code. The next player must find an empty world.
 func (r *processRoom) killProcess(agent *harness.Process) {
 	r.t.Helper()
 	r.checkAgent(agent)
 	harness.Check(r.t, syscall.Kill(r.want.PID, syscall.SIGKILL))
-	ctx := harness.Context(r.t)
 	for _, p := range r.players {
-		if got, err := p.worlds.Next(ctx); err == nil || ctx.Err() != nil {
-			r.t.Fatalf("%s is still connected after the crash, and sees %+v", p.name, got)
-		}
+		harness.WaitFor(r.t, p.name+" to be closed with 1012", func() bool {
+			list, _ := p.node.AdminAPI().Disconnects(r.t.Context(), admin.Filter{App: r.app.ID, User: p.name})
+			return slices.ContainsFunc(list.Disconnects, func(d admin.Disconnect) bool { return d.Code == 1012 })
+		})
 	}
 	r.want, r.players = world{}, nil
 }
