@@ -200,7 +200,7 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 
 // refuseJoin returns the result of Join for a session that gets no process.
 func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
-	defer useOf(room).end(rejectedRoomTTL)
+	defer useOf(room).endRefused()
 	if a.launcher.sendsElsewhere(room, err) {
 		return nil // no further handler runs for the session, which follows its room
 	}

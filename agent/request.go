@@ -66,19 +66,27 @@ func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request
 	if err == nil {
 		err = a.checkRequest(room, server, req)
 	}
-	var m *match
-	if err == nil && a.launcher != nil {
-		m, err = a.launcher.enter(room, starterOf(caller.User, caller.Addr, sdk.RequestFlags(req)), nil)
-	}
-	if err == nil {
-		sdk.Detach(req, &exchange{
-			agent: a, room: room, match: m, server: a.shared, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(),
-			roomTTL: rejectedRoomTTL,
-		})
+	if err != nil {
+		respondWithFailure(w, err)
+		use.end(rejectedRoomTTL)
 		return
 	}
-	defer use.end(rejectedRoomTTL)
-	if a.launcher != nil && a.launcher.sendsElsewhere(room, err) {
+	x := &exchange{
+		agent: a, room: room, server: a.shared, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(), roomTTL: rejectedRoomTTL,
+	}
+	if a.launcher != nil {
+		if x.match, err = a.launcher.enter(room, starterOf(caller.User, caller.Addr, sdk.RequestFlags(req)), nil); err != nil {
+			a.refuseRequest(room, w, req, err)
+			return
+		}
+	}
+	sdk.Detach(req, x)
+}
+
+// refuseRequest answers a request that gets no process.
+func (a *Agent) refuseRequest(room *sdk.Room, w http.ResponseWriter, req *http.Request, err error) {
+	defer useOf(room).endRefused()
+	if a.launcher.sendsElsewhere(room, err) {
 		sdk.Detach(req, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(sdk.ErrUnhandled) }))
 		return
 	}

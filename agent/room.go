@@ -89,6 +89,19 @@ func (u *roomUse) endIn(m *match, ttl time.Duration) {
 	}
 }
 
+// endRefused is like end for a client that has got no process. Only the room's first client keeps it, because retries would otherwise
+// tie the room to an agent that cannot run it.
+func (u *roomUse) endRefused() {
+	u.mu.Lock()
+	isFirst := u.keepUntil.IsZero()
+	u.mu.Unlock()
+	if isFirst {
+		u.end(rejectedRoomTTL)
+	} else {
+		u.end(0)
+	}
+}
+
 // shorten replaces the time for which earlier clients keep the room.
 func (u *roomUse) shorten(ttl time.Duration) {
 	u.mu.Lock()

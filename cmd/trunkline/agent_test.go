@@ -1,7 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +36,37 @@ func TestAgentUsesTLSForRemoteNodes(t *testing.T) {
 		}
 		if cfg, err := g.Agent.backendConfig(); err != nil || cfg.Plain != wantPlain {
 			t.Errorf("%s: Plain is %t, want %t; error: %v", flag, cfg.Plain, wantPlain, err)
+		}
+	}
+}
+
+func TestAgentPassesItsCommandUnchanged(t *testing.T) {
+	command := []string{"./server", "--name", " a,b ", "", "--help", "007", "--", "~/x"}
+	g, _, err := parseArgs(t, newTestCLI(""), append([]string{"agent", "ws://127.0.0.1:{port}", "--max-rooms=2", "--"}, command...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(g.Agent.Command, command) || g.Agent.MaxRooms != 2 {
+		t.Errorf("got %q and %d rooms", g.Agent.Command, g.Agent.MaxRooms)
+	}
+}
+
+func TestAgentExplainsMistakesAroundItsCommand(t *testing.T) {
+	for line, want := range map[string]string{
+		"ws://127.0.0.1:{port}":                                    "{port} in the URL needs a command",
+		"--idle 1s ws://127.0.0.1:1":                               "--idle needs a command",
+		"--finish-within 0 ws://127.0.0.1:1":                       "invalid --finish-within",
+		"ws://127.0.0.1:{port} -- ./server":                        "--max-rooms is required",
+		"--max-rooms=-1 ws://127.0.0.1:{port} -- ./server":         "must be more than 0",
+		"--max-rooms 2 ws://127.0.0.1:3000/{port} -- ./server":     "use the form ws://127.0.0.1:{port}",
+		"--max-rooms 2 ws://127.0.0.1:{port} -- ./missing":         `cannot run the command "./missing"`,
+		"--max-rooms 2 ws://127.0.0.1:{port} -- ./server {room}":   "use {room-id}",
+		"--max-rooms 2 ws://127.0.0.1:{port} -- ./a -k=dev-secret": "contains the app's secret",
+	} {
+		term := newTestCLI("")
+		status := run(t.Context(), strings.Fields("agent "+line), &term.cli)
+		if got := fmt.Sprint(term.cli.stderr); status != exitUsage || !strings.Contains(got, want) {
+			t.Errorf("%s: got status %d and %s", line, status, got)
 		}
 	}
 }

@@ -1,0 +1,113 @@
+package agent
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
+	for name, test := range map[string]struct {
+		caller func(i int) starter
+		want   [2]int // of 2 and of 20 rooms
+	}{
+		"user":    {func(i int) starter { return starterOf("ann", fmt.Sprint("192.0.2.", i), 0) }, [2]int{1, 3}},
+		"creator": {func(int) starter { return starterOf("ann", "", 0) }, [2]int{1, 3}},
+		"stranger": {func(i int) starter {
+			return starterOf(fmt.Sprint(i), fmt.Sprint("2001:db8::", i), wire.RequestAnonymous)
+		}, [2]int{1, 3}},
+		"address":         {func(i int) starter { return starterOf(fmt.Sprint(i), "192.0.2.1", 0) }, [2]int{1, 15}},
+		"local users":     {func(i int) starter { return starterOf(fmt.Sprint(i), "127.0.0.1", 0) }, [2]int{2, 20}},
+		"with the secret": {func(int) starter { return starterOf("ann", "192.0.2.1", wire.RequestServer) }, [2]int{2, 20}},
+	} {
+		for size, maxRooms := range []int{2, 20} {
+			limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms}.withDefaults())
+			for i := range 50 {
+				_ = limits.admit(wire.RoomID(i), test.caller(i))
+			}
+			if isFull := limits.rooms == maxRooms; limits.rooms != test.want[size] || limits.load() > 1 != isFull {
+				t.Errorf("%s: got %d of %d rooms, and the load %v", name, limits.rooms, maxRooms, limits.load())
+			}
+		}
+	}
+}
+
+func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
+	for _, caller := range []func(i int) starter{
+		func(int) starter { return starterOf("ann", "", 0) },
+		func(i int) starter { return starterOf(fmt.Sprint(i), "192.0.2.1", 0) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			limits := newRoomLimits(ProcessConfig{MaxRooms: 2, StartsPerMinute: 6}.withDefaults())
+			for _, want := range []int{6, 1} {
+				for i := range want {
+					if err := limits.admit(1, caller(i)); err != nil {
+						t.Fatal(err)
+					}
+					limits.release(caller(i))
+				}
+				if err := limits.admit(1, caller(want)); !errors.Is(err, errTooManyStarts) {
+					t.Errorf("after %d starts, got %v", want, err)
+				}
+				time.Sleep(11 * time.Second)
+			}
+		})
+	}
+}
+
+func TestFailuresExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h failureHistory
+		for range maxFailures {
+			h.addFailure(1, false)
+		}
+		if !h.isBanned(1) || h.isBanned(2) || h.isCommandBroken() {
+			t.Error("one room's failures must ban it, and nothing else")
+		}
+		h.addFailure(2, false)
+		if h.addFailure(3, false); !h.isCommandBroken() {
+			t.Error("three rooms have failed to start, but the command counts as working")
+		}
+		if time.Sleep(failureWindow); h.isBanned(1) || h.isCommandBroken() {
+			t.Error("the failures still count")
+		}
+	})
+}
+
+func TestProcessInheritsNoSecrets(t *testing.T) {
+	kept := []string{"PATH=/bin", "DATABASE_URL=postgres://game:pw@db", "HTTP_PROXY=http://proxy:3128", "NO_PROXY=db"}
+	dropped := []string{
+		"TRUNKLINE_ADMIN_TOKEN=x", "https_proxy=http://ann:pw@proxy", "ALL_PROXY=ann:pw@proxy", "KEY=app-secret", "HEADER=Bearer app-secret",
+		"CREDENTIALS_DIRECTORY=/run/credentials", "PORT=80",
+	}
+	if got := inheritedEnvironment(slices.Concat(dropped, kept), "app-secret"); !slices.Equal(got, kept) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestOutputIsLimitedButItsEndIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		output := newProcessOutput(slog.New(slog.NewTextHandler(&log, nil)))
+		fmt.Fprintln(output, "\x1b"+strings.Repeat("x", 1<<20))
+		fmt.Fprint(output, strings.Repeat("again\r\n", 2*outputLineBurst), "last words")
+		if last := output.finish(); last != strings.Repeat("again\n", keptOutputLines-1)+"last words" {
+			t.Errorf("kept %q", last)
+		}
+		text := log.String()
+		if lines := strings.Count(text, "msg=output"); lines != outputLineBurst || len(text) > 100<<10 || strings.Contains(text, "\x1b") {
+			t.Errorf("logged %d lines with %d bytes, or a control character", lines, len(text))
+		}
+		if !strings.Contains(text, "lines=1002") {
+			t.Error("the log does not count the skipped lines")
+		}
+	})
+}

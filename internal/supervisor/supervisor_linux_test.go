@@ -1,0 +1,176 @@
+package supervisor
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const nobody = 65534
+
+// TestMain lets the test binary play each process of a tree. All of them share one output, which ends when the last one has ended.
+func TestMain(m *testing.M) {
+	if len(os.Args) < 3 || os.Args[1] != "play" {
+		os.Exit(m.Run())
+	}
+	switch os.Args[2] {
+	case "caller":
+		p := program("parent", "daemon")
+		p.TempFile = os.Args[3]
+		_, _ = Start(p, os.Stdout)
+	case "parent":
+		spawn(os.Args[3])
+	case "quitter":
+		spawn("daemon")
+		syscall.Exit(3)
+	case "daemon": // it forks a second time, and exits
+		spawn("stubborn")
+		syscall.Exit(0)
+	case "stubborn":
+		signal.Ignore(syscall.SIGTERM)
+		fmt.Println("ready")
+	case "tidy":
+		stop := make(chan os.Signal, 1)
+		signal.Notify(stop, syscall.SIGTERM)
+		fmt.Println("ready")
+		<-stop
+		fmt.Println("saved")
+		syscall.Exit(0)
+	}
+	time.Sleep(time.Minute)
+	fmt.Println("survived")
+}
+
+func program(role ...string) Program {
+	return Program{Path: "/proc/self/exe", Args: append([]string{"test", "play"}, role...), Env: []string{}}
+}
+
+// spawn starts a role in a session of its own.
+func spawn(role string) {
+	p := program(role)
+	cmd := &exec.Cmd{Path: p.Path, Args: p.Args, Stdout: os.Stdout, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
+	if err := cmd.Start(); err != nil {
+		panic(err)
+	}
+}
+
+// output is the pipe of a tree.
+type output struct {
+	t      *testing.T
+	reader *bufio.Reader
+	writer *os.File
+}
+
+func newOutput(t *testing.T) output {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close() })
+	_ = r.SetReadDeadline(time.Now().Add(30 * time.Second))
+	return output{t, bufio.NewReader(r), w}
+}
+
+func (o output) awaitReady() {
+	o.t.Helper()
+	if line, err := o.reader.ReadString('\n'); line != "ready\n" {
+		o.t.Fatalf("got %q, %v", line, err)
+	}
+}
+
+// rest waits for the end of all processes.
+func (o output) rest() string {
+	o.t.Helper()
+	o.writer.Close()
+	text, err := io.ReadAll(o.reader)
+	if err != nil {
+		o.t.Fatalf("a descendant is still running: %v", err)
+	}
+	return string(text)
+}
+
+func start(t *testing.T, p Program) (*Tree, output) {
+	out := newOutput(t)
+	tree, err := Start(p, out.writer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { tree.Stop(0) })
+	return tree, out
+}
+
+func TestDaemonEndsWithItsProgram(t *testing.T) {
+	tree, out := start(t, program("quitter"))
+	out.rest()
+	if <-tree.Done(); fmt.Sprint(tree.Err()) != "exit status 3" {
+		t.Errorf("got %v", tree.Err())
+	}
+}
+
+func TestStopKillsADaemonThatIgnoresTheSignal(t *testing.T) {
+	tree, out := start(t, program("parent", "daemon"))
+	out.awaitReady()
+	tree.Stop(10 * time.Millisecond)
+	out.rest()
+}
+
+func TestStopLetsAServerOutlastItsScript(t *testing.T) {
+	tree, out := start(t, program("parent", "tidy"))
+	out.awaitReady()
+	tree.Stop(time.Hour)
+	if got := out.rest(); got != "saved\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestProgramEndsWithAKilledSupervisor(t *testing.T) {
+	tree, out := start(t, program("stubborn"))
+	out.awaitReady()
+	_ = tree.child.cmd.Process.Kill()
+	out.rest()
+	if <-tree.Done(); tree.Err() == nil {
+		t.Error("the program seems to have finished")
+	}
+}
+
+func TestMissingProgramIsReported(t *testing.T) {
+	tree, out := start(t, Program{Path: filepath.Join(t.TempDir(), "missing"), Args: []string{"missing"}})
+	<-tree.Done()
+	if got := out.rest(); tree.Err() == nil || !strings.Contains(got, "missing: no such file") {
+		t.Errorf("got %v and %q", tree.Err(), got)
+	}
+}
+
+func TestDaemonEndsWithAKilledCallerThatIsNotRoot(t *testing.T) {
+	file, err := os.CreateTemp("", "supervisor-test-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file.Close()
+	defer os.Remove(file.Name())
+	out, p := newOutput(t), program("caller", file.Name())
+	caller := &exec.Cmd{Path: p.Path, Args: p.Args, Stdout: out.writer, Dir: "/"}
+	if os.Getuid() == 0 {
+		caller.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+		_ = os.Chown(file.Name(), nobody, nobody)
+	}
+	if err := caller.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer caller.Wait()
+	defer caller.Process.Kill()
+	out.awaitReady()
+	_ = caller.Process.Kill()
+	out.rest()
+	if _, err := os.Stat(file.Name()); err == nil {
+		t.Error("the temporary file remains")
+	}
+}
