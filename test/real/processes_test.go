@@ -38,7 +38,7 @@ func TestEachRoomHasItsOwnProcess(t *testing.T) {
 			testenv.NeedTools(t, program.executable)
 			nodes := harness.NewCluster(t, 3, harness.NewServe).Start()
 			nodes.WaitHealthy()
-			site := &processSite{t: t, program: program, app: harness.NewApp(program.name)}
+			site := &processSite{t: t, program: program, nodes: nodes, app: harness.NewApp(program.name)}
 
 			first := site.startAgent(nodes[0])
 			red, blue := site.openRoom("red", nodes[1]), site.openRoom("blue", nodes[1])
@@ -59,7 +59,9 @@ func TestEachRoomHasItsOwnProcess(t *testing.T) {
 
 			// This node leads the cluster, and the first agent is attached to it.
 			nodes[0].Kill()
-			nodes.WaitLeader()
+			nodes.WaitAll("the killed node's lease to end", func(n *harness.Node) bool {
+				return n.Members()[nodes[0].Name].Status == "gone"
+			})
 			for _, room := range rooms {
 				room.players = nil // a node's crash may close their connections
 				room.enter(nodes[2])
@@ -72,6 +74,7 @@ func TestEachRoomHasItsOwnProcess(t *testing.T) {
 type processSite struct {
 	t       *testing.T
 	program roomProgram
+	nodes   harness.Cluster
 	app     harness.App
 	users   int
 }
@@ -88,9 +91,10 @@ func (s *processSite) startAgent(node *harness.Node) *harness.Process {
 	cmd := exec.Command(harness.Binary(s.t), append(args, s.program.extraArgs...)...)
 	cmd.Dir = godotProject
 	cmd.Env = []string{"HOME=" + home, "PATH=" + os.Getenv("PATH")}
+	before := len(node.Backends(s.app))
 	agent := harness.Start(s.t, "agent", cmd, nil)
 	s.t.Cleanup(agent.Stop) // its processes must end before their home is removed
-	harness.WaitFor(s.t, "the agent to attach", func() bool { return strings.Contains(agent.Log(), "attached to") })
+	s.nodes.WaitAll("all nodes to know the agent", func(n *harness.Node) bool { return len(n.Backends(s.app)) > before })
 	return agent
 }
 
