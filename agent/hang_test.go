@@ -116,7 +116,7 @@ func TestProbeNeedsOnlyOneKindOfAnswer(t *testing.T) {
 			}))
 			defer server.Close()
 			a := newTestRelay(t, Config{}, nil).agent
-			a.cfg.ServerURL = server.URL
+			a.shared.url = server.URL
 			defer a.shared.transport.CloseIdleConnections()
 			if got, want := a.shared.hang.probeOnce(t.Context()), name != "nothing"; got != want {
 				t.Errorf("the probe returns %t, want %t", got, want)
