@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/supervisor"
 )
 
 const (
@@ -22,8 +24,7 @@ const (
 // Config.Reconnect is the default for all clients. A process that answers nothing for Config.HangWait, by default 30 seconds, is
 // killed. All processes stop when the agent has had no lease for Config.ServerWait.
 //
-// On Linux, the agent runs the calling program once more for each process, as the parent that ends all its descendants. That copy
-// may run the init functions of some packages, but never main.
+// The calling program must begin with [Supervise].
 type ProcessConfig struct {
 	// Command is the program and its arguments, in which "{port}" stands for the port to listen on, and "{room-id}" for the room's
 	// ID as 16 hexadecimal digits. No shell reads them.
@@ -48,6 +49,11 @@ type ProcessConfig struct {
 	// are waited for, within Backend.FinishWithin.
 	FinishWithin time.Duration
 }
+
+// Supervise must be the first call in the main function, or in TestMain, of a program that uses a [ProcessConfig]. On Linux, the agent
+// runs that program once more for each room's process, as the parent that ends all its descendants. In such a copy, Supervise never
+// returns. Otherwise it returns at once.
+func Supervise() { supervisor.Main() }
 
 // portInURL matches a URL whose port is the placeholder.
 var portInURL = regexp.MustCompile(`^\w+://[^/?#]+:\{port\}([/?#]|$)`)
@@ -79,6 +85,9 @@ func (c *ProcessConfig) check(serverURL, secret string) error {
 	}
 	if _, err := exec.LookPath(c.Command[0]); err != nil {
 		return fmt.Errorf("cannot run the command %.64q: %w", c.Command[0], errors.Unwrap(err))
+	}
+	if !supervisor.IsReady() {
+		return errors.New("agent: Config.Process is set, so the program's main function must first call agent.Supervise")
 	}
 	return nil
 }

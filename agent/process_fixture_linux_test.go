@@ -33,6 +33,7 @@ const testTimeout = 30 * time.Second
 
 // TestMain lets the test binary be a room's process.
 func TestMain(m *testing.M) {
+	Supervise()
 	if len(os.Args) < 3 || os.Args[1] != "room" {
 		os.Exit(m.Run())
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/trunkline-edge/trunkline/agent"
 	"github.com/trunkline-edge/trunkline/internal/outbound"
 )
 
@@ -50,6 +51,7 @@ type usageError struct{ error }
 func usageErrorf(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 func main() {
+	agent.Supervise()
 	outbound.CleanEnvironment()
 	signals, hangups := make(chan os.Signal, 2), make(chan os.Signal, 1)
 	os.Exit(run(context.Background(), os.Args[1:], &cli{

@@ -10,6 +10,8 @@ import (
 // child is the program itself, as the leader of a process group.
 type child struct{ cmd *exec.Cmd }
 
+func takeOver() {}
+
 func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	cmd.Path, cmd.Args = p.Path, p.Args
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -5,6 +5,8 @@ import "os/exec"
 // child is the program itself.
 type child struct{ cmd *exec.Cmd }
 
+func takeOver() {}
+
 func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	cmd.Path, cmd.Args = p.Path, p.Args
 	return &child{cmd}, cmd.Start()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"strconv"
 	"syscall"
 	"time"
@@ -26,11 +27,13 @@ const (
 	killInterval = 20 * time.Millisecond
 )
 
-func init() {
+// takeOver exits at the end if this process was started as a supervisor, and otherwise returns at once.
+func takeOver() {
 	isSetID := os.Getuid() != os.Geteuid() || os.Getgid() != os.Getegid() // such a program must not run its caller's command
 	if len(os.Args) != 1 || os.Args[0] != processName || isSetID {
 		return
 	}
+	runtime.LockOSThread() // Pdeathsig depends on the life of the thread that starts the program
 	status, err := supervise()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -67,7 +70,6 @@ func supervise() (status int, err error) {
 	return r.status, nil
 }
 
-// startProgram runs on the main thread, as all of init does. Pdeathsig depends on that thread's life.
 func startProgram(p Program) (pid int, err error) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {

@@ -1,8 +1,8 @@
 // Package supervisor runs a program so that its descendants end with it. No shell is involved.
 //
 // On Linux, a copy of the calling program stands between the caller and the program. It adopts orphaned descendants, and kills them
-// all when the program exits or the caller dies. This package's init function takes over that copy, so the caller's main function
-// never runs in it. Other Unix systems only signal the program's process group, and Windows only kills the program itself.
+// all when the program exits or the caller dies. The caller's main function must begin with Main, which takes over that
+// copy. Other Unix systems only signal the program's process group, and Windows only kills the program itself.
 //
 // Each Tree owns its goroutines, which end before Done is closed.
 package supervisor
@@ -11,6 +11,7 @@ import (
 	"context"
 	"io"
 	"os/exec"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -18,6 +19,17 @@ import (
 
 // outputWait limits the wait for the end of the output, which a descendant that has escaped may keep open.
 const outputWait = time.Second
+
+var hasMain atomic.Bool
+
+// Main never returns in a process that Start has begun as a supervisor. In any other, it returns at once.
+func Main() {
+	takeOver()
+	hasMain.Store(true)
+}
+
+// IsReady reports whether Main has been called. Otherwise Start would run the caller's own main function a second time.
+func IsReady() bool { return hasMain.Load() }
 
 // Program describes what to run.
 type Program struct {
@@ -35,7 +47,7 @@ type Tree struct {
 	err   error // set before done is closed
 }
 
-// Start runs p, and copies its standard output and error to output. Its standard input is empty.
+// Start runs p, and copies its standard output and error to output. Its standard input is empty. It requires IsReady.
 func Start(p Program, output io.Writer) (*Tree, error) {
 	c, err := startChild(p, &exec.Cmd{Env: p.Env, Stdout: output, Stderr: output, WaitDelay: outputWait})
 	if err != nil {

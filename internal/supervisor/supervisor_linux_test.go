@@ -18,6 +18,7 @@ const nobody = 65534
 
 // TestMain lets the test binary play each process of a tree. All of them share one output, which ends when the last one has ended.
 func TestMain(m *testing.M) {
+	Main()
 	if len(os.Args) < 3 || os.Args[1] != "play" {
 		os.Exit(m.Run())
 	}
