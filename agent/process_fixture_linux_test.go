@@ -235,15 +235,20 @@ func (app processApp) join(room, user string) player {
 
 func (p player) next() (r report, err error) {
 	for {
-		frame, err := ws.ReadFrame(p) // wsutil rejects the codes 1012 and 1013
+		header, err := ws.ReadHeader(p) // wsutil rejects the codes 1012 and 1013
+		if err != nil {
+			return r, err
+		}
+		payload := make([]byte, header.Length)
+		_, err = io.ReadFull(p, payload)
 		switch {
 		case err != nil:
 			return r, err
-		case frame.Header.OpCode == ws.OpClose:
-			code, reason := parseClose(frame.Payload)
+		case header.OpCode == ws.OpClose:
+			code, reason := parseClose(payload)
 			return r, &sdk.CloseError{Code: code, Reason: reason}
-		case frame.Header.OpCode == ws.OpText:
-			err = json.Unmarshal(frame.Payload, &r)
+		case header.OpCode == ws.OpText:
+			err = json.Unmarshal(payload, &r)
 			return r, err
 		}
 	}
