@@ -4,6 +4,7 @@ import (
 	"encoding/gob"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
 	"syscall"
 
@@ -39,14 +40,32 @@ func (c *child) terminate() { _ = c.cmd.Process.Signal(syscall.SIGTERM) } // fai
 
 func (c *child) kill() { _ = c.lifeline.Close() }
 
-// cleanUp kills what remains of the session of a supervisor that was itself killed.
-func (c *child) cleanUp() {
-	if state := c.cmd.ProcessState; state == nil || state.Exited() {
-		return
+// wait also kills what remains of the supervisor's session, in case the supervisor was itself killed. It collects the supervisor only
+// afterwards, because that frees its ID for the session of a stranger.
+func (c *child) wait() error {
+	var err error = unix.EINTR
+	for errors.Is(err, unix.EINTR) {
+		err = unix.Waitid(unix.P_PID, c.cmd.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
+	}
+	if err == nil {
+		killSession(c.cmd.Process.Pid)
+	}
+	return c.cmd.Wait()
+}
+
+func killSession(id int) {
+	isMember := func(pid int) bool {
+		session, err := unix.Getsid(pid)
+		return err == nil && session == id
 	}
 	for _, pid := range allProcesses() {
-		if session, err := unix.Getsid(pid); err == nil && session == c.cmd.Process.Pid {
-			_ = unix.Kill(pid, unix.SIGKILL)
+		if !isMember(pid) {
+			continue
 		}
+		process, _ := os.FindProcess(pid) // never fails on Linux; the handle does not follow the ID to another process
+		if isMember(pid) {
+			_ = process.Kill()
+		}
+		_ = process.Release()
 	}
 }

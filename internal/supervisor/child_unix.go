@@ -22,4 +22,8 @@ func (c *child) terminate() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGTE
 
 func (c *child) kill() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) }
 
-func (c *child) cleanUp() { c.kill() }
+// wait also kills what remains of the program's group.
+func (c *child) wait() error {
+	defer c.kill()
+	return c.cmd.Wait()
+}

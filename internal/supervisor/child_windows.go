@@ -17,4 +17,4 @@ func (c *child) terminate() { c.kill() }
 
 func (c *child) kill() { _ = c.cmd.Process.Kill() }
 
-func (c *child) cleanUp() {}
+func (c *child) wait() error { return c.cmd.Wait() }

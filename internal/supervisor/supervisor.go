@@ -56,8 +56,7 @@ func Start(p Program, output io.Writer) (*Tree, error) {
 	t := &Tree{child: c, done: make(chan struct{})}
 	go func() {
 		defer close(t.done)
-		_ = c.cmd.Wait() // the state has the result, and a broken output is no failure
-		c.cleanUp()
+		_ = c.wait() // the state has the result, and a broken output is no failure
 		if state := c.cmd.ProcessState; state == nil || !state.Success() {
 			t.err = &exec.ExitError{ProcessState: state}
 		}

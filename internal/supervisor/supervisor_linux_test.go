@@ -29,6 +29,9 @@ func TestMain(m *testing.M) {
 		_, _ = Start(p, os.Stdout)
 	case "parent":
 		spawn(os.Args[3])
+	case "script": // its child stays in the session
+		p := program("stubborn")
+		_ = (&exec.Cmd{Path: p.Path, Args: p.Args, Stdout: os.Stdout, Stderr: os.Stderr}).Run()
 	case "quitter":
 		spawn("daemon")
 		syscall.Exit(3)
@@ -139,6 +142,40 @@ func TestProgramEndsWithAKilledSupervisor(t *testing.T) {
 	out.rest()
 	if <-tree.Done(); tree.Err() == nil {
 		t.Error("the program seems to have finished")
+	}
+}
+
+// stalledWriter reports its first write, and blocks in it until the test ends.
+type stalledWriter struct {
+	t       *testing.T
+	written chan struct{}
+}
+
+func (w stalledWriter) Write([]byte) (int, error) {
+	close(w.written)
+	<-w.t.Context().Done()
+	return 0, io.ErrClosedPipe
+}
+
+// Once the supervisor has been collected, its ID may name the session of a stranger. The end of the output comes later than that.
+func TestSessionOfADeadSupervisorEndsBeforeItsOutput(t *testing.T) {
+	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGQUIT} {
+		w := stalledWriter{t, make(chan struct{})}
+		tree, err := Start(program("script"), w)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-w.written
+		pipe, err := os.Open(fmt.Sprintf("/proc/%d/fd/1", tree.child.cmd.Process.Pid))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer pipe.Close()
+		_ = pipe.SetReadDeadline(time.Now().Add(30 * time.Second))
+		_ = tree.child.cmd.Process.Signal(sig)
+		if _, err := io.Copy(io.Discard, pipe); err != nil {
+			t.Errorf("%v: a descendant is still running: %v", sig, err)
+		}
 	}
 }
 
