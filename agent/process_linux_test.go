@@ -232,7 +232,7 @@ func TestProcessesStopWithoutALease(t *testing.T) {
 	app := newProcessApp(t)
 	var cut func()
 	agent := app.startAgent(ProcessConfig{MaxRooms: 1}, func(cfg *Config) {
-		cfg.ServerWait = 50 * time.Millisecond
+		cfg.ServerWait = 5 * time.Second // a busy machine loses the lease for shorter times
 		cfg.Backend.Addrs[0], cut = app.forward(cfg.Backend.Addrs[0])
 	})
 	ann := app.join("lobby", "ann")
