@@ -78,8 +78,8 @@ type Out interface {
 	// RepeatPending reports whether the client has yet to act on a Repeat call. If so, Session.Down may drop its current
 	// message, because the client will resend that message.
 	RepeatPending() bool
-	// Waiting makes the server answer the client's pings until Router.Join or Session.Down returns, and frees the client's loop or slot. Call it
-	// only from those methods, before they block and every second while Down blocks.
+	// Waiting makes the server answer the client's pings and heartbeats until Router.Join or Session.Down returns, and frees the client's
+	// loop or slot. Call it only from those methods, before they block and every second while Down blocks.
 	Waiting()
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
 	// does not time out. It returns the connection's first error.

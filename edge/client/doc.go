@@ -32,8 +32,9 @@
 // roundtrip.go), and the late acknowledgements (lateack.go). Each connection has at most one goroutine at a time, first for the
 // handshake and then for reading. With Deps.Loops, a TCP or WebSocket client that has joined has none unless it is blocked (quiet.go).
 //
-// While a reader is blocked, a second goroutine answers WebSocket pings, or notices that the client of an upgrade leaves. A
-// request has the goroutines of net/http, and two more while its body streams. Run returns after all of them have exited.
+// While a reader is blocked, a second goroutine answers WebSocket pings and a native client's input (readahead.go), or notices
+// that the client of an upgrade leaves. A request has the goroutines of net/http, and two more while its body streams. Run returns
+// after all of them have exited.
 // The caller of ServeStream owns the goroutine that delivers datagrams. A panic closes
 // only the affected connection.
 package client
