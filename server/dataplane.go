@@ -92,8 +92,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	})
 	p.scaling = scaling.New(s.NodeID, n.cluster, func() map[wire.AppID]edge.Demand { return p.waker.AddDemand(p.router.Demand()) })
 	p.drain = &drain.Drainer{
-		Node: s.NodeID, Mark: &n.mark, Cluster: n.cluster, Router: p.router, Clients: p.client, Log: n.log, AnyNodeIsReady: p.regions.AnyNodeIsReady,
-		StopTime: s.Drain.Duration(),
+		Node: s.NodeID, Mark: &n.mark, Cluster: n.cluster, Router: p.router, Clients: p.client, Log: n.log, StopTime: s.Drain.Duration(),
 	}
 	p.drain.PublishMark()
 	n.api.Join(adminapi.Services{

@@ -59,8 +59,6 @@ type Drainer struct {
 	Log     *slog.Logger
 	// StopTime is how long requests may take to finish.
 	StopTime time.Duration
-	// AnyNodeIsReady answers from gossip, so that a shutdown waits for no call.
-	AnyNodeIsReady func() bool
 }
 
 // PublishMark makes the router and the other nodes follow the mark from now on.
@@ -86,7 +84,7 @@ func (d *Drainer) ForShutdown(ctx context.Context) {
 	clientCtx, cancel := context.WithTimeout(ctx, d.StopTime)
 	defer cancel()
 	var spread time.Duration // without another node, the clients can only wait for this one's restart
-	if d.AnyNodeIsReady() {
+	if d.mayHaveSuccessor() {
 		spread = d.StopTime / 2 // avoids a burst of reconnects at the other nodes
 	}
 	_ = d.Clients.Redirect(clientCtx, math.MaxInt, spread, true) // fails only if the context ends
@@ -94,13 +92,23 @@ func (d *Drainer) ForShutdown(ctx context.Context) {
 	defer requests.Wait()
 	requests.Go(func() { _ = d.Clients.Drain(clientCtx, 0) }) // likewise
 	// Drain backends last, so that they keep serving the clients that have not moved yet.
-	if d.AnyNodeIsReady() {
+	if d.mayHaveSuccessor() {
 		d.redirectTunnels(ctx, stop)
 		return
 	}
 	for _, t := range d.Router.Owner().Tunnels() { // other nodes that stop or drain may have requests on them
 		requests.Go(func() { t.FinishRequests(ctx, stop) })
 	}
+}
+
+// mayHaveSuccessor answers from the table and gossip, so that a shutdown waits for no call.
+func (d *Drainer) mayHaveSuccessor() bool {
+	return slices.ContainsFunc(d.Cluster.Members(), func(m cluster.Member) bool { return m.Node != d.Node && mayTakeClients(m) })
+}
+
+// mayTakeClients includes a suspect, because a node that has just joined is one until gossip has heard of it.
+func mayTakeClients(m cluster.Member) bool {
+	return (m.Status == "live" || m.Status == "suspect") && !m.Draining && !m.Revoked && !m.WrongClock
 }
 
 // redirectTunnels overlaps its waits, so that a backend with a slow request or without another address delays no other backend.

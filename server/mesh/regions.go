@@ -77,11 +77,6 @@ func (r *Regions) Nodes() (out []dns.Node) {
 	return out
 }
 
-// AnyNodeIsReady reports whether some node, which may be this one, can take clients.
-func (r *Regions) AnyNodeIsReady() bool {
-	return slices.ContainsFunc(r.Nodes(), func(n dns.Node) bool { return n.Ready })
-}
-
 // List returns the URL of one ready node per region, for GET /discovery/v2/ping. For the local region, it prefers this node.
 func (r *Regions) List() []api.Region {
 	r.mu.Lock()
