@@ -32,7 +32,7 @@ type ProcessConfig struct {
 	// MaxRooms limits the processes, and replaces Backend.Capacity. It is required.
 	MaxRooms int
 	// MaxRoomsPerUser limits the running rooms that one user, or one address without a token, has started. The default is 3, or
-	// less if that would fill the agent. Callers with the app's secret are exempt from this limit and the next two.
+	// less if that would fill the agent. Requests with the app's secret are exempt from this limit and the next two.
 	MaxRoomsPerUser int
 	// MaxRoomsPerAddress is the same for all users at one address other than loopback. The default is three quarters of MaxRooms,
 	// and at least MaxRoomsPerUser.
@@ -74,6 +74,8 @@ func (c *ProcessConfig) check(serverURL, secret string) error {
 		return errors.New("agent: the limits and times in ProcessConfig must not be negative")
 	case !portInURL.MatchString(serverURL):
 		return fmt.Errorf("invalid server URL %.64q: each room's process has its own port, so use the form ws://127.0.0.1:{port}", serverURL)
+	case strings.Count(serverURL, portPlaceholder) > 1:
+		return fmt.Errorf("invalid server URL %.64q: {port} may stand only after the host", serverURL)
 	}
 	for _, arg := range c.Command {
 		if revealsSecret(arg, secret) {

@@ -59,6 +59,7 @@ func TestAgentExplainsMistakesAroundItsCommand(t *testing.T) {
 		"ws://127.0.0.1:{port} -- ./server":                        "--max-rooms is required",
 		"--max-rooms=-1 ws://127.0.0.1:{port} -- ./server":         "must be more than 0",
 		"--max-rooms 2 ws://127.0.0.1:3000/{port} -- ./server":     "use the form ws://127.0.0.1:{port}",
+		"--max-rooms 2 ws://127.0.0.1:{port}/{port} -- ./server":   "only after the host",
 		"--max-rooms 2 ws://127.0.0.1:{port} -- ./missing":         `cannot run the command "./missing"`,
 		"--max-rooms 2 ws://127.0.0.1:{port} -- ./server {room}":   "use {room-id}",
 		"--max-rooms 2 ws://127.0.0.1:{port} -- ./a -k=dev-secret": "contains the app's secret",
