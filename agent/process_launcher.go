@@ -75,13 +75,14 @@ func (l *launcher) enter(room *sdk.Room, s starter, data []byte) (*match, error)
 	defer l.mu.Unlock()
 	previous := l.matches[room.ID()]
 	if previous != nil && previous.room == room && previous.ctx.Err() == nil {
-		return previous, previous.chargeAddress(s)
+		return previous, previous.admitClient(s)
 	}
-	if err := l.admit(room.ID(), s); err != nil {
+	p, err := l.admit(room.ID(), s)
+	if err != nil {
 		l.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", "room", room.ID().String(), "reason", reasonOf(err))
 		return nil, err
 	}
-	m := newMatch(l, room, s, data)
+	m := newMatch(l, room, p, data)
 	l.matches[room.ID()] = m
 	l.running.Go(func() {
 		defer l.forget(m)
@@ -98,12 +99,12 @@ func reasonOf(err error) string {
 }
 
 // admit is called with l.mu held.
-func (l *launcher) admit(room wire.RoomID, s starter) error {
+func (l *launcher) admit(room wire.RoomID, s starter) (place, error) {
 	switch {
 	case !l.stoppingAt.IsZero():
-		return errAgentStopping
+		return place{}, errAgentStopping
 	case l.failures.isBanned(room):
-		return errKeepsFailing
+		return place{}, errKeepsFailing
 	}
 	return l.limits.admit(room, s)
 }

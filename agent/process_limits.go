@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -25,15 +27,16 @@ var (
 
 // starter is the caller for whom a process starts. The zero value has the app's secret, and no limits of its own.
 type starter struct {
-	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
-	addr netip.Addr // invalid if it is unknown or loopback
+	user      string     // the user's ID, or the host of a caller without a token, each with its own prefix
+	addr      netip.Addr // invalid for loopback and for a creator
+	isCreator bool       // a create carries no address, so this may be anyone's
 }
 
 func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
 	if flags&wire.RequestServer != 0 {
 		return s
 	}
-	ip, _ := netip.ParseAddr(addr) // a create has none
+	ip, _ := netip.ParseAddr(addr)
 	s.user = "user " + user
 	if flags&wire.RequestAnonymous != 0 {
 		s.user = "host " + ratelimit.Host(ip).String()
@@ -44,16 +47,27 @@ func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
 	return s
 }
 
+func creatorOf(user string) starter { return starter{user: "user " + user, isCreator: true} }
+
+// place is what one room holds in roomLimits.
+type place struct {
+	starter
+	isDeferred bool // the room has been created, but its process must wait for the first client
+}
+
 // roomLimits decides who may start a room. It is safe for concurrent use.
 type roomLimits struct {
-	cfg        ProcessConfig
-	userStarts *ratelimit.Buckets[string]
-	addrStarts ratelimit.AddrBuckets
-	userRooms  ratelimit.Quota[string]
-	addrRooms  ratelimit.AddrQuota
+	cfg         ProcessConfig
+	userStarts  *ratelimit.Buckets[string]
+	addrStarts  ratelimit.AddrBuckets
+	earlyStarts *rate.Limiter
+	userRooms   ratelimit.Quota[string]
+	addrRooms   ratelimit.AddrQuota
 
 	mu       sync.Mutex
-	rooms    int
+	rooms    int                  // that have a process
+	early    int                  // of those, the created ones that have had no client yet. They count for every address
+	deferred int                  // created rooms without a process
 	refusals map[string]time.Time // by user, so that no single one can order many machines; by room for callers with the secret
 }
 
@@ -61,36 +75,71 @@ func newRoomLimits(cfg ProcessConfig) *roomLimits {
 	perSecond := float64(cfg.StartsPerMinute) / 60
 	return &roomLimits{
 		cfg: cfg, refusals: map[string]time.Time{},
-		userStarts: ratelimit.NewBuckets[string](perSecond, cfg.StartsPerMinute),
-		addrStarts: ratelimit.NewAddrBuckets(perSecond, cfg.StartsPerMinute),
+		userStarts:  ratelimit.NewBuckets[string](perSecond, cfg.StartsPerMinute),
+		addrStarts:  ratelimit.NewAddrBuckets(perSecond, cfg.StartsPerMinute),
+		earlyStarts: rate.NewLimiter(rate.Limit(perSecond), cfg.StartsPerMinute),
 	}
 }
 
-// admit counts a room for s until release.
-func (l *roomLimits) admit(room wire.RoomID, s starter) error {
+// admit gives s a place for a room, until release.
+func (l *roomLimits) admit(room wire.RoomID, s starter) (place, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser || !l.admitAddress(s.addr) {
-		return errTooManyRooms
+	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser || !l.admitAddress(s.addr, l.early) {
+		return place{}, errTooManyRooms
 	}
 	if err := l.checkStart(room, s); err != nil {
 		l.releaseAddress(s.addr)
-		return err
+		return place{}, err
 	}
-	l.rooms++
 	if s.user != "" {
 		l.userRooms.Acquire(s.user, l.cfg.MaxRoomsPerUser)
 	}
-	return nil
+	p := place{starter: s, isDeferred: s.isCreator && !l.allowEarlyStart()}
+	l.count(p, 1)
+	return p, nil
+}
+
+// allowEarlyStart keeps the early rooms, together with those of any one address, within the limit of an address. They get half of it
+// at most, so that every address can still start rooms.
+func (l *roomLimits) allowEarlyStart() bool {
+	limit := l.cfg.MaxRoomsPerAddress
+	return l.rooms < limit && l.early < limit/2 && l.earlyStarts.Allow()
+}
+
+// admitFirstClient charges the place of a created room to the address of its first client, and returns the new place.
+func (l *roomLimits) admitFirstClient(room wire.RoomID, p place, addr netip.Addr) (place, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	otherEarly := l.early
+	if !p.isDeferred {
+		otherEarly--
+	}
+	if !l.admitAddress(addr, otherEarly) {
+		return place{}, errTooManyRooms
+	}
+	joined := place{starter: starter{user: p.user, addr: addr}}
+	if p.isDeferred {
+		if err := l.checkStart(room, starter{addr: addr}); err != nil { // the create has counted in the user's rate
+			l.releaseAddress(addr)
+			return place{}, err
+		}
+	}
+	l.count(p, -1)
+	l.count(joined, 1)
+	return joined, nil
 }
 
 // checkStart applies the limits that hold no place for s. The caller holds l.mu.
 func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
-	now, key := time.Now(), s.user
+	now, key, taken := time.Now(), s.user, l.rooms
 	if key == "" {
 		key = room.String()
 	}
-	if l.rooms >= l.cfg.MaxRooms {
+	if s.isCreator { // deferred rooms keep their data in memory, but exclude no client
+		taken += l.deferred
+	}
+	if taken >= l.cfg.MaxRooms {
 		if len(l.refusals) < maxRefusals {
 			l.refusals[key] = now
 		}
@@ -103,8 +152,8 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	return nil
 }
 
-func (l *roomLimits) admitAddress(addr netip.Addr) bool {
-	return !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress)
+func (l *roomLimits) admitAddress(addr netip.Addr, early int) bool {
+	return !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress-early)
 }
 
 func (l *roomLimits) releaseAddress(addr netip.Addr) {
@@ -113,13 +162,24 @@ func (l *roomLimits) releaseAddress(addr netip.Addr) {
 	}
 }
 
-func (l *roomLimits) release(s starter) {
+func (l *roomLimits) count(p place, change int) {
+	if p.isDeferred {
+		l.deferred += change
+		return
+	}
+	l.rooms += change
+	if p.isCreator {
+		l.early += change
+	}
+}
+
+func (l *roomLimits) release(p place) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rooms--
-	l.releaseAddress(s.addr)
-	if s.user != "" {
-		l.userRooms.Release(s.user)
+	l.count(p, -1)
+	l.releaseAddress(p.addr)
+	if p.user != "" {
+		l.userRooms.Release(p.user)
 	}
 }
 
@@ -129,7 +189,7 @@ func (l *roomLimits) load() float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.refusals, func(_ string, at time.Time) bool { return time.Since(at) >= refusalMemory })
-	if l.rooms < l.cfg.MaxRooms || len(l.refusals) == 0 {
+	if l.rooms+l.deferred < l.cfg.MaxRooms || len(l.refusals) == 0 {
 		return 0
 	}
 	const leastExcess = 0.002 // reports are cut to thousandths

@@ -104,7 +104,7 @@ func TestRoomNamesNeverEnterAnArgument(t *testing.T) {
 
 func TestCreateStartsAProcessWithItsData(t *testing.T) {
 	app := newProcessApp(t)
-	agent := app.startAgent(ProcessConfig{MaxRooms: 2})
+	agent := app.startAgent(ProcessConfig{MaxRooms: 3, MaxRoomsPerUser: 1})
 	room, err := app.create("ann", "map=desert")
 	app.check(err)
 	agent.awaitLog("process listens")
@@ -114,6 +114,25 @@ func TestCreateStartsAProcessWithItsData(t *testing.T) {
 	}
 	_, err = app.tryJoin("second", "ann")
 	app.expectClose(err, wire.CodeTryLater, "too many rooms")
+}
+
+func TestCreatesLeavePlacesForOtherClientsAndKeepTheirData(t *testing.T) {
+	app := newProcessApp(t)
+	agent := app.startAgent(ProcessConfig{MaxRooms: 4})
+	var rooms []string
+	for i := range 4 {
+		room, err := app.create(fmt.Sprint("guest", i), fmt.Sprint("map=", i))
+		app.check(err)
+		rooms = append(rooms, room)
+	}
+	agent.awaitLog("process listens")
+	app.join("lobby", "ann")
+	if agent.starts() != 2 {
+		t.Errorf("four creates and a join have started %d processes", agent.starts())
+	}
+	if r, _ := app.fetch(rooms[3]); r.Data != "map=3" {
+		t.Errorf("a process that has waited for its first client has the data %q", r.Data)
+	}
 }
 
 func TestIdleProcessStopsAndFreesItsPlace(t *testing.T) {

@@ -34,39 +34,47 @@ type match struct {
 	use      *roomUse
 	data     []byte // the body of the create
 	log      *slog.Logger
+	mayStart chan struct{} // closed unless the place is deferred
 	done     chan struct{} // closed when the last process has ended
 
 	ctx    context.Context // its cause is what the clients are told, unless the room has left
 	cancel context.CancelCauseFunc
 
 	mu        sync.Mutex
-	starter   starter
+	place     place
 	isCounted bool      // in launcher.limits
 	listening *upstream // nil while no process listens
 	changed   chans.Signal
 }
 
-// newMatch takes over a place that s has got from the launcher's limits.
-func newMatch(l *launcher, room *sdk.Room, s starter, data []byte) *match {
+// newMatch takes over a place from the launcher's limits.
+func newMatch(l *launcher, room *sdk.Room, p place, data []byte) *match {
 	m := &match{
-		launcher: l, room: room, use: useOf(room), data: slices.Clone(data), starter: s, isCounted: true,
-		log: l.log.With("room", room.ID().String()), done: make(chan struct{}),
+		launcher: l, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
+		log: l.log.With("room", room.ID().String()), mayStart: make(chan struct{}), done: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(room.Context())
+	if !p.isDeferred {
+		close(m.mayStart)
+	}
 	return m
 }
 
-// chargeAddress counts a room without an address, as after a create, for that of its first client.
-func (m *match) chargeAddress(s starter) error {
+// admitClient counts a created room for the address of its first client, and lets a deferred process start.
+func (m *match) admitClient(s starter) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.isCounted || m.starter.user == "" || m.starter.addr.IsValid() {
+	if !m.isCounted || !m.place.isCreator {
 		return nil
 	}
-	if !m.launcher.limits.admitAddress(s.addr) {
-		return errTooManyRooms
+	joined, err := m.launcher.limits.admitFirstClient(m.room.ID(), m.place, s.addr)
+	if err != nil {
+		return err
 	}
-	m.starter.addr = s.addr
+	if m.place.isDeferred {
+		close(m.mayStart)
+	}
+	m.place = joined
 	return nil
 }
 
@@ -76,7 +84,7 @@ func (m *match) end(cause error) {
 	defer m.mu.Unlock()
 	if m.isCounted {
 		m.isCounted = false
-		m.launcher.limits.release(m.starter)
+		m.launcher.limits.release(m.place)
 	}
 	if m.ctx.Err() == nil {
 		m.use.shorten(rejectedRoomTTL)
@@ -103,7 +111,7 @@ func (m *match) run(previous *match) {
 	if previous != nil {
 		<-previous.done
 	}
-	if m.launcher.slots.Acquire(m.ctx, 1) != nil {
+	if !chans.Wait(m.ctx, m.mayStart) || m.launcher.slots.Acquire(m.ctx, 1) != nil {
 		return
 	}
 	defer m.launcher.slots.Release(1)

@@ -46,7 +46,7 @@ func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) (err error
 	var m *match
 	useOf(room).begin()
 	if a.launcher != nil {
-		m, err = a.launcher.enter(room, starterOf(creator, "", 0), data)
+		m, err = a.launcher.enter(room, creatorOf(creator), data)
 	}
 	if err != nil { // the node offers the room to another backend
 		useOf(room).timer.Stop()
