@@ -36,7 +36,7 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 			for i := range 50 {
 				_, _ = limits.admit(wire.RoomID(i), test.caller(i))
 			}
-			if isFull := limits.rooms == maxRooms; limits.rooms != test.want[size] || limits.load() > 1 != isFull {
+			if isFull := limits.rooms+limits.deferred == maxRooms; limits.rooms != test.want[size] || limits.load() > 1 != isFull {
 				t.Errorf("%s: got %d of %d rooms, and the load %v", name, limits.rooms, maxRooms, limits.load())
 			}
 		}
