@@ -119,7 +119,7 @@ func newAgent(cfg Config, processes *launcher) (*Agent, error) {
 }
 
 // Run relays sessions until ctx is canceled. It then lets requests finish within Backend.FinishWithin, and flushes the sessions' queues.
-// With Config.Process, it first lets the rooms finish, and at last waits for the end of their processes.
+// With Config.Process, it first lets the rooms finish, and gives them up only after their processes have exited.
 // It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.launcher != nil {
@@ -134,6 +134,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		a.finishWork(tunnelCtx)
 		close(a.flushing)
 		a.flushAll()
+		if a.launcher != nil {
+			a.launcher.stopAll() // while the tunnel still holds their rooms
+		}
 		closeTunnel()
 	})()
 	if a.launcher != nil {

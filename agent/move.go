@@ -37,11 +37,13 @@ func (a *Agent) moveRequest(room *sdk.Room) chan struct{} {
 	return request.(chan struct{})
 }
 
-// prepareMove delivers the room's queued messages, or closes their sessions.
+// prepareMove delivers the room's queued messages, or closes their sessions. It then stops the room's process, if it has one.
 func (a *Agent) prepareMove(room *sdk.Room) {
 	defer a.moveRequests.Delete(room)
 	chans.Wake(a.moveRequest(room))
+	var m *match
 	_ = room.Do(func() { // fails if the room is already released
+		m = useOf(room).match
 		useOf(room).leaving.Broadcast()
 		wait := flushTimeout
 		if a.shared != nil && a.shared.health.takesNoMessages() {
@@ -55,6 +57,9 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 		}
 		flushes.Wait()
 	})
+	if m != nil {
+		m.stop()
+	}
 }
 
 // outageTTL is how long the agent expects a room to return from another agent whose server has failed too.

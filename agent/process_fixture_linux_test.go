@@ -8,12 +8,15 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"os/signal"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -44,8 +47,25 @@ func TestMain(m *testing.M) {
 		syscall.Exit(2)
 	case "deaf":
 		time.Sleep(testTimeout)
+	case "slow":
+		signal.Notify(terminated, syscall.SIGTERM)
+		go sayGoodbye()
 	}
 	panic(http.ListenAndServe("127.0.0.1:"+os.Args[2], http.HandlerFunc(serveRoom)))
+}
+
+var (
+	terminated = make(chan os.Signal, 1)
+	lastConn   atomic.Value // the net.Conn of the latest client
+)
+
+// sayGoodbye answers SIGTERM with a last message, and lets the process run until it is killed.
+func sayGoodbye() {
+	<-terminated
+	fmt.Println("saving")
+	if conn, ok := lastConn.Load().(net.Conn); ok {
+		_ = wsutil.WriteServerText(conn, []byte(`{"Data":"goodbye"}`))
+	}
 }
 
 // report is how a process describes itself in each response, and in its first message.
@@ -65,6 +85,7 @@ func serveRoom(w http.ResponseWriter, req *http.Request) {
 	}
 	conn, _, _, err := ws.UpgradeHTTP(req, w)
 	for err == nil {
+		lastConn.Store(conn)
 		_ = wsutil.WriteServerText(conn, text)
 		var message []byte
 		message, err = wsutil.ReadClientText(conn)

@@ -84,6 +84,7 @@ func (l *launcher) enter(room *sdk.Room, s starter, data []byte) (*match, error)
 	}
 	m := newMatch(l, room, p, data)
 	l.matches[room.ID()] = m
+	useOf(room).match = m
 	l.running.Go(func() {
 		defer l.forget(m)
 		m.run(previous)
@@ -118,7 +119,8 @@ func (l *launcher) forget(m *match) {
 }
 
 // sendsElsewhere reports whether a room that enter has refused with err should be placed again. That is so if the leader may have
-// chosen this agent before it knew of the stop. sendsElsewhere then waits until it knows.
+// chosen this agent before it knew of the stop, or if the room's match here has ended. sendsElsewhere then waits until the leader knows,
+// and until that match's process has exited.
 func (l *launcher) sendsElsewhere(room *sdk.Room, err error) bool {
 	if !errors.Is(err, errAgentStopping) {
 		return false
@@ -126,6 +128,10 @@ func (l *launcher) sendsElsewhere(room *sdk.Room, err error) bool {
 	l.mu.Lock()
 	wait := healthSpreadTime - time.Since(l.stoppingAt)
 	l.mu.Unlock()
+	if m := useOf(room).match; m != nil {
+		<-m.done
+		wait = max(wait, lastMessageDelay)
+	}
 	return wait > 0 && sleep.For(room.Context(), wait) && room.Release() == nil
 }
 
@@ -163,6 +169,17 @@ func (l *launcher) endAll(cause error) {
 	for _, m := range l.matches {
 		m.end(cause)
 	}
+}
+
+// stopAll follows finish, and stops the remaining matches side by side.
+func (l *launcher) stopAll() {
+	var stops sync.WaitGroup
+	l.mu.Lock()
+	for _, m := range l.matches {
+		stops.Go(m.stop)
+	}
+	l.mu.Unlock()
+	stops.Wait()
 }
 
 // finish refuses new matches, and waits up to ProcessConfig.FinishWithin for the others, or until ctx ends.

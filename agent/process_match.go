@@ -16,8 +16,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// exitWait is how long a session whose connection has broken waits for its process's exit, whose status decides the close code.
-const exitWait = time.Second
+const (
+	// exitWait is how long a session whose connection has broken waits for its process's exit, whose status decides the close code.
+	exitWait = time.Second
+	// lastMessageDelay lets a process's last messages reach the clients' nodes, which drop the frames of a room that has left.
+	lastMessageDelay = rejectedRoomTTL
+)
 
 var (
 	errMatchOver    = &sdk.CloseError{Code: wire.CodeNormal, Reason: "The room's process has finished"}
@@ -25,6 +29,8 @@ var (
 	errKeepsFailing = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process keeps failing; try again in a minute"}
 
 	errHung = errors.New("the process has stopped answering")
+	// errRoomLeaves closes no client, because those that are kept follow their room.
+	errRoomLeaves = errors.New("the room leaves this agent")
 )
 
 // match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
@@ -78,7 +84,7 @@ func (m *match) admitClient(s starter) error {
 	return nil
 }
 
-// end stops the process. It first frees the room's place, because a client that learns of the end may return at once.
+// end stops the process, whose connections stay open until it exits. It first frees the room's place, because a client that learns of the end may return at once.
 func (m *match) end(cause error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,6 +96,16 @@ func (m *match) end(cause error) {
 		m.use.shorten(rejectedRoomTTL)
 	}
 	m.cancel(cause)
+}
+
+// stop ends the match for a room that leaves, and waits until its process has exited and its last messages have reached the clients.
+func (m *match) stop() {
+	hasClients := m.use.hasUsers()
+	m.end(errRoomLeaves)
+	<-m.done
+	if hasClients {
+		time.Sleep(lastMessageDelay)
+	}
 }
 
 // endUse follows a call of roomUse.begin. A process costs the same whatever it has told a client, so all keep it equally long.
@@ -155,7 +171,7 @@ func stopReason(ctx context.Context) string {
 	if errors.Is(context.Cause(ctx), errNoLease) {
 		return "the agent has no lease, so the room may have moved"
 	}
-	return "the room is idle or has left this agent"
+	return "the room is idle or leaves this agent"
 }
 
 // runProcess returns when one process and its descendants have ended. The error is nil if it has listened and exited with 0.

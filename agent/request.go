@@ -219,7 +219,7 @@ func (x *exchange) findProcess(req *http.Request) (isNew bool, err error) {
 		return false, nil
 	}
 	server, err := x.match.await(req.Context())
-	if err != nil && x.room.Context().Err() != nil {
+	if err != nil && x.room.Context().Err() != nil || errors.Is(err, errRoomLeaves) {
 		return false, sdk.ErrUnhandled
 	}
 	if err != nil || server == x.server {

@@ -24,6 +24,7 @@ const loginTime = time.Minute
 type roomUse struct {
 	timer   *time.Timer
 	leaving chans.Signal // when a move begins
+	match   *match       // the latest, if rooms have processes; only for the room's handlers
 
 	mu        sync.Mutex
 	users     int // sessions and requests
@@ -34,11 +35,7 @@ func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
 
 func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) (err error) {
 	room.Data = &roomUse{timer: time.AfterFunc(doubtfulRoomTTL, func() {
-		_ = room.Do(func() { // fails only if the room is already gone
-			if use := useOf(room); use.isIdle() && room.Release() != nil {
-				use.timer.Reset(doubtfulRoomTTL)
-			}
-		})
+		_ = room.Do(func() { releaseIfIdle(room) }) // fails only if the room is already gone
 	})}
 	if creator == "" {
 		return nil
@@ -54,6 +51,18 @@ func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) (err error
 	}
 	useOf(room).endIn(m, emptyRoomTTL)
 	return nil
+}
+
+// releaseIfIdle first stops the room's process, so that it has saved before another agent can start the next one.
+func releaseIfIdle(room *sdk.Room) {
+	switch use := useOf(room); {
+	case !use.isIdle():
+	case use.match != nil && !chans.IsClosed(use.match.done):
+		use.match.end(errRoomLeaves)
+		use.timer.Reset(rejectedRoomTTL)
+	case room.Release() != nil:
+		use.timer.Reset(doubtfulRoomTTL)
+	}
 }
 
 func closeRoom(room *sdk.Room) {
