@@ -119,7 +119,7 @@ func newAgent(cfg Config, processes *launcher) (*Agent, error) {
 }
 
 // Run relays sessions until ctx is canceled. It then lets requests finish within Backend.FinishWithin, and flushes the sessions' queues.
-// With Config.Process, it first lets the rooms finish, and gives them up only after their processes have exited.
+// With Config.Process, it lets the rooms finish instead of the requests, and gives them up only after their processes have exited.
 // It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.launcher != nil {
@@ -147,15 +147,16 @@ func (a *Agent) Run(ctx context.Context) error {
 	return a.backend.Run(tunnelCtx)
 }
 
-// finishWork waits for the running rooms if they may finish, and otherwise for the requests.
+// finishWork waits for the requests, or for the rooms' matches. With those, it must not call FinishRequests, because the node would
+// then move rooms, and a move cuts their processes' StopTimeout short.
 func (a *Agent) finishWork(ctx context.Context) {
 	if a.launcher != nil {
 		a.launcher.finish(ctx)
+		close(a.stopping)
+		return
 	}
 	close(a.stopping)
-	if a.launcher == nil || a.launcher.cfg.FinishWithin == 0 {
-		a.backend.FinishRequests()
-	}
+	a.backend.FinishRequests()
 }
 
 func (a *Agent) reportHealth(health sdk.Health) {

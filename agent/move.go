@@ -12,8 +12,12 @@ import (
 
 // This file gives a room to another agent.
 
-// firstConnectionWait is how long a room's first session may wait in Join. It lets restartGrace pass and a move begin.
-const firstConnectionWait = restartGrace + 3*time.Second
+const (
+	// firstConnectionWait is how long a room's first session may wait in Join. It lets restartGrace pass and a move begin.
+	firstConnectionWait = restartGrace + 3*time.Second
+	// moveStopTime is the time from the start of a move until the room's process is killed. A node takes the room after 10 s.
+	moveStopTime = 8 * time.Second
+)
 
 var errMovedUndelivered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved before its server received all messages; reconnect"}
 
@@ -41,6 +45,8 @@ func (a *Agent) moveRequest(room *sdk.Room) chan struct{} {
 func (a *Agent) prepareMove(room *sdk.Room) {
 	defer a.moveRequests.Delete(room)
 	chans.Wake(a.moveRequest(room))
+	stopCtx, cancel := context.WithTimeout(context.Background(), moveStopTime)
+	defer cancel()
 	var m *match
 	_ = room.Do(func() { // fails if the room is already released
 		m = useOf(room).match
@@ -58,7 +64,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 		flushes.Wait()
 	})
 	if m != nil {
-		m.stop()
+		m.stop(stopCtx)
 	}
 }
 

@@ -45,8 +45,8 @@ type ProcessConfig struct {
 	Idle time.Duration
 	// StopTimeout is the time between SIGTERM and SIGKILL. The default is 10 seconds.
 	StopTimeout time.Duration
-	// FinishWithin is how long running rooms may continue after the context of [Agent.Run] has ended. If it is zero, only requests
-	// are waited for, within Backend.FinishWithin.
+	// FinishWithin is how long running rooms may continue after the context of [Agent.Run] has ended. Their processes are then
+	// stopped, and have StopTimeout for their open requests.
 	FinishWithin time.Duration
 }
 

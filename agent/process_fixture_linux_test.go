@@ -56,12 +56,14 @@ func TestMain(m *testing.M) {
 
 var (
 	terminated = make(chan os.Signal, 1)
+	saving     = make(chan struct{})
 	lastConn   atomic.Value // the net.Conn of the latest client
 )
 
 // sayGoodbye answers SIGTERM with a last message, and lets the process run until it is killed.
 func sayGoodbye() {
 	<-terminated
+	close(saving)
 	fmt.Println("saving")
 	if conn, ok := lastConn.Load().(net.Conn); ok {
 		_ = wsutil.WriteServerText(conn, []byte(`{"Data":"goodbye"}`))
@@ -79,6 +81,10 @@ type report struct {
 func serveRoom(w http.ResponseWriter, req *http.Request) {
 	data, _ := os.ReadFile(os.Getenv("TRUNKLINE_ROOM_DATA"))
 	text, _ := json.Marshal(report{os.Getpid(), os.Args[2:], os.Environ(), string(data)})
+	if req.Method == http.MethodPost {
+		fmt.Println("waiting for SIGTERM")
+		<-saving
+	}
 	if req.Header.Get("Upgrade") == "" {
 		_, _ = w.Write(text)
 		return

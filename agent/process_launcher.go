@@ -176,7 +176,7 @@ func (l *launcher) stopAll() {
 	var stops sync.WaitGroup
 	l.mu.Lock()
 	for _, m := range l.matches {
-		stops.Go(m.stop)
+		stops.Go(func() { m.stop(context.Background()) })
 	}
 	l.mu.Unlock()
 	stops.Wait()

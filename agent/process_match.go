@@ -45,6 +45,8 @@ type match struct {
 
 	ctx    context.Context // its cause is what the clients are told, unless the room has left
 	cancel context.CancelCauseFunc
+	killed context.Context // ends when the process may not use the rest of its StopTimeout
+	kill   context.CancelFunc
 
 	mu        sync.Mutex
 	place     place
@@ -60,6 +62,7 @@ func newMatch(l *launcher, room *sdk.Room, p place, data []byte) *match {
 		log: l.log.With("room", room.ID().String()), mayStart: make(chan struct{}), done: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(room.Context())
+	m.killed, m.kill = context.WithCancel(context.Background())
 	if !p.isDeferred {
 		close(m.mayStart)
 	}
@@ -99,7 +102,9 @@ func (m *match) end(cause error) {
 }
 
 // stop ends the match for a room that leaves, and waits until its process has exited and its last messages have reached the clients.
-func (m *match) stop() {
+// It kills the process if ctx ends first.
+func (m *match) stop(ctx context.Context) {
+	defer context.AfterFunc(ctx, m.kill)()
 	hasClients := m.use.hasUsers()
 	m.end(errRoomLeaves)
 	<-m.done
@@ -192,6 +197,7 @@ func (m *match) runProcess(output *processOutput) (hasListened bool, err error) 
 	if err != nil {
 		return false, err
 	}
+	defer context.AfterFunc(m.killed, func() { tree.Stop(0) })()
 	hasListened = m.serve(tree, reservation.port)
 	switch hasExited := chans.IsClosed(tree.Done()); {
 	case m.ctx.Err() != nil:

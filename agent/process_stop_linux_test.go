@@ -1,9 +1,11 @@
 package agent
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -51,6 +53,27 @@ func TestStoppingAgentKeepsRoomsAndClientsUntilTheProcessesHaveExited(t *testing
 	}
 }
 
+// A wait for the request would let the node move the other rooms, whose processes then have less than their StopTimeout.
+func TestStoppingAgentLeavesOpenRequestsToTheirProcess(t *testing.T) {
+	app := newProcessApp(t)
+	agent := app.startAgent(ProcessConfig{MaxRooms: 1, StopTimeout: slowStop}, func(cfg *Config) { cfg.Backend.FinishWithin = 2 * testTimeout })
+	status := make(chan int, 1)
+	go func() {
+		defer close(status)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil)
+		if response, err := sdk.FetchRoom(app.access, "slow", req); err == nil {
+			status <- response.StatusCode
+			response.Body.Close()
+		}
+	}()
+	agent.awaitLog("waiting for SIGTERM")
+	agent.stop()
+	agent.awaitLog("line=saving")
+	if got := <-status; got != http.StatusOK {
+		t.Errorf("the request got %d", got)
+	}
+}
+
 func TestKeptClientFollowsItsRoomFromAStoppingAgent(t *testing.T) {
 	app := newProcessApp(t)
 	keep := func(cfg *Config) { cfg.Keep = true }
@@ -63,9 +86,9 @@ func TestKeptClientFollowsItsRoomFromAStoppingAgent(t *testing.T) {
 	}
 }
 
-func TestMoveWaitsUntilTheProcessHasExited(t *testing.T) {
+func TestMoveEndsTheProcessBeforeTheNodeTakesTheRoom(t *testing.T) {
 	app := newProcessApp(t)
-	agent := app.startAgent(ProcessConfig{MaxRooms: 1, StopTimeout: slowStop})
+	agent := app.startAgent(ProcessConfig{MaxRooms: 1, StopTimeout: 2 * testTimeout})
 	ann := app.join("slow", "ann")
 	for key := range agent.activeRelays.Range {
 		agent.prepareMove(key.(*relay).session.Room())
@@ -73,5 +96,5 @@ func TestMoveWaitsUntilTheProcessHasExited(t *testing.T) {
 	if isAlive(ann.PID) {
 		t.Fatal("the room may move while its process runs")
 	}
-	app.expectGoodbye(ann)
+	app.expectGoodbye(ann) // her connection has a deadline of testTimeout
 }

@@ -31,7 +31,7 @@ type agentCommand struct {
 	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
 	ServerWait     server.Duration `help:"Maximum time to keep clients and requests waiting while the server is unreachable." placeholder:"TIME" default:"30s"`
 	HangWait       server.Duration `help:"Time for which the server may answer nothing before its rooms move and its requests end. Less than the default has no effect. With a command, the process is then restarted, and the default is 30s." placeholder:"TIME" default:"6s" zero:"invalid"`
-	FinishWithin   server.Duration `help:"Maximum time for HTTP requests to finish when the agent stops or their room moves. Event streams are not waited for. With a command, setting it also lets running rooms continue that long after SIGTERM, and 0 waits for nothing." placeholder:"TIME" default:"20s"`
+	FinishWithin   server.Duration `help:"Maximum time for HTTP requests to finish when the agent stops or their room moves. Event streams are not waited for. With a command, it is how long running rooms may continue after SIGTERM, and then 0 unless you set it." placeholder:"TIME" default:"20s"`
 	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription. 'auto' is 'keep' at /agent/ and for SDK clients, and otherwise 'reconnect', as it always is with a command." enum:"auto,keep,reconnect" default:"auto"`
 	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
 	rawSecretFlag
