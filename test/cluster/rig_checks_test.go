@@ -57,7 +57,7 @@ type clientSummary struct {
 	gap                 bool // whether a gap was reported since the last new answer
 	lost, acknowledged  int
 	gaps                int
-	mayMove             bool // its node had a fault, and may have asked it to leave. The move can follow the repair
+	mayMove             bool // its node, or that node's link to the leader, had a fault, so it may be asked to leave, even after the repair
 }
 
 type epochSummary struct {
@@ -110,6 +110,10 @@ func (k *checker) record(e event) {
 		k.checkLease(e)
 	case "victim":
 		k.recordVictim(e)
+	case "may move":
+		for _, c := range k.clients {
+			c.mayMove = true
+		}
 	case "recovered":
 		for g, wait := range k.longest {
 			k.timings[groupNames[g]] = append(k.timings[groupNames[g]], wait)

@@ -106,7 +106,7 @@ func fillLeadersDisk(r *rig) {
 	}
 	r.affectAll()
 	r.affectNode(small, atSilentNode)
-	round := 0
+	round, lease := 0, small.Status().LeaseID
 	harness.WaitWithin(r.t, 2*harness.Timeout, "a full disk", func() bool {
 		r.writeFiller(other, apps, round)
 		round++
@@ -115,7 +115,11 @@ func fillLeadersDisk(r *rig) {
 	r.waitNewLeader(small)
 	r.control.waitCreate(other)
 	if testenv.Scale(false, true) {
-		r.waitGone(small)
+		// The node is gone only for a moment, because it gets its next lease before it has to store anything.
+		r.waitEffect("the lease of "+small.Name+" ends", func() bool {
+			member, isListed := other.Members()[small.Name]
+			return isListed && member.LeaseID != lease
+		})
 		r.waitAnswersUpTo(atSilentNode)
 	}
 	harness.Check(r.t, syscall.Mount("tmpfs", small.DataDir, "tmpfs", syscall.MS_REMOUNT, "size=256m,mode=700"))

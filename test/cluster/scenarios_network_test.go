@@ -117,6 +117,9 @@ func flapLinks(r *rig) {
 		victim = r.busiestOwner()
 	}
 	r.affectAll()
+	if victim == r.nodes.WaitLeader() { // its links are also those over which the others renew their leases
+		r.record(event{Op: "may move"})
+	}
 	stop := r.alternate(300*time.Millisecond, 300*time.Millisecond, func() func() { return r.isolate(victim) })
 	waitDrops()
 	r.hold(time.Minute)
