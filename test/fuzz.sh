@@ -8,7 +8,7 @@ export time=$1 build=$PWD/.build/fuzz
 # The fuzzer may report "context deadline exceeded" when its time ends. That is a failure only if it also wrote a failing input.
 fuzz() { # FOLDER TARGET
 	echo "fuzz $2 ($1, $time)"
-	out=$(cd "$1" && "$build/${1##*/}.test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 10x \
+	out=$(cd "$1" && "$build/$1.test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 10x \
 		-test.parallel 1 -test.fuzzcachedir "$build/$1" 2>&1) && return
 	echo "$out"
 	! grep -q "Failing input written" <<<"$out" && grep -q "context deadline exceeded" <<<"$out"
@@ -16,7 +16,6 @@ fuzz() { # FOLDER TARGET
 export -f fuzz
 
 targets=$(grep -rE '^func Fuzz[A-Z]' --include='*_test.go' --exclude-dir=node_modules -- * | sed -E 's,/[^/]+:func (\w+).*, \1,')
-mkdir -p "$build"
 # Only this module is instrumented, so the dependencies come from the build cache.
-sed 's,^,./,; s, .*,,' <<<"$targets" | sort -u | xargs go test -c -gcflags='./...=-d=libfuzzer' -o "$build/"
+cut -d ' ' -f 1 <<<"$targets" | sort -u | xargs -I {} go test -c -gcflags='./...=-d=libfuzzer' -o "$build/{}.test" ./{}
 xargs -n 2 -P "$(nproc)" bash -c 'fuzz "$@"' fuzz <<<"$targets"
