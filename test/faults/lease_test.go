@@ -100,8 +100,9 @@ func TestIsolatedLeaderGrantsNothing(t *testing.T) {
 				look := func(nodes ...*clustertest.Node) {
 					for _, n := range nodes {
 						if l := n.TryGet(); l != nil {
-							until, _ := l.LeaseUntil()
-							latest[n.Name] = until.Sub(began)
+							if until, held := l.LeaseUntil(); held { // for an expired lease, until is the present
+								latest[n.Name] = until.Sub(began)
+							}
 						}
 					}
 				}
