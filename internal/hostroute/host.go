@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/net/idna"
 )
@@ -31,6 +32,8 @@ func ParseHost(text string) (string, error) {
 		return "", invalid("use a name such as docs.example.com")
 	case u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.Fragment != "":
 		return "", fmt.Errorf("invalid host: a route takes all of %.100q; omit the path and the query, and describe them in --room", u.Hostname())
+	case !utf8.ValidString(u.Host): // package idna would encode the broken bytes as another name
+		return "", invalid("it is not UTF-8; change the encoding, or use the name's form with xn--")
 	case strings.Contains(u.Host, "*"):
 		return "", invalid("wildcards are not supported; set a route for each name")
 	case strings.Contains(u.Host, "_"):

@@ -137,6 +137,8 @@ func FuzzRoom(f *testing.F) {
 
 func FuzzParseHost(f *testing.F) {
 	f.Add("https://Bücher.example.:443/")
+	f.Add("b\xfccher.example")
+	f.Add("s://\xc2ücher.e")
 	f.Fuzz(func(t *testing.T, text string) {
 		host, err := ParseHost(text)
 		if err != nil {
