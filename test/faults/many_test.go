@@ -48,8 +48,10 @@ func TestManyRooms(t *testing.T) {
 	if rows := table.Stats().Rows; rows != count {
 		t.Errorf("the table has %d rows", rows)
 	}
-	w.checkSnapshots(table, count)
-	w.checkLookups(table, rooms)
+	if !raceEnabled { // these measure one goroutine, which the detector makes up to 80 times slower
+		w.checkSnapshots(table, count)
+		w.checkLookups(table, rooms)
+	}
 	f := w.Follower()
 	f.Restart()
 	began = time.Now()
