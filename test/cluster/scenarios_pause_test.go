@@ -22,6 +22,8 @@ func pauseOnlyBackend(r *rig) {
 	only := []string{scriptBackend, "b1"}[r.run%2]
 	for _, name := range backendNames {
 		if name != only {
+			r.affectBackend(name)
+			r.backends[name].Stop() // a crash would turn on tracing, which costs a write for each message of the backlog
 			defer r.killBackend(name)()
 		}
 	}
