@@ -73,7 +73,7 @@ func TestStalledHandshakeHoldsNoSlot(t *testing.T) {
 					_, _ = stalled.Write([]byte(input))
 				}
 				synctest.Wait()
-				w.joinD()
+				w.connectD()
 				if waited := time.Since(start); waited > 0 {
 					t.Errorf("the next client has waited for %v", waited)
 				}

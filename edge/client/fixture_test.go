@@ -445,10 +445,17 @@ func (c *wsConn) expectClose(code wire.Code) (reason string) {
 // joinD connects a WebSocket client to the room "abc", using Hathora protocol revision D.
 func (w *fixture) joinD(headers ...string) (*wsConn, *fakeSession) {
 	w.t.Helper()
+	c := w.connectD(headers...)
+	return c, w.awaitSession()
+}
+
+// connectD is joinD without the wait for the router's session, which polls, and so may advance a fake clock.
+func (w *fixture) connectD(headers ...string) *wsConn {
+	w.t.Helper()
 	c := w.dial("/connect/"+testApp.String(), headers...)
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	c.expect(0x82, "")
-	return c, w.awaitSession()
+	return c
 }
 
 // withLongLinger keeps a closing connection open until the client has closed its end.
