@@ -87,7 +87,8 @@ func (m *match) admitClient(s starter) error {
 	return nil
 }
 
-// end stops the process, whose connections stay open until it exits. It first frees the room's place, because a client that learns of the end may return at once.
+// end stops the process, whose connections stay open until it exits. It first frees the room's place, because a client that
+// learns of the end may return at once.
 func (m *match) end(cause error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
