@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -149,27 +150,29 @@ func (g *Group) countLoops() int {
 }
 
 func TestLoopsFollowTheLoad(t *testing.T) {
-	g := newGroup(t, Config{MaxLoops: 3}).stopWatchdog()
-	var over atomic.Bool
-	for range 20 {
-		var peer atomic.Pointer[net.Conn]
-		var read func(*Socket)
-		read = func(s *Socket) {
-			time.Sleep(longTurn) // stands for work
-			s.TakeInput()
-			if s.Park(func() { read(s) }) && !over.Load() {
-				_, _ = (*peer.Load()).Write([]byte("x"))
-			}
+	const n = eventsPerTurn + 1 // so that one loop cannot take all the input
+	g := newGroup(t, Config{MaxLoops: 2}).stopWatchdog()
+	reading, finished := make(chan struct{}, n), make(chan struct{})
+	finish := sync.OnceFunc(func() { close(finished) })
+	defer finish()
+	inOneTurn(t, g, func() {
+		for range n {
+			s, peer := parked(t, g, func(*Socket) {
+				reading <- struct{}{}
+				<-finished
+			})
+			sendAndAwait(t, peer, s)
 		}
-		_, c := parked(t, g, read)
-		peer.Store(&c)
-		_, _ = c.Write([]byte("x"))
+		time.Sleep(longTurn) // stands for work
+	})
+	for i := range 2 {
+		testenv.Receive(t, reading, "%d readers run at once after a long turn", i)
 	}
-	testenv.WaitFor(t, "several loops run", func() bool { return g.countLoops() > 1 })
-	if n := g.countLoops(); n > 3 {
-		t.Errorf("%d loops run", n)
+	g.grow()
+	if loops := g.countLoops(); loops != 2 {
+		t.Errorf("%d loops run, with a limit of 2", loops)
 	}
-	over.Store(true)
+	finish()
 	testenv.WaitFor(t, "one loop is left", func() bool { return g.countLoops() == 1 })
 }
 
