@@ -18,5 +18,8 @@ awk 'NR == FNR { if ($1 == "---" && $2 == "FAIL:") failed[$3]; next }
 # A test that has raced names only the fact. The first report has the two accesses.
 sed -n '/^WARNING: DATA RACE/,/^Goroutine /{/^Goroutine /q;p}' "$log"
 grep -E '^(FAIL|not ok|--- FAIL)' "$log" | tail -n 40
+# A test that hangs has no line of its own. The timeout names it, and the stacks show where it waits.
+sed -n '/^panic: test timed out/,/^$/p' "$log"
+sed -n '/^panic: test timed out/,/^FAIL/p' "$log" | grep -oE '[^[:space:]]+_test\.go:[0-9]+' | sort | uniq -c | head -n 30
 echo "The whole output is in $log."
 exit 1
