@@ -26,6 +26,7 @@ type transport struct {
 	appends  *contactTracker
 	answers  *answerTracker
 	repeats  repeatFilter
+	overlaps overlapFilter
 	isVoter  func(raft.ServerID) bool
 
 	handedOver *atomic.Uint64
@@ -42,13 +43,18 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 	t := &transport{
 		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, isVoter: r.isVoter,
 		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver,
+		overlaps: overlapFilter{logs: r.logs, lastSnapshot: r.lastSnapshot, appliedIndex: r.appliedIndex, out: make(chan raft.RPC)},
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
 		MaxRPCsInFlight: 1, // pipelining can deadlock behind a slow follower
 	})
+	s.accepting.Go(func() { t.overlaps.run(s.ctx, t.NetworkTransport.Consumer()) })
 	return t
 }
+
+// Consumer returns the requests of other replicas, except heartbeats.
+func (t *transport) Consumer() <-chan raft.RPC { return t.overlaps.out }
 
 // AppendEntries sends a request to a follower. If replication fails, it waits for the follower's next successful heartbeat
 // before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
