@@ -2,24 +2,26 @@ package consensus
 
 import (
 	"context"
+	"errors"
+	"io"
 
 	"github.com/hashicorp/raft"
 )
 
-// overlapFilter adapts the requests that a follower receives if they start within its snapshot.
+// overlapFilter handles the requests that repeat what a follower's snapshot contains. A leader sends them after a lost response.
 //
-// Raft checks that a request continues the follower's log, but it looks for the previous entry in the snapshot only if no entry
-// follows that. A leader sends entries twice when a response is lost. Once the previous entry has left the log, raft would reject
-// every request, and the leader would send its snapshot again without end.
+// Raft checks that new entries continue the follower's log, but it looks for the previous entry in the snapshot only if no entry
+// follows that. It would reject every such request, and the leader would send its own snapshot again without end. Raft would also
+// install that snapshot over a newer one, and then miss the entries between the two.
 type overlapFilter struct {
 	logs         raft.LogStore
 	lastSnapshot func() (term, index uint64, err error)
 	appliedIndex func() uint64
-	out          chan raft.RPC
+	currentTerm  func() uint64
 }
 
-// run passes requests from in to f.out until ctx ends.
-func (f *overlapFilter) run(ctx context.Context, in <-chan raft.RPC) {
+// run passes requests from in to out until ctx ends.
+func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- raft.RPC) {
 	for {
 		var rpc raft.RPC
 		select {
@@ -27,24 +29,43 @@ func (f *overlapFilter) run(ctx context.Context, in <-chan raft.RPC) {
 		case <-ctx.Done():
 			return
 		}
-		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+		switch req := rpc.Command.(type) {
+		case *raft.AppendEntriesRequest:
 			f.adapt(req)
+		case *raft.InstallSnapshotRequest:
+			if f.isRedundant(req) {
+				_, err := io.Copy(io.Discard, rpc.Reader)
+				rpc.Respond(&raft.InstallSnapshotResponse{Term: req.Term, Success: err == nil}, err)
+				continue
+			}
 		}
 		select {
-		case f.out <- rpc:
+		case out <- rpc:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// adapt leaves req unchanged after an error of a store, so that raft rejects it.
-func (f *overlapFilter) adapt(req *raft.AppendEntriesRequest) {
-	if first, err := f.logs.FirstIndex(); err != nil || req.PrevLogEntry >= first {
+// appliedSnapshot returns the last entry of the newest snapshot. It reports false if there is none, if raft is still installing it, or
+// if the store fails.
+func (f overlapFilter) appliedSnapshot() (term, index uint64, ok bool) {
+	term, index, err := f.lastSnapshot()
+	return term, index, err == nil && index > 0 && index <= f.appliedIndex()
+}
+
+// isRedundant reports whether the current leader sends a snapshot that the follower's own includes.
+func (f overlapFilter) isRedundant(req *raft.InstallSnapshotRequest) bool {
+	term, index, ok := f.appliedSnapshot()
+	return ok && req.Term == f.currentTerm() && req.LastLogTerm <= term && req.LastLogIndex <= index
+}
+
+// adapt lets raft accept a request whose previous entry is in the snapshot, and no longer in the log.
+func (f overlapFilter) adapt(req *raft.AppendEntriesRequest) {
+	if err := f.logs.GetLog(req.PrevLogEntry, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		return
 	}
-	// If a leader has since installed an older snapshot, raft needs the entries between the two.
-	if term, index, err := f.lastSnapshot(); err == nil && index > 0 && index <= f.appliedIndex() {
+	if term, index, ok := f.appliedSnapshot(); ok {
 		skipThrough(req, term, index)
 	}
 }

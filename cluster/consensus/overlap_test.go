@@ -30,41 +30,118 @@ func (c lossyConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// The follower has stored the entries after the snapshot, but the leader does not know it, and sends them again.
+// laggingGroup is a group with a follower that is cut off, and whose responses can get lost.
+type laggingGroup struct {
+	*group
+	leader, lagging *peer
+	losesAfter      atomic.Uint64 // if not 0, responses get lost once the follower has a later index
+}
+
+func newLaggingGroup(t *testing.T, inMemory bool) *laggingGroup {
+	g := new(laggingGroup)
+	g.group = newGroup(t, 3, func(_ int, cfg *Config) {
+		if inMemory {
+			cfg.Dir = ""
+		}
+		dial := cfg.Dial
+		cfg.Timing, cfg.Dial = stableTiming(), func(ctx context.Context, id string) (net.Conn, error) {
+			conn, err := dial(ctx, id)
+			return lossyConn{conn, func() bool {
+				index := g.losesAfter.Load()
+				return index > 0 && id == g.lagging.cfg.ID && g.lagging.LastIndex() > index
+			}}, err
+		}
+	})
+	g.waitConverged()
+	g.leader, g.lagging = g.waitLeader(), g.peers[g.follower()]
+	g.net.setPartitioned(g.addrs[g.index(g.lagging)], true)
+	return g
+}
+
+func (g *laggingGroup) commitEntries(n int) {
+	if _, err := g.leader.Propose(slices.Repeat([][]byte{placement.AppendEntry(nil)}, n)); err != nil {
+		g.t.Fatal(err)
+	}
+}
+
+func (g *laggingGroup) snapshot(p *peer, trailing uint64) (index uint64) {
+	rf := p.raft.Load()
+	conf := rf.ReloadableConfig()
+	conf.TrailingLogs = trailing
+	if err := errors.Join(rf.ReloadConfig(conf), rf.Snapshot().Error()); err != nil {
+		g.t.Fatal(err)
+	}
+	_, index, _ = p.lastSnapshot()
+	return index
+}
+
+// sendUnanswered lets the follower apply the entries after index, without the leader's knowledge.
+func (g *laggingGroup) sendUnanswered(index uint64) {
+	last := g.leader.table.Index()
+	g.losesAfter.Store(index)
+	g.net.setPartitioned(g.addrs[g.index(g.lagging)], false)
+	waitFor(g.t, "the follower to apply the entries", func() bool { return g.lagging.table.Index() >= last })
+	time.Sleep(100 * time.Millisecond)
+}
+
+func (g *laggingGroup) checkCatchesUp() {
+	g.losesAfter.Store(0)
+	later := uint64(g.leader.commit(g.t, &placement.OpenLease{NodeID: "later"})[0].Node)
+	waitFor(g.t, "the follower to catch up", func() bool { return g.lagging.table.Index() >= later })
+	g.waitConverged()
+}
+
 func TestFollowerCatchesUpIfItsFirstResponseAfterASnapshotIsLost(t *testing.T) {
-	runWithFakeClock(t, func(t *testing.T) {
-		var loses atomic.Pointer[func(id string) bool]
-		g := newGroup(t, 3, func(_ int, cfg *Config) {
-			dial := cfg.Dial
-			cfg.Timing, cfg.Dial = stableTiming(), func(ctx context.Context, id string) (net.Conn, error) {
-				conn, err := dial(ctx, id)
-				return lossyConn{conn, func() bool { return loses.Load() != nil && (*loses.Load())(id) }}, err
-			}
+	for name, inMemory := range map[string]bool{"on disk": false, "in memory": true} {
+		t.Run(name, func(t *testing.T) {
+			runWithFakeClock(t, func(t *testing.T) {
+				g := newLaggingGroup(t, inMemory)
+				g.commitEntries(2 * minTrailing)
+				snapshot := g.snapshot(g.leader, minTrailing)
+				g.commitEntries(3)
+				g.sendUnanswered(snapshot)
+				g.checkCatchesUp()
+			})
 		})
-		away := g.follower()
-		g.stopReplica(away)
-		lead := g.waitLeader()
-		_, err := lead.Propose(slices.Repeat([][]byte{placement.AppendEntry(nil)}, 2*minTrailing))
-		rf := lead.raft.Load()
-		conf := rf.ReloadableConfig()
-		conf.TrailingLogs = minTrailing
-		if err := errors.Join(err, rf.ReloadConfig(conf), rf.Snapshot().Error()); err != nil {
+	}
+}
+
+func TestFollowerKeepsItsSnapshotIfTheLeaderSendsAnOlderOne(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
+		g := newLaggingGroup(t, false)
+		g.commitEntries(3 * minTrailing)
+		older := g.snapshot(g.leader, maxTrailing)
+		g.commitEntries(3 * minTrailing)
+		g.sendUnanswered(older)
+		g.snapshot(g.lagging, minTrailing)
+		if err := g.leader.logs.DeleteRange(1, older-minTrailing); err != nil { // as at the end of a slow snapshot
 			t.Fatal(err)
 		}
-		_, snapshot, _ := lead.lastSnapshot()
-
-		follower := openPeer(t, g.config(away))
-		hasLaterEntries := func() bool { return follower.LastIndex() > snapshot }
-		loses.Store(new(func(id string) bool { return id == follower.cfg.ID && hasLaterEntries() }))
-		g.peers[away] = follower.run(t)
-		waitFor(t, "entries after the snapshot", hasLaterEntries)
-		time.Sleep(100 * time.Millisecond)
-		loses.Store(nil)
-
-		later := uint64(lead.commit(t, &placement.OpenLease{NodeID: "later"})[0].Node)
-		waitFor(t, "the follower to catch up", func() bool { return follower.table.Index() >= later })
-		g.waitConverged()
+		g.checkCatchesUp()
 	})
+}
+
+func TestOnlyAnIncludedSnapshotOfTheCurrentLeaderIsRedundant(t *testing.T) {
+	f := overlapFilter{
+		lastSnapshot: func() (term, index uint64, _ error) { return 3, 10, nil },
+		appliedIndex: func() uint64 { return 12 },
+		currentTerm:  func() uint64 { return 5 },
+	}
+	for name, c := range map[string]struct {
+		leaderTerm, term, index uint64
+		want                    bool
+	}{
+		"the same":            {5, 3, 10, true},
+		"an older one":        {5, 2, 7, true},
+		"a later index":       {5, 3, 11, false},
+		"a later term":        {5, 4, 10, false},
+		"of a deposed leader": {4, 3, 10, false},
+		"of a new leader":     {6, 3, 10, false},
+	} {
+		if got := f.isRedundant(&raft.InstallSnapshotRequest{Term: c.leaderTerm, LastLogTerm: c.term, LastLogIndex: c.index}); got != c.want {
+			t.Errorf("%s: isRedundant = %v", name, got)
+		}
+	}
 }
 
 func TestOnlyARequestWithTheLastEntryOfTheSnapshotIsAdapted(t *testing.T) {
@@ -88,7 +165,7 @@ func TestOnlyARequestWithTheLastEntryOfTheSnapshotIsAdapted(t *testing.T) {
 		"starts within the log":             {11, 12, term, snapshot, false},
 		"follows an entry of another term":  {10, 12, term + 1, snapshot, false},
 		"contains an entry of another term": {7, 12, term + 1, snapshot, false},
-		"follows an older snapshot":         {7, 12, term, 7, false},
+		"arrives during the installation":   {7, 12, term, 7, false},
 	} {
 		f.appliedIndex = func() uint64 { return c.applied }
 		got := request(c.previous, c.last, c.term)

@@ -163,8 +163,6 @@ func applyEntries(rf *raft.Raft, entries [][]byte) (out commitResult, err error)
 // CommitIndex returns the highest index that this replica knows to be committed.
 func (r *Replica) CommitIndex() uint64 { return r.raftValue((*raft.Raft).CommitIndex) }
 
-func (r *Replica) appliedIndex() uint64 { return r.raftValue((*raft.Raft).AppliedIndex) }
-
 // LastIndex returns the index of the last entry in the log, committed or not.
 func (r *Replica) LastIndex() uint64 { return r.raftValue((*raft.Raft).LastIndex) }
 

@@ -59,6 +59,7 @@ func (r *Replica) start() (err error) {
 	r.preVotes.reset(r.cfg.Now())
 	rf.RegisterObserver(raft.NewObserver(nil, false, r.observe))
 	r.raft.Store(rf)
+	r.trans.filterRequests(overlapFilter{logs: r.logs, lastSnapshot: r.lastSnapshot, appliedIndex: rf.AppliedIndex, currentTerm: rf.CurrentTerm})
 	if r.IsOnlyVoter() { // a sole voter need not wait for the election timeout
 		if err := r.trans.timeoutNow(r.cfg.ID); err != nil {
 			r.cfg.Log.Warn("cannot start an election early; waiting for the election timeout", "err", err)
@@ -122,7 +123,7 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 		_ = r.trans.Close()
 		err := r.raft.Load().Shutdown().Error()
 		r.trans.CloseStreams()
-		r.trans.stream.accepting.Wait()
+		r.trans.stream.receivers.Wait()
 		r.markStopped()
 		helpers.Wait()
 		r.closeStores()

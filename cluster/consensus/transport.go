@@ -26,7 +26,7 @@ type transport struct {
 	appends  *contactTracker
 	answers  *answerTracker
 	repeats  repeatFilter
-	overlaps overlapFilter
+	filtered chan raft.RPC // see filterRequests
 	isVoter  func(raft.ServerID) bool
 
 	handedOver *atomic.Uint64
@@ -42,19 +42,22 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
 	t := &transport{
 		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, isVoter: r.isVoter,
-		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver,
-		overlaps: overlapFilter{logs: r.logs, lastSnapshot: r.lastSnapshot, appliedIndex: r.appliedIndex, out: make(chan raft.RPC)},
+		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver, filtered: make(chan raft.RPC),
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
 		MaxRPCsInFlight: 1, // pipelining can deadlock behind a slow follower
 	})
-	s.accepting.Go(func() { t.overlaps.run(s.ctx, t.NetworkTransport.Consumer()) })
 	return t
 }
 
 // Consumer returns the requests of other replicas, except heartbeats.
-func (t *transport) Consumer() <-chan raft.RPC { return t.overlaps.out }
+func (t *transport) Consumer() <-chan raft.RPC { return t.filtered }
+
+// filterRequests starts to pass the requests of other replicas through f to Consumer. They wait until then.
+func (t *transport) filterRequests(f overlapFilter) {
+	t.stream.receivers.Go(func() { f.run(t.stream.ctx, t.NetworkTransport.Consumer(), t.filtered) })
+}
 
 // AppendEntries sends a request to a follower. If replication fails, it waits for the follower's next successful heartbeat
 // before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
@@ -179,14 +182,14 @@ type streamLayer struct {
 	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
 	accepted  chan net.Conn
-	accepting sync.WaitGroup
+	receivers sync.WaitGroup // the goroutines that take connections and requests
 }
 
 func newStreamLayer(cfg *Config) *streamLayer {
 	s := &streamLayer{cfg: cfg, accepted: make(chan net.Conn)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if cfg.Listener != nil {
-		s.accepting.Go(s.acceptLoop)
+		s.receivers.Go(s.acceptLoop)
 	}
 	return s
 }
