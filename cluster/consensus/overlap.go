@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// overlapFilter handles the requests that repeat what a follower's snapshot contains. A leader sends them after a lost response.
+// overlapFilter handles the requests that repeat what a follower has already applied. A leader sends them after a lost response.
 //
 // Raft checks that new entries continue the follower's log, but it looks for the previous entry in the snapshot only if no entry
 // follows that. It would reject every such request, and the leader would send its own snapshot again without end. Raft would also
@@ -47,17 +47,9 @@ func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- r
 	}
 }
 
-// appliedSnapshot returns the last entry of the newest snapshot. It reports false if there is none, if raft is still installing it, or
-// if the store fails.
-func (f overlapFilter) appliedSnapshot() (term, index uint64, ok bool) {
-	term, index, err := f.lastSnapshot()
-	return term, index, err == nil && index > 0 && index <= f.appliedIndex()
-}
-
-// isRedundant reports whether the current leader sends a snapshot that the follower's own includes.
+// isRedundant reports whether the current leader sends a snapshot whose entries the follower has all applied.
 func (f overlapFilter) isRedundant(req *raft.InstallSnapshotRequest) bool {
-	term, index, ok := f.appliedSnapshot()
-	return ok && req.Term == f.currentTerm() && req.LastLogTerm <= term && req.LastLogIndex <= index
+	return req.Term == f.currentTerm() && req.LastLogIndex <= f.appliedIndex()
 }
 
 // adapt lets raft accept a request whose previous entry is in the snapshot, and no longer in the log.
@@ -65,9 +57,11 @@ func (f overlapFilter) adapt(req *raft.AppendEntriesRequest) {
 	if err := f.logs.GetLog(req.PrevLogEntry, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		return
 	}
-	if term, index, ok := f.appliedSnapshot(); ok {
-		skipThrough(req, term, index)
+	term, index, err := f.lastSnapshot()
+	if err != nil || index == 0 || index > f.appliedIndex() { // raft stores a snapshot before it applies it
+		return
 	}
+	skipThrough(req, term, index)
 }
 
 // skipThrough removes the entries up to the given one from req, and turns off raft's check of the previous entry. It does so only if

@@ -121,24 +121,40 @@ func TestFollowerKeepsItsSnapshotIfTheLeaderSendsAnOlderOne(t *testing.T) {
 	})
 }
 
-func TestOnlyAnIncludedSnapshotOfTheCurrentLeaderIsRedundant(t *testing.T) {
-	f := overlapFilter{
-		lastSnapshot: func() (term, index uint64, _ error) { return 3, 10, nil },
-		appliedIndex: func() uint64 { return 12 },
-		currentTerm:  func() uint64 { return 5 },
+// The replica was stopped after it had stored the leader's snapshot, and before it could discard its own entries.
+func TestLogThatConflictsWithTheSnapshotIsDiscardedAtTheStart(t *testing.T) {
+	for snapshotTerm, wantLast := range map[uint64]uint64{1: 20, 2: 0} {
+		cfg := testConfig(t.TempDir())
+		p := openPeer(t, cfg)
+		store(t, p.log, makeEntries(1, 20, 1)...)
+		sink, err := p.snaps.Create(raft.SnapshotVersionMax, 10, snapshotTerm, raft.Configuration{}, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(sink.Close(), p.Close()); err != nil {
+			t.Fatal(err)
+		}
+		p = openPeer(t, cfg)
+		if last, _ := p.log.LastIndex(); last != wantLast {
+			t.Errorf("with a snapshot of term %d, the log of term 1 ends at %d, want %d", snapshotTerm, last, wantLast)
+		}
+		_ = p.Close()
 	}
+}
+
+func TestOnlyAnAppliedSnapshotOfTheCurrentLeaderIsRedundant(t *testing.T) {
+	f := overlapFilter{appliedIndex: func() uint64 { return 12 }, currentTerm: func() uint64 { return 5 }}
 	for name, c := range map[string]struct {
-		leaderTerm, term, index uint64
-		want                    bool
+		term, index uint64
+		want        bool
 	}{
-		"the same":            {5, 3, 10, true},
-		"an older one":        {5, 2, 7, true},
-		"a later index":       {5, 3, 11, false},
-		"a later term":        {5, 4, 10, false},
-		"of a deposed leader": {4, 3, 10, false},
-		"of a new leader":     {6, 3, 10, false},
+		"an older one":          {5, 7, true},
+		"one at the same index": {5, 12, true},
+		"a newer one":           {5, 13, false},
+		"of a deposed leader":   {4, 10, false},
+		"of a new leader":       {6, 10, false},
 	} {
-		if got := f.isRedundant(&raft.InstallSnapshotRequest{Term: c.leaderTerm, LastLogTerm: c.term, LastLogIndex: c.index}); got != c.want {
+		if got := f.isRedundant(&raft.InstallSnapshotRequest{Term: c.term, LastLogIndex: c.index}); got != c.want {
 			t.Errorf("%s: isRedundant = %v", name, got)
 		}
 	}

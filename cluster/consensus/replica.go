@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -155,6 +156,9 @@ func (r *Replica) openStores() (err error) {
 		r.stable = stable
 		err = r.openSnapshots()
 	}
+	if err == nil {
+		err = r.discardSupersededLog()
+	}
 	if err != nil {
 		r.closeStores()
 		return err
@@ -196,6 +200,23 @@ func (r *Replica) openSnapshots() error {
 		body.Close()
 	}
 	return nil
+}
+
+// discardSupersededLog deletes the log if it conflicts with the newest snapshot. A deposed leader has such a log if it was stopped
+// while it installed the snapshot of its successor.
+func (r *Replica) discardSupersededLog() error {
+	term, index, err := r.lastSnapshot()
+	if err != nil {
+		return fmt.Errorf("list snapshots: %w", err)
+	}
+	var l raft.Log
+	switch err := r.log.GetLog(index, &l); {
+	case errors.Is(err, raft.ErrLogNotFound):
+		return nil
+	case err != nil || l.Term == term:
+		return err
+	}
+	return r.log.DeleteRange(0, math.MaxUint64)
 }
 
 func (r *Replica) closeStores() {
