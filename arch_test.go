@@ -65,7 +65,7 @@ func TestImportsFollowTheRules(t *testing.T) {
 		forbidden := regexp.MustCompile(rule.imports)
 		for _, s := range sources(t) {
 			for _, imported := range s.imports {
-				if s.folder == "sdk/sdktest" && imported == module+"/server" {
+				if s.folder == "sdk/sdktest" && (imported == module+"/server" || imported == module+"/admin") {
 					continue // it runs a node inside a test
 				}
 				if s.isSourceOf(rule.folders) && forbidden.MatchString(strings.Replace(imported, module, ".", 1)) {

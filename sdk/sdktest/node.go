@@ -5,19 +5,40 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/trunkline-edge/trunkline"
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/server"
 )
 
+const pollInterval = 5 * time.Millisecond
+
 // ports is a part of the node's --ports-file.
-type ports struct{ Client, Tunnel, TCP []string }
+type ports struct{ Client, Tunnel, TCP, Admin []string }
+
+// awaitNoTunnel returns when the node has noticed the end of all tunnels of an app.
+func (p ports) awaitNoTunnel(ctx context.Context, app string) error {
+	client, err := admin.NewClient(p.Admin[0], "", &http.Transport{DisableKeepAlives: true})
+	if err != nil {
+		return err
+	}
+	for {
+		backends, err := client.Backends(ctx, app)
+		if err != nil || !slices.ContainsFunc(backends, func(b admin.Backend) bool { return b.Connected }) {
+			return err
+		}
+		time.Sleep(pollInterval)
+	}
+}
 
 // sharedNode starts the node that all tests of the process share. Each test has its own app on it.
 var sharedNode = sync.OnceValues(func() (ports, error) {

@@ -5,7 +5,7 @@ import { checkInteger, checkText } from "./checks.js";
 import { fetchRoom, roomURL } from "./fetch.js";
 import { ACTION_HEADER, TestBackend, memoryBucket } from "./kit-backend.js";
 import { Journal, quote } from "./kit-journal.js";
-import { HOST, sharedNode } from "./kit-node.js";
+import { HOST, awaitNoTunnel, sharedNode } from "./kit-node.js";
 import { DECODERS, Player, Roster } from "./kit-player.js";
 import { appOf } from "./secret.js";
 import { issueToken } from "./token.js";
@@ -126,6 +126,8 @@ export class Stage {
     await backend?.flush();
     backend?.crash();
     this.journal.log("crashed");
+    // A node that has not noticed the crash sends requests into the dead tunnel.
+    await this.journal.result("the node to notice the crash", awaitNoTunnel(this.ports, appOf(this.access.secret)));
   }
 
   async close() {

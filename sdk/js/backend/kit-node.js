@@ -3,14 +3,16 @@
 import { spawn } from "node:child_process";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { waitAtMost } from "./nodes.js";
 /** @import { Socket } from "node:net" */
 
-/** Ports on 127.0.0.1. @typedef {{ client: number, tunnel: number, tcp: number }} Ports */
+/** Ports on 127.0.0.1. @typedef {{ client: number, tunnel: number, tcp: number, admin: number }} Ports */
 
 export const HOST = "127.0.0.1";
 const START_MS = 30_000;
+const POLL_MS = 5;
 
 /** @type {Promise<Ports> | undefined} */
 let running;
@@ -43,5 +45,16 @@ async function startNode() {
     throw new Error(`start a Trunkline node: ${result.error}`);
   }
   const port = (/** @type {keyof Ports} */ name) => Number(result[name]?.[0].split(":")[1]);
-  return { client: port("client"), tunnel: port("tunnel"), tcp: port("tcp") };
+  return { client: port("client"), tunnel: port("tunnel"), tcp: port("tcp"), admin: port("admin") };
+}
+
+/** Resolves when the node has noticed the end of all tunnels of an app. @param {Ports} ports @param {string} app */
+export async function awaitNoTunnel(ports, app) {
+  for (;;) {
+    const response = await fetch(`http://${HOST}:${ports.admin}/v1/backends?app=${app}`);
+    if (!response.ok) throw new Error(`list the node's backends: status ${response.status}`);
+    const { backends } = /** @type {{ backends?: { connected: boolean }[] }} */ (await response.json());
+    if (!backends?.some((backend) => backend.connected)) return;
+    await sleep(POLL_MS);
+  }
 }
