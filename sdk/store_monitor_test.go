@@ -63,6 +63,7 @@ func nextHealth(t *testing.T, m *storeMonitor, want Health) {
 	before := m.Health()
 	for end := time.Now().Add(time.Minute); m.Health() == before && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
+		synctest.Wait() // a check that is due now must end before the test changes the store
 	}
 	if got := m.Health(); got != want {
 		t.Fatalf("the health is %q, want %q", wire.HealthOf(uint32(got)), wire.HealthOf(uint32(want)))
