@@ -31,7 +31,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// After it has refused a body, net/http sleeps for 500 ms before it closes the connection. That is longer than goleak waits.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
+}
 
 var (
 	testApp     = wire.AppIDOf("s3cr3t")
