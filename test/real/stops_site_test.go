@@ -95,7 +95,6 @@ func (s *slowSite) server(name string) http.HandlerFunc {
 			fmt.Fprint(w, downloadEnd)
 		case "/events":
 			w.(http.Flusher).Flush()
-			s.begun.Add(name)
 			<-req.Context().Done()
 		}
 	}
@@ -136,7 +135,7 @@ func (s *slowSite) send(method, path string, upload io.Reader) string {
 		return err.Error()
 	}
 	defer response.Body.Close()
-	if strings.HasSuffix(path, "/download") { // until its response has begun, a release would repeat it
+	if strings.HasSuffix(path, "/download") || strings.HasSuffix(path, "/events") { // until its response has begun, a release would repeat it
 		s.begun.Add(path)
 	}
 	body, err := io.ReadAll(response.Body)
@@ -146,7 +145,7 @@ func (s *slowSite) send(method, path string, upload io.Reader) string {
 	return string(body)
 }
 
-// begin returns when the server has the request, or the client has the start of a download.
+// begin returns when the server has the request, or the client has the start of a download or an event stream.
 func (s *slowSite) begin(method, path string) <-chan string { return s.beginSending(method, path, nil) }
 
 func (s *slowSite) beginSending(method, path string, upload io.Reader) <-chan string {
