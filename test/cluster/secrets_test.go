@@ -112,23 +112,32 @@ func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 	w := startScenario(t)
 	others, revoked := w.nodes[:2], w.nodes[2]
 	l := w.startWorkload(workloadConfig{backends: 2, players: 6, tunnels: others.TunnelAddrs(), clientNodes: others, roomsMayMove: true})
-	disconnected := func(n *harness.Node) bool {
-		sockets, err := n.Host.Command("ss", "-Htn", "state", "established", "dst "+revoked.IP+" and ( sport = 7947 or dport = 7947 )").Output()
-		harness.Check(t, err)
-		return len(sockets) == 0
+	// The revoked node keeps dialing, so each check follows the sockets of one moment. A rejected handshake ends by itself.
+	sockets := func() (found []string) {
+		for _, n := range others {
+			out, err := n.Host.Command("ss", "-Htn", "state", "established", "dst "+revoked.IP+" and ( sport = 7947 or dport = 7947 )").Output()
+			harness.Check(t, err)
+			for line := range strings.Lines(string(out)) {
+				found = append(found, strings.Join(strings.Fields(line)[2:], " ")) // the addresses follow the sizes of two queues
+			}
+		}
+		return found
 	}
-	if others.All(disconnected) {
+	areClosed := func(earlier []string) bool {
+		return !slices.ContainsFunc(sockets(), func(socket string) bool { return slices.Contains(earlier, socket) })
+	}
+	before := sockets()
+	if len(before) == 0 {
 		t.Fatal("found no sockets before the revocation")
 	}
 	runCLI(t, others[0], "revoke", "--yes", revoked.Name)
 	harness.WaitWithin(t, 5*time.Second, "the node to be disconnected", func() bool {
-		return others.All(func(n *harness.Node) bool { return n.Members()[revoked.Name].Status == "revoked" && disconnected(n) })
+		return areClosed(before) && others.All(func(n *harness.Node) bool { return n.Members()[revoked.Name].Status == "revoked" })
 	})
 	harness.WaitWithin(t, 10*time.Second, "the node to fail its health check", func() bool { return !revoked.Ready() })
 	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
-	if !others.All(disconnected) {
-		t.Error("the revoked node has reconnected")
-	}
+	later := sockets()
+	harness.WaitWithin(t, 5*time.Second, "the node's new connections to be rejected", func() bool { return areClosed(later) })
 	revoked.Kill()
 	l.waitCreate(others[0])
 	l.verify()
