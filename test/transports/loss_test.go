@@ -91,6 +91,9 @@ func (p *player) measureRoundTrips(ctx context.Context, count int) (unreliable, 
 			return nil, nil, err
 		}
 	}
+	// The timeout starts now, because each send of a page is a call into the browser, which is slow on a busy machine.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), harness.Timeout)
+	defer cancel()
 	_, err = p.awaitEvent(ctx, "the last reply", func(e event) bool {
 		var n int
 		if _, err := fmt.Sscanf(string(e.Data), "~%d", &n); err == nil {
