@@ -141,6 +141,19 @@ func (p *peer) createRooms(t testing.TB, n int) {
 	}
 }
 
+// snapshotKeeping takes a snapshot after which the log keeps the given number of entries, and returns its index.
+func (p *peer) snapshotKeeping(t testing.TB, trailing uint64) (index uint64) {
+	t.Helper()
+	rf := p.raft.Load()
+	conf := rf.ReloadableConfig()
+	conf.TrailingLogs = trailing
+	if err := errors.Join(rf.ReloadConfig(conf), rf.Snapshot().Error()); err != nil {
+		t.Fatal(err)
+	}
+	_, index, _ = p.lastSnapshot()
+	return index
+}
+
 func tableChecksum(t *placement.Table) [32]byte { return t.Snapshot().Sum() }
 
 func TestOnlyVoterLeadsAtOnceAndKeepsItsTable(t *testing.T) {

@@ -122,13 +122,10 @@ func TestReplicaStopsIfItsLastEntryConflictsWithASnapshot(t *testing.T) {
 		g.net.setPartitioned(g.addrs[g.index(old)], true)
 		_, _ = old.Propose(ticks(100))
 		leader := g.waitLeader(old)
-		rf := leader.raft.Load()
-		_, err := leader.Propose(ticks(old.raft.Load().LastIndex() - rf.LastIndex()))
-		conf := rf.ReloadableConfig()
-		conf.TrailingLogs = minTrailing
-		if err := errors.Join(err, rf.ReloadConfig(conf), rf.Snapshot().Error()); err != nil {
+		if _, err := leader.Propose(ticks(old.LastIndex() - leader.LastIndex())); err != nil {
 			t.Fatal(err)
 		}
+		leader.snapshotKeeping(t, minTrailing)
 		leader.commit(t, &placement.OpenLease{NodeID: "later"})
 		g.net.setPartitioned(g.addrs[g.index(old)], false)
 		time.Sleep(15 * time.Second)

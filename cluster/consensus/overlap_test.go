@@ -64,17 +64,6 @@ func (g *laggingGroup) commitEntries(n int) {
 	}
 }
 
-func (g *laggingGroup) snapshot(p *peer, trailing uint64) (index uint64) {
-	rf := p.raft.Load()
-	conf := rf.ReloadableConfig()
-	conf.TrailingLogs = trailing
-	if err := errors.Join(rf.ReloadConfig(conf), rf.Snapshot().Error()); err != nil {
-		g.t.Fatal(err)
-	}
-	_, index, _ = p.lastSnapshot()
-	return index
-}
-
 // sendUnanswered lets the follower apply the entries after index, without the leader's knowledge.
 func (g *laggingGroup) sendUnanswered(index uint64) {
 	last := g.leader.table.Index()
@@ -97,7 +86,7 @@ func TestFollowerCatchesUpIfItsFirstResponseAfterASnapshotIsLost(t *testing.T) {
 			runWithFakeClock(t, func(t *testing.T) {
 				g := newLaggingGroup(t, inMemory)
 				g.commitEntries(2 * minTrailing)
-				snapshot := g.snapshot(g.leader, minTrailing)
+				snapshot := g.leader.snapshotKeeping(t, minTrailing)
 				g.commitEntries(3)
 				g.sendUnanswered(snapshot)
 				g.checkCatchesUp()
@@ -110,10 +99,10 @@ func TestFollowerKeepsItsSnapshotIfTheLeaderSendsAnOlderOne(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newLaggingGroup(t, false)
 		g.commitEntries(3 * minTrailing)
-		older := g.snapshot(g.leader, maxTrailing)
+		older := g.leader.snapshotKeeping(t, maxTrailing)
 		g.commitEntries(3 * minTrailing)
 		g.sendUnanswered(older)
-		g.snapshot(g.lagging, minTrailing)
+		g.lagging.snapshotKeeping(t, minTrailing)
 		if err := g.leader.logs.DeleteRange(1, older-minTrailing); err != nil { // as at the end of a slow snapshot
 			t.Fatal(err)
 		}
