@@ -10,10 +10,18 @@ import (
 type RoomCrash struct {
 	// Handler is "create", "load", "join", "message", "leave", "request", "alarm", "save", "do" or "release".
 	Handler string `json:"handler"`
-	// Action is "message_dropped", "alarm_failed", "user_refused", "request_refused", "quarantined", or "lifted" once a deploy or
-	// an operator has ended a refusal.
+	// Action is "message_dropped", "alarm_failed", "user_refused", "request_refused", "quarantined", or "lifted" once a refusal
+	// has ended.
 	Action string    `json:"action"`
 	Time   time.Time `json:"time"` // of the last crash
+	// RetryAt is when a refusal ends by itself. It is zero if nothing is refused.
+	RetryAt time.Time `json:"retryAt,omitzero"`
+}
+
+// RoomSuspect describes a handler of a room that was running in a crash, and has not ended since. It may be harmless.
+type RoomSuspect struct {
+	Handler string    `json:"handler"` // as in RoomCrash
+	Time    time.Time `json:"time"`    // of the last crash of the room's backend
 }
 
 // RetryRoom ends a room's quarantine, and the refusal of its users and requests that have crashed backends.

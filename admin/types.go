@@ -196,6 +196,8 @@ type Room struct {
 	Alarm *RoomAlarm `json:"alarm,omitempty"` // nil if the cluster knows of no alarm
 	Crash *RoomCrash `json:"crash,omitempty"` // nil unless the room has crashed a backend in the last ten minutes
 
+	Suspect *RoomSuspect `json:"suspect,omitempty"` // nil unless a call of the room was running in a crash and has no verdict
+
 	RequiredVersion string `json:"requiredVersion,omitempty"` // the backend version that the room keeps
 	AwaitsStore     bool   `json:"awaitsStore,omitempty"`     // the app has backends, but none with the room's store
 }

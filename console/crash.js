@@ -7,15 +7,22 @@ import { backendLink, timestamp } from "./widgets.js";
 const ACTIONS = {
   message_dropped: "The message was dropped, and its sender was told.",
   alarm_failed: "That counts as a failed run of the alarm.",
-  user_refused: "That user cannot join until a deploy or 'trunkline rooms retry'.",
-  request_refused: "That request is refused until a deploy or 'trunkline rooms retry'.",
-  quarantined: "The room is quarantined until a deploy or 'trunkline rooms retry'.",
+  user_refused: "That user cannot join.",
+  request_refused: "That request is refused.",
+  quarantined: "The room is quarantined.",
   lifted: "The room reaches its backends again.",
 };
 
-/** @param {{ handler: string, action: string, time: string }} crash */
-export function crashNotice({ handler, action, time }) {
-  return h("p.bad", `The handler "${handler}" of this room crashed or blocked a backend at `, timestamp(time), `. ${ACTIONS[action] ?? ""}`);
+/** @param {{ handler: string, action: string, time: string, retryAt?: string }} crash */
+export function crashNotice({ handler, action, time, retryAt }) {
+  return h("p.bad", `The handler "${handler}" of this room crashed or blocked a backend at `, timestamp(time), `. ${ACTIONS[action] ?? ""}`,
+    retryAt && [" The next try is at ", timestamp(retryAt), ", or after a deploy or 'trunkline rooms retry'."]);
+}
+
+/** @param {{ handler: string, time: string }} suspect */
+export function suspectNotice({ handler, time }) {
+  return h("p.bad", `The handler "${handler}" of this room was running in a crash, and its backend last crashed at `, timestamp(time),
+    ". Outside 'trunkline dev', that call may wait until a backend has stayed up for some seconds.");
 }
 
 /**

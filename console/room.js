@@ -1,7 +1,7 @@
 // One room: its sessions and its backends over time. The page also shows a room that no longer exists.
 
 import { assignmentTimeline } from "./assignments.js";
-import { backendGoneNotice, crashNotice, failureNotice } from "./crash.js";
+import { backendGoneNotice, crashNotice, failureNotice, suspectNotice } from "./crash.js";
 import { h, isolatedText } from "./dom.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
 import { loadEvents, missingEvents, orError } from "./records.js";
@@ -63,6 +63,7 @@ export function view(parameters, { why, list }) {
       status === "free" && backendGoneNotice(app, backendName),
       failureNotice(app, why.assignments),
       why.room.crash && crashNotice(why.room.crash),
+      why.room.suspect && suspectNotice(why.room.suspect),
       exists && table(why.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),
       omissions(why.sessions.length, { ...why, total: why.totalSessions }, `trunkline sessions ${room}`)),
     h("section",

@@ -7,10 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// CrashRecord returns what this node knows of a room's part in the crashes of backends.
-func (r *Router) CrashRecord(app wire.AppID, id wire.RoomID) crashes.Record {
-	record, _ := r.rooms.Crashes.Lookup(app, id, time.Now())
-	return record
+// CrashCase returns what this node knows of a room's part in the crashes of backends.
+func (r *Router) CrashCase(app wire.AppID, id wire.RoomID) crashes.Case {
+	return r.rooms.Crashes.Lookup(app, id, time.Now())
 }
 
 // GuiltyRooms returns the records of the rooms that have recently crashed backends, by app.

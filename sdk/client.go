@@ -115,7 +115,7 @@ type Gap struct {
 	// From and To are the sequence numbers of the first and last missing message from the backend. Both are zero if unknown.
 	From, To uint64
 	// Lost is the number of this client's messages that may not have arrived. A message is given up if its handler has
-	// failed, or if three backends have failed while handling it.
+	// failed, or if several backends have failed while handling it.
 	Lost int
 	// Certain reports whether messages from the backend are known to be missing. If so, From and To are set.
 	Certain bool

@@ -72,7 +72,6 @@ func (r *Room) drainInbox() {
 		r.handleBatch(b)
 		r.inbox.recycle(b)
 	}
-	r.trace.expire()
 	if others := r.b.busyRooms.Add(-1) > 0; att != nil {
 		att.flushOutput(others)
 	}

@@ -6,25 +6,30 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+const (
+	// A trace ends early once it has cost its room one part in traceShare of its length.
+	traceShare = 60
+	// minTraceCost is the least that an announcement counts, which limits the calls of a trace.
+	minTraceCost = 500 * time.Microsecond
+)
+
 // A roomTrace tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node
-// turns it on for a while after a crash. sdk/js/backend/trace.js is its twin.
+// turns it on for a while after repeated crashes. sdk/js/backend/trace.js is its twin.
 type roomTrace struct {
 	room       *Room // nil until the frame that loads the room has arrived
 	epoch      wire.Epoch
 	on         atomic.Bool
 	hasSkipped atomic.Bool
-	failed     atomic.Bool   // reportFailure has sent its frame
-	answer     chan struct{} // signaled when the node lets a handler start
-	told       *attachment   // the tunnel that knows of a call which has not ended; owned by the room's worker
+	failed     atomic.Bool // reportFailure has sent its frame
+	told       *attachment // the tunnel that knows of a call which has not ended; owned by the room's worker
 
 	mu           sync.Mutex
 	until        time.Time
-	asks         bool
+	allowance    time.Duration // what further announcements may cost
 	skipped      []skippedMessage
 	failedAlarm  int64 // the time of an alarm that has crashed backends, or 0
 	alarmCrashes uint8
@@ -37,9 +42,12 @@ type skippedMessage struct {
 
 // Traced implements tunnel.TraceReceiver.
 func (att *attachment) Traced(f tunnel.Trace) {
-	if r := att.b.findRoom(f.Room, f.Epoch); r != nil {
+	if f.Kind == wire.TracePostponed {
+		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
+			"room", f.Room, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)
+	} else if r := att.b.findRoom(f.Room, f.Epoch); r != nil {
 		r.trace.receive(f)
-	} else if f.Kind != wire.TraceGo && f.Kind != wire.TraceGoOn {
+	} else {
 		t := att.takeTrace(f.Room, f.Epoch)
 		t.receive(f)
 		att.traces[f.Room] = t
@@ -51,7 +59,7 @@ func (att *attachment) takeTrace(id wire.RoomID, epoch wire.Epoch) *roomTrace {
 	t := att.traces[id]
 	delete(att.traces, id)
 	if t == nil || t.epoch != epoch {
-		t = &roomTrace{epoch: epoch, answer: make(chan struct{}, 1)}
+		t = &roomTrace{epoch: epoch}
 	}
 	return t
 }
@@ -61,11 +69,9 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	defer t.mu.Unlock()
 	switch f.Kind {
 	case wire.TraceOn, wire.TraceOnAsking:
-		t.until, t.asks = time.Now().Add(time.Duration(f.Index)*time.Millisecond), f.Kind == wire.TraceOnAsking
+		length := time.Duration(f.Index) * time.Millisecond
+		t.until, t.allowance = time.Now().Add(length), length/traceShare
 		t.on.Store(true)
-	case wire.TraceGo, wire.TraceGoOn:
-		t.asks = f.Kind == wire.TraceGo
-		chans.Wake(t.answer)
 	case wire.TraceAlarmFailed:
 		t.failedAlarm, t.alarmCrashes = int64(f.Index), uint8(min(f.Code, maxAlarmRetries+1))
 	case wire.TraceSkip:
@@ -76,7 +82,7 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	}
 }
 
-// begin announces a handler that is about to start. It may wait for the node, so the caller must check afterwards that the room
+// begin announces a handler that is about to start. It waits for the write, so the caller must check afterwards that the room
 // is still its own.
 func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !t.on.Load() && handler != wire.HandlerAlarm {
@@ -91,32 +97,24 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 		return
 	}
 	t.told = att
-	f := tunnel.Trace{Room: r.id, Epoch: r.epoch, Code: uint16(handler), Index: index, Client: from.id, User: from.user}
-	t.awaitTurn(f)
-	f.Kind = wire.TraceStart
-	att.tun.SendTrace(f)
+	start, hadLease := time.Now(), r.b.lease.Held()
+	att.tun.SendTrace(tunnel.Trace{
+		Kind: wire.TraceStart, Room: r.id, Epoch: r.epoch, Code: uint16(handler), Index: index, Client: from.id, User: from.user,
+	})
 	att.tun.FlushNow()
-}
-
-func (t *roomTrace) awaitTurn(f tunnel.Trace) {
-	t.mu.Lock()
-	asks := t.asks
-	t.mu.Unlock()
-	r, tun := t.room, t.told.tun
-	if !asks || r.ctx.Err() != nil {
-		return
-	}
-	hadLease := r.b.lease.Held()
-	f.Kind = wire.TraceAsk
-	tun.SendTrace(f)
-	tun.Flush()
-	select {
-	case <-t.answer:
-	case <-tun.Done():
-	case <-r.ctx.Done():
-	}
+	t.charge(time.Since(start))
 	if hadLease {
 		r.b.lease.Wait(r.ctx.Done())
+	}
+}
+
+// charge counts an announcement, and ends a trace whose time or allowance has run out.
+func (t *roomTrace) charge(cost time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.allowance -= max(cost, minTraceCost)
+	if t.allowance <= 0 || time.Now().After(t.until) {
+		t.on.Store(false)
 	}
 }
 
@@ -137,19 +135,6 @@ func (t *roomTrace) reportFailure(handler wire.Handler) {
 	r.mu.Unlock()
 	if att.tun.SupportsTraces() && !t.failed.Swap(true) {
 		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceFailed, Room: r.id, Epoch: r.epoch, Code: uint16(handler)})
-	}
-}
-
-// expire ends a trace whose time has passed. Call it only when the room is idle, because a crash may wait behind a long backlog.
-func (t *roomTrace) expire() {
-	if !t.on.Load() {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if time.Now().After(t.until) {
-		t.asks = false
-		t.on.Store(false)
 	}
 }
 

@@ -9,18 +9,22 @@ type TraceKind uint32
 // The kinds of Trace frames. A receiver ignores any other.
 const (
 	TraceStart       TraceKind = 1 + iota // a handler starts
-	TraceAsk                              // a handler waits for TraceGo or TraceGoOn
+	TraceAsk                              // a handler waits for TraceGo or TraceGoOn; only SDKs of version 0.4.0 send it
 	TraceEnd                              // the room's handler has ended
 	TraceOn                               // the room must report its handlers for the next index milliseconds
-	TraceOnAsking                         // like TraceOn, but the room asks before each handler
+	TraceOnAsking                         // like TraceOn, but the room may ask before each handler; only nodes of version 0.4.0 send it
 	TraceGo                               // the handler may start
 	TraceGoOn                             // like TraceGo, and the room stops asking
 	TraceAlarmFailed                      // the alarm with the time index has crashed code backends
 	TraceSkip                             // the client's message with the number index must reach no handler
 	TraceFailed                           // the room is about to be released or refused, because the handler code has failed
+	TracePostponed                        // the room's handler code was running in a crash, so the node keeps it back for index milliseconds
 )
 
-// Handler identifies a handler of a backend SDK. It is the code field of TraceStart, TraceAsk and TraceFailed.
+// TraceHasBlocked is the code of a TraceOn whose room was running a handler when another backend fell silent.
+const TraceHasBlocked = 1
+
+// Handler identifies a handler of a backend SDK. It is the code field of TraceStart, TraceAsk, TraceFailed and TracePostponed.
 type Handler uint16
 
 // The handlers that run a room's code. Later versions may add others.

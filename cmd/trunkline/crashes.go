@@ -27,12 +27,21 @@ func (c *roomRetryCommand) Run(ctx context.Context, w *cli, client *admin.Client
 var crashActions = map[string]string{
 	"message_dropped": "The message was dropped, and its sender was told.",
 	"alarm_failed":    "That counts as a failed run of the alarm.",
-	"user_refused":    "That user cannot join until a deploy or 'trunkline rooms retry'.",
-	"request_refused": "That request is refused until a deploy or 'trunkline rooms retry'.",
-	"quarantined":     "The room is quarantined until a deploy or 'trunkline rooms retry'.",
+	"user_refused":    "That user cannot join.",
+	"request_refused": "That request is refused.",
+	"quarantined":     "The room is quarantined.",
 	"lifted":          "The room reaches its backends again.",
 }
 
 func describeCrash(crash admin.RoomCrash) string {
-	return fmt.Sprintf("Its handler %q crashed or blocked a backend at %s. %s", crash.Handler, formatTime(crash.Time), crashActions[crash.Action])
+	text := fmt.Sprintf("Its handler %q crashed or blocked a backend at %s. %s", crash.Handler, formatTime(crash.Time), crashActions[crash.Action])
+	if !crash.RetryAt.IsZero() {
+		text += fmt.Sprintf(" The next try is at %s, or after a deploy or 'trunkline rooms retry'.", formatTime(crash.RetryAt))
+	}
+	return text
+}
+
+func describeSuspect(suspect admin.RoomSuspect) string {
+	return fmt.Sprintf("Its handler %q was running in a crash, and its backend last crashed at %s. "+
+		"Outside 'trunkline dev', that call may wait until a backend has stayed up for some seconds.", suspect.Handler, formatTime(suspect.Time))
 }

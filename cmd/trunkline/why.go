@@ -46,6 +46,9 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	if e.Room.Crash != nil {
 		writeRow(t, describeCrash(*e.Room.Crash))
 	}
+	if e.Room.Suspect != nil {
+		writeRow(t, describeSuspect(*e.Room.Suspect))
+	}
 	if e.Room.Alarm != nil {
 		writeRow(t, describeAlarm(*e.Room.Alarm, now))
 	}

@@ -34,6 +34,7 @@ type Host struct {
 	saveSentOn *Tunnel // the tunnel that carried an unanswered SaveRoom
 	handedOver bool    // sendHandover has run
 	majority   majority
+	probation  probation
 }
 
 func hostOf(r *room.Room) *Host {
@@ -112,6 +113,7 @@ func (h *Host) leaveTunnel() {
 		m.pause()
 	}
 	h.driver.Stop()
+	h.probation.stop()
 	h.tunnel, h.downlink, h.driver = nil, nil, nil
 	h.cancelMove(errDetached)
 }
@@ -185,16 +187,4 @@ func (l localRoute) Open(e room.Endpoint, _ room.Channel) room.Channel {
 	m := l.host.owner.NewMember(e.Description(), c)
 	l.host.Add(m)
 	return m
-}
-
-// hasWorkInFlight locks the room.
-func (h *Host) hasWorkInFlight() bool {
-	h.room.Lock()
-	defer h.room.Unlock()
-	for _, m := range h.members {
-		if _, count := m.toBackend.InFlight(); count > 0 || m.info.Kind.IsRequest() {
-			return true
-		}
-	}
-	return false
 }

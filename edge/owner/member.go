@@ -60,8 +60,9 @@ type Member struct {
 	response  responseProgress
 	toBackend delivery.ToBackend
 
-	turn      *turn // nil until a suspect message has waited on the current tunnel
-	isolation room.Isolation
+	onProbation bool  // the session is open, but its messages wait; see probation
+	turn        *turn // nil until a suspect message has waited on the current tunnel
+	isolation   room.Isolation
 }
 
 // memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
@@ -135,9 +136,7 @@ func (m *Member) Open(sendFrame bool) {
 	if m.info.Kind != tunnel.Player && !m.mayOpenExchange() {
 		return
 	}
-	if refusal := h.tunnel.tracer.refuseOrTrace(h.room.ID, h.epoch, m.info); refusal != "" {
-		m.Discard()
-		m.Kick(wire.CodeTryLater, refusal)
+	if !m.passCrashCheck() {
 		return
 	}
 	if m.announced {
@@ -188,7 +187,9 @@ func (m *Member) reportLosses() {
 
 func (m *Member) resume() {
 	m.state = memberOpen
-	m.client.Resume()
+	if !m.onProbation {
+		m.client.Resume()
+	}
 }
 
 func (m *Member) pause() {

@@ -26,7 +26,7 @@ type Audience interface {
 
 // Downlink implements room.Channel.
 func (m *Member) Downlink() *room.Downlink {
-	if m.state != memberOpen || m.host.move != nil && m.host.move.saving && !m.info.Kind.ContinuesUpload(m.toBackend.Next()) {
+	if m.state != memberOpen || m.onProbation || m.host.move != nil && m.host.move.saving && !m.info.Kind.ContinuesUpload(m.toBackend.Next()) {
 		return nil
 	}
 	return m.host.downlink

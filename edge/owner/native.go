@@ -47,7 +47,7 @@ func (nativeTunnel) Attached()            {}
 func (nativeTunnel) Creating(wire.RoomID) {}
 
 func (n nativeTunnel) SendLeave(s *tunnel.Session) {
-	if n.t.tracer.refuseOrTrace(s.Room, s.Epoch, s) == "" {
+	if n.t.tracer.clear(s.Room, s.Epoch, s).allowsFrame() {
 		CloseLate(n.t.Conn.Downlink(s.Room, s.Epoch), n.t.Gen, n.t.channels.Add(nil), s)
 	}
 }
@@ -58,7 +58,6 @@ func (nativeTunnel) DriveRoom(h *Host, _ *room.Room, _ wire.Epoch, _ tunnel.Down
 
 func (n nativeTunnel) Ended(string) bool {
 	t, orderly := n.t, n.t.backend.shuttingDown.Load()
-	t.tracer.stop()
 	if t.env.Stopping.Load() || t.superseded.Load() {
 		return false
 	}

@@ -114,7 +114,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 		env: o.env, owner: o, named: reg.Named, maxMessage: reg.MaxMessage, store: reg.Store, batch: room.NewBatch(o.env, app),
 		isolation: room.NewIsolator(), ended: make(chan struct{}),
 	}
-	t.tracer.init(t)
+	t.tracer.init(t, len(reg.Holds) > 0)
 	t.failures.init(t)
 	if refusal = o.register(ctx, app, reg, t); refusal == "" {
 		t.run(ctx, reg.Holds)

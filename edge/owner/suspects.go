@@ -42,7 +42,7 @@ func (m *Member) noteDeparture() {
 // nodes from counting the crash themselves.
 func (t *Tunnel) reportInFlight() {
 	var report []room.InFlight
-	if !t.tracer.isOn() && !t.isolation.GaveUp() {
+	if !t.tracer.isOn() && !t.isolation.GaveUp() && !t.env.Config.NameCrashesOnly {
 		report = t.unacknowledged()
 	}
 	t.owner.rooms.InFlight.Add(t.backend.App, t.Backend, report)

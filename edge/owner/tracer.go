@@ -19,19 +19,22 @@ const maxRenewalGap = 600 * time.Millisecond
 
 // A tracer runs the crashes.Trace of one tunnel. It is safe for concurrent use, also under a room's lock.
 type tracer struct {
-	tunnel *Tunnel
-	sender tunnel.TraceSender // nil if the backend lacks wire.FeatureTrace
+	tunnel  *Tunnel
+	sender  tunnel.TraceSender // nil if the backend lacks wire.FeatureTrace
+	upSince time.Time          // when the backend attached, or zero if it has brought rooms from an earlier tunnel
 
 	mu      sync.Mutex
 	trace   crashes.Trace
-	timer   *time.Timer // calls grant
-	heardAt time.Time   // the backend's last heartbeat or Trace frame
+	heardAt time.Time // the backend's last heartbeat or Trace frame
 }
 
-func (x *tracer) init(t *Tunnel) {
+func (x *tracer) init(t *Tunnel, hasRooms bool) {
 	x.tunnel = t
 	if t.Conn.Features()&wire.FeatureTrace != 0 {
 		x.sender, _ = t.Conn.(tunnel.TraceSender)
+	}
+	if !hasRooms {
+		x.upSince = time.Now()
 	}
 }
 
@@ -40,46 +43,80 @@ func (x *tracer) isOn() bool {
 	return x.sender != nil && x.tunnel.env.Table.Level() >= placement.CrashesLevel
 }
 
-func (x *tracer) lookup(id wire.RoomID, now time.Time) (crashes.Record, crashes.Plan) {
-	return x.tunnel.owner.rooms.Crashes.Lookup(x.tunnel.backend.App, id, now)
+func (x *tracer) lookup(id wire.RoomID) crashes.Case {
+	return x.tunnel.owner.rooms.Crashes.Lookup(x.tunnel.backend.App, id, time.Now())
 }
 
-// refuseOrTrace must precede each frame that can load a room. s is the session that the frame opens, or nil. It returns a reason if
-// the frame must not be sent, and otherwise starts the room's trace if it needs one.
-func (x *tracer) refuseOrTrace(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (refusal string) {
-	now := time.Now()
-	record, plan := x.lookup(id, now)
-	if record.IsGuilty() && record.Refuses(callOf(s), x.tunnel.Backend, x.tunnel.Version) {
-		return fmt.Sprintf("The room's handler %q has crashed its backends; try again later", record.Guilty[0].Handler)
+// A clearance says what may be sent to a room's backend. Its zero value allows everything.
+type clearance struct {
+	refusal      string    // if set, the reason for which nothing may be sent
+	tryAt        time.Time // if set, the frame must wait until then
+	onlyMessages bool      // the session may open at once, and only its messages wait for tryAt
+}
+
+func (c clearance) allowsFrame() bool { return c.refusal == "" && (c.tryAt.IsZero() || c.onlyMessages) }
+
+// clear must precede each frame that can load a room. s is the session that the frame opens, or nil. If the frame may be sent, clear
+// starts the room's trace if it needs one.
+func (x *tracer) clear(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
+	c := x.lookup(id)
+	if c.TraceFor == 0 {
+		return result
 	}
-	if plan.For == 0 || !x.isOn() {
-		return ""
+	t, now, call := x.tunnel, time.Now(), callOf(s)
+	if c.Refuses(call, t.Backend, t.Version, now) {
+		result.refusal = fmt.Sprintf("The room's handler %q has crashed its backends; try again later", c.Guilty[0].Handler)
+		return result
 	}
-	x.startTrace(record, epoch, plan, now)
-	if s != nil && record.IsGuilty() {
-		for _, seq := range record.Dropped(room.SenderOf(s)) {
+	if !x.isOn() {
+		return result
+	}
+	isSender := s != nil && c.PostponesMessages(room.SenderOf(s))
+	tryAt := c.TryAt(x.upSince)
+	if (c.Postpones(call) || isSender) && now.Before(tryAt) && !t.env.Config.NameCrashesOnly {
+		result.tryAt, result.onlyMessages = tryAt, !c.Postpones(call)
+	}
+	if !result.allowsFrame() {
+		x.addWaiting(id)
+		return result
+	}
+	x.startTrace(c, epoch, isSender || c.HasSuspect() && call == c.Suspect)
+	if s != nil && c.IsGuilty() {
+		for _, seq := range c.Dropped(room.SenderOf(s)) {
 			x.sender.SendTrace(tunnel.Trace{Kind: wire.TraceSkip, Room: id, Epoch: epoch, Index: seq, Client: s.Client, User: s.User})
 		}
 	}
-	return ""
+	return result
 }
 
-func (x *tracer) startTrace(record crashes.Record, epoch wire.Epoch, plan crashes.Plan, now time.Time) {
-	id := record.Room
+func (x *tracer) addWaiting(id wire.RoomID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.trace.Has(id, epoch) {
+	x.trace.AddWaiting(id)
+}
+
+// startTrace traces a room once in an epoch, and again for the try of its suspect.
+func (x *tracer) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.trace.Has(c.Room, epoch) && !isTry {
 		return
 	}
-	x.trace.Add(record, epoch, plan, now)
-	on := tunnel.Trace{Kind: wire.TraceOn, Room: id, Epoch: epoch, Index: uint64(plan.For.Milliseconds())}
-	if plan.Asks {
-		on.Kind = wire.TraceOnAsking
+	x.trace.Add(c.Record, epoch, time.Now())
+	on := tunnel.Trace{Kind: wire.TraceOn, Room: c.Room, Epoch: epoch, Index: uint64(c.TraceFor.Milliseconds())}
+	if c.Blocked && !x.tunnel.env.Config.NameCrashesOnly {
+		on.Code = wire.TraceHasBlocked
 	}
 	x.sender.SendTrace(on)
-	if at := record.FailedAlarm(); at != 0 {
-		x.sender.SendTrace(tunnel.Trace{Kind: wire.TraceAlarmFailed, Room: id, Epoch: epoch, Index: at, Code: uint16(record.AlarmCrashes)})
+	if at := c.FailedAlarm(); at != 0 {
+		x.sender.SendTrace(tunnel.Trace{Kind: wire.TraceAlarmFailed, Room: c.Room, Epoch: epoch, Index: at, Code: uint16(c.AlarmCrashes)})
 	}
+}
+
+// announcePostponement tells the backend why a room's suspect does not arrive.
+func (x *tracer) announcePostponement(id wire.RoomID, epoch wire.Epoch, tryAt time.Time) {
+	handler, wait := x.lookup(id).Suspect.Handler, max(time.Until(tryAt), 0)
+	x.sender.SendTrace(tunnel.Trace{Kind: wire.TracePostponed, Room: id, Epoch: epoch, Code: uint16(handler), Index: uint64(wait.Milliseconds())})
 }
 
 // callIn returns the call that a backend's frame announces.
@@ -102,68 +139,42 @@ func (x *tracer) callIn(f tunnel.Trace) crashes.Call {
 
 // Traced implements tunnel.TraceReceiver.
 func (t *Tunnel) Traced(f tunnel.Trace) {
-	switch {
-	case t.tracer.sender == nil:
+	switch x := &t.tracer; {
+	case x.sender == nil:
 	case f.Kind == wire.TraceFailed:
 		t.failures.propose(f)
-	default:
-		t.tracer.receive(f)
-	}
-}
-
-func (x *tracer) receive(f tunnel.Trace) {
-	t, now := x.tunnel, time.Now()
-	record, _ := x.lookup(f.Room, now)
-	isAssigned := t.row(f.Room).Backend == t.Backend // this limits the rooms that a backend can add to its trace
-	x.mu.Lock()
-	x.heardAt = now
-	isAssigned = isAssigned || x.trace.Has(f.Room, f.Epoch) // the release handler runs after the room's row is removed
-	switch {
+	case f.Kind == wire.TraceStart:
+		x.started(f)
 	case f.Kind == wire.TraceEnd:
-		x.trace.End(f.Room, now)
-	case f.Kind == wire.TraceStart && isAssigned:
-		x.trace.Start(record, f.Epoch, x.callIn(f), now)
-	case f.Kind == wire.TraceAsk && isAssigned:
-		x.trace.Ask(record, f.Epoch, x.callIn(f), now, t.Conn.RTT())
-	case f.Kind == wire.TraceAsk:
+		x.ended(f.Room)
+	case f.Kind == wire.TraceAsk: // an older node has made the room ask, before the backend came here
 		x.sender.SendTrace(tunnel.Trace{Kind: wire.TraceGoOn, Room: f.Room, Epoch: f.Epoch})
-	}
-	x.mu.Unlock()
-	if x.grant() || f.Kind == wire.TraceAsk {
 		t.Conn.Flush()
 	}
 }
 
-// grant queues the answers to the calls whose turn has come, and reports whether there were any.
-func (x *tracer) grant() bool {
+func (x *tracer) started(f tunnel.Trace) {
+	call := x.callIn(f)
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	grants, next := x.trace.Grant(time.Now())
-	for _, g := range grants {
-		answer := tunnel.Trace{Kind: wire.TraceGoOn, Room: g.Room, Epoch: g.Epoch}
-		if g.AsksAgain {
-			answer.Kind = wire.TraceGo
-		}
-		x.sender.SendTrace(answer)
-	}
-	x.setTimer(next)
-	return len(grants) > 0
+	x.heardAt = time.Now()
+	x.trace.Start(f.Room, call, x.heardAt)
 }
 
-// setTimer makes grant run at the given time, or not at all if that is zero. The caller holds x.mu.
-func (x *tracer) setTimer(at time.Time) {
-	if x.timer != nil {
-		x.timer.Stop()
-		x.timer = nil
-	}
-	if at.IsZero() {
+// ended tells all nodes if the call was a suspect.
+func (x *tracer) ended(id wire.RoomID) {
+	x.mu.Lock()
+	x.heardAt = time.Now()
+	call, maybeSuspect := x.trace.End(id, x.heardAt)
+	x.mu.Unlock()
+	if !maybeSuspect {
 		return
 	}
-	x.timer = time.AfterFunc(time.Until(at), func() {
-		if x.grant() {
-			x.tunnel.Conn.Flush()
-		}
-	})
+	record := x.lookup(id).Record
+	isAcquitted := record.Acquit(call)
+	if isAcquitted {
+		x.tunnel.owner.publish(crashes.Report{Header: crashes.Header{App: x.tunnel.backend.App}, Records: []crashes.Record{record}})
+	}
 }
 
 // heard records a heartbeat.
@@ -173,14 +184,11 @@ func (x *tracer) heard() {
 	x.heardAt = time.Now()
 }
 
-// sweep tells all nodes of the suspects that have turned out to be harmless.
 func (x *tracer) sweep() {
+	t := x.tunnel
 	x.mu.Lock()
-	acquitted := x.trace.Sweep(time.Now())
-	x.mu.Unlock()
-	if len(acquitted) > 0 {
-		x.tunnel.owner.publish(crashes.Report{Header: crashes.Header{App: x.tunnel.backend.App}, Records: acquitted})
-	}
+	defer x.mu.Unlock()
+	x.trace.Sweep(func(id wire.RoomID) bool { return t.row(id).Backend != t.Backend })
 }
 
 // report tells all nodes how the tunnel has ended.
@@ -188,37 +196,22 @@ func (x *tracer) report(orderly bool) {
 	t := x.tunnel
 	header := crashes.Header{App: t.backend.App, Backend: t.Backend, Gen: t.Gen, Version: crashes.VersionHash(t.Version), Orderly: orderly}
 	report := crashes.Report{Header: header}
-	end := crashes.End{At: time.Now(), Version: t.Version, Newest: t.Backend}
-	for _, c := range t.env.Table.Candidates(t.backend.App, nil) {
-		end.Newest = max(end.Newest, c.ID)
-	}
-	end.Untraced = !orderly && x.hasUntracedWork()
-	x.mu.Lock()
-	if end.At.Sub(x.heardAt) > maxRenewalGap {
-		end.At = x.heardAt
-	}
 	if !orderly {
-		report.Records = x.trace.Crash(end)
+		report.Records = x.judgeCrash()
 	}
-	x.mu.Unlock()
 	t.owner.publish(report)
 }
 
-// hasUntracedWork reports whether a room that does not report its calls has a message or a request in flight.
-func (x *tracer) hasUntracedWork() bool {
-	for _, h := range x.tunnel.backend.allHosts() {
-		x.mu.Lock()
-		isTraced := x.trace.Has(h.room.ID, h.epoch)
-		x.mu.Unlock()
-		if !isTraced && h.hasWorkInFlight() {
-			return true
-		}
+func (x *tracer) judgeCrash() []crashes.Record {
+	t := x.tunnel
+	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: t.Backend, NoVerdicts: t.env.Config.NameCrashesOnly}
+	for _, c := range t.env.Table.Candidates(t.backend.App, nil) {
+		end.Newest = max(end.Newest, c.ID)
 	}
-	return false
-}
-
-func (x *tracer) stop() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.setTimer(time.Time{})
+	if end.At.Sub(x.heardAt) > maxRenewalGap {
+		end.At, end.Blocked = x.heardAt, true
+	}
+	return x.trace.Crash(end, x.lookup)
 }

@@ -2,6 +2,7 @@ package room
 
 import (
 	"context"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
@@ -27,9 +28,14 @@ func (t tableBackends) Oldest(app wire.AppID) wire.BackendID {
 	return 0
 }
 
-func (g *Registry) logGuilty(app wire.AppID, record crashes.Record) {
+func (g *Registry) logAccused(app wire.AppID, record crashes.Record, isVerdict bool) {
+	log := g.env.Log.With("app", app.String(), "room", record.Room.String())
 	g.env.Go(func(context.Context) { // the caller may hold a room's lock
-		g.env.Log.Warn("a room's handler crashes or blocks its backends; see 'trunkline rooms why'",
-			"app", app.String(), "room", record.Room.String(), "handler", record.Guilty[0].Handler.String(), "action", string(record.Action()))
+		if isVerdict {
+			log.Warn("a room's handler crashes or blocks its backends; see 'trunkline rooms why'",
+				"handler", record.Guilty[0].Handler.String(), "action", string(record.Action(time.Now())))
+		} else {
+			log.Warn("a backend has crashed again, while a room's handler was running; see 'trunkline rooms why'", "handler", record.Suspect.Handler.String())
+		}
 	})
 }

@@ -94,7 +94,7 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 	g.InFlight.init(e)
 	g.Versions.init(e)
 	g.Spare = SpareRooms{table: e.Table, taken: make(map[wire.AppID]*ratelimit.Tally)}
-	g.Crashes.Backends, g.Crashes.OnGuilty = tableBackends{e}, g.logGuilty
+	g.Crashes.Backends, g.Crashes.OnAccused = tableBackends{e}, g.logAccused
 	g.denied.Limit, g.agentModes.Limit = maxDenied, maxAgentModes
 	g.denied.ShareBy(e, func(k Key) wire.AppID { return k.App })
 	g.agentModes.ShareBy(e, func(p agentPath) wire.AppID { return p.app })

@@ -29,5 +29,10 @@ func Decode(part []byte) (r Report, ok bool) {
 	r.Records = make([]Record, (len(part)-headerSize)/recordSize)
 	_, _ = binary.Decode(part, binary.BigEndian, &r.Header) // the size is checked
 	_, _ = binary.Decode(part[headerSize:], binary.BigEndian, r.Records)
+	for i := range r.Records {
+		if record := &r.Records[i]; record.Unused != [6]byte{} { // version 0.4.0 has a hash in place of these three fields
+			record.Verdicts, record.Blocked, record.Unused = 0, false, [6]byte{}
+		}
+	}
 	return r, true
 }

@@ -10,11 +10,14 @@ import (
 )
 
 const (
-	// TTL is how long a record lasts after its last report, and so the longest quarantine.
+	// TTL is how long a record lasts after its last report, and the longest time between two crashes in a row.
 	TTL = 10 * time.Minute
-	// shortTrace covers what a room repeats after a failover. It is short, because most crashes are no room's fault.
-	shortTrace = 5 * time.Second
-	longTrace  = 30 * time.Second
+	// untracedCrashes is the number of crashes in a row after which an app's rooms are traced. One is no sign of a faulty room.
+	untracedCrashes = 2
+	// shortestTrace covers what a room repeats after a failover. The SDKs end a trace early if it slows a room, and may then miss the
+	// guilty call. So the time doubles while crashes go on without a verdict.
+	shortestTrace     = 30 * time.Second
+	maxTraceDoublings = 4
 
 	// maxAppRecords and maxRecords limit the records of one app and of all. An app with fewer than minAppRecords is exempt.
 	maxAppRecords = 10_000
@@ -50,8 +53,9 @@ type Backends interface {
 type Log struct {
 	// Backends must be set before the Log is used.
 	Backends Backends
-	// OnGuilty, if set, is called with the Log locked when a call is found guilty.
-	OnGuilty func(wire.AppID, Record)
+	// OnAccused, if set, is called with the Log locked, and with the most probable cause of a crash. isVerdict tells whether that crash
+	// has found a call guilty.
+	OnAccused func(app wire.AppID, record Record, isVerdict bool)
 
 	mu   sync.Mutex
 	apps map[wire.AppID]*appLog
@@ -63,16 +67,16 @@ type appLog struct {
 	pending []Report
 	size    int
 
-	lastCrash   Header
-	versions    [3]uint64 // of the last crashes, the newest first
-	crashedAt   time.Time
-	isRepeated  bool // the last crash was not the only one within TTL
-	hasSuspects bool // the last crash has left a suspect
+	lastCrash Header
+	versions  [4]uint64 // of the last crashes, the newest first
+	crashedAt time.Time
+	streak    int // the crashes in a row; a verdict sets it back to untracedCrashes
 }
 
 type entry struct {
 	Record
-	expires time.Time
+	crashedAt time.Time // see Case
+	expires   time.Time
 }
 
 // Add records a report, or a part of one.
@@ -122,35 +126,52 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 		a.liftAfterDeploy(l.Backends.Oldest(report.App))
 		return
 	}
-	if report.Backend != 0 && report.Header != a.lastCrash {
-		a.isRepeated = now.Sub(a.crashedAt) < TTL
-		a.lastCrash, a.crashedAt, a.hasSuspects = report.Header, now, false
-		a.versions = [3]uint64{report.Version, a.versions[0], a.versions[1]}
+	isNewCrash := report.Backend != 0 && report.Header != a.lastCrash
+	if isNewCrash {
+		a.addCrash(report.Header, now)
 	}
-	for _, record := range report.Records {
-		old, known := a.records[record.Room]
+	for i, record := range report.Records {
+		old := a.records[record.Room]
 		if record.At < old.At { // the room has been found guilty on another backend meanwhile
 			continue
 		}
-		if known {
-			delete(a.records, record.Room)
-			l.resize(a, -1)
-		}
-		if record == (Record{Room: record.Room}) {
-			continue
-		}
-		if record.At == old.At { // the owner node's copy may be older than a deploy
+		isVerdict := record.At > old.At
+		if isVerdict {
+			record.Versions = a.versions // the first crashes are not traced, so any of these may have been the room's
+			a.streak = untracedCrashes
+		} else { // the owner node's copy may be older than a deploy
 			record.Lifted = record.Lifted || old.Lifted
-		} else {
-			record.addVersion(a.versions[2]) // the first of a call's three crashes is not traced, so its record lacks that version
-			if l.OnGuilty != nil {
-				l.OnGuilty(report.App, record)
-			}
 		}
-		a.records[record.Room] = entry{record, now.Add(TTL)}
-		l.resize(a, 1)
-		a.hasSuspects = a.hasSuspects || record.Crashes > 0 && record.At == old.At
+		if l.OnAccused != nil && isNewCrash && i == 0 && (isVerdict || record.Crashes > old.Crashes) {
+			l.OnAccused(report.App, record, isVerdict)
+		}
+		updated := entry{Record: record, crashedAt: old.crashedAt, expires: now.Add(TTL)}
+		if report.Backend != 0 {
+			updated.crashedAt = now
+		}
+		l.store(a, updated)
 	}
+}
+
+// store replaces a room's entry. It keeps none whose record says nothing.
+func (l *Log) store(a *appLog, e entry) {
+	before := len(a.records)
+	if e.Record == (Record{Room: e.Room}) {
+		delete(a.records, e.Room)
+	} else {
+		a.records[e.Room] = e
+	}
+	l.resize(a, len(a.records)-before)
+}
+
+func (a *appLog) addCrash(crash Header, now time.Time) {
+	if now.Sub(a.crashedAt) >= TTL {
+		a.streak = 0
+	}
+	a.streak++
+	a.lastCrash, a.crashedAt = crash, now
+	copy(a.versions[1:], a.versions[:])
+	a.versions[0] = crash.Version
 }
 
 // liftAfterDeploy ends the refusals that are older than every live backend. Backends that only crash and restart thus lift nothing.
@@ -163,24 +184,22 @@ func (a *appLog) liftAfterDeploy(oldest wire.BackendID) {
 	}
 }
 
-// Lookup returns a room's record, and how a backend that loads the room must trace it.
-func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) (Record, Plan) {
+// Lookup returns a room's case.
+func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a := l.apps[app]
 	if a == nil {
-		return Record{Room: id}, Plan{}
+		return Case{Record: Record{Room: id}}
 	}
 	l.settle(a, now)
 	e, known := a.records[id]
-	e.Room = id
-	switch recent := now.Sub(a.crashedAt) < TTL; {
-	case known, recent && a.isRepeated:
-		return e.Record, Plan{For: longTrace, Asks: a.hasSuspects || e.Crashes > 0}
-	case recent:
-		return e.Record, Plan{For: shortTrace, Asks: a.hasSuspects}
+	c := Case{Record: e.Record, CrashedAt: e.crashedAt}
+	c.Room = id
+	if known || a.streak >= untracedCrashes && now.Sub(a.crashedAt) < TTL {
+		c.TraceFor = shortestTrace << min(max(a.streak-untracedCrashes-1, 0), maxTraceDoublings)
 	}
-	return e.Record, Plan{}
+	return c
 }
 
 // Guilty returns the records of the guilty rooms, by app.

@@ -28,15 +28,15 @@ var start = time.Unix(1e9, 0)
 
 // quarantine returns the report that the load of room 7 has crashed backend 3, while backend 4 was the newest.
 func quarantine() Report {
-	record := Record{Room: 7, Suspect: Call{Handler: wire.HandlerLoad}, Crashes: 2, RanOn: VersionHash("v1")}
-	record.convict(End{At: start, Version: "v1", Newest: 4})
+	record := Record{Room: 7, Suspect: Call{Handler: wire.HandlerLoad}, Crashes: 2, Blocked: true}
+	record.convict(record.Suspect, End{At: start, Newest: 4})
 	return Report{Header{Backend: 3, Gen: 1, Version: VersionHash("v1")}, []Record{record}}
 }
 
 // refuses asks for a backend that has started after the crash.
 func refuses(l *Log, version string, now time.Time) bool {
-	record, _ := l.Lookup(wire.AppID{}, 7, now)
-	return record.Refuses(Call{}, 5, version)
+	c := l.Lookup(wire.AppID{}, 7, now)
+	return c.Refuses(Call{}, 5, version, now)
 }
 
 func TestReportCountsOnceItsBackendIsGone(t *testing.T) {
@@ -59,8 +59,8 @@ func TestBackendThatReturnsHasNotCrashed(t *testing.T) {
 	live[3] = 2
 	l.Sweep(start)
 	delete(live, 3)
-	if record, plan := l.Lookup(wire.AppID{}, 7, start); record.IsGuilty() || plan != (Plan{}) {
-		t.Errorf("the room has the record %+v and the plan %+v", record, plan)
+	if c := l.Lookup(wire.AppID{}, 7, start); c != (Case{Record: Record{Room: 7}}) {
+		t.Errorf("the room has the case %+v", c)
 	}
 }
 
@@ -87,6 +87,9 @@ func TestQuarantineEndsWithADeployAnotherVersionOrItsTime(t *testing.T) {
 
 	l = &Log{Backends: live}
 	l.Add(quarantine(), start)
+	if !refuses(l, "v1", start.Add(firstRefusal-ms)) || refuses(l, "v1", start.Add(firstRefusal)) {
+		t.Errorf("the first quarantine does not last for %v", firstRefusal)
+	}
 	l.Sweep(start.Add(TTL + time.Second))
 	if refuses(l, "v1", start) || len(l.apps) > 0 || l.size != 0 {
 		t.Errorf("the log keeps %d records after their time", l.size)
@@ -120,12 +123,27 @@ func TestFullLogKeepsGuiltyRoomsAndOtherApps(t *testing.T) {
 	}
 }
 
-func TestGoldenReport(t *testing.T) {
+// goldenReport returns quarantine's encoding, with the given count of crashes, the eight bytes after Blames, and the first version.
+func goldenReport(crashes, afterBlames, version string) string {
 	none := strings.Repeat("00", 26)
 	load := "0002" + strings.Repeat("00", 24)
-	golden := "05" + strings.Repeat("00", 32) + "0000000000000003" + "00000001" + "08cf0b07b5709128" + "00" +
-		"0000000000000007" + load + "02" + "0000" + "00" + "08cf0b07b5709128" + load + none + none + "00" + "00" + "01" + "00" +
-		"000000e8d4a51000" + "08cf0b07b5709128" + strings.Repeat("00", 24) + "0000000000000004"
+	return "05" + strings.Repeat("00", 32) + "0000000000000003" + "00000001" + "08cf0b07b5709128" + "00" +
+		"0000000000000007" + load + crashes + "0000" + "00" + afterBlames + load + none + none + "00" + "00" + "01" + "00" +
+		"000000e8d4a51000" + version + strings.Repeat("00", 24) + "0000000000000004"
+}
+
+func TestReportOfVersion040IsDecoded(t *testing.T) {
+	part, _ := hex.DecodeString(goldenReport("02", "08cf0b07b5709128", "08cf0b07b5709128"))
+	want := quarantine()
+	record := &want.Records[0]
+	record.Crashes, record.Verdicts, record.Blocked, record.Versions[0] = 2, 0, false, VersionHash("v1")
+	if got, ok := Decode(part[1:]); !ok || !reflect.DeepEqual(got, want) {
+		t.Errorf("the report is decoded as %+v", got)
+	}
+}
+
+func TestGoldenReport(t *testing.T) {
+	golden := goldenReport("01", "0101000000000000", "0000000000000000")
 	parts := quarantine().Encode([]byte{5}, 1024)
 	if len(parts) != 1 || hex.EncodeToString(parts[0]) != golden {
 		t.Fatalf("the report is encoded as %x", parts)
@@ -156,12 +174,23 @@ func FuzzDecode(f *testing.F) {
 
 func TestSuspectThatEndsIsAcquitted(t *testing.T) {
 	load := Call{Handler: wire.HandlerLoad}
-	suspect := Record{Room: 7, Suspect: load, Crashes: 1, Blames: 1}
-	var trace Trace
-	trace.Add(suspect, 1, Plan{For: time.Second}, start)
-	trace.Start(suspect, 1, load, start)
-	trace.End(7, start)
-	if got := trace.Sweep(start.Add(2 * time.Second)); len(got) != 1 || got[0] != (Record{Room: 7}) {
-		t.Errorf("the room has the records %+v", got)
+	record := Record{Room: 7, Suspect: load, Crashes: 1, Blames: 1}
+	if record.Acquit(Call{Handler: wire.HandlerSave}) || !record.Acquit(load) || record != (Record{Room: 7}) {
+		t.Errorf("the room has the record %+v", record)
+	}
+}
+
+func TestTraceBeginsWithTheSecondCrashAndEndsByTheClock(t *testing.T) {
+	l := &Log{Backends: liveBackends{}}
+	for i, want := range []time.Duration{0, shortestTrace, shortestTrace, 2 * shortestTrace} {
+		l.Add(Report{Header: Header{Backend: wire.BackendID(i + 1)}}, start)
+		if got := l.Lookup(wire.AppID{}, 7, start).TraceFor; got != want {
+			t.Errorf("after %d crashes, a room is traced for %v, want %v", i+1, got, want)
+		}
+	}
+	later := start.Add(TTL)
+	l.Add(Report{Header: Header{Backend: 9}}, later)
+	if got := l.Lookup(wire.AppID{}, 7, later).TraceFor; got != 0 {
+		t.Errorf("after a crash that comes much later, a room is traced for %v", got)
 	}
 }

@@ -1,8 +1,9 @@
 // Package crashes finds the room whose code crashes or blocks its backends, and decides how it is contained.
 // docs/internals/design/crashes.md has the reasons for its rules.
 //
-// A [Trace] follows the handlers of one tunnel, and decides in which order they start. When the tunnel ends, it yields a new
-// [Record] for each room involved. The owner node sends these to all nodes as a [Report], and each node keeps them in its [Log].
+// A [Trace] follows the handlers of one tunnel. When the tunnel ends, it yields a new [Record] for each room involved. The owner node
+// sends these to all nodes as a [Report], and each node keeps them in its [Log]. A room's next owner node looks up its [Case], which
+// says what must wait and what is refused.
 //
 // The package has no goroutine, clock or I/O. The caller passes the time, and serializes the calls of a Trace.
 package crashes
@@ -25,19 +26,27 @@ type Call struct {
 // isRepeated reports whether the room's next backend gets the very same call. Other calls merely look alike, such as two saves.
 func (c Call) isRepeated() bool {
 	switch c.Handler {
-	case wire.HandlerCreate, wire.HandlerLoad, wire.HandlerJoin, wire.HandlerRequest, wire.HandlerAlarm:
+	case wire.HandlerCreate, wire.HandlerLoad, wire.HandlerAlarm:
 		return true
 	}
-	return c.Index != 0
+	return c.hasSource()
 }
 
-// canBeWithheld reports whether the room can go on without the call.
-func (c Call) canBeWithheld() bool {
-	return c.isRepeated() && c.Handler != wire.HandlerCreate && c.Handler != wire.HandlerLoad
+// hasSource reports whether the call is a reliable message, a join or a request. The room can go on without it.
+func (c Call) hasSource() bool { return c.Source != [16]byte{} }
+
+// repeats reports whether c is another run of earlier. Each run of an alarm has another time.
+func (c Call) repeats(earlier Call) bool {
+	return c == earlier || c.Handler == wire.HandlerAlarm && earlier.Handler == wire.HandlerAlarm
 }
 
-// maxBlames is the number of crashes after which a room is quarantined, even if each had another call.
-const maxBlames = 5
+const (
+	// maxBlames is the number of crashes after which a room is quarantined, even if each had another call.
+	maxBlames = 4
+	// firstRefusal is how long the first verdict lasts. Each further one lasts twice as long, and the longest is below TTL.
+	firstRefusal        = 15 * time.Second
+	maxRefusalDoublings = 5
+)
 
 // The SDKs run a failing alarm maxAlarmRuns times, with pauses that double from firstAlarmPause.
 const (
@@ -49,33 +58,51 @@ const (
 type Record struct {
 	Room wire.RoomID
 
-	Suspect Call   // was running in the last Crashes crashes, and has not ended since
-	Crashes uint8  // 0 if there is no suspect
-	Rank    uint16 // how many of the calls that were running in the last crash had started after Suspect
-	Blames  uint8  // crashes that have pointed to a call of the room
-	RanOn   uint64 // a hash of the version of the last backend that has crashed during Suspect
+	Suspect  Call    // was running in a crash, and has not ended since
+	Crashes  uint8   // the crashes in a row during the room's suspects; 0 without a suspect, and 1 after a verdict
+	Rank     uint16  // from 0 for the suspect of a crash that had started last, evenly up to lastRank for the first
+	Blames   uint8   // crashes in a row that have pointed to a call of the room
+	Verdicts uint8   // how often in a row a call of the room was found guilty
+	Blocked  bool    // the backend fell silent during Suspect
+	Unused   [6]byte // zero, except in the records of version 0.4.0; see Decode
 
 	Guilty       [3]Call        // the calls that have crashed backends, the newest first
-	AlarmCrashes uint8          // the crashes of the newest alarm in Guilty
-	AlarmRuns    uint8          // how often in a row an alarm of the room was guilty
+	AlarmCrashes uint8          // the failed runs that the newest alarm in Guilty must be told of
+	AlarmRuns    uint8          // the failed runs that the room's alarms were told of since one has ended
 	Quarantined  bool           // no call of the room may start
-	Lifted       bool           // a deploy or an operator has ended the refusals
+	Lifted       bool           // a deploy, an operator or a harmless try has ended the refusals
 	At           int64          // when Guilty[0] was found, in Unix milliseconds
-	Versions     [4]uint64      // hashes of the versions whose backends the room has crashed, the newest first
+	Versions     [4]uint64      // hashes of the versions whose backends had crashed by then
 	Newest       wire.BackendID // the app's newest backend at that time
 }
 
 // IsGuilty reports whether a call of the room is known to crash backends.
 func (r *Record) IsGuilty() bool { return r.Guilty[0] != Call{} }
 
+// HasSuspect reports whether a call of the room has yet to show that it is harmless.
+func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
+
+func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Suspect) }
+
+// RefusedUntil returns when a guilty room's calls get their next try.
+func (r *Record) RefusedUntil() time.Time {
+	return time.UnixMilli(r.At).Add(firstRefusal << min(max(r.Verdicts, 1)-1, maxRefusalDoublings))
+}
+
+// IsRefusing reports whether a verdict keeps a join, a request or the whole room from its backends.
+func (r *Record) IsRefusing(now time.Time) bool {
+	isJoinOrRequest := func(c Call) bool { return c.hasSource() && c.Handler != wire.HandlerMessage }
+	return !r.Lifted && now.Before(r.RefusedUntil()) && (r.Quarantined || slices.ContainsFunc(r.Guilty[:], isJoinOrRequest))
+}
+
 // Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. Another version alone is no sign
 // of a repair, because each version that runs side by side would then lose a backend.
-func (r *Record) Refuses(c Call, backend wire.BackendID, version string) bool {
-	mayBeRepaired := backend > r.Newest && !slices.Contains(r.Versions[:], VersionHash(version))
-	if !r.IsGuilty() || r.Lifted || mayBeRepaired {
+func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now time.Time) bool {
+	if !r.IsRefusing(now) {
 		return false
 	}
-	return r.Quarantined || c.canBeWithheld() && slices.Contains(r.Guilty[:], c)
+	mayBeRepaired := backend > r.Newest && !slices.Contains(r.Versions[:], VersionHash(version))
+	return !mayBeRepaired && (r.Quarantined || c.hasSource() && slices.Contains(r.Guilty[:], c))
 }
 
 // Dropped returns the numbers of a sender's messages that must reach no handler.
@@ -99,56 +126,62 @@ func (r *Record) FailedAlarm() uint64 {
 }
 
 // accuse records that c was running in a crash.
-func (r *Record) accuse(c Call, rank int) {
-	if r.Suspect != c {
-		r.Suspect, r.Crashes = c, 0
-	}
+func (r *Record) accuse(c Call, rank int, blocked bool) {
+	r.Suspect = c
 	r.Crashes = min(r.Crashes, 254) + 1
-	r.Rank = uint16(min(rank, 1<<16-1))
+	r.Rank = uint16(rank)
+	r.Blocked = blocked
 }
 
-func (r *Record) acquit() { r.Suspect, r.Crashes, r.Rank, r.RanOn = Call{}, 0, 0, 0 }
+func (r *Record) dropSuspicion() {
+	r.Suspect, r.Crashes, r.Rank, r.Blocked = Call{}, 0, 0, false
+}
 
-// convict records that the suspect has crashed a backend. A suspect that the room cannot do without stays one, so that a single
-// crash restores a quarantine that was lifted too early.
-func (r *Record) convict(end End) {
-	c, evadesPauses := r.Suspect, r.alarmEvadesPauses(end.At)
-	earlier := slices.DeleteFunc(slices.Clone(r.Guilty[:]), func(old Call) bool {
-		return old == c || old.Handler == wire.HandlerAlarm && c.Handler == wire.HandlerAlarm
-	})
+// Acquit records that c has ended, and reports whether that has changed the record.
+func (r *Record) Acquit(c Call) bool {
+	if !r.suspects(c) {
+		return false
+	}
+	r.dropSuspicion()
+	if !c.isRepeated() { // the next call of its handler may still crash
+		return true
+	}
+	r.Blames = 0
+	if c.repeats(r.Guilty[0]) {
+		r.Lifted, r.Verdicts, r.AlarmRuns = true, 0, 0
+	}
+	return true
+}
+
+// convict records that c has crashed a backend. Only a message never returns. Any other call stays a suspect, so that its next try
+// costs one backend.
+func (r *Record) convict(c Call, end End) {
+	earlier := slices.DeleteFunc(slices.Clone(r.Guilty[:]), c.repeats)
 	r.Guilty = [3]Call{c}
 	copy(r.Guilty[1:], earlier)
-	if r.Lifted {
-		clear(r.Versions[:])
-	}
-	if r.Crashes > 1 {
-		r.addVersion(r.RanOn)
-	}
-	r.RanOn = VersionHash(end.Version)
-	r.addVersion(r.RanOn)
-	r.At, r.Newest, r.Lifted = end.At.UnixMilli(), end.Newest, false
 	if c.Handler == wire.HandlerAlarm {
-		r.Quarantined, r.AlarmCrashes, r.AlarmRuns = evadesPauses, r.Crashes, min(r.AlarmRuns+1, maxAlarmRuns)
+		r.countAlarmRuns(end.At)
 	} else {
-		r.Quarantined = !c.canBeWithheld() || r.Blames >= maxBlames
+		r.Quarantined = !c.hasSource() || r.Blames >= maxBlames
 	}
-	if c.Handler == wire.HandlerAlarm || c.Handler == wire.HandlerMessage && c.isRepeated() {
-		r.acquit() // this call never returns
+	r.At, r.Newest, r.Lifted = end.At.UnixMilli(), end.Newest, false
+	r.Verdicts = min(r.Verdicts, 254) + 1
+	r.Crashes, r.Rank = 1, 0
+	if c.Handler == wire.HandlerMessage && c.hasSource() {
+		r.dropSuspicion()
 	}
 }
 
-// alarmEvadesPauses reports whether an alarm that crashes now has run sooner or more often than a failing alarm does. The room then
-// sets it anew on each backend, for example in its load, which resets the count of failed runs.
-func (r *Record) alarmEvadesPauses(now time.Time) bool {
-	return r.AlarmRuns >= maxAlarmRuns || r.AlarmRuns > 1 && now.Sub(time.UnixMilli(r.At)) < firstAlarmPause<<(r.AlarmRuns-1)
-}
-
-// addVersion keeps the earlier versions, because the room would otherwise crash the backends of a rollout by turns.
-func (r *Record) addVersion(hash uint64) {
-	if !slices.Contains(r.Versions[:], hash) {
-		copy(r.Versions[1:], r.Versions[:])
-		r.Versions[0] = hash
+// countAlarmRuns turns the alarm's crashes into failed runs. It quarantines a room whose alarm has run sooner or more often than a
+// failing one does. That room sets it anew on each backend, for example in its load, which resets the count of failed runs.
+func (r *Record) countAlarmRuns(now time.Time) {
+	r.AlarmCrashes = r.Crashes
+	r.Quarantined = false
+	if r.AlarmRuns > 0 {
+		r.AlarmCrashes-- // the last verdict has left one in Crashes
+		r.Quarantined = r.AlarmRuns >= maxAlarmRuns || now.Sub(time.UnixMilli(r.At)) < firstAlarmPause<<(r.AlarmRuns-1)
 	}
+	r.AlarmRuns = min(r.AlarmRuns+min(r.AlarmCrashes, maxAlarmRuns), maxAlarmRuns)
 }
 
 // VersionHash returns the form in which a backend's version travels between nodes.
@@ -172,15 +205,16 @@ const (
 )
 
 // Action returns how a guilty room is contained.
-func (r *Record) Action() Action {
+func (r *Record) Action(now time.Time) Action {
+	isLifted := !r.IsRefusing(now)
 	switch handler := r.Guilty[0].Handler; {
-	case r.Quarantined && !r.Lifted:
+	case r.Quarantined && !isLifted:
 		return Quarantined
 	case !r.Quarantined && handler == wire.HandlerMessage:
 		return MessageDropped
 	case handler == wire.HandlerAlarm:
 		return AlarmFailed
-	case r.Lifted:
+	case isLifted:
 		return Lifted
 	case handler == wire.HandlerJoin:
 		return UserRefused

@@ -33,10 +33,10 @@ type modelRoom struct {
 	rearms  bool // the load sets the alarm anew
 
 	// The room's state on the current backend.
-	arrives, tracedTo, askedAt, endsAt time.Time
-	loaded, asks, waits                bool
-	current                            *job
-	waited                             time.Duration
+	arrives, tracedTo, endsAt time.Time
+	idleTo                    time.Time // the model need not look at the room before then
+	loaded                    bool
+	current                   *job
 }
 
 type model struct {
@@ -46,13 +46,14 @@ type model struct {
 	backend wire.BackendID
 	rooms   []*modelRoom
 	trace   *Trace
+	upSince time.Time
 
 	versions string         // one character for each backend, by turns
 	running  wire.BackendID // the backends up to this one run from the start
 
 	crashes  int
 	dropped  []job
-	maxWait  map[wire.RoomID]time.Duration
+	waited   map[wire.RoomID]time.Duration // for how long all calls of a room were postponed
 	fatalRun []time.Time
 }
 
@@ -68,7 +69,7 @@ func (m *model) Oldest(wire.AppID) wire.BackendID { return m.backend }
 func (m *model) version() string { return string(m.versions[int(m.backend-1)%len(m.versions)]) }
 
 func newModel(seed uint64) *model {
-	m := &model{rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0), backend: 1, versions: "1", maxWait: map[wire.RoomID]time.Duration{}}
+	m := &model{rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0), backend: 1, versions: "1", waited: map[wire.RoomID]time.Duration{}}
 	m.log.Backends = m
 	return m
 }
@@ -89,23 +90,20 @@ func (m *model) addRoom(messages int, takes time.Duration) *modelRoom {
 
 // runBackend returns when the backend has stopped, or after the given time. killed tells whether it is then killed.
 func (m *model) runBackend(limit time.Duration, killed bool) (stopped bool) {
-	m.trace = new(Trace)
+	m.trace, m.upSince = new(Trace), m.now
 	for _, r := range m.rooms {
 		*r = modelRoom{id: r.id, load: r.load, jobs: r.jobs, retries: r.retries, restsTo: r.restsTo, rearms: r.rearms, arrives: m.now.Add(m.upTo(30 * ms))}
 	}
 	for end := m.now.Add(limit); m.now.Before(end) && !stopped; {
 		m.now = m.now.Add(ms)
-		stopped = slices.ContainsFunc(m.rooms, m.step) || m.grant()
+		stopped = slices.ContainsFunc(m.rooms, m.step)
 	}
 	if !stopped && !killed {
 		return false
 	}
 	m.crashes++
-	untraced := slices.ContainsFunc(m.rooms, func(r *modelRoom) bool {
-		return r.current != nil && r.tracedTo.IsZero() && r.current.Handler != wire.HandlerAlarm
-	})
-	end := End{At: m.now, Untraced: untraced, Version: m.version(), Newest: max(m.backend, m.running)}
-	report := Report{Header{Backend: m.backend, Gen: 1, Version: VersionHash(m.version())}, m.trace.Crash(end)}
+	end := End{At: m.now, UpSince: m.upSince, Newest: max(m.backend, m.running)}
+	report := Report{Header{Backend: m.backend, Gen: 1, Version: VersionHash(m.version())}, m.trace.Crash(end, m.lookup)}
 	for _, part := range report.Encode(nil, 1024) {
 		decoded, _ := Decode(part)
 		m.log.Add(decoded, m.now)
@@ -115,44 +113,75 @@ func (m *model) runBackend(limit time.Duration, killed bool) (stopped bool) {
 	return true
 }
 
+func (m *model) lookup(id wire.RoomID) Case { return m.log.Lookup(wire.AppID{}, id, m.now) }
+
 // step lets a room go on, and reports whether it has stopped the backend.
 func (m *model) step(r *modelRoom) bool {
-	if m.now.Before(r.arrives) || r.waits {
+	if m.now.Before(r.arrives) || m.now.Before(r.idleTo) {
 		return false
 	}
 	if r.current != nil {
 		return !m.now.Before(r.endsAt) && m.finish(r)
 	}
-	record, plan := m.log.Lookup(wire.AppID{}, r.id, m.now)
+	c := m.lookup(r.id)
+	isEarly := m.now.Before(c.TryAt(m.upSince))
 	switch {
-	case record.Refuses(Call{}, m.backend, m.version()):
+	case c.Refuses(Call{}, m.backend, m.version(), m.now):
+		r.idleTo = c.RefusedUntil()
+		return false
+	case !r.loaded && isEarly && c.Postpones(Call{}):
+		m.trace.AddWaiting(r.id)
+		r.idleTo = c.TryAt(m.upSince)
+		m.waited[r.id] += r.idleTo.Sub(m.now)
 		return false
 	case !r.loaded:
-		m.beginTrace(r, record, plan)
+		m.beginTrace(r, c)
 		r.current = &r.load
-	case len(r.jobs) == 0 || r.jobs[0].Handler == wire.HandlerAlarm && m.now.Before(r.restsTo):
+	case !m.takeJob(r, c, isEarly):
 		return false
-	case slices.Contains(record.Dropped(r.jobs[0].Source), r.jobs[0].Index) || record.Refuses(r.jobs[0].Call, m.backend, m.version()):
-		m.dropped, r.jobs = append(m.dropped, r.jobs[0]), r.jobs[1:]
-		return false
-	default:
-		r.current = &r.jobs[0]
 	}
-	if r.asks {
-		r.waits, r.askedAt = true, m.now
-		m.trace.Ask(record, 1, r.current.Call, m.now, 0)
-		return false
+	if r.current.hasSource() && c.suspects(r.current.Call) { // the node renews the trace for a try
+		m.trace.Add(c.Record, 1, m.now)
+		r.tracedTo = m.now.Add(c.TraceFor)
 	}
 	if m.now.Before(r.tracedTo) || r.current.Handler == wire.HandlerAlarm {
-		m.trace.Start(record, 1, r.current.Call, m.now)
+		m.trace.Start(r.id, r.current.Call, m.now)
 	}
 	return m.start(r)
 }
 
-func (m *model) beginTrace(r *modelRoom, record Record, plan Plan) {
-	if plan.For > 0 {
-		m.trace.Add(record, 1, plan, m.now)
-		r.tracedTo, r.asks = m.now.Add(plan.For), plan.Asks
+// takeJob makes the first job that need not wait the room's current one. It returns false if there is none.
+func (m *model) takeJob(r *modelRoom, c Case, isEarly bool) bool {
+	i := slices.IndexFunc(r.jobs, func(j job) bool {
+		isPostponed := j.hasSource() && (c.PostponesMessages(j.Source) || j.Call == c.Suspect)
+		return !isEarly || !isPostponed
+	})
+	switch {
+	case len(r.jobs) == 0:
+		r.idleTo = m.now.Add(time.Hour)
+		return false
+	case i < 0:
+		r.idleTo = c.TryAt(m.upSince)
+		return false
+	case r.jobs[i].Handler == wire.HandlerAlarm && m.now.Before(r.restsTo):
+		r.idleTo = r.restsTo
+		return false
+	}
+	next := r.jobs[i]
+	copy(r.jobs[1:], r.jobs[:i])
+	r.jobs[0] = next
+	if slices.Contains(c.Dropped(next.Source), next.Index) || c.Refuses(next.Call, m.backend, m.version(), m.now) {
+		m.dropped, r.jobs = append(m.dropped, next), r.jobs[1:]
+		return false
+	}
+	r.current = &r.jobs[0]
+	return true
+}
+
+func (m *model) beginTrace(r *modelRoom, record Case) {
+	if record.TraceFor > 0 {
+		m.trace.Add(record.Record, 1, m.now)
+		r.tracedTo = m.now.Add(record.TraceFor)
 	}
 	if r.rearms {
 		r.jobs[0].Index++
@@ -167,18 +196,6 @@ func (m *model) beginTrace(r *modelRoom, record Record, plan Plan) {
 	}
 }
 
-func (m *model) grant() (stopped bool) {
-	grants, _ := m.trace.Grant(m.now)
-	return slices.ContainsFunc(grants, func(g Grant) bool {
-		r := m.rooms[g.Room-1]
-		r.waits, r.asks = false, g.AsksAgain
-		r.waited += m.now.Sub(r.askedAt)
-		m.maxWait[r.id] = max(m.maxWait[r.id], r.waited)
-		m.trace.Start(Record{Room: r.id}, 1, r.current.Call, m.now)
-		return m.start(r)
-	})
-}
-
 func (m *model) start(r *modelRoom) (stopped bool) {
 	r.endsAt = m.now.Add(r.current.takes)
 	if r.current.fatal {
@@ -191,13 +208,25 @@ func (m *model) finish(r *modelRoom) (stopped bool) {
 	if r.current.fatal {
 		return true
 	}
-	m.trace.End(r.id, m.now)
+	if call, maybeSuspect := m.trace.End(r.id, m.now); maybeSuspect {
+		m.acquit(r.id, call)
+	}
 	if r.loaded {
 		r.jobs = r.jobs[1:]
 	}
 	r.current, r.loaded = nil, true
 	return false
 }
+
+func (m *model) acquit(id wire.RoomID, call Call) {
+	record := m.lookup(id).Record
+	if record.Acquit(call) {
+		m.log.Add(Report{Records: []Record{record}}, m.now)
+	}
+}
+
+// calm exceeds a second probation, and ends before the next try of a guilty call.
+const calm = 13 * time.Second
 
 // settle runs backends until one lasts for the given time.
 func (m *model) settle(t *testing.T, calm time.Duration) {
@@ -209,7 +238,7 @@ func (m *model) settle(t *testing.T, calm time.Duration) {
 	}
 }
 
-// checkInnocent fails if any but the guilty rooms have lost something, or have waited long.
+// checkInnocent fails if any but the guilty rooms have lost something, or were found guilty.
 func (m *model) checkInnocent(t *testing.T, guilty ...*modelRoom) {
 	t.Helper()
 	for _, j := range m.dropped {
@@ -217,13 +246,9 @@ func (m *model) checkInnocent(t *testing.T, guilty ...*modelRoom) {
 			t.Errorf("the harmless call %+v was dropped", j)
 		}
 	}
-	if m.crashes > 3 && len(m.rooms) > 100 { // the group that a crash has left undecided waits longer
-		clear(m.maxWait)
-	}
 	for _, r := range m.rooms {
-		record, _ := m.log.Lookup(wire.AppID{}, r.id, m.now)
-		if !slices.Contains(guilty, r) && (record.IsGuilty() || m.maxWait[r.id] > 2*time.Second) {
-			t.Errorf("the harmless room %d has waited for %v, and has the record %+v", r.id, m.maxWait[r.id], record)
+		if c := m.lookup(r.id); !slices.Contains(guilty, r) && c.IsGuilty() {
+			t.Errorf("the harmless room %d has the record %+v", r.id, c.Record)
 			return
 		}
 	}
@@ -237,8 +262,10 @@ func (m *model) addGuiltyRoom(handler wire.Handler, after time.Duration) *modelR
 	case wire.HandlerLoad:
 		r.load = fatal
 		return r
-	case wire.HandlerMessage, wire.HandlerAlarm:
+	case wire.HandlerMessage:
 		fatal.Source, fatal.Index = [16]byte{2}, 1000
+	case wire.HandlerAlarm:
+		fatal.Index = 1000
 	case wire.HandlerJoin, wire.HandlerRequest:
 		fatal.Source = [16]byte{2}
 	}
@@ -266,7 +293,7 @@ func forEachNeighbourhood(t *testing.T, test func(t *testing.T, m *model)) {
 	}
 }
 
-func TestOneCallStopsThreeBackends(t *testing.T) {
+func TestOneCallStopsFourBackends(t *testing.T) {
 	actions := map[wire.Handler]Action{
 		wire.HandlerLoad: Quarantined, wire.HandlerJoin: UserRefused, wire.HandlerMessage: MessageDropped,
 		wire.HandlerRequest: RequestRefused, wire.HandlerSave: Quarantined, wire.HandlerDo: Quarantined,
@@ -276,17 +303,22 @@ func TestOneCallStopsThreeBackends(t *testing.T) {
 			t.Run(fmt.Sprint(handler, " after ", after), func(t *testing.T) {
 				forEachNeighbourhood(t, func(t *testing.T, m *model) {
 					r := m.addGuiltyRoom(handler, after)
-					m.settle(t, 5*time.Second)
-					record, _ := m.log.Lookup(wire.AppID{}, r.id, m.now)
-					limit := 3
-					if len(m.rooms) > 100 && after > 0 && after < slow { // there is no time to try each room alone
-						limit = 4
+					for c := m.lookup(r.id); !c.IsGuilty() && m.crashes < 10; c = m.lookup(r.id) {
+						m.runBackend(time.Minute, true)
 					}
-					if m.crashes < 3 || m.crashes > limit || record.Guilty[0].Handler != handler || record.Action() != action {
-						t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, record)
+					limit := 4
+					if handler == wire.HandlerSave || handler == wire.HandlerDo { // one crash postpones no such call
+						limit++
 					}
-					if action != Quarantined && len(r.jobs) > 0 {
-						t.Errorf("the room's other calls are left: %+v", r.jobs)
+					if len(m.rooms) > 100 && after > 0 && after < time.Second { // its first try overlaps with those of other suspects
+						limit++
+					}
+					c := m.lookup(r.id)
+					if m.crashes < 4 || m.crashes > limit || c.Guilty[0].Handler != handler || c.Action(m.now) != action {
+						t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
+					}
+					if m.runBackend(5*time.Second, false) || action != Quarantined && len(r.jobs) > 0 {
+						t.Errorf("the room is not contained, or its other calls are left: %+v", r.jobs)
 					}
 					m.checkInnocent(t, r)
 				})
@@ -302,8 +334,8 @@ func TestSlowCallOfAnotherRoomIsNotBlamed(t *testing.T) {
 				slow := m.addRoom(1, 0)
 				slow.jobs[0].takes = 8 * time.Second
 				r := m.addGuiltyRoom(wire.HandlerMessage, after)
-				m.settle(t, 12*time.Second)
-				if m.crashes > 6 || after == 0 && m.crashes > 3 || len(m.dropped) != 1 || !m.dropped[0].fatal || len(slow.jobs) > 0 {
+				m.settle(t, 2*calm)
+				if m.crashes > 6 || after == 0 && m.crashes > 4 || len(m.dropped) != 1 || len(slow.jobs) > 0 {
 					t.Errorf("%d backends have stopped, and %+v was dropped", m.crashes, m.dropped)
 				}
 				m.checkInnocent(t, r, slow)
@@ -318,12 +350,25 @@ func TestSeveralGuiltyRoomsAreEachFound(t *testing.T) {
 		for i := range 4 {
 			guilty = append(guilty, m.addGuiltyRoom(wire.HandlerMessage, time.Duration(i)*20*ms))
 		}
-		m.settle(t, 15*time.Second)
+		m.settle(t, 2*time.Minute)
 		if m.crashes > 4*len(guilty) || len(m.dropped) != len(guilty) {
 			t.Errorf("%d backends have stopped, and %+v was dropped", m.crashes, m.dropped)
 		}
 		m.checkInnocent(t, guilty...)
 	})
+}
+
+// The first user's join waits for its try, so the second one crashes the next backend.
+func TestCallsThatCrashByTurnsQuarantineTheirRoom(t *testing.T) {
+	m := newModel(1)
+	r := m.addRoom(0, 0)
+	for user := range byte(3) {
+		r.jobs = append(r.jobs, job{Call: Call{Handler: wire.HandlerJoin, Source: [16]byte{user + 1}}, fatal: true})
+	}
+	m.settle(t, calm)
+	if c := m.lookup(r.id); m.crashes > 7 || c.Action(m.now) != Quarantined || m.waited[r.id] == 0 {
+		t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
+	}
 }
 
 func TestCrashesOfAnAlarmCountAsItsRuns(t *testing.T) {
@@ -334,9 +379,9 @@ func TestCrashesOfAnAlarmCountAsItsRuns(t *testing.T) {
 				m.addRoom(5000, n.takes)
 			}
 			r := m.addGuiltyRoom(wire.HandlerAlarm, after)
-			m.settle(t, 70*time.Second)
+			m.settle(t, 80*time.Second)
 			runs := m.fatalRun
-			if len(runs) != 7 || len(m.dropped) != 1 || runs[6].Sub(runs[0]) < 2*time.Minute {
+			if len(runs) != untracedCrashes+maxAlarmRuns || len(m.dropped) != 1 || runs[len(runs)-1].Sub(runs[0]) < 2*time.Minute {
 				t.Errorf("beside %d rooms, an alarm of %v has run %d times in %v", n.rooms, after, len(runs), runs[len(runs)-1].Sub(runs[0]))
 			}
 			m.checkInnocent(t, r)
@@ -348,9 +393,9 @@ func TestAlarmThatEachLoadSetsAnewIsQuarantined(t *testing.T) {
 	m := newModel(1)
 	r := m.addGuiltyRoom(wire.HandlerAlarm, 0)
 	r.rearms = true
-	m.settle(t, time.Second)
-	if record, _ := m.log.Lookup(wire.AppID{}, r.id, m.now); m.crashes != 3 || record.Action() != Quarantined {
-		t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, record)
+	m.settle(t, calm)
+	if c := m.lookup(r.id); m.crashes != 6 || c.Action(m.now) != Quarantined {
+		t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
 	}
 }
 
@@ -360,9 +405,9 @@ func TestRoomWithManyFatalMessagesIsQuarantined(t *testing.T) {
 		for i := range r.jobs {
 			r.jobs[i].fatal = true
 		}
-		m.settle(t, 5*time.Second)
-		if record, _ := m.log.Lookup(wire.AppID{}, r.id, m.now); m.crashes != 1+maxBlames || record.Action() != Quarantined {
-			t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, record)
+		m.settle(t, calm)
+		if c := m.lookup(r.id); m.crashes != untracedCrashes+maxBlames || c.Action(m.now) != Quarantined {
+			t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
 		}
 		m.checkInnocent(t, r)
 	})
@@ -375,11 +420,73 @@ func TestHandlerThatCrashesNowAndThenIsQuarantined(t *testing.T) {
 			r.jobs = slices.Repeat([]job{{Call: Call{Handler: wire.HandlerDo}}}, 300)
 			r.jobs[299].fatal = true
 		}
-		if record, _ := m.log.Lookup(wire.AppID{}, r.id, m.now); m.crashes != 1+maxBlames || record.Action() != Quarantined {
-			t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, record)
+		if c := m.lookup(r.id); m.crashes != untracedCrashes+maxBlames || c.Action(m.now) != Quarantined {
+			t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
 		}
 		m.checkInnocent(t, r)
 	})
+}
+
+func TestGuiltyRoomGetsTriesAfterDoublingPauses(t *testing.T) {
+	m := newModel(1)
+	r := m.addGuiltyRoom(wire.HandlerLoad, 0)
+	for range 8 {
+		m.runBackend(TTL, false)
+	}
+	for i, want := range []time.Duration{15 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute} {
+		if got := m.fatalRun[4+i].Sub(m.fatalRun[3+i]); got < want || got > want+time.Second {
+			t.Errorf("try %d has come after %v, want %v", i+2, got, want)
+		}
+	}
+	r.load.fatal = false
+	m.runBackend(5*time.Minute, false)
+	if c := m.lookup(r.id); len(r.jobs) > 0 || !c.Lifted || c.HasSuspect() {
+		t.Errorf("the repaired room has the record %+v", c.Record)
+	}
+}
+
+// harmlessRooms adds rooms whose load, messages and alarm each take the given time.
+func (m *model) harmlessRooms(takes time.Duration) {
+	m.addRoom(1, 0).load.takes = takes
+	for range 20 {
+		m.addRoom(1, 0).jobs[0].takes = takes
+	}
+	m.addRoom(0, 0).jobs = []job{{Call: Call{Handler: wire.HandlerAlarm, Index: 1000}, takes: takes}}
+}
+
+func (m *model) checkAllDone(t *testing.T) {
+	t.Helper()
+	m.checkInnocent(t)
+	for _, r := range m.rooms {
+		if c := m.lookup(r.id); len(r.jobs) > 0 || r.retries > 0 || c.HasSuspect() {
+			t.Errorf("room %d has the calls %+v left, %d failed alarms and the record %+v", r.id, r.jobs, r.retries, c.Record)
+		}
+	}
+}
+
+func TestTwoKillsPostponeNothing(t *testing.T) {
+	m := newModel(1)
+	m.harmlessRooms(4 * time.Second)
+	m.runBackend(time.Second, true)
+	if c := m.lookup(1); c.TraceFor != 0 {
+		t.Errorf("after one crash, a room is traced for %v", c.TraceFor)
+	}
+	m.runBackend(time.Second, true)
+	m.runBackend(4100*ms, false)
+	m.checkAllDone(t)
+}
+
+// Each backend of the deploy exits for a reason outside all rooms, before their slow calls have ended.
+func TestBadDeployConvictsNoRoom(t *testing.T) {
+	for _, lifetime := range []time.Duration{50 * ms, time.Second, 3500 * ms} {
+		m := newModel(1)
+		m.harmlessRooms(4 * time.Second)
+		for range 30 {
+			m.runBackend(lifetime, true)
+		}
+		m.runBackend(probation*13/8+4100*ms, false) // the calls run side by side
+		m.checkAllDone(t)
+	}
 }
 
 func TestKilledBackendsConvictNoRoom(t *testing.T) {
@@ -393,4 +500,18 @@ func TestKilledBackendsConvictNoRoom(t *testing.T) {
 		}
 		m.checkInnocent(t)
 	})
+}
+
+func TestKillsDuringTicksPostponeNoRoom(t *testing.T) {
+	m := newModel(1)
+	for range 10 {
+		m.addRoom(0, 0).jobs = slices.Repeat([]job{{Call: Call{Handler: wire.HandlerDo}, takes: 20 * ms}}, 2000)
+	}
+	for range 20 {
+		m.runBackend(time.Second+m.upTo(time.Second), true)
+	}
+	m.checkInnocent(t)
+	if len(m.waited) > 0 {
+		t.Errorf("rooms have waited: %v", m.waited)
+	}
 }

@@ -2,7 +2,6 @@ package crashes
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,77 +10,126 @@ import (
 
 // This file draws the conclusions from a crash.
 //
-// One crash proves little, because a backend may be killed at any moment. A call is guilty if it was running in two crashes, and
-// the second points to it. An alarm needs only one, because it loses nothing but one of its runs.
+// A backend may be killed at any moment, so a call that runs in a crash is only a suspect. It is guilty if it also crashes the backend
+// of its try, while no other suspect runs.
 
 const (
 	// sudden is the time after a call's start in which a crash is probably its doing.
 	sudden = 100 * time.Millisecond
-	// slowExit is how long a process on a busy machine may take to end.
-	slowExit = 500 * time.Millisecond
-	// settled is how long a call must have run without harm to be excused from another call's sudden crash.
-	settled = 500 * time.Millisecond
-	// slow is the time after which a suspect cannot expect to run alone.
-	slow = 800 * time.Millisecond
+	// backlogTime is how long a room takes for the calls that have waited for its try.
+	backlogTime = 250 * time.Millisecond
 	// rare is the inverse of the largest share of its time that a handler may run, if a crash during it is to count as a blame.
 	rare = 10
 )
 
 // End describes the end of a tunnel.
 type End struct {
-	At       time.Time      // when the backend crashed or fell silent
-	Untraced bool           // rooms that do not report their calls had messages or requests in flight
-	Version  string         // the backend's version
-	Newest   wire.BackendID // the app's newest backend
+	At         time.Time      // when the backend crashed or fell silent
+	Blocked    bool           // it fell silent
+	UpSince    time.Time      // the argument of Case.TryAt for this backend
+	Newest     wire.BackendID // the app's newest backend
+	NoVerdicts bool           // calls only become suspects
+}
+
+// A witness is a traced room at the moment of a crash.
+type witness struct {
+	*room
+	Case
+	logged    Record // the record before the crash
+	isAccused bool
 }
 
 // Crash returns the new records of the rooms that a crash of the backend concerns, the most probable cause first.
-func (t *Trace) Crash(end End) []Record {
-	calls := slices.DeleteFunc(slices.Collect(maps.Values(t.rooms)), func(r *room) bool { return r.state != running })
-	slices.SortFunc(calls, func(a, b *room) int { return cmp.Compare(b.order, a.order) })
-	cause := causeAmong(calls, end)
-	blamed := cause
-	if blamed == nil && len(calls) > 0 && end.At.Sub(calls[0].began) < sudden {
-		blamed = calls[0]
+func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record) {
+	var all, running, tried []*witness
+	for id, r := range t.rooms {
+		c := lookup(id)
+		all = append(all, &witness{room: r, Case: c, logged: c.Record})
 	}
-	isProven := cause != nil && cause.runsSuspect()
-
-	var records []Record
-	for rank, r := range calls {
-		record := r.Record
-		record.accuse(r.call, rank)
-		if r == blamed && r.call.Handler != wire.HandlerAlarm && (isProven || r.runsRarely(end.At)) {
-			record.Blames = min(record.Blames+1, maxBlames)
+	slices.SortFunc(all, func(a, b *witness) int { return cmp.Compare(b.order, a.order) })
+	for _, w := range all {
+		if w.isRunning() {
+			running = append(running, w)
 		}
-		isCause := r == cause && (isProven || r.call.Handler == wire.HandlerAlarm)
-		hasLastBlame := record.Blames > r.Blames && record.Blames == maxBlames
-		switch {
-		case isCause, hasLastBlame:
-			record.convict(end)
-			records = slices.Insert(records, 0, record)
+		if w.isRunning() && w.isOnTrial(end) {
+			tried = append(tried, w)
+		}
+	}
+
+	accused := running
+	if len(tried) > 0 {
+		accused = slices.DeleteFunc(slices.Clone(running), func(w *witness) bool { return !w.isKnown(end.At) })
+	}
+	isProven := len(tried) == 1 && len(accused) == 1
+	if isProven {
+		accused[0].convictTried(end)
+	} else {
+		accuseAll(accused, end)
+	}
+	for _, w := range accused {
+		w.isAccused = true
+		records = append(records, w.Record)
+	}
+	for _, w := range all {
+		if w.isAccused {
 			continue
-		case isProven:
-			record.acquit()
-		default:
-			record.RanOn = VersionHash(end.Version)
 		}
-		records = append(records, record)
-	}
-	return append(records, t.idleRecords()...)
-}
-
-// idleRecords returns the changed records of the rooms that were running no call.
-func (t *Trace) idleRecords() (records []Record) {
-	for _, r := range t.rooms {
-		record := r.Record
-		if !record.IsGuilty() && record.Crashes == 0 { // only crashes in a row count
-			record.Blames = 0
-		}
-		if r.state != running && record != r.logged {
-			records = append(records, record)
+		w.excuse(isProven)
+		if w.Record != w.logged || w.HasSuspect() { // a suspect must wait anew
+			records = append(records, w.Record)
 		}
 	}
 	return records
+}
+
+// isOnTrial reports whether the room's call is the try of its suspect. If the room's calls have crashed backends by turns, any call that
+// the next backend would repeat counts.
+func (w *witness) isOnTrial(end End) bool {
+	isSuspected := w.suspects(w.call) || w.Crashes > 1 && w.call.isRepeated()
+	return isSuspected && !end.NoVerdicts && !w.began.Before(w.TryAt(end.UpSince))
+}
+
+// isKnown reports whether earlier crashes speak against the room's call, or it has waited behind a suspect and is as untried.
+func (w *witness) isKnown(now time.Time) bool {
+	hasJustWaited := w.hadSuspect && now.Sub(w.since) < backlogTime
+	return w.suspects(w.call) || (w.Crashes > 1 || w.IsGuilty() || hasJustWaited) && w.call.isRepeated()
+}
+
+// convictTried convicts the call of a try. Another call than the suspect has no earlier crash against it, so its room takes the verdict.
+func (w *witness) convictTried(end End) {
+	guilty := w.call
+	if !w.suspects(guilty) && guilty.hasSource() {
+		guilty = Call{Handler: guilty.Handler}
+	}
+	w.accuse(w.call, 0, end.Blocked)
+	w.blame()
+	w.convict(guilty, end)
+}
+
+// accuseAll makes suspects of calls, of which the one that started last comes first.
+func accuseAll(calls []*witness, end End) {
+	for i, w := range calls {
+		if w.call.isRepeated() || !w.Suspect.isRepeated() { // a tick must not displace a message that waits for its try
+			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end.Blocked)
+		}
+	}
+	if len(calls) == 0 || end.NoVerdicts {
+		return
+	}
+	// A handler that crashes only now and then passes each try, so its crashes add up instead.
+	if last := calls[0]; end.At.Sub(last.began) < sudden && last.runsRarely(end.At) {
+		last.blame()
+		if last.Blames >= maxBlames && !last.call.isRepeated() {
+			last.Suspect = last.call
+			last.convict(last.call, end)
+		}
+	}
+}
+
+func (w *witness) blame() {
+	if w.call.Handler != wire.HandlerAlarm { // its failed runs count instead
+		w.Blames = min(w.Blames+1, maxBlames)
+	}
 }
 
 // runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
@@ -89,41 +137,13 @@ func (r *room) runsRarely(now time.Time) bool {
 	return *r.busyTime(r.call.Handler)*rare <= now.Sub(r.since)
 }
 
-// causeAmong returns the room that a crash points to, or nil. The call that started last is the first in calls.
-func causeAmong(calls []*room, end End) *room {
-	if len(calls) == 0 {
-		return nil
+// excuse updates a room that the crash does not point to. Another room's verdict shortens its probation, but does not end it. If a
+// deploy has made many rooms guilty, each verdict would otherwise let all the others crash a backend again.
+func (w *witness) excuse(isOtherGuilty bool) {
+	if isOtherGuilty {
+		w.Crashes = min(w.Crashes, 1)
 	}
-	last := calls[0]
-	isSudden := end.At.Sub(last.began) < sudden
-	if len(calls) == 1 {
-		if isSudden || !end.Untraced || last.isKnown() {
-			return last
-		}
-		return nil
+	if !w.IsGuilty() && !w.HasSuspect() { // only crashes in a row count
+		w.Blames = 0
 	}
-	known := slices.DeleteFunc(slices.Clone(calls), func(r *room) bool { return !r.isKnown() })
-	wasLastBefore := len(known) == 1 && last.runsSuspect() && last.Rank == 0
-	if isSudden && last.began.Sub(calls[1].began) > settled || wasLastBefore && end.At.Sub(last.began) < slowExit {
-		return last
-	}
-	if len(known) == 1 && (end.At.Sub(known[0].began) > slow || known[0].needsNoTurn(last)) {
-		return known[0]
-	}
-	if isSudden && last.call.Handler == wire.HandlerAlarm {
-		return last
-	}
-	return nil
-}
-
-// isKnown reports whether the room's call was running in an earlier crash. That includes the earlier runs of an alarm.
-func (r *room) isKnown() bool {
-	return r.runsSuspect() || r.call.Handler == wire.HandlerAlarm && r.FailedAlarm() != 0
-}
-
-// needsNoTurn reports whether a known call is guilty of a crash although calls that are not known were running too. last has started
-// last. It may have started while the process was already exiting.
-func (r *room) needsNoTurn(last *room) bool {
-	repeatsItsCrash := r.call == r.Guilty[0] && last.began.Sub(r.began) < sudden
-	return repeatsItsCrash || r.Crashes > 2 || r.call.Handler == wire.HandlerAlarm
 }

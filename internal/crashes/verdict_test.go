@@ -7,37 +7,49 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A process on a busy machine takes long to exit, and the other rooms no longer wait for a suspect that arrives late.
-func TestSlowExitBesideAnotherCallConvictsTheSuspect(t *testing.T) {
-	load := Call{Handler: wire.HandlerLoad}
+func TestVerdictNeedsATryBesideNoOtherSuspect(t *testing.T) {
+	load, tick := Call{Handler: wire.HandlerLoad}, Call{Handler: wire.HandlerDo}
+	message := Call{Handler: wire.HandlerMessage, Source: [16]byte{1}, Index: 1}
 	for name, c := range map[string]struct {
-		suspect Record
-		exit    time.Duration
+		startsAfter time.Duration
+		other       Record
+		otherCall   Call
+		noVerdicts  bool
+		isGuilty    bool
 	}{
-		"it was the last to start twice": {Record{Suspect: load, Crashes: 1}, 300 * ms},
-		"it was guilty before":           {Record{Suspect: load, Crashes: 2, Rank: 1, Guilty: [3]Call{load}, Lifted: true}, 700 * ms},
+		"alone":                        {startsAfter: probation, isGuilty: true},
+		"beside a harmless call":       {startsAfter: probation, otherCall: message, isGuilty: true},
+		"beside a suspect's neighbour": {startsAfter: probation, other: Record{Suspect: message, Crashes: 1}, otherCall: tick, isGuilty: true},
+		"before its try":               {startsAfter: probation - ms},
+		"beside another suspect":       {startsAfter: probation, other: Record{Suspect: message, Crashes: 1}, otherCall: message},
+		"beside a guilty room":         {startsAfter: probation, other: Record{Guilty: [3]Call{load}}, otherCall: message},
+		"where crashes are only named": {startsAfter: probation, noVerdicts: true},
 	} {
+		c.other.Room = 1
+		records := map[wire.RoomID]Record{1: c.other, 2: {Room: 2, Suspect: load, Crashes: 1}}
 		var trace Trace
-		now := time.Unix(1e9, 0)
-		c.suspect.Room = 2
-		trace.Start(Record{Room: 1}, 1, Call{Handler: wire.HandlerMessage, Index: 1}, now)
-		trace.Start(c.suspect, 1, load, now.Add(ms))
-		if got := trace.Crash(End{At: now.Add(c.exit)})[0]; got.Room != 2 || got.Action() != Quarantined {
-			t.Errorf("%s: got the record %+v", name, got)
+		trace.Add(records[1], 1, start)
+		trace.Add(records[2], 1, start)
+		trace.Start(2, load, start.Add(c.startsAfter))
+		trace.Start(1, c.otherCall, start.Add(c.startsAfter+ms))
+		end := End{At: start.Add(time.Minute), UpSince: start, NoVerdicts: c.noVerdicts}
+		for _, got := range trace.Crash(end, func(id wire.RoomID) Case { return Case{Record: records[id]} }) {
+			records[got.Room] = got
+		}
+		if got := records[2]; got.IsGuilty() != c.isGuilty || !got.HasSuspect() || records[1].Guilty != c.other.Guilty {
+			t.Errorf("%s: got the records %+v", name, records)
 		}
 	}
 }
 
-func TestRetriedRoomIsBlamedUnlessAnotherCallStartedMuchLater(t *testing.T) {
-	for later, want := range map[time.Duration]Action{ms: Quarantined, 200 * ms: Lifted} {
+func TestOnlyABlockMarksItsSuspects(t *testing.T) {
+	for _, blocked := range []bool{false, true} {
 		var trace Trace
-		now, load := time.Unix(1e9, 0), Call{Handler: wire.HandlerLoad}
-		trace.Start(Record{Room: 2, Suspect: load, Crashes: 2, Guilty: [3]Call{load}, Lifted: true}, 1, load, now)
-		trace.Start(Record{Room: 1}, 1, Call{Handler: wire.HandlerMessage, Index: 1}, now.Add(later))
-		for _, got := range trace.Crash(End{At: now.Add(later + ms)}) {
-			if got.Room == 2 && got.Action() != want {
-				t.Errorf("with another call after %v, got the record %+v", later, got)
-			}
+		trace.Add(Record{Room: 1}, 1, start)
+		trace.Start(1, Call{Handler: wire.HandlerLoad}, start)
+		got := trace.Crash(End{At: start, Blocked: blocked}, func(id wire.RoomID) Case { return Case{Record: Record{Room: id}} })
+		if len(got) != 1 || got[0].Blocked != blocked {
+			t.Errorf("after a crash with Blocked %v, got the records %+v", blocked, got)
 		}
 	}
 }

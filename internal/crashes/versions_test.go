@@ -2,7 +2,6 @@ package crashes
 
 import (
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -13,24 +12,24 @@ func checkCrashes(t *testing.T, versions string, running wire.BackendID, want in
 		m := newModel(1)
 		m.versions, m.running = versions, running
 		m.addGuiltyRoom(handler, 0)
-		if m.settle(t, time.Second); m.crashes != want {
+		if m.settle(t, calm); m.crashes != want {
 			t.Errorf("%s has stopped %d backends of the versions %s, want %d", handler, m.crashes, versions, want)
 		}
 	}
 }
 
-func TestCallThatCrashesTwoVersionsStopsThreeBackends(t *testing.T) {
-	checkCrashes(t, "1212", 0, 3)
+func TestCallThatCrashesTwoVersionsStopsFourBackends(t *testing.T) {
+	checkCrashes(t, "1212", 0, 4)
 }
 
 func TestRunningBackendOfAnotherVersionIsSpared(t *testing.T) {
-	checkCrashes(t, "2221", 4, 3)
+	checkCrashes(t, "22221", 5, 4)
 }
 
 func TestVersionOfTheUntracedCrashIsSpared(t *testing.T) {
-	checkCrashes(t, "1221", 0, 3)
+	checkCrashes(t, "12221", 0, 4)
 }
 
 func TestVersionThatStartsLaterGetsOneTry(t *testing.T) {
-	checkCrashes(t, "1112222", 0, 4)
+	checkCrashes(t, "111122222", 0, 5)
 }

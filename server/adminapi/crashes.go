@@ -9,12 +9,19 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/crashes"
 )
 
-// describeCrash returns nil for a room that has crashed no backend.
-func describeCrash(record crashes.Record) *admin.RoomCrash {
-	if !record.IsGuilty() {
-		return nil
+// describeCrashes returns a room's guilty call, and a suspect that has no verdict. Each is nil if the room has none.
+func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.RoomSuspect) {
+	now := time.Now()
+	if c.IsGuilty() {
+		crash = &admin.RoomCrash{Handler: c.Guilty[0].Handler.String(), Action: string(c.Action(now)), Time: time.UnixMilli(c.At).UTC()}
+		if c.IsRefusing(now) {
+			crash.RetryAt = c.RefusedUntil().UTC()
+		}
 	}
-	return &admin.RoomCrash{Handler: record.Guilty[0].Handler.String(), Action: string(record.Action()), Time: time.UnixMilli(record.At).UTC()}
+	if c.HasSuspect() && c.Suspect != c.Guilty[0] {
+		suspect = &admin.RoomSuspect{Handler: c.Suspect.Handler.String(), Time: c.CrashedAt.UTC()}
+	}
+	return crash, suspect
 }
 
 func (h *roomHandler) retryRoom(_ *http.Request, f sessionFilter) (any, error) {
@@ -22,5 +29,6 @@ func (h *roomHandler) retryRoom(_ *http.Request, f sessionFilter) (any, error) {
 	if !h.router.Owner().LiftRefusals(room.Key{App: f.App, ID: id}) {
 		return nil, admin.NotFound.Errorf("nothing of room %.64q is refused for a crash; see 'trunkline rooms why'", f.Room)
 	}
-	return describeCrash(h.router.CrashRecord(f.App, id)), nil
+	crash, _ := describeCrashes(h.router.CrashCase(f.App, id))
+	return crash, nil
 }

@@ -46,7 +46,7 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 		Tainted: row.Taint, Name: h.router.RoomName(app, id),
 	}
 	out.Alarm = h.describeAlarm(app, id)
-	out.Crash = describeCrash(h.router.CrashRecord(app, id))
+	out.Crash, out.Suspect = describeCrashes(h.router.CrashCase(app, id))
 	out.AwaitsStore = h.cluster.Table().AwaitsStore(app, id)
 	if needs := h.cluster.Table().Needs(app, id); needs.Required {
 		out.RequiredVersion = needs.Version

@@ -45,7 +45,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 
 	id := roomID(f.App, f.Room)
 	out := admin.RoomExplanation{Room: admin.Room{App: f.App.String(), Room: id.String(), Status: "removed"}, Sessions: []admin.SessionPath{}}
-	out.Room.Crash = describeCrash(h.router.CrashRecord(f.App, id))
+	out.Room.Crash, out.Room.Suspect = describeCrashes(h.router.CrashCase(f.App, id))
 	if row, ok := h.lookupRoom(f.App, id); ok {
 		out.Room = h.describeRoom(f.App, id, row)
 	}

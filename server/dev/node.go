@@ -75,7 +75,7 @@ func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 
 // ConfigureRouter lets a backend stay in a debugger, and adds the warnings about backends.
 func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
-	cfg.ExemptLoopback, cfg.WaitForDebugger = true, true
+	cfg.ExemptLoopback, cfg.WaitForDebugger, cfg.NameCrashesOnly = true, true, true
 	deps.Tunnel.LegacyIdle, deps.Tunnel.OnWrongPort = 24*time.Hour, n.warnOfWrongPort
 	onAttached := deps.OnAttached
 	deps.OnAttached = func(id wire.BackendID) {

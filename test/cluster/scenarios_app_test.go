@@ -52,7 +52,7 @@ func injectAppFaults(r *rig) {
 		before := r.count("crashed")
 		r.crashBackends(crashingHandlers[turn-1])()
 		r.waitRecovered()
-		if crashes := r.count("crashed") - before; crashes > 3 {
+		if crashes := r.count("crashed") - before; crashes > 4 {
 			r.t.Errorf("I11: one %s has stopped %d backends", crashingHandlers[turn-1], crashes)
 		}
 	}

@@ -46,7 +46,7 @@ func sendBlockingMessage(r *rig) {
 	defer r.startSender(r.rooms[0]).Kill()
 	epochs := func() int { return query(r, func(k *checker) int { return len(k.epochs[r.rooms[0]]) }) }
 	var resumed []<-chan struct{}
-	for i := range 3 {
+	for i := range 4 {
 		harness.WaitFor(r.t, "the message to block a backend", func() bool { return r.count("blocked") > stops+i })
 		backend, done := r.backends[query(r, func(k *checker) string { return k.lastBlocked })], make(chan struct{})
 		resumeAt, before := time.Now().Add(blockTime), epochs()
@@ -70,8 +70,8 @@ func sendBlockingMessage(r *rig) {
 		<-done
 	}
 	r.waitAnswers()
-	if stops = r.count("blocked") - stops; stops != 3 {
-		r.t.Errorf("the message has stopped %d backends, want 3", stops)
+	if stops = r.count("blocked") - stops; stops != 4 {
+		r.t.Errorf("the message has stopped %d backends, want 4", stops)
 	}
 }
 

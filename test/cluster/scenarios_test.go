@@ -102,7 +102,7 @@ var scenarios = []faultScenario{
 	{name: "F41_BackendsWithOneAddressOutliveTheirNode", run: killNamedNode, limit: reconnectLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, javaScript: true, short: true},
 	{name: "F42_ClientsLeaveASilentNode", run: pauseClientNode, prepare: enableTLS, limit: silentNodeLimit, keepsEpochs: true, oneAddress: true, clientsAtFollowers: true, javaScript: true, short: true},
 	{name: "F43_OnlyBackendKeepsItsRoomsThroughALongPause", run: pauseOnlyBackend, javaScript: true, short: true},
-	{name: "F44_BlockingMessageStopsThreeBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true},
+	{name: "F44_BlockingMessageStopsFourBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true, short: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true, short: true},
 	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true, realTime: true},

@@ -26,6 +26,8 @@ type Config struct {
 	TunnelStall time.Duration
 	// WaitForDebugger keeps the tunnel of a silent native backend open, until another backend of the app attaches.
 	WaitForDebugger bool
+	// NameCrashesOnly makes the node name the handlers that run in crashes, but postpone and refuse nothing.
+	NameCrashesOnly bool
 	// FollowAfter is how long most of a room's users must be in another region before the room follows them.
 	FollowAfter time.Duration
 	// AcceptWait is how long the node waits for a native backend to accept a new room.

@@ -142,7 +142,6 @@ export class RoomState {
       sliceEnd = performance.now() + TIME_SLICE_MS;
     }
     this.#running = false;
-    this.trace.expire();
   }
 
   /**
@@ -329,7 +328,6 @@ export class RoomState {
     if (this.phase !== "active") return this.evict();
     this.members.suspend();
     this.uplink.end();
-    this.trace.interrupt();
     this.requests.closeAll();
   }
 
@@ -358,7 +356,6 @@ export class RoomState {
     this.uplink.end();
     this.requests.end();
     this.expiry.stop();
-    this.trace.interrupt();
     this.reminder.stop();
     this.rejoins.stop();
     for (const ticker of this.tickers) ticker.stop();

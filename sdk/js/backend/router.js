@@ -4,7 +4,7 @@ import { Exchange } from "./exchange.js";
 import { Lease } from "./lease.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
 import { RoomState } from "./room.js";
-import { precedesLoad } from "./trace.js";
+import { logPostponement } from "./trace.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Handlers, Log } from "./backend.js" */
@@ -189,9 +189,10 @@ export class Router {
 
   /** @param {Required<Frame>} frame */
   #trace(frame) {
+    if (logPostponement(frame, this.log)) return;
     const room = this.#find(frame);
     if (room) room.trace.receive(frame);
-    else if (precedesLoad(frame)) this.#earlyTraces.set(frame.room, [...this.#earlyTraces.get(frame.room) ?? [], frame]);
+    else this.#earlyTraces.set(frame.room, [...this.#earlyTraces.get(frame.room) ?? [], frame]);
   }
 
   /** @param {Required<Frame>} frame */

@@ -1,23 +1,36 @@
 // Tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node turns that on for a
-// while after a crash. `go doc ./wire` describes the frames, and sdk/trace.go is the twin of this file.
+// while after repeated crashes. `go doc ./wire` describes the frames, and sdk/trace.go is the twin of this file.
 
 import { FEATURE_TRACE, TRACE } from "./bodies.js";
-import { watch } from "./watchdog.js";
+import { watchdog } from "./watchdog.js";
+/** @import { Log } from "./backend.js" */
 /** @import { Frame } from "./codec.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
-const START = 1, ASK = 2, END = 3, ON = 4, ON_ASKING = 5, GO = 6, GO_ON = 7, ALARM_FAILED = 8, SKIP = 9, FAILED = 10;
+const START = 1, END = 3, ON = 4, ON_ASKING = 5, ALARM_FAILED = 8, SKIP = 9, FAILED = 10, POSTPONED = 11;
+/** The code of ON for a room that has blocked another backend. */
+const HAS_BLOCKED = 1;
 /** The handlers in the order of their numbers, from 1. */
 const HANDLERS = /** @type {const} */ ([
   "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined",
 ]);
 
-/** Resolves when the last handler that was announced on a tunnel has started. @type {WeakMap<Tunnel, Promise<void>>} */
-const lastStarts = new WeakMap();
+/** A trace ends early once it has cost its room one part in SHARE of its length. */
+const SHARE = 60;
+/** The least that an announcement counts, which limits the calls of a trace. */
+const MIN_COST_MS = 0.5;
 
-/** Reports whether a frame can precede the frame that loads its room. @param {Required<Frame>} frame */
-export const precedesLoad = ({ size }) => size !== GO && size !== GO_ON;
+/** @type {WeakMap<Tunnel, Announcer>} */
+const announcers = new WeakMap();
+
+/** Logs a frame that concerns no loaded room's trace, and reports whether it was one. @param {Required<Frame>} frame @param {Log} log */
+export function logPostponement({ size: kind, room, code, index }, log) {
+  if (kind !== POSTPONED) return false;
+  log.warn(`trunkline: the handler ${HANDLERS[code - 1]} of room ${room.toString(36)} was running in a crash, ` +
+    `so the node keeps that call back until this backend has stayed up for ${(index / 1000).toFixed(1)} s more`);
+  return true;
+}
 
 /** The trace of one room. */
 export class RoomTrace {
@@ -25,13 +38,14 @@ export class RoomTrace {
   on = false;
   #room;
   #until = 0;
-  #asks = false;
+  /** The milliseconds that further announcements may cost. */
+  #allowance = 0;
+  #hasBlocked = false;
   /** The messages that have crashed backends, each as its number, a space and its session's key. @type {Set<string> | undefined} */
   #skipped;
   #failedAlarm = { time: 0, crashes: 0 };
   /** The tunnel that knows of a call which has not ended. @type {Tunnel | undefined} */
   #told;
-  #endWait = () => {};
   #failed = false;
 
   /** @param {RoomState} room */
@@ -44,10 +58,8 @@ export class RoomTrace {
     if (kind === ON || kind === ON_ASKING) {
       this.on = true;
       this.#until = performance.now() + index;
-      this.#asks = kind === ON_ASKING;
-    } else if (kind === GO || kind === GO_ON) {
-      this.#asks = kind === GO;
-      this.#endWait();
+      this.#allowance = index / SHARE;
+      this.#hasBlocked = code === HAS_BLOCKED;
     } else if (kind === ALARM_FAILED) {
       this.#failedAlarm = { time: index, crashes: code };
     } else if (kind === SKIP) {
@@ -66,20 +78,21 @@ export class RoomTrace {
     const room = this.#room, { tunnel } = room.uplink;
     if (!(tunnel.features & FEATURE_TRACE)) return;
     this.#told = tunnel;
-    if (performance.now() <= this.#until) watch(); // `on` lasts until the room has next been idle
-    const frame = { type: TRACE, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, ...call }, hadLease = !room.paused;
-    if (this.#asks && room.canSend && !room.uplink.ended) {
-      tunnel.send({ ...frame, size: ASK });
-      await new Promise((resolve) => this.#endWait = () => resolve(null));
-    }
-    await writeInTurn(tunnel, { ...frame, size: START });
+    const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);
+    announcers.set(tunnel, announcer);
+    const waited = await announcer.announce({ type: TRACE, size: START, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, ...call });
+    this.#allowance -= Math.max(waited, MIN_COST_MS);
+    this.on = this.#allowance > 0 && performance.now() < this.#until;
+    if (this.#hasBlocked) watchdog.add(this);
     if (hadLease && room.paused) await room.awaitLease();
   }
 
   /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
   end() {
-    this.#told?.send({ type: TRACE, size: END, room: this.#room.id, epoch: this.#room.epoch });
+    if (!this.#told) return;
+    this.#told.send({ type: TRACE, size: END, room: this.#room.id, epoch: this.#room.epoch });
     this.#told = undefined;
+    watchdog.remove(this);
   }
 
   /**
@@ -93,16 +106,6 @@ export class RoomTrace {
     tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: HANDLERS.indexOf(handler) + 1 });
   }
 
-  /** Ends the wait for the node's answer. Call it when the room has lost its tunnel or has left. */
-  interrupt() {
-    this.#endWait();
-  }
-
-  /** Ends a trace whose time has passed. Call it only when the room is idle, because a crash may wait behind a long backlog. */
-  expire() {
-    if (this.on && performance.now() > this.#until) this.on = this.#asks = false;
-  }
-
   /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sessionKey @param {number} [seq] */
   skips(sessionKey, seq) {
     return Boolean(this.#skipped?.has(`${seq} ${sessionKey}`));
@@ -114,12 +117,32 @@ export class RoomTrace {
   }
 }
 
-/**
- * Resolves when a frame has left the process. Frames take turns, so that none announces a handler before the previous one has started.
- * @param {Tunnel} tunnel @param {Frame} frame
- */
-async function writeInTurn(tunnel, frame) {
-  const written = (lastStarts.get(tunnel) ?? Promise.resolve()).then(() => tunnel.sendNow(frame));
-  lastStarts.set(tunnel, written.then(() => new Promise((resolve) => setImmediate(resolve))));
-  await written;
+/** Writes the announcements of one tunnel. They take turns, so that none names a handler before the previous one has started. */
+class Announcer {
+  #tunnel;
+  /** Resolves when the last handler that was announced has started. @type {Promise<unknown>} */
+  #lastStart = Promise.resolve();
+  /** The total milliseconds for which announcements have waited for the socket. With TLS, that takes one write in each turn of the event loop. */
+  #waited = 0;
+
+  /** @param {Tunnel} tunnel */
+  constructor(tunnel) {
+    this.#tunnel = tunnel;
+  }
+
+  /** Resolves when a frame has left the process, with the milliseconds for which it has waited for the socket. @param {Frame} frame */
+  async announce(frame) {
+    const before = this.#waited, written = this.#lastStart.then(() => this.#write(frame));
+    this.#lastStart = written.then(() => new Promise((resolve) => process.nextTick(resolve))); // that follows all pending microtasks
+    await written;
+    return this.#waited - before;
+  }
+
+  /** @param {Frame} frame */
+  async #write(frame) {
+    const start = performance.now(), pending = this.#tunnel.sendNow(frame);
+    if (!pending) return;
+    await pending;
+    this.#waited += performance.now() - start;
+  }
 }

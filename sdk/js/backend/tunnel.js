@@ -187,10 +187,14 @@ export class Tunnel {
     this.write(encode(frame));
   }
 
-  /** Sends a frame, and resolves when it has left the process or the tunnel has ended. @param {Frame} frame @returns {Promise<void>} */
+  /**
+   * Sends a frame at once. If an earlier write is pending, it returns a promise that the frame has left or the tunnel has ended.
+   * @param {Frame} frame @returns {Promise<void> | void}
+   */
   sendNow(frame) {
-    this.#flush();
-    return new Promise((resolve) => this.#socket.writable ? this.#socket.write(encode(frame), () => resolve()) : resolve());
+    const mustWait = this.#socket.writable && this.#socket.writableLength > 0;
+    this.send(frame);
+    return mustWait ? new Promise((resolve) => this.#flush(resolve)) : this.#flush();
   }
 
   /** @param {Uint8Array} bytes */
@@ -217,14 +221,18 @@ export class Tunnel {
     setTimeout(() => this.#socket.destroy(), LINGER_MS).unref();
   }
 
-  #flush() {
+  /** @param {() => void} [onWritten] */
+  #flush(onWritten) {
     for (const uplink of this.waiting) {
       if (this.unsentBytes >= HIGH_WATER) break;
       uplink.sendQueuedFrame();
     }
     for (const channel of this.unacknowledged) channel.acknowledge();
     if (this.#batchBytes && this.#socket.writable) {
-      this.#socket.write(Buffer.concat(this.#batch, this.#batchBytes), () => this.waiting.size && this.scheduleFlush());
+      this.#socket.write(Buffer.concat(this.#batch, this.#batchBytes), () => {
+        onWritten?.();
+        if (this.waiting.size) this.scheduleFlush();
+      });
     }
     this.#batch = [];
     this.#batchBytes = 0;

@@ -1,45 +1,69 @@
-// Ends a process that is blocked while the node looks for the room that has stopped another backend. That search runs the room's
-// handler on up to two more backends. A blocked process never exits, so no supervisor would bring them back.
+// Ends a process that is blocked by a room which has already blocked another backend. The node tries such a room again and again, and a
+// blocked process never exits, so no supervisor would bring these backends back.
 
 import inspector from "node:inspector";
 import { Worker } from "node:worker_threads";
 
 const BEAT = 500, MISSED_BEATS = 30;
-/** The watch ends after this many beats without a call of `watch`. */
-const WATCHED_BEATS = 10;
+/** The worker ends after this many beats without a watched call. */
+const IDLE_BEATS = 10;
+/** The cells that the two threads share: the beats that the main thread has missed, and the number of watched calls. */
+const MISSED = 0, CALLS = 1;
 
 // It counts its own beats instead of time, so a process that was paused as a whole lives on.
 const WORKER = `
-const { workerData: missed } = require("node:worker_threads");
+const { workerData: cells } = require("node:worker_threads");
 setInterval(() => {
-  if (Atomics.add(missed, 0, 1) < ${MISSED_BEATS}) return;
-  require("node:fs").writeSync(2, "trunkline: a handler has blocked the process for ${BEAT * MISSED_BEATS / 1000} s, so it ends; see 'trunkline rooms why'\\n");
+  if (!Atomics.load(cells, ${CALLS}) || Atomics.add(cells, ${MISSED}, 1) < ${MISSED_BEATS}) return;
+  require("node:fs").writeSync(2, "trunkline: a room that has blocked another backend has blocked this one for ${BEAT * MISSED_BEATS / 1000} s, so the process ends; see 'trunkline rooms why'\\n");
   process.kill(process.pid, "SIGKILL");
 }, ${BEAT});`;
 
-let beatsLeft = 0;
+class Watchdog {
+  /** @type {Set<object>} */
+  #calls = new Set();
+  /** It is undefined unless the worker runs. @type {Int32Array | undefined} */
+  #cells;
+  #idleBeats = 0;
 
-/** Starts or prolongs the watch. A breakpoint looks like a block, so a process with a debugger is not watched. */
-export function watch() {
-  if (inspector.url()) return;
-  if (beatsLeft === 0) startWorker();
-  beatsLeft = WATCHED_BEATS;
-}
-
-function startWorker() {
-  const missed = new Int32Array(new SharedArrayBuffer(4));
-  let worker;
-  try {
-    worker = new Worker(WORKER, { eval: true, execArgv: [], workerData: missed });
-  } catch {
-    return; // Node's permission model may forbid workers
+  /** Watches the process until `remove`. A breakpoint looks like a block, so a process with a debugger is not watched. @param {object} call */
+  add(call) {
+    if (inspector.url()) return;
+    this.#cells ??= this.#startWorker();
+    this.#calls.add(call);
+    this.#idleBeats = 0;
+    this.#shareCalls();
   }
-  worker.on("error", () => {}).unref();
-  const timer = setInterval(() => {
-    Atomics.store(missed, 0, 0);
-    beatsLeft = inspector.url() ? 0 : beatsLeft - 1;
-    if (beatsLeft > 0) return;
-    clearInterval(timer);
-    void worker.terminate();
-  }, BEAT).unref();
+
+  /** @param {object} call */
+  remove(call) {
+    this.#calls.delete(call);
+    this.#shareCalls();
+  }
+
+  #shareCalls() {
+    if (this.#cells) Atomics.store(this.#cells, CALLS, this.#calls.size);
+  }
+
+  #startWorker() {
+    const cells = new Int32Array(new SharedArrayBuffer(8));
+    let worker;
+    try {
+      worker = new Worker(WORKER, { eval: true, execArgv: [], workerData: cells });
+    } catch {
+      return undefined; // Node's permission model may forbid workers
+    }
+    worker.on("error", () => {}).unref();
+    const timer = setInterval(() => {
+      Atomics.store(cells, MISSED, 0);
+      this.#idleBeats = this.#calls.size ? 0 : this.#idleBeats + 1;
+      if (this.#idleBeats < IDLE_BEATS && !inspector.url()) return;
+      clearInterval(timer);
+      this.#cells = undefined;
+      void worker.terminate();
+    }, BEAT).unref();
+    return cells;
+  }
 }
+
+export const watchdog = new Watchdog();

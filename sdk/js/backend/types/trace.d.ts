@@ -1,9 +1,10 @@
+import type { Log } from "./backend.js";
 import type { Frame } from "./codec.js";
 import type { RoomState } from "./room.js";
 /** The handlers in the order of their numbers, from 1. */
 declare const HANDLERS: readonly ["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined"];
-/** Reports whether a frame can precede the frame that loads its room. @param {Required<Frame>} frame */
-export declare const precedesLoad: ({ size }: Required<Frame>) => boolean;
+/** Logs a frame that concerns no loaded room's trace, and reports whether it was one. @param {Required<Frame>} frame @param {Log} log */
+export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log): boolean;
 /** The trace of one room. */
 export declare class RoomTrace {
     #private;
@@ -30,10 +31,6 @@ export declare class RoomTrace {
      * @param {typeof HANDLERS[number]} handler
      */
     reportFailure(handler: typeof HANDLERS[number]): void;
-    /** Ends the wait for the node's answer. Call it when the room has lost its tunnel or has left. */
-    interrupt(): void;
-    /** Ends a trace whose time has passed. Call it only when the room is idle, because a crash may wait behind a long backlog. */
-    expire(): void;
     /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sessionKey @param {number} [seq] */
     skips(sessionKey: string, seq?: number): boolean;
     /** Returns how many backends the alarm with the given time has crashed. @param {number} time */

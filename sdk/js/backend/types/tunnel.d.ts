@@ -117,8 +117,11 @@ export declare class Tunnel {
     get unsentBytes(): number;
     /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
     send(frame: Frame): void;
-    /** Sends a frame, and resolves when it has left the process or the tunnel has ended. @param {Frame} frame @returns {Promise<void>} */
-    sendNow(frame: Frame): Promise<void>;
+    /**
+     * Sends a frame at once. If an earlier write is pending, it returns a promise that the frame has left or the tunnel has ended.
+     * @param {Frame} frame @returns {Promise<void> | void}
+     */
+    sendNow(frame: Frame): Promise<void> | void;
     /** @param {Uint8Array} bytes */
     write(bytes: Uint8Array): void;
     /** Schedules one write for all the output of this turn of the event loop. */

@@ -1,0 +1,58 @@
+package crashes
+
+import (
+	"math"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file decides when a suspect gets its try. Nothing else ever waits.
+
+const (
+	// probation is how long a backend must stay up without a suspect before it gets it. A bad deploy or a series of kills ends the
+	// backend sooner, and so proves nothing against the suspect.
+	probation = 4 * time.Second
+	// maxProbationDoublings keeps the longest probation below TTL.
+	maxProbationDoublings = 6
+
+	lastRank = math.MaxUint16
+)
+
+// A Case is what one node knows of a room's part in recent crashes.
+type Case struct {
+	Record
+	// CrashedAt is when this node last learned of the crash of a backend that had the room. It is zero without a record.
+	CrashedAt time.Time
+	// TraceFor is how long a backend that loads the room must report its calls, or 0.
+	TraceFor time.Duration
+}
+
+// TryAt returns when the suspect may start on a backend that has been up since the given time.
+//
+// A crash proves nothing while several suspects run, so the suspects of one crash start at different times. The one that had started
+// last goes first, and the others are spread over half a probation. Each crash that leaves them undecided doubles these times.
+func (c *Case) TryAt(upSince time.Time) time.Time {
+	wait := probation << min(max(c.Crashes, 1)-1, maxProbationDoublings)
+	if c.Rank > 0 {
+		wait += wait/8 + wait/2*time.Duration(c.Rank)/lastRank
+	}
+	if c.CrashedAt.After(upSince) {
+		return c.CrashedAt.Add(wait)
+	}
+	return upSince.Add(wait)
+}
+
+// Postpones reports whether a join or a request must wait for TryAt. The zero Call stands for anything else that loads the room.
+//
+// A whole room waits for its load or its alarm, and after a second crash in a row. One crash during a tick or a save is too common
+// for that.
+func (r *Record) Postpones(c Call) bool {
+	isLoadOrAlarm := r.Suspect.isRepeated() && !r.Suspect.hasSource()
+	return r.Crashes > 1 || r.HasSuspect() && (isLoadOrAlarm || c == r.Suspect)
+}
+
+// PostponesMessages reports whether the messages of a sender must wait for TryAt.
+func (r *Record) PostponesMessages(sender [16]byte) bool {
+	return r.HasSuspect() && r.Suspect.Handler == wire.HandlerMessage && r.Suspect.Source == sender
+}
