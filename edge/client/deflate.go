@@ -3,6 +3,7 @@ package client
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -29,12 +30,7 @@ func (s *webSocket) appendData(b []byte, op ws.OpCode, payload []byte, m *pipe.S
 	if !s.deflates(payload) {
 		return s.c.w.Append(wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
 	}
-	for len(payload) > wsdeflate.MaxPiece {
-		b = s.appendDeflated(b, wsdeflate.Frame{Op: op}, payload[:wsdeflate.MaxPiece], m)
-		payload = payload[wsdeflate.MaxPiece:]
-		op = ws.OpContinuation
-	}
-	return s.appendDeflated(b, wsdeflate.Frame{Op: op, Final: true}, payload, m)
+	return s.appendDeflated(b, wsdeflate.Frame{Op: op, Content: payload}, m)
 }
 
 // appendDeflatedNative appends a native frame with the given payload as one compressed message.
@@ -42,19 +38,39 @@ func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte,
 	f.Payload = nil
 	header := wire.AppendFrame(make([]byte, 0, 32), &f)
 	binary.BigEndian.PutUint32(header, uint32(len(header)-4+len(payload)))
-	return s.appendDeflated(b, wsdeflate.Frame{Op: ws.OpBinary, Final: true, Prefix: header}, payload, m)
+	return s.appendDeflated(b, wsdeflate.Frame{Op: ws.OpBinary, Prefix: header, Content: payload}, m)
 }
 
-// appendDeflated appends one piece. It leaves the pieces of a large message to the Writer, because the caller is the reader of
-// a tunnel or link, for which other rooms wait.
-func (s *webSocket) appendDeflated(b []byte, frame wsdeflate.Frame, piece []byte, m *pipe.Shared) []byte {
-	c := s.c
-	if m == nil || len(m.Bytes()) < minSharedSize {
-		return frame.Append(b, c.srv.deflated.Deflate(c.app, piece))
+// appendDeflated appends one compressed message.
+func (s *webSocket) appendDeflated(b []byte, frame wsdeflate.Frame, m *pipe.Shared) []byte {
+	frame.Cache, frame.App = &s.c.srv.deflated, s.c.app
+	if m != nil && len(m.Bytes()) >= minSharedSize {
+		return s.appendDeflatedLater(b, frame, m)
 	}
-	return c.w.AppendEncoded(b, piece, m, func(piece []byte) []byte {
-		return frame.Append(nil, c.srv.deflated.Deflate(c.app, piece))
-	})
+	for len(frame.Content) > 0 {
+		b = s.appendPiece(b, &frame)
+	}
+	return b
+}
+
+// appendDeflatedLater leaves the compression of a large message to the Writer, because the caller is the reader of a tunnel or link,
+// for which other rooms wait.
+func (s *webSocket) appendDeflatedLater(b []byte, frame wsdeflate.Frame, m *pipe.Shared) []byte {
+	frame.Yields = true
+	encode := func([]byte) []byte { return s.appendPiece(nil, &frame) }
+	for piece := range slices.Chunk(frame.Content, wsdeflate.MaxPiece) {
+		b = s.c.w.AppendEncoded(b, piece, m, encode)
+	}
+	return b
+}
+
+func (s *webSocket) appendPiece(b []byte, frame *wsdeflate.Frame) []byte {
+	b, ok := frame.AppendPiece(b)
+	if !ok {
+		s.c.srv.deps.Log.Error("closing a client, because a message has changed its size when it was compressed again")
+		go func() { _ = s.c.pc.Close() }() // the caller may hold the Writer's lock
+	}
+	return b
 }
 
 // handleDeflated inflates a message and passes it to handle. It returns false if the reader must stop.

@@ -31,17 +31,12 @@ func deflateText(text string) string {
 	return b.String()[:b.Len()-4]
 }
 
-// readDeflated returns the content of the next message, which must be compressed.
+// readDeflated returns the content of the next message, which must be one compressed frame.
 func (c *wsConn) readDeflated() []byte {
 	c.t.Helper()
 	first, message := c.readFrame()
-	if first&0x40 == 0 {
-		c.t.Fatalf("got an uncompressed frame %#x", first)
-	}
-	for first&0x80 == 0 {
-		var more string
-		first, more = c.readFrame()
-		message += more
+	if first&0xc0 != 0xc0 {
+		c.t.Fatalf("got the frame %#x, which is not compressed or not final", first)
 	}
 	content, err := io.ReadAll(flate.NewReader(strings.NewReader(message + "\x00\x00\xff\xff\x01\x00\x00\xff\xff")))
 	testenv.Check(c.t, err)

@@ -2,16 +2,13 @@ package wsdeflate
 
 import (
 	"bytes"
-	"encoding/binary"
 	"hash/maphash"
 	"sync"
 	"time"
 
-	"github.com/gobwas/ws"
 	"github.com/klauspost/compress/flate"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -20,7 +17,6 @@ const (
 	MaxPiece = wire.MaxFragment
 	// CompressedBit marks a compressed message, in the first byte of its first frame.
 	CompressedBit = 0x40
-	finalBit      = 0x80
 
 	// level is a compromise: a tunnel's reader compresses small messages, but lower levels miss many repeats in JSON.
 	level = 5
@@ -105,37 +101,4 @@ func deflate(content []byte) []byte {
 	_, _ = w.Write(content) // a buffer never fails
 	_ = w.Flush()
 	return bytes.Clone(out.Bytes())
-}
-
-// Frame describes a server's WebSocket frame with one piece of a compressed message.
-type Frame struct {
-	Op    ws.OpCode // ws.OpContinuation after the message's first frame
-	Final bool
-	// Prefix precedes the piece in the inflated message. It gets an uncompressed block, so it may differ between clients.
-	Prefix []byte
-}
-
-// Append appends the frame to a buffer of package pipe. blocks come from Cache.Deflate.
-func (f Frame) Append(dst, blocks []byte) []byte {
-	const storedHeaderSize = 5
-	if f.Final {
-		blocks = blocks[:len(blocks)-len(flushTail)]
-	}
-	start, size := len(dst), len(blocks)
-	if len(f.Prefix) > 0 {
-		size += storedHeaderSize + len(f.Prefix)
-	}
-	dst = wsframe.AppendHeader(pipe.Grow(dst, ws.MaxHeaderSize+size), f.Op, size)
-	if f.Op != ws.OpContinuation {
-		dst[start] |= CompressedBit
-	}
-	if !f.Final {
-		dst[start] &^= finalBit
-	}
-	if n := uint16(len(f.Prefix)); n > 0 { // RFC 1951 §3.2.4
-		dst = binary.LittleEndian.AppendUint16(append(dst, 0), n)
-		dst = binary.LittleEndian.AppendUint16(dst, ^n)
-		dst = append(dst, f.Prefix...)
-	}
-	return append(dst, blocks...)
 }
