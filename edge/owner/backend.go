@@ -128,7 +128,7 @@ func (b *backend) startGrace(gen wire.Gen, grace time.Duration) {
 		defer b.runningGraces.Add(-1)
 		// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
 		if err := e.Placer.Barrier(ctx); err != nil {
-			e.Stats.ProposalsFailed.Add(1)
+			e.ReportProposal("start grace", b.App, err, "backend", uint64(b.id))
 			return
 		}
 		end := time.Now().Add(grace + b.owner.graceAfterOutage())

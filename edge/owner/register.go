@@ -162,7 +162,7 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 			continue
 		}
 		if err != nil {
-			o.env.Stats.ProposalsFailed.Add(1)
+			o.env.CountFailedProposal(err)
 			if o.env.MayLog("register", app.String()) {
 				o.env.Log.Error("registering a backend failed", "app", app.String(), "name", fmt.Sprintf("%.256s", p.Name), "err", err)
 			}

@@ -44,7 +44,7 @@ type Edge struct {
 	Placements      atomic.Uint64 `edge_placements_total:"Rooms that this node has assigned to a backend."`
 	RowsRemoved     atomic.Uint64 `edge_rows_removed_total:"Rooms that this node has removed from the table."`
 	RoomsReleased   atomic.Uint64 `edge_rooms_released_total:"Rooms released by native backends."`
-	ProposalsFailed atomic.Uint64 `edge_proposals_failed_total:"Failed proposals from this node."`
+	ProposalsFailed atomic.Uint64 `edge_proposals_failed_total:"Failed proposals from this node, without those that another change has overtaken."`
 	Takeovers       atomic.Uint64 `edge_takeovers_total:"Backend connections that replaced an older connection from the same backend."`
 	BackendsGone    atomic.Uint64 `edge_backends_gone_total:"Backends that did not reconnect within the grace period."`
 	AcceptsFailed   atomic.Uint64 `edge_accept_failures_total:"Failures to accept a backend connection, usually for lack of file descriptors."`

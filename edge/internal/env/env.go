@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/lease"
@@ -35,6 +36,8 @@ type Env struct {
 	Gate   Gate
 	Stats  metrics.Edge
 
+	VersionUse VersionUse
+
 	// Draining is set while the node rejects new clients and tunnels.
 	Draining atomic.Bool
 	// Stopping is set in the last step of a shutdown. From then on, backends keep their rooms without a tunnel.
@@ -53,6 +56,7 @@ type Env struct {
 // New returns an Env that uses placer's table and lease.
 func New(cfg Config, placer Placer, log *slog.Logger) *Env {
 	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID(), Gate: openGate{}}
+	e.VersionUse = VersionUse{table: e.Table, lastSeen: map[wire.AppID]time.Time{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
 }
@@ -121,14 +125,6 @@ func (e *Env) CallWithRecover(f func()) {
 
 // MayLog reports whether the caller may write a log line, so that untrusted peers cannot flood the log.
 func (e *Env) MayLog(kind, key string) bool { return e.logged.Allow(kind, key) }
-
-// LogFailedProposal counts and logs a failed row change. It logs at debug level, because losing a compare-and-set is normal.
-func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, err error) {
-	e.Stats.ProposalsFailed.Add(1)
-	if !e.Stopped() {
-		e.Log.Debug("proposal was not applied", "command", command, "app", app.String(), "room", id.String(), "err", err)
-	}
-}
 
 // LiveBackend returns the table entry of a backend, and reports whether the backend exists and is not gone.
 func (e *Env) LiveBackend(id wire.BackendID) (placement.Backend, bool) {

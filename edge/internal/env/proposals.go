@@ -1,0 +1,41 @@
+package env
+
+import (
+	"context"
+	"errors"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// LogFailedProposal is ReportProposal for the change of a room's row.
+func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, err error) {
+	e.ReportProposal(command, app, err, "room", id.String())
+}
+
+// ReportProposal logs why a change of the table was not applied. A failure is counted, and logged as a warning at a limited rate.
+// attrs describe the subject of the change.
+func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ...any) {
+	attrs = append([]any{"command", command, "app", app.String(), "err", err}, attrs...)
+	failed := e.CountFailedProposal(err)
+	switch {
+	case failed && e.MayLog("proposal "+command, app.String()):
+		e.Log.Warn("a change of the table failed", attrs...)
+	case !e.Stopped():
+		e.Log.Debug("proposal was not applied", attrs...)
+	}
+}
+
+// CountFailedProposal counts err for the alert, unless it happens in a healthy cluster too. It reports whether it has.
+func (e *Env) CountFailedProposal(err error) bool {
+	if e.Stopped() || isOrdinary(err) {
+		return false
+	}
+	e.Stats.ProposalsFailed.Add(1)
+	return true
+}
+
+// isOrdinary reports whether another change came first, an operator has deleted the app, or nobody waits for the result any more.
+func isOrdinary(err error) bool {
+	return errors.Is(err, placement.ErrStale) || errors.Is(err, placement.ErrNoApp) || errors.Is(err, context.Canceled)
+}

@@ -1,0 +1,49 @@
+package env
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// versionMemory is how long an app still uses versions after its last backend with a version has gone. In a first rollout, the
+// requests for the new version must not reach the old backends while the new ones restart.
+const versionMemory = time.Hour
+
+// VersionUse knows which apps give their backends versions. It is safe for concurrent use.
+type VersionUse struct {
+	table *placement.Table
+
+	mu       sync.Mutex
+	lastSeen map[wire.AppID]time.Time
+}
+
+// Applies reports whether the app has had a backend with a version lately, or the room's last backend had one.
+func (v *VersionUse) Applies(app wire.AppID, room wire.RoomID) bool {
+	v.mu.Lock()
+	_, seen := v.lastSeen[app]
+	v.mu.Unlock()
+	return seen || v.table.Needs(app, room).Version != "" || slices.ContainsFunc(v.table.Backends(app), hasVersion)
+}
+
+// Sweep notes the apps that have a backend with a version now, and forgets those that have had none for versionMemory.
+func (v *VersionUse) Sweep() {
+	backends, now := v.table.AllBackends(), time.Now()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, b := range backends {
+		if hasVersion(b) {
+			v.lastSeen[b.App] = now
+		}
+	}
+	maps.DeleteFunc(v.lastSeen, func(app wire.AppID, seen time.Time) bool {
+		_, exists := v.table.App(app)
+		return !exists || now.Sub(seen) > versionMemory
+	})
+}
+
+func hasVersion(b placement.Backend) bool { return b.Version != "" }
