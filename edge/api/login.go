@@ -27,7 +27,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if !a.allowLogin(r) {
 		return problemRate
 	}
-	if a.deps.Load.IsOverloaded() {
+	if a.deps.Load.RefusesNewcomer() {
 		return problemOverloaded
 	}
 	q := auth.LoginRequest{App: app.String(), Method: r.PathValue("method"), Config: a.deps.Apps.Login(app)}

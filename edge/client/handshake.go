@@ -293,7 +293,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 
 // refuseNewcomer closes the client if the node is overloaded, and reports whether it has.
 func (hs *handshake) refuseNewcomer() bool {
-	if !hs.srv.deps.Load.IsOverloaded() {
+	if !hs.srv.deps.Load.RefusesNewcomer() {
 		return false
 	}
 	hs.srv.counters.Refused.Add("overload", 1)

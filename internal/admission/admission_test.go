@@ -117,7 +117,7 @@ func TestOnlyALastingDelayIsOverload(t *testing.T) {
 			t.Errorf("step %d: busy is %v, late %v, overloaded %v, and its metric %v", i, m.IsBusy(), m.IsLate(), m.IsOverloaded(), gauge)
 		}
 	}
-	if lines := strings.Split(strings.TrimSpace(log.String()), "\n"); len(lines) != 2 || !strings.Contains(lines[0], "is overloaded") {
+	if lines := strings.Split(strings.TrimSpace(log.String()), "\n"); len(lines) != 3 || !strings.Contains(lines[0], "is busy") || !strings.Contains(lines[1], "is overloaded") {
 		t.Errorf("the log is %q", lines)
 	}
 }
@@ -153,7 +153,7 @@ func TestSignatureWaitsForASlot(t *testing.T) {
 func TestHandshakesKeepAQuarterOfTheirSpeedWhilePlayersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSlots(1, nil)
-		m := NewMonitor(s, nil, nil)
+		m := NewMonitor(s, nil, slog.New(slog.DiscardHandler))
 		for delay, want := range map[time.Duration]time.Duration{time.Second: 400 * time.Millisecond, 0: 100 * time.Millisecond} {
 			m.record(delay)
 			start := time.Now()

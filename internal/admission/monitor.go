@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
@@ -25,6 +26,9 @@ const (
 	maxLateness   = 10
 )
 
+// noticeInterval limits the log lines about states that can come and go for hours.
+const noticeInterval = 10 * time.Minute
+
 // Refusal is the reason that an overloaded node gives to a new client.
 const Refusal = "The node is overloaded. Try again later, or at another node."
 
@@ -37,16 +41,20 @@ type Monitor struct {
 	// Owned by Run.
 	recent   uint16 // a bit for each of the last samples, set if it exceeded busyDelay
 	busyLeft int    // samples
+	usage    usage
+	since    time.Time // when the node became overloaded
+	notices  *loglimit.Logger
 
 	lateness   atomic.Int32
 	busy       atomic.Bool
 	overloaded atomic.Bool
+	refused    atomic.Int64 // since the node became overloaded
 	counters   metrics.Delays
 }
 
 // NewMonitor returns a Monitor of Go's scheduler, and of the loops whose delay loopDelay returns.
 func NewMonitor(slots *Slots, loopDelay func() time.Duration, log *slog.Logger) *Monitor {
-	return &Monitor{slots: slots, loopDelay: loopDelay, log: log}
+	return &Monitor{slots: slots, loopDelay: loopDelay, log: log, notices: loglimit.New(log, noticeInterval), usage: usage{quota: slots.rests.quota}}
 }
 
 // IsBusy reports whether the node should postpone work that can wait. An overloaded node is busy too.
@@ -57,6 +65,15 @@ func (m *Monitor) IsLate() bool { return m != nil && m.lateness.Load() > 0 }
 
 // IsOverloaded reports whether the node should refuse new clients.
 func (m *Monitor) IsOverloaded() bool { return m != nil && m.overloaded.Load() }
+
+// RefusesNewcomer is like IsOverloaded, and counts the refusal for the log.
+func (m *Monitor) RefusesNewcomer() bool {
+	if !m.IsOverloaded() {
+		return false
+	}
+	m.refused.Add(1)
+	return true
+}
 
 // Run takes samples until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
@@ -69,6 +86,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 func (m *Monitor) record(delay time.Duration) {
 	m.counters.Input.Observe(delay)
 	m.slots.rests.isLate.Store(delay >= overloadDelay)
+	m.usage.sample(time.Now())
 	m.updateBusy(delay)
 	m.updateOverloaded(delay)
 }
@@ -82,6 +100,9 @@ func (m *Monitor) updateBusy(delay time.Duration) {
 	if bits.OnesCount16(m.recent) >= busySamples {
 		m.busyLeft = busyFor
 	}
+	if m.busyLeft > 0 && !m.IsBusy() {
+		m.notices.Log(slog.LevelInfo, "busy", "this node is busy, so it postpones usage records and measures fewer round trips")
+	}
 	m.busy.Store(m.busyLeft > 0)
 }
 
@@ -92,11 +113,17 @@ func (m *Monitor) updateOverloaded(delay time.Duration) {
 	}
 	m.lateness.Store(lateness)
 	switch {
-	case lateness == 0 && m.IsOverloaded():
+	case m.IsOverloaded() && (lateness == 0 || m.usage.isSlight()):
 		m.overloaded.Store(false)
-		m.log.Info("this node is no longer overloaded, and accepts new clients again")
-	case lateness == maxLateness && !m.IsOverloaded():
+		m.log.Info("this node is no longer overloaded, and accepts new clients again",
+			"lasted", time.Since(m.since).Round(sampleInterval), "refused", m.refused.Swap(0))
+	case m.IsOverloaded() || lateness < maxLateness:
+	case m.usage.isSlight():
+		m.notices.Warn("this node waits for a processor although it uses little time, so it refuses nobody; check what else runs on its machine",
+			"delay", delay.Round(time.Millisecond))
+	default:
 		m.overloaded.Store(true)
+		m.since = time.Now()
 		m.log.Warn("this node is overloaded, so it postpones usage records and refuses new clients; add nodes or processors",
 			"delay", delay.Round(time.Millisecond))
 	}

@@ -1,0 +1,46 @@
+package admission
+
+import "time"
+
+const (
+	// slightShare is the part of one core, or of a lower quota, below which the node's own work cannot be why it is late. Refusing clients
+	// would then help nobody.
+	slightShare = 0.1
+	// usageSamples is the number of samples over which that share is measured.
+	usageSamples = 20
+)
+
+// usage follows the processor time of the process. Without a Quota, or on a system that does not measure that time, it is never slight.
+type usage struct {
+	quota   *Quota // only for its functions, which need no lock
+	samples []usageSample
+}
+
+type usageSample struct {
+	at   time.Time
+	used time.Duration
+}
+
+func (u *usage) sample(now time.Time) {
+	if u.quota == nil {
+		return
+	}
+	if len(u.samples) == usageSamples {
+		u.samples = append(u.samples[:0], u.samples[1:]...)
+	}
+	u.samples = append(u.samples, usageSample{now, u.quota.used()})
+}
+
+// isSlight reports whether the process has used less than slightShare during the last samples.
+func (u *usage) isSlight() bool {
+	if len(u.samples) == 0 {
+		return false
+	}
+	first, last := u.samples[0], u.samples[len(u.samples)-1]
+	used, slight := float64(last.used-first.used), slightShare*float64(last.at.Sub(first.at))
+	if last.used == 0 || used >= slight {
+		return false
+	}
+	cores := u.quota.read()
+	return cores == 0 || used < slight*cores
+}
