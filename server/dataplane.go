@@ -190,6 +190,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
 	deps.Route = func(host, _, _ string) *hostroute.Route { return n.hosts.Find(host) }
 	deps.AppRoutes, deps.ClusterHost = n.hosts.App, n.hosts.Own.ClusterHost
+	deps.MayBeOtherSite, deps.UsesVersions = n.hosts.MayBeOtherSite, p.router.UsesVersions
 	if p.usage != nil {
 		deps.OnRequest = p.usage.RecordRequest
 	}

@@ -45,7 +45,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 			go hs.run(ctx, serve)
 		}
 	}
-	overdue := overdueConns{arrived: make(chan struct{}, 1), onDrop: func() { s.counters.Refused.Add("backlog", 1) }}
+	overdue := overdueConns{arrived: make(chan struct{}, 1), onDrop: s.noteBacklogDrop}
 	defer overdue.serve(ctx, start)()
 	for wait := time.Duration(0); ; {
 		nc, err := ln.Accept()
@@ -69,6 +69,11 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 			start(nc)
 		}
 	}
+}
+
+func (s *Server) noteBacklogDrop() {
+	s.counters.Refused.Add("backlog", 1)
+	s.shedWarning.Warn("closed a connection that had waited too long to be accepted; add nodes or processors")
 }
 
 // overdueConns holds the connections of a listener that has fallen behind. They have no goroutine.

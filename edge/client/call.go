@@ -110,10 +110,17 @@ func (c *call) identify(claims *Claims) *gateway.Problem {
 	case !claims.allowsRoom(room):
 		return gateway.Forbidden(reasonWrongRoom)
 	}
+	if len(c.BackendVersion) > wire.MaxVersionText {
+		if uses := c.srv.deps.UsesVersions; uses != nil && uses(claims.App, room) {
+			return gateway.LongVersion
+		}
+		c.BackendVersion = "" // the parameter is the app's own
+	}
 	c.maxMessage = maxMessage
 	c.join = JoinRequest{
 		App: claims.App, Room: room, RoomName: c.Room, User: claims.User, Name: claims.Name, Data: claims.Data, Addr: c.From.Addr, Next: 1,
-		Transport: wire.HTTPTransport, RoomRules: c.srv.roomRules(claims), BackendVersion: c.BackendVersion, Fate: &c.fate,
+		Transport: wire.HTTPTransport, RoomRules: c.srv.roomRules(claims), Fate: &c.fate,
+		BackendVersion: c.BackendVersion, VersionInQuery: c.VersionInQuery,
 	}
 	c.holder = c.srv.holderOf(&c.join)
 	return nil

@@ -138,6 +138,9 @@ type JoinRequest struct {
 	Out     Out
 
 	BackendVersion string // version that the room's backend must have, or empty for any version
+	// VersionInQuery means that BackendVersion comes from a query that the backend gets too. It then counts only if the app uses
+	// versions, which may be unknown until the app has a backend.
+	VersionInQuery bool
 
 	// The fields below are passed to native backends.
 
@@ -235,6 +238,10 @@ type Deps struct {
 	AppRoutes func(wire.AppID) hostroute.App
 	// ClusterHost is the value of [gateway.Sites.ClusterHost].
 	ClusterHost func(header string) string
+	// MayBeOtherSite, if set, reports whether a Host header may name another server that has the node's certificate.
+	MayBeOtherSite func(header string) bool
+	// UsesVersions, if set, reports whether the query parameter backendVersion counts in a request to a room.
+	UsesVersions func(wire.AppID, wire.RoomID) bool
 	// Draining, if set, reports whether the clients of requests should take their next one to another node.
 	Draining func() bool
 	// Memory limits the total buffer memory of all connections. Nil means unlimited.

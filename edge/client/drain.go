@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -159,14 +158,22 @@ func (o *openRequests) limitTransfers() {
 
 // owesResponses reports whether the end of a response has yet to reach its client.
 func (s *Server) owesResponses() bool {
-	s.mu.Lock()
-	all := slices.Collect(maps.Keys(s.handshakes))
-	s.mu.Unlock()
-	return slices.ContainsFunc(all, func(hs *handshake) bool {
-		c := hs.http.Load()
-		return c != nil && c.owesResponse()
-	})
+	return slices.ContainsFunc(s.httpConns(), (*httpConn).owesResponse)
 }
+
+// httpConns returns the connections that net/http serves.
+func (s *Server) httpConns() (conns []*httpConn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for hs := range s.handshakes {
+		if c := hs.http.Load(); c != nil {
+			conns = append(conns, c)
+		}
+	}
+	return conns
+}
+
+func (s *Server) isDraining() bool { return s.deps.Draining != nil && s.deps.Draining() }
 
 // sendAway ends an endless stream at once, and any other request after Config.FinishWithin. Any goroutine may call it.
 func (r *request) sendAway() {

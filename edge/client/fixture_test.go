@@ -187,6 +187,7 @@ func newFixture(t testing.TB, options ...option) *fixture {
 // newMemoryFixture starts a Server without sockets, so that its timeouts follow the fake clock of synctest.
 func newMemoryFixture(t *testing.T, options ...option) *fixture {
 	t.Helper()
+	t.Cleanup(func() { time.Sleep(time.Second) }) // ends the sleep of net/http that TestMain describes, which would outlive the fake clock
 	return startServer(t, func() net.Listener { return memoryListener{newHandoffListener()} }, options)
 }
 

@@ -44,12 +44,12 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 	case raw == nil:
 	case string(raw) == http2Preface && hs.hasNegotiatedHTTP2(): // some WebSocket clients offer h2 by ALPN, and then speak HTTP/1.1
 		hs.pc.ReleaseSlot()
-		hs.passTo(ctx, hs.srv.http2)
+		hs.passToHTTP2(ctx)
 	case h.ParseUpgrade(raw):
 		hs.serveUpgrade(ctx, &h, raw)
 	default:
 		hs.pc.ReleaseSlot()
-		hs.passTo(ctx, hs.srv.http1)
+		hs.passToHTTP1(ctx)
 	}
 }
 

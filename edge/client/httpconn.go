@@ -23,6 +23,7 @@ type httpConn struct {
 	handshake *handshake           // stays in Server.handshakes, so that shutdown closes the connection
 	ctx       context.Context      // the listener's context, for a later upgrade
 	tlsState  *tls.ConnectionState // nil without TLS
+	http2     *http2Server         // nil in HTTP/1.1
 	drained   chan struct{}
 	closeOnce sync.Once
 
@@ -58,11 +59,18 @@ const (
 	awaitingRequest           // the next deadline is that of the head
 )
 
-// passTo transfers ownership of the connection, including the bytes already read, to an HTTP server.
-func (hs *handshake) passTo(ctx context.Context, server *httpServer) {
+func (hs *handshake) passToHTTP1(ctx context.Context) {
+	c := hs.handOver(ctx, nil)
+	if !hs.srv.http1Conns.enqueue(c) {
+		_ = c.Close()
+	}
+}
+
+// handOver returns the connection, including the bytes already read, for an HTTP server that will own it.
+func (hs *handshake) handOver(ctx context.Context, http2 *http2Server) *httpConn {
 	hs.enterLastMileWithRequest()
 	s := hs.srv
-	c := &httpConn{Conn: hs.nc, ctx: ctx, handshake: hs, buffered: bytes.Clone(hs.rd.Buffered()), drained: make(chan struct{}, 1)}
+	c := &httpConn{Conn: hs.nc, ctx: ctx, handshake: hs, http2: http2, buffered: bytes.Clone(hs.rd.Buffered()), drained: make(chan struct{}, 1)}
 	if tc, ok := hs.nc.(*tls.Conn); ok {
 		c.tlsState = new(tc.ConnectionState())
 	}
@@ -71,17 +79,17 @@ func (hs *handshake) passTo(ctx context.Context, server *httpServer) {
 	hs.pc.SetLimits(s.pipeOptions(max(s.cfg.Stall, s.cfg.RequestTimeout))) // the window bounds a paused download
 	hs.handedOver = true
 	hs.http.Store(c)
-	if !server.listener.enqueue(c) {
-		_ = c.Close()
-	}
+	return c
 }
 
-func (c *httpConn) becomeIdle(isHTTP2 bool) {
+func (c *httpConn) becomeIdle() {
 	c.activity.Store(connIdle)
-	if !isHTTP2 {
-		c.phase = becomingIdle
-		c.readAhead.Store(false)
+	if c.http2 != nil {
+		c.http2.noteStarted()
+		return
 	}
+	c.phase = becomingIdle
+	c.readAhead.Store(false)
 }
 
 // SetReadDeadline replaces the HTTP server's idle timeout for the connections of a proxy.

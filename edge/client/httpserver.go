@@ -27,40 +27,28 @@ const (
 const (
 	// maxParsedHead exceeds http1.MaxHead, so that the handler can tell a long URL from large headers.
 	maxParsedHead = 64 << 10
-	// streamWindow is how much of a body an HTTP/2 client may send ahead. The connection's window is much larger, so that an upload
-	// whose server does not read holds up no other.
-	streamWindow = 1 << 20
-	maxStreams   = 250
 	// maxAPIBody caps the body size used to compute the read deadline of Deps.Handler, which enforces its own size limits.
 	maxAPIBody = 16 << 20
 )
 
 var problemVersion = &gateway.Problem{Status: http.StatusHTTPVersionNotSupported, Code: "bad_request", Message: "HTTP/2 needs TLS with ALPN."}
 
-// httpServer is net/http's server for one version of HTTP. It gets its connections after their TLS handshake.
-type httpServer struct {
-	http.Server
-	listener *handoffListener
-}
-
 // connKey is the context key of a request's *httpConn.
 type connKey struct{}
 
-func (s *Server) newHTTPServer(isHTTP2 bool) *httpServer {
+// newHTTPServer returns net/http's server for one version of HTTP. It gets its connections after their TLS handshake.
+func (s *Server) newHTTPServer(isHTTP2 bool) *http.Server {
 	var protocols http.Protocols
 	protocols.SetHTTP1(!isHTTP2)
 	protocols.SetUnencryptedHTTP2(isHTTP2) // an httpConn hides its TLS
-	return &httpServer{listener: newHandoffListener(), Server: http.Server{
-		Handler:   http.HandlerFunc(s.serveRequest),
-		Protocols: &protocols,
-		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 64 << 10,
-			MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: maxStreams * streamWindow,
-		},
-		ReadHeaderTimeout: handshakeTimeout,
-		IdleTimeout:       httpIdleTimeout,
-		MaxHeaderBytes:    maxParsedHead,
-		ErrorLog:          slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
+	return &http.Server{
+		Handler:                      http.HandlerFunc(s.serveRequest),
+		Protocols:                    &protocols,
+		DisableGeneralOptionsHandler: true, // it has no deadlines
+		ReadHeaderTimeout:            handshakeTimeout,
+		IdleTimeout:                  httpIdleTimeout,
+		MaxHeaderBytes:               maxParsedHead,
+		ErrorLog:                     slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, connKey{}, c)
 		},
@@ -68,18 +56,17 @@ func (s *Server) newHTTPServer(isHTTP2 bool) *httpServer {
 			if state == http.StateActive {
 				c.(*httpConn).activity.Store(connActive)
 			} else if state == http.StateIdle {
-				c.(*httpConn).becomeIdle(isHTTP2)
+				c.(*httpConn).becomeIdle()
 			}
 		},
-	}}
+	}
 }
-
-func (h *httpServer) run() { _ = h.Serve(h.listener) } // the listener fails only when the server closes it
 
 // serveRequest is the handler for both versions of HTTP.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if !s.beginHandler() {
-		panic(http.ErrAbortHandler)
+		writeProblem(w, r, problemNodeStops)
+		return
 	}
 	defer s.running.Done()
 	defer s.abortOnPanic()
@@ -92,6 +79,15 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Method == "PRI" { // net/http passes the preface of HTTP/2 on as a request
 		writeProblem(w, r, problemVersion)
+		return
+	}
+	if c.isMisdirected(r) {
+		writeProblem(w, r, problemMisdirected)
+		return
+	}
+	if r.Method == http.MethodOptions && r.RequestURI == "*" { // some load balancers check a server's health with it
+		limitAnswerTime(w)
+		w.Header().Set("Content-Length", "0")
 		return
 	}
 	if gateway.IsUpgrade(r) { // HTTP/2 has no such header
@@ -154,11 +150,16 @@ func (s *Server) serveAPI(c *httpConn, w http.ResponseWriter, r *http.Request) {
 	s.deps.Handler.ServeHTTP(w, r)
 }
 
-// writeProblem sends an error of the node. The deadlines free the handler and the connection of a client that does not cooperate.
-func writeProblem(w http.ResponseWriter, r *http.Request, p *gateway.Problem) {
+// limitAnswerTime frees the handler and the connection of a client that neither ends its request nor reads the node's own answer.
+func limitAnswerTime(w http.ResponseWriter) {
 	controller := http.NewResponseController(w)
 	_ = controller.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	_ = controller.SetWriteDeadline(time.Now().Add(httpIdleTimeout))
+}
+
+// writeProblem sends an error of the node.
+func writeProblem(w http.ResponseWriter, r *http.Request, p *gateway.Problem) {
+	limitAnswerTime(w)
 	body := p.Encode(w.Header(), r.Header.Get("Origin"))
 	w.WriteHeader(p.Status)
 	_, _ = w.Write(body)

@@ -248,11 +248,10 @@ func (r *request) allowPreflight(credentials bool) {
 // decideOnConnection makes this response the connection's last if the client should go to another node, or if the rest of the
 // body would precede the next request. In HTTP/2, net/http sends GOAWAY instead of the header.
 func (r *request) decideOnConnection(nodeLeaves bool) {
-	draining := r.srv.deps.Draining
 	isUnread := r.http.ProtoMajor == 1 && !r.body.done.Load()
 	// net/http hides a length beside chunks, and chunks in HTTP/1.0, by which a proxy could find another end of the body (RFC 9112 §6.1).
 	isAmbiguous := r.From.ViaProxy && (len(r.http.TransferEncoding) > 0 || !r.http.ProtoAtLeast(1, 1))
-	if nodeLeaves || draining != nil && draining() || isUnread || isAmbiguous {
+	if nodeLeaves || r.srv.isDraining() || isUnread || isAmbiguous {
 		r.w.Header().Set("Connection", "close")
 	}
 }

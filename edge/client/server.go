@@ -6,7 +6,9 @@ import (
 	"errors"
 	"math"
 	"net"
+	"net/http"
 	"net/netip"
+	"runtime"
 	"sync"
 	"time"
 
@@ -23,33 +25,35 @@ import (
 
 // Server accepts clients from listeners and adds them to rooms.
 type Server struct {
-	cfg          Config
-	deps         Deps
-	httpTLS      *tls.Config // nil if TLS is disabled
-	tcpTLS       *tls.Config
-	http1, http2 *httpServer
-	wheel        timingWheel
-	probes       probeQueue
-	acks         ackQueue
-	created      time.Time
-	perHost      ratelimit.AddrQuota
-	perApp       ratelimit.Places[wire.AppID]
-	unlisted     ratelimit.Places[struct{}] // sessions of all unlisted apps
-	halfOpen     ratelimit.HalfOpen[*handshake]
-	deflated     wsdeflate.Cache
-	sites        gateway.Sites
-	requests     openRequests
-	counters     metrics.Clients
+	cfg        Config
+	deps       Deps
+	httpTLS    *tls.Config // nil if TLS is disabled
+	tcpTLS     *tls.Config
+	http1      *http.Server
+	http1Conns *handoffListener
+	wheel      timingWheel
+	probes     probeQueue
+	acks       ackQueue
+	created    time.Time
+	perHost    ratelimit.AddrQuota
+	perApp     ratelimit.Places[wire.AppID]
+	unlisted   ratelimit.Places[struct{}] // sessions of all unlisted apps
+	halfOpen   ratelimit.HalfOpen[*handshake]
+	deflated   wsdeflate.Cache
+	sites      gateway.Sites
+	requests   openRequests
+	counters   metrics.Clients
 
 	proxyWarning *loglimit.Logger
 	sizeWarning  *loglimit.Logger
+	shedWarning  *loglimit.Logger
 
 	mu         sync.Mutex
 	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
 	openConns  int
 	stopping   bool
 
-	running sync.WaitGroup // counts the HTTP servers and their handlers, the probes, the late acknowledgements, handshake goroutines and open connections; it grows only before shutdown
+	running sync.WaitGroup // counts the HTTP server and the handlers, the probes, the late acknowledgements, handshake goroutines and open connections; it grows only before shutdown
 }
 
 // New validates cfg and d and returns a Server. It starts no goroutines.
@@ -68,6 +72,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix, ClusterHost: d.ClusterHost}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	s.sizeWarning = loglimit.New(s.deps.Log, 5*time.Second)
+	s.shedWarning = loglimit.New(s.deps.Log, loglimit.Interval)
 	if d.TLS != nil {
 		// Dynamic record sizing would split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()
@@ -75,7 +80,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 		s.httpTLS = s.tcpTLS.Clone()
 		s.httpTLS.NextProtos = []string{"h2", "http/1.1"}
 	}
-	s.http1, s.http2 = s.newHTTPServer(false), s.newHTTPServer(true)
+	s.http1, s.http1Conns = s.newHTTPServer(false), newHandoffListener()
 	s.requests.reports.Interval = time.Second
 	return s, nil
 }
@@ -83,27 +88,49 @@ func New(cfg Config, d Deps) (*Server, error) {
 // Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for their
 // goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
-	s.running.Go(s.http1.run)
-	s.running.Go(s.http2.run)
+	if s.httpTLS != nil && hasHTTP2Holes(runtime.Version()) {
+		s.deps.Log.Warn("this build's Go has security holes in its HTTP/2 server; build the node with Go 1.27.2 or later", "go", runtime.Version())
+	}
+	s.running.Go(func() { _ = s.http1.Serve(s.http1Conns) }) // the listener fails only when the server closes it
 	s.running.Go(func() { s.probes.run(ctx, s.deps.Load) })
 	s.running.Go(func() { s.acks.run(ctx) })
+	wasDraining := false
 	for sleep.For(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
 		s.requests.sweep()
+		isDraining := s.isDraining()
+		if isDraining && !wasDraining {
+			s.sendHTTP2Away()
+		}
+		wasDraining = isDraining
 	}
 	s.shutdown()
 	_ = s.http1.Close()
-	_ = s.http2.Close()
+	overdue := time.AfterFunc(min(s.cfg.Linger, maxGoAwayTime), s.closeHTTPConns)
+	defer overdue.Stop()
 	s.running.Wait()
 	return nil
 }
 
-// shutdown rejects new connections and closes the existing ones.
+// maxGoAwayTime is how long a stop waits for an HTTP/2 client to read its GOAWAY and to close its end.
+const maxGoAwayTime = 500 * time.Millisecond
+
+func (s *Server) closeHTTPConns() {
+	for _, c := range s.httpConns() {
+		_ = c.handshake.pc.Close()
+	}
+}
+
+// shutdown rejects new connections, and closes the existing ones or asks their clients to.
 func (s *Server) shutdown() {
 	s.mu.Lock()
 	s.stopping = true
 	for hs := range s.handshakes {
-		_ = hs.pc.Close()
+		if c := hs.http.Load(); c != nil && c.http2 != nil {
+			c.http2.goAway()
+		} else {
+			_ = hs.pc.Close()
+		}
 	}
 	s.mu.Unlock()
 	for _, c := range s.wheel.all() {
@@ -170,6 +197,7 @@ func (s *Server) addHalfOpen(hs *handshake) {
 	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
 		s.counters.Refused.Add("half_open", 1)
+		s.shedWarning.Warn("closed a connection, because too many have yet to finish their handshake", "limit", s.cfg.MaxHalfOpen)
 	}
 }
 

@@ -17,6 +17,9 @@ import (
 
 const roomPath = "/room/"
 
+// LongVersion is the response to a required version that no backend can have.
+var LongVersion = &Problem{Status: http.StatusBadRequest, Code: "bad_backend_version", Message: "The backendVersion must be at most 64 bytes."}
+
 // Sites finds the requests that are meant for rooms.
 type Sites struct {
 	// Route returns the route of an app's own host, or nil for the shared host. It may be nil.
@@ -78,6 +81,8 @@ type Call struct {
 	TokenInURL bool
 	// BackendVersion is the version that the room's backend must have, or empty.
 	BackendVersion string
+	// VersionInQuery means that BackendVersion may also be a parameter of the app's own. Its length is then unchecked.
+	VersionInQuery bool
 
 	request     *http.Request
 	sites       Sites
@@ -103,9 +108,10 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	case !site.ServerLogin():
 		c.takeToken()
 	}
-	c.BackendVersion = strings.Clone(c.requiredVersion())
-	if len(c.BackendVersion) > wire.MaxVersionText {
-		return c, &Problem{Status: http.StatusBadRequest, Code: "bad_backend_version", Message: "The backendVersion must be at most 64 bytes."}
+	version, inQuery := c.requiredVersion()
+	c.BackendVersion, c.VersionInQuery = strings.Clone(version), inQuery
+	if len(version) > wire.MaxVersionText && !inQuery {
+		return c, LongVersion
 	}
 	name, p := c.takeRoom()
 	c.Room = strings.Clone(name) // a session must not retain the whole URL
@@ -173,17 +179,17 @@ func (c *Call) takeToken() {
 }
 
 // requiredVersion takes the version from a header, or else from the query. With the server's own login, the query is the server's.
-func (c *Call) requiredVersion() string {
+func (c *Call) requiredVersion() (version string, inQuery bool) {
 	if header := c.request.Header.Get("Trunkline-Backend-Version"); header != "" {
 		decoded, err := url.PathUnescape(header) // a header cannot hold every text
 		if err != nil {
-			return header
+			return header, false
 		}
-		return decoded
+		return decoded, false
 	}
 	if c.ServerLogin() || !strings.Contains(c.query, "backendVersion=") {
-		return ""
+		return "", false
 	}
 	query, _ := url.ParseQuery(c.query) // the other parameters are the backend's concern
-	return query.Get("backendVersion")
+	return query.Get("backendVersion"), true
 }

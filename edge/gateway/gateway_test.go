@@ -219,7 +219,7 @@ func TestRequestRequiresAVersion(t *testing.T) {
 			t.Errorf("%s: got %q and status %d", start, c.BackendVersion, status)
 		}
 	}
-	if _, status := parse("GET /room/a?backendVersion=" + strings.Repeat("v", 65) + " HTTP/1.1\nHost: x"); status != http.StatusBadRequest {
+	if _, status := parse("GET /room/a HTTP/1.1\nHost: x\nTrunkline-Backend-Version: " + strings.Repeat("v", 65)); status != http.StatusBadRequest {
 		t.Errorf("a long version: got status %d", status)
 	}
 }

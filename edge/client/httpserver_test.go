@@ -1,0 +1,118 @@
+package client
+
+import (
+	"go/version"
+	"io"
+	"net/http"
+	"reflect"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/net/http2"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func TestHTTP2OfAnOldGoIsReplacedOrNamed(t *testing.T) {
+	for goVersion, want := range map[string]bool{
+		"go1.26.0": false, "go1.26.9": false, "go1.27rc1": true, "go1.27.1 X:boringcrypto": true, "go1.27.1-X:nodwarf5": true,
+		"go1.27.2": false, "go1.28.0": false, "devel go1.28-abc": false,
+	} {
+		if got := hasHTTP2Holes(goVersion); got != want {
+			t.Errorf("%s: got %v", goVersion, got)
+		}
+	}
+	w := newWebClient(t, 2, func(_ *Config, d *Deps, _ *fakeRouter) {
+		d.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, reflect.Indirect(reflect.ValueOf(w)).Type().PkgPath())
+		})
+	})
+	r := w.newRequest("GET", nil)
+	r.URL.Path = "/status"
+	server := w.text(w.start(r)(200))
+	if version.Lang(runtime.Version()) == "go1.26" && server != "golang.org/x/net/http2" {
+		t.Errorf("package %s serves HTTP/2", server)
+	}
+}
+
+// net/http would replace a window that it does not accept by a small one.
+func TestHTTP2ConnectionHasAWindowForAllItsStreams(t *testing.T) {
+	secure, _ := testnet.TLS()
+	framer := newFixture(t, withTLS(secure)).openIdle()
+	for {
+		frame, err := framer.ReadFrame()
+		testenv.Check(t, err)
+		if update, ok := frame.(*http2.WindowUpdateFrame); ok {
+			if window := 65535 + update.Increment; window != maxStreams*streamWindow {
+				t.Errorf("the window is %d", window)
+			}
+			return
+		}
+	}
+}
+
+func TestOptionsForTheServerHasADeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t)
+		w.sendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n").expect(200, "")
+		start := time.Now()
+		_, err := io.ReadAll(w.sendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n").br)
+		if took := time.Since(start); err != nil || took > handshakeTimeout+maxDiscardTime+w.srv.cfg.Stall {
+			t.Errorf("without its body, the request ended with %v after %v", err, took)
+		}
+	})
+}
+
+func TestBrowsersRequestForAnotherSiteIsMisdirected(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, w *webClient) {
+		w.transport.TLSClientConfig.ServerName, w.transport.TLSClientConfig.InsecureSkipVerify = "play.game.test", true
+		for _, test := range []struct {
+			host, header string
+			misdirected  bool
+		}{
+			{"api.game.test", "Accept", true},
+			{"Play.game.test:443", "Accept", false},
+			{"own.example", "Accept", false},
+			{"api.game.test", "X-Forwarded-For", false},
+			{"api.game.test", "Forwarded", false},
+		} {
+			for _, path := range []string{"/status", "/room/abc"} {
+				r := w.newRequest("GET", nil)
+				r.Host, r.URL.Path = test.host, path
+				r.Header.Set(test.header, "x")
+				want := http.StatusOK
+				if test.misdirected && w.version == 2 {
+					want = http.StatusMisdirectedRequest
+				}
+				w.text(w.start(r)(want))
+			}
+		}
+	}, withEcho, func(_ *Config, d *Deps, _ *fakeRouter) {
+		d.MayBeOtherSite = func(host string) bool { return strings.Contains(host, ".game.test") }
+	})
+}
+
+func TestVersionInAQueryIsLeftToTheRouter(t *testing.T) {
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
+		d.UsesVersions = func(app wire.AppID, _ wire.RoomID) bool { return app == otherApp }
+	})
+	long := strings.Repeat("v", wire.MaxVersionText+1)
+	for _, upgrade := range []string{"", upgradeHeaders} {
+		for _, test := range []struct {
+			query, header, want string
+			inQuery             bool
+		}{{"1.4", "", "1.4", true}, {long, "", "", true}, {"1.4", "Trunkline-Backend-Version: 2\r\n", "2", false}} {
+			w.sendRaw("GET /room/abc?backendVersion=" + test.query + " HTTP/1.1\r\n" + bearer + test.header + upgrade + "\r\n")
+			got := w.awaitSession().r
+			if got.BackendVersion != test.want || got.VersionInQuery != test.inQuery || !strings.Contains(string(got.Request), "?backendVersion="+test.query) {
+				t.Errorf("%+v: got %q, %v and the head %q", test, got.BackendVersion, got.VersionInQuery, got.Request)
+			}
+		}
+		w.sendRaw("GET /room/abc?token=other.bob.x&backendVersion="+long+" HTTP/1.1\r\nHost: x\r\n"+upgrade+"\r\n").expect(400, "bad_backend_version")
+	}
+}
