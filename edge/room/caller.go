@@ -39,9 +39,9 @@ type caller struct {
 	// Info describes the caller to the backend.
 	Info tunnel.Session
 
-	room           *Room
-	output         Output
-	backendVersion string // version that the client requires, or empty
+	room    *Room
+	output  Output
+	version versionWish
 
 	channel     Channel         // nil until the caller is admitted
 	closeReason *client.Refusal // why the caller has ended, or nil
@@ -94,7 +94,7 @@ func (g *Registry) describe(c *caller, q *client.JoinRequest) {
 	if q.Transport == wire.AgentTransport {
 		body.Version = []byte(wire.AgentControlVersion)
 	}
-	c.backendVersion = q.BackendVersion
+	c.version.text, c.version.inQuery = q.BackendVersion, q.VersionInQuery
 	c.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed, Kind: tunnel.KindOf(&body),
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
@@ -237,9 +237,7 @@ func (c *caller) checkBackend(row Row) *client.Refusal {
 func (c *caller) openChannel(e Endpoint, next uint64, previous Channel) {
 	c.Info.Epoch, c.Info.Next = c.room.row.Epoch, next
 	c.channel = c.room.route.Open(e, previous)
-	if c.backendVersion != "" {
-		c.room.recordRequiredVersion()
-	}
+	c.settleVersion()
 	chans.Wake(c.wake)
 }
 

@@ -178,6 +178,7 @@ func (g *Registry) Sweep() {
 	g.Crashes.Sweep(time.Now())
 	g.agentModes.Sweep()
 	g.Versions.sweep()
+	g.env.VersionUse.Sweep()
 }
 
 // Subscribe registers s for changes to the app's backends.

@@ -19,12 +19,13 @@ const ReasonOtherStore = "No backend has the room's store; correct the backends'
 
 // checkVersion returns a refusal if the client requires another version than the backend in row has.
 func (c *caller) checkVersion(row Row) *client.Refusal {
-	if c.backendVersion == "" || c.backendVersion == row.Version {
+	required := c.requiredVersion()
+	if required == "" || required == row.Version {
 		return nil
 	}
-	reason := fmt.Sprintf("The room's backend has version %q, not %q; update the client or join another room", row.Version, c.backendVersion)
+	reason := fmt.Sprintf("The room's backend has version %q, not %q; update the client or join another room", row.Version, required)
 	if row.Version == "" {
-		reason = fmt.Sprintf("The room's backend has no version; restart the backend with version %q", c.backendVersion)
+		reason = fmt.Sprintf("The room's backend has no version; restart the backend with version %q", required)
 	}
 	return &client.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
 }
@@ -35,23 +36,24 @@ func (c *caller) noBackendRefusal() *client.Refusal {
 		return refusalNoLease
 	}
 	refusal, r := Refusal(wire.CodeNoBackend), c.room
+	required := c.requiredVersion()
 	switch kept := r.registry.Versions.Kept(r.Key); {
 	case r.env.Table.AwaitsStore(r.App, r.ID):
 		refusal.Reason = ReasonOtherStore
-	case kept.Version != "" && kept.Version != c.backendVersion && (kept.ForPlayers || c.backendVersion == ""):
+	case kept.Version != "" && kept.Version != required && (kept.ForPlayers || required == ""):
 		refusal.Reason = kept.Reason()
-	case c.backendVersion != "":
-		refusal.Reason = fmt.Sprintf("No backend with version %q is reachable; start such a backend or update the client", c.backendVersion)
+	case required != "":
+		refusal.Reason = fmt.Sprintf("No backend with version %q is reachable; start such a backend or update the client", required)
 	}
 	return refusal
 }
 
 // versionToPlace returns the version that the room's next backend must have, or "" for any version.
 func (r *Room) versionToPlace() string {
-	requiresVersion := func(c *caller) bool { return c.backendVersion != "" }
+	requiresVersion := func(c *caller) bool { return c.requiredVersion() != "" }
 	for _, s := range r.sessions {
 		if requiresVersion(&s.caller) {
-			return s.backendVersion
+			return s.requiredVersion()
 		}
 	}
 	var newcomers []*caller
@@ -72,14 +74,14 @@ func (r *Room) versionToPlace() string {
 		switch {
 		case !requiresVersion(s):
 			othersWait = true
-		case r.env.Table.HasVersion(r.App, s.backendVersion):
-			return s.backendVersion
+		case r.env.Table.HasVersion(r.App, s.requiredVersion()):
+			return s.requiredVersion()
 		}
 	}
 	if othersWait {
 		return kept.Version
 	}
-	return newcomers[0].backendVersion
+	return newcomers[0].requiredVersion()
 }
 
 // recordRequiredVersion sets Row.VersionRequired in the background, so that other nodes keep the room's version in a failover.
