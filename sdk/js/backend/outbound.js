@@ -4,6 +4,7 @@
 import http from "node:http";
 import net from "node:net";
 import { unescape } from "node:querystring";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import tls from "node:tls";
 /** @import { Duplex } from "node:stream" */
 
@@ -45,8 +46,13 @@ function whenReady(socket, event, signal) {
 }
 
 /** Adds TLS to a connection. @param {net.Socket} socket @param {string} host @param {tls.ConnectionOptions} options @param {AbortSignal} signal */
-export function secure(socket, host, options, signal) {
-  return whenReady(tls.connect({ servername: net.isIP(host) ? undefined : host, ...options, host, socket }), "secureConnect", signal);
+export async function secure(socket, host, options, signal) {
+  const secured = tls.connect({ servername: net.isIP(host) ? undefined : host, ...options, host, socket });
+  await whenReady(secured, "secureConnect", signal);
+  // This still runs inside Node's callback for the handshake. A caller that destroyed the connection there would cause a SIGSEGV.
+  await nextTurn();
+  if (secured.destroyed) throw secured.errored ?? new Error("the node closed the connection");
+  return secured;
 }
 
 /**
