@@ -18,7 +18,10 @@ type Dir string
 const tempPrefix = "tmp-"
 
 // Create implements [Bucket]. It links a complete temporary file to the name, which fails if the name exists.
-func (d Dir) Create(_ context.Context, folder, name string, data []byte) error {
+func (d Dir) Create(ctx context.Context, folder, name string, data []byte) error {
+	if err := refuseHiddenLocation(ctx, d, string(d), folder, name); err != nil {
+		return err
+	}
 	// The root is never created, so that a missing mount causes an error.
 	dir := filepath.Join(string(d), folder)
 	if err := os.Mkdir(dir, 0o770); err != nil && !errors.Is(err, fs.ErrExist) {

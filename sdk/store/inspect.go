@@ -43,10 +43,19 @@ var (
 
 const maxReadAttempts = 64
 
+// inspectionKey marks the context of a tool's reads. No backend acts on them, so a replica may answer.
+type inspectionKey struct{}
+
+func forInspection(ctx context.Context) context.Context {
+	return context.WithValue(ctx, inspectionKey{}, true)
+}
+
+func isInspection(ctx context.Context) bool { return ctx.Value(inspectionKey{}) != nil }
+
 // ListRooms returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket must be
 // a [FolderLister].
 func ListRooms(ctx context.Context, bucket Bucket) ([]wire.RoomID, error) {
-	ids, err := listRooms(ctx, bucket)
+	ids, err := listRooms(forInspection(ctx), bucket)
 	if err != nil {
 		return nil, fmt.Errorf("list the store %s: %w", describe(bucket), err)
 	}
@@ -91,6 +100,7 @@ func parseID(text string) (id wire.RoomID, ok bool) {
 // An ID works with any bucket. For a name, ReadRoom searches all rooms of a [FolderLister], so in a large store pass the ID from
 // [wire.RoomOf].
 func ReadRoom(ctx context.Context, bucket Bucket, nameOrID string) (room Room, err error) {
+	ctx = forInspection(ctx)
 	id, isID := parseID(nameOrID)
 	if !isID {
 		id, err = findByName(ctx, bucket, nameOrID)

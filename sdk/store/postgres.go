@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,7 +17,8 @@ import (
 // Postgres is a [Bucket] in a table of PostgreSQL, which sdk/js/backend/postgres.js shares. The program brings the driver, such
 // as github.com/jackc/pgx/v5/stdlib.
 //
-// If their context has no deadline, the methods give up after 10 seconds.
+// If their context has no deadline, the methods give up after 10 seconds. They close a connection to a server that is read-only, such
+// as a former primary, and try another one. Only [ListRooms] and [ReadRoom] accept the answers of such a server.
 type Postgres struct {
 	// DB connects to the primary server. Unless SetMaxOpenConns has given it a limit, its buckets run 10 statements at a time.
 	DB *sql.DB
@@ -38,7 +40,6 @@ const (
 const (
 	createTableSQL = `CREATE TABLE IF NOT EXISTS {table} (prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`
 	inspectSQL     = `SELECT CASE
-		WHEN pg_is_in_recovery() THEN 'standby'
 		WHEN current_setting('synchronous_commit') = 'off' THEN 'asynchronous'
 		WHEN to_regclass('{table}') IS NULL THEN 'missing'
 		WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('{table}')) <> 'p' THEN 'unlogged'
@@ -53,7 +54,12 @@ const (
 		INSERT INTO {table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
 		DELETE FROM {table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
 		END $$`
+	// onPrimarySQL follows a SELECT. It adds no row and needs no privilege, but fails in a read-only transaction, and so on any standby.
+	// It is part of the statement, because behind PgBouncer a separate one could reach another server.
+	onPrimarySQL = ` UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'`
 )
+
+var errReadOnly = errors.New("the server is a standby or read-only, so its data may be stale; connect to the primary")
 
 var tablePattern = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$`)
 
@@ -70,8 +76,6 @@ func (p Postgres) Prepare(ctx context.Context) error {
 		state, err = p.inspect(ctx)
 	}
 	switch state {
-	case "standby":
-		return errors.New("the server is a standby, whose reads may be stale; connect to the primary")
 	case "asynchronous":
 		return errors.New("synchronous_commit is off, so a crash would lose commits; run ALTER ROLE ... SET synchronous_commit = on for this backend's role")
 	case "missing":
@@ -84,8 +88,10 @@ func (p Postgres) Prepare(ctx context.Context) error {
 }
 
 func (p Postgres) inspect(ctx context.Context) (state string, err error) {
-	rows, err := p.query(ctx, inspectSQL)
-	if len(rows) == 0 {
+	rows, err := p.query(ctx, inspectSQL+onPrimarySQL)
+	if errors.Is(err, errReadOnly) {
+		return "", err
+	} else if len(rows) == 0 {
 		return "", fmt.Errorf("query the database: %w; make sure that it runs, and check the address and the credentials", err)
 	}
 	return string(rows[0]), nil
@@ -93,6 +99,9 @@ func (p Postgres) inspect(ctx context.Context) (state string, err error) {
 
 // Create implements [Bucket].
 func (p Postgres) Create(ctx context.Context, folder, name string, data []byte) error {
+	if err := refuseHiddenLocation(ctx, p, p.Prefix, folder, name); err != nil {
+		return err
+	}
 	if data == nil { // drivers send nil as NULL
 		data = []byte{}
 	}
@@ -107,7 +116,7 @@ func (p Postgres) Create(ctx context.Context, folder, name string, data []byte) 
 
 // Read implements [Bucket].
 func (p Postgres) Read(ctx context.Context, folder, name string) ([]byte, error) {
-	rows, err := p.query(ctx, readSQL, p.Prefix, folder, name)
+	rows, err := p.query(ctx, reading(ctx, readSQL), p.Prefix, folder, name)
 	if len(rows) == 0 {
 		return nil, cmp.Or(err, fs.ErrNotExist)
 	}
@@ -116,12 +125,20 @@ func (p Postgres) Read(ctx context.Context, folder, name string) ([]byte, error)
 
 // List implements [Bucket].
 func (p Postgres) List(ctx context.Context, folder string) (names []string, err error) {
-	return p.queryNames(ctx, listSQL, p.Prefix, folder)
+	return p.queryNames(ctx, reading(ctx, listSQL), p.Prefix, folder)
 }
 
 // Folders implements [FolderLister].
 func (p Postgres) Folders(ctx context.Context) ([]string, error) {
-	return p.queryNames(ctx, foldersSQL, p.Prefix)
+	return p.queryNames(ctx, reading(ctx, foldersSQL), p.Prefix)
+}
+
+// reading keeps a SELECT off a standby, because a backend that acted on a stale answer could rewind a room.
+func reading(ctx context.Context, statement string) string {
+	if isInspection(ctx) {
+		return statement
+	}
+	return statement + onPrimarySQL
 }
 
 func (p Postgres) queryNames(ctx context.Context, statement string, args ...any) (names []string, err error) {
@@ -172,10 +189,15 @@ func (p Postgres) query(ctx context.Context, statement string, args ...any) ([][
 			return nil, fmt.Errorf("wait for a connection: %w", ctx.Err())
 		}
 	}
-	for failures := 0; ; failures++ {
-		rows, err := queryColumn(ctx, p.DB, p.expand(statement), args)
+	maxDiscarded := p.DB.Stats().Idle + 1 // after a switchover, all of the pool's connections may be useless
+	for failures, discarded := 0, 0; ; {
+		rows, err := queryOnce(ctx, p.DB, p.expand(statement), args)
 		switch code := sqlState(err); {
 		case code == "40001" && failures < maxSerializationFailures: // the transaction was rolled back
+			failures++
+			continue
+		case (errors.Is(err, errReadOnly) || errors.Is(err, driver.ErrBadConn)) && discarded < maxDiscarded: // it had no effect
+			discarded++
 			continue
 		case code == "42P05" || code == "26000": // a prepared statement exists already, or is missing
 			return nil, fmt.Errorf("%w; behind PgBouncer, add default_query_exec_mode=exec to the URL of pgx", err)
@@ -193,8 +215,23 @@ func runningStatements(db *sql.DB) chan struct{} {
 	return semaphore.(chan struct{})
 }
 
-func queryColumn(ctx context.Context, db *sql.DB, statement string, args []any) (column [][]byte, err error) {
-	rows, err := db.QueryContext(ctx, statement, args...)
+// queryOnce discards its connection if the server is read-only. The pool would keep it, although a new one may reach the new primary.
+func queryOnce(ctx context.Context, db *sql.DB, statement string, args []any) ([][]byte, error) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	column, err := queryColumn(ctx, conn, statement, args)
+	if code := sqlState(err); code == "25006" || code == "25001" { // from a write, and from onPrimarySQL
+		_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // this error makes database/sql close the connection
+		return nil, fmt.Errorf("%w: %w", errReadOnly, err)
+	}
+	return column, err
+}
+
+func queryColumn(ctx context.Context, conn *sql.Conn, statement string, args []any) (column [][]byte, err error) {
+	rows, err := conn.QueryContext(ctx, statement, args...)
 	if err != nil {
 		return nil, err
 	}

@@ -41,6 +41,9 @@ type S3 struct {
 
 // Create implements [Bucket].
 func (s S3) Create(ctx context.Context, folder, name string, data []byte) error {
+	if err := refuseHiddenLocation(ctx, s, s.Prefix, folder, name); err != nil {
+		return err
+	}
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
 	put := s3Request{bucket: s, method: http.MethodPut, key: s.key(folder, name), body: data}

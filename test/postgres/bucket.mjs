@@ -1,5 +1,6 @@
 // Runs one action on a bucket: "rules" runs the exported tests, "check" is the check at a backend's start, and "inspect" expects the
-// room "Lobby" with the content "hi".
+// room "Lobby" with the content "hi". "read" lists a folder as a backend does, and "switchover" is the twin of switchOver in
+// switchover_test.go.
 
 import assert from "node:assert/strict";
 import pg from "pg";
@@ -10,9 +11,36 @@ import { testBucket } from "../../sdk/js/backend/testing.js";
 const [action, prefix, table] = process.argv.slice(2);
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 30_000, query_timeout: 30_000 });
 const newBucket = () => postgresBucket(pool, { prefix, table: table || undefined });
+const STALE_POOL = 5;
+
+/** Replaces the pool's connections with read-only ones, each of which has run the statements of `setup`. */
+async function demotePool(setup = "") {
+  while (pool.idleCount) (await pool.connect()).release(true);
+  const clients = await Promise.all(Array.from({ length: STALE_POOL }, () => pool.connect()));
+  for (const client of clients) await client.query(`${setup}SET default_transaction_read_only = on`);
+  for (const client of clients) client.release();
+}
+
+async function switchOver(bucket) {
+  const staleData = "CREATE TEMP TABLE trunkline_files (LIKE public.trunkline_files);";
+  await bucket.create("room-1", "a", Buffer.from("new"));
+  await demotePool(staleData);
+  assert.equal(String(await bucket.read("room-1", "a")), "new");
+  await demotePool(staleData);
+  assert.deepEqual(await bucket.list("room-1"), ["a"]);
+  await demotePool(staleData);
+  assert.deepEqual(await bucket.folders(), ["room-1"]);
+  await demotePool();
+  assert.equal(await bucket.create("room-1", "b", Buffer.of()), true);
+  await demotePool();
+  await bucket.delete("room-1", "b");
+}
+
 try {
   if (action === "rules") await testBucket(newBucket(), newBucket());
   else if (action === "inspect") assert.equal(String((await readRoom(newBucket(), "Lobby"))?.content), "hi");
+  else if (action === "switchover") await switchOver(newBucket());
+  else if (action === "read") await newBucket().list("room-1");
   else await checkStore(newBucket());
 } catch (error) {
   console.error(error.message);

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -65,10 +63,15 @@ func TestStartCheck(t *testing.T) {
 	forBothSDKs(t, "accepts a table of another owner", func(t *testing.T, run driver) {
 		harness.Check(t, run(t.Context(), "check", location{url: guest, table: "granted"}))
 	})
+	refuses("a new store whose prefix ends with CR", location{server.URL, "chess\r", "granted"}, "the invisible character U+000D")
+	forBothSDKs(t, "accepts such a store if it exists", func(t *testing.T, run driver) {
+		at := location{server.URL, t.Name() + "\r", "granted"}
+		harness.Check(t, store.Postgres{DB: openDB(t, at.url), Prefix: at.prefix, Table: at.table}.Create(t.Context(), "room-1", "a", nil))
+		harness.Check(t, run(t.Context(), "check", at))
+	})
 	forBothSDKs(t, "loses the race for the table", func(t *testing.T, run driver) { raceForTable(t, server, run) })
 
-	harness.Check(t, os.WriteFile(filepath.Join(server.DataDir, "standby.signal"), nil, 0o644))
-	harness.Check(t, server.Restart(harness.Context(t)))
+	becomeStandby(t, server)
 	refuses("a standby", location{url: server.URL, table: "granted"}, "connect to the primary")
 }
 

@@ -90,6 +90,13 @@ func runInGo(ctx context.Context, action string, at location) error {
 	if action == "rules" {
 		return buckettest.TestBucket(ctx, bucket, bucket)
 	}
+	if action == "switchover" {
+		return switchOver(ctx, bucket)
+	}
+	if action == "read" {
+		_, err := bucket.List(ctx, "room-1")
+		return err
+	}
 	if action == "inspect" {
 		room, err := store.ReadRoom(ctx, bucket, "Lobby")
 		if err == nil && string(room.Content) != "hi" {

@@ -5,6 +5,7 @@ import * as fs from "node:fs";
 import { link, mkdir, readdir, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { refuseHiddenLocation } from "./location.js";
 import { MAX_RECORD } from "./record.js";
 import { ID_NAME, TEMP_PREFIX, recordName } from "./store.js";
 /** @import { Bucket } from "./store.js" */
@@ -54,7 +55,7 @@ async function readLimited(path) {
  * @param {string} root @returns {Bucket}
  */
 export function directoryBucket(root) {
-  return {
+  return refuseHiddenLocation(root, {
     location: root,
     async create(folder, name, data) {
       const dir = join(root, folder), temp = join(dir, TEMP_PREFIX + randomUUID());
@@ -77,5 +78,5 @@ export function directoryBucket(root) {
     list: async (folder) => await readdir(join(root, folder)).catch(ignore("ENOENT")) ?? stat(root).then(() => []),
     folders: async () => (await readdir(root, { withFileTypes: true })).filter((entry) => !entry.isFile()).map((entry) => entry.name),
     delete: (folder, name) => unlink(join(root, folder, name)).catch(ignore("ENOENT")),
-  };
+  });
 }

@@ -1,6 +1,7 @@
 // The bucket in a table of PostgreSQL. sdk/store/postgres.go has the same table and statements.
 
 import { checkText, warnOnce, warnUnknownKeys } from "./checks.js";
+import { refuseHiddenLocation } from "./location.js";
 import { SetupError } from "./store.js";
 /** @import { Bucket, ReadOnlyBucket } from "./store.js" */
 
@@ -20,13 +21,19 @@ const TABLE_PATTERN = /^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$/;
 /** The limit of the repeats of a statement under the isolation levels above READ COMMITTED. */
 const MAX_SERIALIZATION_FAILURES = 100;
 const PREPARE_TIMEOUT_MS = 10_000;
+/**
+ * Follows a SELECT, because a backend that acted on a stale answer could rewind a room. It adds no row and needs no privilege, but fails
+ * in a read-only transaction, and so on any standby. Behind PgBouncer, a separate statement could reach another server.
+ */
+const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
+/** The codes with which a read-only server refuses a write, and ON_PRIMARY. */
+const READ_ONLY_CODES = ["25006", "25001"];
 
 /** @param {string} table the quoted name */
 const statements = (table) => ({
   createTable: `CREATE TABLE IF NOT EXISTS ${table} (prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`,
   setLogged: `ALTER TABLE ${table} SET LOGGED`,
   inspect: `SELECT CASE
-    WHEN pg_is_in_recovery() THEN 'standby'
     WHEN current_setting('synchronous_commit') = 'off' THEN 'asynchronous'
     WHEN to_regclass('${table}') IS NULL THEN 'missing'
     WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('${table}')) <> 'p' THEN 'unlogged'
@@ -62,7 +69,7 @@ export function postgresBucket(pool, options = {}) {
     await prepared;
     return query(pool, text, [prefix, ...values]);
   }
-  return {
+  return refuseHiddenLocation(prefix, {
     location: `${table}/${prefix}`,
     async create(folder, name, data) {
       const created = await run(sql.create, folder, name, data);
@@ -72,9 +79,9 @@ export function postgresBucket(pool, options = {}) {
       return false;
     },
     delete: async (folder, name) => void await run(sql.delete, folder, name),
-    ...readingMethods(sql, run),
+    ...readingMethods(sql, (text, ...values) => run(text + ON_PRIMARY, ...values)),
     readOnly: readingMethods(sql, (text, ...values) => query(pool, text, [prefix, ...values])), // `run` would create the table
-  };
+  });
 }
 
 /** @param {ReturnType<typeof statements>} sql @param {(text: string, ...values: unknown[]) => Promise<any[]>} run @returns {ReadOnlyBucket} */
@@ -113,14 +120,19 @@ function guardPool(pool) {
 
 /** Runs a statement, and returns its rows. @param {PostgresPool} pool @param {string} text @param {unknown[]} [values] */
 async function query(pool, text, values = []) {
-  for (let failures = 0; ; failures++) {
+  // A Pool of pg closes a connection whose statement has failed. After a switchover, all of its connections may be useless.
+  const maxDiscarded = (Object(pool).idleCount ?? 0) + 1;
+  for (let failures = 0, discarded = 0; ;) {
     try {
       const { rows } = await pool.query(text, values);
       if (!Array.isArray(rows)) throw new SetupError("the pool's query returned no rows; make it resolve to { rows }, as pg does");
       return rows;
-    } catch (error) {
-      const rolledBack = Object(error).code === "40001";
-      if (!rolledBack || failures === MAX_SERIALIZATION_FAILURES) throw error;
+    } catch (cause) {
+      const { code } = Object(cause), rolledBack = code === "40001";
+      if (rolledBack && failures < MAX_SERIALIZATION_FAILURES) failures++;
+      else if (!READ_ONLY_CODES.includes(code)) throw cause;
+      else if (discarded < maxDiscarded) discarded++;
+      else throw new SetupError("the server is a standby or read-only, so its data may be stale; connect to the primary", { cause });
     }
   }
 }
@@ -130,7 +142,7 @@ const reason = (error) => error?.message || error?.code || error;
 
 /** @param {PostgresPool} pool @param {ReturnType<typeof statements>} sql */
 async function prepare(pool, sql) {
-  const inspect = () => query(pool, sql.inspect).then(([row]) => row.state, (cause) => {
+  const inspect = () => query(pool, sql.inspect + ON_PRIMARY).then(([row]) => row.state, (cause) => {
     if (cause instanceof SetupError) throw cause;
     throw new SetupError(`query the database: ${reason(cause)}; make sure that it runs, and check the address and the credentials`, { cause });
   });
@@ -142,7 +154,6 @@ async function prepare(pool, sql) {
   }
   /** @type {Record<string, string>} */
   const refusals = {
-    standby: "the server is a standby, whose reads may be stale; connect to the primary",
     asynchronous: "synchronous_commit is off, so a crash would lose commits; run ALTER ROLE ... SET synchronous_commit = on for this backend's role",
     missing: `create the table: ${createError}; let its owner run ${sql.createTable}, and grant SELECT, INSERT and DELETE on it`,
     unlogged: `the table is unlogged, so a crash would empty it; run ${sql.setLogged}`,

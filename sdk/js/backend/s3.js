@@ -2,6 +2,7 @@
 
 import { posix } from "node:path";
 import { warnUnknownKeys } from "./checks.js";
+import { refuseHiddenLocation } from "./location.js";
 import { CredentialsSource } from "./s3-credentials.js";
 import { S3Request, withDeadline } from "./s3-request.js";
 import { ID_FOLDER, ID_NAME } from "./store.js";
@@ -72,7 +73,7 @@ export function s3Bucket(options) {
       return get.hasVersion;
     }),
   };
-  return bucket;
+  return refuseHiddenLocation(options.prefix ?? "", bucket);
 }
 
 /** @typedef {{ isVersioned?: () => Promise<boolean> }} Versioning */
