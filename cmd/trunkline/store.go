@@ -7,14 +7,9 @@ import (
 	"io"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// parallelReads is the number of rooms that a list reads at a time.
-const parallelReads = 16
 
 type storeCommand struct {
 	List storeListCommand `cmd:"" help:"List the saved rooms, with the start of their content."`
@@ -45,8 +40,14 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 		ids = ids[:c.Limit]
 		list.Next = ids[c.Limit-1].String()
 	}
-	list.Rooms = c.readRooms(ctx, bucket, ids)
-	if err := c.print(w, list, func(t io.Writer) { list.write(t) }); err != nil {
+	rooms := c.readRooms(ctx, bucket, ids)
+	if c.JSON {
+		list.Rooms, err = streamRoomsAsJSON(w.stdout, rooms, list.Next)
+	} else {
+		list.Rooms = slices.Collect(rooms) // the columns' widths depend on all rooms, of which only the previews are kept
+		err = c.print(w, list, list.write)
+	}
+	if err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(list.Rooms, func(room storedRoom) bool { return room.Error != "" }); i >= 0 {
@@ -65,31 +66,6 @@ func (c *storeListCommand) listFromCursor(ctx context.Context, bucket listableBu
 		return nil, adviseOnLocation(ctx, bucket, err)
 	}
 	return slices.DeleteFunc(ids, func(id wire.RoomID) bool { return c.After != "" && id <= after }), nil
-}
-
-// readRooms also describes a room that it cannot read, so that one damaged room does not hide the others.
-func (c *storeListCommand) readRooms(ctx context.Context, bucket store.Bucket, ids []wire.RoomID) []storedRoom {
-	rooms := make([]storedRoom, len(ids))
-	var reads errgroup.Group
-	reads.SetLimit(parallelReads)
-	for i, id := range ids {
-		reads.Go(func() error {
-			room, err := store.ReadRoom(ctx, bucket, id.String())
-			switch {
-			case errors.Is(err, store.ErrNoRoom): // the folder's first record is still being written
-				rooms[i] = describeStoredRoom(store.Room{ID: id})
-			case err != nil:
-				rooms[i] = storedRoom{Room: id.String(), Status: "unreadable", Error: err.Error()}
-			case c.JSON:
-				rooms[i] = describeStoredRoom(room).withContent(room.Content)
-			default:
-				rooms[i] = describeStoredRoom(room)
-			}
-			return nil
-		})
-	}
-	_ = reads.Wait()
-	return rooms
 }
 
 type storeShowCommand struct {
