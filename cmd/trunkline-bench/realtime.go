@@ -33,22 +33,24 @@ var realtimeLabels = map[string]string{
 
 // realtimeCommand plays the same action game with each backend SDK and each store.
 //
-// Every measurement has a new node and new backends. So no kill follows another one, which would start the search for a room that
-// crashes its backend.
+// Every measurement has a new node and new backends. So only in the row recovery does a kill follow another one, which starts the
+// search for a room that crashes its backend.
 type realtimeCommand struct {
-	Binary    string          `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
-	Script    string          `type:"path" default:"sdk/js/bench/realtime.js" placeholder:"FILE" help:"JavaScript backend. Default: ${default}."`
-	SDK       []string        `default:"go,js" enum:"go,js" help:"Backend SDKs to measure: ${enum}."`
-	Store     []string        `default:"none,directory,postgres,slow" enum:"none,directory,postgres,slow" help:"Stores to measure: ${enum}. The slow one is in memory, and takes 50 ms per call."`
-	Only      []string        `default:"30hz,60hz,rooms,stall,kill,calls" enum:"30hz,60hz,rooms,stall,kill,calls" help:"Rows to measure: ${enum}. The row kill omits the slow store, and calls uses only that one."`
-	Rounds    positiveInt     `default:"1" help:"Number of rounds."`
-	Duration  time.Duration   `default:"4s" help:"Duration of each measurement without a fault. The row calls rounds it up to whole intervals of --save-every."`
-	Warmup    time.Duration   `default:"500ms" help:"Duration of the warmup before each measurement."`
-	Rooms     positiveInt     `default:"100" help:"Number of rooms in the row rooms."`
-	Stall     time.Duration   `default:"3s" help:"Time for which the store stalls in the row stall."`
-	Kills     positiveInt     `default:"5" help:"Number of kills per round for each figure of the row kill."`
-	SaveEvery []time.Duration `default:"0s,1s,10s" help:"Values of the option saveEvery in the row calls. 0s leaves it unset."`
-	JSON      bool            `help:"Whether to print JSON instead of text."`
+	Binary      string          `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
+	Script      string          `type:"path" default:"sdk/js/bench/realtime.js" placeholder:"FILE" help:"JavaScript backend. Default: ${default}."`
+	SDK         []string        `default:"go,js" enum:"go,js" help:"Backend SDKs to measure: ${enum}."`
+	Store       []string        `default:"none,directory,postgres,slow" enum:"none,directory,postgres,slow" help:"Stores to measure: ${enum}. The slow one is in memory, and takes 50 ms per call."`
+	Only        []string        `default:"30hz,60hz,rooms,stall,kill,recovery,calls" enum:"30hz,60hz,rooms,stall,kill,recovery,calls" help:"Rows to measure: ${enum}. The row kill omits the slow store, calls uses only that one, and recovery only the directory."`
+	Rounds      positiveInt     `default:"1" help:"Number of rounds."`
+	Duration    time.Duration   `default:"4s" help:"Duration of each measurement without a fault. The row calls rounds it up to whole intervals of --save-every."`
+	Warmup      time.Duration   `default:"500ms" help:"Duration of the warmup before each measurement."`
+	Rooms       positiveInt     `default:"100" help:"Number of rooms in the row rooms."`
+	Stall       time.Duration   `default:"3s" help:"Time for which the store stalls in the row stall."`
+	Kills       positiveInt     `default:"5" help:"Number of kills per round for each figure of the row kill."`
+	KilledRooms positiveInt     `default:"20" help:"Number of rooms in the row recovery."`
+	Watch       time.Duration   `default:"20s" help:"Time for which the row recovery watches the rooms after its target, at least 1s."`
+	SaveEvery   []time.Duration `default:"0s,1s,10s" help:"Values of the option saveEvery in the row calls. 0s leaves it unset."`
+	JSON        bool            `help:"Whether to print JSON instead of text."`
 }
 
 // realtimeRun holds what the measurements of one command share.
@@ -109,7 +111,7 @@ func (r *realtimeRun) rows() (rows []*row) {
 
 func (r *realtimeRun) storesOf(row string) []string {
 	return slices.DeleteFunc(slices.Clone(r.Store), func(store string) bool {
-		return row == "kill" && store == slowStore || row == "calls" && store != slowStore
+		return row == "kill" && store == slowStore || row == "calls" && store != slowStore || row == "recovery" && store != directoryStore
 	})
 }
 
@@ -125,6 +127,8 @@ func (r *realtimeRun) trials(row string) []trial {
 	case "stall":
 		game.StallMs = r.Stall.Milliseconds()
 		return []trial{{"", 1, game, (*match).stallStore, r.reportStall}}
+	case "recovery":
+		return r.recoveryTrials(game)
 	case "kill":
 		short := gameConfig{Hz: game.Hz, GraceMs: shortGrace.Milliseconds()}
 		return slices.Repeat([]trial{

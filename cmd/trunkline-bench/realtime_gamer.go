@@ -107,3 +107,16 @@ func (g *gamer) timesBetween(from, to time.Time) (gaps, acks []time.Duration) {
 	}
 	return gaps, acks
 }
+
+// ticksSince returns the ticks of a measurement.
+func (g *gamer) ticksSince(start time.Time, duration time.Duration) tickTimes {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	ticks := tickTimes{end: duration}
+	for _, at := range g.arrivals {
+		if at.After(start) {
+			ticks.arrivals = append(ticks.arrivals, at.Sub(start))
+		}
+	}
+	return ticks
+}

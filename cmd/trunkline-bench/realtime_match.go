@@ -33,6 +33,7 @@ type matchResult struct {
 	duration       time.Duration
 	ticksPerSecond float64 // that a player receives, on average
 	gaps, acks     []time.Duration
+	ticks          []tickTimes    // of each player
 	calls          map[string]int // of the store, by kind
 	cpu            time.Duration  // of the backend
 }
@@ -206,17 +207,18 @@ func (m *match) stallStore(ctx context.Context) error {
 	return playFor(millis(m.game.StallMs)+sendInterval)(m, ctx)
 }
 
-// killBackend starts the spare only now, so that all rooms are on the backend that dies.
-func (m *match) killBackend(ctx context.Context) (err error) {
+func (m *match) killBackend(ctx context.Context) error {
+	return m.killInARow(ctx, 1, sendInterval) // so that every player has sent since the kill
+}
+
+// replaceBackend kills the backend, and waits for the ticks of a spare. It starts that only now, so that all rooms are on the one that dies.
+func (m *match) replaceBackend(ctx context.Context) (err error) {
 	if m.spare, err = m.startBackend(ctx); err != nil {
 		return err
 	}
 	m.from = kill(m.backend)
 	m.backend = m.spare
-	if err := m.awaitTicks(ctx); err != nil {
-		return err
-	}
-	return playFor(sendInterval-time.Since(m.from))(m, ctx) // so that every player has sent since the kill
+	return m.awaitTicks(ctx)
 }
 
 // awaitTicks waits until each player has received a new tick from the current backend.
@@ -260,6 +262,7 @@ func (m *match) addTimes(r *matchResult) error {
 	for _, g := range m.gamers {
 		gaps, acks := g.timesBetween(m.from, m.from.Add(r.duration))
 		r.gaps, r.acks = append(r.gaps, gaps...), append(r.acks, acks...)
+		r.ticks = append(r.ticks, g.ticksSince(m.from, r.duration))
 	}
 	if len(r.acks) == 0 {
 		return errors.New("no message was sent in the time that was measured; raise --duration")

@@ -26,6 +26,10 @@ func smokeRealtime(t *testing.T, binary string) {
 			if len(pauses[label+", default grace"]["directory"]) != 1 || len(pauses[label+", grace of 200ms"]["directory"]) != 1 {
 				t.Errorf("pauses are missing: %v", pauses)
 			}
+			recovered := runRealtime(t, binary, flag, "--store=directory", "--only=recovery")["2 rooms after the last kill"]
+			if len(recovered[label+", one kill, target 2s"]) != 3 || len(recovered[label+", three kills, target 5s"]) != 3 {
+				t.Errorf("recoveries are missing: %v", recovered)
+			}
 		})
 	}
 }
@@ -35,7 +39,7 @@ func runRealtime(t *testing.T, binary string, flags ...string) map[string]map[st
 	var progress bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), os.Args[0], append([]string{
 		"realtime", "--binary", binary, "--script=../../sdk/js/bench/realtime.js", "--json",
-		"--duration=600ms", "--warmup=0s", "--rooms=2", "--stall=100ms", "--kills=1", "--save-every=300ms",
+		"--duration=600ms", "--warmup=0s", "--rooms=2", "--stall=100ms", "--kills=1", "--save-every=300ms", "--killed-rooms=2", "--watch=1s",
 	}, flags...)...)
 	cmd.Stderr = &progress
 	out, err := cmd.Output()

@@ -36,3 +36,23 @@ func TestAPauseCountsWholeIfItOverlapsTheMeasurement(t *testing.T) {
 		t.Errorf("got the gaps %v, want %v", gaps, want)
 	}
 }
+
+func TestARecoveryCountsOnlyFromTheLastRelapse(t *testing.T) {
+	const ms = time.Millisecond
+	ticks := tickTimes{end: 10 * time.Second}
+	for at := 300 * ms; at <= ticks.end; at += 100 * ms {
+		if at <= 4000*ms || at >= 4600*ms {
+			ticks.arrivals = append(ticks.arrivals, at)
+		}
+	}
+	if full, kept := ticks.reaches(10), ticks.keeps(9); full != 300*ms || kept != 4600*ms {
+		t.Errorf("the rate is reached after %v and kept after %v, want 300ms and 4.6s", full, kept)
+	}
+	if early, late := ticks.lowestRate(2*time.Second), ticks.lowestRate(5*time.Second); early != 5 || late != 10 {
+		t.Errorf("the lowest rates are %d and %d, want 5 and 10", early, late)
+	}
+	ticks.arrivals = ticks.arrivals[:ticks.countUntil(7*time.Second)]
+	if kept, lowest := ticks.keeps(9), ticks.lowestRate(8*time.Second); kept != ticks.end || lowest != 0 {
+		t.Errorf("a room that has frozen keeps its rate after %v, and its lowest is %d", kept, lowest)
+	}
+}

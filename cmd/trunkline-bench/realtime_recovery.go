@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// recovery is a line of the row recovery: a number of kills in a row, and the time after the last in which the rooms should recover.
+type recovery struct {
+	label  string
+	kills  int
+	target time.Duration
+}
+
+var recoveries = []recovery{{"one kill", 1, 2 * time.Second}, {"three kills", 3, 5 * time.Second}}
+
+func (r *realtimeRun) recoveryTrials(game gameConfig) (trials []trial) {
+	game.GraceMs = shortGrace.Milliseconds()
+	for _, each := range recoveries {
+		play := func(m *match, ctx context.Context) error {
+			return m.killInARow(ctx, each.kills, each.target+max(r.Watch, time.Second))
+		}
+		report := func(result matchResult, line, _ string) { r.reportRecovery(result, line, game.Hz, each.target) }
+		trials = append(trials, trial{fmt.Sprintf("%s, target %v", each.label, each.target), int(r.KilledRooms), game, play, report})
+	}
+	return trials
+}
+
+// killInARow kills each backend as soon as it ticks for all players and has a spare. It plays until some time after the last kill.
+func (m *match) killInARow(ctx context.Context, kills int, after time.Duration) error {
+	for range kills {
+		if err := m.replaceBackend(ctx); err != nil {
+			return err
+		}
+	}
+	return playFor(after-time.Since(m.from))(m, ctx)
+}
+
+// reportRecovery reports the worst player of all rooms.
+func (r *realtimeRun) reportRecovery(result matchResult, line string, hz int, target time.Duration) {
+	var full, kept time.Duration
+	lowest := math.MaxInt
+	for _, ticks := range result.ticks {
+		full = max(full, ticks.reaches(hz-1)) // a second's last tick falls on its end, and so may just miss it
+		kept = max(kept, ticks.keeps(hz*9/10))
+		lowest = min(lowest, ticks.lowestRate(target))
+	}
+	title := fmt.Sprintf("%d rooms after the last kill", r.KilledRooms)
+	r.tables.add(title, line, "full rate after, ms", float64(full.Milliseconds()))
+	r.tables.add(title, line, "nine tenths for good after, ms", float64(kept.Milliseconds()))
+	r.tables.add(title, line, "lowest rate after the target, Hz", float64(lowest))
+}
+
+// tickTimes has the arrivals of one player's ticks in a measurement, as times since its start.
+type tickTimes struct {
+	arrivals []time.Duration
+	end      time.Duration
+}
+
+// countUntil returns the number of ticks up to and including a time.
+func (t tickTimes) countUntil(at time.Duration) int {
+	count, _ := slices.BinarySearch(t.arrivals, at+1)
+	return count
+}
+
+// rateAfter returns the number of ticks in the second after a time.
+func (t tickTimes) rateAfter(at time.Duration) int {
+	return t.countUntil(at+time.Second) - t.countUntil(at)
+}
+
+// starts returns the ticks that a whole second of the measurement follows.
+func (t tickTimes) starts() []time.Duration { return t.arrivals[:t.countUntil(t.end-time.Second)] }
+
+// reaches returns the time of the first tick after which the player gets a rate, or else the end of the measurement.
+func (t tickTimes) reaches(rate int) time.Duration {
+	for _, at := range t.starts() {
+		if t.rateAfter(at) >= rate {
+			return at
+		}
+	}
+	return t.end
+}
+
+// keeps returns the time of the first tick from which the player never gets less than a rate, or else the end of the measurement.
+func (t tickTimes) keeps(rate int) time.Duration {
+	since := t.end
+	for _, at := range slices.Backward(t.starts()) {
+		if t.rateAfter(at) < rate {
+			break
+		}
+		since = at
+	}
+	return since
+}
+
+// lowestRate returns the fewest ticks in any second after a time.
+func (t tickTimes) lowestRate(from time.Duration) int {
+	lowest := t.rateAfter(from)
+	for _, at := range t.starts() {
+		if at > from {
+			lowest = min(lowest, t.rateAfter(at))
+		}
+	}
+	return lowest
+}
