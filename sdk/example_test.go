@@ -8,8 +8,10 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -36,7 +38,7 @@ func ExampleNewBackend() {
 		fmt.Println(err)
 		return
 	}
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	go tunnelNode.serve("alice", "hello")
 	go func() {
 		tunnelNode.wait()

@@ -29,7 +29,8 @@ function tick(room) {
 }
 
 const [directory, nodes = "localhost:7147"] = process.argv.slice(2);
-serve({ nodes, secret: "dev-secret", plain: true, store: directoryBucket(directory), grace: 200, releaseAfter: 30_000 }, {
+const store = directoryBucket(directory);
+const backend = serve({ nodes, secret: "dev-secret", plain: true, store, grace: 200, releaseAfter: 30_000 }, {
   load(room) {
     room.data = room.saved ? JSON.parse(String(room.saved)) : { coin: randomPoint(), players: [] };
     room.every(1000 / 30, () => tick(room));
@@ -63,3 +64,4 @@ serve({ nodes, secret: "dev-secret", plain: true, store: directoryBucket(directo
     return "continue";
   },
 });
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close());

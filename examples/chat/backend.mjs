@@ -8,7 +8,7 @@ import { serve } from "../../sdk/js/backend/backend.js"; // "@trunkline/backend"
 
 const file = (room) => `${tmpdir()}/chat-${room.id}.txt`;
 
-serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain: true }, {
+const backend = serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain: true }, {
   load(room) { // runs for a new room, and again after a crash
     room.data = readFileSync(file(room), { encoding: "utf8", flag: "a+" });
   },
@@ -22,3 +22,4 @@ serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain:
   },
   save() {}, // allows moves between backends on this machine, which share the file
 });
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close());

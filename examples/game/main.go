@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"syscall"
 
 	"github.com/trunkline-edge/trunkline/sdk"
 )
@@ -27,7 +28,7 @@ func main() {
 	if secret == "" {
 		secret = "dev-secret"
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{*addr}, Plain: *plain, Secret: secret,

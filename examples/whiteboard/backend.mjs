@@ -14,7 +14,7 @@ await mkdir(dir, { recursive: true });
 const file = (room) => `${dir}/${room.id}.txt`;
 const sendBoard = async (room, session) => session.send("clear" + await readFile(file(room)));
 
-serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain: true }, {
+const backend = serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain: true }, {
   load: (room) => appendFile(file(room), ""),
   async join(room, session) {
     session.send(`status JavaScript backend, process ${process.pid}`);
@@ -30,3 +30,4 @@ serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain:
     room.broadcast(line);
   },
 });
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close());

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"regexp"
+	"syscall"
 
 	"github.com/trunkline-edge/trunkline/sdk"
 )
@@ -37,7 +39,11 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	log.Fatal(backend.Run(context.Background()))
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := backend.Run(ctx); err != nil {
+		log.Fatal(err)
+	}
 }
 
 func openBoard(room *sdk.Room) (err error) {
