@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/trunkline-edge/trunkline/sdk"
 )
@@ -31,9 +32,7 @@ func main() {
 		flag.PrintDefaults()
 	}
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	if err := run(ctx, strings.Split(*addrs, ","), *plain, appSecret()); err != nil {
+	if err := run(strings.Split(*addrs, ","), *plain, appSecret()); err != nil {
 		fmt.Fprintln(os.Stderr, "echo:", err)
 		os.Exit(1)
 	}
@@ -46,7 +45,7 @@ func appSecret() sdk.Secret {
 	return "dev-secret"
 }
 
-func run(ctx context.Context, addrs []string, plain bool, secret sdk.Secret) error {
+func run(addrs []string, plain bool, secret sdk.Secret) error {
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: addrs, Plain: plain, Secret: secret,
 		Login: &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}},
@@ -58,5 +57,7 @@ func run(ctx context.Context, addrs []string, plain bool, secret sdk.Secret) err
 	if err != nil {
 		return err
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	return backend.Run(ctx)
 }
