@@ -32,7 +32,7 @@ type crashingApp struct {
 	stops           eventlog.Log[harness.Event]
 }
 
-// The test starts about 70 processes, so it does not run beside the others.
+// The test starts about 90 processes, so it does not run beside the others.
 func TestRoomThatStopsItsBackendsIsContained(t *testing.T) {
 	nodes := harness.NewCluster(t, 3, harness.NewServe, "--backend-wait", "30s").Start() // a request must outlast the start of a backend
 	nodes.WaitHealthy()
@@ -41,7 +41,7 @@ func TestRoomThatStopsItsBackendsIsContained(t *testing.T) {
 		"load": (*crashingApp).load, "save": (*crashingApp).save, "alarm": (*crashingApp).alarm, "release": (*crashingApp).release,
 	}
 	var running errgroup.Group // they mostly wait, so they need no places of -parallel
-	running.SetLimit(5)
+	running.SetLimit(8)
 	for _, kind := range []string{"go exit", "js exit", "js block"} {
 		sdk, fault, _ := strings.Cut(kind, " ")
 		for name, test := range cases {
@@ -140,6 +140,13 @@ func (a *crashingApp) replace(n int, handler string) {
 	}
 }
 
+// replaceUntilVerdict is like replace, but the last backend is repaired. The room's next try would otherwise stop it on a slow machine.
+func (a *crashingApp) replaceUntilVerdict(n int, handler string) {
+	a.replace(n-1, handler)
+	a.fault = "none"
+	a.replace(1, handler)
+}
+
 // expectVerdict returns the ID of the guilty room.
 func (a *crashingApp) expectVerdict(handler, action string) (room string) {
 	harness.Retry(a.t, harness.Timeout, func() error {
@@ -171,10 +178,10 @@ func (a *crashingApp) message() {
 	for _, text := range []string{"before", "message", "after"} {
 		c.SendText(a.t, text)
 	}
-	a.replace(2, "message")
-	third := a.backend
+	a.replace(3, "message")
+	fourth := a.backend
 	a.replace(1, "message")
-	harness.WaitFor(a.t, "a backend of the search to end, even if it is blocked", func() bool { return !third.Running() })
+	harness.WaitFor(a.t, "the backend of the try to end, even if it is blocked", func() bool { return !fourth.Running() })
 	a.flush(c)
 	a.expectVerdict("message", "message_dropped")
 	lost := 0
@@ -184,7 +191,7 @@ func (a *crashingApp) message() {
 	if _, content := a.get("guilty", ""); content != "before;after;" || lost != 1 {
 		a.t.Errorf("the room has stored %q, and its client has lost %d messages", content, lost)
 	}
-	a.expectStops(3)
+	a.expectStops(4)
 }
 
 // expectRefused returns when a new client of the guilty room has been asked to try later.
@@ -201,11 +208,11 @@ func (a *crashingApp) join() {
 	player := a.connect("guilty", "ann")
 	a.flush(player, "before")
 	a.connect("guilty", "mallory")
-	a.replace(3, "join")
+	a.replaceUntilVerdict(4, "join")
 	a.expectVerdict("join", "user_refused")
 	a.flush(player, "after")
 	a.expectRefused("mallory")
-	a.expectStops(3)
+	a.expectStops(4)
 }
 
 func (a *crashingApp) request() {
@@ -216,12 +223,18 @@ func (a *crashingApp) request() {
 		statuses <- status
 	}()
 	a.replace(3, "request")
+	first := <-statuses
+	go func() {
+		status, _ := a.get("guilty", "stop") // the node repeats a request only twice, so its try is the caller's
+		statuses <- status
+	}()
+	a.replace(1, "request")
 	a.expectVerdict("request", "request_refused")
 	retried, _ := a.get("guilty", "stop")
-	if first, other := <-statuses, a.content(); first != http.StatusBadGateway || retried != http.StatusServiceUnavailable || other != "before;" {
-		a.t.Errorf("the request has got %d, its retry %d, and another one %q", first, retried, other)
+	if tried, other := <-statuses, a.content(); first != http.StatusBadGateway || tried != retried || retried != http.StatusServiceUnavailable || other != "before;" {
+		a.t.Errorf("the request has got %d, its retries %d and %d, and another one %q", first, tried, retried, other)
 	}
-	a.expectStops(3)
+	a.expectStops(4)
 }
 
 func (a *crashingApp) content() string {
@@ -233,10 +246,10 @@ func (a *crashingApp) load() {
 	player := a.connect("guilty", "ann")
 	a.flush(player, "load")
 	a.get("guilty", "release")
-	a.replace(3, "load")
+	a.replace(4, "load")
 	room := a.expectVerdict("load", "quarantined")
 	a.expectRefused("bob")
-	a.expectStops(3)
+	a.expectStops(4)
 
 	why, err := a.nodes[1].CLI("rooms", "why", "guilty", "--app", a.ID, "--admin", "http://"+a.nodes[1].Admin)
 	_, metrics := a.nodes[1].Do(http.MethodGet, "http://"+a.nodes[1].Admin+"/metrics", nil, "")
@@ -258,22 +271,22 @@ func (a *crashingApp) load() {
 	a.expectVerdict("load", "quarantined")
 	retry()
 	a.flush(player, "after")
-	a.expectStops(4)
+	a.expectStops(5)
 }
 
 func (a *crashingApp) save() {
 	player := a.connect("guilty", "ann")
 	a.flush(player, "before")
 	player.SendText(a.t, "save")
-	a.replace(3, "save")
+	a.replaceUntilVerdict(5, "save") // one crash during a save postpones nothing
 	a.expectVerdict("save", "quarantined")
 	a.expectRefused("bob")
-	a.expectStops(3)
+	a.expectStops(5)
 }
 
 // A release is no call that the next backend repeats, so a crash beside the other room's call leaves it undecided.
 func (a *crashingApp) release() {
-	const maxStops = 6
+	const maxStops = 7
 	for range maxStops {
 		a.get("neighbour", "") // it answers once the last crash counts
 		if status, _ := a.get("guilty", "mark&release"); status == http.StatusServiceUnavailable {
@@ -287,7 +300,7 @@ func (a *crashingApp) release() {
 
 func (a *crashingApp) alarm() {
 	a.connect("guilty", "ann").SendText(a.t, "alarm")
-	a.replace(2, "alarm")
+	a.replace(4, "alarm")
 	harness.WaitNext(a.t, "a backend to stop", &a.stops)
 	a.fault = "none" // the next run would leave the other room without a backend
 	a.startBackend()
@@ -296,7 +309,7 @@ func (a *crashingApp) alarm() {
 	for _, e := range a.stops.All() {
 		retries = append(retries, e.N)
 	}
-	if retries[2] != 2 || !slices.IsSorted(retries) {
+	if retries[3] != 0 || retries[4] != 2 || !slices.IsSorted(retries) {
 		a.t.Errorf("the runs had the retries %v", retries)
 	}
 }

@@ -1,0 +1,36 @@
+// The JavaScript twin of harmlessBackend in harmless_backend_test.go. It also has other work, in slices between turns of the event loop.
+
+import { readFileSync, writeSync } from "node:fs";
+import { directoryBucket, serve } from "../../sdk/js/backend/backend.js";
+
+const { Tunnel, Secrets, CertFile, Dir, Mode } = JSON.parse(process.argv[2]);
+const emit = (event) => writeSync(1, JSON.stringify(event) + "\n");
+const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms); // as work would, without using a processor
+
+async function slowCall(handler) {
+  emit({ Op: "began", Text: handler });
+  if (Mode === "slow") await new Promise(() => {});
+  if (Mode === "blocks") block(16_500);
+}
+
+if (Mode === "busy") setImmediate(function slice() {
+  block(2);
+  setImmediate(slice);
+});
+
+await Promise.all(Secrets.map((secret, app) => serve({
+  nodes: Tunnel, secret, plain: !CertFile, tls: CertFile ? { ca: readFileSync(CertFile) } : {}, grace: 200, store: Dir ? directoryBucket(Dir) : undefined,
+  log: { ...console, warn: (text) => /was running in a crash/.test(text) && emit({ Op: "postponed" }) },
+}, {
+  async load(room) {
+    if (room.name === "slow-load") await slowCall("load");
+    if (room.name.startsWith("match")) room.every(1000 / 30, () => emit({ Op: "tick", N: app }));
+  },
+  async message(room, session, data) {
+    if (String(data) !== "question") return;
+    if (room.name === "slow-message") await slowCall("message");
+    session.send("answer");
+  },
+  save: () => "",
+}).ready));
+emit({ Op: "attached" });
