@@ -310,7 +310,7 @@ func (a *roomAlarm) callHandler(alarm store.Alarm) error {
 	case errors.Is(err, errPanic):
 		return err
 	}
-	if r.guard().callError(Failure{Handler: "Alarm", Err: err}) == Continue {
+	if r.guard().goesOn(Failure{Handler: "Alarm", Err: err}) {
 		return nil
 	}
 	return err

@@ -15,9 +15,9 @@ type Handlers struct {
 	NewRoom func(r *Room, user string, data []byte) error
 	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
 	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by
-	// default with code 4000. After a panic, a timeout, or an error of the network or the system, another backend tries the room
-	// first, and the code is 1011. Return a *CloseError with that code for any other failure that may pass. If Load is nil,
-	// NewRoom is called with an empty user and no data.
+	// default with code 4000. After a panic, a timeout, an error of the network or the system, or one with a method SQLState, another
+	// backend tries the room first, and the code is 1011. Return a *CloseError with that code for any other failure that may pass.
+	// If Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
 	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during
 	// Join. Returning an error closes the session. Return a *CloseError to choose the code and reason. After a node failure,
@@ -29,7 +29,7 @@ type Handlers struct {
 	// Disconnect is called when a session's client has lost its connection and may still resume, or has not answered its node for
 	// a few seconds. Reconnect or Leave follows.
 	Disconnect func(r *Room, session *Session)
-	// Reconnect is called when the client is back after Disconnect.
+	// Reconnect is called when the client is back after Disconnect. If [Session.HadGap] is true, send it the room's state, as in Join.
 	Reconnect func(r *Room, session *Session)
 	// Rejoined is called once after Load, when all users who were connected at the room's last commit have joined again, and at the
 	// latest after BackendConfig.RejoinWait. Without a Store, it always waits that long. Use it to free the seats of all others.
@@ -52,7 +52,8 @@ type Handlers struct {
 	Alarm func(r *Room, info AlarmInfo) error
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
 	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.
-	// After five errors in a row, it reloads the room from its last commit. Load reads the content with Room.Saved.
+	// After five errors in a row, it reloads the room from its last commit. If a message is the cause, the backend finds and skips
+	// it. Load reads the content with Room.Saved.
 	//
 	// Without a Store, Save runs only before a move on command, after the room's last message. It then writes the room to the
 	// backend's own storage and returns nil. With or without a Store, an error cancels the move, unless it has the flag

@@ -43,6 +43,9 @@ func (s *Session) sendReliable(data []byte) {
 // startChannel tells the node how many messages the session has been sent. A node without wire.FeatureResume is sent a gap
 // instead, if a message may be missing. The caller holds s.room.mu.
 func (s *Session) startChannel(att *attachment, channel uint32) {
+	if s.sent.first() > s.sent.acked+1 { // only the node knows whether the client has the dropped messages
+		s.gapDue.Store(true)
+	}
 	switch up := s.room.up; {
 	case att.tun.Resumes():
 		up.Sequence(channel, s.sent.last+1, s.sent.first())
@@ -75,11 +78,17 @@ func (att *attachment) Repeat(channel uint32, seq uint64) {
 
 // resend sends the session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
 func (s *Session) resend(e *event) {
+	gap := false
 	_ = s.room.send(s, 0, false, func() { // fails only if the session has ended
 		if s.room.att == e.att {
+			gap = s.joined && e.seq < s.sent.first()
 			s.resendFrom(e.channel, e.seq)
 		}
 	})
+	if gap {
+		s.gapDue.Store(true)
+		s.reconnect()
+	}
 }
 
 // resendFrom sends the kept messages from seq on. The caller holds s.room.mu.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -64,6 +65,9 @@ type Room struct {
 
 	// Owned by the worker that runs the room's handlers.
 	acceptedAt  time.Time
+	wasStored   bool // the store had the room when this backend loaded it
+	unsavable   unsavableSearch
+	continued   loglimit.Limiter // for the failures after which the room goes on
 	pendingAcks []pendingAck
 	moving      bool        // the room is released for a move, so it does not rest
 	stored      *storedRoom // nil without a store; the pointer never changes
@@ -76,6 +80,7 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 		att: att, up: att.tun.Uplink(id, epoch), uplinkAtt: att, trace: att.takeTrace(id, epoch),
 	}
 	r.trace.room = r
+	r.unsavable.room = r
 	if b.cfg.Store != nil {
 		r.stored = newStoredRoom(r)
 		r.commits = newCommitter(r.stored, &b.cfg)

@@ -11,6 +11,10 @@ import (
 // deletedReason accompanies wire.CodeRoomNotFound for the clients of a deleted room.
 const deletedReason = "Room deleted"
 
+// arrivalTime is how long after a room's load its players may still be arriving from other nodes. A deleted room looks for them every
+// arrivalCheck.
+const arrivalTime, arrivalCheck = time.Second, 20 * time.Millisecond
+
 // Delete removes the room's content, name and alarm from BackendConfig.Store, closes its sessions with code 4000, and releases the
 // room. A later client of the same name gets an empty room. In Load or NewRoom, Delete also rejects the room.
 //
@@ -47,6 +51,38 @@ func (r *Room) closeDeleted() {
 		}
 	}
 	r.att.scheduleFlush()
+}
+
+// closeLateSessions keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one
+// else, and runs on the room's worker.
+func (r *Room) closeLateSessions() {
+	if !r.wasStored || !r.stored.deleted {
+		return
+	}
+	for {
+		mustLeave := r.closeResumed()
+		if mustLeave || time.Since(r.acceptedAt) >= arrivalTime {
+			return
+		}
+		time.Sleep(arrivalCheck)
+	}
+}
+
+// closeResumed closes the sessions whose clients were in the deleted room. It reports whether anything waits for the room's end.
+func (r *Room) closeResumed() (mustLeave bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.att == nil {
+		return true
+	}
+	for _, s := range r.sessions {
+		if s.resumed && !s.kicked {
+			s.closeChannels(wire.CodeRoomNotFound, deletedReason)
+		}
+		mustLeave = mustLeave || !s.kicked
+	}
+	r.att.scheduleFlush()
+	return mustLeave || len(r.requests.open) > 0 || r.b.messagesStopped.Load()
 }
 
 // delete removes the room from the store, and fences its earlier backends. No commit may be in flight.

@@ -88,7 +88,11 @@ func (r *Room) handleBatch(b batch) {
 			r.awaitLease()
 		}
 		r.prepare(e)
-		r.handleEvent(e, b.arena[e.from:e.to:e.to])
+		if payload := b.arena[e.from:e.to:e.to]; r.unsavable.watches(e) {
+			r.unsavable.watch(e, payload)
+		} else {
+			r.handleEvent(e, payload)
+		}
 		r.trace.end()
 		if now = lease.Now(); now.Sub(ackedAt) > flushAfter {
 			ackedAt = now
@@ -189,6 +193,7 @@ func (r *Room) handleRelease(att *attachment) {
 	release := func(up tunnel.Uplink) { r.alarm.reminder.release(up, rests) }
 	finished := r.requests.interrupt(false, true)
 	if r.stored.delayRelease(); finished {
+		r.closeLateSessions()
 		r.withUplink(att, release)
 		return
 	}
@@ -322,6 +327,8 @@ func (r *Room) restore(loading bool) error {
 	if st.content() == nil { // only a prompt retry is meant for the deleted room, and not for its successor
 		st.keys = st.recentKeys()
 	}
+	r.wasStored = st.content() != nil
+	r.unsavable.restore()
 	r.rejoins.expect(st.committed)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -387,8 +394,13 @@ func (r *Room) callGone() {
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
 	err = r.guard().callWithoutRecovery(handlerSave, func() (err error) { content, err = r.b.handlers.Save(r); return err })
-	if errors.Is(err, errPanic) && r.stored != nil { // without a store, the room stays
+	switch {
+	case r.stored == nil: // the room stays, even after a panic
+	case errors.Is(err, errPanic):
 		r.trace.reportFailure(wire.HandlerSave)
+		r.unsavable.gaveUp()
+	case err == nil:
+		err = r.unsavable.checkContent(content)
 	}
 	return content, err
 }

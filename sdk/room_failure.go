@@ -34,7 +34,8 @@ const (
 	// Reload has the same effect as a nil Handlers.Error: the backend logs the failure, drops the uncommitted changes, and gives up the room.
 	Reload Recovery = iota
 	// Continue keeps what the handler has changed, and counts its event as handled. A message is acknowledged, a request gets 500
-	// and its key is remembered, an alarm is spent, and a session whose Join has failed is closed. The backend logs nothing.
+	// and its key is remembered, an alarm is spent, and a session whose Join has failed is closed. The backend logs the failure,
+	// unless it has just logged the same one or many others.
 	Continue
 )
 
@@ -80,7 +81,7 @@ func (g handlerGuard) call(name string, s *Session, handler func() error) (err e
 }
 
 func (g handlerGuard) handlePanic(name string, s *Session, p *caughtPanic) error {
-	if g.callError(p.failure(name, s)) == Continue {
+	if g.goesOn(p.failure(name, s)) {
 		return errContinued
 	}
 	p.log(g.room, name)
@@ -127,6 +128,18 @@ func (g handlerGuard) callError(f Failure) Recovery {
 		p.log(r, "Error")
 	}
 	return recovery
+}
+
+// goesOn calls Handlers.Error, and reports whether that lets the room go on.
+func (g handlerGuard) goesOn(f Failure) bool {
+	r := g.room
+	if g.callError(f) != Continue {
+		return false
+	}
+	if r.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) { // any client may be able to cause the failure
+		r.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", r.id, f.Handler, f.Err, f.Stack))
+	}
+	return true
 }
 
 // releaseAfterPanic tells the node which handler has failed, and releases the room, because its state may be inconsistent.

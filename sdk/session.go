@@ -46,6 +46,8 @@ type Session struct {
 	withheld    []withheldMessage
 
 	connected atomic.Bool
+	gapDue    atomic.Bool   // the client may have had a gap that Handlers.Reconnect has not been told of
+	hadGap    atomic.Bool   // see HadGap
 	lastAcked atomic.Uint64 // sequence number of the last acknowledged message
 	awaited   atomic.Uint64 // the message whose acknowledgement the client waits for
 	roundTrip atomic.Uint32 // see RTT

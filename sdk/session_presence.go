@@ -14,6 +14,10 @@ const resumeTime = time.Second
 // Handlers.Disconnect or Handlers.Leave. Reliable messages to a disconnected session wait for its return.
 func (s *Session) Connected() bool { return s.connected.Load() }
 
+// HadGap reports whether the client may have missed messages for good before the latest call of Handlers.Reconnect, because they
+// exceeded BackendConfig.Keep. The client then needs the room's state, as after Join.
+func (s *Session) HadGap() bool { return s.hadGap.Load() }
+
 // setConnected reports whether the value has changed.
 func (s *Session) setConnected(connected bool) bool {
 	changed := s.connected.Swap(connected) != connected
@@ -31,7 +35,12 @@ func (s *Session) disconnect() {
 }
 
 func (s *Session) reconnect() {
+	gap := s.gapDue.Swap(false)
+	if gap {
+		s.disconnect() // Reconnect always follows Disconnect
+	}
 	if s.setConnected(true) {
+		s.hadGap.Store(gap)
 		s.call("Reconnect", wire.HandlerJoin, wire.HandlerReconnect, s.room.b.handlers.Reconnect)
 	}
 }

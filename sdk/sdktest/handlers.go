@@ -92,9 +92,7 @@ func (b *backend) handleFailure(r *sdk.Room, f sdk.Failure) (recovery sdk.Recove
 		return sdk.Reload
 	}
 	defer func() { // also if that handler panics
-		if recovery == sdk.Continue && !slices.Contains([]string{"NewRoom", "Load", "Save"}, f.Handler) {
-			b.journal.log("the room goes on after a failure of " + f.Handler + ": " + f.Err.Error())
-		} else {
+		if recovery != sdk.Continue || slices.Contains([]string{"NewRoom", "Load", "Save"}, f.Handler) {
 			b.journal.handlerFailed(r, f)
 		}
 		switch f.Handler {

@@ -122,7 +122,7 @@ export class RoomAlarm {
     stored.markChanged();
     try {
       try {
-        await this.#router.handlers.alarm?.(room.api, { retries: alarm.retries });
+        await room.failures.call("alarm", () => this.#router.handlers.alarm?.(room.api, { retries: alarm.retries }));
       } catch (error) {
         if (!await room.failures.report("alarm", error)) throw error;
       }

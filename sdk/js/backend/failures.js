@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { warnOnce } from "./checks.js";
+import { CloseError, warnOnce } from "./checks.js";
+import { RecentKeys } from "./recent.js";
+import { catchRejections } from "./rejections.js";
 /** @import { Session } from "./api.js" */
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "./router.js" */
@@ -14,16 +16,60 @@ import { warnOnce } from "./checks.js";
 
 /** It limits how often a room whose ticks throw is reloaded. */
 const MIN_ROOM_AGE_MS = 1000;
+/** A handler's rejections reload its room again only after a pause of this length, because the reload itself may repeat the handler. */
+const REJECTION_PAUSE_MS = 60_000;
+/** Any client may be able to cause exceptions after which its room goes on. The room logs this many different ones per interval. */
+const MAX_LOGGED = 50, LOG_INTERVAL_MS = 10_000;
+
+/** Each backend's rooms and handlers with a recent rejection. They outlast the reload. @type {WeakMap<Router, RecentKeys>} */
+const recentRejections = new WeakMap();
+
+/** @param {string} handler */
+const nameOf = (handler) => handler === "do" || handler === "every" ? `room.${handler}` : handler;
 
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
 export class Failures {
   #room;
   #router;
+  /** @type {RecentKeys | undefined} */
+  #logged;
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
     this.#room = room;
     this.#router = router;
+  }
+
+  /**
+   * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
+   * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
+   */
+  call(handler, call, session) {
+    return catchRejections((error) => this.#rejected(handler, error, session), call);
+  }
+
+  /** @param {Failure["handler"] | "error" | "release"} handler @param {unknown} error @param {Session} [session] */
+  #rejected(handler, error, session) {
+    const room = this.#room;
+    if (error instanceof CloseError && session) return session.close(error.code, error.message);
+    this.#logLimited(`unhandled rejection in ${nameOf(handler)} of room ${room.api.id}`, error);
+    if (handler === "error" || handler === "release") return;
+    if (handler === "join") session?.close(1011);
+    room.enqueue(() => room.runsHandlers && this.#recoverFromRejection(handler, error, session));
+  }
+
+  /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
+  async #recoverFromRejection(handler, error, session) {
+    const room = this.#room, key = `${room.id} ${handler}`;
+    if (this.#router.handlers.error) room.stored?.markChanged();
+    if (await this.#ask(handler, error, session)) return;
+    if (handler === "request" && !room.stored) return; // as after its exception
+    const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
+    recentRejections.set(this.#router, recent);
+    recent.add(key);
+    if (repeats) return;
+    this.#router.log.warn(`trunkline: releasing room ${room.api.id} after that rejection; await or catch each promise in ${nameOf(handler)}`);
+    this.#release(handler);
   }
 
   /**
@@ -33,7 +79,7 @@ export class Failures {
   async run(handler, call, session) {
     this.#room.stored?.markChanged();
     try {
-      await call();
+      await this.call(handler, call, session);
       return true;
     } catch (error) {
       await this.recover(handler, error, session);
@@ -58,10 +104,17 @@ export class Failures {
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async report(handler, error, session) {
+    const goesOn = await this.#ask(handler, error, session), hasEffect = handler !== "create" && handler !== "load" && handler !== "save";
+    if (goesOn && hasEffect) this.#logLimited(`room ${this.#room.api.id} goes on after an exception in ${nameOf(handler)}`, error);
+    return goesOn;
+  }
+
+  /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
+  async #ask(handler, error, session) {
     const room = this.#room, { handlers, lease } = this.#router;
     if (!handlers.error || await room.awaitLease() === "gone" || !lease.held) return false;
     try {
-      const answer = await handlers.error(room.api, error, { handler, session });
+      const answer = await this.call("error", () => handlers.error?.(room.api, error, { handler, session }));
       if (answer === "continue") return true;
       if (answer !== undefined && answer !== "reload") warnOnce('trunkline: the handler error must return "continue", "reload" or nothing');
     } catch (second) {
@@ -72,16 +125,29 @@ export class Failures {
 
   /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
   giveUp(handler, error) {
+    this.log(handler, error);
+    this.#release(handler);
+  }
+
+  /** @param {Failure["handler"]} handler */
+  #release(handler) {
     this.#room.trace.end();
     this.#room.trace.reportFailure(handler);
-    this.log(handler, error);
     this.#room.stored?.abandon();
     this.#room.release();
   }
 
   /** @param {string} handler @param {unknown} error */
   log(handler, error) {
-    const name = handler === "do" || handler === "every" ? `room.${handler}` : handler;
-    this.#router.log.error(`trunkline: exception in ${name} of room ${this.#room.api.id}:`, error);
+    this.#router.log.error(`trunkline: exception in ${nameOf(handler)} of room ${this.#room.api.id}:`, error);
+  }
+
+  /** @param {string} event @param {unknown} error */
+  #logLimited(event, error) {
+    const key = `${event} ${error instanceof Error ? error.message : ""}`;
+    this.#logged ??= new RecentKeys(LOG_INTERVAL_MS);
+    if (this.#logged.has(key) || this.#logged.size >= MAX_LOGGED) return;
+    this.#logged.add(key);
+    this.#router.log.error(`trunkline: ${event}:`, error);
   }
 }

@@ -124,9 +124,9 @@ export class TestBackend {
     });
     /** @type {Handlers} */
     const own = Object.fromEntries(guarded);
-    /** @param {"leave" | "disconnect" | "reconnect"} name @param {boolean} connected @returns {Handlers["join"]} */
-    const track = (name, connected) => async (room, session) => {
-      await own[name]?.(room, session);
+    /** @param {"leave" | "disconnect" | "reconnect"} name @param {boolean} connected @returns {(room: Room, session: Session, ...details: unknown[]) => unknown} */
+    const track = (name, connected) => async (room, session, ...details) => {
+      await /** @type {typeof handlers} */ (own)[name]?.(room, session, ...details);
       if (connected) this.#connected.set(session, room);
       else this.#connected.delete(session);
       this.#journal.changed();
@@ -187,8 +187,7 @@ export class TestBackend {
       return recovery;
     } finally {
       const goesOn = recovery === "continue" && !["create", "load", "save"].includes(handler);
-      if (goesOn) this.#journal.log(`the room goes on after an exception in ${handler}:`, error);
-      else if (!this.#crashed) this.#journal.handlerFailed({ handler, room: room.name, error });
+      if (!goesOn && !this.#crashed) this.#journal.handlerFailed({ handler, room: room.name, error });
     }
   }
 

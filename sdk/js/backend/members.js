@@ -32,6 +32,9 @@ const sessionKey = ({ client, user }) => Buffer.from(client).toString("hex") + u
 /** Reverses `sessionKey`. @param {string} key */
 const splitSessionKey = (key) => ({ client: Buffer.from(key.slice(0, 32), "hex"), user: Buffer.from(key.slice(32)) });
 
+/** @param {any} value */
+const isThenable = (value) => typeof value?.then === "function";
+
 /** The sessions of one room. It turns their frames into tasks of the room. */
 export class RoomMembers {
   /** The newest session of each client. @type {Map<string, SessionState>} */
@@ -70,6 +73,7 @@ export class RoomMembers {
       this.sessions.set(key, session = new SessionState(this.#room, key, user, info));
       session.api.joinedByID = !roomName;
       session.api.request = head?.toRequest();
+      session.resumed = resumed;
       if (resumed) session.sent.renumber();
       else session.upgrade = head?.acceptUpgrade();
     }
@@ -89,9 +93,18 @@ export class RoomMembers {
       return this.closeSession(session, pendingClose);
     }
     channel.start();
-    if (!session.joined) return this.#room.enqueue(channel.joinTask = () => this.#join(channel, resumed));
+    if (!session.joined) return this.#room.enqueue(channel.joinTask = () => this.#joinWatched(channel, resumed));
     channel.accept();
-    this.#room.enqueue(() => this.#isCurrent(channel) && this.#setConnected(channel.session, true));
+    this.queueReconnect(channel);
+  }
+
+  /** Tells the handlers that a client is back, or has had a gap. @param {Channel} channel */
+  queueReconnect(channel) {
+    const { session } = channel;
+    this.#room.enqueue(async () => {
+      if (session.gap && this.#isCurrent(channel)) await this.#setConnected(session, false); // `reconnect` always follows `disconnect`
+      if (this.#isCurrent(channel)) await this.#setConnected(session, true);
+    });
   }
 
   /** Reports whether a channel's queued events should still reach the handlers. @param {Channel} channel */
@@ -99,10 +112,18 @@ export class RoomMembers {
     return this.#room.runsHandlers && !uplink.ended && !session.closed && !session.refused;
   }
 
+  /** A join that makes `save` fail ends like one that throws. @param {Channel} channel @param {boolean} resumed */
+  #joinWatched(channel, resumed) {
+    const { unsavable } = this.#room, { session } = channel, join = () => this.#join(channel, resumed);
+    channel.joinTask = undefined;
+    if (!unsavable.on) return join();
+    const skip = () => this.closeSession(session, new CloseError(1011));
+    return unsavable.watch(join, { name: `the join of user ${JSON.stringify(session.api.user)}`, skip });
+  }
+
   /** @param {Channel} channel @param {boolean} resumed */
   async #join(channel, resumed) {
     const { session } = channel, previous = this.#ended.get(session.key);
-    channel.joinTask = undefined;
     if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", splitSessionKey(session.key));
     if (!this.#isCurrent(channel) || session.joined) return;
     session.lastHandled = previous?.lastHandled ?? 0;
@@ -118,7 +139,7 @@ export class RoomMembers {
     this.present.set(session.api, session);
     session.connected = true;
     try {
-      await this.#router.handlers.join?.(this.#room.api, session.api);
+      await this.#room.failures.call("join", () => this.#router.handlers.join?.(this.#room.api, session.api), session.api);
     } catch (error) {
       this.present.delete(session.api);
       session.connected = false;
@@ -133,6 +154,7 @@ export class RoomMembers {
     if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
     session.joined = true;
     for (const each of session.channels) each.accept();
+    if (session.gap) this.queueReconnect(channel); // the client has changed its connection during `join`
   }
 
   /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
@@ -142,7 +164,7 @@ export class RoomMembers {
     const size = message.length;
     if (!(flags & UNRELIABLE)) {
       if (channel.closeSent || !channel.checkSequence(seq)) return channel.uplink.consume(size);
-      return this.#room.enqueue(() => this.#handleMessage(channel, message, seq).then(() => channel.uplink.consume(size)));
+      return this.#room.enqueue(() => this.#handleWatched(channel, message, seq).then(() => channel.uplink.consume(size)));
     }
     if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
     this.#unreliableBytes += size;
@@ -150,6 +172,14 @@ export class RoomMembers {
       this.#unreliableBytes -= size;
       return this.#handleMessage(channel, message);
     });
+  }
+
+  /** A message that makes `save` fail is skipped like one that throws. @param {Channel} channel @param {Buffer} message @param {number} seq */
+  #handleWatched(channel, message, seq) {
+    const { unsavable, stored } = this.#room, { session } = channel;
+    if (!unsavable.on) return this.#handleMessage(channel, message, seq);
+    const name = `message ${seq} of user ${JSON.stringify(session.api.user)}`;
+    return unsavable.watch(() => this.#handleMessage(channel, message, seq), { name, skip: () => stored?.recordFailure(session, seq) });
   }
 
   /** Calls `message`, except for a duplicate. @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable */
@@ -160,30 +190,43 @@ export class RoomMembers {
     if (!this.#isCurrent(channel) || !session.joined) return;
     const isNew = (stored ? stored.admit(session, seq) : !seq || seq > session.lastHandled) && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
-    const closeError = isNew ? await this.#callMessage(session, message, seq) : undefined;
+    const running = isNew ? this.#callMessage(session, message, seq) : undefined;
+    const closeError = running && await running;
     if (seq) this.#acknowledge(session, seq, message.length); // even after an exception, because a resend would throw again
     if (closeError) this.#refuse(session, closeError);
   }
 
-  /** Returns the close that the handler has thrown, or that `error` has asked for. @param {SessionState} session @param {Buffer} message @param {number} [seq] */
-  async #callMessage(session, message, seq) {
-    const { api, stored, failures } = this.#room;
+  /**
+   * Returns the close that the handler has thrown, or that `error` has asked for. It makes no promise for a handler that has finished,
+   * because AsyncLocalStorage slows each promise before Node 24.
+   * @param {SessionState} session @param {Buffer} message @param {number} [seq]
+   * @returns {Promise<CloseError | undefined> | undefined}
+   */
+  #callMessage(session, message, seq) {
+    const { api, failures } = this.#room;
     try {
-      await this.#router.handlers.message?.(api, session.api, message);
-      return undefined;
+      const result = failures.call("message", () => this.#router.handlers.message?.(api, session.api, message), session.api);
+      if (!isThenable(result)) return undefined;
+      return Promise.resolve(result).then(() => undefined, (error) => this.#recoverMessage(session, error, seq));
     } catch (error) {
-      if (error instanceof CloseError) return error;
-      /** @type {FailedMessage} */
-      const failure = { session };
-      this.#failure = failure;
-      const goesOn = await failures.recover("message", error, session.api);
-      this.#failure = undefined;
-      if (seq && !goesOn) {
-        session.reportLost(seq);
-        stored?.recordFailure(session, seq);
-      }
-      return failure.close;
+      return this.#recoverMessage(session, error, seq);
     }
+  }
+
+  /** @param {SessionState} session @param {unknown} error @param {number} [seq] */
+  async #recoverMessage(session, error, seq) {
+    const { stored, failures } = this.#room;
+    if (error instanceof CloseError) return error;
+    /** @type {FailedMessage} */
+    const failure = { session };
+    this.#failure = failure;
+    const goesOn = await failures.recover("message", error, session.api);
+    this.#failure = undefined;
+    if (seq && !goesOn) {
+      session.reportLost(seq);
+      stored?.recordFailure(session, seq);
+    }
+    return failure.close;
   }
 
   /** Counts a message as handled. A stored room acknowledges it after its commit. @param {SessionState} session @param {number} seq @param {number} size */
@@ -300,16 +343,20 @@ export class RoomMembers {
     if (!session.joined || session.connected === connected) return;
     session.connected = connected;
     this.#room.rejoins.changed();
-    await this.#call(connected ? "reconnect" : "disconnect", session);
+    if (!connected) return this.#call("disconnect", session);
+    const { gap } = session;
+    session.gap = false;
+    await this.#call("reconnect", session, { gap });
   }
 
-  /** @param {"leave" | "disconnect" | "reconnect"} handler @param {SessionState} session */
-  async #call(handler, session) {
+  /** @param {"leave" | "disconnect" | "reconnect"} handler @param {SessionState} session @param {unknown[]} details */
+  async #call(handler, session, ...details) {
     const room = this.#room, { handlers } = this.#router;
     if (!handlers[handler]) return;
     if (room.trace.on) await (handler === "reconnect" ? room.trace.begin("join", splitSessionKey(session.key)) : room.trace.begin("leave"));
     if (await room.awaitLease() !== "active") return;
-    await room.failures.run(handler, () => handlers[handler]?.(room.api, session.api), session.api);
+    const call = /** @type {(...args: unknown[]) => unknown} */ (handlers[handler]);
+    await room.failures.run(handler, () => call.call(handlers, room.api, session.api, ...details), session.api);
   }
 
   /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */

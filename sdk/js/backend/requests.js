@@ -74,7 +74,7 @@ export class RoomRequests {
     if (!head.anonymous || head.wake) this.#room.expiry.admitRequest();
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
     if (head.wake) return this.#wake(exchange);
-    const task = () => this.#run(exchange, caller);
+    const task = () => this.#runWatched(exchange, caller);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
     if (this.#waiting.size + this.#uncommitted < MAX_WAITING) return void this.#waiting.set(exchange, task);
     exchange.prepare(Reply.tryLater("too many requests wait for this room; try later", ["retry-after", "1"])).send();
@@ -149,6 +149,17 @@ export class RoomRequests {
     this.#room.expiry.check(!exchange.head.wake);
   }
 
+  /** A request that makes `save` fail gets 500, so that the node does not repeat it. @param {Exchange} exchange @param {Caller} caller */
+  #runWatched(exchange, caller) {
+    const { unsavable } = this.#room, run = () => this.#run(exchange, caller);
+    if (!unsavable.on) return run();
+    const skip = () => {
+      exchange.reply?.cancel();
+      exchange.prepare(failedReply()).send();
+    };
+    return unsavable.watch(run, { name: `a request of user ${JSON.stringify(caller.user)}`, skip });
+  }
+
   /** @param {Exchange} exchange @param {Caller} caller */
   async #run(exchange, caller) {
     const room = this.#room;
@@ -221,7 +232,7 @@ export class RoomRequests {
   /** @param {Request} request @param {Caller} caller @param {RequestHead} head */
   async #call(request, caller, head) {
     try {
-      const response = await this.#router.handlers.request?.(this.#room.api, request, caller);
+      const response = await this.#room.failures.call("request", () => this.#router.handlers.request?.(this.#room.api, request, caller));
       return await Reply.from(/** @type {Response} */ (response), request.method, (location) => head.locationInRoom(location));
     } catch (error) {
       if (isParseError(error)) return Reply.text(400, "cannot parse the request's body");

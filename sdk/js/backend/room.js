@@ -5,20 +5,22 @@ import { Room } from "./api.js";
 import { ROOM_STORE } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
 import { Committer } from "./commits.js";
+import { Deletion } from "./deletion.js";
 import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
 import { RoomMembers } from "./members.js";
 import { Queue } from "./queue.js";
+import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { LAST_WAIT_MS, RoomRequests } from "./requests.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
+import { UnsavableSearch } from "./unsavable.js";
 import { Uplink } from "./uplink.js";
 /** @import { Data } from "./checks.js" */
 /** @import { Router } from "./router.js" */
-/** @import { SessionState } from "./session.js" */
 /** @import { Ticker } from "./ticker.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
@@ -27,7 +29,6 @@ import { Uplink } from "./uplink.js";
 /** The time after which a busy room yields to other rooms and to the tunnel. */
 const TIME_SLICE_MS = 2;
 const STUCK_HEARTBEATS = 3;
-const ROOM_NOT_FOUND = 4000;
 
 /** One room in one epoch. It runs the tasks of its parts one at a time. */
 export class RoomState {
@@ -38,11 +39,13 @@ export class RoomState {
   trace = new RoomTrace(this);
   /** The room's name, or "" if only the ID is known. */
   name = "";
-  /** The sessions that a deletion closes, once the application has asked for one. @type {SessionState[] | undefined} */
+  /** It is set once the application has asked for a deletion. @type {Deletion | undefined} */
   deletion;
   /** @type {Set<Ticker>} */
   tickers = new Set();
   acceptedAt = 0;
+  /** Whether the store had the room when this backend loaded it. */
+  wasStored = false;
 
   #router;
   /** @type {Queue<Task>} */
@@ -73,6 +76,8 @@ export class RoomState {
     this.rejoins = new Rejoins(this, router);
     /** @type {Failures} */
     this.failures = new Failures(this, router);
+    /** @type {UnsavableSearch} */
+    this.unsavable = new UnsavableSearch(this, router);
     /** @type {RoomRequests} */
     this.requests = new RoomRequests(this, router);
     /** @type {Expiry} */
@@ -114,7 +119,7 @@ export class RoomState {
     this.#inbox.push(task);
     if (this.#running) return;
     this.#running = true;
-    queueMicrotask(() => this.#runTasks());
+    outsideHandlers(() => queueMicrotask(() => this.#runTasks()));
   }
 
   /** Removes a task unless it has started. @param {Task} task */
@@ -170,7 +175,7 @@ export class RoomState {
   /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
   async #callWithoutRecovery(handler, call) {
     try {
-      await call();
+      await this.failures.call(handler, call);
     } catch (error) {
       if (!(error instanceof CloseError)) await this.failures.report(handler, error);
       throw error;
@@ -187,6 +192,7 @@ export class RoomState {
       }
       try {
         if (this.stored) this.api.saved = await this.stored.open(handler === "load" && !wake);
+        this.wasStored = Boolean(this.api.saved);
         if (wake && !this.api.saved) return await this.#releaseUnloaded();
         if (this.trace.on) await this.trace.begin(handler);
         if (await this.awaitLease() !== "loading") return;
@@ -277,9 +283,10 @@ export class RoomState {
     this.lifetime.abort();
     this.enqueue(async () => {
       if (this.commits) await this.commits.saveForRelease();
-      if (!this.stored?.abandoned) this.deletion?.forEach((session) => this.members.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted")));
+      if (!this.stored?.abandoned) this.deletion?.closeSessions();
       const wait = Math.min(this.#router.limits.finishWithin, this.#moving ? LAST_WAIT_MS : Infinity);
       if (this.requests.size && !this.stored?.abandoned) await this.requests.settleForRelease(wait);
+      if (this.deletion && !this.stored?.abandoned) await this.deletion.closeLateSessions();
       if (this.uplink.ended) this.evict();
       else this.#sendRelease();
     });
@@ -293,14 +300,14 @@ export class RoomState {
     this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
   }
 
-  /** Releases the room, whose next commit becomes its deletion. Sessions that have not joined yet go to a new room. */
+  /** Releases the room, whose next commit becomes its deletion. */
   delete() {
     if (this.phase === "loading") throw new Error("delete room: the room is still loading; call room.do(() => room.delete()) without awaiting it");
     if (this.deletion) return;
     if (this.phase === "gone" || this.stored?.closed) {
       return this.#router.log.warn(`trunkline: room ${this.api.id} has left, so delete has no effect; call it in a handler or in room.do`);
     }
-    this.deletion = [...this.members.present.values()];
+    this.deletion = new Deletion(this, this.#router);
     this.stored?.markChanged();
     this.release();
   }
@@ -345,7 +352,7 @@ export class RoomState {
     if (!this.#initialized) return;
     if (this.trace.on) await this.trace.begin("release");
     try {
-      await this.#router.handlers.release?.(this.api);
+      await this.failures.call("release", () => this.#router.handlers.release?.(this.api));
     } catch (error) {
       this.failures.log("release", error);
     }

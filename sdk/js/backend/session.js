@@ -31,6 +31,10 @@ export class SessionState {
   /** The last messages that the room has given up, in ascending order. @type {number[]} */
   lost = [];
   hasMessages = false;
+  /** Whether the client was in the room before this session began, for example on a backend that has failed. */
+  resumed = false;
+  /** Whether the client may have had a gap that the handler `reconnect` has not been told of. */
+  gap = false;
   joined = false;
   connected = false;
   /** Whether a close waits for the commit of the session's last message. */
@@ -187,6 +191,7 @@ export class Channel {
   /** Tells the node how many messages the session has been sent. An older node is sent a gap instead, if a message may be missing. */
   start() {
     const { sent } = this.session;
+    this.session.gap ||= sent.first > sent.acked + 1; // only the node knows whether the client has the dropped messages
     if (this.uplink.tunnel.resumes) {
       this.#lastBeforeStart = sent.last;
       return this.uplink.send({ type: SEQUENCE, channel: this.id, seq: sent.last + 1, index: sent.first });
@@ -203,6 +208,9 @@ export class Channel {
     if (this.closeSent) return;
     this.uplink.send({ type: SEQUENCE, channel: this.id, seq, index: seq });
     sent.kept.toArray().slice(seq - sent.first).forEach((payload, i) => this.send(seq + i, payload));
+    if (from >= seq || this.session.closed) return;
+    this.session.gap = true;
+    this.session.room.members.queueReconnect(this);
   }
 
   /** Resends the messages that the node may lack. Call it before `close`, because the node's Repeat would arrive too late. */

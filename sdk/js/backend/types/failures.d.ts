@@ -14,6 +14,11 @@ export declare class Failures {
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /**
+     * Calls the application. A promise that the call starts, and that rejects unhandled, counts as an exception of the handler.
+     * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
+     */
+    call<T>(handler: Failure["handler"] | "error" | "release", call: () => T, session?: Session): T;
+    /**
      * Runs a handler of an active room, and reports whether it succeeded.
      * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
      */

@@ -20,6 +20,8 @@ export declare class RoomMembers {
     constructor(room: RoomState, router: Router);
     /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
     open(frame: Required<Frame>, { roomName, userName, info, head }: Join): void;
+    /** Tells the handlers that a client is back, or has had a gap. @param {Channel} channel */
+    queueReconnect(channel: Channel): void;
     /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
     receive(channel: Channel, frame: Required<Frame>): void;
     /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */

@@ -1,6 +1,7 @@
 import { RoomAlarm } from "./alarm.js";
 import { Room } from "./api.js";
 import { Committer } from "./commits.js";
+import { Deletion } from "./deletion.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
 import { RoomMembers } from "./members.js";
@@ -9,10 +10,10 @@ import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
+import { UnsavableSearch } from "./unsavable.js";
 import { Uplink } from "./uplink.js";
 import type { Data } from "./checks.js";
 import type { Router } from "./router.js";
-import type { SessionState } from "./session.js";
 import type { Ticker } from "./ticker.js";
 import type { Tunnel } from "./tunnel.js";
 export type Task = () => unknown;
@@ -34,6 +35,8 @@ export declare class RoomState {
     rejoins: Rejoins;
     /** @type {Failures} */
     failures: Failures;
+    /** @type {UnsavableSearch} */
+    unsavable: UnsavableSearch;
     /** @type {RoomRequests} */
     requests: RoomRequests;
     /** @type {Expiry} */
@@ -49,11 +52,13 @@ export declare class RoomState {
     trace: RoomTrace;
     /** The room's name, or "" if only the ID is known. */
     name: string;
-    /** The sessions that a deletion closes, once the application has asked for one. @type {SessionState[] | undefined} */
-    deletion: SessionState[] | undefined;
+    /** It is set once the application has asked for a deletion. @type {Deletion | undefined} */
+    deletion: Deletion | undefined;
     /** @type {Set<Ticker>} */
     tickers: Set<Ticker>;
     acceptedAt: number;
+    /** Whether the store had the room when this backend loaded it. */
+    wasStored: boolean;
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
     get empty(): boolean;
@@ -87,7 +92,7 @@ export declare class RoomState {
     do(action: Task): Promise<boolean>;
     /** Asks the node to remove the room. The room is evicted when the node confirms. */
     release(): void;
-    /** Releases the room, whose next commit becomes its deletion. Sessions that have not joined yet go to a new room. */
+    /** Releases the room, whose next commit becomes its deletion. */
     delete(): void;
     /** Saves the room after its queued messages, reports each client's last handled message, and releases the room. */
     move(): void;

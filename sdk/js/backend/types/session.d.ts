@@ -27,6 +27,10 @@ export declare class SessionState {
     /** The last messages that the room has given up, in ascending order. @type {number[]} */
     lost: number[];
     hasMessages: boolean;
+    /** Whether the client was in the room before this session began, for example on a backend that has failed. */
+    resumed: boolean;
+    /** Whether the client may have had a gap that the handler `reconnect` has not been told of. */
+    gap: boolean;
     joined: boolean;
     connected: boolean;
     /** Whether a close waits for the commit of the session's last message. */

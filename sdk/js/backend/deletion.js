@@ -1,0 +1,43 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { CloseError } from "./checks.js";
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "./router.js" */
+
+const ROOM_NOT_FOUND = 4000;
+/** How long after a room's load its players may still be arriving from other nodes, and how often the room looks for them. */
+const ARRIVAL_MS = 1000, CHECK_MS = 20;
+
+/** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/room_delete.go is its twin. */
+export class Deletion {
+  #room;
+  #router;
+  /** The sessions that had joined when the application asked for the deletion. */
+  #present;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+    this.#present = [...room.members.present.values()];
+  }
+
+  closeSessions() {
+    const { members } = this.#room, returning = [...members.sessions.values()].filter((session) => session.resumed);
+    for (const session of [...this.#present, ...returning]) members.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
+  }
+
+  /** Keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one else. */
+  async closeLateSessions() {
+    const room = this.#room;
+    this.closeSessions();
+    while (room.wasStored && performance.now() - room.acceptedAt < ARRIVAL_MS && !this.#mustLeave) {
+      await sleep(CHECK_MS);
+      this.closeSessions();
+    }
+  }
+
+  get #mustLeave() {
+    const { uplink, requests, members } = this.#room;
+    return uplink.ended || this.#router.stopping || requests.size > 0 || [...members.sessions.values()].some((session) => !session.closed);
+  }
+}

@@ -1,0 +1,11 @@
+/** A set whose keys expire. */
+export declare class RecentKeys {
+    #private;
+    /** @param {number} lifetime in milliseconds */
+    constructor(lifetime: number);
+    get size(): number;
+    /** @param {string} key */
+    has(key: string): boolean;
+    /** Adds a key, or renews it. @param {string} key */
+    add(key: string): void;
+}

@@ -1,0 +1,27 @@
+import type { RoomState, Task } from "./room.js";
+import type { Router } from "./router.js";
+import type { State } from "./store.js";
+export type Suspect = {
+    name: string;
+    skip: () => void;
+};
+/**
+ * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
+ * calls `save` before and after each. One is guilty if `save` has worked just before it, and never again until the room gives up.
+ * sdk/room_unsavable.go is its twin.
+ */
+export declare class UnsavableSearch {
+    #private;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /** Whether the room must pass its messages, joins and requests to `watch`. */
+    get on(): boolean;
+    /** Starts the search if a loaded state has the mark, and returns the state without it. @param {State} state @returns {State} */
+    restore(state: State): State;
+    /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Suspect} suspect */
+    watch(task: Task, suspect: Suspect): Promise<void>;
+    /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
+    checkContent(content: Buffer): Buffer;
+    /** Call it when the room has been abandoned because it cannot be saved. */
+    gaveUp(): void;
+}
