@@ -262,6 +262,7 @@ func (c *committer) handleFailure(err error) {
 	if c.invalidSaves >= maxInvalidSaves { // the room is about to pause, and no handler could then repair its content
 		r.trace.reportFailure(wire.HandlerSave)
 		st.abandon()
+		r.unsavable.gaveUp()
 	}
 	switch {
 	case st.abandoned:

@@ -260,6 +260,7 @@ export class Committer {
     if (this.#invalidSaves >= MAX_INVALID_SAVES) { // the room is about to pause, and no handler could then repair its content
       this.#room.trace.reportFailure("save");
       this.#stored.abandon();
+      this.#room.unsavable.gaveUp();
     }
     this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
     if (this.#stored.abandoned) return this.#room.release();

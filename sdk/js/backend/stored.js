@@ -79,7 +79,7 @@ export class StoredRoom {
   async open(clientsWait) {
     const room = this.#room, state = await (clientsWait ? this.writer.openPatiently(room.lifetime.signal) : this.writer.open());
     this.committed = state;
-    this.#latest = this.#started = { state, change: 0 };
+    this.#latest = this.#started = { state: room.unsavable.restore(state), change: 0 };
     this.keyed = new KeyedRequests(state.requests);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
@@ -162,7 +162,12 @@ export class StoredRoom {
 
   /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
   recordFailure(session, seq) {
-    this.amend({ failed: [...this.#latest.state.failed ?? [], { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES) });
+    this.addFailed({ client: session.key, seq });
+  }
+
+  /** @param {import("./store.js").Message} message */
+  addFailed(message) {
+    this.amend({ failed: [...this.#latest.state.failed ?? [], message].slice(-MAX_FAILED_MESSAGES) });
   }
 
   /** Changes the state that an abandoned room leaves to its next backend. @param {State} part */
@@ -219,8 +224,8 @@ export class StoredRoom {
     const room = this.#room;
     if (room.trace.on) await room.trace.begin("save");
     try {
-      const saved = /** @type {Data} */ (await this.#router.handlers.save?.(room.api));
-      return Buffer.from(typeof saved === "string" ? saved : checkMessage(saved, Infinity, "the result of save"));
+      const saved = /** @type {Data} */ (await room.failures.call("save", () => this.#router.handlers.save?.(room.api)));
+      return room.unsavable.checkContent(Buffer.from(typeof saved === "string" ? saved : checkMessage(saved, Infinity, "the result of save")));
     } catch (error) {
       await room.failures.report("save", error);
       throw error;

@@ -130,9 +130,12 @@ export type Handlers<R = any, S = any> = {
      */
     disconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
-     * runs when the client is back after `disconnect`
+     * runs when the client is back after `disconnect`.
+     * If `gap` is true, it may have missed messages for good, and needs the room's state as in `join`
      */
-    reconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
+    reconnect?: (room: Room<R, S>, session: Session<S>, info: {
+        gap: boolean;
+    }) => unknown;
     /**
      * runs once after `load`, when all users who were connected at the room's last commit have
      * joined again, and at the latest after `rejoinWait`
