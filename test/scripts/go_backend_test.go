@@ -42,6 +42,7 @@ type setup struct {
 	Storeless                         bool
 	Handlers                          []string // the optional ones
 	SaveEvery, PauseAfter, RejoinWait int
+	Keep                              int // in bytes
 }
 
 // launcher starts a backend of one SDK. stop returns when the backend can make no more calls.
@@ -53,6 +54,7 @@ func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown,
 	cfg := sdk.BackendConfig{
 		Addrs: []string{node}, Secret: "s", Plain: true, Log: slog.New(slog.NewTextHandler(ask, nil)),
 		SaveEvery: milliseconds(with.SaveEvery), PauseAfter: milliseconds(with.PauseAfter), RejoinWait: milliseconds(with.RejoinWait),
+		Keep: with.Keep,
 	}
 	if !with.Storeless {
 		cfg.Store = ask
@@ -87,7 +89,11 @@ func (ask asker) withOptional(h sdk.Handlers, names []string) sdk.Handlers {
 			_, _ = ask.must(r, fmt.Sprint("disconnect ", s.User(), " ", s.Connected()))
 		}
 		h.Reconnect = func(r *sdk.Room, s *sdk.Session) {
-			_, _ = ask.must(r, fmt.Sprint("reconnect ", s.User(), " ", s.Connected()))
+			name := fmt.Sprint("reconnect ", s.User(), " ", s.Connected())
+			if s.HadGap() {
+				name += " gap"
+			}
+			_, _ = ask.must(r, name)
 		}
 	}
 	if slices.Contains(names, "rejoined") {
@@ -129,7 +135,16 @@ func (ask asker) handlers() sdk.Handlers {
 		},
 		Save: func(r *sdk.Room) ([]byte, error) {
 			_, err := ask.obey(r, "save")
-			return []byte(r.Data.(string)), err
+			content := r.Data.(string)
+			switch {
+			case strings.Contains(content, "!!"):
+				panic(errFail)
+			case strings.Contains(content, "!"):
+				return nil, errFail
+			case strings.Contains(content, "*"):
+				return make([]byte, 65<<20), nil
+			}
+			return []byte(content), err
 		},
 		Request: func(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.Caller) {
 			o, _ := must(r, "request "+req.Header.Get("Name"))
@@ -177,6 +192,8 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		case "close":
 			sessions := r.Sessions()
 			err = sessions[slices.IndexFunc(sessions, func(s *sdk.Session) bool { return s.User() == argument })].Close(4600, "")
+		case "broadcast":
+			err = r.Broadcast(make([]byte, number))
 		case "refuse":
 			return o, &sdk.CloseError{Code: wire.Code(number)}
 		default:

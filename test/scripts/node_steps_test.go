@@ -31,9 +31,17 @@ func (s *scenario) runNode(words []string) {
 		s.sendToRoom(roomFrames[verb])
 		s.epoch++
 		s.roundTrip()
-	case "join":
+	case "join", "rejoin":
 		s.clients[name] = n.addChannel(&channel{name: name})
-		n.send(s.open(s.clients[name], name, max(number, 1), wire.JoinBody{Transport: []byte("tcp")}))
+		open := s.open(s.clients[name], name, max(number, 1), wire.JoinBody{Transport: []byte("tcp")})
+		if verb == "rejoin" {
+			open.Flags = wire.Resumed
+		}
+		n.send(open)
+	case "confirm":
+		n.send(wire.Frame{Type: wire.Ack, Channel: s.clients[name], Seq: number})
+	case "repeat":
+		n.send(wire.Frame{Type: wire.Repeat, Channel: s.clients[name], Seq: number})
 	case "send":
 		size, _ := strconv.Atoi(options(words)["size"])
 		n.send(wire.Frame{Type: wire.Data, Channel: s.clients[name], Seq: number, Payload: fmt.Appendf(nil, "%-*d", size, number)})

@@ -26,6 +26,7 @@ type scenario struct {
 	step      step
 	launchers [2]launcher // of the current SDK and of the other one
 	events    *events
+	log       *events
 	store     *fakeStore
 
 	listener  net.Listener
@@ -44,6 +45,7 @@ type scenario struct {
 func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
 	s := &scenario{
 		t: t, launchers: launchers, events: &events{pending: map[string][]string{}}, store: newFakeStore(),
+		log:     &events{pending: map[string][]string{}},
 		clients: map[string]uint32{}, actions: make(chan string), crash: func() {},
 	}
 	defer func() { s.crash() }()
@@ -90,6 +92,7 @@ func (s *scenario) answer(c call, crashed chan struct{}) reply {
 		return crashedReply
 	case c.Op == "log":
 		s.t.Log(c.Name)
+		s.log.add("line", c.Name)
 		return reply{}
 	case c.Op != "handler":
 		return s.store.answer(c, crashed)
@@ -133,6 +136,8 @@ func (s *scenario) run(text string) {
 		s.expectFrame(rest)
 	case "reported":
 		s.compare(s.tunnel.failedHandlers(), rest)
+	case "logged":
+		s.expectLog(rest)
 	case "stored":
 		s.compare(s.store.describe(s.t), rest)
 	case "wait":
@@ -159,7 +164,7 @@ func (s *scenario) runBackend(words []string) {
 	}
 	s.replaceBackend(setup{
 		Storeless: slices.Contains(words, "storeless"), Handlers: words,
-		SaveEvery: number("saveEvery"), PauseAfter: number("pauseAfter"), RejoinWait: number("rejoinWait"),
+		SaveEvery: number("saveEvery"), PauseAfter: number("pauseAfter"), RejoinWait: number("rejoinWait"), Keep: number("keep"),
 	})
 }
 
@@ -170,6 +175,15 @@ func (s *scenario) expectFrame(text string) {
 		got = s.events.next(subject)
 	}
 	s.compare(got, want)
+}
+
+func (s *scenario) expectLog(text string) {
+	for line := ""; !strings.Contains(line, text); {
+		line = s.log.next("line")
+		if line == "(nothing)" {
+			s.fail("no such line")
+		}
+	}
 }
 
 func (s *scenario) runStore(text string) {

@@ -6,7 +6,7 @@ import { CloseError, serve } from "../../../sdk/js/backend/backend.js";
 
 /** @typedef {{ Op: string, Folder?: string, Name?: string, Data?: string }} Call `Data` is in base 64 */
 /** @typedef {{ Text?: string, Data?: string, Names?: string[], Found?: boolean, Error?: string }} Reply */
-/** @typedef {{ Storeless: boolean, Handlers: string[] | null, SaveEvery: number, PauseAfter: number, RejoinWait: number }} Setup */
+/** @typedef {{ Storeless: boolean, Handlers: string[] | null, SaveEvery: number, PauseAfter: number, RejoinWait: number, Keep: number }} Setup */
 /** @typedef {(call: Call) => Promise<Reply>} Ask */
 
 /** @param {Ask} ask */
@@ -34,6 +34,7 @@ function handlersOf(ask, optional) {
       else if (verb === "every") startTicks(room, Number(argument));
       else if (verb === "stop" || verb === "continue") response[verb] = true;
       else if (verb === "close") room.sessions.find(({ user }) => user === argument).close(4600);
+      else if (verb === "broadcast") room.broadcast(Buffer.alloc(Number(argument)));
       else if (verb === "refuse") throw new CloseError(Number(argument));
       else if (verb) throw new Error(action);
     }
@@ -50,11 +51,15 @@ function handlersOf(ask, optional) {
     leave: (room, { user }) => obey(room, `leave ${user}`),
     message: (room, { user }, data) => obey(room, `message ${user} ${data}`),
     alarm: (room, { retries }) => obey(room, `alarm ${retries}`),
-    save: (room) => obey(room, "save").then(() => room.data),
+    async save(room) {
+      await obey(room, "save");
+      if (room.data.includes("!")) throw new Error("the content cannot be saved");
+      return room.data.includes("*") ? Buffer.alloc(65 << 20) : room.data;
+    },
     release: (room) => obey(room, "gone"),
     ...optional.includes("disconnect") && {
       disconnect: (room, { user, connected }) => obey(room, `disconnect ${user} ${connected}`),
-      reconnect: (room, { user, connected }) => obey(room, `reconnect ${user} ${connected}`),
+      reconnect: (room, { user, connected }, { gap }) => obey(room, `reconnect ${user} ${connected}${gap ? " gap" : ""}`),
     },
     ...optional.includes("rejoined") && { rejoined: (room) => obey(room, "rejoined") },
     ...optional.includes("error") && {
@@ -90,7 +95,7 @@ function startBackend({ Control, Node, Setup }) {
   const log = { info() {}, warn: print, error: print };
   const times = { saveEvery: Setup.SaveEvery || undefined, pauseAfter: Setup.PauseAfter || undefined, rejoinWait: Setup.RejoinWait || undefined };
   const store = Setup.Storeless ? undefined : bucketOf(ask);
-  const backend = serve({ nodes: Node, secret: "s", plain: true, log, store, ...times }, handlersOf(ask, Setup.Handlers ?? []));
+  const backend = serve({ nodes: Node, secret: "s", plain: true, log, store, keep: Setup.Keep || undefined, ...times }, handlersOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);
   socket.on("close", () => backend.close().catch(() => {}));
 }
