@@ -70,7 +70,7 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	q := &request{user: o.User}
 	_ = q.join.Decode(o.Join) // already validated by the tunnel
 	q.room, q.att, q.channel, q.response.out = r, att, o.Channel, &q.exchange
-	q.ctx, q.cancel = context.WithCancel(context.Background())
+	q.ctx, q.cancel = context.WithCancelCause(context.Background())
 	if q.head.Decode(q.join.Request) != nil {
 		q.head = wire.RequestHead{} // run answers 400
 	}

@@ -30,7 +30,7 @@ type exchange struct {
 	up        tunnel.Uplink
 	channel   uint32
 	ctx       context.Context // ends with the exchange
-	cancel    context.CancelFunc
+	cancel    context.CancelCauseFunc
 	readOnly  bool // GET or HEAD
 	admits    bool // a status below 400 admits an anonymous caller to the room
 	mayDetach atomic.Bool
@@ -157,7 +157,7 @@ func (x *exchange) drop() {
 	if x.state != exchangeEnded {
 		x.room.requests.remove(x)
 		x.state = exchangeEnded
-		x.cancel()
+		x.cancel(nil)
 		x.window.Close()
 		if x.upload != nil {
 			x.upload.fail(io.ErrUnexpectedEOF)

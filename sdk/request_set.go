@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"bytes"
+	"context"
 	"net/http"
 	"sync/atomic"
 
@@ -107,6 +108,9 @@ func (q *request) closedByNode(code wire.Code, reason []byte) {
 		q.room.b.warnings.Warn("a node has refused a request's body", "room", q.room.id, "reason", string(reason))
 	}
 	q.room.mu.Lock()
+	if string(reason) == wire.ReasonRequestTimeout {
+		q.cancel(context.DeadlineExceeded)
+	}
 	if q.sent > 0 && q.room.phase != phaseGone { // the reply must follow the queued messages
 		q.endLocked(wire.CodeNormal)
 	}

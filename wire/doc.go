@@ -157,6 +157,7 @@
 // the messages that it has written to the client, at least once for each quarter of ResponseWindow. The session is never
 // resumed: if it loses its channel, E decides whether to repeat the request in a new session. Before RoomRelease, B closes
 // each request whose handler has begun, and afterwards it begins none. O closes the others with CodeUnhandled.
+// If E cancels a request at its time limit, the Close has ReasonRequestTimeout.
 //
 // With RequestStreamed, the body is a series of messages that begin with BodyPart, and a last one that begins with BodyEnd. The
 // head has Content-Length if the client has stated one. B starts the handler at the first message. It returns the room's credit

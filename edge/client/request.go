@@ -183,6 +183,8 @@ func (r *request) exchange(channel Attempt, in *inbox) (complete bool, why *Refu
 	defer func() {
 		if p := r.stopped.Load(); p != nil && p.Status == http.StatusRequestEntityTooLarge {
 			channel.Cancel(wire.CodeTooBig, p.Message)
+		} else if p != nil && p.Status == http.StatusGatewayTimeout {
+			channel.Cancel(wire.CodeGoingAway, wire.ReasonRequestTimeout)
 		} else {
 			channel.Cancel(wire.CodeGoingAway, "")
 		}
