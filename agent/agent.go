@@ -29,8 +29,8 @@ type Config struct {
 	ServerURL string
 	// ServerWait is how long a session or a request waits for an unreachable server.
 	ServerWait time.Duration
-	// HangWait is how long a server may answer nothing before its rooms move, which ends its requests. The default and the
-	// minimum is about 6 seconds.
+	// HangWait is how long a server may answer nothing before its rooms move, which ends its requests. The minimum is about
+	// 6 seconds. By default the server has a minute, or the nodes' --request-timeout while it owes the response to a request.
 	HangWait time.Duration
 	// Reconnect closes clients with code 1012 when their server or agent has changed, so that they repeat their handshake.
 	// That is the default at /room/ and at an app's own host.
@@ -101,7 +101,7 @@ func newAgent(cfg Config, processes *launcher) (*Agent, error) {
 	if processes == nil {
 		a.shared = newUpstream(cfg.ServerURL, u, a.reportHealth, a.reportHang)
 		a.shared.health.stopTime = cmp.Or(cfg.Backend.FinishWithin, tunnel.DefaultFinishTime)
-		a.shared.hang.patience = cfg.HangWait
+		a.shared.hang.patience.fixed = cfg.HangWait
 	}
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{
 		NewRoom: a.openRoom,
@@ -165,7 +165,7 @@ func (a *Agent) reportHealth(health sdk.Health) {
 	case sdk.Healthy:
 		a.cfg.Backend.Log.Info("taking new rooms again")
 	case sdk.Failed:
-		a.cfg.Backend.Log.Warn("the WebSocket server is down; its rooms move if another agent can take them")
+		a.cfg.Backend.Log.Warn("the server is down or hangs; its rooms move if another agent can take them")
 	}
 }
 

@@ -24,6 +24,9 @@ func (r *relay) dial() (*serverConn, error) {
 		r.watchHandshake(ctx)
 		cancel()
 	})
+	if r.upgrade.isPending { // no node limits the wait of any other session
+		defer r.server.hang.patience.beginRequest()()
+	}
 	r.server.hang.beginWait()
 	conn, err := dialServer(ctx, r.url, wsdial.Options{
 		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),

@@ -25,7 +25,7 @@ const (
 	// stallTime is how long a server may answer nothing before the agent probes it, or be silent before the agent pings it.
 	stallTime = 2 * time.Second
 	pongWait  = time.Second
-	// probeTimeout limits one probe. After two in a row, the rooms move.
+	// probeTimeout limits one probe. The rooms move after two in a row at the earliest.
 	probeTimeout = 2 * time.Second
 	// uploadPatience is how long an upload excuses a server's silence. A hung server's socket takes a slow upload just as well.
 	uploadPatience = 30 * time.Second
@@ -40,7 +40,8 @@ const (
 type hangWatch struct {
 	probe    func(context.Context) bool // reports whether the server has reacted before the context's end
 	report   func(sdk.Health)
-	patience time.Duration // Config.HangWait
+	patience patience
+	gaveUp   atomic.Bool // the last report was sdk.Failed
 
 	start      time.Time
 	heardAt    atomic.Int64 // time since start of the last bytes on an open connection
@@ -81,6 +82,7 @@ func (w *hangWatch) endWait(answered bool) {
 }
 
 func (w *hangWatch) noteAnswer() {
+	w.patience.renew()
 	w.heardAt.Store(int64(time.Since(w.start)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -231,14 +233,19 @@ func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout || time.Since(since) < w.patience || w.awaitsUploadSince(since):
-			w.report(sdk.Degraded)
+		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout || w.patience.lasts(since) || w.awaitsUploadSince(since):
+			w.conclude(sdk.Degraded)
 		default:
-			w.report(sdk.Failed)
+			w.conclude(sdk.Failed)
 		}
 	}
 	w.noteAnswer()
-	w.report(sdk.Healthy)
+	w.conclude(sdk.Healthy)
+}
+
+func (w *hangWatch) conclude(health sdk.Health) {
+	w.gaveUp.Store(health == sdk.Failed)
+	w.report(health)
 }
 
 // awaitsUploadSince reports whether the server may be silent only because it waits for the client of an earlier upload.

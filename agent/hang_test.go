@@ -41,6 +41,7 @@ func withHangWatch(t *testing.T, f func(t *testing.T, h *hangFixture)) {
 			defer h.reportsMu.Unlock()
 			h.reports = slices.Compact(append(h.reports, health))
 		})
+		h.patience.fixed = 6 * time.Second
 		go h.run(t.Context())
 		f(t, h)
 	})
@@ -144,7 +145,7 @@ func TestServerIsNotProbedWhileItSendsADownload(t *testing.T) {
 
 func TestBusyServerKeepsItsRoomsForHangWait(t *testing.T) {
 	withHangWatch(t, func(_ *testing.T, h *hangFixture) {
-		h.patience = 30 * time.Second
+		h.patience.fixed = 30 * time.Second
 		h.hangs.Store(true)
 		h.beginWait()
 		h.expectAfter(29*time.Second, sdk.Degraded)

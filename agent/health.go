@@ -83,6 +83,11 @@ func isDropped(err error) bool {
 	return errors.Is(err, io.EOF) || ok && op.Op == "read" && !op.Timeout()
 }
 
+func isTimeout(err error) bool {
+	failure, ok := errors.AsType[net.Error](err)
+	return ok && failure.Timeout()
+}
+
 // isUnreached reports whether err has occurred before the server's port accepted a connection.
 func isUnreached(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
@@ -103,6 +108,9 @@ func (h *serverHealth) dialed(err error) {
 	}
 	if isDropped(err) && h.open > 0 {
 		return // many servers reject a single request in this way
+	}
+	if h.hang != sdk.Healthy && isTimeout(err) {
+		return // a server that is only busy accepts nothing either, so hangWatch decides
 	}
 	if h.health == sdk.Healthy {
 		h.downAt = time.Now()

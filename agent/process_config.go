@@ -16,13 +16,11 @@ import (
 const (
 	portPlaceholder   = "{port}"
 	roomIDPlaceholder = "{room-id}"
-	// processHangWait is longer than a shared server's, because it ends a match, and a game may pause to load a level.
-	processHangWait = 30 * time.Second
 )
 
 // ProcessConfig makes an agent start one process for each room. Config.ServerURL must then have "{port}" as its port, and
-// Config.Reconnect is the default for all clients. A process that answers nothing for Config.HangWait, by default 30 seconds, is
-// killed. All processes stop when the agent has had no lease for Config.ServerWait.
+// Config.Reconnect is the default for all clients. A process that answers nothing for Config.HangWait is killed. All processes
+// stop when the agent has had no lease for Config.ServerWait.
 //
 // The calling program must begin with [Supervise].
 type ProcessConfig struct {

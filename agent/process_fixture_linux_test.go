@@ -77,10 +77,14 @@ type report struct {
 	Data      string
 }
 
-// serveRoom exits with the status in a message, hangs at the message "hang", and answers any other with its report.
+// serveRoom exits with the status in a message, hangs at the message or path "hang", and answers any other with its report.
 func serveRoom(w http.ResponseWriter, req *http.Request) {
 	data, _ := os.ReadFile(os.Getenv("TRUNKLINE_ROOM_DATA"))
 	text, _ := json.Marshal(report{os.Getpid(), os.Args[2:], os.Environ(), string(data)})
+	if req.URL.Path == "/hang" {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+		time.Sleep(testTimeout)
+	}
 	if req.Method == http.MethodPost {
 		fmt.Println("waiting for SIGTERM")
 		<-saving

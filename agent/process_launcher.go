@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -62,7 +61,7 @@ func newLauncher(cfg Config) (*launcher, error) {
 	}
 	process := cfg.Process.withDefaults()
 	return &launcher{
-		cfg: process, serverURL: cfg.ServerURL, hostname: u.Hostname(), hangWait: cmp.Or(cfg.HangWait, processHangWait), leaseWait: cfg.ServerWait,
+		cfg: process, serverURL: cfg.ServerURL, hostname: u.Hostname(), hangWait: cfg.HangWait, leaseWait: cfg.ServerWait,
 		template: programTemplate{command: process.Command, env: inheritedEnvironment(os.Environ(), secret)},
 		limits:   newRoomLimits(process), slots: semaphore.NewWeighted(int64(process.MaxRooms)), matches: map[wire.RoomID]*match{},
 		log: cfg.Backend.Log, refusals: loglimit.New(cfg.Backend.Log, loglimit.Interval),

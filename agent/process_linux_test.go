@@ -3,6 +3,7 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -188,6 +190,18 @@ func TestHungProcessIsReplaced(t *testing.T) {
 	_, err := ann.ask("hang")
 	if app.expectClose(err, wire.CodeRestart, ""); isAlive(ann.PID) {
 		t.Error("the process still exists")
+	}
+}
+
+func TestRequestToAHungProcessNamesTheCause(t *testing.T) {
+	app := newProcessApp(t)
+	app.startAgent(ProcessConfig{MaxRooms: 1}, func(cfg *Config) { cfg.HangWait = time.Millisecond })
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "/hang", nil)
+	response, err := sdk.FetchRoom(app.access, "lobby", req)
+	app.check(err)
+	defer response.Body.Close()
+	if body, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusBadGateway || !strings.Contains(string(body), "--hang-wait") {
+		t.Errorf("got %d %q", response.StatusCode, body)
 	}
 }
 

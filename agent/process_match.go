@@ -232,7 +232,7 @@ func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
 			cancel()
 		}
 	})
-	server.hang.patience = l.hangWait
+	server.hang.patience.fixed = l.hangWait
 	if !m.awaitListening(ctx, server) {
 		return false
 	}

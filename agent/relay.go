@@ -44,6 +44,7 @@ var (
 	errServerSlow        = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The server is not reading messages; try again later"}
 	errServerRestarted   = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The connection to the server broke; reconnect"}
 	errServerDropped     = &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server closed the connection without a valid response"}
+	errServerHung        = &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server has stopped answering, so the agent has given it up (--hang-wait)"}
 	errRoomMoved         = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved to another server; reconnect"}
 )
 

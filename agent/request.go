@@ -124,11 +124,11 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		},
 	}
 	if !isReadOnly(req) { // a room that leaves would wait for the response
-		ctx, cancel := context.WithCancel(req.Context())
-		defer cancel()
+		ctx, cancel := context.WithCancelCause(req.Context())
+		defer cancel(nil)
 		defer context.AfterFunc(x.room.Context(), func() {
 			if shared := x.agent.shared; shared != nil && shared.health.hangs() {
-				cancel()
+				cancel(errServerHung)
 			}
 		})()
 		req = req.WithContext(ctx)
@@ -189,7 +189,11 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		if ctx.Err() != nil { // the server may still handle the request
 			x.roomTTL = doubtfulRoomTTL
-			return nil, err
+			x.server.hang.patience.noteCanceled(ctx, time.Since(start))
+			return nil, context.Cause(ctx)
+		}
+		if x.server.hang.gaveUp.Load() && !isUnreached(err) { // the agent ends a room's process that hangs
+			err = errServerHung
 		}
 		a.warn("an HTTP request has failed; check that the server is running at the agent's URL", withoutResponse(err))
 		if !isUnreached(err) && x.server.health.isRunning(ctx) {
@@ -253,6 +257,7 @@ func isEndless(req *http.Request, response *http.Response) bool {
 // attempt sends the request once, under the hang watch.
 func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 	s := x.server
+	defer s.hang.patience.beginRequest()()
 	if x.upload != nil {
 		x.upload.setWatch(s.hang)
 		return x.upload.roundTrip(s.transport, req)
@@ -286,6 +291,8 @@ func withoutResponse(err error) error {
 		return op
 	} else if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return invalid
+	} else if errors.Is(err, errServerHung) {
+		return err
 	}
 	return errServerDropped
 }

@@ -54,8 +54,5 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 	if slices.Contains(given, "finish-within") {
 		cfg.Process.FinishWithin = c.FinishWithin.Duration()
 	}
-	if !slices.Contains(given, "hang-wait") {
-		cfg.HangWait = 0 // package agent has a longer default for processes
-	}
 	return nil
 }
