@@ -26,11 +26,12 @@ const (
 var (
 	// ErrTargetSilent means that the target of a move has not replied to a heartbeat.
 	ErrTargetSilent = errors.New("the target backend does not respond, so the room stays; see that backend's log, or choose another")
+	// ErrArrivalTimeout means that the target of a move is still loading the room.
+	ErrArrivalTimeout = fmt.Errorf("the target has not loaded it within %v", arrivalTimeout)
 
-	errArrived        = errors.New("the target has loaded the room")
-	errArrivalTimeout = fmt.Errorf("the target has not loaded it within %v", arrivalTimeout)
-	errArrivalLost    = errors.New("the target lost its tunnel before it had loaded the room")
-	errArrivalMoved   = errors.New("its assignment changed before the target had loaded it")
+	errArrived      = errors.New("the target has loaded the room")
+	errArrivalLost  = errors.New("the target lost its tunnel before it had loaded the room")
+	errArrivalMoved = errors.New("its assignment changed before the target had loaded it")
 )
 
 type arrivalKey struct {
@@ -102,7 +103,7 @@ func (o *Owner) AwaitArrival(ctx context.Context, q MoveRequest) error {
 	} else if !tunnel.SupportsMoves(t.Conn) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, arrivalTimeout, errArrivalTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, arrivalTimeout, ErrArrivalTimeout)
 	defer cancel()
 	var failure error
 	for asked := false; failure == nil && a.outcome.Err() == nil; {

@@ -2,12 +2,14 @@ package moves
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -16,13 +18,15 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const (
-	evacuateInterval = 500 * time.Millisecond
-	// evacuateMoves is the number of rooms of one backend that move at a time.
-	evacuateMoves = 32
-	// evacuateTargets is the number of targets that one room tries in a row.
-	evacuateTargets = 3
-)
+// This file connects evacuations to the cluster.
+
+var methodSettle = rpc.Method[settleRequest, struct{}]{Name: "settle", Bulk: true, Failures: unfitTarget}
+
+// settleRequest tells the owner node of a target about a room that an evacuation has moved there.
+type settleRequest struct {
+	Move owner.MoveRequest
+	Stay stay
+}
 
 // Evacuate moves the rooms of this node's backends that report wire.LoadFailed, until ctx ends. An empty room without a
 // store moves only when a client joins, because its content may return with its backend.
@@ -31,11 +35,13 @@ func (m *Mover) Evacuate(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for tick := time.Tick(evacuateInterval); chans.Wait(ctx, tick); {
+		m.stays.sweep()
 		for _, id := range m.Cluster.Table().BackendsAt(m.Cluster.LeaseID()) {
-			if m.load(id) == wire.LoadFailed && running.Acquire(id, 1) {
+			t := m.Router.Owner().Tunnel(id)
+			if t != nil && m.load(id) == wire.LoadFailed && running.Acquire(id, 1) {
 				wg.Go(func() {
 					defer running.Release(id)
-					m.evacuateBackend(ctx, id)
+					m.evacuateBackend(ctx, t)
 				})
 			}
 		}
@@ -48,71 +54,127 @@ func (m *Mover) load(id wire.BackendID) uint32 {
 	return load
 }
 
-func (m *Mover) evacuateBackend(ctx context.Context, id wire.BackendID) {
-	from, _ := m.Cluster.Table().Backend(id)
-	t := m.Router.Owner().Tunnel(id)
-	hasTarget := slices.ContainsFunc(m.Cluster.Loads.Candidates(from.App), func(c placement.Candidate) bool {
+func (m *Mover) evacuateBackend(ctx context.Context, t *owner.Tunnel) {
+	from, _ := m.Cluster.Table().Backend(t.Backend)
+	firstWindow := 1
+	if t.Conn.Features()&wire.FeatureProxy != 0 { // an agent loads a room without its server, so a step would prove nothing
+		firstWindow = maxWindow
+	}
+	log := m.Log.With("app", from.App.String(), "backend", uint64(from.ID), "name", from.BackendName)
+	newEvacuation(failedBackend{mover: m, app: from.App, id: from.ID, hasStore: t.HasStore()}, firstWindow, log).run(ctx)
+}
+
+// failedBackend implements source for a backend of this node.
+type failedBackend struct {
+	mover    *Mover
+	app      wire.AppID
+	id       wire.BackendID
+	hasStore bool
+}
+
+// load is 0 for a backend that has left this node, which ends its evacuation.
+func (b failedBackend) load() uint32 {
+	if b.mover.Router.Owner().Tunnel(b.id) == nil {
+		return 0
+	}
+	return b.mover.load(b.id)
+}
+
+func (b failedBackend) key(id wire.RoomID) room.Key { return room.Key{App: b.app, ID: id} }
+
+func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
+	cluster := b.mover.Cluster
+	if entry, _ := cluster.Table().Backend(b.id); entry.Rows == 0 {
+		return nil, nil
+	}
+	hasTarget := slices.ContainsFunc(cluster.Loads.Candidates(b.app), func(c placement.Candidate) bool {
 		return !c.Draining && c.ReportedLoad < wire.LoadDegraded
 	})
-	if t == nil || from.Rows == 0 || !hasTarget || m.Cluster.Table().Level() < placement.TransferLevel {
-		return
+	if !hasTarget || cluster.Table().Level() < placement.TransferLevel {
+		return nil, errNoTarget
 	}
-	used, empty := m.roomsOf(from, t.HasStore())
-	// Without a leader, a move would pause the room and then fail.
-	if len(used)+len(empty) == 0 || m.Cluster.Barrier(ctx) != nil {
-		return
+	rooms := b.usedThenEmpty()
+	if len(rooms) == 0 {
+		return nil, nil
 	}
-	var moves errgroup.Group
-	moves.SetLimit(evacuateMoves)
-	for i, id := range slices.Concat(used, empty) {
-		q := owner.MoveRequest{Key: room.Key{App: from.App, ID: id}, Cause: "failed", Force: true, DiscardState: !t.HasStore()}
-		moves.Go(func() error { return m.evacuateRoom(ctx, from.ID, q, i >= len(used)) })
+	if err := cluster.Barrier(ctx); err != nil { // without a leader, a move would pause the room and then fail
+		return nil, err
 	}
-	if err := moves.Wait(); err != nil && ctx.Err() == nil {
-		m.Log.Warn("a room failed to leave a backend that cannot serve it", "app", from.App.String(), "backend", uint64(id), "err", err)
-	}
+	return rooms, nil
 }
 
-// roomsOf returns a backend's rooms that have clients, and if asked for, the others.
-func (m *Mover) roomsOf(from placement.Backend, withEmpty bool) (used, empty []wire.RoomID) {
+// usedThenEmpty returns the rooms that have clients, and then the others if they are stored.
+func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
 	isUsed := map[wire.RoomID]bool{}
-	for _, r := range m.Router.Owner().Rooms(from.ID) {
+	for _, r := range b.mover.Router.Owner().Rooms(b.id) {
 		isUsed[r.ID] = true
-		used = append(used, r.ID)
+		rooms = append(rooms, r.ID)
 	}
-	if !withEmpty {
-		return used, nil
+	if !b.hasStore {
+		return rooms
 	}
-	for r := range m.Cluster.Table().All() {
-		if r.Backend == from.ID && !r.Tentative && !isUsed[r.Room] { // an unused tentative row expires
-			empty = append(empty, r.Room)
+	for r := range b.mover.Cluster.Table().All() {
+		if r.Backend == b.id && !r.Tentative && !isUsed[r.Room] { // an unused tentative row expires
+			rooms = append(rooms, r.Room)
 		}
 	}
-	return used, empty
+	return rooms
 }
 
-// evacuateRoom does nothing if the backend has recovered, or no healthy backend can take the room.
-func (m *Mover) evacuateRoom(ctx context.Context, from wire.BackendID, q owner.MoveRequest, isEmpty bool) (err error) {
+func (b failedBackend) target(id wire.RoomID, except []wire.BackendID) wire.BackendID {
+	return b.mover.HealthyTarget(b.key(id), slices.Concat(except, b.mover.stays.barred(b.key(id))))
+}
+
+func (b failedBackend) move(ctx context.Context, id wire.RoomID, to wire.BackendID) (awaitLoad func() error, err error) {
+	m := b.mover
+	row, _ := m.Cluster.Table().Lookup(b.app, id)
+	if row.Backend != b.id || row.Pending {
+		return nil, errRoomGone
+	}
+	moveCtx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if row.Tentative { // only a firm row can be transferred
+		if err := m.Cluster.Confirm(moveCtx, b.app, id, row.Epoch); err != nil {
+			return nil, err
+		}
+	}
+	q := owner.MoveRequest{Key: b.key(id), Epoch: row.Epoch, To: to, Cause: "failed", Force: true, DiscardState: !b.hasStore}
+	if err := m.Router.Owner().Move(moveCtx, q, b.handOver); err != nil {
+		return nil, err
+	}
+	return func() error { return m.settle(ctx, settleRequest{Move: q, Stay: m.stays.next(q.Key, b.id)}) }, nil
+}
+
+// handOver marks the errors after which the room can try another target.
+func (b failedBackend) handOver(ctx context.Context, q owner.Handover) error {
+	err := b.mover.HandOver(ctx, q)
+	if err != nil && q.Probe {
+		return fmt.Errorf("%w: %w", errUnfitTarget, err)
+	}
+	return err
+}
+
+// settle begins the stay of an evacuated room, and waits until its target has loaded it.
+func (m *Mover) settle(ctx context.Context, q settleRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	for tried := []wire.BackendID(nil); len(tried) < evacuateTargets; tried = append(tried, q.To) {
-		row, _ := m.Cluster.Table().Lookup(q.App, q.ID)
-		q.Epoch, q.To = row.Epoch, m.HealthyTarget(q.Key, tried)
-		if q.To == 0 || row.Backend != from || row.Pending || m.load(from) != wire.LoadFailed {
-			return err
-		}
-		if row.Tentative { // only a firm row can be transferred
-			if err := m.Cluster.Confirm(ctx, q.App, q.ID, row.Epoch); err != nil {
-				return err
-			}
-		}
-		err = m.Router.Owner().Move(ctx, q, m.HandOver)
-		if err == nil {
-			break
-		}
+	err := peers.CallOwner(ctx, m.Cluster.Nodes(), q.Move.To, methodSettle, q)
+	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.4.0 keeps no stays
+		return m.AwaitArrival(ctx, q.Move)
 	}
-	if _, getsWake := m.Cluster.Table().Reminder(q.App, q.ID); err == nil && isEmpty && !getsWake {
-		return m.AwaitArrival(ctx, q) // nothing else would load the room
+	return err
+}
+
+// settleLocal waits for as long as its caller does, because a slow load is no failure.
+func (m *Mover) settleLocal(ctx context.Context, q settleRequest) error {
+	start := time.Now()
+	m.stays.begin(q.Move.Key, q.Stay)
+	err := m.awaitLocalArrival(ctx, q.Move)
+	for errors.Is(err, owner.ErrArrivalTimeout) {
+		err = m.awaitLocalArrival(ctx, q.Move)
+	}
+	if err == nil {
+		m.stays.begin(q.Move.Key, q.Stay.afterLoad(time.Since(start)))
 	}
 	return err
 }

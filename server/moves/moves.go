@@ -42,11 +42,16 @@ type Mover struct {
 	Cluster *cluster.Node
 	Router  *edge.Router
 	Log     *slog.Logger
+
+	stays stays
 }
 
 // Handlers returns this node's part in the moves that any node starts.
 func (m *Mover) Handlers() []rpc.Handler {
-	return []rpc.Handler{methodMove.Action(m.moveLocal), methodHandover.Action(m.acceptHandover), methodArrival.Action(m.awaitLocalArrival)}
+	return []rpc.Handler{
+		methodMove.Action(m.moveLocal), methodHandover.Action(m.acceptHandover),
+		methodArrival.Action(m.awaitLocalArrival), methodSettle.Action(m.settleLocal),
+	}
 }
 
 // Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],

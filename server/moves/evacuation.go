@@ -1,0 +1,236 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	evacuateInterval = 500 * time.Millisecond
+	// maxWindow limits the rooms of one backend that are on their way. Each of them occupies a call between nodes.
+	maxWindow = 100
+	// A room that its target loads within quickLoad widens the window by quickGain, and a slower one by 1. So each step has four
+	// or two times the rooms of the last.
+	quickLoad = 2 * time.Second
+	quickGain = 3
+	// stuckAfter is how long a full window holds back the next room, because a load may hang for a reason of its room. A target
+	// whose store hangs has reported that by then.
+	stuckAfter = 6 * time.Second
+	// A target that has closed the window gets no room for firstPause, and for pauseFactor times longer after each further failure.
+	firstPause  = time.Second
+	pauseFactor = 4
+	maxPause    = 2 * time.Minute
+)
+
+// These are the reasons for which an evacuation stops.
+var (
+	errEmptied     = errors.New("no room is left to move")
+	errRecovered   = errors.New("the backend no longer reports that it has failed")
+	errNoTarget    = errors.New("no healthy backend can take the rooms, or they have just left it")
+	errNoBetter    = errors.New("the target is no better")
+	errUnfitTarget = errors.New("the target cannot take a room")
+	errRoomGone    = errors.New("the room has already left")
+)
+
+// source is a backend that has failed, as its evacuation sees it.
+type source interface {
+	// load returns what the backend reports.
+	load() uint32
+	// rooms returns the rooms that should leave, the most urgent first, or the reason why none can.
+	rooms(context.Context) ([]wire.RoomID, error)
+	// target returns a healthy backend for a room, or 0.
+	target(id wire.RoomID, except []wire.BackendID) wire.BackendID
+	// move assigns a room to a target. It then returns a function that waits until the target has loaded the room.
+	move(ctx context.Context, id wire.RoomID, to wire.BackendID) (awaitLoad func() error, err error)
+}
+
+// An evacuation moves the rooms off one backend. A target's health proves little, because the fault may be in a store that all
+// backends share, and may show only under load. So the rooms on their way are limited to a window, which only loaded rooms widen.
+type evacuation struct {
+	source      source
+	log         *slog.Logger
+	firstWindow int
+
+	queue     []wire.RoomID
+	moving    map[wire.RoomID]bool
+	window    int
+	startedAt time.Time        // of the latest move
+	unfit     []wire.BackendID // targets that have declined a room before it paused
+	pauses    map[wire.BackendID]pause
+	outcomes  chan outcome
+	workers   sync.WaitGroup
+
+	obstacle     error  // why rooms of the queue have stayed, or nil
+	moved        int    // since the last line in the log
+	loggedReason string // that line's reason
+}
+
+// pause keeps rooms from a target that has done no better.
+type pause struct {
+	length time.Duration
+	until  time.Time
+	cause  error
+}
+
+// outcome is the result of one room's move.
+type outcome struct {
+	room     wire.RoomID
+	to       wire.BackendID
+	hasMoved bool
+	loadTime time.Duration
+	err      error
+}
+
+func newEvacuation(s source, firstWindow int, log *slog.Logger) *evacuation {
+	return &evacuation{
+		source: s, log: log, firstWindow: firstWindow, window: firstWindow,
+		moving: map[wire.RoomID]bool{}, pauses: map[wire.BackendID]pause{}, outcomes: make(chan outcome, maxWindow),
+	}
+}
+
+// run returns when the backend is healthy and all moves have ended, or when ctx ends.
+func (e *evacuation) run(ctx context.Context) {
+	defer e.workers.Wait()
+	e.refill(ctx)
+	for tick := time.Tick(evacuateInterval); ; {
+		e.startMoves(ctx)
+		if len(e.moving) == 0 {
+			e.stop()
+			if e.source.load() < wire.LoadDegraded {
+				return
+			}
+		}
+		select {
+		case o := <-e.outcomes:
+			e.judge(o)
+		case <-tick:
+			e.refill(ctx)
+			e.passStuckRooms()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (e *evacuation) refill(ctx context.Context) {
+	if len(e.queue) == 0 && e.source.load() == wire.LoadFailed {
+		e.queue, e.obstacle = e.source.rooms(ctx)
+	}
+}
+
+func (e *evacuation) passStuckRooms() {
+	if len(e.queue) > 0 && len(e.moving) > 0 && time.Since(e.startedAt) >= stuckAfter {
+		e.window = min(len(e.moving)+1, maxWindow)
+	}
+}
+
+// startMoves fills the window. It drops the rooms that have no target from the queue, until the next refill.
+func (e *evacuation) startMoves(ctx context.Context) {
+	if e.source.load() != wire.LoadFailed {
+		e.queue, e.obstacle = nil, errRecovered
+	}
+	except, obstacle := e.excludedTargets()
+	for len(e.queue) > 0 && len(e.moving) < e.window {
+		id := e.queue[0]
+		e.queue = e.queue[1:]
+		if e.moving[id] {
+			continue
+		}
+		to := e.source.target(id, except)
+		if to == 0 {
+			e.obstacle = obstacle
+			continue
+		}
+		e.moving[id], e.startedAt = true, time.Now()
+		e.workers.Go(func() { e.outcomes <- e.moveRoom(ctx, id, to) })
+	}
+}
+
+// excludedTargets also returns the explanation for a room that has no other target.
+func (e *evacuation) excludedTargets() (targets []wire.BackendID, obstacle error) {
+	targets, obstacle = slices.Clone(e.unfit), errNoTarget
+	var latest time.Time
+	for id, p := range e.pauses {
+		if !time.Now().Before(p.until) {
+			continue
+		}
+		targets = append(targets, id)
+		if p.until.After(latest) {
+			latest, obstacle = p.until, p.cause
+		}
+	}
+	return targets, obstacle
+}
+
+// moveRoom runs on its own goroutine.
+func (e *evacuation) moveRoom(ctx context.Context, id wire.RoomID, to wire.BackendID) outcome {
+	awaitLoad, err := e.source.move(ctx, id, to)
+	if err != nil {
+		return outcome{room: id, to: to, err: err}
+	}
+	start := time.Now()
+	err = awaitLoad()
+	return outcome{room: id, to: to, hasMoved: true, loadTime: time.Since(start), err: err}
+}
+
+func (e *evacuation) judge(o outcome) {
+	delete(e.moving, o.room)
+	if o.hasMoved {
+		e.moved++
+	}
+	switch {
+	case o.err == nil:
+		e.widen(o)
+	case o.hasMoved:
+		e.narrow(o)
+	case errors.Is(o.err, errUnfitTarget):
+		e.unfit = append(e.unfit, o.to)
+		e.queue = slices.Insert(e.queue, 0, o.room)
+	case !errors.Is(o.err, errRoomGone):
+		e.obstacle = o.err
+	}
+}
+
+func (e *evacuation) widen(o outcome) {
+	gain := 1
+	if o.loadTime <= quickLoad {
+		gain = quickGain
+	}
+	e.window = min(e.window+gain, maxWindow)
+	delete(e.pauses, o.to)
+}
+
+// narrow blames the target only if no room that it has loaded makes up for the failure, which may be the room's own.
+func (e *evacuation) narrow(o outcome) {
+	e.window--
+	if e.window > 0 {
+		return
+	}
+	length := min(max(firstPause, pauseFactor*e.pauses[o.to].length), maxPause)
+	cause := fmt.Errorf("%w, so backend %d gets no room for %v: room %v: %w", errNoBetter, o.to, length, o.room, o.err)
+	e.pauses[o.to] = pause{length: length, until: time.Now().Add(length), cause: cause}
+	e.window = 1 // for another target
+}
+
+// stop logs why no room is on its way, unless that is no news, and lets the next attempt begin with a small step.
+func (e *evacuation) stop() {
+	e.window, e.unfit = e.firstWindow, nil
+	reason, level := e.obstacle, slog.LevelWarn
+	if reason == nil {
+		reason = errEmptied
+	}
+	if reason == errEmptied || reason == errRecovered {
+		level = slog.LevelInfo
+	}
+	if e.moved > 0 || reason.Error() != e.loggedReason {
+		e.log.Log(context.Background(), level, "no more rooms leave a backend that has failed", "moved", e.moved, "reason", reason)
+	}
+	e.moved, e.loggedReason = 0, reason.Error()
+}

@@ -1,0 +1,80 @@
+package moves
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// minStay delays the next evacuation of a room by little, because a backend needs about half as long to report a failure.
+	minStay = 10 * time.Second
+	maxStay = time.Minute
+	// stayPerLoad keeps a room that returns again and again from spending more than a tenth of its time in loads.
+	stayPerLoad = 10
+)
+
+// A stay keeps an evacuated room from returning. A backend that was only overloaded looks healthy as soon as its rooms have left.
+type stay struct {
+	Left   []wire.BackendID // the backends to which no evacuation takes the room
+	Length time.Duration
+}
+
+// afterLoad returns the stay of a room whose load has taken the given time.
+func (s stay) afterLoad(took time.Duration) stay {
+	s.Length = max(s.Length, min(stayPerLoad*took, maxStay))
+	return s
+}
+
+// stays has the stays of the rooms that were evacuated to this node's backends. It is safe for concurrent use.
+type stays struct {
+	mu    sync.Mutex
+	rooms map[room.Key]begunStay
+}
+
+type begunStay struct {
+	stay
+	end time.Time
+}
+
+func (s *stays) begin(key room.Key, next stay) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rooms == nil {
+		s.rooms = map[room.Key]begunStay{}
+	}
+	s.rooms[key] = begunStay{next, time.Now().Add(next.Length)}
+}
+
+func (s *stays) last(key room.Key) begunStay {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.rooms[key]
+}
+
+// barred returns the backends to which a room must not return yet.
+func (s *stays) barred(key room.Key) []wire.BackendID {
+	if last := s.last(key); time.Now().Before(last.end) {
+		return last.Left
+	}
+	return nil
+}
+
+// next returns the stay of a room that leaves a backend. It is twice as long as a recent one.
+func (s *stays) next(key room.Key, from wire.BackendID) stay {
+	return stay{
+		Left:   append(slices.Clone(s.barred(key)), from),
+		Length: min(max(minStay, 2*s.last(key).Length), maxStay),
+	}
+}
+
+// sweep forgets the stays that are no longer recent.
+func (s *stays) sweep() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.rooms, func(_ room.Key, last begunStay) bool { return time.Since(last.end) > maxStay })
+}
