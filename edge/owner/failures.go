@@ -43,21 +43,30 @@ func (r *failureReports) propose(f tunnel.Trace) {
 	if t.env.Table.Level() < placement.FailuresLevel || !t.isAssigned(f.Room, f.Epoch) {
 		return
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	failed := failure{f.Room, f.Epoch, wire.Handler(f.Code)}
-	if r.inFlight[f.Room] != nil || r.recent[failed] {
+	if !r.begin(failed) {
 		return
 	}
-	r.recent[failed] = true
-	time.AfterFunc(failureRepeatInterval, func() { r.forget(failed) })
-	r.inFlight[f.Room] = make(chan struct{})
 	t.env.Go(func(ctx context.Context) {
 		defer r.finish(f.Room)
 		if err := t.env.Placer.ReportFailure(ctx, t.backend.App, f.Room, f.Epoch, failed.handler); err != nil {
 			t.env.LogFailedProposal("report failure", t.backend.App, f.Room, err)
 		}
 	})
+	t.countFailure(f.Room, f.Epoch, failed.handler)
+}
+
+// begin reports whether a failure is news. If so, the caller must call finish.
+func (r *failureReports) begin(failed failure) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.inFlight[failed.room] != nil || r.recent[failed] {
+		return false
+	}
+	r.recent[failed] = true
+	time.AfterFunc(failureRepeatInterval, func() { r.forget(failed) })
+	r.inFlight[failed.room] = make(chan struct{})
+	return true
 }
 
 func (r *failureReports) finish(id wire.RoomID) {

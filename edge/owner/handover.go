@@ -97,6 +97,7 @@ type handovers struct {
 	appBytes map[wire.AppID]int
 	arrivals env.Expiring[arrivalKey, arrival]
 	tried    env.Expiring[room.Key, []wire.BackendID] // see addTried
+	streaks  streaks
 }
 
 type keptHandover struct {
@@ -109,6 +110,7 @@ func newHandovers() *handovers {
 	s.rooms.Limit = math.MaxInt    // appBytes is the limit
 	s.arrivals.Limit = math.MaxInt // only moves add entries
 	s.tried.Limit = maxTriedRooms
+	s.streaks.rooms.Limit = math.MaxInt // each entry has cost a commit, and expires soon
 	s.rooms.OnRemove = func(key room.Key, kept keptHandover) {
 		if s.appBytes[key.App] -= kept.bytes; s.appBytes[key.App] == 0 {
 			delete(s.appBytes, key.App)
@@ -147,4 +149,5 @@ func (s *handovers) sweep() {
 	s.rooms.Sweep()
 	s.arrivals.Sweep()
 	s.tried.Sweep()
+	s.streaks.rooms.Sweep()
 }

@@ -74,6 +74,11 @@ func (h *Host) refuse(why *refusal) {
 
 // passOnUnsaved handles a backend's report that its store keeps rejecting the commits of one room.
 func (t *Tunnel) passOnUnsaved(id wire.RoomID, epoch wire.Epoch) {
+	t.updateUnmovedHost(id, epoch, func(h *Host) { h.passOn(false) })
+}
+
+// updateUnmovedHost calls change inside Room.Update, if the room runs on t in the given epoch and has no move.
+func (t *Tunnel) updateUnmovedHost(id wire.RoomID, epoch wire.Epoch, change func(*Host)) {
 	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
 		h := t.owner.Host(r, t.Backend, epoch)
 		if h == nil {
@@ -83,13 +88,21 @@ func (t *Tunnel) passOnUnsaved(id wire.RoomID, epoch wire.Epoch) {
 			h.SwitchTunnel()
 		}
 		if h.tunnel == t && h.move == nil {
-			h.passOn(false)
+			change(h)
 		}
 	})
 }
 
-// passOn starts a move, if a backend is left to try. The host must have a tunnel and no move.
+// passOn takes a room from a backend that cannot load or commit it.
 func (h *Host) passOn(unproven bool) {
+	h.startPass("a backend cannot load or save a room", unproven, func(ctx context.Context, m *move, handover Handover) error {
+		_, err := h.pass(ctx, m, handover, h.seize)
+		return err
+	})
+}
+
+// startPass starts a move, if a backend is left to try. The host must have a tunnel and no move. fault is for the log.
+func (h *Host) startPass(fault string, unproven bool, steps func(context.Context, *move, Handover) error) {
 	o, key := h.owner, h.room.Key
 	canCommit := o.env.Table.Level() >= placement.TransferLevel && o.env.Lease.Held()
 	if o.Targets == nil || !canCommit || o.rooms.Row(key).Pending || o.RoomsEnd(key.App) {
@@ -106,9 +119,9 @@ func (h *Host) passOn(unproven bool) {
 		o.env.Go(func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, passTimeout)
 			defer cancel()
-			err := h.runMove(m, func() error { return h.pass(ctx, m, handover) })
+			err := h.runMove(m, func() error { return steps(ctx, m, handover) })
 			o.countMove("failed", err)
-			h.logPass(err)
+			h.logPass(fault, err)
 		})
 	})
 }
@@ -122,25 +135,26 @@ func (o *Owner) nextTarget(key room.Key, failed wire.BackendID) wire.BackendID {
 	return o.Targets.HealthyTarget(key, tried)
 }
 
-func (h *Host) pass(ctx context.Context, m *move, handover Handover) error {
+// pass returns the room's next backend. take must make the backend give up the room, and decide m.
+func (h *Host) pass(ctx context.Context, m *move, handover Handover, take func(context.Context, *move)) (wire.BackendID, error) {
 	o, key := h.owner, h.room.Key
 	to, err := h.findTarget(ctx, handover)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if o.rooms.Row(key).Tentative { // only a firm row can be transferred
 		if err := o.env.Placer.Confirm(ctx, key.App, key.ID, h.epoch); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	h.seize(ctx, m)
-	h.abortMove(m, errPanicked) // seize has decided m, unless its last step has panicked
+	take(ctx, m)
+	h.abortMove(m, errPanicked) // take has decided m, unless ctx has ended or its last step has panicked
 	if m.err != nil {
-		return m.err
+		return 0, m.err
 	}
 	handover.To = to
 	handover.Tried, _ = o.handovers.tried.Get(key)
-	return h.reassign(ctx, m, handover, o.Targets.HandOver)
+	return to, h.reassign(ctx, m, handover, o.Targets.HandOver)
 }
 
 // findTarget returns a backend that responds, and has the room's store.
@@ -162,15 +176,15 @@ func (h *Host) findTarget(ctx context.Context, probe Handover) (wire.BackendID, 
 	return 0, errNoHealthyTarget
 }
 
-func (h *Host) logPass(err error) {
+func (h *Host) logPass(fault string, err error) {
 	if !h.owner.env.MayLog("pass", h.room.App.String()) {
 		return
 	}
 	log := h.backend.logger().With("room", h.room.ID.String())
 	if err != nil {
-		log.Warn("a backend cannot load or save a room, and the room failed to move; see the backend's log", "err", err)
+		log.Warn(fault+", and the room failed to move; see the backend's log", "err", err)
 	} else {
-		log.Warn("a backend cannot load or save a room, so the room has moved; see the backend's log")
+		log.Warn(fault + ", so the room has moved; see the backend's log")
 	}
 }
 
