@@ -1,6 +1,7 @@
 package moves
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ const (
 	// or two times the rooms of the last.
 	quickLoad = 2 * time.Second
 	quickGain = 3
+	// A slow load shows a congested target if it takes this many times as long as the shortest slow one. It narrows the window.
+	congestionFactor = 1.25
 	// stuckAfter is how long a full window holds back the next room, because a load may hang for a reason of its room. A target
 	// whose store hangs has reported that by then.
 	stuckAfter = 6 * time.Second
@@ -62,6 +65,7 @@ type evacuation struct {
 	moving    map[wire.RoomID]bool
 	window    int
 	startedAt time.Time        // of the latest move
+	slowLoad  time.Duration    // the shortest load above quickLoad, or 0
 	unfit     []wire.BackendID // targets that have declined a room before it paused
 	pauses    map[wire.BackendID]pause
 	outcomes  chan outcome
@@ -187,7 +191,8 @@ func (e *evacuation) judge(o outcome) {
 	}
 	switch {
 	case o.err == nil:
-		e.widen(o)
+		e.adaptWindow(o.loadTime)
+		delete(e.pauses, o.to)
 	case o.hasMoved:
 		e.narrow(o)
 	case errors.Is(o.err, errUnfitTarget):
@@ -198,13 +203,18 @@ func (e *evacuation) judge(o outcome) {
 	}
 }
 
-func (e *evacuation) widen(o outcome) {
-	gain := 1
-	if o.loadTime <= quickLoad {
-		gain = quickGain
+// adaptWindow tells a slow handler from a slow store, whose loads take longer with each room that the target gets.
+func (e *evacuation) adaptWindow(loadTime time.Duration) {
+	if loadTime <= quickLoad {
+		e.window = min(e.window+quickGain, maxWindow)
+		return
 	}
-	e.window = min(e.window+gain, maxWindow)
-	delete(e.pauses, o.to)
+	e.slowLoad = min(cmp.Or(e.slowLoad, loadTime), loadTime)
+	if loadTime.Seconds() <= congestionFactor*e.slowLoad.Seconds() {
+		e.window = min(e.window+1, maxWindow)
+	} else {
+		e.window = max(e.window-1, 1)
+	}
 }
 
 // narrow blames the target only if no room that it has loaded makes up for the failure, which may be the room's own.
@@ -222,15 +232,9 @@ func (e *evacuation) narrow(o outcome) {
 // stop logs why no room is on its way, unless that is no news, and lets the next attempt begin with a small step.
 func (e *evacuation) stop() {
 	e.window, e.unfit = e.firstWindow, nil
-	reason, level := e.obstacle, slog.LevelWarn
-	if reason == nil {
-		reason = errEmptied
-	}
-	if reason == errEmptied || reason == errRecovered {
-		level = slog.LevelInfo
-	}
+	reason := cmp.Or(e.obstacle, errEmptied)
 	if e.moved > 0 || reason.Error() != e.loggedReason {
-		e.log.Log(context.Background(), level, "no more rooms leave a backend that has failed", "moved", e.moved, "reason", reason)
+		e.log.Warn("no more rooms leave a backend that has failed", "moved", e.moved, "reason", reason)
 	}
 	e.moved, e.loggedReason = 0, reason.Error()
 }

@@ -142,6 +142,26 @@ func TestOverloadedBackendLosesOnlyAsManyRoomsAsItMust(t *testing.T) {
 	})
 }
 
+// The target's pool runs two loads at a time, so a larger step would only make more rooms wait.
+func TestRoomsDoNotQueueAtASlowStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const loadTime = 4 * time.Second
+		s, pool := newFakeSource(100, 1), make(chan struct{}, 2)
+		s.loadRoom = func(context.Context, wire.RoomID, wire.BackendID) error {
+			start := time.Now()
+			pool <- struct{}{}
+			time.Sleep(loadTime)
+			<-pool
+			if took := time.Since(start); took > 3*loadTime {
+				t.Errorf("a room has stood still for %v", took)
+			}
+			return nil
+		}
+		s.evacuateFor(t, 10*time.Minute)
+		s.expect(t, 0, map[wire.BackendID]int{1: 100}, "moved=100")
+	})
+}
+
 // An idle backend looks healthy until its first room shows it that the store is down.
 func TestStoreThatIsDownForAllCostsOneRoomAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
