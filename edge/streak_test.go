@@ -63,6 +63,17 @@ func TestRoomWhoseHandlerKeepsFailingTriesAnotherBackend(t *testing.T) {
 	}
 }
 
+// Without a store, a room does not know its clients, and waits for them after each load.
+func TestRoomWhoseRejoinedFailsLateTriesAnotherBackend(t *testing.T) {
+	withFailureReports(t, [2]string{"v2", "v1"}, func(_ *testing.T, m *moveFixture) {
+		for range 3 {
+			time.Sleep(15 * time.Second)
+			m.fail(wire.HandlerRejoined)
+		}
+		m.expectRoomOn(1)
+	})
+}
+
 func TestRareFailuresAndThoseOfClientsMoveNoRoom(t *testing.T) {
 	withFailureReports(t, [2]string{"v2", "v1"}, func(_ *testing.T, m *moveFixture) {
 		for range 10 {

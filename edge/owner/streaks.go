@@ -2,7 +2,6 @@ package owner
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,15 +13,18 @@ import (
 // This file passes a room on whose handlers keep failing by themselves. After each failure the backend releases the room, and the
 // cluster usually places it there again.
 
-const (
-	// maxStreak is the number of failures after which a room tries another backend.
-	maxStreak = 3
-	// streakGap is the time without a failure that ends a streak. A save that keeps failing is reported about every 6 seconds.
-	streakGap = 10 * time.Second
-)
+// maxStreak is the number of failures after which a room tries another backend.
+const maxStreak = 3
 
-// unpromptedHandlers run without any client's doing, so their failure repeats in the reloaded room.
-var unpromptedHandlers = []wire.Handler{wire.HandlerEvery, wire.HandlerRejoined, wire.HandlerDo, wire.HandlerSave, wire.HandlerAlarm}
+// streakGaps has the handlers that run without any client's doing, so that their failure repeats in the reloaded room. A streak ends
+// if no failure follows within the handler's gap.
+var streakGaps = map[wire.Handler]time.Duration{
+	wire.HandlerEvery:    10 * time.Second,
+	wire.HandlerDo:       10 * time.Second,
+	wire.HandlerAlarm:    10 * time.Second,
+	wire.HandlerSave:     20 * time.Second, // an SDK may try it five times before it reports a failure
+	wire.HandlerRejoined: time.Minute,      // it runs once for each load, and may first wait for clients
+}
 
 // streak is a series of failures of one room on this node's backends.
 type streak struct {
@@ -37,23 +39,23 @@ type streaks struct {
 }
 
 // update changes and renews a room's streak, and returns it.
-func (s *streaks) update(key room.Key, change func(*streak)) streak {
+func (s *streaks) update(key room.Key, handler wire.Handler, change func(*streak)) streak {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	current, _ := s.rooms.Get(key)
 	change(&current)
 	s.rooms.Take(key)
-	s.rooms.Add(key, current, streakGap) // if the map is full, the room stays
+	s.rooms.Add(key, current, streakGaps[handler])
 	return current
 }
 
 // countFailure handles a backend's announcement that it gives up a room because a handler has failed.
 func (t *Tunnel) countFailure(id wire.RoomID, epoch wire.Epoch, handler wire.Handler) {
-	if !slices.Contains(unpromptedHandlers, handler) {
+	if streakGaps[handler] == 0 {
 		return
 	}
 	key, handovers := t.key(id), t.owner.handovers
-	current := handovers.streaks.update(key, func(s *streak) { s.failures++ })
+	current := handovers.streaks.update(key, handler, func(s *streak) { s.failures++ })
 	if current.passedTo != 0 { // the room has failed there too, which only that backend's node may know
 		handovers.addTried(key, current.passedTo)
 	}
@@ -78,7 +80,7 @@ func (h *Host) passOnFailing(handler wire.Handler) {
 			t.reserveVersion(ctx, key.ID, h.epoch) // the release takes place after all
 			return err
 		}
-		h.owner.handovers.streaks.update(key, func(s *streak) { s.passedTo = to })
+		h.owner.handovers.streaks.update(key, handler, func(s *streak) { s.passedTo = to })
 		return nil
 	})
 }
