@@ -150,7 +150,7 @@ RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'en
 race: ## run the tests of the node, the agent and the Go SDK with the race detector
 	@$(RACE_TEST) $(RACE_PACKAGES)
 
-race-all: build-race $(MINIO) ## run the tests of all packages, and the suites faults and node, with the race detector
+race-all: build-race npm $(MINIO) ## run the tests of all packages, and the suites faults and node, with the race detector
 	@$(WITH_MINIO) $(RACE_TEST) $(shell go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
 	@test/logged.sh race-faults env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
 	@test/logged.sh race-node $(WITH_RACE) $(GO_TEST) ./test/node
@@ -195,6 +195,7 @@ runtimes: $(RUNTIMES) ## test fetched responses of the JavaScript backend on Bun
 
 postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres
+	@test/logged.sh postgres-formats $(GO_TEST) -run TestPostgresRooms ./cmd/trunkline
 
 released: build ## check that the programs and names of earlier releases still work
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/released

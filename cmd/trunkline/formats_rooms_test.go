@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -20,6 +21,9 @@ import (
 
 // storedApps are named after the SDK that has written their rooms.
 var storedApps = []string{"go", "js"}
+
+// storeReaders start a backend on each current SDK.
+var storeReaders = map[string]func(*testing.T, formats.Backend){"go": startGoBackend, "js": startJSBackend}
 
 // farAlarm is the alarm of the rooms "resting" and "held", in Unix milliseconds.
 const farAlarm = "5000000000000"
@@ -32,6 +36,22 @@ func (n releasedNode) checkRoutesAndReminders(t *testing.T) {
 	resting, err := n.api.RestingRooms(t.Context(), "", "", admin.MaxPage)
 	testenv.Check(t, err)
 	checkSameJSON(t, "resting rooms", resting.Rooms, n.files.Resting)
+}
+
+// checkAppsKeepTheirStores attaches backends with empty stores, which the table must tell from those that have the rooms.
+func (n releasedNode) checkAppsKeepTheirStores(t *testing.T) {
+	t.Helper()
+	for _, app := range storedApps {
+		secret := formats.Secret(app)
+		stop := testenv.Go(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: secret, Store: t.TempDir()}.Run)
+		backends := func(ctx context.Context) ([]admin.Backend, error) {
+			return n.api.Backends(ctx, wire.AppIDOf(secret).String())
+		}
+		pollAdmin(t, "a backend of "+app+" with another store", backends, func(list []admin.Backend) bool {
+			return slices.ContainsFunc(list, func(b admin.Backend) bool { return b.OtherStore })
+		})
+		_ = stop() // reports the cancellation
+	}
 }
 
 func checkSameJSON[T any](t *testing.T, what string, got, want []T) {
@@ -50,17 +70,16 @@ func TestStoredRoomsOfEveryReleaseContinue(t *testing.T) {
 		if release.Level < 3 { // sdk/store has the rooms of 0.2.0
 			continue
 		}
-		for reader, start := range map[string]func(*testing.T, formats.Backend){"go": startGoBackend, "js": startJSBackend} {
+		for reader, start := range storeReaders {
 			t.Run(release.Commit+"/"+reader, func(t *testing.T) {
 				t.Parallel()
 				f := formats.Unpack(t, release.Commit)
 				n := startReleased(t, f, f.Path("data"))
 				for _, app := range storedApps {
-					start(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: formats.Secret(app), Dir: f.Path("stores", app)})
+					start(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: formats.Secret(app), Store: f.Path("stores", app)})
 				}
 				for _, app := range storedApps {
-					n.waitForOverdueAlarm(t, app)
-					n.checkStoredRooms(t, app)
+					n.checkStoredApp(t, release, app)
 				}
 			})
 		}
@@ -72,10 +91,42 @@ func startGoBackend(t *testing.T, b formats.Backend) { testenv.Go(t, b.Run) }
 func startJSBackend(t *testing.T, b formats.Backend) {
 	testenv.NeedTools(t, "node")
 	testenv.Go(t, func(ctx context.Context) error {
-		cmd := exec.CommandContext(ctx, "node", "../../test/formats/testdata/backend.mjs", b.Tunnel, b.Secret, b.Dir)
+		cmd := exec.CommandContext(ctx, "node", "../../test/formats/testdata/backend.mjs", b.Tunnel, b.Secret, b.Store)
 		cmd.Stderr = os.Stderr
 		return cmd.Run()
 	})
+}
+
+func (n releasedNode) checkStoredApp(t *testing.T, release formats.Release, app string) {
+	t.Helper()
+	secret := formats.Secret(app)
+	token, err := sdk.IssueToken(sdk.Secret(secret), sdk.UserToken{User: "ann", App: wire.AppIDOf(secret).String()})
+	testenv.Check(t, err)
+	n.waitForOverdueAlarm(t, app)
+	n.checkStoredRooms(t, app, token)
+	if release.Level >= 4 {
+		n.checkStoredPlayer(t, app, token)
+	}
+}
+
+// checkStoredPlayer returns to the room "playing". Only the stored list of players tells the backend to wait for this one alone.
+func (n releasedNode) checkStoredPlayer(t *testing.T, app, token string) {
+	t.Helper()
+	messages := make(chan string, 1)
+	client, err := sdk.NewClient(sdk.ClientConfig{
+		Addrs: []string{"ws://" + n.ports.Client[0]}, App: wire.AppIDOf(formats.Secret(app)).String(), Room: "playing", Token: token,
+		OnMessage: func(data []byte) { messages <- string(data) },
+	})
+	testenv.Check(t, err)
+	testenv.Go(t, client.Run)
+	select {
+	case got := <-messages:
+		if got != "rejoined" {
+			t.Errorf("the player of %s got %q, want rejoined", app, got)
+		}
+	case <-time.After(time.Minute):
+		t.Errorf("the backend of %s has not recognized its stored player", app)
+	}
 }
 
 // waitForOverdueAlarm sends no request, so only the stored reminder can load the room.
@@ -90,11 +141,8 @@ func (n releasedNode) waitForOverdueAlarm(t *testing.T, app string) {
 	})
 }
 
-func (n releasedNode) checkStoredRooms(t *testing.T, app string) {
+func (n releasedNode) checkStoredRooms(t *testing.T, app, token string) {
 	t.Helper()
-	secret := formats.Secret(app)
-	token, err := sdk.IssueToken(sdk.Secret(secret), sdk.UserToken{User: "ann", App: wire.AppIDOf(secret).String()})
-	testenv.Check(t, err)
 	for _, c := range []struct{ method, target, body, want, alarm, replayed string }{
 		{"POST", "/rooms/resting?alarm=" + farAlarm, "order", "message;order;", farAlarm, "true"},
 		{"POST", "/rooms/held?alarm=" + farAlarm, "order", "order;", farAlarm, "true"},

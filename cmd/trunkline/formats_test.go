@@ -105,6 +105,9 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 		wantApps, wantRooms = 6, 9
 		n.checkRoutesAndReminders(t)
 	}
+	if release.Level >= 4 {
+		wantApps, wantRooms = 8, 17
+	}
 	if err != nil || len(apps) != wantApps || string(gotText) != string(wantText) {
 		t.Errorf("apps: %v\n got %s\nwant %s", err, gotText, wantText)
 	}
@@ -118,6 +121,9 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 	}
 	if s, err := n.api.ClusterStatus(t.Context()); err != nil || s.Cluster != "fixture" || s.Level != placement.MaxLevel { // a lone node raises it at once
 		t.Errorf("cluster %q at level %d, %v", s.Cluster, s.Level, err)
+	}
+	if release.Level >= 4 {
+		n.checkAppsKeepTheirStores(t)
 	}
 	if release.Level < 2 {
 		return

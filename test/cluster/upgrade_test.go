@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,11 +18,21 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Three nodes are upgraded under load from the last release to the current code, one at a time. They are then rolled back in
+// Three nodes are upgraded under load from each of the last two releases to the current code, one at a time, and rolled back in
 // the same way. Each mix of versions creates logins and usage, and every node must keep all of them. An app with a route, keyed
 // requests and alarms in resting rooms runs throughout, and its backends follow the nodes.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
-	released, commit := buildRelease(t) // build before the parallel tests start, so that the compiler does not slow them down
+	binaries := map[string]string{}
+	for _, commit := range lastReleases(t) {
+		binaries[commit] = buildCommit(t, commit) // build before the parallel tests start, so that the compiler does not slow them down
+	}
+	t.Parallel()
+	for commit, released := range binaries {
+		t.Run(commit[:8], func(t *testing.T) { upgradeAndRollBack(t, released, commit) })
+	}
+}
+
+func upgradeAndRollBack(t *testing.T, released, commit string) {
 	w := newScenario(t, oneRegion)
 	for _, n := range w.nodes {
 		n.Binary = released
@@ -102,20 +113,27 @@ func (l *workload) checkHandled(before time.Time) {
 	t.Logf("backends have handled all %d messages of SDK clients", sent)
 }
 
-// newestRelease matches a version heading in the changelog and captures the commit hash below it.
-var newestRelease = regexp.MustCompile("(?m)^## \\d.*\n+(?:Commit `([0-9a-f]{12,40})`)?")
+// releaseHeading matches a version heading in the changelog and captures the commit hash below it.
+var releaseHeading = regexp.MustCompile("(?m)^## \\d.*\n+(?:Commit `([0-9a-f]{12,40})`)?")
+
+// lastReleases returns the commits of the two newest versions in the changelog, the newest first.
+func lastReleases(t *testing.T) (commits []string) {
+	t.Helper()
+	text, err := os.ReadFile("../../CHANGELOG.md")
+	harness.Check(t, err)
+	for _, m := range releaseHeading.FindAllStringSubmatch(string(text), 2) {
+		commits = append(commits, m[1])
+	}
+	if len(commits) < 2 || slices.Contains(commits, "") {
+		t.Fatal("CHANGELOG.md needs the line \"Commit `HASH`.\" below the heading of each version, with 12 digits at least")
+	}
+	return commits
+}
 
 // buildRelease builds the newest version in the changelog.
 func buildRelease(t *testing.T) (binary, commit string) {
 	t.Helper()
-	text, err := os.ReadFile("../../CHANGELOG.md")
-	harness.Check(t, err)
-	if m := newestRelease.FindSubmatch(text); m != nil {
-		commit = string(m[1])
-	}
-	if commit == "" {
-		t.Fatal("CHANGELOG.md needs the line \"Commit `HASH`.\" below the heading of its newest version, with 12 digits at least")
-	}
+	commit = lastReleases(t)[0]
 	return buildCommit(t, commit), commit
 }
 

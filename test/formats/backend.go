@@ -2,11 +2,13 @@ package formats
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -17,16 +19,27 @@ import (
 // tests run it with the current one. testdata/backend.mjs is its JavaScript twin.
 //
 // A POST appends its body, and obeys the parameters alarm (Unix milliseconds), release and delete. Each response has the
-// list as its body, and the room's alarm in the header Alarm.
+// list as its body, and the room's alarm in the header Alarm. A loaded room sends "rejoined" when its stored players have returned.
 type Backend struct {
-	Tunnel, Secret, Dir string
-	FailAlarms          bool
+	Tunnel, Secret string
+	Store          string // a directory, or the URL of a PostgreSQL database, for which the caller imports pgx
+	FailAlarms     bool
 }
 
 // Run serves until ctx is done.
 func (b Backend) Run(ctx context.Context) error {
+	var bucket store.Bucket = store.Dir(b.Store)
+	if strings.HasPrefix(b.Store, "postgres:") {
+		db, err := sql.Open("pgx", b.Store)
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		bucket = store.Postgres{DB: db, Prefix: b.Secret}
+	}
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), Store: store.Dir(b.Dir), BackendName: "stored",
+		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), Store: bucket, BackendName: "stored",
+		Version: "v1", RejoinWait: time.Hour,
 	}, sdk.Handlers{
 		Load: func(r *sdk.Room) error {
 			r.Data = string(r.Saved())
@@ -36,7 +49,8 @@ func (b Backend) Run(ctx context.Context) error {
 			appendItem(r, string(data))
 			s.Send(data)
 		},
-		Request: handleRequest,
+		Rejoined: func(r *sdk.Room) { r.Broadcast([]byte("rejoined")) },
+		Request:  handleRequest,
 		Alarm: func(r *sdk.Room, info sdk.AlarmInfo) error {
 			if b.FailAlarms {
 				return errors.New("the alarm fails on purpose")

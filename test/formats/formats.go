@@ -28,7 +28,7 @@ type Release struct {
 }
 
 // Releases lists all archives, oldest first.
-var Releases = []Release{{"06d001e9", 0}, {"7848cbc6", 1}, {"a99d6306", 2}, {"d778872b", 3}}
+var Releases = []Release{{"06d001e9", 0}, {"7848cbc6", 1}, {"a99d6306", 2}, {"d778872b", 3}, {"40b94997", 4}}
 
 // Files is a private copy of a release's files, with the facts that the release reported about them.
 type Files struct {
@@ -52,7 +52,8 @@ type Room struct {
 	Epoch                             uint64 `json:",string"`
 }
 
-// Secret returns an app's secret. The name is "game", "game-2", "game-3", "quiet", "unlisted", "late", "go" or "js".
+// Secret returns an app's secret. The name is "game", "game-2", "game-3", "quiet", "unlisted", "late", or that of an app with
+// stored rooms.
 func Secret(name string) string { return "fixture-" + name + "-0123456789abcdef" }
 
 // Path returns the path of a file of the release.

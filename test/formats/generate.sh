@@ -1,25 +1,25 @@
 #!/bin/bash
 # Usage: generate.sh COMMIT
 #
-# Builds a release, and writes testdata/COMMIT.tar.gz with the files that it stores. Needs Node, curl, jq and GNU tar.
+# Builds a release, and writes testdata/COMMIT.tar.gz with the files that it stores. Needs `make npm`, curl, jq, GNU tar and Debian's
+# PostgreSQL.
 set -euo pipefail
-release=$1 here=$(realpath "$(dirname "$0")") work=$(mktemp -d) pids=() backend=
+# Run again with a temporary database, which the PG variables name.
+if [ -z "${HAS_DATABASE:-}" ]; then HAS_DATABASE=1 exec pg_virtualenv -t "$0" "$@"; fi
+database=postgres://$PGUSER:$PGPASSWORD@$PGHOST:$PGPORT/$PGDATABASE
+release=$1 here=$(realpath "$(dirname "$0")") work=$(mktemp -d) pids=() backend='' player=''
+root=$(realpath "$here/../..")
 out=$here/testdata/$release.tar.gz T=$work/source/trunkline
-trap 'kill "${pids[@]}" $backend 2>/dev/null || true; rm -rf "$work"' EXIT
+trap 'kill "${pids[@]}" $backend $player 2>/dev/null || true; rm -rf "$work"' EXIT
 umask 077
 mkdir "$work/files" "$work/source"
-git -C "$here/../.." archive "$release" | tar -x -C "$work/source"
+git -c safe.directory="$root" -C "$root" archive "$release" | tar -x -C "$work/source"
 go build -C "$work/source" -ldflags '-s -w' ./cmd/trunkline
+cp -r "$here/backend.go" "$here/testdata" "$work/source/test/formats"
+go build -C "$work/source" -ldflags '-s -w' -o "$work/backend" ./test/formats/testdata/backend
+ln -s "$root/test/postgres/node_modules" "$work/source/test/postgres"
+script=$work/source/test/formats/testdata/backend.mjs
 cd "$work/files"
-
-has_alarms() { [ -e "$work/source/sdk/alarm.go" ]; }
-if has_alarms; then
-  cp -r "$here/backend.go" "$here/testdata" "$work/source/test/formats"
-  go build -C "$work/source" -ldflags '-s -w' -o "$work/backend" ./test/formats/testdata/backend
-fi
-
-rooms=rooms backends=backends max_rooms=--max-rooms
-if [ "$release" = 06d001e9 ]; then rooms=states backends=instances max_rooms=--max-states; fi
 
 retry() {
   for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done
@@ -31,7 +31,7 @@ retry() {
 port() { jq -er ".$1[0]" "$work/ports"; }
 start() {
   rm -f "$work/ports"
-  "$T" serve --config trunkline.yaml --ports-file "$work/ports" "$@" 2>>"$work/log" &
+  "$T" serve --config trunkline.yaml --ports-file "$work/ports" 2>>"$work/log" &
   pids+=($!)
   retry port admin
   TRUNKLINE_ADMIN=http://$(port admin)
@@ -43,7 +43,7 @@ stop() { kill "${pids[@]}"; wait "${pids[@]}"; pids=(); }
 secret() { echo "fixture-$1-0123456789abcdef"; }
 app() { secret "$1" | tr -d '\n' | sha256sum | cut -c1-64; }
 with_secret() { secret "$1" >"$work/secret"; "$T" "${@:2}" --secret-file "$work/secret" >/dev/null; }
-has_backend() { "$T" $backends --json | grep "\"$1\""; }
+has_backend() { "$T" backends --json | grep "\"$1\""; }
 # register APP NAME connects a legacy backend that never reads, and sets fd to its socket.
 register() {
   exec {fd}<>"/dev/tcp/$(port tunnel | tr : /)"
@@ -55,34 +55,40 @@ login() { post "$1" "login/$2" -H 'Content-Type: application/json' -d "$3" | jq 
 create() { post "$1" create -H "Authorization: $(login "$1" anonymous {})" -H 'Content-Type: application/octet-stream' -d x | jq -er .stateId; }
 get() { curl -sSf "$TRUNKLINE_ADMIN/v1/$1"; }
 
-# request APP ROOM QUERY BODY sends a keyed request through the app's route.
-request() {
-  curl -sSf "http://$(port client)/rooms/$2?$3" -d "$4" -H "Host: $1.example.com" -H "Idempotency-Key: key-$4" \
-    -H "Authorization: Bearer $("$T" token --app "$1" --user ann)" >/dev/null
+# visit APP TARGET [OPTION...] sends a request through the app's route. Its response follows the room's commit.
+visit() {
+  curl -sSf "http://$(port client)/rooms/$2" -H "Host: $1.example.com" -H "Authorization: Bearer $("$T" token --app "$1" --user ann)" \
+    "${@:3}" >/dev/null
 }
+# request APP ROOM QUERY BODY sends a keyed request.
+request() { visit "$1" "$2?$3" -d "$4" -H "Idempotency-Key: key-$4"; }
 has_resting() { get "rooms?app=$(app "$1")&status=resting" | jq -e "[.rooms[] | select(.alarm.time)] | length == $2"; }
 has_no_backend() { ! has_backend "$1"; }
-# store_rooms APP COMMAND... lets the backend that COMMAND starts write the rooms that README.md lists, and kills it.
+# store_rooms APP STORE COMMAND... lets the backend that COMMAND starts write the rooms that README.md lists, and kills it.
 store_rooms() {
   with_secret "$1" apps create --name "$1"
   "$T" apps route set "$1" "$1.example.com" --room 'path:/rooms/{room}' --room query:room --default-room lobby >/dev/null
-  mkdir -p "stores/$1"
-  "${@:2}" "$(port tunnel)" "$(secret "$1")" "stores/$1" fail-alarms &>"$work/backend.log" &
+  "${@:3}" "$(port tunnel)" "$(secret "$1")" "$2" fail-alarms &>"$work/backend.log" &
   backend=$!
   retry has_backend stored
   echo message | "$T" connect resting --app "$1" --user ann --url "ws://$(port client)" &>/dev/null
   request "$1" resting alarm=5000000000000 order
-  request "$1" resting release release
+  request "$1" resting 'release&backendVersion=v1' release
   request "$1" due "alarm=$(($(date +%s) + 60))000" order
   request "$1" due release release
   retry has_resting "$1" 2
   request "$1" deleted alarm=5000000000000 order
   request "$1" deleted delete delete
   request "$1" held alarm=5000000000000 order
+  echo message | "$T" connect playing --app "$1" --user ann --url "ws://$(port client)" --wait 1h &>"$work/player.log" &
+  player=$!
+  retry grep -x message "$work/player.log"
+  request "$1" playing '' order
   request "$1" failed "alarm=$(date +%s)000" order
   retry grep "on purpose" "$work/backend.log"
-  kill -KILL $backend
-  wait $backend 2>/dev/null || true
+  visit "$1" failed
+  kill -KILL $backend $player
+  wait $backend $player 2>/dev/null || true
   retry has_no_backend stored
 }
 
@@ -97,6 +103,7 @@ bind-addr: [127.0.0.1]
 client-addr: ":0"
 tunnel-addr: ":0"
 tcp-addr: ":0"
+udp-addr: ":0"
 gossip-addr: ":0"
 node-addr: ":0"
 admin-addr: 127.0.0.1:0
@@ -110,15 +117,17 @@ max-message: 64KiB
 legacy-grace: 1s
 drain: 1s
 YAML
-if [ "$release" != 06d001e9 ]; then export TRUNKLINE_UDP_ADDR=:0; fi
 
 # The first run ends up in a Raft snapshot, which 'recover' takes.
 start
 echo '{"anonymous":{"separator":"+"},"nickname":{}}' >"$work/login.json"
-with_secret game apps create --name game $max_rooms 500 --max-message 2KiB --login "$work/login.json"
+with_secret game apps create --name game --max-rooms 500 --max-message 2KiB --login "$work/login.json"
 with_secret game-2 apps secret add game
 with_secret deleted apps create --name deleted
-if has_alarms; then store_rooms go "$work/backend"; fi
+mkdir -p stores/go stores/js
+store_rooms go stores/go "$work/backend"
+store_rooms js-postgres "$database" node "$script"
+"$T" apps set go --max-body 3MiB --compression >/dev/null
 register game game-old
 register unlisted unlisted-old
 moved=$(create game)
@@ -133,13 +142,13 @@ start
 with_secret quiet apps create --name quiet --greeting
 with_secret game-3 apps secret add game
 "$T" apps delete deleted --yes >/dev/null
-if has_alarms; then
-  store_rooms js node "$work/source/test/formats/testdata/backend.mjs"
-  "$T" apps route set quiet gone.example.com --default-room lobby >/dev/null
-  "$T" apps route delete quiet gone.example.com >/dev/null
-  "$T" apps route set quiet quiet.example.com --room header:X-Room --login server >/dev/null
-  "$T" apps set quiet --rooms-end-with-backend --without-quorum serve >/dev/null
-fi
+store_rooms js stores/js node "$script"
+store_rooms go-postgres "$database" "$work/backend"
+"$T" apps set js --max-body 5MiB --compression >/dev/null
+"$T" apps route set quiet gone.example.com --default-room lobby >/dev/null
+"$T" apps route delete quiet gone.example.com >/dev/null
+"$T" apps route set quiet quiet.example.com --room header:X-Room --login server --exclusive >/dev/null
+"$T" apps set quiet --rooms-end-with-backend --without-quorum serve >/dev/null
 register game game-new
 register late late-new
 create game >/dev/null
@@ -151,33 +160,21 @@ echo "$ann" >"$work/token"
 # The join moves the room, but only after the recovered node has waited for its former backend.
 echo hello | "$T" connect "$moved" --app game --timeout 30s --token-file "$work/token" --url "ws://$(port client)" >/dev/null
 retry has_moved
-if "$T" users ban --help 2>/dev/null | grep -- --reason >/dev/null; then
-  "$T" users ban eve --app game --for 36500d --reason spam >/dev/null
-  "$T" apps set game --follow-players >/dev/null
-  "$T" apps webhook set quiet https://hooks.example.invalid/trunkline --kind joined,left >/dev/null # quiet has no events to send
-fi
+"$T" users ban eve --app game --for 36500d --reason spam >/dev/null
+"$T" apps set game --follow-players >/dev/null
+"$T" apps webhook set quiet https://hooks.example.invalid/trunkline --kind joined,left >/dev/null # quiet has no events to send
 "$T" snapshot save table.snap >/dev/null
 
-# facts.json has what the release itself reports, under the current field names.
-routes={} resting={}
-if has_alarms; then routes=$(get routes) resting=$(get 'rooms?status=resting'); fi
-jq -n --argjson routes "$routes" --argjson resting "$resting" \
+# facts.json has what the release itself reports.
+jq -n --argjson routes "$(get routes)" --argjson resting "$(get 'rooms?status=resting')" \
   --arg ann "$ann" --arg zoe "$zoe" --arg anonymous "$anonymous" --arg key "$("$T" key status | grep -Ewom1 '[0-9a-f]{16}')" \
-  --argjson apps "$(get apps)" --argjson rooms "$(get $rooms | sed -E 's/"epoch": ?([0-9]+)/"epoch":"\1"/g')" '{
-    time: (now | todate), key: $key, tokens: [$ann, $zoe, $anonymous], routes: $routes.routes, resting: $resting.rooms,
-    apps: [$apps.apps[] | .settings |= (.maxRooms //= .maxStates | del(.maxStates))],
-    rooms: [($rooms.rooms // $rooms.states)[] | {
-      appId, epoch, room: (.room // .stateId), backend: (.backend // .instance),
-      backendName: (.backendName // .storeId), tainted: (.taintedBackendName // .taintedStoreId)
-    }]
+  --argjson apps "$(get apps)" --argjson rooms "$(get rooms | sed -E 's/"epoch": ?([0-9]+)/"epoch":"\1"/g')" '{
+    time: (now | todate), key: $key, tokens: [$ann, $zoe, $anonymous], routes: $routes.routes, resting: $resting.rooms, apps: $apps.apps,
+    rooms: [$rooms.rooms[] | {appId, epoch, room, backend, backendName, tainted: .taintedBackendName}]
   }' >facts.json
 stop
 
-if [ "$release" = 06d001e9 ]; then # a cluster of a voter and a non-voter
-  start --data-dir voter
-  with_secret game apps create --name game
-  start --data-dir non-voter --node-id n2 --join "$(port node)"
-  stop
-fi
+# Only psql knows the lines that begin with a backslash.
+pg_dump --inserts --no-owner | grep -v '^[\]' >postgres.sql
 tar --sort=name --owner=0 --group=0 --numeric-owner -cf - -- * | gzip -9n >"$out"
 chmod 644 "$out"

@@ -19,7 +19,7 @@ import (
 const module = "github.com/trunkline-edge/trunkline"
 
 // offeredPackages are the Go packages that other programs may import.
-var offeredPackages = []string{"admin", "agent", "sdk", "sdk/store", "server", "wire", "wire/hathora"}
+var offeredPackages = []string{"admin", "agent", "sdk", "sdk/sdktest", "sdk/store", "sdk/store/buckettest", "server", "wire", "wire/hathora"}
 
 // loadPackages returns the types of the packages in the given folders, by folder.
 func loadPackages(t *testing.T, dir string, folders []string) map[string]*types.Package {

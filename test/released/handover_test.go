@@ -29,22 +29,22 @@ import (
 
 const (
 	counterRoom = "lobby"
-	// A new backend gets the short rejoinWait after an old one, and must use it up. Otherwise it gets the endless one, so only the
-	// stored list of players can end its wait.
+	// A real-time backend gets the short rejoinWait after another kind, and must use it up. Otherwise it gets the endless one, so
+	// only the stored list of players can end its wait.
 	shortRejoinWait   = time.Second
 	endlessRejoinWait = time.Hour
 )
 
-// counterProgram is testdata/counter or its twin, with one SDK. A new one has the handler rejoined, saveEvery and a short grace.
+// counterProgram is testdata/counter or its twin, with one SDK. A real-time one has the handler rejoined, saveEvery and a short grace.
 type counterProgram struct {
-	name    string
-	isNew   bool
-	command []string
+	name       string
+	isRealTime bool
+	command    []string
 }
 
 func (p counterProgram) commandLine(name string, node *harness.Node, dir string, rejoinWait time.Duration) []string {
 	args := slices.Concat(p.command, []string{name, node.Tunnel, dir})
-	if p.isNew {
+	if p.isRealTime {
 		args = append(args, fmt.Sprint(rejoinWait.Milliseconds()))
 	}
 	return args
@@ -75,23 +75,25 @@ type travelingRoom struct {
 	responses  map[string]string // by idempotency key
 }
 
-// oldRelease has the programs of d778872b.
+// oldRelease has the programs of a release.
 type oldRelease struct {
 	trunkline            string
 	goCounter, jsCounter counterProgram
 }
 
-func buildOldRelease(t *testing.T) oldRelease {
+func buildOldRelease(t *testing.T, commit string) oldRelease {
 	testenv.NeedTools(t, "node")
-	old := checkOut(t, "d778872b")
+	old, isRealTime := checkOut(t, commit), commit != "d778872b"
 	harness.Check(t, os.CopyFS(filepath.Join(old, "counter"), os.DirFS("testdata/counter")))
-	harness.Check(t, os.Remove(filepath.Join(old, "counter/realtime.go")))
+	if !isRealTime {
+		harness.Check(t, os.Remove(filepath.Join(old, "counter/realtime.go")))
+	}
 	bin := t.TempDir()
 	run(t, old, "go", "build", "-trimpath", "-o", bin, "./counter", "./cmd/trunkline")
 	return oldRelease{
 		trunkline: filepath.Join(bin, "trunkline"),
-		goCounter: counterProgram{"old-go", false, []string{filepath.Join(bin, "counter")}},
-		jsCounter: counterProgram{"old-js", false, []string{"node", "testdata/counter.mjs", old}},
+		goCounter: counterProgram{"old-go", isRealTime, []string{filepath.Join(bin, "counter")}},
+		jsCounter: counterProgram{"old-js", isRealTime, []string{"node", "testdata/counter.mjs", old}},
 	}
 }
 
@@ -103,7 +105,15 @@ func newCounters(t *testing.T) (inGo, inJS counterProgram) {
 
 func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 	t.Parallel()
-	old := buildOldRelease(t)
+	for _, commit := range []string{"d778872b", "40b94997"} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			passStoredRoom(t, buildOldRelease(t, commit))
+		})
+	}
+}
+
+func passStoredRoom(t *testing.T, old oldRelease) {
 	oldGo, oldJS := old.goCounter, old.jsCounter
 	newGo, newJS := newCounters(t)
 
@@ -132,7 +142,7 @@ func (r *travelingRoom) travel(leave func(*travelingRoom, *counterBackend), prog
 	hasList := false
 	for i, program := range programs {
 		rejoinWait := endlessRejoinWait
-		if i > 0 && !programs[i-1].isNew {
+		if i > 0 && !programs[i-1].isRealTime {
 			rejoinWait = shortRejoinWait
 		}
 		b := r.start(program, rejoinWait)
@@ -144,13 +154,13 @@ func (r *travelingRoom) travel(leave func(*travelingRoom, *counterBackend), prog
 			r.send("last message before " + b.name)
 			leave(r, r.backends[i-1])
 		}
-		if program.isNew {
+		if program.isRealTime {
 			r.expectRejoined(b, rejoinWait)
 		}
 		r.expectCounts(b)
 		r.expectFirstResponses()
 		r.failOneMessage(b)
-		if hasList = hasList || program.isNew; hasList {
+		if hasList = hasList || program.isRealTime; hasList {
 			harness.WaitFor(r, "a record with a list of players", r.storesPlayers)
 		}
 	}

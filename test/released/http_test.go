@@ -32,7 +32,7 @@ const oldBodyLimit = 1 << 20
 // backend that have only parts of that release show what the mixed ones must keep.
 func TestHTTPPassesBetweenOldAndNewParts(t *testing.T) {
 	t.Parallel()
-	old := buildOldRelease(t)
+	old := buildOldRelease(t, "d778872b")
 	newGo, newJS := newCounters(t)
 	binaries := map[string]string{"old": old.trunkline, "new": harness.Binary(t)}
 	mixed := harness.NewCluster(t, 2, harness.NewServe)

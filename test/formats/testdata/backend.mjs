@@ -1,12 +1,20 @@
 // The JavaScript twin of Backend in ../backend.go.
 //
-//   node backend.mjs TUNNEL SECRET DIRECTORY [fail-alarms]
+//   node backend.mjs TUNNEL SECRET STORE [fail-alarms]
 
-import { directoryBucket, serve } from "../../../sdk/js/backend/backend.js";
+import { createRequire } from "node:module";
+import { directoryBucket, postgresBucket, serve } from "../../../sdk/js/backend/backend.js";
 
-const [nodes, secret, dir, failAlarms] = process.argv.slice(2);
+const [nodes, secret, store, failAlarms] = process.argv.slice(2);
 
-serve({ nodes, secret, plain: true, store: directoryBucket(dir), name: "stored" }, {
+function openBucket() {
+  if (!store.startsWith("postgres:")) return directoryBucket(store);
+  const pg = createRequire(new URL("../../postgres/", import.meta.url))("pg");
+  const pool = new pg.Pool({ connectionString: store, connectionTimeoutMillis: 5000, query_timeout: 10_000 });
+  return postgresBucket(pool, { prefix: secret });
+}
+
+serve({ nodes, secret, plain: true, store: openBucket(), name: "stored", version: "v1", rejoinWait: 3_600_000 }, {
   load(room) {
     room.data = String(room.saved ?? "");
   },
@@ -14,6 +22,7 @@ serve({ nodes, secret, plain: true, store: directoryBucket(dir), name: "stored" 
     room.data += `${data};`;
     session.send(data);
   },
+  rejoined: (room) => room.broadcast("rejoined"),
   async request(room, request) {
     if (request.method === "POST") {
       room.data += `${await request.text()};`;

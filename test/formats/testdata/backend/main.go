@@ -1,6 +1,6 @@
 // Command backend runs a formats.Backend whose alarms fail. It is built with the SDK of a release.
 //
-//	backend TUNNEL SECRET DIRECTORY
+//	backend TUNNEL SECRET STORE
 package main
 
 import (
@@ -8,9 +8,11 @@ import (
 	"log"
 	"os"
 
+	_ "github.com/jackc/pgx/v5/stdlib"
+
 	"github.com/trunkline-edge/trunkline/test/formats"
 )
 
 func main() {
-	log.Fatal(formats.Backend{Tunnel: os.Args[1], Secret: os.Args[2], Dir: os.Args[3], FailAlarms: true}.Run(context.Background()))
+	log.Fatal(formats.Backend{Tunnel: os.Args[1], Secret: os.Args[2], Store: os.Args[3], FailAlarms: true}.Run(context.Background()))
 }
