@@ -20,6 +20,7 @@ NODE        := test/compat/node
 JS          := sdk/js
 GOFUMPT     := $(TOOLS)/gofumpt-v0.12.0
 STATICCHECK := $(TOOLS)/staticcheck-v0.8.2
+GOVULNCHECK := $(TOOLS)/govulncheck-v1.11.0
 NFPM        := $(TOOLS)/nfpm-v2.48.0
 TOFU        := $(or $(shell command -v tofu),$(TOOLS)/opentofu-1.11.5/bin/tofu)
 PROVIDERS   := $(TOOLS)/providers
@@ -42,6 +43,8 @@ SOAK     ?= 20
 BENCH    ?= echo
 REPEAT   ?= 50
 SCHEDULES ?= 100000
+# The version of golang.org/x/vulndb.
+VULNDB   ?= v0.0.0-20261105234957-e22db6528018
 
 # test/gate requires a minimum coverage for these packages.
 COVERED := wire placement auth
@@ -68,13 +71,13 @@ test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 	@test/steps.sh build '-j2 unit js'
 
 # Each argument of steps.sh is a stage. The gate comes last, because it checks the logs of all other steps.
-test-all: test ## also run lint, the race detector, browsers, faults, compatibility and real software (needs root)
+test-all: test ## also run lint, govulncheck, the race detector, browsers, faults, compatibility and real software (needs root)
 	@test/steps.sh --append '-j2 build npm csharp' '-j2 cluster test-background' '-j2 test-clients test-race' \
 	  '-j2 test-nodes test-installs' gate
 
 # Each of these is one of two lanes. Suites with time limits mostly wait, so the other lane takes the idle processor time.
 test-background:
-	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
+	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint vulncheck build-race compile-race tools
 
 test-clients:
 	@MAKEFLAGS= $(MAKE) -sk browser transports
@@ -129,6 +132,9 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) examples/yjs/node_modules/.pa
 	npm run --silent --prefix $(JS) lint
 	npm run --silent --prefix $(JS) check
 	@$(LOGGED) $(GO_TEST) -run TestOtherSystemsCompile .
+
+vulncheck: $(GOVULNCHECK) ## look for known vulnerabilities; those of Go itself fail only with RELEASE=1
+	@$(LOGGED) env TRUNKLINE_GOVULNCHECK=$(GOVULNCHECK) TRUNKLINE_VULNDB=$(VULNDB) $(GO_TEST) ./test/vulncheck $(if $(RELEASE),-release)
 
 # These packages share the most memory between goroutines.
 RACE_PACKAGES := ./cluster/... ./server/... ./agent/... ./edge/... ./internal/... ./tunnel ./sdk
@@ -320,7 +326,7 @@ helm-test: build $(KUBERNETES) ## install and upgrade the chart in a real contro
 
 # ---------------------------------------------------------------- tools
 
-tools: $(GOFUMPT) $(STATICCHECK) $(NFPM) ## install the pinned tools in .tools
+tools: $(GOFUMPT) $(STATICCHECK) $(GOVULNCHECK) $(NFPM) ## install the pinned tools in .tools
 
 $(GOFUMPT):
 	GOBIN=$(TOOLS) go install mvdan.cc/gofumpt@v0.12.0
@@ -329,6 +335,10 @@ $(GOFUMPT):
 $(STATICCHECK):
 	GOBIN=$(TOOLS) go install honnef.co/go/tools/cmd/staticcheck@v0.8.2
 	mv $(TOOLS)/staticcheck $@
+
+$(GOVULNCHECK):
+	GOBIN=$(TOOLS) go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
+	mv $(TOOLS)/govulncheck $@
 
 $(NFPM):
 	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
