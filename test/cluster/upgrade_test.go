@@ -140,25 +140,12 @@ func buildRelease(t *testing.T) (binary, commit string) {
 // buildCommit builds the trunkline of a commit. It uses the flags of `make build` to share the build cache.
 func buildCommit(t *testing.T, commit string) (binary string) {
 	t.Helper()
-	root, err := filepath.Abs("../..")
-	harness.Check(t, err)
-	git := func(args ...string) *exec.Cmd {
-		return exec.Command("git", append([]string{"-c", "safe.directory=" + root, "-C", root}, args...)...)
-	}
-	if out, err := git("cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		testenv.SkipOrFail(t, "find release commit %s (needs a full git clone): %v: %s", commit, err, out)
-	}
-	dir, began := t.TempDir(), time.Now()
-	for _, cmd := range []*exec.Cmd{
-		git("archive", "-o", filepath.Join(dir, "source.tar"), commit),
-		exec.Command("tar", "-xf", "source.tar"),
-		exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.revision="+commit, "./cmd/trunkline"),
-	} {
-		cmd.Dir = dir
-		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", cmd, err, out)
-		}
+	dir, began := testenv.CheckOut(t, commit), time.Now()
+	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.revision="+commit, "./cmd/trunkline")
+	build.Dir = dir
+	build.Env = append(build.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
 	}
 	t.Logf("built %s in %v", commit, time.Since(began).Round(time.Millisecond))
 	return filepath.Join(dir, "trunkline")

@@ -18,10 +18,10 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-const (
-	chart       = "../../deploy/helm/trunkline"
-	lastRelease = "a99d6306"
-)
+const chart = "../../deploy/helm/trunkline"
+
+// releases are the commits whose charts must be upgradable.
+var releases = []string{"a99d6306", "d778872b", "40b94997"}
 
 // example returns a file with the values that the manual shows under the given name.
 func example(t *testing.T, name string) string {
@@ -51,7 +51,7 @@ func TestChart(t *testing.T) {
 	w.createSecret(t, "trunkline-key", map[string]string{"cluster.key": string(key)})
 
 	_ = t.Run("zones", w.spreadsOverZones) &&
-		t.Run("upgrade", w.upgradesTheLastRelease) &&
+		t.Run("upgrade", w.upgradesEveryRelease) &&
 		t.Run("monitoring", w.opensMetricsAndAdmin) &&
 		t.Run("certificate", w.mountsACertificate) &&
 		t.Run("acme", w.servesTLSAndUDP)
@@ -83,13 +83,15 @@ func (w *installation) spreadsOverZones(t *testing.T) {
 	harness.Check(t, w.helm("uninstall", "edge"))
 }
 
-func (w *installation) upgradesTheLastRelease(t *testing.T) {
-	old := t.TempDir()
-	if out, err := exec.Command("sh", "-c", `git -C ../.. archive "$0" deploy/helm | tar -xC "$1"`, lastRelease, old).CombinedOutput(); err != nil {
-		t.Fatalf("extract the released chart: %v: %s", err, out)
+func (w *installation) upgradesEveryRelease(t *testing.T) {
+	for i, commit := range releases {
+		if i > 0 {
+			harness.Check(t, w.helm("uninstall", "edge"))
+		}
+		old := filepath.Join(testenv.CheckOut(t, commit), "deploy/helm/trunkline")
+		harness.Check(t, w.helm("install", "edge", old, "--set", "settings.region=eu"))
+		w.upgrade(t, "--reuse-values")
 	}
-	harness.Check(t, w.helm("install", "edge", filepath.Join(old, "deploy/helm/trunkline"), "--set", "settings.region=eu"))
-	w.upgrade(t, "--reuse-values")
 	runPods(t, w.controlPlane, w.pods)
 	if members := w.pods[0].exec(t, "members"); strings.Count(members, " eu ") != 3 {
 		t.Errorf("want three nodes in the region of the old values:\n%s", members)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/tools/go/packages"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const module = "github.com/trunkline-edge/trunkline"
@@ -46,7 +47,7 @@ func TestGoAPIRemains(t *testing.T) {
 	today, excused := loadPackages(t, root, offeredPackages), exceptions(t)
 	for commit := range releases(t) {
 		t.Run(commit, func(t *testing.T) {
-			dir := checkOut(t, commit)
+			dir := testenv.CheckOut(t, commit)
 			folders := slices.DeleteFunc(slices.Clone(offeredPackages), func(folder string) bool {
 				_, err := os.Stat(filepath.Join(dir, folder))
 				return err != nil || excused.MatchString(commit+" go "+folder)

@@ -83,7 +83,7 @@ type oldRelease struct {
 
 func buildOldRelease(t *testing.T, commit string) oldRelease {
 	testenv.NeedTools(t, "node")
-	old, isRealTime := checkOut(t, commit), commit != "d778872b"
+	old, isRealTime := testenv.CheckOut(t, commit), commit != "d778872b"
 	harness.Check(t, os.CopyFS(filepath.Join(old, "counter"), os.DirFS("testdata/counter")))
 	if !isRealTime {
 		harness.Check(t, os.Remove(filepath.Join(old, "counter/realtime.go")))

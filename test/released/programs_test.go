@@ -17,7 +17,7 @@ import (
 
 // firstPrograms returns a checkout of 06d001e9, and its folder of examples, to which it adds a client.
 func firstPrograms(t *testing.T) (checkout, examples string) {
-	checkout = checkOut(t, "06d001e9")
+	checkout = testenv.CheckOut(t, "06d001e9")
 	examples = filepath.Join(checkout, "sdk/examples")
 	harness.Check(t, os.CopyFS(filepath.Join(examples, "client"), os.DirFS("testdata/client")))
 	return checkout, examples

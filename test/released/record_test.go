@@ -22,21 +22,6 @@ var release = flag.String("release", "", "`commit` of the release whose list Tes
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// checkOut returns a folder with the source of a commit.
-func checkOut(t *testing.T, commit string) string {
-	t.Helper()
-	testenv.NeedTools(t, "git", "tar")
-	dir := t.TempDir()
-	repository, err := filepath.Abs(root)
-	harness.Check(t, err)
-	archive := exec.Command("git", "-c", "safe.directory="+repository, "-C", repository, "archive", "-o", filepath.Join(dir, "source.tar"), commit)
-	if out, err := archive.CombinedOutput(); err != nil {
-		testenv.SkipOrFail(t, "find release commit %s (needs a full git clone): %v: %s", commit, err, out)
-	}
-	run(t, dir, "tar", "-xf", "source.tar")
-	return dir
-}
-
 func run(t *testing.T, dir, program string, args ...string) {
 	t.Helper()
 	cmd := exec.Command(program, args...)
@@ -54,7 +39,7 @@ func TestRecord(t *testing.T) {
 	if !regexp.MustCompile(`^[0-9a-f]{8,40}$`).MatchString(*release) {
 		t.Fatalf("invalid -release %q: use at least 8 digits of the commit's hash", *release)
 	}
-	dir := checkOut(t, *release)
+	dir := testenv.CheckOut(t, *release)
 	run(t, dir, "go", "build", "-trimpath", "./cmd/trunkline")
 	s, p := parseSource(t, dir), program{t, filepath.Join(dir, "trunkline"), map[string]string{}}
 

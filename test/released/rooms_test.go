@@ -20,6 +20,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // agentApp is an app whose agent stands before an echo server.
@@ -87,7 +88,7 @@ func (a agentApp) expectRefusal(n *harness.Node, status int, text string) {
 
 func TestOlderAgentsAndNodesRefuseRoomPaths(t *testing.T) {
 	t.Parallel()
-	checkout := checkOut(t, "a99d6306")
+	checkout := testenv.CheckOut(t, "a99d6306")
 	run(t, checkout, "go", "build", "-trimpath", "./cmd/trunkline")
 	old := filepath.Join(checkout, "trunkline")
 

@@ -12,11 +12,12 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestOlderSDKRefusesKeyedRequestsWithoutDamage(t *testing.T) {
 	t.Parallel()
-	checkout, program, dir := checkOut(t, "a99d6306"), filepath.Join(t.TempDir(), "openroom"), t.TempDir()
+	checkout, program, dir := testenv.CheckOut(t, "a99d6306"), filepath.Join(t.TempDir(), "openroom"), t.TempDir()
 	harness.Check(t, os.CopyFS(filepath.Join(checkout, "openroom"), os.DirFS("testdata/openroom")))
 	run(t, checkout, "go", "build", "-trimpath", "-o", program, "./openroom")
 	expectFromOld := func(want string) {
