@@ -22,12 +22,9 @@ jobs:
       - uses: actions/setup-node@v6
         with: {node-version: 20}
       - if: matrix.target == 'terraform-test'
-        uses: opentofu/setup-opentofu@v1
-        with: {tofu_version: 1.11.5, tofu_wrapper: false}
-      - if: matrix.target == 'terraform-test'
         run: apt-get update -q && apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq nftables
       - run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2
-      - uses: mamba-org/setup-micromamba@v2 # for MinIO, moto, Terraform providers and Kubernetes
+      - uses: mamba-org/setup-micromamba@v2 # for MinIO, moto, OpenTofu, its providers and Kubernetes
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none, generate-run-shell: false}
       - run: .ci/run ${{ matrix.target }} SOAK=5
   node:

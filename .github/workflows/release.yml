@@ -21,9 +21,10 @@ jobs:
       - name: The tag is the version
         run: test "$GITHUB_REF_NAME" = "v$(cat VERSION)"
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26"}
+        with: {go-version: "~1.26.12", check-latest: true} # the runner's own Go may lack security fixes
       - uses: actions/setup-node@v6
         with: {node-version: 24}
+      - run: make vulncheck RELEASE=1 VULNDB=latest
       - run: make release
       - uses: actions/upload-artifact@v4
         with: {name: npm, path: dist/npm, overwrite: true, if-no-files-found: error}
@@ -45,6 +46,7 @@ jobs:
           gh release upload "$GITHUB_REF_NAME" dist/trunkline* dist/SHA256SUMS --clobber
           gh release edit "$GITHUB_REF_NAME" --draft=false
   # npm never replaces a version, so this job comes last, and every attempt gets the same tarballs.
+  # It fails for a package that npm does not have yet. CONTRIBUTING.md says how to publish that one by hand.
   npm:
     needs: publish
     runs-on: ubuntu-24.04
@@ -52,11 +54,9 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
-        with: {node-version: 24, registry-url: "https://registry.npmjs.org"} # trusted publishing needs npm 11.5.1
+        with: {node-version: 24} # trusted publishing needs npm 11.5.1
       - uses: actions/download-artifact@v4
         with: {name: npm, path: dist/npm}
       - run: node deploy/npm/publish.js dist/npm
         env:
           NPM_CONFIG_PROVENANCE: "true"
-          # npm uses the token only for a package that does not trust this workflow, which a new package cannot do yet.
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
