@@ -20,8 +20,8 @@ import (
 
 const chart = "../../deploy/helm/trunkline"
 
-// releases are the commits whose charts must be upgradable.
-var releases = []string{"a99d6306", "d778872b", "40b94997"}
+// releases are the commits whose charts must be upgradable. The nodes run after the last one, whose values lack the most.
+var releases = []string{"40b94997", "d778872b", "a99d6306"}
 
 // example returns a file with the values that the manual shows under the given name.
 func example(t *testing.T, name string) string {
