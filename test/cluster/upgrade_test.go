@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,11 +18,21 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Three nodes are upgraded under load from the last release to the current code, one at a time. They are then rolled back in
+// Three nodes are upgraded under load from each of the last two releases to the current code, one at a time, and rolled back in
 // the same way. Each mix of versions creates logins and usage, and every node must keep all of them. An app with a route, keyed
 // requests and alarms in resting rooms runs throughout, and its backends follow the nodes.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
-	released, commit := buildRelease(t) // build before the parallel tests start, so that the compiler does not slow them down
+	binaries := map[string]string{}
+	for _, commit := range lastReleases(t) {
+		binaries[commit] = buildCommit(t, commit) // build before the parallel tests start, so that the compiler does not slow them down
+	}
+	t.Parallel()
+	for commit, released := range binaries {
+		t.Run(commit[:8], func(t *testing.T) { upgradeAndRollBack(t, released, commit) })
+	}
+}
+
+func upgradeAndRollBack(t *testing.T, released, commit string) {
 	w := newScenario(t, oneRegion)
 	for _, n := range w.nodes {
 		n.Binary = released
@@ -102,45 +113,39 @@ func (l *workload) checkHandled(before time.Time) {
 	t.Logf("backends have handled all %d messages of SDK clients", sent)
 }
 
-// newestRelease matches a version heading in the changelog and captures the commit hash below it.
-var newestRelease = regexp.MustCompile("(?m)^## \\d.*\n+(?:Commit `([0-9a-f]{12,40})`)?")
+// releaseHeading matches a version heading in the changelog and captures the commit hash below it.
+var releaseHeading = regexp.MustCompile("(?m)^## \\d.*\n+(?:Commit `([0-9a-f]{12,40})`)?")
+
+// lastReleases returns the commits of the two newest versions in the changelog, the newest first.
+func lastReleases(t *testing.T) (commits []string) {
+	t.Helper()
+	text, err := os.ReadFile("../../CHANGELOG.md")
+	harness.Check(t, err)
+	for _, m := range releaseHeading.FindAllStringSubmatch(string(text), 2) {
+		commits = append(commits, m[1])
+	}
+	if len(commits) < 2 || slices.Contains(commits, "") {
+		t.Fatal("CHANGELOG.md needs the line \"Commit `HASH`.\" below the heading of each version, with 12 digits at least")
+	}
+	return commits
+}
 
 // buildRelease builds the newest version in the changelog.
 func buildRelease(t *testing.T) (binary, commit string) {
 	t.Helper()
-	text, err := os.ReadFile("../../CHANGELOG.md")
-	harness.Check(t, err)
-	if m := newestRelease.FindSubmatch(text); m != nil {
-		commit = string(m[1])
-	}
-	if commit == "" {
-		t.Fatal("CHANGELOG.md needs the line \"Commit `HASH`.\" below the heading of its newest version, with 12 digits at least")
-	}
+	commit = lastReleases(t)[0]
 	return buildCommit(t, commit), commit
 }
 
 // buildCommit builds the trunkline of a commit. It uses the flags of `make build` to share the build cache.
 func buildCommit(t *testing.T, commit string) (binary string) {
 	t.Helper()
-	root, err := filepath.Abs("../..")
-	harness.Check(t, err)
-	git := func(args ...string) *exec.Cmd {
-		return exec.Command("git", append([]string{"-c", "safe.directory=" + root, "-C", root}, args...)...)
-	}
-	if out, err := git("cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		testenv.SkipOrFail(t, "find release commit %s (needs a full git clone): %v: %s", commit, err, out)
-	}
-	dir, began := t.TempDir(), time.Now()
-	for _, cmd := range []*exec.Cmd{
-		git("archive", "-o", filepath.Join(dir, "source.tar"), commit),
-		exec.Command("tar", "-xf", "source.tar"),
-		exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.revision="+commit, "./cmd/trunkline"),
-	} {
-		cmd.Dir = dir
-		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", cmd, err, out)
-		}
+	dir, began := testenv.CheckOut(t, commit), time.Now()
+	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.revision="+commit, "./cmd/trunkline")
+	build.Dir = dir
+	build.Env = append(build.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
 	}
 	t.Logf("built %s in %v", commit, time.Since(began).Round(time.Millisecond))
 	return filepath.Join(dir, "trunkline")

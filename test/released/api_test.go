@@ -14,12 +14,13 @@ import (
 	"golang.org/x/tools/go/packages"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const module = "github.com/trunkline-edge/trunkline"
 
 // offeredPackages are the Go packages that other programs may import.
-var offeredPackages = []string{"admin", "agent", "sdk", "sdk/store", "server", "wire", "wire/hathora"}
+var offeredPackages = []string{"admin", "agent", "sdk", "sdk/sdktest", "sdk/store", "sdk/store/buckettest", "server", "wire", "wire/hathora"}
 
 // loadPackages returns the types of the packages in the given folders, by folder.
 func loadPackages(t *testing.T, dir string, folders []string) map[string]*types.Package {
@@ -46,7 +47,7 @@ func TestGoAPIRemains(t *testing.T) {
 	today, excused := loadPackages(t, root, offeredPackages), exceptions(t)
 	for commit := range releases(t) {
 		t.Run(commit, func(t *testing.T) {
-			dir := checkOut(t, commit)
+			dir := testenv.CheckOut(t, commit)
 			folders := slices.DeleteFunc(slices.Clone(offeredPackages), func(folder string) bool {
 				_, err := os.Stat(filepath.Join(dir, folder))
 				return err != nil || excused.MatchString(commit+" go "+folder)
