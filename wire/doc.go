@@ -130,6 +130,12 @@
 //	37 Finish         │ index u64 │ size u32 │
 //	                  With FeatureFinish. B states its FinishTime after Registered. Before it stops, it sends FinishAsk, and
 //	                  serves its rooms until O sends FinishDone. O may move rooms meanwhile.
+//	38 Stall          │ room u64 │ epoch u64 │ size u32 │ reason
+//	                  B to O, with FeatureStalls. The room stands still for the WaitReason in size, which reason explains to
+//	                  operators. It holds until a Stall with NotWaiting, or the end of the epoch or the tunnel.
+//	39 Grace          │ size u32 │
+//	                  B to O, with FeatureGraceChanges. Replaces the registration's Extras.GraceMs. B must then hold no lease that
+//	                  is too long for the new value.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

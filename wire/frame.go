@@ -316,6 +316,8 @@ var layouts = [typeEnd]layout{
 	RoundTrip:    {"round_trip", fChannel | fSize, 0},
 	AckNow:       {"ack_now", fChannel | fSeq, 0},
 	Finish:       {"finish", fIndex | fSize, 0},
+	Stall:        {"stall", fRoom | fEpoch | fSize | fReason, 0},
+	Grace:        {"grace", fSize, 0},
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.

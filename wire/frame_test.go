@@ -107,6 +107,12 @@ var goldenFrames = []struct {
 	{"round trip", Frame{Type: RoundTrip, Channel: 1, Size: 20_000}, "0000000a 23 00 00000001 00004e20"},
 	{"ack now", Frame{Type: AckNow, Channel: 1, Seq: 9}, "0000000e 24 00 00000001 0000000000000009"},
 	{"finish", Frame{Type: Finish, Index: FinishTime, Size: 20_000}, "0000000e 25 00 0000000000000000 00004e20"},
+	{
+		"stall",
+		Frame{Type: Stall, Room: 1, Epoch: 2, Size: uint32(WaitSlowStore), Payload: []byte("no")},
+		"00000018 26 00 0000000000000001 0000000000000002 00000008 6e6f",
+	},
+	{"grace", Frame{Type: Grace, Size: 700}, "00000006 27 00 000002bc"},
 }
 
 func clientIDOf(s string) (id ClientID) {

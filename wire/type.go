@@ -44,6 +44,8 @@ const (
 	RoundTrip
 	AckNow
 	Finish
+	Stall
+	Grace
 	typeEnd
 )
 

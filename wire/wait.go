@@ -1,5 +1,8 @@
 package wire
 
+// FeatureStalls allows the frame Stall. Only the two ends of a tunnel add it to OurHello.
+const FeatureStalls Features = 1 << 22
+
 // WaitReason says why a room handles no messages. Later versions may add reasons.
 type WaitReason uint32
 
@@ -12,6 +15,10 @@ const (
 	WaitNoQuorum                        // the client's node or the owner node has no lease
 	WaitNoLink                          // the client's node cannot reach the owner node
 	WaitLoading                         // the backend has yet to accept the room's first session
+	_                                   // is never sent, because the C# client has this number for an unknown reason
+	WaitSlowStore                       // the room goes on when the store has saved it
+	WaitNoLease                         // the backend is connected, but its lease has run out
+	WaitCongested                       // the backend sends more than the owner node can pass on
 )
 
 var waitReasons = [...]struct{ name, text string }{
@@ -22,6 +29,10 @@ var waitReasons = [...]struct{ name, text string }{
 	WaitNoQuorum:      {"no-quorum", "a node has lost contact with most of its cluster"},
 	WaitNoLink:        {"no-link", "the node cannot reach the node of the room's backend"},
 	WaitLoading:       {"loading", "the backend is loading the room"},
+	WaitLoading + 1:   {"unknown", "the reason is unknown to this version"},
+	WaitSlowStore:     {"slow-store", "the backend waits for its store"},
+	WaitNoLease:       {"no-lease", "the backend cannot renew its lease in time"},
+	WaitCongested:     {"congested", "the backend sends more than its node can pass on"},
 }
 
 // String returns the reason's name in the JavaScript client, such as "no-backend". It is empty for NotWaiting.
