@@ -71,7 +71,7 @@ func nodeHello() wire.Hello {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace | wire.FeatureRoundTrips | wire.FeatureProxy
-	hello.Features |= wire.FeatureFinish
+	hello.Features |= wire.FeatureFinish | wire.FeatureStalls | wire.FeatureGraceChanges
 	return hello
 }
 
@@ -110,8 +110,9 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 	reg.ExistingApp = hello.Features&wire.FeatureExistingApp != 0
-	c.cfg.BackendLease = min(cfg.BackendLease, reg.leaseLimit())
-	return reg, newNative(c, hello, credit), nil
+	t := newNative(c, hello, credit)
+	t.graceLimit = leaseLimit(reg.Grace)
+	return reg, t, nil
 }
 
 func refusalCode(err error) wire.Code {

@@ -24,7 +24,10 @@ type Attachment struct {
 
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
 
-	longestLease time.Duration   // 0 if the node grants no leases
+	longestLease time.Duration // within the shortest grace period that the tunnel may have; 0 if the node grants no leases
+	grace        time.Duration // the period for which the backend now asks, or 0; owned by Run
+	fitter       *graceFitter  // nil until FitGrace is called
+	onGrace      func(GraceChange)
 	deadline     *lease.Deadline // nil until Renew is called
 	ignoreGrants atomic.Bool
 	mustProbe    atomic.Bool
@@ -45,7 +48,8 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 		return nil, registrationError(ctx, err)
 	}
 	a.load = load
-	a.longestLease = min(a.longestLease, reg.leaseLimit())
+	a.longestLease = min(a.longestLease, leaseLimit(reg.Grace))
+	a.grace = reg.Grace
 	_ = nc.SetReadDeadline(time.Time{})
 	return a, nil
 }
@@ -55,6 +59,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	ours := wire.OurHello()
 	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish
 	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
+	ours.Features |= wire.FeatureStalls | wire.FeatureGraceChanges
 	if reg.IsProxy {
 		ours.Features |= wire.FeatureProxy
 	}
@@ -90,7 +95,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 }
 
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
-	holds := wire.WithExtras(reg.Holds, wire.Extras{Store: reg.Store, Attempt: reg.Attempt, GraceMs: reg.graceMs()})
+	holds := wire.WithExtras(reg.Holds, wire.Extras{Store: reg.Store, Attempt: reg.Attempt, GraceMs: graceMs(reg.Grace)})
 	body := wire.RegisterBody{
 		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(holds)), Credit: window,
 		MaxMessage: uint32(c.cfg.MaxMessage),

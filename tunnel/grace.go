@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has both ends of wire.FeatureGrace, with which a backend asks for a short grace period.
+// This file has both ends of wire.FeatureGrace, with which a backend asks for a short grace period, and of wire.FeatureGraceChanges.
 
 // MinGrace is the shortest grace period that a backend can get.
 const MinGrace = 200 * time.Millisecond
@@ -17,7 +17,7 @@ const MinGrace = 200 * time.Millisecond
 func LeaseWithin(grace time.Duration) time.Duration { return grace / 10 * 9 }
 
 // graceMs returns the value of wire.Extras.GraceMs.
-func (r *Registration) graceMs() uint32 { return uint32(min(r.Grace.Milliseconds(), math.MaxUint32)) }
+func graceMs(grace time.Duration) uint32 { return uint32(min(grace.Milliseconds(), math.MaxUint32)) }
 
 // graceOf reverses graceMs, and raises a request that is below the limit.
 func graceOf(ms uint32) time.Duration {
@@ -30,12 +30,68 @@ func graceOf(ms uint32) time.Duration {
 // leaseLimit returns the longest lease that fits the grace period for which the backend asks.
 //
 // Both ends apply it. A node of an older release grants more, and that lease would outlast the grace period at the backend's next node.
-func (r *Registration) leaseLimit() time.Duration {
-	if r.Grace == 0 {
+func leaseLimit(grace time.Duration) time.Duration {
+	if grace == 0 {
 		return lease.Forever
 	}
-	return LeaseWithin(r.Grace.Truncate(time.Millisecond))
+	return LeaseWithin(grace.Truncate(time.Millisecond))
 }
 
 // SupportsGrace reports whether the node supports wire.FeatureGrace.
 func (a *Attachment) SupportsGrace() bool { return a.features&wire.FeatureGrace != 0 }
+
+// GraceSink is a Sink that takes Grace frames. For any other, the grace period of the registration stays.
+type GraceSink interface {
+	// GraceAsked is called before the tunnel grants leases that end within grace.
+	GraceAsked(grace time.Duration)
+}
+
+func (t *native) handleGrace(f *wire.Frame, sink Sink) {
+	if receiver, ok := sink.(GraceSink); ok {
+		grace := graceOf(f.Size)
+		receiver.GraceAsked(grace)
+		t.graceLimit = leaseLimit(grace)
+	}
+}
+
+// GraceChange describes what a backend has made of the round trip to its node.
+type GraceChange struct {
+	RoundTrip time.Duration
+	// From and To are the grace periods for which the backend asks. They are equal if asking for more would not help, because the
+	// node's own period is too short.
+	From, To time.Duration
+	// NeedsRegistration is true if the node is too old to lengthen the period of an open tunnel.
+	NeedsRegistration bool
+}
+
+// FitGrace makes the backend ask for the grace period that its round trip needs, but never for less than least. If least is 0, the
+// node's period stays. Call FitGrace before Renew. Run calls changed, which must not block. A registration that replaces this
+// tunnel must ask for the last GraceChange.To, and read it after IgnoreGrants.
+func (a *Attachment) FitGrace(least time.Duration, changed func(GraceChange)) {
+	a.longestLease = min(a.longestLease, leaseLimit(least))
+	a.fitter = &graceFitter{least: least, asked: a.grace}
+	a.onGrace = changed
+}
+
+// fitGrace applies the fitter's decision. The lease is cut before anyone can learn of a shorter period.
+func (a *Attachment) fitGrace(r renewal) {
+	if a.fitter == nil {
+		return
+	}
+	change, ok := a.fitter.observe(r)
+	if !ok {
+		return
+	}
+	if change.To < change.From {
+		a.deadline.Shorten(a.c.start.Add(r.sent), leaseLimit(change.To))
+	}
+	a.grace = change.To
+	switch {
+	case change.To == change.From:
+	case a.features&wire.FeatureGraceChanges != 0:
+		a.sendControl(&wire.Frame{Type: wire.Grace, Size: graceMs(change.To)})
+	default:
+		change.NeedsRegistration = change.To > change.From && a.SupportsGrace()
+	}
+	a.onGrace(change)
+}

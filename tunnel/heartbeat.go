@@ -21,7 +21,8 @@ type connMux struct {
 	tick         time.Duration // interval between the checks for silence, which also send the heartbeats
 	idleTimeout  time.Duration
 	grantsLeases bool
-	keepIfSilent func() bool // may be nil
+	graceLimit   time.Duration // the longest lease that fits the grace period for which the backend asks; set at the node's end
+	keepIfSilent func() bool   // may be nil
 }
 
 func newConnMux(c *conn, peerWindow int) *connMux {

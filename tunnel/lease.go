@@ -29,8 +29,10 @@ func (m *connMux) grant() uint32 {
 	if !m.grantsLeases {
 		return 0
 	}
-	return uint32(m.cfg.NodeLease.Grant(m.cfg.BackendLease).Milliseconds())
+	return uint32(m.cfg.NodeLease.Grant(m.longestGrant()).Milliseconds())
 }
+
+func (m *connMux) longestGrant() time.Duration { return min(m.cfg.BackendLease, m.graceLimit) }
 
 // RenewInterval returns the time between two renewals of a backend, given the longest lease that its node grants.
 func RenewInterval(longest time.Duration) time.Duration { return min(longest/4, leaseTick) }
@@ -53,9 +55,14 @@ func (a *Attachment) IgnoreGrants(ignore bool) { a.ignoreGrants.Store(ignore) }
 
 // extendLease applies the grant in a HeartbeatAck. The frame's seq is the time at which the backend sent the heartbeat.
 func (a *Attachment) extendLease(f *wire.Frame) {
-	if sent := time.Duration(f.Seq); a.deadline != nil && !a.ignoreGrants.Load() && sent >= 0 && sent <= a.c.age() {
-		a.deadline.Extend(a.c.start.Add(sent), min(time.Duration(f.Size)*time.Millisecond, a.longestLease))
+	sent, now := time.Duration(f.Seq), a.c.age()
+	takesGrants := a.deadline != nil && a.longestLease > 0 && !a.ignoreGrants.Load()
+	if !takesGrants || sent < 0 || sent > now {
+		return
 	}
+	granted := time.Duration(f.Size) * time.Millisecond
+	a.deadline.Extend(a.c.start.Add(sent), min(granted, leaseLimit(a.grace)))
+	a.fitGrace(renewal{sent: sent, answered: now, granted: granted})
 }
 
 // heartbeatDue reports whether a tick sends a heartbeat. heard reports whether the peer has sent anything since the last tick.

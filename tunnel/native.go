@@ -1,6 +1,7 @@
 package tunnel
 
 import (
+	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -15,6 +16,7 @@ type native struct {
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 	t := &native{connMux: newConnMux(c, peerWindow), hello: hello}
+	t.graceLimit = lease.Forever
 	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
 	t.sendsRules = hello.Features&wire.FeatureRoomRules != 0
 	t.sendsRoundTrips = hello.Features&wire.FeatureRoundTrips != 0
@@ -34,7 +36,7 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 		Backend: backend, Gen: gen, HeartbeatMs: uint32(t.cfg.Heartbeat.Milliseconds()), Credit: window,
 	}
 	if t.grantsLeases {
-		body.LeaseMs = uint32(t.cfg.BackendLease.Milliseconds())
+		body.LeaseMs = uint32(t.longestGrant().Milliseconds())
 	}
 	b := t.w.Acquire()
 	if !t.helloSent && !t.closed.Load() {

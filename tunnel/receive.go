@@ -103,6 +103,10 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 		handleBackendAlarm(f, sink)
 	case wire.Trace:
 		handleTrace(f, sink)
+	case wire.Stall:
+		handleStall(f, sink)
+	case wire.Grace:
+		t.handleGrace(f, sink)
 	case wire.Handled:
 		sink.RoomHandled(f.Room, f.Epoch, handledOf(f))
 	default:

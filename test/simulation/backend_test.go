@@ -24,6 +24,7 @@ type backend struct {
 	incarnation [16]byte
 	store       wire.StoreID
 	grace       time.Duration // 0 for that of the node
+	leastGrace  time.Duration
 	saveEvery   time.Duration
 	attempts    wire.Gen
 	tunnel      *tunnel
@@ -53,6 +54,7 @@ type hostedRoom struct {
 func (w *world) startBackend(i int) {
 	b := &backend{process: w.newProcess(nodeCount + i), store: cmp.Or(w.deployed[i], rightStore)}
 	b.grace = w.chooseGrace()
+	b.leastGrace = b.grace
 	b.saveEvery = pick(w, 0, 0, 0, 500*ms)
 	if b.incarnation[0] = byte(i + 1); w.backends[i] != nil {
 		b.incarnation[1] = w.backends[i].incarnation[1] + 1
@@ -71,7 +73,7 @@ func (b *backend) connect() {
 
 func (b *backend) dialNode() *tunnel {
 	n := b.w.nodes[b.w.intn(nodeCount)]
-	t := &tunnel{backend: b, node: n, grace: n.graceFor(b)}
+	t := &tunnel{backend: b, node: n}
 	t.atBackend, t.atNode = b.dial(n.process)
 	t.atNode.onClose = func() { n.detach(t) }
 	return t
@@ -85,6 +87,7 @@ func (b *backend) register(t *tunnel) {
 		}
 	}
 	b.attempts++
+	t.grace = t.node.graceFor(b)
 	request := placement.RegisterStored{RegisterAttempt: placement.RegisterAttempt{Attempt: b.attempts}, Store: b.store}
 	if b.w.hasDeploys {
 		request.Version = backendVersions[b.machine-nodeCount]
@@ -103,7 +106,7 @@ func (b *backend) attached(t *tunnel) {
 	if t.confirmed = true; b.next == t {
 		b.switchTo(t)
 	}
-	interval := realtunnel.RenewInterval(b.longestLease())
+	interval := b.renewInterval()
 	beat := func() bool {
 		if t.atBackend.silence += interval; t.atBackend.silence > realtunnel.SilentNodeTimeout && !t.atBackend.closed {
 			b.reach("a backend leaves a silent node")
@@ -163,6 +166,7 @@ func (b *backend) renewed(t *tunnel, sent time.Time, granted time.Duration) {
 		b.w.checkHandlers()
 	}
 	t.leased = true
+	b.maybeChangeGrace(t, sent)
 	b.runQueued()
 }
 

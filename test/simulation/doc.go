@@ -27,7 +27,7 @@
 //   - The goroutines of nodes and SDKs are event handlers. They include the grace period, the wait for a silent backend, the
 //     steps of a move, the lease checks before frames and handlers, and the backend's check for duplicates.
 //   - commit_test.go models the SDK's background commits: checkpoints, the acknowledgements that wait for them, and late deletions.
-//   - grace_test.go models backends with a short grace period, in one schedule in four, and a node that is too old for it.
+//   - grace_test.go models backends with a short grace period that changes, in one schedule in four, and a node that is too old for it.
 //   - departure_test.go models how backends and clients leave a node that has dropped out. They know all nodes from the start.
 //   - Connections carry function calls instead of bytes, without flow control.
 //   - Clocks are computed, so the measurement of a suspension does not run.

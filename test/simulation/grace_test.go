@@ -6,9 +6,9 @@ import (
 	realtunnel "github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// This file stands for the short grace period, for which a backend asks in each registration.
+// This file stands for the short grace period, for which a backend asks in each registration, and which it may change later.
 
-// chooseGrace returns the grace period for which a new backend asks, or 0. It is more than two round trips, as the SDKs require.
+// chooseGrace returns the grace period for which a new backend asks, or 0. It is more than two round trips, as the SDKs ensure.
 func (w *world) chooseGrace() time.Duration {
 	grace := pick(w, 0, realtunnel.MinGrace, realtunnel.MinGrace, 700*ms)
 	if !w.shortGraces || grace <= 4*w.lastMile {
@@ -30,12 +30,32 @@ func (n *node) graceFor(b *backend) time.Duration {
 	return min(b.grace, n.w.config.Grace)
 }
 
+// maybeChangeGrace stands for the measurement of the round trip. Any change must be safe after any grant, so it is random. The lease that
+// the backend has asked for at sent must fit a shorter period before a node learns of it.
+func (b *backend) maybeChangeGrace(t *tunnel, sent time.Time) {
+	if b.leastGrace == 0 || !b.w.isRisky(10) {
+		return
+	}
+	b.reach("a backend changes its grace")
+	b.grace = pick(b.w, b.leastGrace, 4*b.leastGrace)
+	b.deadline.Shorten(sent, b.longestLease())
+	grace := t.node.graceFor(b)
+	t.atBackend.send(func() { t.grace = grace })
+}
+
+// renewInterval fits the shortest period, so that it never changes.
+func (b *backend) renewInterval() time.Duration {
+	return realtunnel.RenewInterval(b.leaseWithin(b.leastGrace))
+}
+
 // longestLease returns the limit that a backend applies to the grants of any node.
-func (b *backend) longestLease() time.Duration {
-	if b.grace == 0 {
+func (b *backend) longestLease() time.Duration { return b.leaseWithin(b.grace) }
+
+func (b *backend) leaseWithin(grace time.Duration) time.Duration {
+	if grace == 0 {
 		return b.w.config.BackendLease()
 	}
-	return min(realtunnel.LeaseWithin(b.grace), b.w.config.BackendLease())
+	return min(realtunnel.LeaseWithin(grace), b.w.config.BackendLease())
 }
 
 // maybeHideReplacement may break a tunnel that has just replaced another, and keeps both facts from the backend. The lease from its

@@ -1,0 +1,87 @@
+package tunnel
+
+import "time"
+
+// sdk/js/backend/grace.js has the same rules and times.
+const (
+	// A measurement is the shortest round trip among at least measureRenewals renewals, which arrive over at least measureTime. One
+	// pause of the process or the network therefore changes nothing.
+	measureTime     = 500 * time.Millisecond
+	measureRenewals = 4
+	// shortenAfter is how many measurements in a row must allow a shorter grace period.
+	shortenAfter = 20
+	// graceStep is the multiple to which a longer grace period is rounded up.
+	graceStep = 100 * time.Millisecond
+)
+
+// renewal is an answered heartbeat of a backend. Its times are ages of the connection.
+type renewal struct{ sent, answered, granted time.Duration }
+
+// graceFitter decides which grace period a backend asks for. It has no clock and no I/O.
+type graceFitter struct {
+	least, asked time.Duration // both are 0 if the node's period applies
+	changedAt    time.Duration
+	longestGrant time.Duration
+	gaveUp       bool // it has reported that the node's period is too short
+
+	// These describe the current measurement.
+	renewals  int
+	startedAt time.Duration
+	roundTrip time.Duration
+
+	// These describe the last measurements that allow a shorter period.
+	shortOnes    int
+	slowestShort time.Duration
+}
+
+// observe records a renewal, and reports whether there is something to do or to log.
+func (g *graceFitter) observe(r renewal) (GraceChange, bool) {
+	if r.sent < g.changedAt { // its grant is for the former period
+		return GraceChange{}, false
+	}
+	g.longestGrant = max(g.longestGrant, r.granted)
+	if g.renewals == 0 {
+		g.startedAt, g.roundTrip = r.answered, r.answered-r.sent
+	}
+	g.renewals++
+	g.roundTrip = min(g.roundTrip, r.answered-r.sent)
+	if g.renewals < measureRenewals || r.answered-g.startedAt < measureTime {
+		return GraceChange{}, false
+	}
+	g.renewals = 0
+	return g.decide(g.roundTrip, r.answered)
+}
+
+func (g *graceFitter) decide(roundTrip, now time.Duration) (GraceChange, bool) {
+	if g.needed(roundTrip) < g.asked {
+		g.shortOnes++
+		g.slowestShort = max(g.slowestShort, roundTrip)
+	} else {
+		g.shortOnes, g.slowestShort = 0, 0
+	}
+	switch {
+	case g.asked != 0 && 2*roundTrip > g.asked:
+		return g.change(roundTrip, now), true
+	case g.shortOnes >= shortenAfter:
+		return g.change(g.slowestShort, now), true
+	case roundTrip > g.longestGrant*3/4 && !g.gaveUp: // the next renewal follows after up to a quarter of the lease
+		g.gaveUp = true
+		return GraceChange{RoundTrip: roundTrip, From: g.asked, To: g.asked}, true
+	}
+	return GraceChange{}, false
+}
+
+// needed returns the grace period for a round trip. Two round trips suffice, and the third leaves space for growth.
+func (g *graceFitter) needed(roundTrip time.Duration) time.Duration {
+	if 2*roundTrip <= g.least {
+		return g.least
+	}
+	return (3*roundTrip + graceStep - 1).Truncate(graceStep)
+}
+
+func (g *graceFitter) change(roundTrip, now time.Duration) GraceChange {
+	change := GraceChange{RoundTrip: roundTrip, From: g.asked, To: g.needed(roundTrip)}
+	g.asked, g.changedAt = change.To, now
+	g.shortOnes, g.slowestShort = 0, 0
+	return change
+}
