@@ -12,9 +12,17 @@ import (
 type RoomExplanation struct {
 	Room Room `json:"room"` // its status is "removed" if the table has neither the room nor its reminder
 	RoomHistory
+	Waiting       *RoomWait     `json:"waiting,omitempty"`           // nil unless the room stands still
 	Sessions      []SessionPath `json:"sessions"`                    // oldest first
 	TotalSessions int           `json:"totalSessions"`               // includes the sessions beyond the limit
 	Unresponsive  []string      `json:"unresponsiveNodes,omitempty"` // nodes that did not send their sessions or their history
+}
+
+// RoomWait says why a room stands still.
+type RoomWait struct {
+	Reason string `json:"reason"` // as in the JavaScript client's event, such as "slow-store"
+	Text   string `json:"text"`   // in English, and in the backend's own words if it has reported the wait
+	NodeID string `json:"nodeId"` // the node that knows of the wait; clients of other nodes may not be affected
 }
 
 // RoomHistory lists the backends of a room.

@@ -17,6 +17,9 @@ const WAIT_TEXTS = {
   "no-quorum": "a node has lost contact with most of its cluster",
   "no-link": "the node cannot reach the node of its backend",
   "loading": "its backend is loading it",
+  "slow-store": "its backend waits for the store",
+  "no-lease": "its backend cannot renew its lease in time",
+  "congested": "its backend sends more than the node can pass on",
 };
 
 export class Player {

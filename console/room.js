@@ -61,6 +61,7 @@ export function view(parameters, { why, list }) {
         !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
         " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
       status === "free" && backendGoneNotice(app, backendName),
+      why.waiting && h("p.bad", `This room is waiting: ${why.waiting.text}.`),
       failureNotice(app, why.assignments),
       why.room.crash && crashNotice(why.room.crash),
       exists && table(why.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),

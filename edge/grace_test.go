@@ -126,3 +126,20 @@ func TestBackendBackWithinItsShortGraceKeepsItsRooms(t *testing.T) {
 		ann.leave()
 	})
 }
+
+func TestChangedGraceFollowsTheTunnel(t *testing.T) {
+	for asked, want := range map[time.Duration]time.Duration{700 * time.Millisecond: 700 * time.Millisecond, time.Hour: time.Second} {
+		onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+			b := owner.attachWithGrace("s1", tunnel.MinGrace)
+			ann := edge.joinSDK(secret, 7, "ann")
+			other := owner.attachBackend(tunnel.Native, secret, "s2")
+			owner.fromBackend(b, func(s tunnel.Sink) { s.(tunnel.GraceSink).GraceAsked(asked) })
+			owner.breakTunnel(b)
+			time.Sleep(want - time.Millisecond)
+			checkReceived(t, "the other backend during the grace", other.takeFrames(), "confirm")
+			time.Sleep(2 * time.Millisecond)
+			checkReceived(t, "the other backend after the grace", other.takeFrames(), "open 7 ann")
+			ann.leave()
+		})
+	}
+}

@@ -150,6 +150,7 @@ const waitCheckInterval = 250 * time.Millisecond
 func (r *Router) watchWaits(ctx context.Context) {
 	for hadLease := true; sleep.For(ctx, waitCheckInterval); {
 		r.env.CallWithRecover(func() { r.owner.ReportWaits(r.bridge.AnnounceWait) })
+		r.env.CallWithRecover(r.bridge.AnnounceStalls)
 		if held := r.env.Lease.Held(); held != hadLease {
 			hadLease = held
 			r.env.CallWithRecover(r.rooms.Sweep)

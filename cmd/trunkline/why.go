@@ -34,6 +34,9 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	if e.Room.Status == "free" {
 		writeRow(t, "Its backend "+e.Room.BackendName+" is gone.")
 	}
+	if w := e.Waiting; w != nil {
+		writeRow(t, fmt.Sprintf("It is waiting (%s, seen by node %s): %s.", w.Reason, w.NodeID, w.Text))
+	}
 	if failure := describeLastFailure(e.Assignments); failure != "" {
 		writeRow(t, failure)
 	}

@@ -27,6 +27,7 @@ func TestRoomsWhyPrintsSentencesAndTables(t *testing.T) {
 	at := func(minute int) time.Time { return time.Date(2026, 12, 25, 14, minute, 0, 0, time.Local) }
 	e := admin.RoomExplanation{Room: admin.Room{Status: "firm"}, Unresponsive: []string{"n4"}}
 	e.Incomplete = &admin.Incomplete{Before: at(0), Reason: admin.IncompleteRestart}
+	e.Waiting = &admin.RoomWait{Reason: "slow-store", Text: "the store is slow to save the room", NodeID: "n2"}
 	e.Assignments = []admin.Assignment{
 		{BackendName: "a\x1b[2J", End: at(1), Cause: admin.CauseReleased},
 		{BackendName: "b", NodeID: "n1", Start: at(1), End: at(5), Cause: admin.CauseSilent, PauseMillis: 1020.4},
@@ -40,6 +41,7 @@ func TestRoomsWhyPrintsSentencesAndTables(t *testing.T) {
 		{Session: admin.Session{SessionID: "2", User: "u2", NodeID: "n2", Transport: "tcp"}, OwnerNode: "n2", BackendName: "c", TunnelRTTMillis: 1},
 	}
 	const want = `Room lobby has been on backend c since Dec 25 14:05:00 (2m0s). Its owner node is n2.
+It is waiting (slow-store, seen by node n2): the store is slow to save the room.
 The history before Dec 25 14:00:00 may be incomplete, because the nodes restarted or loaded a snapshot.
 Node n4 is silent, so its sessions and their pauses are missing. See 'trunkline members'.
 

@@ -92,7 +92,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 		return &gatedFlow{flowReceiver: in, permit: in.permit, later: &b.postponed}
 	}
 	onNotice := func(from wire.LeaseID, notice []byte) {
-		if !b.handleWait(from, notice) {
+		if !b.handleWait(from, notice) && !b.handleStalls(from, notice) {
 			b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
 		}
 	}

@@ -47,6 +47,8 @@ type Inbound struct {
 	ackScheduled   atomic.Bool
 	flushScheduled atomic.Bool
 
+	announcedStalls []roomStall // used only by Bridge.AnnounceStalls
+
 	mu       sync.Mutex
 	rooms    map[wire.RoomID]*remoteRoom
 	sessions map[uint32]*remoteSession // by channel

@@ -43,7 +43,8 @@ type Outbound struct {
 	moved             atomic.Bool // the table has the backend on another node
 	hasBlockedClients atomic.Bool // a client waits for the link to reconnect
 
-	wait atomic.Pointer[announcedWait]
+	wait   atomic.Pointer[announcedWait]
+	stalls room.Stalls
 
 	lastUsed time.Time // guarded by Bridge.mu
 

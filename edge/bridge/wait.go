@@ -51,6 +51,7 @@ func (b *Bridge) handleWait(from wire.LeaseID, notice []byte) bool {
 }
 
 func (out *Outbound) expireWait() {
+	out.expireStalls()
 	if w := out.wait.Load(); w != nil && time.Since(w.at) > waitTTL && out.wait.CompareAndSwap(w, nil) {
 		out.updateRooms()
 	}
@@ -66,7 +67,7 @@ func (rt *route) WaitReason() wire.WaitReason {
 	case rt.held:
 		return wire.WaitMoving
 	}
-	return wire.NotWaiting
+	return rt.out.stalls.Get(rt.room.ID, rt.row.Epoch).Reason
 }
 
 // awaitLink makes Resumed update the flow's rooms. It reports whether the link is still disconnected.

@@ -3,6 +3,7 @@ package owner
 import (
 	"cmp"
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +21,10 @@ type Tunnel struct {
 	Conn       tunnel.Tunnel
 	RemoteAddr string
 	Version    string // reported by the backend
-	// Grace is how long the backend keeps its rooms after this tunnel has ended.
-	Grace time.Duration
+	// Grace is how long the backend keeps its rooms after this tunnel has ended. The tunnel's reader changes it, so other goroutines
+	// use CurrentGrace.
+	Grace   time.Duration
+	graceMu sync.Mutex
 
 	env         *env.Env
 	owner       *Owner
@@ -33,6 +36,7 @@ type Tunnel struct {
 	channels    room.Channels[Member]
 	creates     PendingCreates
 	alarms      alarmSet
+	stalls      room.Stalls
 	debug       *debugWait // nil without Config.WaitForDebugger
 	superseded  atomic.Bool
 	tracer      tracer

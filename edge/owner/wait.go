@@ -9,6 +9,9 @@ import (
 // the call of announce for as long as the backend waits.
 func (o *Owner) ReportWaits(announce func(wire.BackendID, wire.WaitReason)) {
 	for _, b := range o.allBackends() {
+		if t := b.tunnel.Load(); t != nil {
+			t.forgetFormerRooms()
+		}
 		reason := b.waitReason()
 		changed := b.reportedWait.Swap(uint32(reason)) != uint32(reason)
 		if changed {
@@ -29,6 +32,8 @@ func (b *backend) waitReason() wire.WaitReason {
 		return wire.WaitSilentBackend
 	case t == nil:
 		return wire.WaitNoBackend
+	case tunnel.IsBlocked(t.Conn):
+		return wire.WaitCongested
 	}
 	return wire.NotWaiting
 }
@@ -41,5 +46,5 @@ func (l localRoute) WaitReason() wire.WaitReason {
 	if l.host.move != nil {
 		return wire.WaitMoving
 	}
-	return wire.NotWaiting
+	return l.host.backend.stall(l.host.room.ID, l.host.epoch).Reason
 }

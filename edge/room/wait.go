@@ -90,3 +90,14 @@ func (r *Room) waitReason() wire.WaitReason {
 	}
 	return wire.WaitNoBackend
 }
+
+// ToldWait returns the reason to wait that this node's clients have learned, or wire.NotWaiting if r is nil. The caller must not hold
+// the room's lock.
+func (r *Room) ToldWait() wire.WaitReason {
+	if r == nil {
+		return wire.NotWaiting
+	}
+	r.Lock()
+	defer r.Unlock()
+	return r.notice.told
+}

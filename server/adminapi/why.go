@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
@@ -26,6 +27,7 @@ type roomReport struct {
 	TunnelRTT          time.Duration // set only by the owner node
 	Alarm              *int64        // what the room has reported to this node, in Unix milliseconds, or 0 for no alarm
 	WakeFailure        string        // set only by the leader
+	Waiting            *admin.RoomWait
 }
 
 // explain serves the former backends of a room, and the path of each session.
@@ -72,6 +74,10 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 			alarm.Failure = cmp.Or(alarm.Failure, report.WakeFailure)
 		}
 	}
+	out.Waiting = byNode[out.Room.NodeID].Waiting // the owner node is nearest to the cause
+	for _, report := range reports {
+		out.Waiting = cmp.Or(out.Waiting, report.Waiting)
+	}
 	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
 	for _, s := range sessions {
 		out.Sessions = append(out.Sessions, pathOf(s, out.Room, byNode))
@@ -86,6 +92,9 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 	report := roomReport{Node: h.node, History: h.history.Room(f.App, id)}
 	if overdue := h.listLocalOverdue(ctx, f).Items; len(overdue) > 0 {
 		report.WakeFailure = overdue[0].Reason
+	}
+	if reason, detail := h.router.Wait(f.App, id); reason != wire.NotWaiting {
+		report.Waiting = &admin.RoomWait{Reason: reason.String(), Text: cmp.Or(detail, reason.Text()), NodeID: h.node}
 	}
 	row, ok := h.cluster.Table().Lookup(f.App, id)
 	if !ok || row.Free {

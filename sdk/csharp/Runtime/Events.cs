@@ -35,6 +35,12 @@ namespace Trunkline
         Loading,
         /// <summary>A reason of a later version.</summary>
         Unknown,
+        /// <summary>The backend waits for its store.</summary>
+        SlowStore,
+        /// <summary>The backend cannot renew its lease in time.</summary>
+        NoLease,
+        /// <summary>The backend sends more than its node can pass on.</summary>
+        Congested,
     }
 
     /// <summary>A message from the room's backend.</summary>

@@ -21,6 +21,12 @@ test("a waiting room has a reason, and its status stays connected", async (t) =>
   assert.deepEqual([reply.type, reply.seq], [HEARTBEAT_ACK, 7]);
 });
 
+test("the reasons that a backend reports have names", async (t) => {
+  const { socket, reasons } = await joinAndWatch(t);
+  for (const size of [8, 9, 10]) socket.say({ type: HEARTBEAT, size });
+  assert.deepEqual(reasons, ["slow-store", "no-lease", "congested"]);
+});
+
 test("a wait ends with the next connection, and silently with the room", async (t) => {
   const { node, room, socket, reasons } = await joinAndWatch(t), opened = node.socket();
   socket.say({ type: HEARTBEAT, size: 4 });
