@@ -20,7 +20,7 @@ type attachment struct {
 	tun            *tunnel.Attachment
 	remote         netip.AddrPort
 	flushRequests  chan struct{} // asks controlLoop to flush the tunnel
-	goAway         chan struct{} // signaled when the node sends GoAway
+	goAway         chan struct{} // signaled when the tunnel must be replaced, as after GoAway
 	flushTimer     *time.Timer   // flushes the output of slow handlers
 	flushScheduled atomic.Bool   // flushTimer is running
 	inputs         map[uint32]*inboundChannel
@@ -55,6 +55,7 @@ func newAttachment(b *Backend, a *tunnel.Attachment) *attachment {
 		att.flushScheduled.Store(false)
 		a.Flush()
 	})
+	att.fitGrace()
 	return att
 }
 

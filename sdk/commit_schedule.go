@@ -11,6 +11,9 @@ const (
 	// smallest send buffers of the clients hold four times as much.
 	maxUnsaved  = 16 << 10
 	messageCost = 64
+	// maxLead limits the size of a client's messages that the room has handled but not committed. It is half of the smallest default
+	// send buffer, which must also hold the client's next message. The clients that use UDP have much smaller buffers.
+	maxLead, maxLeadOverUDP = 512 << 10, 32 << 10
 	// A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two
 	// commits is latenessFactor times what ticks are late on average beyond normalLateness, up to maxSpacing.
 	normalLateness = 1500 * time.Microsecond
@@ -27,6 +30,8 @@ type commitSchedule struct {
 	awaited   bool // a client waits for its acknowledgement, so saveEvery yields
 	changedAt time.Time
 	unsaved   map[clientKey]int // bytes of reliable messages
+
+	committing map[clientKey]int // like unsaved, for the commits that have started since the last success
 
 	lateness  time.Duration // the moving average of the room's ticks
 	startedAt time.Time
@@ -72,7 +77,22 @@ func (s *commitSchedule) ticked(late time.Duration) {
 // left records the end of a session. Nobody would resend its messages after a crash.
 func (s *commitSchedule) left(client clientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
 
+// lead returns the size of a client's uncommitted messages with one more of the given size. It returns 0 if that one would be alone.
+func (s *commitSchedule) lead(client clientKey, size int) int {
+	earlier := s.committing[client] + s.unsaved[client]
+	if earlier == 0 {
+		return 0
+	}
+	return earlier + size + messageCost
+}
+
 func (s *commitSchedule) started(now time.Time) {
+	if s.committing == nil {
+		s.committing = make(map[clientKey]int)
+	}
+	for client, size := range s.unsaved {
+		s.committing[client] += size
+	}
 	s.clear()
 	s.ticked(0) // without this, the average would stay high after the ticks have stopped
 	s.startedAt = now
@@ -89,7 +109,13 @@ func (s *commitSchedule) clear() {
 
 func (s *commitSchedule) failed(now time.Time) { s.retryAt = now.Add(saveInterval) }
 
-func (s *commitSchedule) succeeded() { s.retryAt, s.stalledAt = time.Time{}, time.Time{} }
+func (s *commitSchedule) succeeded() {
+	s.retryAt, s.stalledAt = time.Time{}, time.Time{}
+	clear(s.committing)
+}
+
+// pauseAt returns when the room pauses, unless a commit succeeds before. A commit must have started.
+func (s *commitSchedule) pauseAt() time.Time { return s.stalledAt.Add(s.pauseAfter) }
 
 // mustPause reports whether the room has run ahead of its store for too long.
 func (s *commitSchedule) mustPause(now time.Time) bool {

@@ -124,6 +124,9 @@ func (c *committer) advance() {
 	case c.flight == nil && st.uncommitted() && st.room.inPhase(phaseActive):
 		c.startIfDue()
 	}
+	if c.flight != nil && !c.schedule.stalledAt.IsZero() { // an idle room pauses too, so that its clients learn why
+		c.wakeAt(c.schedule.pauseAt())
+	}
 	if c.st.uncommitted() && !c.finished {
 		return
 	}
@@ -148,18 +151,23 @@ func (c *committer) startIfDue() {
 		c.hurry()
 	}
 	now := lease.Now()
-	switch due := c.schedule.due(now); {
-	case !due.After(now):
-		if err := c.start(); err != nil {
-			c.handleFailure(err)
-			c.wake() // to schedule the retry
-		}
-	case c.timer == nil:
-		c.timer, c.timerAt = time.AfterFunc(due.Sub(now), c.wake), due
-	case !due.Equal(c.timerAt):
-		c.timerAt = due
-		c.timer.Reset(due.Sub(now))
+	if due := c.schedule.due(now); due.After(now) {
+		c.wakeAt(due)
+	} else if err := c.start(); err != nil {
+		c.handleFailure(err)
+		c.wake() // to schedule the retry
 	}
+}
+
+// wakeAt replaces the time of the last call.
+func (c *committer) wakeAt(at time.Time) {
+	switch {
+	case c.timer == nil:
+		c.timer = time.AfterFunc(at.Sub(lease.Now()), c.wake)
+	case !at.Equal(c.timerAt):
+		c.timer.Reset(at.Sub(lease.Now()))
+	}
+	c.timerAt = at
 }
 
 // start begins to commit the room as it is now.
@@ -207,6 +215,9 @@ func (c *committer) awaitFlight() error {
 	last := c.flight
 	if last == nil {
 		return nil
+	}
+	if !chans.IsClosed(last.done) {
+		defer c.st.room.beginStall(&stallSave)()
 	}
 	<-last.done
 	c.flight = nil
@@ -273,7 +284,11 @@ func (c *committer) handleFailure(err error) {
 	default:
 		c.rejections = 0
 	}
-	st.log.Warn("cannot save a room, retrying", "room", r.id, "err", err)
+	warn := st.log.Warn
+	if rejected { // a store that fails does so for all rooms
+		warn = r.b.warnings.Warn
+	}
+	warn("cannot save a room, retrying", "room", r.id, "err", err)
 	if c.rejections >= maxRejections { // the checks miss this failure, so only this room gives way
 		r.reportUnsaved()
 	}
@@ -306,6 +321,7 @@ func (c *committer) save() error {
 	case !st.uncommitted():
 		return nil
 	case st.room.deleting.Load():
+		defer st.room.beginStall(&stallSave)()
 		return c.delete()
 	}
 	if err := c.start(); err != nil {
@@ -316,10 +332,13 @@ func (c *committer) save() error {
 
 // saveWithRetries blocks the room until its changes are committed, or until the room must end.
 func (c *committer) saveWithRetries() {
-	for c != nil && !c.st.room.inPhase(phaseGone) {
+	for failed := false; c != nil && !c.st.room.inPhase(phaseGone); failed = true {
 		err := c.save()
 		if err == nil || errors.Is(err, errAbandoned) {
 			return
+		}
+		if !failed {
+			defer c.st.room.beginStall(&stallSave)()
 		}
 		c.handleFailure(err)
 		if !c.st.abandoned && !c.st.room.inPhase(phaseGone) {
@@ -343,21 +362,4 @@ func (c *committer) close() {
 		stopTimer(c.timer)
 		finishAll(c.takeWaiters(len(c.waiters)), false)
 	}
-}
-
-// pauseIfStalled blocks a room whose commits have hung or failed for too long, until one succeeds. It reports whether it has waited.
-func (c *committer) pauseIfStalled(now time.Time) bool {
-	if c == nil || !c.schedule.mustPause(now) || c.st.abandoned || !c.st.room.inPhase(phaseActive) {
-		return false
-	}
-	st := c.st
-	if c.flight == nil || !chans.IsClosed(c.flight.done) {
-		st.log.Warn("pausing a room until one of its commits succeeds", "room", st.room.id)
-	}
-	c.handleFailure(c.awaitFlight())
-	for !c.schedule.retryAt.IsZero() && !st.abandoned && st.room.inPhase(phaseActive) {
-		time.Sleep(c.schedule.retryAt.Sub(lease.Now()))
-		c.handleFailure(c.save())
-	}
-	return true
 }

@@ -146,7 +146,9 @@ func (st *storedRoom) open(ctx context.Context, loading bool) error {
 	if loading && !st.room.use.byWake {
 		open = st.writer.openPatiently
 	}
+	endStall := st.room.beginStall(&stallOpen)
 	state, err := open(ctx)
+	endStall()
 	if ahead, ok := errors.AsType[*store.EpochError](err); ok && loading && ahead.Stored-st.room.epoch <= maxEpochGap {
 		return errEpochBehind
 	} else if err != nil {

@@ -121,6 +121,7 @@ type tunnelNode struct {
 	lease             atomic.Pointer[lease.Deadline] // if set, the node grants leases
 	resumes           atomic.Bool                    // if set, the node offers wire.FeatureResume
 	responses         sync.Map                       // *testResponse by channel; their frames are not recorded
+	stallFrames       atomic.Pointer[eventLog]       // if set, it records the frames Stall
 	heartbeats        chan struct{}                  // receives a value for each backend heartbeat
 }
 

@@ -32,12 +32,18 @@ export const SILENT = 2 ** 32 - 1;
 /** The frame with which a backend lets its requests finish, two values of its index, and its feature. */
 export const FINISH = 37, FINISH_TIME = 0, FINISH_ASK = 1, FEATURE_FINISH = 1 << 20;
 
+/** The frame that says why a room stands still, and its feature. */
+export const STALL = 38, FEATURE_STALLS = 1 << 22;
+
+/** The frame that changes the grace period of an open tunnel, and its feature. */
+export const GRACE = 39, FEATURE_GRACE_CHANGES = 1 << 23;
+
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
 /** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
 const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE
-  | FEATURE_ROUND_TRIPS | FEATURE_FINISH;
+  | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */

@@ -1,10 +1,13 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { ROOM_STORE } from "./bodies.js";
 import { Queue } from "./queue.js";
 import { CommitSchedule, SAVE_INTERVAL_MS } from "./schedule.js";
+import { CAUSES } from "./stalls.js";
 import { sameAlarm } from "./stored.js";
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "./router.js" */
+/** @import { SessionState } from "./session.js" */
+/** @import { Cause } from "./stalls.js" */
 /** @import { Commit, StoredRoom } from "./stored.js" */
 
 /** How many commits in a row the bucket may reject before the room asks for another backend. */
@@ -15,6 +18,7 @@ const MAX_INVALID_SAVES = 5;
 const MAX_COMMIT_DELAY_MS = 100;
 /** The longest backoff of a room that fails before it commits. It is below the node's timeout for a move. */
 const MAX_RELEASE_DELAY_MS = 8000;
+const TIMER_MARGIN_MS = 10, MAX_TIMER_MS = 2 ** 31 - 1;
 
 const ignore = () => {};
 
@@ -114,12 +118,34 @@ export class Committer {
   /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
   async catchUp() {
     if (!this.stalled) return this.#startQueued();
-    this.#router.log.warn(`trunkline: pausing room ${this.#room.api.id} until one of its commits succeeds`);
+    await this.#stall(CAUSES.overdueCommit, this.#commitWhile(() => this.stalled));
+  }
+
+  /** Whether the room must call `shortenLead` before a reliable message. @param {SessionState} session @param {number} size */
+  exceedsLead(session, size) {
+    return this.#schedule.exceedsLead(session.key, size, session.api.info?.transport) && this.#stored.uncommitted && this.#running;
+  }
+
+  /** Pauses the room until it has committed enough of a client's messages, and has a lease. @param {SessionState} session @param {number} size */
+  async shortenLead(session, size) {
+    await this.#stall(CAUSES.lead, this.#commitWhile(() => this.exceedsLead(session, size)));
+    await nextTurn(); // the acknowledgements must leave before the next reply
+    await this.#room.awaitLease();
+  }
+
+  /** Commits the room for as long as it is ahead. @param {() => boolean} isAhead */
+  async #commitWhile(isAhead) {
     await this.#flight?.catch(ignore);
-    while (this.#schedule.retryAt !== undefined && this.#running) {
-      await sleep(Math.max(this.#schedule.retryAt - performance.now(), 0));
+    while (isAhead() && this.#stored.uncommitted) {
+      const { retryAt } = this.#schedule;
+      if (retryAt !== undefined) await sleep(Math.max(retryAt - performance.now(), 0));
       await this.save().catch((error) => this.#handleFailure(error));
     }
+  }
+
+  /** Records that the room stands still until the store has done some work. @param {Cause} cause @param {Promise<void> | undefined} work */
+  #stall(cause, work) {
+    return work && this.#router.stalls.during(this.#room, cause, work);
   }
 
   /** Begins to commit the room as it is now. No commit may be in flight. */
@@ -130,24 +156,33 @@ export class Committer {
 
   /** Makes one attempt to commit the room's changes or its deletion. */
   async save() {
-    await this.#flight?.catch(ignore);
+    await this.#stall(CAUSES.save, this.#flight)?.catch(ignore);
     if (this.#stored.abandoned) throw new Error("the room's content may be inconsistent");
     if (!this.#stored.uncommitted) return;
     if (this.#room.deletion) return this.delete();
     await this.#takeCheckpoint();
-    await this.#launch();
+    await this.#stall(CAUSES.save, this.#launch());
   }
 
   /** Resolves when the room's changes are committed, or when the room must end. */
   async saveWithRetries() {
-    const mayCommit = () => !this.#stored.abandoned && this.#room.phase !== "gone";
-    while (mayCommit()) {
-      try {
-        return await this.save();
-      } catch (error) {
-        this.#handleFailure(error);
-        if (mayCommit()) await sleep(SAVE_INTERVAL_MS);
-      }
+    if (!await this.#trySave()) await this.#stall(CAUSES.save, this.#retrySave());
+  }
+
+  async #retrySave() {
+    do await sleep(SAVE_INTERVAL_MS);
+    while (!await this.#trySave());
+  }
+
+  /** Resolves with false if a later attempt may commit what this one could not. */
+  async #trySave() {
+    const mustEnd = () => this.#stored.abandoned || this.#room.phase === "gone";
+    try {
+      if (!mustEnd()) await this.save();
+      return true;
+    } catch (error) {
+      this.#handleFailure(error);
+      return mustEnd();
     }
   }
 
@@ -179,7 +214,7 @@ export class Committer {
   async delete() {
     await this.#flight?.catch(ignore);
     const stored = this.#stored, change = stored.changes;
-    await stored.writer.delete(stored.keyed.encodeRecent()).catch((error) => this.#fail(error));
+    await this.#stall(CAUSES.save, stored.writer.delete(stored.keyed.encodeRecent()))?.catch((error) => this.#fail(error));
     this.#succeed({ state: {}, change, writes: true });
   }
 
@@ -222,7 +257,11 @@ export class Committer {
       this.#succeed(commit);
       return undefined;
     }
+    // An idle room pauses too, so that its clients learn why. A timer may fire a little early.
+    const untilPause = Math.min(Math.max(this.#schedule.pauseAt - performance.now(), 0) + TIMER_MARGIN_MS, MAX_TIMER_MS);
+    const pause = setTimeout(() => this.#room.enqueue(ignore), untilPause).unref();
     this.#flight = this.#write(commit).then(() => this.#succeed(commit), (error) => this.#fail(error)).finally(() => {
+      clearTimeout(pause);
       this.#flight = undefined;
       this.plan();
     });
@@ -280,6 +319,8 @@ export class Committer {
 
   /** @param {string} action @param {unknown} error */
   #warn(action, error) {
-    this.#router.log.warn(`trunkline: ${action} room ${this.#room.api.id}: ${error}`);
+    const { store, rejectedCommits, log } = this.#router;
+    const isRetry = store?.hasThrown(error) && !this.#stored.abandoned && this.#room.phase !== "gone";
+    (isRetry ? rejectedCommits : log).warn(`trunkline: ${action} room ${this.#room.api.id}: ${error}`);
   }
 }

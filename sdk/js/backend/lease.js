@@ -1,3 +1,5 @@
+/** @import { GraceChange } from "./grace.js" */
+
 /**
  * A moment on two clocks. The monotonic clock stops while the machine is suspended, and the wall clock may be set back.
  * @typedef {{ monotonic: number, wall: number }} Moment
@@ -6,17 +8,39 @@
 /** @returns {Moment} */
 export const now = () => ({ monotonic: performance.now(), wall: Date.now() });
 
+/** Returns the longest lease that ends before a grace period does, with a margin for clock drift. @param {number} grace */
+export const leaseWithin = (grace) => grace * 0.9;
+
 /** The time for which the backend may run its rooms. It ends when either clock reaches the deadline. */
 export class Lease {
   #monotonic = -Infinity;
   #wall = -Infinity;
   /** @type {Set<() => void>} */
   #waiting = new Set();
+  #onGrace;
 
-  /** @param {number} [grace] the milliseconds of the grace period for which the backend asks */
-  constructor(grace = Infinity) {
-    /** The limit for every grant. A node of an older release grants more, which would outlast the grace period at the next node. */
-    this.longest = grace * 0.9;
+  /**
+   * @param {number} [grace] the milliseconds of the shortest grace period for which the backend asks
+   * @param {(change: GraceChange) => void} [onGrace]
+   */
+  constructor(grace = Infinity, onGrace = () => {}) {
+    this.leastGrace = grace;
+    /** The grace period for which the backend now asks. Every lease ends within it, so each registration must ask for as much. */
+    this.grace = grace;
+    this.#onGrace = onGrace;
+  }
+
+  /** The limit for every grant. A node of an older release grants more, which would outlast the grace period at the next node. */
+  get longest() {
+    return leaseWithin(this.grace);
+  }
+
+  /** Changes the grace period, and cuts the lease to fit. @param {GraceChange} change @param {Moment} sent when the backend last asked for a renewal */
+  changeGrace(change, sent) {
+    this.grace = change.to;
+    this.#monotonic = Math.min(this.#monotonic, sent.monotonic + this.longest);
+    this.#wall = Math.min(this.#wall, sent.wall + this.longest);
+    this.#onGrace(change);
   }
 
   get held() {

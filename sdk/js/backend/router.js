@@ -1,9 +1,12 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
 import { ACK_NOW, ALARM, HANDLED, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
+import { logGraceChange } from "./grace.js";
 import { Lease } from "./lease.js";
+import { LimitedWarning } from "./limited-warning.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
 import { RoomState } from "./room.js";
+import { CAUSES, Stalls } from "./stalls.js";
 import { precedesLoad } from "./trace.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "./codec.js" */
@@ -37,7 +40,10 @@ export class Router {
     this.log = log;
     this.limits = limits;
     /** Handlers start only while the lease is held. */
-    this.lease = new Lease(limits.grace);
+    this.lease = new Lease(limits.grace, (change) => logGraceChange(log, change));
+    this.stalls = new Stalls(log);
+    /** A store that fails does so for all rooms. */
+    this.rejectedCommits = new LimitedWarning(log);
   }
 
   get sessionCount() {
@@ -135,8 +141,9 @@ export class Router {
     }));
   }
 
-  /** Commits the changes of all stored rooms, after the tasks queued so far. */
+  /** Commits the changes of all stored rooms, after the tasks queued so far. Call it when the backend has stopped its rooms. */
   async commitRooms() {
+    for (const room of this.rooms.values()) this.stalls.beginRelease(room);
     await Promise.all([...this.rooms.values()].filter((room) => room.commits).map((room) => {
       room.enqueue(() => room.phase === "active" && room.commits?.saveWithRetries());
       return room.idle();
@@ -206,7 +213,7 @@ export class Router {
     const room = new RoomState(this, tunnel, id, epoch), previous = this.#finishing.get(id);
     for (const frame of this.#earlyTraces.get(id) ?? []) if (frame.epoch === epoch) room.trace.receive(frame);
     this.#earlyTraces.delete(id);
-    if (previous) room.enqueue(() => previous);
+    if (previous) room.enqueue(() => this.stalls.during(room, CAUSES.previous, previous));
     this.rooms.set(id, room);
     return room;
   }

@@ -8,6 +8,11 @@ export const SAVE_INTERVAL_MS = 1000;
  */
 const MAX_UNSAVED = 16 << 10, MESSAGE_COST = 64;
 /**
+ * The limit for the size of a client's messages that the room has handled but not committed. It is half of the smallest default send
+ * buffer, which must also hold the client's next message. The clients that use UDP have much smaller buffers.
+ */
+const MAX_LEAD = 512 << 10, MAX_LEAD_OVER_UDP = 32 << 10;
+/**
  * A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two commits
  * is LATENESS_FACTOR times what ticks are late on average beyond NORMAL_LATENESS_MS, up to MAX_SPACING_MS.
  */
@@ -33,6 +38,8 @@ export class CommitSchedule {
   #changedAt;
   /** The bytes of each client's reliable messages since the start of the last commit. @type {Map<string, number>} */
   #unsaved = new Map();
+  /** The same for the commits that have started since the last success. @type {Map<string, number>} */
+  #committing = new Map();
 
   /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
   constructor({ saveEvery, pauseAfter = 5000 }) {
@@ -72,8 +79,18 @@ export class CommitSchedule {
     this.urgent ||= this.#unsaved.has(client);
   }
 
+  /**
+   * Reports whether the reply to one more message could make its client send more than it can keep. A single message always fits.
+   * @param {string} client @param {number} size @param {string} transport
+   */
+  exceedsLead(client, size, transport) {
+    const earlier = (this.#committing.get(client) ?? 0) + (this.#unsaved.get(client) ?? 0);
+    return earlier > 0 && earlier + size + MESSAGE_COST > (transport === "udp" ? MAX_LEAD_OVER_UDP : MAX_LEAD);
+  }
+
   /** @param {number} now */
   started(now) {
+    for (const [client, size] of this.#unsaved) this.#committing.set(client, (this.#committing.get(client) ?? 0) + size);
     this.clear();
     this.ticked(0); // without this, the average would stay high after the ticks have stopped
     this.#startedAt = now;
@@ -96,5 +113,6 @@ export class CommitSchedule {
   succeeded() {
     this.retryAt = undefined;
     this.pauseAt = Infinity;
+    this.#committing.clear();
   }
 }

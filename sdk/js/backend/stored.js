@@ -1,6 +1,7 @@
 import { checkMessage } from "./checks.js";
 import { KeyedRequests } from "./keyed.js";
 import { RoomWriter } from "./room-writer.js";
+import { CAUSES } from "./stalls.js";
 import { FencedError } from "./store.js";
 /** @import { Data } from "./checks.js" */
 /** @import { StoreMonitor } from "./monitor.js" */
@@ -77,7 +78,8 @@ export class StoredRoom {
 
   /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
   async open(clientsWait) {
-    const room = this.#room, state = await (clientsWait ? this.writer.openPatiently(room.lifetime.signal) : this.writer.open());
+    const room = this.#room, opening = clientsWait ? this.writer.openPatiently(room.lifetime.signal) : this.writer.open();
+    const state = await this.#router.stalls.during(room, CAUSES.open, opening);
     this.committed = state;
     this.#latest = this.#started = { state, change: 0 };
     this.keyed = new KeyedRequests(state.requests);

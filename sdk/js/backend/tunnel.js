@@ -1,7 +1,11 @@
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
-import { FEATURE_ALARMS, FEATURE_FINISH, FEATURE_NODES, FEATURE_RESUME, FINISH, FINISH_ASK, FINISH_TIME, NODES, decodeRegistered, encodeProbe } from "./bodies.js";
+import {
+  FEATURE_ALARMS, FEATURE_FINISH, FEATURE_GRACE, FEATURE_GRACE_CHANGES, FEATURE_NODES, FEATURE_RESUME, FINISH, FINISH_ASK, FINISH_TIME, GRACE, NODES,
+  decodeRegistered, encodeProbe,
+} from "./bodies.js";
 import { CloseError } from "./checks.js";
-import { now } from "./lease.js";
+import { GraceFitter } from "./grace.js";
+import { leaseWithin, now } from "./lease.js";
 /** @import { Duplex } from "node:stream" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
@@ -88,6 +92,8 @@ export class Tunnel {
   #maxSilentHeartbeats = MAX_SILENT_HEARTBEATS;
   /** When each unanswered renewal was sent. It is undefined if the node grants no leases. @type {Map<number, Moment> | undefined} */
   #renewals;
+  /** @type {GraceFitter | undefined} */
+  #fitter;
   /** @type {Uint8Array[]} */
   #batch = [];
   #batchBytes = 0;
@@ -125,7 +131,7 @@ export class Tunnel {
     return setTimeout(() => this.#socket.destroy(new Error(`no response within ${ms} ms`)), ms);
   }
 
-  /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
+  /** Resolves with true when the tunnel must be replaced, as after a GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
   nextGoAway() {
     return new Promise((resolve) => this.#resolveClosed ? this.#resolveGoAway = resolve : resolve(false));
   }
@@ -296,7 +302,8 @@ export class Tunnel {
   #completeHandshake(frame) {
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
     const { heartbeatMs, window, leaseMs } = decodeRegistered(frame.payload);
-    const intervalMs = leaseMs ? Math.min(leaseMs / 4, this.#events.lease.longest / 4, MAX_RENEW_MS) : heartbeatMs;
+    const { leastGrace, grace } = this.#events.lease;
+    const intervalMs = leaseMs ? Math.min(leaseMs / 4, leaseWithin(leastGrace) / 4, MAX_RENEW_MS) : heartbeatMs;
     this.window = window;
     this.#heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
     clearTimeout(this.#timer);
@@ -305,6 +312,7 @@ export class Tunnel {
     this.#resolveOpened(true);
     if (!leaseMs) return this.#events.lease.extend(now(), Infinity);
     this.#renewals = new Map();
+    this.#fitter = new GraceFitter(leastGrace, grace);
     this.#maxSilentHeartbeats = SILENT_NODE_MS / intervalMs;
     this.#sendHeartbeat();
   }
@@ -314,7 +322,19 @@ export class Tunnel {
     const sent = this.#renewals?.get(seq);
     this.#renewals?.delete(seq);
     const { lease } = this.#events;
-    if (sent && this.#socket.writable && !this.ignoresGrants) lease.extend(sent, Math.min(size, lease.longest));
+    if (!sent || !this.#socket.writable || this.ignoresGrants) return;
+    lease.extend(sent, Math.min(size, lease.longest));
+    this.#fitGrace(sent, size);
+  }
+
+  /** Asks for the grace period that the round trip needs. An older node takes a longer one only in a registration. @param {Moment} sent @param {number} granted */
+  #fitGrace(sent, granted) {
+    const change = this.#fitter?.observe({ sent: sent.monotonic, answered: performance.now(), granted });
+    if (!change) return;
+    this.#events.lease.changeGrace(change, sent);
+    if (change.to === change.from) return;
+    if (this.features & FEATURE_GRACE_CHANGES) this.send({ type: GRACE, size: change.to });
+    else if (this.features & FEATURE_GRACE && change.to > change.from) this.#resolveGoAway(true);
   }
 
   #sendHeartbeat() {

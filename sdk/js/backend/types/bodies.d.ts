@@ -19,6 +19,10 @@ export declare const ROUND_TRIP = 35, ACK_NOW = 36, FEATURE_ROUND_TRIPS: number;
 export declare const SILENT: number;
 /** The frame with which a backend lets its requests finish, two values of its index, and its feature. */
 export declare const FINISH = 37, FINISH_TIME = 0, FINISH_ASK = 1, FEATURE_FINISH: number;
+/** The frame that says why a room stands still, and its feature. */
+export declare const STALL = 38, FEATURE_STALLS: number;
+/** The frame that changes the grace period of an open tunnel, and its feature. */
+export declare const GRACE = 39, FEATURE_GRACE_CHANGES: number;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

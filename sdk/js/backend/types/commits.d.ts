@@ -1,5 +1,6 @@
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
+import type { SessionState } from "./session.js";
 import type { StoredRoom } from "./stored.js";
 /**
  * Writes a stored room's checkpoints in the background, one at a time. Its async methods block the room, and must run in its tasks.
@@ -29,6 +30,10 @@ export declare class Committer {
     get behind(): boolean;
     /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
     catchUp(): Promise<void>;
+    /** Whether the room must call `shortenLead` before a reliable message. @param {SessionState} session @param {number} size */
+    exceedsLead(session: SessionState, size: number): boolean;
+    /** Pauses the room until it has committed enough of a client's messages, and has a lease. @param {SessionState} session @param {number} size */
+    shortenLead(session: SessionState, size: number): Promise<void>;
     /** Begins to commit the room as it is now. No commit may be in flight. */
     start(): Promise<void>;
     /** Makes one attempt to commit the room's changes or its deletion. */

@@ -1,6 +1,8 @@
 import { Lease } from "./lease.js";
+import { LimitedWarning } from "./limited-warning.js";
 import { StoreMonitor } from "./monitor.js";
 import { RoomState } from "./room.js";
+import { Stalls } from "./stalls.js";
 import type { Frame } from "./codec.js";
 import type { Handlers, Log } from "./backend.js";
 import type { Bucket } from "./store.js";
@@ -24,6 +26,9 @@ export declare class Router {
     limits: Limits;
     /** Handlers start only while the lease is held. */
     lease: Lease;
+    stalls: Stalls;
+    /** A store that fails does so for all rooms. */
+    rejectedCommits: LimitedWarning;
     /** @type {Map<bigint, RoomState>} */
     rooms: Map<bigint, RoomState>;
     /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
@@ -48,7 +53,7 @@ export declare class Router {
     remove(room: RoomState): void;
     /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
     flush(): Promise<void>;
-    /** Commits the changes of all stored rooms, after the tasks queued so far. */
+    /** Commits the changes of all stored rooms, after the tasks queued so far. Call it when the backend has stopped its rooms. */
     commitRooms(): Promise<void>;
     /** Evicts all rooms and waits for their handlers. */
     evictAll(): Promise<void>;

@@ -24,6 +24,11 @@ export declare class CommitSchedule {
     expectAck(client: string): void;
     /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
     left(client: string): void;
+    /**
+     * Reports whether the reply to one more message could make its client send more than it can keep. A single message always fits.
+     * @param {string} client @param {number} size @param {string} transport
+     */
+    exceedsLead(client: string, size: number, transport: string): boolean;
     /** @param {number} now */
     started(now: number): void;
     /** Forgets the reasons for a commit. */

@@ -102,7 +102,7 @@ export declare class Tunnel {
         timeout: number;
         probe?: boolean;
     }, events: TunnelEvents);
-    /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
+    /** Resolves with true when the tunnel must be replaced, as after a GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
     nextGoAway(): Promise<boolean>;
     /** Tells the node how long requests may take before a move or a stop. @param {number} ms */
     setFinishTime(ms: number): void;
