@@ -308,7 +308,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 		att := r.att
 		r.mu.Unlock()
 		att.tun.Flush()
-		<-wait // also closed when the tunnel closes
+		r.awaitSpace(wait) // also closed when the tunnel closes
 	}
 }
 

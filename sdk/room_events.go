@@ -57,7 +57,9 @@ func (b *Backend) runWorker(r *Room) {
 
 func (r *Room) drainInbox() {
 	if r.previousFinished != nil {
+		endStall := r.beginStall(&stallPrevious)
 		<-r.previousFinished
+		endStall()
 		r.previousFinished = nil
 	}
 	var att *attachment // outlives r.att, so that output is still flushed after the room detaches
@@ -84,7 +86,7 @@ func (r *Room) handleBatch(b batch) {
 	ackedAt, advancedAt := now, now
 	for i := range b.events {
 		e := &b.events[i]
-		if r.commits.pauseIfStalled(now) || !r.b.lease.HeldAt(now) {
+		if r.commits.pauseBefore(e, now) || !r.b.lease.HeldAt(now) {
 			r.awaitLease()
 		}
 		r.prepare(e)
@@ -122,6 +124,9 @@ func (r *Room) prepare(next *event) {
 // awaitLease blocks the room's worker until the backend has a lease or the room is leaving, and returns the room's phase. Any wait
 // may outlast the lease or the room, so a call must separate each wait from the next handler.
 func (r *Room) awaitLease() phase {
+	if !r.b.lease.Held() {
+		defer r.beginStall(&stallLease)()
+	}
 	for extended := r.b.lease.Expired(); extended != nil && r.ctx.Err() == nil; extended = r.b.lease.Expired() {
 		r.sendAcks()
 		select {
@@ -179,6 +184,7 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 
 // handleRelease notifies the node after the last commit and response, because the node repeats every request that is still open.
 func (r *Room) handleRelease(att *attachment) {
+	r.beginRelease()
 	r.alarm.freeze()
 	r.commits.saveWithRetries()
 	r.sendAcks()

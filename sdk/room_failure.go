@@ -107,6 +107,7 @@ func (g handlerGuard) callWithoutRecovery(name string, handler func() error) (er
 func (g handlerGuard) callTimer(name string, reported wire.Handler, f func()) {
 	r := g.room
 	if err := g.call(name, nil, func() error { f(); return nil }); errors.Is(err, errPanic) {
+		r.beginRelease()
 		sleep.For(r.ctx, minRoomAge-time.Since(r.acceptedAt))
 		r.releaseAfterPanic(reported)
 	}

@@ -155,6 +155,7 @@ export class RoomMembers {
   /** Calls `message`, except for a duplicate. @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable */
   async #handleMessage(channel, message, seq) {
     const { session } = channel, { trace, stored } = this.#room;
+    if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
     const skipped = trace.skips(session.key, seq);
     if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq });
     if (!this.#isCurrent(channel) || !session.joined) return;

@@ -13,6 +13,7 @@ import { Queue } from "./queue.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { LAST_WAIT_MS, RoomRequests } from "./requests.js";
+import { CAUSES } from "./stalls.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
 import { Uplink } from "./uplink.js";
@@ -130,7 +131,7 @@ export class RoomState {
   async #runTasks() {
     let sliceEnd = performance.now() + TIME_SLICE_MS;
     for (let task; (task = this.#inbox.shift());) {
-      if (this.uplink.congested) await this.uplink.drained();
+      if (this.uplink.congested) await this.#router.stalls.during(this, CAUSES.congestion, this.uplink.drained());
       if (this.commits?.behind) await this.commits.catchUp();
       if (this.stored?.checkpointDue || this.requests.isKeyed(task)) this.requests.before = await this.stored?.tryCheckpoint();
       while (this.paused) await this.awaitLease();
@@ -150,13 +151,13 @@ export class RoomState {
    * room, so a call must separate each wait from the next handler.
    */
   async awaitLease() {
-    while (this.paused) await this.#router.lease.renewed(this.lifetime.signal);
+    while (this.paused) await this.#router.stalls.untilLease(this, this.#router.lease);
     return this.phase;
   }
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.paused || this.commits?.stalled || this.#router.store?.health || this.uplink.congested || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
+    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
   }
 
@@ -274,6 +275,7 @@ export class RoomState {
     if (this.phase === "loading") throw new Error("release room: the room is still loading; throw a CloseError to reject it");
     if (this.phase !== "active") return;
     this.phase = "releasing";
+    this.#router.stalls.beginRelease(this);
     this.lifetime.abort();
     this.enqueue(async () => {
       if (this.commits) await this.commits.saveForRelease();
