@@ -53,6 +53,8 @@ type Backend struct {
 	dialer       *tunnel.Dialer
 	store        *storeMonitor // nil without BackendConfig.Store
 	graceWarning sync.Once
+	fittedGrace  atomic.Int64 // see nextGrace
+	stalls       stalls
 	warnings     *loglimit.Logger // about requests
 	uploads      uploadBudget
 
@@ -261,6 +263,7 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 	b.reg.Attempt++
 	reg := b.reg
 	reg.Holds = b.heldRooms()
+	reg.Grace = b.nextGrace()
 	b.secret.apply(&reg)
 	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {

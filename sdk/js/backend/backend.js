@@ -376,7 +376,7 @@ export class Backend {
         // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.
         if (old) old.ignoresGrants = true;
         const { current, existingApp } = this.#secret, texts = [Buffer.from(current), ...this.#registration.texts];
-        return encodeRegistration({ ...this.#registration, existingApp, texts }, [...router.rooms.values()]);
+        return encodeRegistration({ ...this.#registration, grace: this.#registration.grace && router.lease.grace, existingApp, texts }, [...router.rooms.values()]);
       },
       attached: () => {
         old?.abandon();
