@@ -15,6 +15,7 @@ import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { LAST_WAIT_MS, RoomRequests } from "./requests.js";
+import { CAUSES } from "./stalls.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
 import { UnsavableSearch } from "./unsavable.js";
@@ -135,7 +136,7 @@ export class RoomState {
   async #runTasks() {
     let sliceEnd = performance.now() + TIME_SLICE_MS;
     for (let task; (task = this.#inbox.shift());) {
-      if (this.uplink.congested) await this.uplink.drained();
+      if (this.uplink.congested) await this.#router.stalls.during(this, CAUSES.congestion, this.uplink.drained());
       if (this.commits?.behind) await this.commits.catchUp();
       if (this.stored?.checkpointDue || this.requests.isKeyed(task)) this.requests.before = await this.stored?.tryCheckpoint();
       while (this.paused) await this.awaitLease();
@@ -154,13 +155,13 @@ export class RoomState {
    * room, so a call must separate each wait from the next handler.
    */
   async awaitLease() {
-    while (this.paused) await this.#router.lease.renewed(this.lifetime.signal);
+    while (this.paused) await this.#router.stalls.untilLease(this, this.#router.lease);
     return this.phase;
   }
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.paused || this.commits?.stalled || this.#router.store?.health || this.uplink.congested || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
+    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
   }
 
@@ -279,6 +280,7 @@ export class RoomState {
     if (this.phase === "loading") throw new Error("release room: the room is still loading; throw a CloseError to reject it");
     if (this.phase !== "active") return;
     this.phase = "releasing";
+    this.#router.stalls.beginRelease(this);
     this.lifetime.abort();
     this.enqueue(async () => {
       if (this.commits) await this.commits.saveForRelease();
