@@ -23,6 +23,7 @@ type Attachment struct {
 	finished atomic.Bool // the node has sent wire.FinishDone
 
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
+	findRooms  func([]Held)           // nil without OnFindRooms
 
 	longestLease time.Duration   // 0 if the node grants no leases
 	deadline     *lease.Deadline // nil until Renew is called
@@ -60,6 +61,9 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	}
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
+	}
+	if reg.Store != 0 {
+		ours.Features |= wire.FeatureFindRooms
 	}
 	if reg.ExistingApp {
 		ours.Features |= wire.FeatureExistingApp
@@ -161,6 +165,8 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 		h.GoAway()
 	case wire.Finish:
 		a.finished.Store(f.Index == wire.FinishDone)
+	case wire.Hold:
+		return a.handleFindRooms(f)
 	case wire.Nodes:
 		return a.handleNodes(f)
 	case wire.HeartbeatAck:

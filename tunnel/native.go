@@ -10,11 +10,12 @@ type native struct {
 	*connMux
 	hello     wire.Hello // the reply to the backend's hello
 	nodes     nodelist.Subscription
-	helloSent bool // guarded by the lock of w
+	found     chan []Held // see FindRooms
+	helloSent bool        // guarded by the lock of w
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
-	t := &native{connMux: newConnMux(c, peerWindow), hello: hello}
+	t := &native{connMux: newConnMux(c, peerWindow), hello: hello, found: make(chan []Held, 1)}
 	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
 	t.sendsRules = hello.Features&wire.FeatureRoomRules != 0
 	t.sendsRoundTrips = hello.Features&wire.FeatureRoundTrips != 0

@@ -83,6 +83,8 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 		sink.Leaving()
 	case wire.Finish:
 		t.handleFinish(f, sink)
+	case wire.Hold:
+		return t.handleFoundRooms(f)
 	case wire.Nodes:
 		return t.handleNodes(f)
 	case wire.Heartbeat:

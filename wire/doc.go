@@ -90,6 +90,7 @@
 //	22 Hold           │ (room u64, epoch u64) ... │
 //	                  B to O, after Register. Lists up to 2,048 rooms that B still has in memory.
 //	                  The last entries may ask for a grace period, name the store and number the registration; see WithExtras.
+//	                  After Registered, O asks and B answers which rooms B's store has; see FeatureFindRooms.
 //	23 Connect        │ ConnectBody │        C to E, first (flag Resumed: the client had a session before)
 //	24 Connected      │ ConnectedBody │      E to C, the response
 //	25 Gap            │ channel u32 │ seq u64 │ index u64 │

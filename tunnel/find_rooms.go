@@ -1,0 +1,71 @@
+package tunnel
+
+import (
+	"encoding/binary"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has both ends of wire.FeatureFindRooms.
+
+// RoomFinder is a Tunnel that can ask its backend about the backend's store.
+type RoomFinder interface {
+	// FindRooms asks for the epochs of up to wire.MaxFindRooms rooms. It does nothing if the backend is too old, or has no store.
+	FindRooms(rooms []Held)
+	// FoundRooms has the answers. It keeps one, and drops further ones.
+	FoundRooms() <-chan []Held
+}
+
+func (t *native) FindRooms(rooms []Held) {
+	if t.hello.Features&wire.FeatureFindRooms != 0 {
+		t.sendControl(holdFrame(rooms))
+		t.Flush()
+	}
+}
+
+func (t *native) FoundRooms() <-chan []Held { return t.found }
+
+func (t *native) handleFoundRooms(f *wire.Frame) error {
+	if t.hello.Features&wire.FeatureFindRooms == 0 {
+		return newError(ReasonType, wire.ErrType)
+	}
+	rooms, err := wire.DecodeHolds(nil, f.Payload, wire.MaxFindRooms)
+	if err != nil {
+		return newError(ReasonFrame, err)
+	}
+	chans.TrySend(t.found, rooms)
+	return nil
+}
+
+// OnFindRooms makes Run call find with each list of the node. find must not block. Call OnFindRooms before Run.
+func (a *Attachment) OnFindRooms(find func(rooms []Held)) { a.findRooms = find }
+
+// FoundRooms answers a list of the node.
+func (a *Attachment) FoundRooms(rooms []Held) {
+	a.sendControl(holdFrame(rooms))
+	a.Flush()
+}
+
+func (a *Attachment) handleFindRooms(f *wire.Frame) error {
+	if a.features&wire.FeatureFindRooms == 0 {
+		return newError(ReasonType, wire.ErrType)
+	}
+	rooms, err := wire.DecodeHolds(nil, f.Payload, wire.MaxFindRooms)
+	if err != nil && len(f.Payload) > 0 {
+		return newError(ReasonFrame, err)
+	}
+	if a.findRooms != nil {
+		a.findRooms(rooms)
+	}
+	return nil
+}
+
+func holdFrame(rooms []Held) *wire.Frame {
+	f := &wire.Frame{Type: wire.Hold}
+	for _, room := range rooms {
+		f.Payload = binary.BigEndian.AppendUint64(f.Payload, uint64(room.Room))
+		f.Payload = binary.BigEndian.AppendUint64(f.Payload, uint64(room.Epoch))
+	}
+	return f
+}
