@@ -33,13 +33,15 @@ type roomWriter struct {
 // open fences the earlier backends of a room that the store has. Any client can make up a room, so the store gets a folder only
 // at the first commit.
 func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
+	if err := w.bucket.confirmID(ctx, w.id); err != nil {
+		return state, err
+	}
 	exists, err := store.Exists(ctx, w.bucket, w.id)
 	if exists {
 		w.writer, state, err = store.Open(ctx, store.Checked{Bucket: &w.cleaner}, w.id, w.epoch)
-	} else if err == nil {
-		err = w.bucket.confirmID(ctx)
+	}
+	if exists && err == nil {
+		w.bucket.identity.remember(w.id, w.epoch)
 	}
 	return state, err
 }
@@ -75,8 +77,7 @@ func (w *roomWriter) delete(keys []store.Request) error {
 
 // write calls f once the room has a writer.
 func (w *roomWriter) write(f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
-	defer cancel()
+	ctx := context.Background() // the bucket limits each call
 	err := w.fenced
 	if err == nil && w.writer == nil {
 		err = w.createFolder(ctx)
@@ -96,6 +97,9 @@ func (w *roomWriter) createFolder(ctx context.Context) error {
 		return err
 	} else if found.Content != nil {
 		return errStoredMeanwhile
+	}
+	if err := w.bucket.confirmNewRoom(ctx, w.id, w.epoch); err != nil {
+		return err
 	}
 	w.writer = writer
 	return nil

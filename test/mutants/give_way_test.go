@@ -7,7 +7,7 @@ var giveWayMutants = []mutant{
 	{"a deliberate refusal stays", "edge/owner/pass.go", "why.code != wire.CodeInternal", "false", "edge", "DeliberateRefusal"},
 	{"a made-up room leaves no row", "edge/owner/pass.go", "why.unproven && t != nil", "false", "edge", "MadeUpRoom"},
 	{"a panic ends a move", "edge/owner/move.go", "err = errPanicked })", "err = nil })", "edge", "PanicInAHandover"},
-	{"a lost mount loads no room", "sdk/room_writer.go", "w.bucket.confirmID(ctx)", "nil", "sdk", "BelowALostMount"},
-	{"a failed write makes the check write", "sdk/store_monitor.go", "m.callFailed.Swap(false) || ", "", "sdk", "HealthFollowsTheStore"},
+	{"a lost mount loads no room", "sdk/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
+	{"a failed write makes the check write", "sdk/store_monitor.go", "wrote = suspected || ", "wrote = suspected && ", "sdk", "HealthFollowsTheStore"},
 	{"only a probe shows a hang", "agent/hang.go", "return w.probe(ctx)", "return w.probe(ctx) && !sleep.For(ctx, probeTimeout/2)", "agent", "LongPollIsNoHang"},
 }

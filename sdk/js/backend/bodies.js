@@ -42,6 +42,8 @@ const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS |
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */
 const FEATURE_EXISTING_APP = 64;
+/** The feature of a backend that tells the node which rooms its store has. */
+const FEATURE_FIND_ROOMS = 1 << 24;
 /** The backend probes the next node if a GoAway asks for that. */
 const FEATURE_LEAVE = 1024;
 
@@ -87,7 +89,7 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, savesRoo
   rooms = [...rooms, ...extra(GRACE_ROOM, grace), ...extra(STORE_ROOM, storeID), { id: ATTEMPT_ROOM, epoch: ++attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
-  const hello = encodeHello(FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0));
+  const hello = encodeHello(FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0) | (storeID ? FEATURE_FIND_ROOMS : 0));
   const parts = [hello, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
 
   const holds = Buffer.alloc(16 * rooms.length);

@@ -45,11 +45,10 @@ export class RoomWriter {
    * @returns {Promise<State>}
    */
   async open() {
-    if (!await isStored(this.#bucket, this.#id)) {
-      await this.#bucket.confirmID();
-      return {};
-    }
+    await this.#bucket.confirmID(this.#id);
+    if (!await isStored(this.#bucket, this.#id)) return {};
     const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
+    this.#bucket.remember(this.#id, this.#epoch);
     this.#writer = writer;
     return state;
   }
@@ -96,6 +95,7 @@ export class RoomWriter {
 
   async #createFolder() {
     const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
+    await this.#bucket.confirmNewRoom(this.#id, this.#epoch);
     if (!state.content) return writer;
     this.fenced = true; // the next load finds that content
     throw new Error("another backend has stored the room while this one loaded it");
