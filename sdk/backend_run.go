@@ -126,7 +126,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{}),
 	}
 	if cfg.Store != nil {
-		b.store = &storeMonitor{bucket: cfg.Store, log: cfg.Log}
+		b.store = newStoreMonitor(cfg.Store, cfg.Log)
 	}
 	b.warnings = loglimit.New(cfg.Log, loglimit.Interval)
 	b.handoff, b.nodes.connect = make(chan *Room), b.dial
@@ -175,7 +175,7 @@ func (b *Backend) run(ctx context.Context) error {
 	if b.store != nil {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		b.wg.Go(func() { b.store.run(ctx) })
+		b.wg.Go(func() { b.store.run(ctx, b.Rooms) })
 	}
 	retry, logged := newBackoff(b.cfg.Addrs, b.cfg.InOrder), loglimit.Limiter{Interval: failureLogInterval}
 	for {
@@ -279,6 +279,9 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	b.attached.Store(att)
 	defer b.attached.Store(nil)
 	a.SetFinishTime(b.cfg.FinishWithin)
+	if b.store != nil {
+		a.OnFindRooms(func(rooms []wire.Held) { b.findRooms(ctx, rooms, a.FoundRooms) })
+	}
 	a.Renew(&b.lease)
 	b.cfg.Log.Info("attached to "+a.addr, "backend", uint64(a.Backend()))
 	b.warnIfGraceIsIgnored(a)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -27,7 +28,7 @@ func (b *Backend) checkStore(ctx context.Context) error {
 	if b.cfg.Store == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := context.WithCancel(ctx) // without a deadline, a bucket on a server limits each of its calls
 	defer cancel()
 	var id wire.StoreID
 	checked := make(chan error, 1)
@@ -41,9 +42,30 @@ func (b *Backend) checkStore(ctx context.Context) error {
 	}()
 	select {
 	case err := <-checked:
-		b.reg.Store, b.store.id = id, id
+		b.reg.Store, b.store.identity.id = id, id
 		return err
+	case <-time.After(maxCallTime):
+		return fmt.Errorf("check the store: %w; make sure that its mount or server responds", context.DeadlineExceeded)
 	case <-ctx.Done():
-		return fmt.Errorf("check the store: %w; make sure that its mount or server responds", ctx.Err())
+		return ctx.Err()
 	}
+}
+
+// findRooms answers the node's question for the rooms that the store has. It gives no answer if the store fails.
+func (b *Backend) findRooms(ctx context.Context, rooms []wire.Held, answer func([]wire.Held)) {
+	if len(rooms) == 0 {
+		b.store.requestCheck()
+		return
+	}
+	b.wg.Go(func() {
+		var reads sync.WaitGroup
+		errs := make([]error, len(rooms))
+		for i := range rooms {
+			reads.Go(func() { rooms[i].Epoch, errs[i] = intactEpoch(ctx, b.store, rooms[i].Room) })
+		}
+		reads.Wait()
+		if errors.Join(errs...) == nil {
+			answer(rooms)
+		}
+	})
 }

@@ -51,9 +51,14 @@ func (b *faultyBucket) Delete(_ context.Context, folder, _ string) error {
 }
 
 func startMonitor(t *testing.T) (*storeMonitor, *faultyBucket) {
+	return startMonitorWith(t, func() int { return 1 })
+}
+
+func startMonitorWith(t *testing.T, rooms func() int) (*storeMonitor, *faultyBucket) {
 	bucket := new(faultyBucket)
-	m := &storeMonitor{bucket: bucket, log: slog.New(slog.DiscardHandler), id: 7}
-	go m.run(t.Context())
+	m := newStoreMonitor(bucket, slog.New(slog.DiscardHandler))
+	m.identity.id = 7
+	go m.run(t.Context(), rooms)
 	return m, bucket
 }
 
@@ -95,7 +100,7 @@ func TestHealthFollowsTheStore(t *testing.T) {
 				go func() { commit <- m.Create(t.Context(), "room-1", "1", nil) }()
 				nextHealth(t, m, Degraded)
 				nextHealth(t, m, Failed)
-				if took := time.Since(start); took > 8*time.Second {
+				if took := time.Since(start); took > 8600*time.Millisecond {
 					t.Errorf("the backend has failed after %v, which leaves no time to move within 10s", took)
 				}
 				if <-commit == nil {

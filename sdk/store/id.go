@@ -57,7 +57,7 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	}
 	id, err := strconv.ParseUint(strings.TrimSpace(string(data)), 16, 32)
 	if err != nil || id == 0 {
-		return 0, errors.New("the file store/id is damaged; delete it, and restart all backends of the app")
+		return 0, errors.New("the file store/id is damaged; delete it, and start the backend again")
 	}
 	return wire.StoreID(id), nil
 }

@@ -13,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
 import { FEATURE_GRACE, NODES, encodeRegistration } from "./bodies.js";
 import { CloseError, HANDLER_NAMES, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
+import { HOLD } from "./codec.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
 import { DEGRADED } from "./monitor.js";
@@ -260,7 +261,7 @@ export class Backend {
     const { signal } = this.#stop, { log, store } = this.#router;
     if (store) this.#registration.storeID = await checkStore(store);
     if (bucket) await warnIfVersioned(bucket, log);
-    void store?.run(this.#registration.storeID, signal);
+    void store?.run(this.#registration.storeID, signal, () => this.#router.rooms.size > 0);
     for (let failures = 0, timeout = MIN_ATTACH_MS, reachedNode = false; !signal.aborted;) {
       const scale = 2 ** Math.floor(failures / targets.length);
       const { attached, address, dialed, error } = await this.#attach(targets, timeout);
@@ -344,6 +345,12 @@ export class Backend {
     }
   }
 
+  /** Tells the node which of these rooms the store has. @param {Tunnel} tunnel @param {Uint8Array} list */
+  async #findRooms(tunnel, list) {
+    const payload = await this.#router.store?.findRooms(list);
+    if (payload) tunnel.send({ type: HOLD, payload });
+  }
+
   /** The old node must have all responses before it learns of the registration. @param {Tunnel} [old] */
   async #settleRequests(old) {
     if (!old || !this.#router.handlers.request) return;
@@ -397,7 +404,7 @@ export class Backend {
         router.rooms.forEach((room) => room.suspend());
       },
       nodes: (addresses) => this.#nodes.learn(dialed?.origin ?? target, addresses),
-      frame: (frame) => router.handle(tunnel, frame),
+      frame: (frame) => frame.type === HOLD ? void this.#findRooms(tunnel, frame.payload) : router.handle(tunnel, frame),
       health: () => Math.max(this.#stop.signal.aborted ? DEGRADED : 0, router.store?.health ?? 0),
       heartbeat: () => {
         router.rooms.forEach((room) => room.warnIfStuck());

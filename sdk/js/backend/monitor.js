@@ -1,72 +1,101 @@
 // Derives a backend's health from its store. sdk/store_monitor.go has the same rules and times.
 
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
-import { ID_FOLDER, ID_NAME } from "./store.js";
+import { HangError, StoreHealth } from "./health.js";
+import { StoreIdentity, intactEpoch } from "./identity.js";
+import { ID_FOLDER } from "./store.js";
 /** @import { Log } from "./backend.js" */
+/** @import { CallKind } from "./health.js" */
+/** @import { CheckedBucket } from "./identity.js" */
 /** @import { Bucket } from "./store.js" */
 
-/** The loads with which a backend asks for no new rooms, and also gives up its rooms. */
-export const DEGRADED = 2 ** 32 - 2, FAILED = 2 ** 32 - 1;
+export { DEGRADED, FAILED } from "./health.js";
+
+/**
+ * A call of a check that waits for its result. It makes progress when a room's call succeeds that is of the same kind, or has begun
+ * earlier, and so was ahead in the queue for a connection.
+ * @typedef {{ kind: CallKind, start: number, progressAt: number, silentMs: number }} CheckCall
+ */
 
 /** The pause between two checks, and the age at which a room's call counts as slow. */
 const CHECK_INTERVAL_MS = 1000;
-/** The limit of each call of a check. */
-const CHECK_TIMEOUT_MS = 2500;
-/** How long a failing store keeps its rooms. If it fails for all backends, they all report that meanwhile. */
-const FAIL_AFTER_MS = 3000;
-/** How long a store must work again before its backend takes rooms. If it has returned for all, none is still failed by then. */
-const RECOVER_AFTER_MS = 2000;
-/** The limits of a room's call after a check has failed, and while all checks pass. */
+/** How long a check waits for a store that answers nobody. It counts in steps, so that a blocked event loop is no hang. */
+const HANG_AFTER_MS = 5500, HANG_STEP_MS = 250;
+/** The limits of a call after a check has failed, and while all checks pass. */
 const HUNG_CALL_MS = 10_000, MAX_CALL_MS = 60_000;
-const HANGS = "the store does not respond; check its mount or server";
+
+/** The store serves the rooms, but not the check. */
+class BusyError extends Error {}
 
 /**
- * The bucket of a backend's rooms. Only its own checks decide the health, because a room's call may fail for a reason of that room.
+ * The bucket of a backend's rooms. Only its own checks can fail the store, because a room's call may fail for a reason of that room.
+ * A room's call that succeeds does count, in the store's favor.
+ *
  * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, so a store that works is not charged
- * for writes.
+ * for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
  * @implements {Bucket}
  */
 export class StoreMonitor {
   #bucket;
   #log;
-  #id = 0;
-  #degraded = false;
-  /** Whether a room's call has failed or is slow. */
-  #suspect = false;
-  /** It is undefined unless the last check has failed. @type {number | undefined} */
-  #failedSince;
-  #passedSince = 0;
-  #failedChecks = 0;
+  #health;
+  /** It is undefined before `run`. @type {StoreIdentity | undefined} */
+  #identity;
+  /** Whether a room's call has failed or is slow, and no room has written since. */
+  #mustWrite = false;
+  /** Whether the node wants a check even without rooms, and whether the last check was left out. */
+  #requested = false;
+  #idle = false;
+  #endPause = () => {};
   /** The calls of checks that have not returned. */
   #hungChecks = 0;
+  /** The last call of a room, for each kind. @type {Map<CallKind, number>} */
+  #succeededAt = new Map();
+  /** @type {CheckCall | undefined} */
+  #waiting;
   /** Checks share a file until one has deleted it, so that a failing store does not fill up. @type {string | undefined} */
   #checkFile;
-  /** @type {WeakSet<object>} */
-  #errors = new WeakSet();
+  /** The bucket's errors, with the call that has thrown them. @type {WeakMap<object, CallKind | undefined>} */
+  #errors = new WeakMap();
 
   /** @param {Bucket} bucket @param {Log} log */
   constructor(bucket, log) {
     this.#bucket = bucket;
     this.#log = log;
+    this.#health = new StoreHealth(log);
     this.location = bucket.location;
+    const forRooms = this.#watched((kind, call) => this.#watchRoomCall(kind, call));
+    this.create = forRooms.create;
+    this.read = forRooms.read;
+    this.list = forRooms.list;
+    this.delete = forRooms.delete;
+    this.folders = forRooms.folders;
   }
 
   /** DEGRADED or FAILED, or 0 while the store works. */
   get health() {
-    if (!this.#degraded) return 0;
-    return performance.now() - (this.#failedSince ?? Infinity) >= FAIL_AFTER_MS ? FAILED : DEGRADED;
+    return this.#health.load;
   }
 
-  /** Checks the store until the signal aborts. @param {number} id the store's ID at the start @param {AbortSignal} signal */
-  async run(id, signal) {
-    this.#id = id;
-    for (;;) {
-      // The pause grows while checks hang, because each call to a hung mount keeps a thread.
-      const pauses = this.#failedSince === undefined ? 1 : 1 + Math.floor(this.#hungChecks / 8);
-      await sleep(pauses * CHECK_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => {});
+  /** Checks the store until the signal aborts. @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms */
+  async run(id, signal, hasRooms = () => true) {
+    this.#identity = new StoreIdentity(id, this.#log);
+    for (let writes = false; ;) {
+      await this.#pause(writes);
       if (signal.aborted) return;
-      await this.#check().then(() => this.#passed(), (error) => signal.aborted || this.#failed(error));
+      writes = this.#mustWrite || this.health !== 0;
+      const wasIdle = this.#idle;
+      this.#idle = !writes && !this.#requested && !hasRooms();
+      if (this.#idle) continue;
+      this.#health.setDoubt(wasIdle && this.#requested);
+      this.#mustWrite = this.#requested = false;
+      try {
+        await this.#check(writes);
+        this.#health.checkPassed();
+      } catch (error) {
+        if (!signal.aborted && !(error instanceof BusyError)) this.#health.checkFailed(error, this.#errors.get(Object(error)));
+      }
+      this.#health.setDoubt(false);
     }
   }
 
@@ -75,100 +104,165 @@ export class StoreMonitor {
     return this.#errors.has(Object(error));
   }
 
-  /** Throws if the bucket is no longer the store of the start. The empty directory below a lost mount has no rooms either. */
-  async confirmID() {
-    if (this.#id) this.#compareID(await this.read(ID_FOLDER, ID_NAME));
+  /** Precedes the opening of a room, and throws if the bucket is no longer the store of the start. @param {string} room */
+  async confirmID(room) {
+    await this.#identity?.confirm(this, room).catch((error) => {
+      this.#suspect();
+      throw error;
+    });
   }
 
-  /** @param {string} folder @param {string} name @param {Buffer} data */
-  create(folder, name, data) {
-    return this.#watch(() => this.#bucket.create(folder, name, data));
-  }
-
-  /** @param {string} folder @param {string} name */
-  read(folder, name) {
-    return this.#watch(() => this.#bucket.read(folder, name));
-  }
-
-  /** @param {string} folder */
-  list(folder) {
-    return this.#watch(() => this.#bucket.list(folder));
-  }
-
-  /** @param {string} folder @param {string} name */
-  delete(folder, name) {
-    return this.#watch(() => this.#bucket.delete(folder, name));
+  /** Records a room that the backend has opened after `confirmID`. @param {string} room @param {bigint} epoch */
+  remember(room, epoch) {
+    this.#identity?.remember(room, epoch);
   }
 
   /**
-   * Runs a room's call, and gives it up if it hangs. A Writer expects that such a call may still take effect.
-   * @template T @param {() => Promise<T>} call @returns {Promise<T>}
+   * Precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
+   * @param {string} room @param {bigint} epoch
    */
-  async #watch(call) {
-    const start = performance.now(), failedChecks = this.#failedChecks;
+  async confirmNewRoom(room, epoch) {
+    await this.confirmID(room).catch((error) => {
+      this.#errors.set(Object(error), undefined);
+      throw error;
+    });
+    this.remember(room, epoch);
+  }
+
+  /**
+   * Returns the answer to a node that asks which rooms the store has, or undefined if the store fails. An empty list gets no answer,
+   * and requests a check even without rooms.
+   * @param {Uint8Array} list the payload of a Hold frame
+   */
+  async findRooms(list) {
+    if (!list.length) {
+      this.#requested = true;
+      if (this.#idle) this.#endPause();
+      return undefined;
+    }
+    const answer = Buffer.from(list), offsets = Array.from({ length: answer.length / 16 }, (_, i) => 16 * i);
+    const fill = async (/** @type {number} */ at) => answer.writeBigUInt64BE(await intactEpoch(this, answer.readBigUInt64BE(at).toString(36)), at + 8);
+    return Promise.all(offsets.map(fill)).then(() => answer, () => undefined);
+  }
+
+  /** @param {<T>(kind: CallKind, call: () => Promise<T>) => Promise<T>} watch runs each call @returns {CheckedBucket} */
+  #watched(watch) {
+    const bucket = this.#bucket, folders = bucket.folders?.bind(bucket);
+    return {
+      create: (folder, name, data) => watch("create", () => bucket.create(folder, name, data)),
+      read: (folder, name) => watch("read", () => bucket.read(folder, name)),
+      list: (folder) => watch("list", () => bucket.list(folder)),
+      delete: (folder, name) => watch("delete", () => bucket.delete(folder, name)),
+      folders: folders && (() => watch("list", folders)),
+      hasThrown: (error) => this.hasThrown(error),
+    };
+  }
+
+  /**
+   * Ends early for the first check after a room's call has failed or is slow, and for the first one on request. It grows while checks
+   * hang, because each call to a hung mount keeps a thread.
+   * @param {boolean} wrote whether the last check has tried to write @returns {Promise<void>}
+   */
+  #pause(wrote) {
+    const pauses = this.health ? 1 + Math.floor(this.#hungChecks / 8) : 1;
+    return new Promise((resolve) => {
+      setTimeout(resolve, pauses * CHECK_INTERVAL_MS).unref();
+      this.#endPause = wrote ? () => {} : resolve;
+      if (this.#mustWrite) this.#endPause();
+    });
+  }
+
+  #suspect() {
+    this.#mustWrite = true;
+    this.#endPause();
+  }
+
+  /** @param {boolean} writes */
+  async #check(writes) {
+    const bucket = this.#watched((kind, call) => this.#watchCheckCall(kind, call));
+    await this.#identity?.confirm(bucket);
+    if (!writes) return;
+    await bucket.list(ID_FOLDER);
+    this.#checkFile ??= `check-${randomUUID()}`;
+    await bucket.create(ID_FOLDER, this.#checkFile, Buffer.from(this.#checkFile));
+    await bucket.delete(ID_FOLDER, this.#checkFile);
+    this.#checkFile = undefined;
+  }
+
+  /**
+   * Waits for as long as the rooms' calls make progress. It throws a BusyError if they disprove a failure.
+   * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
+   */
+  async #watchCheckCall(kind, call) {
+    const start = performance.now(), waiting = { kind, start, progressAt: start, silentMs: 0 };
+    this.#waiting = waiting;
     let timer;
     /** @type {Promise<never>} */
     const hung = new Promise((_, reject) => {
       timer = setInterval(() => {
-        this.#suspect = true;
-        const limit = this.#failedChecks > failedChecks ? HUNG_CALL_MS : MAX_CALL_MS;
-        if (performance.now() - start >= limit) reject(new Error(HANGS));
-      }, CHECK_INTERVAL_MS).unref();
+        waiting.silentMs += HANG_STEP_MS;
+        if (waiting.silentMs >= HANG_AFTER_MS) reject(new HangError());
+        else if (performance.now() - start >= MAX_CALL_MS) reject(new BusyError()); // its connection may be dead, while the others work
+      }, HANG_STEP_MS).unref();
     });
+    this.#hungChecks++;
+    const result = Promise.resolve().then(call).finally(() => this.#hungChecks--);
     try {
-      return await Promise.race([call(), hung]);
-    } catch (error) {
-      this.#suspect = true;
-      this.#errors.add(Object(error));
+      return await Promise.race([result, hung]);
+    } catch (cause) {
+      const error = !(cause instanceof HangError) && this.#isExcused(waiting) ? new BusyError() : toError(cause);
+      this.#errors.set(error, kind);
       throw error;
     } finally {
       clearInterval(timer);
     }
   }
 
-  async #check() {
-    const bucket = this.#bucket, mustWrite = this.#suspect || this.#degraded;
-    this.#suspect = false;
-    this.#compareID(await this.#step(() => bucket.read(ID_FOLDER, ID_NAME)));
-    if (!mustWrite) return;
-    const name = this.#checkFile ??= `check-${randomUUID()}`;
-    await this.#step(() => bucket.list(ID_FOLDER));
-    await this.#step(() => bucket.create(ID_FOLDER, name, Buffer.from(name)));
-    await this.#step(() => bucket.delete(ID_FOLDER, name));
-    this.#checkFile = undefined;
+  /** An error does not count if a room has just done the same, or if the call was in a queue, which may time out. @param {CheckCall} call */
+  #isExcused({ kind, start, progressAt }) {
+    return start - (this.#succeededAt.get(kind) ?? -Infinity) < CHECK_INTERVAL_MS || progressAt - start >= CHECK_INTERVAL_MS;
   }
 
-  /** @template T @param {() => Promise<T>} call @returns {Promise<T>} */
-  #step(call) {
-    return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error(HANGS)), CHECK_TIMEOUT_MS).unref();
-      this.#hungChecks++;
-      Promise.resolve().then(call).then(resolve, reject).finally(() => {
-        this.#hungChecks--;
-        clearTimeout(timer);
-      });
+  /**
+   * Gives up a call that hangs. A Writer expects that such a call may still take effect.
+   * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
+   */
+  async #watchRoomCall(kind, call) {
+    const start = performance.now(), { failedChecks } = this.#health;
+    let timer;
+    /** @type {Promise<never>} */
+    const hung = new Promise((_, reject) => {
+      timer = setInterval(() => {
+        this.#suspect();
+        const limit = this.#health.failedChecks > failedChecks ? HUNG_CALL_MS : MAX_CALL_MS;
+        if (performance.now() - start >= limit) reject(new HangError());
+      }, CHECK_INTERVAL_MS).unref();
     });
+    try {
+      const result = await Promise.race([call(), hung]);
+      this.#recordSuccess(kind, start);
+      return result;
+    } catch (cause) {
+      const error = toError(cause);
+      this.#suspect();
+      this.#errors.set(error, kind);
+      throw error;
+    } finally {
+      clearInterval(timer);
+    }
   }
 
-  /** @param {Buffer | undefined} data */
-  #compareID(data) {
-    if (data && parseInt(String(data), 16) === this.#id) return;
-    throw new Error("the file store/id is missing or has changed; mount the store again, or restart the backend");
-  }
-
-  /** @param {unknown} error */
-  #failed(error) {
-    if (!this.#degraded) this.#log.error(`trunkline: the store fails, so this backend gives way to healthy ones: ${error}`);
-    this.#degraded = true;
-    this.#failedChecks++;
-    this.#failedSince ??= performance.now();
-  }
-
-  #passed() {
-    if (this.#failedSince !== undefined) this.#passedSince = performance.now();
-    this.#failedSince = undefined;
-    if (!this.#degraded || performance.now() - this.#passedSince < RECOVER_AFTER_MS) return;
-    this.#degraded = false;
-    this.#log.info("trunkline: the store works again, so this backend takes new rooms");
+  /** @param {CallKind} kind @param {number} start */
+  #recordSuccess(kind, start) {
+    const waiting = this.#waiting, now = performance.now();
+    if (kind === "create") this.#mustWrite = false;
+    this.#health.callSucceeded(kind);
+    this.#succeededAt.set(kind, now);
+    if (!waiting || waiting.kind !== kind && start > waiting.start) return;
+    waiting.progressAt = now;
+    waiting.silentMs = 0;
   }
 }
+
+/** A bucket may throw a string, which no WeakMap can hold. @param {unknown} thrown @returns {object} */
+const toError = (thrown) => typeof thrown === "object" && thrown ? thrown : new Error(String(thrown));

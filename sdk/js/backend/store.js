@@ -97,6 +97,8 @@ export async function readName(bucket, folder, files) {
 
 /** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
 export const ID_FOLDER = "store", ID_NAME = "id";
+/** @param {number} id */
+export const formatID = (id) => Buffer.from(`${id.toString(16).padStart(8, "0")}\n`);
 
 /** A bucket is unusable, and the message says what to do. */
 export class SetupError extends Error {}
@@ -107,7 +109,7 @@ export async function checkStore(bucket) {
   let data, overwrites;
   try {
     if (!await bucket.read(ID_FOLDER, ID_NAME)) {
-      await bucket.create(ID_FOLDER, ID_NAME, Buffer.from(`${randomInt(1, 2 ** 32).toString(16).padStart(8, "0")}\n`));
+      await bucket.create(ID_FOLDER, ID_NAME, formatID(randomInt(1, 2 ** 32)));
     }
     data = await bucket.read(ID_FOLDER, ID_NAME); // another backend may have been faster
     if (!data) throw new Error("the new file store/id is missing");
@@ -121,7 +123,7 @@ export async function checkStore(bucket) {
   }
   if (overwrites) throw new Error(`${operation}: the bucket overwrites existing files; use a server that supports If-None-Match`);
   const text = String(data).trim(), id = /^[0-9a-f]{1,8}$/i.test(text) && parseInt(text, 16);
-  if (!id) throw new Error(`${operation}: the file store/id is damaged; delete it, and restart all backends of the app`);
+  if (!id) throw new Error(`${operation}: the file store/id is damaged; delete it, and start the backend again`);
   checked.add(bucket);
   return id;
 }

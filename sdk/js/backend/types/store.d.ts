@@ -107,6 +107,8 @@ export declare const newestNameFile: (files: string[]) => string | undefined;
 export declare function readName(bucket: ReadOnlyBucket, folder: string, files: string[]): Promise<string | undefined>;
 /** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
 export declare const ID_FOLDER = "store", ID_NAME = "id";
+/** @param {number} id */
+export declare const formatID: (id: number) => Buffer;
 /** A bucket is unusable, and the message says what to do. */
 export declare class SetupError extends Error {
 }

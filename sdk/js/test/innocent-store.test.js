@@ -1,0 +1,273 @@
+// A store that is slow, asleep or cleaned up has not failed.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import { directoryBucket, fetchRoom } from "../backend/backend.js";
+import { FAILED, StoreMonitor } from "../backend/monitor.js";
+import { RoomWriter } from "../backend/room-writer.js";
+import { checkStore } from "../backend/store.js";
+import { App, BINARY, startNode, until } from "./node.js";
+
+const quiet = { info() {}, warn() {}, error() {} }, content = { content: Buffer.from("a") };
+const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+function tempDir(t) {
+  const dir = mkdtempSync(join(tmpdir(), "trunkline-"));
+  t.after(() => rmSync(dir, { recursive: true, force: true, maxRetries: 9 }));
+  return dir;
+}
+
+/** Returns a bucket that awaits `before(operation, folder)` ahead of each call. */
+const hooked = (bucket, before) => Object.fromEntries(["create", "read", "list", "delete"].map((name) => [name, async (...args) => {
+  await before(name, args[0]);
+  return bucket[name](...args);
+}]));
+
+/** Returns a function that takes `latency()` milliseconds, in one of a few connections. */
+function pool(connections, latency) {
+  const free = Array.from({ length: connections }, () => Promise.resolve());
+  return () => {
+    const done = free.shift().then(() => latency() && delay(latency()));
+    free.push(done);
+    return done;
+  };
+}
+
+describe("with fake time", () => {
+  const onlyID = { create: async () => true, read: async () => Buffer.from("00000007\n"), list: async () => [], delete: async () => {} };
+
+  function start(t, before, hasRooms) {
+    const errors = [], stop = new AbortController(), timers = new Set();
+    let now = 0;
+    const add = (repeats) => (run, ms) => {
+      const timer = { run, ms, repeats, at: now + ms, unref: () => timer };
+      timers.add(timer);
+      return timer;
+    };
+    // t.mock would record each call, which takes seconds.
+    const real = { setTimeout, setInterval, clearInterval };
+    Object.assign(globalThis, { setTimeout: add(false), setInterval: add(true), clearInterval: (timer) => timers.delete(timer) });
+    performance.now = () => now;
+    t.after(() => {
+      stop.abort();
+      Object.assign(globalThis, real);
+      delete performance.now;
+    });
+    const monitor = new StoreMonitor(hooked(onlyID, before), { ...quiet, error: (text) => errors.push(text) });
+    void monitor.run(7, stop.signal, hasRooms);
+    async function pass(ms) {
+      for (const end = now + ms; now < end;) {
+        await turn();
+        now += 50;
+        for (const timer of [...timers].filter(({ at }) => at <= now)) {
+          timer.at += timer.ms;
+          if (!timer.repeats) timers.delete(timer);
+          timer.run();
+        }
+      }
+      await turn();
+    }
+    return { monitor, errors, pass };
+  }
+
+  for (const [rooms, connections, latency] of [[50, 10, 500], [90, 2, 200], [300, 10, 500], [1, 10, 3000], [20, 10, 5000]]) {
+    test(`${rooms} rooms on ${connections} connections with ${latency} ms for each call leave the backend healthy`, async (t) => {
+      const { monitor, errors, pass } = start(t, pool(connections, () => latency));
+      const commits = { checked: 0, unchecked: 0 };
+      for (const [name, bucket] of [["checked", monitor], ["unchecked", hooked(onlyID, pool(connections, () => latency))]]) {
+        const commit = () => bucket.create("room-1", "1").then(() => bucket.read("room-1", "1")).then(() => commits[name]++).then(commit);
+        for (let i = 0; i < rooms; i++) void commit();
+      }
+      await pass(100_000);
+      assert.deepEqual(errors, []);
+      assert(commits.checked >= 0.9 * commits.unchecked, JSON.stringify(commits));
+    });
+  }
+
+  for (const [name, fail] of [["refused", () => Promise.reject(new Error("read-only"))], ["hung", () => new Promise(() => {})]]) {
+    test(`reads that succeed do not hide ${name} writes`, async (t) => {
+      const { monitor, pass } = start(t, (operation) => operation === "create" ? fail() : delay(50));
+      const read = () => monitor.read("room-2", "1").then(read);
+      void read();
+      monitor.create("room-1", "1").catch(() => {});
+      await pass(9000);
+      assert.equal(monitor.health, FAILED);
+    });
+  }
+
+  test("a spare does not look healthy while its store hangs", async (t) => {
+    const { monitor, pass } = start(t, () => new Promise(() => {}), () => false);
+    await pass(5050);
+    await monitor.findRooms(Buffer.alloc(0));
+    for (let seconds = 0; seconds < 20; seconds++) {
+      await pass(1000);
+      assert.notEqual(monitor.health, 0);
+    }
+  });
+
+  test("a backend without rooms lets its store sleep, and waits for it to wake up", async (t) => {
+    let calls = 0, hasRooms = true, waking;
+    const { monitor, errors, pass } = start(t, () => ++calls && waking, () => hasRooms);
+    await pass(5500);
+    assert.equal(calls, 5);
+    hasRooms = false;
+    await pass(120_000);
+    assert.equal(calls, 5);
+    await monitor.findRooms(Buffer.alloc(0));
+    await pass(5000);
+    assert.equal(calls, 6);
+
+    waking = delay(5000);
+    hasRooms = true;
+    await Promise.all([monitor.confirmID("2"), pass(8000)]);
+    assert.deepEqual(errors, []);
+  });
+});
+
+describe("the store's identity", () => {
+  /** Starts a backend's use of a directory, without a node. */
+  async function start(t, dir = tempDir(t), bucket = directoryBucket(dir)) {
+    const monitor = new StoreMonitor(bucket, quiet), id = await checkStore(monitor);
+    void monitor.run(id, AbortSignal.abort());
+    const remove = (path) => rmSync(join(dir, path), { recursive: true });
+    async function open(room, epoch) {
+      const writer = new RoomWriter(monitor, room, epoch);
+      await writer.open();
+      return writer;
+    }
+    async function commit(room, epoch) {
+      const writer = await open(room, epoch);
+      await writer.commit(content);
+      await writer.cleaner.drain();
+      return writer;
+    }
+    function mount(other) {
+      remove(".");
+      mkdirSync(dir);
+      cpSync(other, dir, { recursive: true });
+    }
+    return { id, dir, open, commit, remove, mount };
+  }
+
+  for (const [name, cleanUp] of Object.entries({
+    "with a room of its own": (backend) => backend.commit("2", 1n).then(() => backend.remove("store")),
+    "with another backend's room": async (backend, t) => (await start(t, backend.dir)).commit("2", 1n).then(() => backend.remove("store")),
+    "before the first room": (backend) => backend.remove("store/id"),
+  })) {
+    test(`a backend writes a deleted ID again, ${name}`, async (t) => {
+      const backend = await start(t);
+      await cleanUp(backend, t);
+      await backend.commit("3", 2n);
+      assert.equal((await start(t, backend.dir)).id, backend.id);
+    });
+  }
+
+  test("a backend accepts a new ID in its intact store", async (t) => {
+    const backend = await start(t), spare = await start(t, backend.dir);
+    await backend.commit("2", 1n);
+    backend.remove("store/id");
+    assert.notEqual((await start(t, backend.dir)).id, backend.id);
+    await backend.commit("3", 2n);
+    await spare.commit("2", 3n);
+    await spare.commit("4", 3n);
+  });
+
+  test("commits below a lost mount do not make it the store", async (t) => {
+    const backend = await start(t), running = await backend.commit("2", 1n), loading = await backend.open("3", 1n);
+    backend.mount(tempDir(t));
+    for (const writer of [running, loading, running, loading]) await assert.rejects(writer.commit(content));
+    for (const room of ["2", "3", "4"]) await assert.rejects(backend.open(room, 9n), /store\/id is missing or has changed/);
+  });
+
+  test("another store with a room of the same name is not accepted", async (t) => {
+    const backend = await start(t), other = await start(t);
+    await other.commit("2", 1n);
+    const running = await backend.commit("2", 5n);
+    backend.mount(other.dir);
+    await assert.rejects(running.commit(content));
+    for (const room of ["2", "3"]) await assert.rejects(backend.open(room, 9n), /store\/id is missing or has changed/);
+  });
+});
+
+describe("on a node", { concurrency: true }, () => {
+  /** Starts `trunkline serve`, because `dev` takes any store. */
+  async function startServing(t) {
+    const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json");
+    const addresses = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"].map((port) => `--${port}-addr=127.0.0.1:0`);
+    const flags = ["--bind-addr=127.0.0.1", "--advertise-addr=127.0.0.1", "--tls=off", "--apps=open", `--data-dir=${dir}/data`, `--ports-file=${file}`];
+    const child = spawn(BINARY, ["serve", ...flags, ...addresses], { stdio: "ignore" });
+    child.unref();
+    process.on("exit", () => {
+      child.kill("SIGKILL");
+      rmSync(dir, { recursive: true, maxRetries: 9 });
+    });
+    await until(() => existsSync(file));
+    const ports = JSON.parse(readFileSync(file, "utf8"));
+    await until(async () => (await fetch(`http://${ports.admin[0]}/readyz`, { method: "HEAD" })).ok);
+    return new App(t, { client: ports.client[0], tunnel: ports.tunnel[0] });
+  }
+
+  /** Returns the means to start backends whose rooms tick and count their requests. */
+  function counters(app) {
+    const game = {
+      loads: 0,
+      async start(store) {
+        const backend = app.serve({
+          load(room) {
+            game.loads++;
+            room.data = { requests: 0, ticks: 0, ...JSON.parse(room.saved ?? "{}") };
+            room.every(100, () => room.data.ticks++);
+          },
+          request: (room) => new Response(String(++room.data.requests)),
+          save: (room) => JSON.stringify(room.data),
+        }, { store });
+        await backend.ready;
+        return backend;
+      },
+      post: async (room) => (await fetchRoom({ url: `http://${app.node.client}`, secret: app.secret }, room, "/", { method: "POST" })).text(),
+    };
+    return game;
+  }
+
+  test("a cleaned-up store keeps its rooms", async (t) => {
+    const game = counters(await startServing(t)), dir = tempDir(t), deleteID = () => rmSync(join(dir, "store"), { recursive: true });
+    const first = await game.start(directoryBucket(dir));
+    assert.equal(await game.post("lobby"), "1");
+    deleteID();
+    assert.equal(await game.post("new"), "1");
+    assert.equal(await game.post("lobby"), "2");
+    assert.equal(game.loads, 2);
+    await first.close();
+    deleteID();
+    await game.start(directoryBucket(dir));
+    assert.equal(await game.post("lobby"), "3");
+  });
+
+  // Without checks of the store, each room would stay where it is, and commit as fast as the pool allows.
+  for (const spares of [0, 1]) {
+    test(`ticking rooms stay on a slow store, with ${spares} spare backends`, async (t) => {
+      const ROOMS = 16, app = new App(t, await startNode()), game = counters(app), dir = tempDir(t);
+      let latency = 0, commits = 0;
+      function start() {
+        const connection = pool(1, () => latency);
+        return game.start(hooked(directoryBucket(dir), async (operation, folder) => {
+          await connection();
+          if (latency && operation === "create" && folder !== "store") commits++;
+        }));
+      }
+      await start();
+      for (let i = 0; i < ROOMS; i++) await game.post(`room-${i}`);
+      if (spares) await start();
+      latency = 250;
+      await until(() => commits > ROOMS || sleep(100));
+      latency = 0;
+      assert.doesNotMatch(app.log, /gives way/);
+      assert.equal(game.loads, ROOMS);
+    });
+  }
+});

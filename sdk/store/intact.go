@@ -1,0 +1,39 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// IntactEpoch returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the
+// bucket has no such room. It only reads.
+//
+// A single state does not count, because a commit leaves one in the empty directory below a mount that has just been lost.
+func IntactEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch, error) {
+	folder := folderName(id)
+	room, _, err := readNewest(ctx, bucket, folder)
+	if errors.Is(err, ErrNoRoom) {
+		return 0, nil
+	}
+	if err != nil || room.Content == nil {
+		return 0, err
+	}
+	numbers, _, err := listFolder(ctx, bucket, folder)
+	states := 0
+	for _, number := range numbers {
+		r, err := readRecord(ctx, bucket, folder, number)
+		if err != nil && !errors.Is(err, errRaced) {
+			return 0, err
+		}
+		if err != nil || r.epoch != room.Epoch {
+			continue
+		}
+		if r.kind == kindSeal || states > 0 {
+			return room.Epoch, nil
+		}
+		states++
+	}
+	return 0, err
+}

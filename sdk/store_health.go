@@ -1,0 +1,110 @@
+package sdk
+
+import (
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+// sdk/js/backend/health.js has the same rules and times.
+const (
+	// failAfter is how long a failing store keeps its rooms. If it fails for all backends, they all report that meanwhile.
+	failAfter = 3 * time.Second
+	// failAfterHang is shorter, because a hang takes long to notice.
+	failAfterHang = 2 * time.Second
+	// recoverAfter is how long a store must work again before its backend takes rooms. If it has returned for all backends,
+	// none of them is still Failed by then.
+	recoverAfter = 2 * time.Second
+	// doubtAfter is how long a backend without rooms stays healthy while it waits for the first check that its node has requested.
+	// If the store hangs for all backends, the rooms of the others must not move here before that check has failed.
+	doubtAfter = 500 * time.Millisecond
+)
+
+// storeHealth turns the results of a store's checks into a Health.
+type storeHealth struct {
+	log *slog.Logger
+
+	mu           sync.Mutex
+	degraded     bool
+	failsAt      time.Time // zero while the store works
+	failedCall   callKind  // what the last check could not do, or 0 if it has found another store
+	worksSince   time.Time
+	doubtAt      time.Time // zero unless such a check is running
+	failedChecks int       // never falls
+}
+
+func (h *storeHealth) get() Health {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case !h.degraded && !h.doubtAt.IsZero() && time.Now().After(h.doubtAt):
+		return Degraded
+	case !h.degraded:
+		return Healthy
+	case h.failsAt.IsZero() || time.Now().Before(h.failsAt):
+		return Degraded
+	}
+	return Failed
+}
+
+// setDoubt begins or ends the wait of doubtAfter.
+func (h *storeHealth) setDoubt(doubts bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.doubtAt = time.Time{}
+	if doubts {
+		h.doubtAt = time.Now().Add(doubtAfter)
+	}
+}
+
+func (h *storeHealth) failures() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failedChecks
+}
+
+func (h *storeHealth) checkFailed(err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.degraded {
+		h.log.Error("the store fails, so this backend gives way to healthy ones", "err", err)
+	}
+	delay := failAfter
+	if errors.Is(err, errStoreHangs) {
+		delay = failAfterHang
+	}
+	if h.failsAt.IsZero() {
+		h.failsAt = time.Now().Add(delay)
+	}
+	call, _ := errors.AsType[bucketError](err)
+	h.failedCall = call.kind
+	h.degraded = true
+	h.failedChecks++
+}
+
+func (h *storeHealth) checkPassed() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.worksLocked()
+}
+
+// callSucceeded ends a failure if a room has done what the check could not. The next check may wait long behind such calls.
+func (h *storeHealth) callSucceeded(kind callKind) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if kind == h.failedCall {
+		h.worksLocked()
+	}
+}
+
+func (h *storeHealth) worksLocked() {
+	if !h.failsAt.IsZero() {
+		h.failsAt = time.Time{}
+		h.worksSince = time.Now()
+	}
+	if h.degraded && time.Since(h.worksSince) >= recoverAfter {
+		h.degraded = false
+		h.log.Info("the store works again, so this backend takes new rooms")
+	}
+}

@@ -1,0 +1,144 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	storeFolder, idFile = "store", "id"
+	// maxSampleRooms limits the rooms in which a backend looks for a sign of its store.
+	maxSampleRooms = 32
+)
+
+var errStoreChanged = errors.New("the file store/id is missing or has changed, and the rooms are gone too; mount the store again, " +
+	"or restart the backend and run 'trunkline apps adopt-store'")
+
+// storeIdentity tells whether a bucket is still the store with which the backend has started. The file store/id is the quick way
+// to tell. If that is missing or has changed, the rooms decide. sdk/js/backend/identity.js has the same rules.
+type storeIdentity struct {
+	id      wire.StoreID       // constant while rooms run
+	folders store.FolderLister // nil if the bucket cannot list its folders
+	log     *slog.Logger
+
+	mu      sync.Mutex
+	opened  []wire.Held  // the rooms that the backend has opened last, newest first
+	laterID wire.StoreID // an ID that another backend has written into this store, or 0
+}
+
+// remember records a room that the backend has opened in the confirmed store.
+func (s *storeIdentity) remember(room wire.RoomID, epoch wire.Epoch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.opened = slices.DeleteFunc(s.opened, func(h wire.Held) bool { return h.Room == room })
+	s.opened = slices.Insert(s.opened, 0, wire.Held{Room: room, Epoch: epoch})
+	s.opened = s.opened[:min(len(s.opened), maxSampleRooms)]
+}
+
+// confirm returns errStoreChanged if bucket is another store. wanted is the room that is about to be opened, if any.
+func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted ...wire.Held) error {
+	data, err := bucket.Read(ctx, storeFolder, idFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s.restoreID(ctx, bucket, wanted)
+	}
+	if err != nil {
+		return err
+	}
+	found, _ := strconv.ParseUint(strings.TrimSpace(string(data)), 16, 32)
+	return s.acceptID(ctx, bucket, wire.StoreID(found), wanted)
+}
+
+// restoreID writes the missing ID again, unless the bucket is empty, like the directory below a lost mount.
+func (s *storeIdentity) restoreID(ctx context.Context, bucket store.Bucket, wanted []wire.Held) error {
+	opened, _ := s.known()
+	err := requireAnyRoom(ctx, bucket, slices.Concat(wanted, opened))
+	if errors.Is(err, errStoreChanged) && s.folders != nil {
+		err = s.requireEarlierUse(ctx, bucket)
+	}
+	if err != nil {
+		return err
+	}
+	err = bucket.Create(ctx, storeFolder, idFile, fmt.Appendf(nil, "%08x\n", uint32(s.id)))
+	if errors.Is(err, fs.ErrExist) { // another backend was faster
+		return nil
+	}
+	if err == nil {
+		s.log.Warn("the file store/id was missing, so this backend has written it again; keep it out of the store's clean-up")
+	}
+	return err
+}
+
+// requireEarlierUse looks for any room, or for the ID's folder, which a directory keeps when the file is deleted.
+func (s *storeIdentity) requireEarlierUse(ctx context.Context, bucket store.Bucket) error {
+	folders, err := s.folders.Folders(ctx)
+	if err != nil || slices.Contains(folders, storeFolder) {
+		return err
+	}
+	var rooms []wire.Held
+	for _, folder := range folders {
+		id, err := wire.ParseRoomID(strings.TrimPrefix(folder, "room-"))
+		if err == nil && len(rooms) < maxSampleRooms {
+			rooms = append(rooms, wire.Held{Room: id})
+		}
+	}
+	return requireAnyRoom(ctx, bucket, rooms)
+}
+
+// acceptID accepts another ID if the store has a room as this backend has opened it. A wrong store may have rooms too, so the wanted
+// room counts only for a backend that has opened none.
+func (s *storeIdentity) acceptID(ctx context.Context, bucket store.Bucket, found wire.StoreID, wanted []wire.Held) error {
+	rooms, laterID := s.known()
+	if found == s.id || found != 0 && found == laterID {
+		return nil
+	}
+	if len(rooms) == 0 {
+		rooms = wanted
+	}
+	if err := requireAnyRoom(ctx, bucket, rooms); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.laterID != found {
+		s.log.Warn("the file store/id has changed, but the store has its rooms, so this backend goes on; " +
+			"restart it, so that it shares rooms with the backends that have started since")
+	}
+	s.laterID = found
+	return nil
+}
+
+func (s *storeIdentity) known() (opened []wire.Held, laterID wire.StoreID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.opened), s.laterID
+}
+
+// requireAnyRoom returns errStoreChanged unless one of the rooms is intact, in its epoch or a later one.
+func requireAnyRoom(ctx context.Context, bucket store.Bucket, rooms []wire.Held) error {
+	for _, room := range rooms {
+		epoch, err := intactEpoch(ctx, bucket, room.Room)
+		if err != nil || epoch != 0 && epoch >= room.Epoch {
+			return err
+		}
+	}
+	return errStoreChanged
+}
+
+// intactEpoch takes a damaged room for a missing one.
+func intactEpoch(ctx context.Context, bucket store.Bucket, room wire.RoomID) (wire.Epoch, error) {
+	epoch, err := store.IntactEpoch(ctx, bucket, room)
+	if _, ofBucket := errors.AsType[bucketError](err); ofBucket {
+		return 0, err
+	}
+	return epoch, nil
+}
