@@ -21,6 +21,7 @@ type hooks interface {
 	ConfigureAPI(*api.Config, *api.Deps)
 	ConfigureClients(*client.Config, *client.Deps)
 	Joined(context.Context) error
+	AdoptsAnyStore() bool
 	Up()
 }
 
@@ -38,4 +39,5 @@ func (production) ConfigureRouter(*edge.Config, *edge.Deps)        {}
 func (production) ConfigureAPI(*api.Config, *api.Deps)             {}
 func (production) ConfigureClients(*client.Config, *client.Deps)   {}
 func (production) Joined(context.Context) error                    { return nil }
+func (production) AdoptsAnyStore() bool                            { return false }
 func (production) Up()                                             {}

@@ -26,7 +26,8 @@ func (t *Tunnel) fillStore() {
 func (t *Tunnel) warnOfOtherStore() {
 	app, _ := t.env.Table.App(t.backend.App)
 	differs := app.Store != t.store
-	message := "a backend and its app do not share a store, so it gets no stored room; correct its store, or run 'trunkline apps adopt-store'"
+	message := "a backend and its app do not share a store, so it gets no stored room; correct its store, or run 'trunkline apps adopt-store'. " +
+		"If only the file store/id is new, it takes over by itself when the older backends have stopped"
 	if app.Store == 0 {
 		differs = slices.ContainsFunc(t.owner.Tunnels(), func(other *Tunnel) bool { return other.store != t.store && other.backend.App == app.ID })
 		message = "two backends of an app do not share a store; give all backends the same store"

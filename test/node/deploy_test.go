@@ -24,7 +24,7 @@ type deployFixture struct {
 }
 
 func newDeployFixture(t *testing.T) *deployFixture {
-	return &deployFixture{movesFixture: movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev, "--backend-wait", "1s").Start(), app: harness.NewApp("deploys")}}
+	return &deployFixture{movesFixture: movesFixture{nodes: harness.NewCluster(t, 2, harness.NewServe, "--backend-wait", "1s").Start(), app: harness.NewApp("deploys")}}
 }
 
 func (f *deployFixture) deploy(t *testing.T, name, version string, bucket store.Bucket) (stop func()) {

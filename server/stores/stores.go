@@ -1,0 +1,163 @@
+// Package stores recognizes an app's store under a new ID, which a backend writes if it finds the file store/id deleted. It also
+// makes backends without rooms check their store while another backend of the app gives way.
+//
+// Each node looks after the backends whose tunnels it has. [Watcher.Run] owns the package's goroutines.
+package stores
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	interval = 250 * time.Millisecond
+	// answerTimeout is the time after which a backend is asked again. A late answer still counts.
+	answerTimeout = 10 * time.Second
+)
+
+// Watcher makes a backend's store that of its app, if it has the app's rooms and no backend serves the former one.
+type Watcher struct {
+	Cluster *cluster.Node
+	Router  *edge.Router
+	Log     *slog.Logger
+	// AdoptsAny also accepts a store without the rooms.
+	AdoptsAny bool
+
+	// examined has the backends that are being asked or have answered, while their app lacks a backend with its store.
+	examined sync.Map
+	running  sync.WaitGroup
+}
+
+// Run watches the node's backends until ctx ends.
+func (w *Watcher) Run(ctx context.Context) error {
+	defer w.running.Wait()
+	for tick := time.Tick(interval); chans.Wait(ctx, tick); {
+		w.sweep(ctx)
+	}
+	return nil
+}
+
+func (w *Watcher) sweep(ctx context.Context) {
+	table := w.Cluster.Table()
+	apps := map[wire.AppID]appState{}
+	successors := map[any]bool{}
+	for _, id := range table.BackendsAt(w.Cluster.LeaseID()) {
+		b, _ := table.Backend(id)
+		t := w.Router.Owner().Tunnel(id)
+		if t == nil || b.Store == 0 {
+			continue
+		}
+		finder, ok := t.Conn.(tunnel.RoomFinder)
+		if !ok {
+			continue
+		}
+		if _, known := apps[b.App]; !known {
+			app, _ := table.App(b.App)
+			apps[b.App] = stateOf(app.Store, w.Cluster.Loads.Candidates(b.App))
+		}
+		app := apps[b.App]
+		if app.givesWay { // if the store fails for all, this backend must not look like a way out
+			finder.FindRooms(nil)
+		}
+		if app.lacksStore && b.Store != app.store && !b.Draining {
+			successors[id] = true
+			w.examineOnce(ctx, b, finder)
+		}
+	}
+	for id := range w.examined.Range {
+		if !successors[id] {
+			w.examined.Delete(id)
+		}
+	}
+}
+
+// appState summarizes the live backends of an app.
+type appState struct {
+	store      wire.StoreID
+	lacksStore bool // no backend can serve the rooms in the app's store
+	givesWay   bool // a backend with rooms is unhealthy
+}
+
+func stateOf(store wire.StoreID, backends []placement.Candidate) appState {
+	servesStore := func(c placement.Candidate) bool {
+		return c.Store == store && !c.Draining && c.ReportedLoad != wire.LoadFailed
+	}
+	givesWay := func(c placement.Candidate) bool { return c.Rows > 0 && c.ReportedLoad >= wire.LoadDegraded }
+	return appState{store, store != 0 && !slices.ContainsFunc(backends, servesStore), slices.ContainsFunc(backends, givesWay)}
+}
+
+func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, finder tunnel.RoomFinder) {
+	load, _, _ := w.Cluster.Loads.Of(b.ID)
+	if load >= wire.LoadDegraded {
+		return
+	}
+	if _, begun := w.examined.LoadOrStore(b.ID, true); begun {
+		return
+	}
+	w.running.Go(func() {
+		if !w.examine(ctx, b, finder) {
+			w.examined.Delete(b.ID)
+		}
+	})
+}
+
+// examine reports whether it has come to a decision.
+func (w *Watcher) examine(ctx context.Context, b placement.Backend, finder tunnel.RoomFinder) bool {
+	if w.AdoptsAny {
+		return w.adopt(ctx, b, "no backend has the app's former store, so the app now uses this backend's; rooms that it lacks start empty")
+	}
+	asked := w.Cluster.Table().LastStoredRooms(b.App, wire.MaxFindRooms)
+	if len(asked) == 0 {
+		return true
+	}
+	finder.FindRooms(asked)
+	select {
+	case found := <-finder.FoundRooms():
+		if !isSameStore(asked, found) {
+			return true
+		}
+		return w.adopt(ctx, b, "a backend's store has a new ID but the app's rooms, so the app goes on with it")
+	case <-time.After(answerTimeout):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+func (w *Watcher) adopt(ctx context.Context, b placement.Backend, message string) bool {
+	app, _ := w.Cluster.Table().App(b.App)
+	if !stateOf(app.Store, w.Cluster.Loads.Candidates(b.App)).lacksStore { // the right store has returned meanwhile
+		return true
+	}
+	if err := w.Cluster.AdoptStore(ctx, b.App, b.ID); err != nil {
+		return false
+	}
+	w.Log.Warn(message, "app", b.App.String(), "backend", uint64(b.ID))
+	return true
+}
+
+// isSameStore compares the table's rooms with those of a store. Only one backend gets an epoch, so a room in the expected epoch is proof.
+// Without epochs it takes most of the rooms, because a store that was once deployed by mistake may have a few of the same names.
+func isSameStore(asked, found []wire.Held) bool {
+	present := 0
+	for _, room := range asked {
+		i := slices.IndexFunc(found, func(h wire.Held) bool { return h.Room == room.Room && h.Epoch != 0 })
+		switch {
+		case i < 0:
+		case room.Epoch == found[i].Epoch:
+			return true
+		case room.Epoch == 0:
+			present++
+		}
+	}
+	return 2*present > len(asked)
+}
