@@ -23,6 +23,7 @@ type Attachment struct {
 	finished atomic.Bool // the node has sent wire.FinishDone
 
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
+	findRooms  func([]Held)           // nil without OnFindRooms
 
 	longestLease time.Duration // within the shortest grace period that the tunnel may have; 0 if the node grants no leases
 	grace        time.Duration // the period for which the backend now asks, or 0; owned by Run
@@ -65,6 +66,9 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	}
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
+	}
+	if reg.Store != 0 {
+		ours.Features |= wire.FeatureFindRooms
 	}
 	if reg.ExistingApp {
 		ours.Features |= wire.FeatureExistingApp
@@ -166,6 +170,8 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 		h.GoAway()
 	case wire.Finish:
 		a.finished.Store(f.Index == wire.FinishDone)
+	case wire.Hold:
+		return a.handleFindRooms(f)
 	case wire.Nodes:
 		return a.handleNodes(f)
 	case wire.HeartbeatAck:
