@@ -123,7 +123,7 @@ func (w *Watcher) examine(ctx context.Context, b placement.Backend, finder tunne
 	finder.FindRooms(asked)
 	select {
 	case found := <-finder.FoundRooms():
-		if !isSameStore(asked, found) {
+		if !isSameStore(asked, found, w.Cluster.Table().Generation()) {
 			return true
 		}
 		return w.adopt(ctx, b, "a backend's store has a new ID but the app's rooms, so the app goes on with it")
@@ -147,7 +147,8 @@ func (w *Watcher) adopt(ctx context.Context, b placement.Backend, message string
 
 // isSameStore compares the table's rooms with those of a store. Only one backend gets an epoch, so a room in the expected epoch is proof.
 // Without epochs it takes most of the rooms, because a store that was once deployed by mistake may have a few of the same names.
-func isSameStore(asked, found []wire.Held) bool {
+// The store of another cluster may have all the names, but not this cluster's generation.
+func isSameStore(asked, found []wire.Held, generation uint32) bool {
 	present := 0
 	for _, room := range asked {
 		i := slices.IndexFunc(found, func(h wire.Held) bool { return h.Room == room.Room && h.Epoch != 0 })
@@ -155,7 +156,7 @@ func isSameStore(asked, found []wire.Held) bool {
 		case i < 0:
 		case room.Epoch == found[i].Epoch:
 			return true
-		case room.Epoch == 0:
+		case room.Epoch == 0 && found[i].Epoch.Generation() == generation:
 			present++
 		}
 	}

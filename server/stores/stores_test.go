@@ -22,10 +22,11 @@ func TestRoomsTellTheAppsStoreFromAnother(t *testing.T) {
 		"all but one room have expired":    {[]wire.Epoch{7, 6, 0}, []wire.Epoch{7, 0, 0}, true},
 		"an old copy":                      {[]wire.Epoch{7, 6, 0}, []wire.Epoch{3, 2, 1}, false},
 		"another cluster's rooms":          {[]wire.Epoch{7}, []wire.Epoch{9}, false},
+		"another cluster's released rooms": {[]wire.Epoch{0}, []wire.Epoch{wire.MakeEpoch(1, 3)}, false},
 		"most of the released rooms":       {[]wire.Epoch{0, 0, 0}, []wire.Epoch{3, 2, 0}, true},
 		"a room of an earlier wrong start": {[]wire.Epoch{0, 0}, []wire.Epoch{3, 0}, false},
 	} {
-		if got := isSameStore(rooms(c.asked), rooms(c.found)); got != c.want {
+		if got := isSameStore(rooms(c.asked), rooms(c.found), 0); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
