@@ -27,7 +27,7 @@ type Handlers struct {
 	// is called instead. An SDK client that loses its connection has BackendConfig.RejoinWait to resume the session.
 	Leave func(r *Room, session *Session)
 	// Disconnect is called when a session's client has lost its connection and may still resume, or has not answered its node for
-	// a few seconds. Reconnect or Leave follows.
+	// a few seconds. Reconnect or Leave follows. It also precedes the Reconnect of a client that may have had a gap.
 	Disconnect func(r *Room, session *Session)
 	// Reconnect is called when the client is back after Disconnect. If [Session.HadGap] is true, send it the room's state, as in Join.
 	Reconnect func(r *Room, session *Session)

@@ -57,7 +57,7 @@ type Scaling struct {
 
 // CrashingRoom has the labels "app", "room" and "handler".
 type CrashingRoom struct {
-	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes, up to 10 for each app."`
+	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, up to 10 for each app."`
 }
 
 // Webhook has the label "app".

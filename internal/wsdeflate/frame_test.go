@@ -28,8 +28,9 @@ func TestMessageIsOneFrameEvenIfTheCacheLosesItsPieces(t *testing.T) {
 			sent.Write(piece)
 			f.Cache.clear()
 		}
-		frame, err := ws.ReadFrame(&sent)
+		header, err := ws.ReadHeader(&sent)
 		testenv.Check(t, err)
+		frame := ws.Frame{Header: header, Payload: sent.Next(int(header.Length))}
 		var got bytes.Buffer
 		testenv.Check(t, new(Inflater).Inflate(&got, frame.Payload, 2*len(text)))
 		if !frame.Header.Fin || !frame.Header.Rsv1() || sent.Len() > 0 || got.String() != "prefix"+string(text[:size]) {

@@ -7,6 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // describeCrashes returns a room's guilty call, and a suspect that has no verdict. Each is nil if the room has none.
@@ -22,6 +23,16 @@ func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.Roo
 		suspect = &admin.RoomSuspect{Handler: c.Suspect.Handler.String(), Time: c.CrashedAt.UTC()}
 	}
 	return crash, suspect
+}
+
+// explainProbation corrects the text of a wait. To a client's node, a room that waits for its try looks like one that is slow to arrive.
+func explainProbation(wait *admin.RoomWait, suspect *admin.RoomSuspect) {
+	if wait == nil || suspect == nil {
+		return
+	}
+	if wait.Text == wire.WaitMoving.Text() || wait.Text == wire.WaitLoading.Text() {
+		wait.Text = "a call that was running in a crash waits for its try, or has just begun it"
+	}
 }
 
 func (h *roomHandler) retryRoom(_ *http.Request, f sessionFilter) (any, error) {

@@ -78,6 +78,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	for _, report := range reports {
 		out.Waiting = cmp.Or(out.Waiting, report.Waiting)
 	}
+	explainProbation(out.Waiting, out.Room.Suspect)
 	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
 	for _, s := range sessions {
 		out.Sessions = append(out.Sessions, pathOf(s, out.Room, byNode))

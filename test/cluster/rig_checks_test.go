@@ -27,7 +27,7 @@ var groupNames = [...]string{"other clients", "clients of affected rooms", "clie
 // any length. Each process's events must arrive in order, but those of different processes may overtake each other.
 type checker struct {
 	lossless bool // whether I3 rejects every gap of a client that stays with one backend
-	mayDrop  bool // whether the node may drop and report a message, because three backends failed in a row
+	mayDrop  bool // whether the node may drop and report a message, because several backends failed in a row
 	mayAsk   bool // whether any node may ask its clients to move, because faults of two others can take its quorum
 	cloned   bool // whether two processes have one identity, and may therefore share an epoch
 

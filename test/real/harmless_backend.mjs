@@ -3,14 +3,16 @@
 import { readFileSync, writeSync } from "node:fs";
 import { directoryBucket, serve } from "../../sdk/js/backend/backend.js";
 
-const { Tunnel, Secrets, CertFile, Dir, Mode } = JSON.parse(process.argv[2]);
+const { Tunnel, Secrets, CertFile, Dir, Mode, Version } = JSON.parse(process.argv[2]);
 const emit = (event) => writeSync(1, JSON.stringify(event) + "\n");
 const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms); // as work would, without using a processor
+
+let map; // the process builds it once
 
 async function slowCall(handler) {
   emit({ Op: "began", Text: handler });
   if (Mode === "slow") await new Promise(() => {});
-  if (Mode === "blocks") block(16_500);
+  if (Mode === "blocks") map ??= block(16_500);
 }
 
 if (Mode === "busy") setImmediate(function slice() {
@@ -20,11 +22,15 @@ if (Mode === "busy") setImmediate(function slice() {
 
 await Promise.all(Secrets.map((secret, app) => serve({
   nodes: Tunnel, secret, plain: !CertFile, tls: CertFile ? { ca: readFileSync(CertFile) } : {}, grace: 200, store: Dir ? directoryBucket(Dir) : undefined,
+  version: Version || undefined,
   log: { ...console, warn: (text) => /was running in a crash/.test(text) && emit({ Op: "postponed" }) },
 }, {
   async load(room) {
     if (room.name === "slow-load") await slowCall("load");
-    if (room.name.startsWith("match")) room.every(1000 / 30, () => emit({ Op: "tick", N: app }));
+    if (room.name.startsWith("match")) room.every(1000 / 30, () => {
+      emit({ Op: "tick", N: app });
+      if (Mode === "throws") throw new Error("a bug in the tick");
+    });
   },
   async message(room, session, data) {
     if (String(data) !== "question") return;

@@ -20,11 +20,11 @@ import (
 
 // harmlessBackend is one backend for each secret, none of which ever crashes. A room whose name starts with "match" emits "tick", with
 // the index of its secret. The load of "slow-load", and the message "question" in "slow-message", emit "began". In the Mode "slow" they
-// then outlast the process. JavaScript also has the modes "blocks" and "busy".
+// then outlast the process. In the Mode "throws", each tick fails. JavaScript also has the modes "blocks" and "busy".
 type harmlessBackend struct {
-	Tunnel              string
-	Secrets             []string
-	CertFile, Dir, Mode string
+	Tunnel                       string
+	Secrets                      []string
+	CertFile, Dir, Mode, Version string
 }
 
 func (b *harmlessBackend) Run() error {
@@ -35,7 +35,7 @@ func (b *harmlessBackend) Run() error {
 		noteAttached := sync.OnceFunc(attached.Done)
 		cfg := sdk.BackendConfig{
 			Addrs: []string{b.Tunnel}, Plain: b.CertFile == "", RootCAs: readCertificates(b.CertFile), Secret: sdk.Secret(secret),
-			Grace: 200 * time.Millisecond, Log: slog.New(slog.NewTextHandler(postponementLog{}, nil)), OnAttached: func(string) { noteAttached() },
+			Version: b.Version, Grace: 200 * time.Millisecond, Log: slog.New(slog.NewTextHandler(postponementLog{}, nil)), OnAttached: func(string) { noteAttached() },
 		}
 		if b.Dir != "" {
 			cfg.Store = store.Dir(b.Dir)
@@ -58,7 +58,7 @@ func (b *harmlessBackend) handlers(app int) sdk.Handlers {
 				b.slowCall("load")
 			}
 			if strings.HasPrefix(r.Name(), "match") {
-				r.Every(time.Second/30, func(time.Duration) { harness.Emit(harness.Event{Op: "tick", N: app}) })
+				r.Every(time.Second/30, func(time.Duration) { b.tick(app) })
 			}
 			return nil
 		},
@@ -72,6 +72,13 @@ func (b *harmlessBackend) handlers(app int) sdk.Handlers {
 			_ = from.Send([]byte("answer"))
 		},
 		Save: func(*sdk.Room) ([]byte, error) { return nil, nil },
+	}
+}
+
+func (b *harmlessBackend) tick(app int) {
+	harness.Emit(harness.Event{Op: "tick", N: app})
+	if b.Mode == "throws" {
+		panic("a bug in the tick")
 	}
 }
 

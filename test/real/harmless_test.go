@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file runs harmless rooms under the search for a room that crashes its backends.
@@ -165,6 +167,10 @@ func TestBadDeployPunishesNoSlowCall(t *testing.T) {
 			t.Errorf("the suspects are %q and %q", load, message)
 		}
 		backends.start(t, language, "")
+		harness.WaitFor(t, "the reason of the probation", func() bool {
+			why, err := node.AdminAPI().ExplainRoom(t.Context(), admin.Filter{App: app.ID, Room: "slow-load"})
+			return err == nil && why.Waiting != nil && strings.Contains(why.Waiting.Text, "waits for its try") && clients[0].Waiting() != wire.NotWaiting
+		})
 		for _, c := range clients {
 			c.Expect(t, "answer")
 			if connects := len(c.Connects.All()); connects != 1 {

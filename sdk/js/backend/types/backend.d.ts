@@ -74,7 +74,7 @@ export type Options = {
     rejoinWait?: number;
     /**
      * the milliseconds for which the backend keeps its rooms after its tunnel breaks, if that is less than the
-     * node's `--grace`. It is at least 200, and should be more than twice the round trip to the node
+     * node's `--grace`. It is at least 200. While the round trip to the node exceeds half of it, the backend asks for more
      */
     grace?: number;
     /**
