@@ -9,9 +9,10 @@ import (
 
 // sdk/js/backend/health.js has the same rules and times.
 const (
-	// failAfter is how long a failing store keeps its rooms. If it fails for all backends, they all report that meanwhile.
+	// failAfter is how long a failing store keeps its rooms, from the start of the check. If it fails for all backends, they all
+	// report that meanwhile.
 	failAfter = 3 * time.Second
-	// failAfterHang is shorter, because a hang takes long to notice.
+	// failAfterHang is how long it keeps them after a check that has hung, or has taken long to fail.
 	failAfterHang = 2 * time.Second
 	// recoverAfter is how long a store must work again before its backend takes rooms. If it has returned for all backends,
 	// none of them is still Failed by then.
@@ -64,18 +65,14 @@ func (h *storeHealth) failures() int {
 	return h.failedChecks
 }
 
-func (h *storeHealth) checkFailed(err error) {
+func (h *storeHealth) checkFailed(err error, took time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.degraded {
 		h.log.Error("the store fails, so this backend gives way to healthy ones", "err", err)
 	}
-	delay := failAfter
-	if errors.Is(err, errStoreHangs) {
-		delay = failAfterHang
-	}
 	if h.failsAt.IsZero() {
-		h.failsAt = time.Now().Add(delay)
+		h.failsAt = time.Now().Add(max(failAfter-took, failAfterHang))
 	}
 	call, _ := errors.AsType[bucketError](err)
 	h.failedCall = call.kind

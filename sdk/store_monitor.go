@@ -118,10 +118,11 @@ func (m *storeMonitor) run(ctx context.Context, rooms func() int) {
 			continue
 		}
 		m.health.setDoubt(wasIdle && requested)
+		start := time.Now()
 		switch err := m.check(ctx, wrote); {
 		case ctx.Err() != nil || errors.Is(err, errStoreBusy):
 		case err != nil:
-			m.health.checkFailed(err)
+			m.health.checkFailed(err, time.Since(start))
 		default:
 			m.health.checkPassed()
 		}
@@ -230,7 +231,7 @@ func (m *storeMonitor) judge(c *checkCall, err error) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if c.start.Sub(m.succeededAt[c.kind]) < checkInterval || c.progressAt.Sub(c.start) >= checkInterval {
+	if time.Since(m.succeededAt[c.kind]) < checkInterval || c.progressAt.Sub(c.start) >= checkInterval {
 		err = errStoreBusy
 	}
 	return bucketError{err, c.kind}

@@ -110,6 +110,25 @@ func TestReadsThatSucceedDoNotHideFailingWrites(t *testing.T) {
 	}
 }
 
+// A pool that waits for a connection, or a client that retries, takes seconds to return an error.
+func TestSlowErrorsFailTheStoreInTime(t *testing.T) {
+	for _, delay := range []time.Duration{900 * time.Millisecond, 3 * time.Second, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			m, bucket := startMonitor(t)
+			time.Sleep(100 * time.Millisecond)
+			if _, err := m.Read(t.Context(), "room-1", "1"); err != nil {
+				t.Fatal(err)
+			}
+			wait := pooled(t, 100, delay)
+			bucket.fault.Store(new(func(call, folder string) error { return errors.Join(wait(call, folder), syscall.ETIMEDOUT) }))
+			time.Sleep(8500 * time.Millisecond)
+			if m.Health() != Failed {
+				t.Errorf("with errors after %v, the backend fails too late to move within 10s", delay)
+			}
+		})
+	}
+}
+
 func TestBackendWithoutRoomsLetsItsStoreSleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var rooms, calls atomic.Int64

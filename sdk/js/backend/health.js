@@ -7,7 +7,10 @@
 /** The loads with which a backend asks for no new rooms, and also gives up its rooms. */
 export const DEGRADED = 2 ** 32 - 2, FAILED = 2 ** 32 - 1;
 
-/** How long a failing store keeps its rooms. If it fails for all backends, they all report that meanwhile. A hang takes long to notice. */
+/**
+ * How long a failing store keeps its rooms, from the start of the check and from its end. If it fails for all backends, they all report
+ * that meanwhile.
+ */
 const FAIL_AFTER_MS = 3000, FAIL_AFTER_HANG_MS = 2000;
 /** How long a store must work again before its backend takes rooms. If it has returned for all, none is still failed by then. */
 const RECOVER_AFTER_MS = 2000;
@@ -52,13 +55,13 @@ export class StoreHealth {
     this.#doubtAt = doubts ? performance.now() + DOUBT_AFTER_MS : Infinity;
   }
 
-  /** @param {unknown} error @param {CallKind} [kind] */
-  checkFailed(error, kind) {
+  /** @param {unknown} error @param {number} tookMs @param {CallKind} [kind] */
+  checkFailed(error, tookMs, kind) {
     if (!this.#degraded) this.#log.error(`trunkline: the store fails, so this backend gives way to healthy ones: ${error}`);
     this.#degraded = true;
     this.failedChecks++;
     this.#failedCall = kind;
-    this.#failsAt ??= performance.now() + (error instanceof HangError ? FAIL_AFTER_HANG_MS : FAIL_AFTER_MS);
+    this.#failsAt ??= performance.now() + Math.max(FAIL_AFTER_MS - tookMs, FAIL_AFTER_HANG_MS);
   }
 
   checkPassed() {

@@ -89,11 +89,13 @@ export class StoreMonitor {
       if (this.#idle) continue;
       this.#health.setDoubt(wasIdle && this.#requested);
       this.#mustWrite = this.#requested = false;
+      const start = performance.now();
       try {
         await this.#check(writes);
         this.#health.checkPassed();
       } catch (error) {
-        if (!signal.aborted && !(error instanceof BusyError)) this.#health.checkFailed(error, this.#errors.get(Object(error)));
+        const hasFailed = !signal.aborted && !(error instanceof BusyError);
+        if (hasFailed) this.#health.checkFailed(error, performance.now() - start, this.#errors.get(Object(error)));
       }
       this.#health.setDoubt(false);
     }
@@ -220,7 +222,7 @@ export class StoreMonitor {
 
   /** An error does not count if a room has just done the same, or if the call was in a queue, which may time out. @param {CheckCall} call */
   #isExcused({ kind, start, progressAt }) {
-    return start - (this.#succeededAt.get(kind) ?? -Infinity) < CHECK_INTERVAL_MS || progressAt - start >= CHECK_INTERVAL_MS;
+    return performance.now() - (this.#succeededAt.get(kind) ?? -Infinity) < CHECK_INTERVAL_MS || progressAt - start >= CHECK_INTERVAL_MS;
   }
 
   /**

@@ -100,6 +100,18 @@ describe("with fake time", () => {
     });
   }
 
+  for (const ms of [900, 3000, 5000]) {
+    test(`errors that take ${ms} ms fail the store in time`, async (t) => {
+      let isDown = false;
+      const { monitor, pass } = start(t, () => isDown && delay(ms).then(() => Promise.reject(new Error("timeout"))));
+      await pass(100);
+      await monitor.read("room-1", "1");
+      isDown = true;
+      await pass(8500);
+      assert.equal(monitor.health, FAILED);
+    });
+  }
+
   test("a spare does not look healthy while its store hangs", async (t) => {
     const { monitor, pass } = start(t, () => new Promise(() => {}), () => false);
     await pass(5050);

@@ -18,8 +18,8 @@ export declare class StoreHealth {
     get load(): number;
     /** Begins or ends the wait of DOUBT_AFTER_MS. @param {boolean} doubts */
     setDoubt(doubts: boolean): void;
-    /** @param {unknown} error @param {CallKind} [kind] */
-    checkFailed(error: unknown, kind?: CallKind): void;
+    /** @param {unknown} error @param {number} tookMs @param {CallKind} [kind] */
+    checkFailed(error: unknown, tookMs: number, kind?: CallKind): void;
     checkPassed(): void;
     /** Ends a failure if a room has done what the check could not. The next check may wait long behind such calls. @param {CallKind} kind */
     callSucceeded(kind: CallKind): void;
