@@ -21,7 +21,7 @@ const (
 	// or two times the rooms of the last.
 	quickLoad = 2 * time.Second
 	quickGain = 3
-	// A slow load shows a congested target if it takes this many times as long as the shortest slow one. It narrows the window.
+	// A slow load shows a congested target if it takes this many times as long as one without a queue. It narrows the window.
 	congestionFactor = 1.25
 	// stuckAfter is how long a full window holds back the next room, because a load may hang for a reason of its room. A target
 	// whose store hangs has reported that by then.
@@ -65,7 +65,7 @@ type evacuation struct {
 	moving    map[wire.RoomID]bool
 	window    int
 	startedAt time.Time        // of the latest move
-	slowLoad  time.Duration    // the shortest load above quickLoad, or 0
+	slowLoad  time.Duration    // the first load above quickLoad, or the longest that began alone; or 0
 	unfit     []wire.BackendID // targets that have declined a room before it paused
 	pauses    map[wire.BackendID]pause
 	outcomes  chan outcome
@@ -88,6 +88,7 @@ type outcome struct {
 	room     wire.RoomID
 	to       wire.BackendID
 	hasMoved bool
+	wasAlone bool // no other room was on its way when the move began
 	loadTime time.Duration
 	err      error
 }
@@ -152,8 +153,9 @@ func (e *evacuation) startMoves(ctx context.Context) {
 			e.obstacle = obstacle
 			continue
 		}
+		isAlone := len(e.moving) == 0
 		e.moving[id], e.startedAt = true, time.Now()
-		e.workers.Go(func() { e.outcomes <- e.moveRoom(ctx, id, to) })
+		e.workers.Go(func() { e.outcomes <- e.moveRoom(ctx, id, to, isAlone) })
 	}
 }
 
@@ -174,14 +176,14 @@ func (e *evacuation) excludedTargets() (targets []wire.BackendID, obstacle error
 }
 
 // moveRoom runs on its own goroutine.
-func (e *evacuation) moveRoom(ctx context.Context, id wire.RoomID, to wire.BackendID) outcome {
+func (e *evacuation) moveRoom(ctx context.Context, id wire.RoomID, to wire.BackendID, isAlone bool) outcome {
 	awaitLoad, err := e.source.move(ctx, id, to)
 	if err != nil {
 		return outcome{room: id, to: to, err: err}
 	}
 	start := time.Now()
 	err = awaitLoad()
-	return outcome{room: id, to: to, hasMoved: true, loadTime: time.Since(start), err: err}
+	return outcome{room: id, to: to, hasMoved: true, wasAlone: isAlone, loadTime: time.Since(start), err: err}
 }
 
 func (e *evacuation) judge(o outcome) {
@@ -191,7 +193,7 @@ func (e *evacuation) judge(o outcome) {
 	}
 	switch {
 	case o.err == nil:
-		e.adaptWindow(o.loadTime)
+		e.adaptWindow(o.loadTime, o.wasAlone)
 		delete(e.pauses, o.to)
 	case o.hasMoved:
 		e.narrow(o)
@@ -204,12 +206,14 @@ func (e *evacuation) judge(o outcome) {
 }
 
 // adaptWindow tells a slow handler from a slow store, whose loads take longer with each room that the target gets.
-func (e *evacuation) adaptWindow(loadTime time.Duration) {
+func (e *evacuation) adaptWindow(loadTime time.Duration, wasAlone bool) {
 	if loadTime <= quickLoad {
 		e.window = min(e.window+quickGain, maxWindow)
 		return
 	}
-	e.slowLoad = min(cmp.Or(e.slowLoad, loadTime), loadTime)
+	if e.slowLoad == 0 || wasAlone {
+		e.slowLoad = max(e.slowLoad, loadTime)
+	}
 	if loadTime.Seconds() <= congestionFactor*e.slowLoad.Seconds() {
 		e.window = min(e.window+1, maxWindow)
 	} else {

@@ -162,6 +162,19 @@ func TestRoomsDoNotQueueAtASlowStore(t *testing.T) {
 	})
 }
 
+// The target has no queue, but a load takes longer for some rooms than for others.
+func TestLoadsOfDifferentLengthsAreNoCongestion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeSource(200, 1)
+		s.loadRoom = func(ctx context.Context, id wire.RoomID, _ wire.BackendID) error {
+			sleep.For(ctx, 2100*time.Millisecond+time.Duration((id-1)*7%10)*300*time.Millisecond)
+			return nil
+		}
+		s.evacuateFor(t, time.Minute)
+		s.expect(t, 0, map[wire.BackendID]int{1: 200}, "moved=200")
+	})
+}
+
 // An idle backend looks healthy until its first room shows it that the store is down.
 func TestStoreThatIsDownForAllCostsOneRoomAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
