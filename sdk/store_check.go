@@ -61,7 +61,7 @@ func (b *Backend) findRooms(ctx context.Context, rooms []wire.Held, answer func(
 		var reads sync.WaitGroup
 		errs := make([]error, len(rooms))
 		for i := range rooms {
-			reads.Go(func() { rooms[i].Epoch, errs[i] = intactEpoch(ctx, b.store, rooms[i].Room) })
+			reads.Go(func() { rooms[i].Epoch, errs[i] = findEpoch(ctx, b.store, rooms[i]) })
 		}
 		reads.Wait()
 		if errors.Join(errs...) == nil {

@@ -126,7 +126,7 @@ func (s *storeIdentity) known() (opened []wire.Held, laterID wire.StoreID) {
 // requireAnyRoom returns errStoreChanged unless one of the rooms is intact, in its epoch or a later one.
 func requireAnyRoom(ctx context.Context, bucket store.Bucket, rooms []wire.Held) error {
 	for _, room := range rooms {
-		epoch, err := intactEpoch(ctx, bucket, room.Room)
+		epoch, err := ignoreDamage(store.IntactEpoch(ctx, bucket, room.Room))
 		if err != nil || epoch != 0 && epoch >= room.Epoch {
 			return err
 		}
@@ -134,9 +134,18 @@ func requireAnyRoom(ctx context.Context, bucket store.Bucket, rooms []wire.Held)
 	return errStoreChanged
 }
 
-// intactEpoch takes a damaged room for a missing one.
-func intactEpoch(ctx context.Context, bucket store.Bucket, room wire.RoomID) (wire.Epoch, error) {
-	epoch, err := store.IntactEpoch(ctx, bucket, room)
+// findEpoch answers the node's question for one room. A deleted room counts only if it has no row. With one, its deletion may
+// have failed below a lost mount.
+func findEpoch(ctx context.Context, bucket store.Bucket, room wire.Held) (wire.Epoch, error) {
+	epoch, err := ignoreDamage(store.IntactEpoch(ctx, bucket, room.Room))
+	if err != nil || epoch != 0 || room.Epoch != 0 {
+		return epoch, err
+	}
+	return ignoreDamage(store.DeletedEpoch(ctx, bucket, room.Room))
+}
+
+// ignoreDamage takes a damaged room for a missing one.
+func ignoreDamage(epoch wire.Epoch, err error) (wire.Epoch, error) {
 	if _, ofBucket := errors.AsType[bucketError](err); ofBucket {
 		return 0, err
 	}

@@ -37,3 +37,12 @@ func IntactEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch
 	}
 	return 0, err
 }
+
+// DeletedEpoch returns the epoch of the backend that has deleted a room. It returns 0 unless the room is deleted. It only reads.
+func DeletedEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch, error) {
+	room, _, err := readNewest(ctx, bucket, folderName(id))
+	if errors.Is(err, ErrNoRoom) || err == nil && !room.Deleted {
+		return 0, nil
+	}
+	return room.Epoch, err
+}

@@ -50,6 +50,9 @@ func (a *counterApp) start(name string, bucket store.Bucket) (stop func()) {
 		},
 		Request: func(r *sdk.Room, w http.ResponseWriter, _ *http.Request, _ sdk.Caller) {
 			r.Data.(*counts).requests++
+			if strings.HasPrefix(r.Name(), "match") {
+				r.Delete()
+			}
 			fmt.Fprint(w, r.Data.(*counts).requests)
 		},
 		Save: func(r *sdk.Room) ([]byte, error) {
@@ -110,6 +113,21 @@ func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
 			a.expectPost("lobby", "200 4")
 		})
 	}
+}
+
+func TestDeletedRoomsDoNotHideACleanedUpStore(t *testing.T) {
+	t.Parallel()
+	a := newCounterApp(t, harness.NewServe, "--backend-wait", "5s")
+	a.releaseAfter = 50 * time.Millisecond
+	stop := a.start("first", store.Dir(a.dir))
+	for _, room := range []string{"lobby", "match-1", "match-2"} {
+		a.expectPost(room, "200 1")
+	}
+	harness.WaitFor(t, "the rooms' release", func() bool { return a.node.Backends(a.app)["first"].Rooms == 0 })
+	stop()
+	a.deleteID()
+	a.start("second", store.Dir(a.dir))
+	a.expectPost("lobby", "200 2")
 }
 
 func TestStoreOfAnEarlierWrongDeployIsNotAdopted(t *testing.T) {

@@ -79,7 +79,7 @@ async function wasUsed(bucket) {
 /** @param {CheckedBucket} bucket @param {KnownRoom[]} rooms */
 async function hasAnyRoom(bucket, rooms) {
   for (const room of rooms) {
-    const epoch = await intactEpoch(bucket, room.id);
+    const epoch = await intactEpoch(bucket, room.id, false);
     if (epoch && epoch >= room.epoch) return true;
   }
   return false;
@@ -90,10 +90,12 @@ async function hasAnyRoom(bucket, rooms) {
  * missing or damaged. A single state does not count, because a commit leaves one in the empty directory below a mount that has just
  * been lost.
  * @param {CheckedBucket} bucket @param {string} id
+ * @param {boolean} countsDeleted only for a room without a row. With one, its deletion may have failed below a lost mount
  */
-export async function intactEpoch(bucket, id) {
+export async function intactEpoch(bucket, id, countsDeleted) {
   try {
     const folder = folderName(id), room = await readRoom(bucket, id);
+    if (countsDeleted && room?.deleted) return room.epoch;
     if (!room?.content) return 0n;
     let states = 0;
     for (const number of recordNumbers(await bucket.list(folder))) {

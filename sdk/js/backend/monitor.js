@@ -143,7 +143,10 @@ export class StoreMonitor {
       return undefined;
     }
     const answer = Buffer.from(list), offsets = Array.from({ length: answer.length / 16 }, (_, i) => 16 * i);
-    const fill = async (/** @type {number} */ at) => answer.writeBigUInt64BE(await intactEpoch(this, answer.readBigUInt64BE(at).toString(36)), at + 8);
+    const fill = async (/** @type {number} */ at) => {
+      const id = answer.readBigUInt64BE(at).toString(36), hasRow = answer.readBigUInt64BE(at + 8) !== 0n;
+      answer.writeBigUInt64BE(await intactEpoch(this, id, !hasRow), at + 8);
+    };
     return Promise.all(offsets.map(fill)).then(() => answer, () => undefined);
   }
 

@@ -163,7 +163,7 @@ describe("the store's identity", () => {
       mkdirSync(dir);
       cpSync(other, dir, { recursive: true });
     }
-    return { id, dir, open, commit, remove, mount };
+    return { id, dir, monitor, open, commit, remove, mount };
   }
 
   for (const [name, cleanUp] of Object.entries({
@@ -194,6 +194,15 @@ describe("the store's identity", () => {
     backend.mount(tempDir(t));
     for (const writer of [running, loading, running, loading]) await assert.rejects(writer.commit(content));
     for (const room of ["2", "3", "4"]) await assert.rejects(backend.open(room, 9n), /store\/id is missing or has changed/);
+  });
+
+  test("a deleted room counts for the node only if it was released", async (t) => {
+    const backend = await start(t);
+    await (await backend.commit("2", 5n)).delete(Buffer.alloc(0));
+    for (const [asked, want] of [[0n, 5n], [5n, 0n]]) {
+      const list = Buffer.from(BigUint64Array.of(2n, asked).buffer).swap64();
+      assert.equal((await backend.monitor.findRooms(list)).readBigUInt64BE(8), want);
+    }
   });
 
   test("another store with a room of the same name is not accepted", async (t) => {

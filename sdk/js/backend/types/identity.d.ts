@@ -22,5 +22,6 @@ export declare class StoreIdentity {
  * missing or damaged. A single state does not count, because a commit leaves one in the empty directory below a mount that has just
  * been lost.
  * @param {CheckedBucket} bucket @param {string} id
+ * @param {boolean} countsDeleted only for a room without a row. With one, its deletion may have failed below a lost mount
  */
-export declare function intactEpoch(bucket: CheckedBucket, id: string): Promise<bigint>;
+export declare function intactEpoch(bucket: CheckedBucket, id: string, countsDeleted: boolean): Promise<bigint>;
