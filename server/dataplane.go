@@ -35,6 +35,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/scaling"
+	"github.com/trunkline-edge/trunkline/server/stores"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -57,6 +58,7 @@ type dataPlane struct {
 	tunnels   *tunnel.Counters
 	router    *edge.Router
 	mover     *moves.Mover
+	stores    *stores.Watcher
 	endpoints *api.API
 	client    *client.Server
 	drain     *drain.Drainer
@@ -113,7 +115,7 @@ func (p *dataPlane) initAdmission(log *slog.Logger) {
 
 // rpcHandlers returns the handlers for the calls that fail with adminapi.ErrStarting before the join.
 func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
-	return slices.Concat(p.mover.Handlers(), routerHandlers(p.router), []rpc.Handler{
+	return slices.Concat(p.mover.Handlers(), p.stores.Handlers(), routerHandlers(p.router), []rpc.Handler{
 		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 			return topics.Serve(from.NodeID, body)
 		}),
@@ -147,6 +149,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
 	p.mover.Router = p.router
+	p.stores = &stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}
 	return err
 }
 

@@ -23,7 +23,6 @@ import (
 	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/otlp"
-	"github.com/trunkline-edge/trunkline/server/stores"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 )
 
@@ -127,7 +126,7 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	run.start(ctx, "announcements", func(ctx context.Context) error { return mesh.Announce(ctx, n.cluster, &p.directory) })
 	run.start(ctx, "router", p.router.Run)
 	run.start(ctx, "evacuation", p.mover.Evacuate)
-	run.start(ctx, "stores", (&stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}).Run)
+	run.start(ctx, "stores", p.stores.Run)
 	run.start(ctx, "alarms", p.waker.Run)
 	run.start(ctx, "scaling", p.scaling.Run)
 	run.start(ctx, "console", n.api.Live.Run)

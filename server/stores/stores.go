@@ -35,7 +35,9 @@ type Watcher struct {
 
 	// examined has the backends that are being asked or have answered, while their app lacks a backend with its store.
 	examined sync.Map
-	running  sync.WaitGroup
+	// replacements has the last replacement of each app.
+	replacements sync.Map
+	running      sync.WaitGroup
 }
 
 // Run watches the node's backends until ctx ends.
@@ -43,6 +45,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 	defer w.running.Wait()
 	for tick := time.Tick(interval); chans.Wait(ctx, tick); {
 		w.sweep(ctx)
+		w.forgetDeletedApps()
 	}
 	return nil
 }
@@ -113,8 +116,12 @@ func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, finder t
 
 // examine reports whether it has come to a decision.
 func (w *Watcher) examine(ctx context.Context, b placement.Backend, finder tunnel.RoomFinder) bool {
+	app, _ := w.Cluster.Table().App(b.App)
+	if w.replacementOf(b.App) == (replacement{App: b.App, Former: b.Store, By: app.Store}) {
+		return w.adopt(ctx, b, 0, "the app's former store is back, so the one that replaced it was a copy; the app returns to the former one")
+	}
 	if w.AdoptsAny {
-		return w.adopt(ctx, b, "no backend has the app's former store, so the app now uses this backend's; rooms that it lacks start empty")
+		return w.adopt(ctx, b, 0, "no backend has the app's former store, so the app now uses this backend's; rooms that it lacks start empty")
 	}
 	asked := w.Cluster.Table().LastStoredRooms(b.App, wire.MaxFindRooms)
 	if len(asked) == 0 {
@@ -126,14 +133,15 @@ func (w *Watcher) examine(ctx context.Context, b placement.Backend, finder tunne
 		if !isSameStore(asked, found, w.Cluster.Table().Generation()) {
 			return true
 		}
-		return w.adopt(ctx, b, "a backend's store has a new ID but the app's rooms, so the app goes on with it")
+		return w.adopt(ctx, b, app.Store, "a backend's store has a new ID but the app's rooms, so the app goes on with it")
 	case <-time.After(answerTimeout):
 	case <-ctx.Done():
 	}
 	return false
 }
 
-func (w *Watcher) adopt(ctx context.Context, b placement.Backend, message string) bool {
+// adopt reports whether it has come to a decision. former is the store that may undo the adoption by its return, or 0.
+func (w *Watcher) adopt(ctx context.Context, b placement.Backend, former wire.StoreID, message string) bool {
 	app, _ := w.Cluster.Table().App(b.App)
 	if !stateOf(app.Store, w.Cluster.Loads.Candidates(b.App)).lacksStore { // the right store has returned meanwhile
 		return true
@@ -142,6 +150,7 @@ func (w *Watcher) adopt(ctx context.Context, b placement.Backend, message string
 		return false
 	}
 	w.Log.Warn(message, "app", b.App.String(), "backend", uint64(b.ID))
+	w.announce(ctx, replacement{App: b.App, Former: former, By: b.Store})
 	return true
 }
 

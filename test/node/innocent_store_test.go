@@ -130,6 +130,26 @@ func TestDeletedRoomsDoNotHideACleanedUpStore(t *testing.T) {
 	a.expectPost("lobby", "200 2")
 }
 
+// The rollback reaches another node than the one that has taken the copy for the original.
+func TestRollbackFromACopyBringsTheRoomsBack(t *testing.T) {
+	t.Parallel()
+	nodes := harness.NewCluster(t, 2, harness.NewServe, "--backend-wait", "5s").Start()
+	a, stale := &counterApp{t: t, node: nodes[0], app: harness.NewApp("counter"), dir: t.TempDir()}, t.TempDir()
+	stop := a.start("right", store.Dir(a.dir))
+	a.expectPost("lobby", "200 1")
+	a.expectPost("lobby", "200 2")
+	stop()
+	harness.Check(t, os.CopyFS(stale, os.DirFS(a.dir)))
+	harness.Check(t, os.RemoveAll(filepath.Join(stale, "store")))
+	stop = a.start("wrong", store.Dir(stale))
+	a.expectPost("lobby", "200 3")
+	a.expectPost("lobby", "200 4")
+	stop()
+	a.node = nodes[1]
+	a.start("rolled-back", store.Dir(a.dir))
+	a.expectPost("lobby", "200 3")
+}
+
 func TestStoreOfAnEarlierWrongDeployIsNotAdopted(t *testing.T) {
 	t.Parallel()
 	a, wrong := newCounterApp(t, harness.NewServe, "--backend-wait", "2s"), store.Dir(t.TempDir())

@@ -1,0 +1,49 @@
+package stores
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A copy without the file store/id looks like the original after a clean-up, and the original then looks like an old copy. So all
+// nodes remember which store an adoption has replaced, and a rollback to it needs no proof.
+
+var methodReplaced = rpc.Method[replacement, struct{}]{Name: "store-replaced"}
+
+// replacement is an adoption that a Watcher has made.
+type replacement struct {
+	App        wire.AppID
+	Former, By wire.StoreID
+}
+
+// Handlers returns this node's part in the adoptions that any node makes.
+func (w *Watcher) Handlers() []rpc.Handler {
+	return []rpc.Handler{methodReplaced.Action(func(_ context.Context, r replacement) error {
+		w.replacements.Store(r.App, r)
+		return nil
+	})}
+}
+
+// announce ignores the nodes that do not answer. A rollback through one of those needs 'trunkline apps adopt-store'.
+func (w *Watcher) announce(ctx context.Context, r replacement) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	peers.CallAll(ctx, w.Cluster.Nodes(), methodReplaced, r)
+}
+
+func (w *Watcher) replacementOf(app wire.AppID) replacement {
+	value, _ := w.replacements.Load(app)
+	r, _ := value.(replacement)
+	return r
+}
+
+func (w *Watcher) forgetDeletedApps() {
+	for app := range w.replacements.Range {
+		if _, exists := w.Cluster.Table().App(app.(wire.AppID)); !exists {
+			w.replacements.Delete(app)
+		}
+	}
+}
