@@ -64,4 +64,4 @@ const backend = serve({ nodes, secret: "dev-secret", plain: true, store, grace: 
     return "continue";
   },
 });
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close());
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));

@@ -22,4 +22,4 @@ const backend = serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev
   },
   save() {}, // allows moves between backends on this machine, which share the file
 });
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close());
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));

@@ -30,4 +30,4 @@ const backend = serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev
     room.broadcast(line);
   },
 });
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close());
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));

@@ -15,7 +15,7 @@ import (
 var wholeBackends = []struct{ whole, stops *regexp.Regexp }{
 	{
 		regexp.MustCompile(`import \{[^}]*\bserve\b|\bserve\(\{[^\n]*\bsecret:`),
-		regexp.MustCompile(`(?s)const backend = serve\(.*\["SIGINT", "SIGTERM"\]\) process\.once\(signal, \(\) => backend\.close\(\)\)`),
+		regexp.MustCompile(`(?s)const backend = serve\(.*\["SIGINT", "SIGTERM"\]\) process\.once\(signal, \(\) => backend\.close\(\)\.then\(\(\) => process\.exit\(\)\)\)`),
 	},
 	{
 		regexp.MustCompile(`\bbackend\.Run\(`),
@@ -26,6 +26,7 @@ var wholeBackends = []struct{ whole, stops *regexp.Regexp }{
 var codeBlock = regexp.MustCompile("(?s)```.*?```")
 
 // The SDKs install no signal handler, so a backend that is copied without one would crash at every deploy.
+// In JavaScript, a handler must also exit, because a timer or a pool of connections would keep the process alive.
 func TestEveryBackendForUsersHandlesSignals(t *testing.T) {
 	backends := 0
 	for path, pieces := range codeForUsers(t) {

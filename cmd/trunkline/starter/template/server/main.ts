@@ -6,4 +6,4 @@ if (!NODE_URL || !APP_SECRET || !STORE_DIR) throw new Error("set NODE_URL, APP_S
 
 const options = { nodes: NODE_URL.replace(/^http/, "ws"), secret: APP_SECRET, store: directoryBucket(STORE_DIR), releaseAfter: 10_000 };
 const backend = serve(options, handlers);
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close());
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
