@@ -55,6 +55,7 @@ type Backend struct {
 	graceWarning sync.Once
 	fittedGrace  atomic.Int64 // see nextGrace
 	stalls       stalls
+	unsavable    unsavableRooms
 	warnings     *loglimit.Logger // about requests
 	uploads      uploadBudget
 

@@ -333,7 +333,7 @@ func (r *Room) restore(loading bool) error {
 		st.keys = st.recentKeys()
 	}
 	r.wasStored = st.content() != nil
-	r.unsavable.restore()
+	r.unsavable.start()
 	r.rejoins.expect(st.committed)
 	r.mu.Lock()
 	defer r.mu.Unlock()

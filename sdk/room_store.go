@@ -264,7 +264,7 @@ func (st *storedRoom) delayRelease() {
 	if st == nil || !st.writer.opened() || st.skipDelay {
 		return
 	}
-	if opens := st.writer.writer.OpensSinceCommit() + st.room.unsavable.opensBeforeMark(); st.abandoned && opens > 1 {
+	if opens := st.writer.writer.OpensSinceCommit(); st.abandoned && opens > 1 {
 		for left := min(saveInterval<<min(opens-2, 8), maxReleaseDelay); left > 0 && !st.room.inPhase(phaseGone); left -= saveInterval {
 			time.Sleep(saveInterval)
 		}

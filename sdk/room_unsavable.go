@@ -2,23 +2,45 @@ package sdk
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
-	"slices"
+	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
 	// unsavableSearchTime is how long a reloaded room searches. Its clients resend their messages at once.
 	unsavableSearchTime = 10 * time.Second
+	// unsavableMemory is how long a backend remembers its failure to save a room, which may try other backends before it returns.
+	unsavableMemory = time.Minute
 	// maxContent is the size of the store's largest record.
 	maxContent = 64 << 20
 )
 
-// unsavableMark is an extra entry of the failed messages, where it matches no message. It asks the room's next backend to search.
-var unsavableMark = store.Message{Client: wire.ClientID([]byte("unsavable change"))}
+// unsavableRooms remembers the rooms that this backend has lately failed to save. It is safe for concurrent use.
+type unsavableRooms struct {
+	mu     sync.Mutex
+	gaveUp map[wire.RoomID]time.Time
+}
+
+func (u *unsavableRooms) add(id wire.RoomID) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.gaveUp == nil {
+		u.gaveUp = make(map[wire.RoomID]time.Time)
+	}
+	maps.DeleteFunc(u.gaveUp, func(_ wire.RoomID, at time.Time) bool { return time.Since(at) >= unsavableMemory })
+	u.gaveUp[id] = time.Now()
+}
+
+func (u *unsavableRooms) has(id wire.RoomID) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	at, ok := u.gaveUp[id]
+	return ok && time.Since(at) < unsavableMemory
+}
 
 // unsavableSearch finds the message, join or request that makes Handlers.Save fail. A commit covers many of them, so a room that was
 // reloaded for that failure calls Save before and after each. One is guilty if Save has worked just before it, and never again until
@@ -26,21 +48,16 @@ var unsavableMark = store.Message{Client: wire.ClientID([]byte("unsavable change
 type unsavableSearch struct {
 	room     *Room
 	searches bool
-	marked   bool // the store has the mark, and Save has not worked since the load
-	works    bool // Save has worked since the load
 	suspect  *event
 }
 
-// restore starts the search if the loaded state has the mark. The next commit drops the mark.
-func (u *unsavableSearch) restore() {
-	st := u.room.stored
-	i := slices.Index(st.latest.state.Failed, unsavableMark)
-	if i < 0 {
-		return
+// start begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy.
+func (u *unsavableSearch) start() {
+	r := u.room
+	u.searches = r.b.unsavable.has(r.id)
+	if u.searches {
+		r.stored.log.Warn("a room could not be saved, so Save runs around each message", "room", r.id, "for", unsavableSearchTime)
 	}
-	u.searches, u.marked = true, true
-	st.latest.state.Failed = slices.Delete(slices.Clone(st.latest.state.Failed), i, i+1)
-	st.log.Warn("a room could not be saved, so Save runs around each message", "room", u.room.id, "for", unsavableSearchTime)
 }
 
 // watches reports whether the room must pass an event to watch.
@@ -74,7 +91,7 @@ func (u *unsavableSearch) checkContent(content []byte) error {
 	if len(content) > maxContent {
 		return fmt.Errorf("a result of %d bytes exceeds the limit of 64 MiB; save less content", len(content))
 	}
-	u.works, u.marked, u.suspect = true, false, nil
+	u.suspect = nil
 	return nil
 }
 
@@ -83,21 +100,8 @@ func (u *unsavableSearch) gaveUp() {
 	if u.suspect != nil {
 		u.skip(u.suspect)
 	}
-	st := u.room.stored
-	hasContent := st.hasState || st.latest.change > 0
-	if hasContent && !u.marked { // a needless commit would reset the backoff of a room that keeps failing
-		state := st.amend()
-		state.Failed = append(slices.Clip(state.Failed), unsavableMark)
-	}
-	u.marked, u.suspect = true, nil
-}
-
-// opensBeforeMark corrects the store's count of opens without a commit, which the commit of the mark has restarted.
-func (u *unsavableSearch) opensBeforeMark() uint64 {
-	if u.searches && !u.works {
-		return 1
-	}
-	return 0
+	u.suspect = nil
+	u.room.b.unsavable.add(u.room.id)
 }
 
 // skip keeps an event from the reloaded room, as after a panic of its handler.

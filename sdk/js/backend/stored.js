@@ -81,7 +81,7 @@ export class StoredRoom {
     const room = this.#room, opening = clientsWait ? this.writer.openPatiently(room.lifetime.signal) : this.writer.open();
     const state = await this.#router.stalls.during(room, CAUSES.open, opening);
     this.committed = state;
-    this.#latest = this.#started = { state: room.unsavable.restore(state), change: 0 };
+    this.#latest = this.#started = { state, change: 0 };
     this.keyed = new KeyedRequests(state.requests);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
@@ -89,6 +89,7 @@ export class StoredRoom {
     room.alarm.current = state.alarm;
     room.reminder.stored(state.alarm?.time);
     room.rejoins.expect(state);
+    room.unsavable.start();
     this.markChanged();
     if (state.content) return Buffer.from(state.content);
     this.keyed.forgetOld(); // only a prompt retry is meant for a deleted room, and not for its successor
@@ -164,12 +165,7 @@ export class StoredRoom {
 
   /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
   recordFailure(session, seq) {
-    this.addFailed({ client: session.key, seq });
-  }
-
-  /** @param {import("./store.js").Message} message */
-  addFailed(message) {
-    this.amend({ failed: [...this.#latest.state.failed ?? [], message].slice(-MAX_FAILED_MESSAGES) });
+    this.amend({ failed: [...this.#latest.state.failed ?? [], { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES) });
   }
 
   /** Changes the state that an abandoned room leaves to its next backend. @param {State} part */

@@ -62,8 +62,6 @@ export declare class StoredRoom {
     addKeyed(identity: Buffer, reply: Reply): void;
     /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
     recordFailure(session: SessionState, seq: number): void;
-    /** @param {import("./store.js").Message} message */
-    addFailed(message: import("./store.js").Message): void;
     /** Changes the state that an abandoned room leaves to its next backend. @param {State} part */
     amend(part: State): void;
     /** Calls `save`, unless the last checkpoint is current. */

@@ -1,10 +1,11 @@
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "./router.js";
-import type { State } from "./store.js";
 export type Suspect = {
     name: string;
     skip: () => void;
 };
+/** How long a backend remembers its failure to save a room, which may try other backends before it returns. */
+export declare const UNSAVABLE_MEMORY_MS = 60000;
 /**
  * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
  * calls `save` before and after each. One is guilty if `save` has worked just before it, and never again until the room gives up.
@@ -16,8 +17,8 @@ export declare class UnsavableSearch {
     constructor(room: RoomState, router: Router);
     /** Whether the room must pass its messages, joins and requests to `watch`. */
     get on(): boolean;
-    /** Starts the search if a loaded state has the mark, and returns the state without it. @param {State} state @returns {State} */
-    restore(state: State): State;
+    /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
+    start(): void;
     /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Suspect} suspect */
     watch(task: Task, suspect: Suspect): Promise<void>;
     /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
