@@ -59,7 +59,8 @@ type Room struct {
 	alarm    roomAlarm
 	rejoins  rejoins
 	trace    *roomTrace
-	deleting atomic.Bool // Delete was called
+	deleting atomic.Bool  // Delete was called
+	tickers  atomic.Int32 // calls of Every that have not stopped
 
 	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
 

@@ -24,7 +24,11 @@ func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (sto
 	defer r.mu.Unlock()
 	tick := event{kind: evTask, do: t.tick}
 	t.timer = time.AfterFunc(interval, func() { r.post(tick) })
-	context.AfterFunc(t.ctx, func() { t.timer.Stop() })
+	r.tickers.Add(1)
+	context.AfterFunc(t.ctx, func() {
+		t.timer.Stop()
+		r.tickers.Add(-1)
+	})
 	return stop
 }
 

@@ -21,9 +21,10 @@ func (c *committer) pauseBefore(e *event, now time.Time) bool {
 	return false
 }
 
-// exceedsLead reports whether e is a message whose reply could make its client send more than it can keep.
+// exceedsLead reports whether e is a message whose reply could make its client send more than it can keep. One client's upload never
+// stops a game that has ticks.
 func (c *committer) exceedsLead(e *event) bool {
-	if e.kind != evData || !c.st.uncommitted() {
+	if e.kind != evData || !c.st.uncommitted() || c.st.room.tickers.Load() > 0 {
 		return false
 	}
 	lead := c.schedule.lead(e.session.client, e.to-e.from)

@@ -60,9 +60,12 @@ func newStallFixture(t *testing.T, pauseAfter time.Duration, transport string) *
 	f.stallFrames.Store(f.stalls)
 	runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, PauseAfter: pauseAfter}, Handlers{
 		Load: func(*Room) error { return nil },
-		Message: func(_ *Room, _ *Session, data []byte) {
-			if string(data) == "slow" {
+		Message: func(r *Room, _ *Session, data []byte) {
+			switch string(data) {
+			case "slow":
 				time.Sleep(stallAfter * 3 / 2)
+			case "tick":
+				r.Every(time.Hour, func(time.Duration) {})
 			}
 			f.calls.record("message")
 		},
@@ -195,6 +198,17 @@ func TestLeadOverTheCommitIsLimitedInBytes(t *testing.T) {
 			f.calls.await(t, c.fits+2)
 		})
 	}
+}
+
+func TestUploadPausesNoRoomThatHasTicks(t *testing.T) {
+	f := newStallFixture(t, time.Hour, "websocket")
+	f.start(t)
+	f.hangStore(t)
+	f.send([]byte("tick"))
+	for range 3 {
+		f.send(make([]byte, 200<<10))
+	}
+	f.calls.await(t, 5)
 }
 
 func TestThousandStalledRoomsShareOneLine(t *testing.T) {

@@ -121,8 +121,12 @@ export class Committer {
     await this.#stall(CAUSES.overdueCommit, this.#commitWhile(() => this.stalled));
   }
 
-  /** Whether the room must call `shortenLead` before a reliable message. @param {SessionState} session @param {number} size */
+  /**
+   * Whether the room must call `shortenLead` before a reliable message. One client's upload never stops a game that has ticks.
+   * @param {SessionState} session @param {number} size
+   */
   exceedsLead(session, size) {
+    if (this.#room.tickers.size) return false;
     return this.#schedule.exceedsLead(session.key, size, session.api.info?.transport) && this.#stored.uncommitted && this.#running;
   }
 

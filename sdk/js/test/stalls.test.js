@@ -55,6 +55,19 @@ async function expectEnd(app, client) {
 }
 
 describe("with a node", { concurrency: true }, () => {
+  test("an upload pauses no room that has ticks", async (t) => {
+    const { control, store } = slowBucket(t), app = new App(t, node);
+    let handled = 0;
+    app.serve({ ...echo, load: (room) => void room.every(3_600_000, () => {}), message: () => void handled++ }, { store, pauseAfter: 3_600_000 });
+    const client = app.connect("match");
+    client.send("first");
+    await until(() => handled && !client.buffered);
+    control.hang();
+    for (let i = 0; i < 3; i++) client.send(new Uint8Array(200 << 10));
+    await until(() => handled === 4);
+    control.resume();
+  });
+
   test("an overdue commit is reported, also to a client that joins meanwhile", async (t) => {
     const { control, store } = slowBucket(t), app = new App(t, node);
     app.serve(echo, { store, pauseAfter: 50 });

@@ -30,7 +30,10 @@ export declare class Committer {
     get behind(): boolean;
     /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
     catchUp(): Promise<void>;
-    /** Whether the room must call `shortenLead` before a reliable message. @param {SessionState} session @param {number} size */
+    /**
+     * Whether the room must call `shortenLead` before a reliable message. One client's upload never stops a game that has ticks.
+     * @param {SessionState} session @param {number} size
+     */
     exceedsLead(session: SessionState, size: number): boolean;
     /** Pauses the room until it has committed enough of a client's messages, and has a lease. @param {SessionState} session @param {number} size */
     shortenLead(session: SessionState, size: number): Promise<void>;
