@@ -22,7 +22,8 @@ export class Deletion {
   }
 
   closeSessions() {
-    const { members } = this.#room, returning = [...members.sessions.values()].filter((session) => session.resumed);
+    // A session that a deleted room has passed on is resumed too, but the store does not have the room in which it arrives.
+    const { members, wasStored } = this.#room, returning = [...members.sessions.values()].filter((session) => wasStored && session.resumed);
     for (const session of [...this.#present, ...returning]) members.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }
 

@@ -4,10 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { FencedError, directoryBucket, openStore } from "../backend/backend.js";
-import { ACK, CLOSE } from "../codec.js";
+import { ACK, CLOSE, RESUMED, ROOM_RELEASE } from "../codec.js";
 import { START, World } from "./alarms.js";
 import { ANONYMOUS } from "./http.js";
-import { memoryBucket } from "./node.js";
+import { memoryBucket, until } from "./node.js";
+import { open, startRouter } from "./router.js";
 
 const named = (text) => ({ content: Buffer.from(text), name: "match" });
 const closeCode = ({ frames }) => frames.find(({ type, channel }) => type === CLOSE && channel === 1)?.code;
@@ -88,6 +89,15 @@ test("a room can be deleted in join, message, alarm or a timer, and without a st
     await world.pass(1);
     const events = world.take().filter((event) => /delete|release/.test(event));
     assert.deepEqual([events, closeCode(backend), world.log], [store === null ? ["release"] : ["delete", "release"], 4000, ""]);
+  }
+});
+
+test("the successor of a deleted room passes on the clients that it has not admitted", async () => {
+  for (const store of [undefined, memoryBucket(new Map())]) {
+    const { frames, receive } = startRouter({ load() {}, join: (room) => room.delete(), save: () => "" }, store);
+    receive(...[1, 2].map((channel) => ({ ...open, flags: RESUMED, channel, client: Buffer.alloc(16, channel) })));
+    await until(() => frames.some(({ type }) => type === ROOM_RELEASE));
+    assert.deepEqual(frames.filter(({ type }) => type === CLOSE).map(({ channel, code }) => [channel, code]), [[1, 4000]]);
   }
 });
 
