@@ -48,6 +48,7 @@ func (u *unsavableRooms) has(id wire.RoomID) bool {
 type unsavableSearch struct {
 	room     *Room
 	searches bool
+	timing   bool // the end of timeInbox is in the inbox
 	suspect  *event
 }
 
@@ -71,6 +72,7 @@ func (u *unsavableSearch) watches(e *event) bool {
 // watch handles an event between two checkpoints.
 func (u *unsavableSearch) watch(e *event, payload []byte) {
 	r := u.room
+	u.timeInbox()
 	r.stored.markChanged() // an earlier checkpoint would not show that Save works now
 	if r.stored.tryCheckpoint() != nil {
 		u.suspect = new(*e)
@@ -84,6 +86,18 @@ func (u *unsavableSearch) watch(e *event, payload []byte) {
 	if r.stored.tryCheckpoint() != nil {
 		u.suspect = nil
 	}
+}
+
+// timeInbox counts the time until the room has handled its waiting events as a stall, because the next tick waits behind them.
+func (u *unsavableSearch) timeInbox() {
+	if u.timing {
+		return
+	}
+	endStall := u.room.beginStall(&stallSearch) // also ends with the room
+	u.timing = u.room.post(event{kind: evTask, do: func() {
+		u.timing = false
+		endStall()
+	}})
 }
 
 // checkContent takes each result of Save, and returns an error if no store would.

@@ -27,6 +27,7 @@ var (
 	stallSave          = stallCause{wire.WaitSlowStore, "the store is slow to save the room"}
 	stallOpen          = stallCause{wire.WaitLoading, "the store is slow to load the room"}
 	stallPrevious      = stallCause{wire.WaitLoading, "the room's previous copy on this backend has yet to end"}
+	stallSearch        = stallCause{wire.WaitLoading, "the room could not be saved, and now runs Save around each message to find the cause"}
 	stallRelease       = stallCause{wire.WaitMoving, "the room is leaving its backend, and waits for its requests, for its node or after a failure"}
 	stallLease         = stallCause{wire.WaitNoLease, "the backend has no lease, because it is stopping, or its node is unreachable, slow or without a quorum"}
 	stallCongestion    = stallCause{wire.WaitCongested, "the tunnel is congested, because the room sends more than its node can pass on"}

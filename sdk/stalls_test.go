@@ -47,6 +47,7 @@ func (d *hangingDir) List(ctx context.Context, folder string) ([]string, error) 
 // stallFixture is a backend with one session in the stored room 2.
 type stallFixture struct {
 	*tunnelNode
+	backend       *Backend
 	tun           *nodeTunnel
 	dir           *hangingDir
 	calls, stalls *eventLog
@@ -58,7 +59,7 @@ func newStallFixture(t *testing.T, pauseAfter time.Duration, transport string) *
 	t.Parallel()
 	f := &stallFixture{tunnelNode: newTunnelNode(t), dir: &hangingDir{Dir: store.Dir(t.TempDir())}, calls: newEventLog(), stalls: newEventLog()}
 	f.stallFrames.Store(f.stalls)
-	runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, PauseAfter: pauseAfter}, Handlers{
+	f.backend, _ = runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, PauseAfter: pauseAfter}, Handlers{
 		Load: func(*Room) error { return nil },
 		Message: func(r *Room, _ *Session, data []byte) {
 			switch string(data) {
@@ -168,6 +169,15 @@ func TestSlowHandlerIsNoStall(t *testing.T) {
 			t.Errorf("the backend has reported %s", line)
 		}
 	}
+}
+
+func TestRoomReportsASlowSearchForAnUnsavableChange(t *testing.T) {
+	f := newStallFixture(t, time.Hour, "websocket")
+	f.backend.unsavable.add(2)
+	f.start(t)
+	f.send([]byte("slow"))
+	f.stalls.awaitLine(t, `2 "loading" `+stallSearch.text)
+	f.stalls.awaitLine(t, `2 "" `)
 }
 
 func TestLeadOverTheCommitIsLimitedInBytes(t *testing.T) {

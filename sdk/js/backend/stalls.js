@@ -26,6 +26,7 @@ export const CAUSES = {
   save: { reason: "slow-store", text: "the store is slow to save the room" },
   open: { reason: "loading", text: "the store is slow to load the room" },
   previous: { reason: "loading", text: "the room's previous copy on this backend has yet to end" },
+  search: { reason: "loading", text: "the room could not be saved, and now runs save around each message to find the cause" },
   release: { reason: "moving", text: "the room is leaving its backend, and waits for its requests, for its node or after a failure" },
   lease: { reason: "no-lease", text: "the backend has no lease, because its node is unreachable, slow or without a quorum" },
   congestion: { reason: "congested", text: "the tunnel is congested, because the room sends more than its node can pass on" },

@@ -1,4 +1,5 @@
 import { MAX_RECORD } from "./record.js";
+import { CAUSES } from "./stalls.js";
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "./router.js" */
 
@@ -18,6 +19,7 @@ export class UnsavableSearch {
   #room;
   #router;
   #searches = false;
+  #timing = false;
   /** @type {Suspect | undefined} */
   #suspect;
 
@@ -42,11 +44,20 @@ export class UnsavableSearch {
   /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Suspect} suspect */
   async watch(task, suspect) {
     const room = this.#room;
+    void this.#timeInbox();
     room.stored?.markChanged(); // an earlier checkpoint would not show that `save` works now
     if (await room.stored?.tryCheckpoint()) this.#suspect = suspect;
     await room.awaitLease();
     await task();
     if (this.#suspect && await room.stored?.tryCheckpoint()) this.#suspect = undefined;
+  }
+
+  /** Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. */
+  async #timeInbox() {
+    if (this.#timing) return;
+    this.#timing = true;
+    await this.#router.stalls.during(this.#room, CAUSES.search, this.#room.idle());
+    this.#timing = false;
   }
 
   /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */

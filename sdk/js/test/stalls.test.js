@@ -11,6 +11,7 @@ import { GraceFitter } from "../backend/grace.js";
 import { CommitSchedule } from "../backend/schedule.js";
 import { CAUSES, Stalls } from "../backend/stalls.js";
 import { App, startNode, until } from "./node.js";
+import { open, startRouter } from "./router.js";
 
 const node = await startNode();
 const admin = async (path, app) => (await fetch(`http://${node.admin}/v1/${path}?app=${app.id}`)).json();
@@ -55,6 +56,16 @@ async function expectEnd(app, client) {
 }
 
 describe("with a node", { concurrency: true }, () => {
+  test("a slow search for an unsavable change is reported", async (t) => {
+    const { store } = slowBucket(t), lines = [], reported = until(() => lines.some((line) => line.includes(CAUSES.search.text)));
+    const { router, receive } = startRouter({ load() {}, join: () => reported, save: () => "content" }, store);
+    router.log.warn = router.log.info = (line) => lines.push(line);
+    router.unsavableRooms.add("2");
+    receive(open);
+    await reported;
+    await until(() => lines.includes("trunkline: no room is waiting any more"));
+  });
+
   test("an upload pauses no room that has ticks", async (t) => {
     const { control, store } = slowBucket(t), app = new App(t, node);
     let handled = 0;

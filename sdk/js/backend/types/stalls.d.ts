@@ -40,6 +40,10 @@ export declare const CAUSES: {
         reason: "loading";
         text: string;
     };
+    search: {
+        reason: "loading";
+        text: string;
+    };
     release: {
         reason: "moving";
         text: string;
