@@ -407,6 +407,9 @@ func (r *Room) callSave() (content []byte, err error) {
 	case err == nil:
 		err = r.unsavable.checkContent(content)
 	}
+	if r.stored != nil && err != nil {
+		r.unsavable.saveFailed()
+	}
 	return content, err
 }
 

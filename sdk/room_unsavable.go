@@ -19,27 +19,39 @@ const (
 	maxContent = 64 << 20
 )
 
+// candidates has each client's last message that may have made Handlers.Save fail.
+type candidates map[clientKey]uint64
+
 // unsavableRooms remembers the rooms that this backend has lately failed to save. It is safe for concurrent use.
 type unsavableRooms struct {
-	mu     sync.Mutex
-	gaveUp map[wire.RoomID]time.Time
+	mu    sync.Mutex
+	rooms map[wire.RoomID]unsavableRoom
 }
 
-func (u *unsavableRooms) add(id wire.RoomID) {
+type unsavableRoom struct {
+	gaveUpAt   time.Time
+	candidates candidates // never changes
+}
+
+func (u unsavableRoom) isRecent() bool { return time.Since(u.gaveUpAt) < unsavableMemory }
+
+func (u *unsavableRooms) add(id wire.RoomID, c candidates) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.gaveUp == nil {
-		u.gaveUp = make(map[wire.RoomID]time.Time)
+	if u.rooms == nil {
+		u.rooms = make(map[wire.RoomID]unsavableRoom)
 	}
-	maps.DeleteFunc(u.gaveUp, func(_ wire.RoomID, at time.Time) bool { return time.Since(at) >= unsavableMemory })
-	u.gaveUp[id] = time.Now()
+	maps.DeleteFunc(u.rooms, func(_ wire.RoomID, room unsavableRoom) bool { return !room.isRecent() })
+	u.rooms[id] = unsavableRoom{time.Now(), c}
 }
 
-func (u *unsavableRooms) has(id wire.RoomID) bool {
+func (u *unsavableRooms) find(id wire.RoomID) (candidates, bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	at, ok := u.gaveUp[id]
-	return ok && time.Since(at) < unsavableMemory
+	if room := u.rooms[id]; room.isRecent() {
+		return room.candidates, true
+	}
+	return nil, false
 }
 
 // unsavableSearch finds the message, join or request that makes Handlers.Save fail. A commit covers many of them, so a room that was
@@ -50,12 +62,15 @@ type unsavableSearch struct {
 	searches bool
 	timing   bool // the end of timeInbox is in the inbox
 	suspect  *event
+
+	candidates candidates // from the earlier failures
+	next       candidates // for the reloaded room; nil unless the last Save has failed
 }
 
 // start begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy.
 func (u *unsavableSearch) start() {
 	r := u.room
-	u.searches = r.b.unsavable.has(r.id)
+	u.candidates, u.searches = r.b.unsavable.find(r.id)
 	if u.searches {
 		r.stored.log.Warn("a room could not be saved, so Save runs around each message", "room", r.id, "for", unsavableSearchTime)
 	}
@@ -66,7 +81,7 @@ func (u *unsavableSearch) watches(e *event) bool {
 	if !u.searches || u.suspect != nil || time.Since(u.room.acceptedAt) >= unsavableSearchTime {
 		return false
 	}
-	return e.kind == evData || e.kind == evOpen || e.kind == evRequest
+	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest
 }
 
 // watch handles an event between two checkpoints.
@@ -105,8 +120,19 @@ func (u *unsavableSearch) checkContent(content []byte) error {
 	if len(content) > maxContent {
 		return fmt.Errorf("a result of %d bytes exceeds the limit of 64 MiB; save less content", len(content))
 	}
-	u.suspect = nil
+	u.suspect, u.next = nil, nil
 	return nil
+}
+
+// saveFailed notes the messages that precede the first failure in a row. No later one can be its cause.
+func (u *unsavableSearch) saveFailed() {
+	if u.next != nil {
+		return
+	}
+	u.next = make(candidates)
+	for client, last := range u.room.stored.handled.last {
+		u.next[client] = max(last.seq, u.candidates[client])
+	}
 }
 
 // gaveUp is called when the room has been abandoned because it cannot be saved.
@@ -115,7 +141,8 @@ func (u *unsavableSearch) gaveUp() {
 		u.skip(u.suspect)
 	}
 	u.suspect = nil
-	u.room.b.unsavable.add(u.room.id)
+	u.saveFailed()
+	u.room.b.unsavable.add(u.room.id, u.next)
 }
 
 // skip keeps an event from the reloaded room, as after a panic of its handler.

@@ -177,7 +177,7 @@ export class RoomMembers {
   /** A message that makes `save` fail is skipped like one that throws. @param {Channel} channel @param {Buffer} message @param {number} seq */
   #handleWatched(channel, message, seq) {
     const { unsavable, stored } = this.#room, { session } = channel;
-    if (!unsavable.on) return this.#handleMessage(channel, message, seq);
+    if (!unsavable.watches(session.key, seq)) return this.#handleMessage(channel, message, seq);
     const name = `message ${seq} of user ${JSON.stringify(session.api.user)}`;
     return unsavable.watch(() => this.#handleMessage(channel, message, seq), { name, skip: () => stored?.recordFailure(session, seq) });
   }

@@ -5,11 +5,9 @@ import { logGraceChange } from "./grace.js";
 import { Lease } from "./lease.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
-import { RecentKeys } from "./recent.js";
 import { RoomState } from "./room.js";
 import { CAUSES, Stalls } from "./stalls.js";
 import { logPostponement } from "./trace.js";
-import { UNSAVABLE_MEMORY_MS } from "./unsavable.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Handlers, Log } from "./backend.js" */
@@ -29,8 +27,8 @@ export class Router {
   stopping = false;
   /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
   intake = "open";
-  /** The IDs of the rooms that this backend has lately failed to save. @type {RecentKeys} */
-  unsavableRooms = new RecentKeys(UNSAVABLE_MEMORY_MS);
+  /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
+  unsavableRooms = new Map();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
   /** The Trace frames of rooms that are about to be loaded. @type {Map<bigint, Required<Frame>[]>} */

@@ -96,6 +96,11 @@ export class StoredRoom {
     this.#keysAt = this.changes;
   }
 
+  /** @type {ReadonlyMap<string, number>} */
+  get lastHandled() {
+    return this.#handled;
+  }
+
   get uncommitted() {
     return this.changes > this.saved;
   }
@@ -225,6 +230,7 @@ export class StoredRoom {
       const saved = /** @type {Data} */ (await room.failures.call("save", () => this.#router.handlers.save?.(room.api)));
       return room.unsavable.checkContent(Buffer.from(typeof saved === "string" ? saved : checkMessage(saved, Infinity, "the result of save")));
     } catch (error) {
+      room.unsavable.saveFailed();
       await room.failures.report("save", error);
       throw error;
     } finally {

@@ -4,11 +4,12 @@ import { CAUSES } from "./stalls.js";
 /** @import { Router } from "./router.js" */
 
 /** @typedef {{ name: string, skip: () => void }} Suspect a message, join or request, and how to keep it from the reloaded room */
+/** @typedef {Map<string, number>} Candidates each client's last message that may have made `save` fail */
 
 /** How long a reloaded room searches. Its clients resend their messages at once. */
 const SEARCH_MS = 10_000;
 /** How long a backend remembers its failure to save a room, which may try other backends before it returns. */
-export const UNSAVABLE_MEMORY_MS = 60_000;
+const MEMORY_MS = 60_000;
 
 /**
  * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
@@ -18,7 +19,10 @@ export const UNSAVABLE_MEMORY_MS = 60_000;
 export class UnsavableSearch {
   #room;
   #router;
-  #searches = false;
+  /** From the earlier failures. It is undefined unless the room searches. @type {Candidates | undefined} */
+  #candidates;
+  /** For the reloaded room. It is undefined unless the last `save` has failed. @type {Candidates | undefined} */
+  #next;
   #timing = false;
   /** @type {Suspect | undefined} */
   #suspect;
@@ -29,16 +33,21 @@ export class UnsavableSearch {
     this.#router = router;
   }
 
-  /** Whether the room must pass its messages, joins and requests to `watch`. */
+  /** Whether the room must pass its joins and requests to `watch`. */
   get on() {
-    return this.#searches && !this.#suspect && performance.now() - this.#room.acceptedAt < SEARCH_MS;
+    return this.#candidates !== undefined && !this.#suspect && performance.now() - this.#room.acceptedAt < SEARCH_MS;
+  }
+
+  /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
+  watches(client, seq) {
+    return this.on && seq <= (this.#candidates?.get(client) ?? 0);
   }
 
   /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
   start() {
     const { unsavableRooms, log } = this.#router, { id } = this.#room.api;
-    this.#searches = unsavableRooms.has(id);
-    if (this.#searches) log.warn(`trunkline: room ${id} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
+    this.#candidates = unsavableRooms.get(id);
+    if (this.#candidates) log.warn(`trunkline: room ${id} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
   }
 
   /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Suspect} suspect */
@@ -64,7 +73,15 @@ export class UnsavableSearch {
   checkContent(content) {
     if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
     this.#suspect = undefined;
+    this.#next = undefined;
     return content;
+  }
+
+  /** Notes the messages that precede the first failure in a row, and returns them. No later one can be its cause. */
+  saveFailed() {
+    const handled = this.#room.stored?.lastHandled ?? [];
+    this.#next ??= new Map(Array.from(handled, ([client, seq]) => [client, Math.max(seq, this.#candidates?.get(client) ?? 0)]));
+    return this.#next;
   }
 
   /** Call it when the room has been abandoned because it cannot be saved. */
@@ -73,6 +90,8 @@ export class UnsavableSearch {
     this.#suspect = undefined;
     if (suspect) this.#router.log.error(`trunkline: skipping ${suspect.name} in room ${api.id}, because the room cannot be saved after it`);
     suspect?.skip();
-    this.#router.unsavableRooms.add(api.id);
+    const { unsavableRooms } = this.#router, { id } = api, candidates = this.saveFailed();
+    unsavableRooms.set(id, candidates);
+    setTimeout(() => unsavableRooms.get(id) === candidates && unsavableRooms.delete(id), MEMORY_MS).unref();
   }
 }

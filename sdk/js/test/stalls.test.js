@@ -60,7 +60,7 @@ describe("with a node", { concurrency: true }, () => {
     const { store } = slowBucket(t), lines = [], reported = until(() => lines.some((line) => line.includes(CAUSES.search.text)));
     const { router, receive } = startRouter({ load() {}, join: () => reported, save: () => "content" }, store);
     router.log.warn = router.log.info = (line) => lines.push(line);
-    router.unsavableRooms.add("2");
+    router.unsavableRooms.set("2", new Map());
     receive(open);
     await reported;
     await until(() => lines.includes("trunkline: no room is waiting any more"));

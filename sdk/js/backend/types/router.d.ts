@@ -1,7 +1,6 @@
 import { Lease } from "./lease.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { StoreMonitor } from "./monitor.js";
-import { RecentKeys } from "./recent.js";
 import { RoomState } from "./room.js";
 import { Stalls } from "./stalls.js";
 import type { Frame } from "./codec.js";
@@ -36,8 +35,8 @@ export declare class Router {
     stopping: boolean;
     /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
     intake: "open" | "held" | "refused";
-    /** The IDs of the rooms that this backend has lately failed to save. @type {RecentKeys} */
-    unsavableRooms: RecentKeys;
+    /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
+    unsavableRooms: Map<string, import("./unsavable.js").Candidates>;
     /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
     constructor(handlers: Handlers, log: Log, limits: Limits, store?: Bucket);
     get sessionCount(): number;

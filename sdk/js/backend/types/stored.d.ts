@@ -41,6 +41,8 @@ export declare class StoredRoom {
     constructor(room: RoomState, router: Router, bucket: StoreMonitor);
     /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
     open(clientsWait: boolean): Promise<Buffer | undefined>;
+    /** @type {ReadonlyMap<string, number>} */
+    get lastHandled(): ReadonlyMap<string, number>;
     get uncommitted(): boolean;
     /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
     get settled(): boolean;
