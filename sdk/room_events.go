@@ -333,7 +333,7 @@ func (r *Room) restore(loading bool) error {
 		st.keys = st.recentKeys()
 	}
 	r.wasStored = st.content() != nil
-	r.unsavable.restore()
+	r.unsavable.start()
 	r.rejoins.expect(st.committed)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -406,6 +406,9 @@ func (r *Room) callSave() (content []byte, err error) {
 		r.unsavable.gaveUp()
 	case err == nil:
 		err = r.unsavable.checkContent(content)
+	}
+	if r.stored != nil && err != nil {
+		r.unsavable.saveFailed()
 	}
 	return content, err
 }

@@ -2,23 +2,57 @@ package sdk
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
-	"slices"
+	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
 	// unsavableSearchTime is how long a reloaded room searches. Its clients resend their messages at once.
 	unsavableSearchTime = 10 * time.Second
+	// unsavableMemory is how long a backend remembers its failure to save a room, which may try other backends before it returns.
+	unsavableMemory = time.Minute
 	// maxContent is the size of the store's largest record.
 	maxContent = 64 << 20
 )
 
-// unsavableMark is an extra entry of the failed messages, where it matches no message. It asks the room's next backend to search.
-var unsavableMark = store.Message{Client: wire.ClientID([]byte("unsavable change"))}
+// candidates has each client's last message that may have made Handlers.Save fail.
+type candidates map[clientKey]uint64
+
+// unsavableRooms remembers the rooms that this backend has lately failed to save. It is safe for concurrent use.
+type unsavableRooms struct {
+	mu    sync.Mutex
+	rooms map[wire.RoomID]unsavableRoom
+}
+
+type unsavableRoom struct {
+	gaveUpAt   time.Time
+	candidates candidates // never changes
+}
+
+func (u unsavableRoom) isRecent() bool { return time.Since(u.gaveUpAt) < unsavableMemory }
+
+func (u *unsavableRooms) add(id wire.RoomID, c candidates) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.rooms == nil {
+		u.rooms = make(map[wire.RoomID]unsavableRoom)
+	}
+	maps.DeleteFunc(u.rooms, func(_ wire.RoomID, room unsavableRoom) bool { return !room.isRecent() })
+	u.rooms[id] = unsavableRoom{time.Now(), c}
+}
+
+func (u *unsavableRooms) find(id wire.RoomID) (candidates, bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if room := u.rooms[id]; room.isRecent() {
+		return room.candidates, true
+	}
+	return nil, false
+}
 
 // unsavableSearch finds the message, join or request that makes Handlers.Save fail. A commit covers many of them, so a room that was
 // reloaded for that failure calls Save before and after each. One is guilty if Save has worked just before it, and never again until
@@ -26,21 +60,20 @@ var unsavableMark = store.Message{Client: wire.ClientID([]byte("unsavable change
 type unsavableSearch struct {
 	room     *Room
 	searches bool
-	marked   bool // the store has the mark, and Save has not worked since the load
-	works    bool // Save has worked since the load
+	timing   bool // the end of timeInbox is in the inbox
 	suspect  *event
+
+	candidates candidates // from the earlier failures
+	next       candidates // for the reloaded room; nil unless the last Save has failed
 }
 
-// restore starts the search if the loaded state has the mark. The next commit drops the mark.
-func (u *unsavableSearch) restore() {
-	st := u.room.stored
-	i := slices.Index(st.latest.state.Failed, unsavableMark)
-	if i < 0 {
-		return
+// start begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy.
+func (u *unsavableSearch) start() {
+	r := u.room
+	u.candidates, u.searches = r.b.unsavable.find(r.id)
+	if u.searches {
+		r.stored.log.Warn("a room could not be saved, so Save runs around each message", "room", r.id, "for", unsavableSearchTime)
 	}
-	u.searches, u.marked = true, true
-	st.latest.state.Failed = slices.Delete(slices.Clone(st.latest.state.Failed), i, i+1)
-	st.log.Warn("a room could not be saved, so Save runs around each message", "room", u.room.id, "for", unsavableSearchTime)
 }
 
 // watches reports whether the room must pass an event to watch.
@@ -48,12 +81,13 @@ func (u *unsavableSearch) watches(e *event) bool {
 	if !u.searches || u.suspect != nil || time.Since(u.room.acceptedAt) >= unsavableSearchTime {
 		return false
 	}
-	return e.kind == evData || e.kind == evOpen || e.kind == evRequest
+	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest
 }
 
 // watch handles an event between two checkpoints.
 func (u *unsavableSearch) watch(e *event, payload []byte) {
 	r := u.room
+	u.timeInbox()
 	r.stored.markChanged() // an earlier checkpoint would not show that Save works now
 	if r.stored.tryCheckpoint() != nil {
 		u.suspect = new(*e)
@@ -69,13 +103,36 @@ func (u *unsavableSearch) watch(e *event, payload []byte) {
 	}
 }
 
+// timeInbox counts the time until the room has handled its waiting events as a stall, because the next tick waits behind them.
+func (u *unsavableSearch) timeInbox() {
+	if u.timing {
+		return
+	}
+	endStall := u.room.beginStall(&stallSearch) // also ends with the room
+	u.timing = u.room.post(event{kind: evTask, do: func() {
+		u.timing = false
+		endStall()
+	}})
+}
+
 // checkContent takes each result of Save, and returns an error if no store would.
 func (u *unsavableSearch) checkContent(content []byte) error {
 	if len(content) > maxContent {
 		return fmt.Errorf("a result of %d bytes exceeds the limit of 64 MiB; save less content", len(content))
 	}
-	u.works, u.marked, u.suspect = true, false, nil
+	u.suspect, u.next = nil, nil
 	return nil
+}
+
+// saveFailed notes the messages that precede the first failure in a row. No later one can be its cause.
+func (u *unsavableSearch) saveFailed() {
+	if u.next != nil {
+		return
+	}
+	u.next = make(candidates)
+	for client, last := range u.room.stored.handled.last {
+		u.next[client] = max(last.seq, u.candidates[client])
+	}
 }
 
 // gaveUp is called when the room has been abandoned because it cannot be saved.
@@ -83,21 +140,9 @@ func (u *unsavableSearch) gaveUp() {
 	if u.suspect != nil {
 		u.skip(u.suspect)
 	}
-	st := u.room.stored
-	hasContent := st.hasState || st.latest.change > 0
-	if hasContent && !u.marked { // a needless commit would reset the backoff of a room that keeps failing
-		state := st.amend()
-		state.Failed = append(slices.Clip(state.Failed), unsavableMark)
-	}
-	u.marked, u.suspect = true, nil
-}
-
-// opensBeforeMark corrects the store's count of opens without a commit, which the commit of the mark has restarted.
-func (u *unsavableSearch) opensBeforeMark() uint64 {
-	if u.searches && !u.works {
-		return 1
-	}
-	return 0
+	u.suspect = nil
+	u.saveFailed()
+	u.room.b.unsavable.add(u.room.id, u.next)
 }
 
 // skip keeps an event from the reloaded room, as after a panic of its handler.

@@ -47,6 +47,7 @@ func (d *hangingDir) List(ctx context.Context, folder string) ([]string, error) 
 // stallFixture is a backend with one session in the stored room 2.
 type stallFixture struct {
 	*tunnelNode
+	backend       *Backend
 	tun           *nodeTunnel
 	dir           *hangingDir
 	calls, stalls *eventLog
@@ -58,11 +59,14 @@ func newStallFixture(t *testing.T, pauseAfter time.Duration, transport string) *
 	t.Parallel()
 	f := &stallFixture{tunnelNode: newTunnelNode(t), dir: &hangingDir{Dir: store.Dir(t.TempDir())}, calls: newEventLog(), stalls: newEventLog()}
 	f.stallFrames.Store(f.stalls)
-	runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, PauseAfter: pauseAfter}, Handlers{
+	f.backend, _ = runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, PauseAfter: pauseAfter}, Handlers{
 		Load: func(*Room) error { return nil },
-		Message: func(_ *Room, _ *Session, data []byte) {
-			if string(data) == "slow" {
+		Message: func(r *Room, _ *Session, data []byte) {
+			switch string(data) {
+			case "slow":
 				time.Sleep(stallAfter * 3 / 2)
+			case "tick":
+				r.Every(time.Hour, func(time.Duration) {})
 			}
 			f.calls.record("message")
 		},
@@ -167,6 +171,15 @@ func TestSlowHandlerIsNoStall(t *testing.T) {
 	}
 }
 
+func TestRoomReportsASlowSearchForAnUnsavableChange(t *testing.T) {
+	f := newStallFixture(t, time.Hour, "websocket")
+	f.backend.unsavable.add(2, candidates{{user: "u", id: clientID(1)}: 2})
+	f.start(t)
+	f.send([]byte("slow"))
+	f.stalls.awaitLine(t, `2 "loading" `+stallSearch.text)
+	f.stalls.awaitLine(t, `2 "" `)
+}
+
 func TestLeadOverTheCommitIsLimitedInBytes(t *testing.T) {
 	for name, c := range map[string]struct {
 		transport  string
@@ -195,6 +208,17 @@ func TestLeadOverTheCommitIsLimitedInBytes(t *testing.T) {
 			f.calls.await(t, c.fits+2)
 		})
 	}
+}
+
+func TestUploadPausesNoRoomThatHasTicks(t *testing.T) {
+	f := newStallFixture(t, time.Hour, "websocket")
+	f.start(t)
+	f.hangStore(t)
+	f.send([]byte("tick"))
+	for range 3 {
+		f.send(make([]byte, 200<<10))
+	}
+	f.calls.await(t, 5)
 }
 
 func TestThousandStalledRoomsShareOneLine(t *testing.T) {

@@ -27,6 +27,8 @@ export class Router {
   stopping = false;
   /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
   intake = "open";
+  /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
+  unsavableRooms = new Map();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
   /** The Trace frames of rooms that are about to be loaded. @type {Map<bigint, Required<Frame>[]>} */

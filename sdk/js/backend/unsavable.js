@@ -1,17 +1,15 @@
 import { MAX_RECORD } from "./record.js";
+import { CAUSES } from "./stalls.js";
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "./router.js" */
-/** @import { Message, State } from "./store.js" */
 
 /** @typedef {{ name: string, skip: () => void }} Suspect a message, join or request, and how to keep it from the reloaded room */
+/** @typedef {Map<string, number>} Candidates each client's last message that may have made `save` fail */
 
 /** How long a reloaded room searches. Its clients resend their messages at once. */
 const SEARCH_MS = 10_000;
-/** An extra entry of the failed messages, where it matches no message. It asks the room's next backend to search. */
-const MARK = { client: Buffer.from("unsavable change").toString("hex"), seq: 0 };
-
-/** @param {Message} message */
-const isMark = ({ client, seq }) => client === MARK.client && seq === MARK.seq;
+/** How long a backend remembers its failure to save a room, which may try other backends before it returns. */
+const MEMORY_MS = 60_000;
 
 /**
  * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
@@ -21,9 +19,11 @@ const isMark = ({ client, seq }) => client === MARK.client && seq === MARK.seq;
 export class UnsavableSearch {
   #room;
   #router;
-  /** Whether the store has the mark, and `save` has not worked since the load. */
-  #marked = false;
-  #searches = false;
+  /** From the earlier failures. It is undefined unless the room searches. @type {Candidates | undefined} */
+  #candidates;
+  /** For the reloaded room. It is undefined unless the last `save` has failed. @type {Candidates | undefined} */
+  #next;
+  #timing = false;
   /** @type {Suspect | undefined} */
   #suspect;
 
@@ -33,22 +33,27 @@ export class UnsavableSearch {
     this.#router = router;
   }
 
-  /** Whether the room must pass its messages, joins and requests to `watch`. */
+  /** Whether the room must pass its joins and requests to `watch`. */
   get on() {
-    return this.#searches && !this.#suspect && performance.now() - this.#room.acceptedAt < SEARCH_MS;
+    return this.#candidates !== undefined && !this.#suspect && performance.now() - this.#room.acceptedAt < SEARCH_MS;
   }
 
-  /** Starts the search if a loaded state has the mark, and returns the state without it. @param {State} state @returns {State} */
-  restore(state) {
-    if (!state.failed?.some(isMark)) return state;
-    this.#marked = this.#searches = true;
-    this.#router.log.warn(`trunkline: room ${this.#room.api.id} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
-    return { ...state, failed: state.failed.filter((message) => !isMark(message)) };
+  /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
+  watches(client, seq) {
+    return this.on && seq <= (this.#candidates?.get(client) ?? 0);
+  }
+
+  /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
+  start() {
+    const { unsavableRooms, log } = this.#router, { id } = this.#room.api;
+    this.#candidates = unsavableRooms.get(id);
+    if (this.#candidates) log.warn(`trunkline: room ${id} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
   }
 
   /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Suspect} suspect */
   async watch(task, suspect) {
     const room = this.#room;
+    void this.#timeInbox();
     room.stored?.markChanged(); // an earlier checkpoint would not show that `save` works now
     if (await room.stored?.tryCheckpoint()) this.#suspect = suspect;
     await room.awaitLease();
@@ -56,21 +61,37 @@ export class UnsavableSearch {
     if (this.#suspect && await room.stored?.tryCheckpoint()) this.#suspect = undefined;
   }
 
+  /** Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. */
+  async #timeInbox() {
+    if (this.#timing) return;
+    this.#timing = true;
+    await this.#router.stalls.during(this.#room, CAUSES.search, this.#room.idle());
+    this.#timing = false;
+  }
+
   /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
   checkContent(content) {
     if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
-    this.#marked = false;
     this.#suspect = undefined;
+    this.#next = undefined;
     return content;
+  }
+
+  /** Notes the messages that precede the first failure in a row, and returns them. No later one can be its cause. */
+  saveFailed() {
+    const handled = this.#room.stored?.lastHandled ?? [];
+    this.#next ??= new Map(Array.from(handled, ([client, seq]) => [client, Math.max(seq, this.#candidates?.get(client) ?? 0)]));
+    return this.#next;
   }
 
   /** Call it when the room has been abandoned because it cannot be saved. */
   gaveUp() {
-    const { stored, api } = this.#room, suspect = this.#suspect;
+    const { api } = this.#room, suspect = this.#suspect;
     this.#suspect = undefined;
     if (suspect) this.#router.log.error(`trunkline: skipping ${suspect.name} in room ${api.id}, because the room cannot be saved after it`);
     suspect?.skip();
-    if (!this.#marked) stored?.addFailed(MARK); // a needless commit would reset the backoff of a room that keeps failing
-    this.#marked = true;
+    const { unsavableRooms } = this.#router, { id } = api, candidates = this.saveFailed();
+    unsavableRooms.set(id, candidates);
+    setTimeout(() => unsavableRooms.get(id) === candidates && unsavableRooms.delete(id), MEMORY_MS).unref();
   }
 }

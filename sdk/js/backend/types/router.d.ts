@@ -35,6 +35,8 @@ export declare class Router {
     stopping: boolean;
     /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
     intake: "open" | "held" | "refused";
+    /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
+    unsavableRooms: Map<string, import("./unsavable.js").Candidates>;
     /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
     constructor(handlers: Handlers, log: Log, limits: Limits, store?: Bucket);
     get sessionCount(): number;

@@ -41,6 +41,8 @@ export declare class StoredRoom {
     constructor(room: RoomState, router: Router, bucket: StoreMonitor);
     /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
     open(clientsWait: boolean): Promise<Buffer | undefined>;
+    /** @type {ReadonlyMap<string, number>} */
+    get lastHandled(): ReadonlyMap<string, number>;
     get uncommitted(): boolean;
     /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
     get settled(): boolean;
@@ -62,8 +64,6 @@ export declare class StoredRoom {
     addKeyed(identity: Buffer, reply: Reply): void;
     /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
     recordFailure(session: SessionState, seq: number): void;
-    /** @param {import("./store.js").Message} message */
-    addFailed(message: import("./store.js").Message): void;
     /** Changes the state that an abandoned room leaves to its next backend. @param {State} part */
     amend(part: State): void;
     /** Calls `save`, unless the last checkpoint is current. */
