@@ -103,7 +103,7 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	})
 	att.tun.FlushNow()
 	t.charge(time.Since(start))
-		if hadLease && !r.b.lease.Held() {
+	if hadLease && !r.b.lease.Held() {
 		defer r.beginStall(&stallLease)()
 		r.b.lease.Wait(r.ctx.Done())
 	}
