@@ -371,6 +371,21 @@ func TestCallsThatCrashByTurnsQuarantineTheirRoom(t *testing.T) {
 	}
 }
 
+func TestSlowCallsThatCrashByTurnsAreEachFound(t *testing.T) {
+	for _, load := range []time.Duration{0, 2 * time.Second, 6 * time.Second} {
+		m := newModel(1)
+		r := m.addRoom(0, 0)
+		r.load.takes = load
+		for user := range byte(3) {
+			r.jobs = append(r.jobs, job{Call: Call{Handler: wire.HandlerJoin, Source: [16]byte{user + 1}}, takes: 2 * time.Second, fatal: true})
+		}
+		m.settle(t, 2*calm)
+		if m.crashes > 3*4 {
+			t.Errorf("after a load of %v, %d backends have stopped", load, m.crashes)
+		}
+	}
+}
+
 func TestCrashesOfAnAlarmCountAsItsRuns(t *testing.T) {
 	for _, after := range []time.Duration{0, 300 * ms} {
 		for _, n := range neighbours[:3] {
@@ -500,6 +515,23 @@ func TestKilledBackendsConvictNoRoom(t *testing.T) {
 		}
 		m.checkInnocent(t)
 	})
+}
+
+// No client repeats these requests, so no suspect is ever acquitted.
+func TestKillsDuringDifferentRequestsDoNotAddUp(t *testing.T) {
+	m := newModel(1)
+	r := m.addRoom(0, 0)
+	for request := range byte(10) {
+		r.jobs = []job{
+			{Call: Call{Handler: wire.HandlerDo}, takes: 6 * time.Second},
+			{Call: Call{Handler: wire.HandlerRequest, Source: [16]byte{request + 1}}, takes: time.Minute},
+		}
+		m.runBackend(7*time.Second+time.Duration(request)*2*time.Second, true)
+	}
+	m.checkInnocent(t)
+	if len(m.waited) > 0 {
+		t.Errorf("the room has waited: %v", m.waited)
+	}
 }
 
 func TestKillsDuringTicksPostponeNoRoom(t *testing.T) {

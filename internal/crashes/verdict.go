@@ -18,6 +18,8 @@ const (
 	sudden = 100 * time.Millisecond
 	// backlogTime is how long a room takes for the calls that have waited for its try.
 	backlogTime = 250 * time.Millisecond
+	// tryWindow is the time after a try and the room's load in which the calls that have waited for them start.
+	tryWindow = time.Second
 	// rare is the inverse of the largest share of its time that a handler may run, if a crash during it is to count as a blame.
 	rare = 10
 )
@@ -48,6 +50,9 @@ func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record)
 	}
 	slices.SortFunc(all, func(a, b *witness) int { return cmp.Compare(b.order, a.order) })
 	for _, w := range all {
+		if w.hasOutlastedSuspect(end) {
+			w.endRow()
+		}
 		if w.isRunning() {
 			running = append(running, w)
 		}
@@ -82,6 +87,30 @@ func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record)
 	return records
 }
 
+// hasOutlastedSuspect reports whether the room has gone on after the try of a suspect that never came back, such as a request that
+// nobody has repeated. Nothing acquits such a suspect.
+func (w *witness) hasOutlastedSuspect(end End) bool {
+	if !w.HasSuspect() || w.epoch == 0 || w.suspects(w.call) || w.looksFatal(end.At) {
+		return false
+	}
+	wentOnTo := end.At
+	if w.isRunning() {
+		wentOnTo = w.began
+	}
+	return min(wentOnTo.Sub(w.TryAt(end.UpSince)), wentOnTo.Sub(w.since)) > *w.busyTime(wire.HandlerLoad)+tryWindow
+}
+
+// endRow keeps the room's earlier crashes from counting against its other calls.
+func (w *witness) endRow() {
+	w.Crashes = 1
+	if w.isRunning() && w.displacesSuspect() {
+		w.dropSuspicion()
+	}
+}
+
+// displacesSuspect reports whether the room's call may become its suspect. A tick must not displace a message that waits for its try.
+func (w *witness) displacesSuspect() bool { return w.call.isRepeated() || !w.Suspect.isRepeated() }
+
 // isOnTrial reports whether the room's call is the try of its suspect. If the room's calls have crashed backends by turns, any call that
 // the next backend would repeat counts.
 func (w *witness) isOnTrial(end End) bool {
@@ -109,7 +138,7 @@ func (w *witness) convictTried(end End) {
 // accuseAll makes suspects of calls, of which the one that started last comes first.
 func accuseAll(calls []*witness, end End) {
 	for i, w := range calls {
-		if w.call.isRepeated() || !w.Suspect.isRepeated() { // a tick must not displace a message that waits for its try
+		if w.displacesSuspect() {
 			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end.Blocked)
 		}
 	}
@@ -117,7 +146,7 @@ func accuseAll(calls []*witness, end End) {
 		return
 	}
 	// A handler that crashes only now and then passes each try, so its crashes add up instead.
-	if last := calls[0]; end.At.Sub(last.began) < sudden && last.runsRarely(end.At) {
+	if last := calls[0]; last.looksFatal(end.At) {
 		last.blame()
 		if last.Blames >= maxBlames && !last.call.isRepeated() {
 			last.Suspect = last.call
@@ -130,6 +159,11 @@ func (w *witness) blame() {
 	if w.call.Handler != wire.HandlerAlarm { // its failed runs count instead
 		w.Blames = min(w.Blames+1, maxBlames)
 	}
+}
+
+// looksFatal reports whether a crash at the given time is probably the doing of the room's call.
+func (r *room) looksFatal(now time.Time) bool {
+	return r.isRunning() && now.Sub(r.began) < sudden && r.runsRarely(now)
 }
 
 // runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
