@@ -30,8 +30,8 @@ func Decode(part []byte) (r Report, ok bool) {
 	_, _ = binary.Decode(part, binary.BigEndian, &r.Header) // the size is checked
 	_, _ = binary.Decode(part[headerSize:], binary.BigEndian, r.Records)
 	for i := range r.Records {
-		if record := &r.Records[i]; record.Unused != [6]byte{} { // version 0.4.0 has a hash in place of these three fields
-			record.Verdicts, record.Blocked, record.Unused = 0, false, [6]byte{}
+		if record := &r.Records[i]; record.Unused != [4]byte{} { // version 0.4.0 has a hash in place of these four fields
+			record.Verdicts, record.Blocked, record.Uptime, record.Unused = 0, false, 0, [4]byte{}
 		}
 	}
 	return r, true

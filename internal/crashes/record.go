@@ -64,7 +64,8 @@ type Record struct {
 	Blames   uint8   // crashes in a row that have pointed to a call of the room
 	Verdicts uint8   // how often in a row a call of the room was found guilty
 	Blocked  bool    // the backend fell silent during Suspect
-	Unused   [6]byte // zero, except in the records of version 0.4.0; see Decode
+	Uptime   uint16  // of that backend; see End.uptime
+	Unused   [4]byte // zero, except in the records of version 0.4.0; see Decode
 
 	Guilty       [3]Call        // the calls that have crashed backends, the newest first
 	AlarmCrashes uint8          // the failed runs that the newest alarm in Guilty must be told of
@@ -126,15 +127,15 @@ func (r *Record) FailedAlarm() uint64 {
 }
 
 // accuse records that c was running in a crash.
-func (r *Record) accuse(c Call, rank int, blocked bool) {
+func (r *Record) accuse(c Call, rank int, end End) {
 	r.Suspect = c
 	r.Crashes = min(r.Crashes, 254) + 1
 	r.Rank = uint16(rank)
-	r.Blocked = blocked
+	r.Blocked, r.Uptime = end.Blocked, end.uptime()
 }
 
 func (r *Record) dropSuspicion() {
-	r.Suspect, r.Crashes, r.Rank, r.Blocked = Call{}, 0, 0, false
+	r.Suspect, r.Crashes, r.Rank, r.Blocked, r.Uptime = Call{}, 0, 0, false, 0
 }
 
 // Acquit records that c has ended, and reports whether that has changed the record.

@@ -504,6 +504,26 @@ func TestBadDeployConvictsNoRoom(t *testing.T) {
 	}
 }
 
+// Each backend of the deploy outlives the probation, but not the call that starts then.
+func TestDeployThatExitsAfterTheProbationConvictsNoRoom(t *testing.T) {
+	for _, lifetime := range []time.Duration{5 * time.Second, 10 * time.Second} {
+		for _, isLoad := range []bool{false, true} {
+			m := newModel(1)
+			r := m.addRoom(1, 0)
+			slow := &r.jobs[0]
+			if isLoad {
+				slow = &r.load
+			}
+			slow.takes = lifetime + time.Second
+			for range 10 {
+				m.runBackend(lifetime+m.upTo(500*ms), true)
+			}
+			m.runBackend(3*lifetime, false)
+			m.checkAllDone(t)
+		}
+	}
+}
+
 func TestKilledBackendsConvictNoRoom(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
 		busy := m.addRoom(5000, 50*ms)

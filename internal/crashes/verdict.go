@@ -2,6 +2,7 @@ package crashes
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -20,6 +21,9 @@ const (
 	backlogTime = 250 * time.Millisecond
 	// tryWindow is the time after a try and the room's load in which the calls that have waited for them start.
 	tryWindow = time.Second
+	// Uptimes count in uptimeUnit. Those of one bad deploy's backends differ by less than sameUptime.
+	uptimeUnit = 100 * time.Millisecond
+	sameUptime = time.Second
 	// rare is the inverse of the largest share of its time that a handler may run, if a crash during it is to count as a blame.
 	rare = 10
 )
@@ -31,6 +35,14 @@ type End struct {
 	UpSince    time.Time      // the argument of Case.TryAt for this backend
 	Newest     wire.BackendID // the app's newest backend
 	NoVerdicts bool           // calls only become suspects
+}
+
+// uptime returns how long the backend has been up, in uptimeUnit. It is 0 if that is unknown or very long.
+func (e End) uptime() uint16 {
+	if units := e.At.Sub(e.UpSince) / uptimeUnit; units > 0 && units <= math.MaxUint16 {
+		return uint16(units)
+	}
+	return 0
 }
 
 // A witness is a traced room at the moment of a crash.
@@ -65,7 +77,7 @@ func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record)
 	if len(tried) > 0 {
 		accused = slices.DeleteFunc(slices.Clone(running), func(w *witness) bool { return !w.isKnown(end.At) })
 	}
-	isProven := len(tried) == 1 && len(accused) == 1
+	isProven := len(tried) == 1 && len(accused) == 1 && !tried[0].mayBeBadDeploy(end)
 	if isProven {
 		accused[0].convictTried(end)
 	} else {
@@ -118,6 +130,13 @@ func (w *witness) isOnTrial(end End) bool {
 	return isSuspected && !end.NoVerdicts && !w.began.Before(w.TryAt(end.UpSince))
 }
 
+// mayBeBadDeploy reports whether the backend has lived as long as that of the suspect's last crash. A guilty call that starts later
+// also crashes later.
+func (w *witness) mayBeBadDeploy(end End) bool {
+	difference := (time.Duration(end.uptime()) - time.Duration(w.Uptime)) * uptimeUnit
+	return w.Uptime != 0 && difference.Abs() < sameUptime && !w.looksFatal(end.At)
+}
+
 // isKnown reports whether earlier crashes speak against the room's call, or it has waited behind a suspect and is as untried.
 func (w *witness) isKnown(now time.Time) bool {
 	hasJustWaited := w.hadSuspect && now.Sub(w.since) < backlogTime
@@ -130,7 +149,7 @@ func (w *witness) convictTried(end End) {
 	if !w.suspects(guilty) && guilty.hasSource() {
 		guilty = Call{Handler: guilty.Handler}
 	}
-	w.accuse(w.call, 0, end.Blocked)
+	w.accuse(w.call, 0, end)
 	w.blame()
 	w.convict(guilty, end)
 }
@@ -139,7 +158,7 @@ func (w *witness) convictTried(end End) {
 func accuseAll(calls []*witness, end End) {
 	for i, w := range calls {
 		if w.displacesSuspect() {
-			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end.Blocked)
+			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end)
 		}
 	}
 	if len(calls) == 0 || end.NoVerdicts {

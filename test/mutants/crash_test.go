@@ -5,6 +5,7 @@ var crashMutants = []mutant{
 	{"one crash starts no trace", "internal/crashes/log.go", "a.streak >= untracedCrashes &&", "a.streak >= 1 &&", "internal/crashes", "TwoKills"},
 	{"a verdict needs a backend that has stayed up", "internal/crashes/verdict.go", " && !w.began.Before(w.TryAt(end.UpSince))", "", "internal/crashes", "VerdictNeeds"},
 	{"a verdict needs a suspect that runs alone", "internal/crashes/verdict.go", "len(tried) == 1 && len(accused) == 1", "len(tried) > 0", "internal/crashes", "VerdictNeeds"},
+	{"a crash at the same uptime proves nothing", "internal/crashes/verdict.go", " && !tried[0].mayBeBadDeploy(end)", "", "internal/crashes", "AfterTheProbation"},
 	{"a suspected load waits for its try", "internal/crashes/case.go", "isLoadOrAlarm || c == r.Suspect", "isLoadOrAlarm && false || c == r.Suspect", "internal/crashes", "StopsFour"},
 	{"one crash in a tick postpones no room", "internal/crashes/case.go", "r.Crashes > 1 ||", "r.Crashes > 0 ||", "internal/crashes", "DuringTicks"},
 	{"suspects start at different times", "internal/crashes/case.go", "if c.Rank > 0 {", "if false {", "internal/crashes", "SlowCall"},
