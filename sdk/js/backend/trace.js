@@ -20,6 +20,10 @@ const HANDLERS = /** @type {const} */ ([
 const SHARE = 60;
 /** The least that an announcement counts, which limits the calls of a trace. */
 const MIN_COST_MS = 0.5;
+/** Calls that no backend repeats, such as ticks, go unannounced while they have waited for over BURST_MS and one part in PACE of the time. */
+const BURST_MS = 100, PACE = 20;
+/** The handlers whose calls the next backend repeats. Any call with an index is repeated too. */
+const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
 
 /** @type {WeakMap<Tunnel, Announcer>} */
 const announcers = new WeakMap();
@@ -40,6 +44,8 @@ export class RoomTrace {
   #until = 0;
   /** The milliseconds that further announcements may cost. */
   #allowance = 0;
+  /** The time before which only repeated calls are announced. */
+  #pacedUntil = -Infinity;
   #hasBlocked = false;
   /** The messages that have crashed backends, each as its number, a space and its session's key. @type {Set<string> | undefined} */
   #skipped;
@@ -76,11 +82,13 @@ export class RoomTrace {
   async begin(handler, call) {
     this.end();
     const room = this.#room, { tunnel } = room.uplink;
-    if (!(tunnel.features & FEATURE_TRACE)) return;
+    const isPaced = !REPEATED.has(handler) && !call?.index, start = performance.now();
+    if (!(tunnel.features & FEATURE_TRACE) || isPaced && start < this.#pacedUntil) return;
     this.#told = tunnel;
     const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);
     announcers.set(tunnel, announcer);
     const waited = await announcer.announce({ type: TRACE, size: START, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, ...call });
+    if (isPaced) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
     this.#allowance -= Math.max(waited, MIN_COST_MS);
     this.on = this.#allowance > 0 && performance.now() < this.#until;
     if (this.#hasBlocked) watchdog.add(this);

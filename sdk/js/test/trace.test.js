@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FEATURE_TRACE } from "../backend/bodies.js";
+import { RoomTrace } from "../backend/trace.js";
+
+const ON = 4, LONGEST_TRACE_MS = 480_000, WAIT_MS = 4;
+
+/** Returns a trace whose every announcement waits, as with TLS in a busy process, and the clock that these waits advance. */
+function slowTrace(t) {
+  const clock = { now: 0 };
+  t.mock.method(performance, "now", () => clock.now);
+  const tunnel = { features: FEATURE_TRACE, send() {}, sendNow: async () => void (clock.now += WAIT_MS) };
+  const trace = new RoomTrace({ id: 1n, epoch: 1n, uplink: { tunnel } });
+  trace.receive({ size: ON, index: LONGEST_TRACE_MS, code: 0 });
+  return { trace, clock };
+}
+
+test("ticks and unreliable messages of a traced room wait for less than a tenth of its time", async (t) => {
+  const { trace, clock } = slowTrace(t), seconds = 5;
+  for (let i = 0; i < seconds * 250; i++) {
+    clock.now += 1000 / 250;
+    await (i % 8 ? trace.begin("message", { index: 0 }) : trace.begin("do"));
+  }
+  const waited = clock.now - seconds * 1000;
+  assert.ok(waited > 200 && waited < clock.now / 10, `the room has waited for ${waited} of ${clock.now} ms`);
+});
+
+test("each call that the next backend would repeat is announced", async (t) => {
+  const { trace, clock } = slowTrace(t);
+  for (let i = 0; i < 100; i++) await trace.begin("do");
+  for (const [handler, call] of [["load"], ["join"], ["message", { index: 1 }], ["request", { index: 1 }], ["alarm", { index: 1 }]]) {
+    const before = clock.now;
+    await trace.begin(handler, call);
+    assert.equal(clock.now - before, WAIT_MS, handler);
+  }
+});
