@@ -104,7 +104,7 @@ func (x *tracer) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
 	}
 	x.trace.Add(c.Record, epoch, time.Now())
 	on := tunnel.Trace{Kind: wire.TraceOn, Room: c.Room, Epoch: epoch, Index: uint64(c.TraceFor.Milliseconds())}
-	if c.Blocked && !x.tunnel.env.Config.NameCrashesOnly {
+	if c.HasBlocked() && !x.tunnel.env.Config.NameCrashesOnly {
 		on.Code = wire.TraceHasBlocked
 	}
 	x.sender.SendTrace(on)

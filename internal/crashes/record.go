@@ -83,6 +83,12 @@ func (r *Record) IsGuilty() bool { return r.Guilty[0] != Call{} }
 // HasSuspect reports whether a call of the room has yet to show that it is harmless.
 func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
 
+// HasBlocked reports whether a backend that the room blocks may end its process. A load must be guilty for that, because the first one
+// of each process may compute for long.
+func (r *Record) HasBlocked() bool {
+	return r.Blocked && (r.Suspect.Handler != wire.HandlerLoad || r.IsGuilty())
+}
+
 func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Suspect) }
 
 // RefusedUntil returns when a guilty room's calls get their next try.

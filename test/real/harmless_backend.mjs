@@ -7,10 +7,15 @@ const { Tunnel, Secrets, CertFile, Dir, Mode } = JSON.parse(process.argv[2]);
 const emit = (event) => writeSync(1, JSON.stringify(event) + "\n");
 const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms); // as work would, without using a processor
 
+let hasBlocked = false; // a room that is still loading when its tunnel ends is loaded again
+
 async function slowCall(handler) {
   emit({ Op: "began", Text: handler });
   if (Mode === "slow") await new Promise(() => {});
-  if (Mode === "blocks") block(16_500);
+  if (Mode !== "blocks" || hasBlocked) return;
+  hasBlocked = true;
+  block(16_500);
+  emit({ Op: "unblocked" });
 }
 
 if (Mode === "busy") setImmediate(function slice() {

@@ -21,7 +21,7 @@ import (
 // harmlessProcess is a running harmlessBackend.
 type harmlessProcess struct {
 	*harness.Process
-	calls eventlog.Log[harness.Event] // "began" and "postponed"
+	calls eventlog.Log[harness.Event] // "began", "postponed" and "unblocked"
 	ticks [2]atomic.Int64             // by app
 }
 
@@ -191,6 +191,24 @@ func TestDevNamesAHandlerAndPostponesNothing(t *testing.T) {
 	}
 	if handler := suspectOf(t, node, app, "slow-load"); handler != "load" {
 		t.Errorf("the suspect is %q", handler)
+	}
+}
+
+// The load blocks each new process, and two kills have started the search.
+func TestWatchdogSparesTheFirstLoadOfASpareBackend(t *testing.T) {
+	t.Parallel()
+	node, app := harness.NewServe(t).Start(), harness.NewApp("spare")
+	backends := harmlessBackend{Tunnel: node.Tunnel, Secrets: []string{app.Secret}}
+	for range 2 {
+		backends.start(t, "js", "").kill(node, app)
+	}
+	first := backends.start(t, "js", "blocks")
+	harness.WaitFor(t, "the backend to attach", func() bool { return len(node.Backends(app)) > 0 })
+	joinHarmless(t, node, app, sdk.ClientConfig{Room: "slow-load"})
+	harness.WaitNext(t, "the load", &first.calls)
+	spare := backends.start(t, "js", "blocks")
+	for event := ""; event != "unblocked"; {
+		event = harness.WaitNext(t, "the end of the load", &spare.calls).Op
 	}
 }
 
