@@ -22,8 +22,10 @@ const SHARE = 60;
 const MIN_COST_MS = 0.5;
 /** Calls that no backend repeats, such as ticks, go unannounced while they have waited for over BURST_MS and one part in PACE of the time. */
 const BURST_MS = 100, PACE = 20;
-/** The handlers whose calls the next backend repeats. Any call with an index is repeated too. */
+/** The handlers whose calls the next backend repeats. */
 const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
+/** The reliable messages that an earlier backend has had arrive this soon after ON. Later ones are paced, and are repeated if they crash. */
+const RESEND_MS = 1000;
 
 /** @type {WeakMap<Tunnel, Announcer>} */
 const announcers = new WeakMap();
@@ -46,6 +48,8 @@ export class RoomTrace {
   #allowance = 0;
   /** The time before which only repeated calls are announced. */
   #pacedUntil = -Infinity;
+  /** The number of ON frames whose resent messages may still be in the room's inbox. */
+  #resends = 0;
   #hasBlocked = false;
   /** The messages that have crashed backends, each as its number, a space and its session's key. @type {Set<string> | undefined} */
   #skipped;
@@ -66,6 +70,8 @@ export class RoomTrace {
       this.#until = performance.now() + index;
       this.#allowance = index / SHARE;
       this.#hasBlocked = code === HAS_BLOCKED;
+      this.#resends++;
+      setTimeout(() => this.#room.enqueue(() => this.#resends--), RESEND_MS).unref();
     } else if (kind === ALARM_FAILED) {
       this.#failedAlarm = { time: index, crashes: code };
     } else if (kind === SKIP) {
@@ -82,7 +88,7 @@ export class RoomTrace {
   async begin(handler, call) {
     this.end();
     const room = this.#room, { tunnel } = room.uplink;
-    const isPaced = !REPEATED.has(handler) && !call?.index, start = performance.now();
+    const isPaced = !REPEATED.has(handler) && !(call?.index && this.#resends), start = performance.now();
     if (!(tunnel.features & FEATURE_TRACE) || isPaced && start < this.#pacedUntil) return;
     this.#told = tunnel;
     const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);

@@ -10,9 +10,10 @@ function slowTrace(t) {
   const clock = { now: 0 };
   t.mock.method(performance, "now", () => clock.now);
   const tunnel = { features: FEATURE_TRACE, send() {}, sendNow: async () => void (clock.now += WAIT_MS) };
-  const trace = new RoomTrace({ id: 1n, epoch: 1n, uplink: { tunnel } });
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const inbox = [], trace = new RoomTrace({ id: 1n, epoch: 1n, uplink: { tunnel }, enqueue: (task) => inbox.push(task) });
   trace.receive({ size: ON, index: LONGEST_TRACE_MS, code: 0 });
-  return { trace, clock };
+  return { trace, clock, inbox };
 }
 
 test("ticks and unreliable messages of a traced room wait for less than a tenth of its time", async (t) => {
@@ -33,4 +34,17 @@ test("each call that the next backend would repeat is announced", async (t) => {
     await trace.begin(handler, call);
     assert.equal(clock.now - before, WAIT_MS, handler);
   }
+});
+
+test("reliable messages are paced once the room has handled those of its first second", async (t) => {
+  const { trace, clock, inbox } = slowTrace(t);
+  const waitOfMessages = async () => {
+    const before = clock.now;
+    for (let index = 1; index <= 100; index++) await trace.begin("message", { index });
+    return clock.now - before;
+  };
+  t.mock.timers.tick(1000);
+  assert.equal(await waitOfMessages(), 100 * WAIT_MS);
+  inbox.forEach((task) => task());
+  assert.ok(await waitOfMessages() < 50 * WAIT_MS);
 });
