@@ -64,7 +64,8 @@ type Record struct {
 	Blames   uint8   // crashes in a row that have pointed to a call of the room
 	Verdicts uint8   // how often in a row a call of the room was found guilty
 	Blocked  bool    // the backend fell silent during Suspect
-	Unused   [6]byte // zero, except in the records of version 0.4.0; see Decode
+	Uptime   uint16  // of that backend; see End.uptime
+	Unused   [4]byte // zero, except in the records of version 0.4.0; see Decode
 
 	Guilty       [3]Call        // the calls that have crashed backends, the newest first
 	AlarmCrashes uint8          // the failed runs that the newest alarm in Guilty must be told of
@@ -81,6 +82,12 @@ func (r *Record) IsGuilty() bool { return r.Guilty[0] != Call{} }
 
 // HasSuspect reports whether a call of the room has yet to show that it is harmless.
 func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
+
+// HasBlocked reports whether a backend that the room blocks may end its process. A load must be guilty for that, because the first one
+// of each process may compute for long.
+func (r *Record) HasBlocked() bool {
+	return r.Blocked && (r.Suspect.Handler != wire.HandlerLoad || r.IsGuilty())
+}
 
 func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Suspect) }
 
@@ -126,15 +133,15 @@ func (r *Record) FailedAlarm() uint64 {
 }
 
 // accuse records that c was running in a crash.
-func (r *Record) accuse(c Call, rank int, blocked bool) {
+func (r *Record) accuse(c Call, rank int, end End) {
 	r.Suspect = c
 	r.Crashes = min(r.Crashes, 254) + 1
 	r.Rank = uint16(rank)
-	r.Blocked = blocked
+	r.Blocked, r.Uptime = end.Blocked, end.uptime()
 }
 
 func (r *Record) dropSuspicion() {
-	r.Suspect, r.Crashes, r.Rank, r.Blocked = Call{}, 0, 0, false
+	r.Suspect, r.Crashes, r.Rank, r.Blocked, r.Uptime = Call{}, 0, 0, false, 0
 }
 
 // Acquit records that c has ended, and reports whether that has changed the record.

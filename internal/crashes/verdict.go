@@ -2,6 +2,7 @@ package crashes
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -18,6 +19,11 @@ const (
 	sudden = 100 * time.Millisecond
 	// backlogTime is how long a room takes for the calls that have waited for its try.
 	backlogTime = 250 * time.Millisecond
+	// tryWindow is the time after a try and the room's load in which the calls that have waited for them start.
+	tryWindow = time.Second
+	// Uptimes count in uptimeUnit. Those of one bad deploy's backends differ by less than sameUptime.
+	uptimeUnit = 100 * time.Millisecond
+	sameUptime = time.Second
 	// rare is the inverse of the largest share of its time that a handler may run, if a crash during it is to count as a blame.
 	rare = 10
 )
@@ -29,6 +35,14 @@ type End struct {
 	UpSince    time.Time      // the argument of Case.TryAt for this backend
 	Newest     wire.BackendID // the app's newest backend
 	NoVerdicts bool           // calls only become suspects
+}
+
+// uptime returns how long the backend has been up, in uptimeUnit. It is 0 if that is unknown or very long.
+func (e End) uptime() uint16 {
+	if units := e.At.Sub(e.UpSince) / uptimeUnit; units > 0 && units <= math.MaxUint16 {
+		return uint16(units)
+	}
+	return 0
 }
 
 // A witness is a traced room at the moment of a crash.
@@ -48,6 +62,9 @@ func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record)
 	}
 	slices.SortFunc(all, func(a, b *witness) int { return cmp.Compare(b.order, a.order) })
 	for _, w := range all {
+		if w.hasOutlastedSuspect(end) {
+			w.endRow()
+		}
 		if w.isRunning() {
 			running = append(running, w)
 		}
@@ -60,7 +77,7 @@ func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record)
 	if len(tried) > 0 {
 		accused = slices.DeleteFunc(slices.Clone(running), func(w *witness) bool { return !w.isKnown(end.At) })
 	}
-	isProven := len(tried) == 1 && len(accused) == 1
+	isProven := len(tried) == 1 && len(accused) == 1 && !tried[0].mayBeBadDeploy(end)
 	if isProven {
 		accused[0].convictTried(end)
 	} else {
@@ -82,11 +99,42 @@ func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record)
 	return records
 }
 
+// hasOutlastedSuspect reports whether the room has gone on after the try of a suspect that never came back, such as a request that
+// nobody has repeated. Nothing acquits such a suspect.
+func (w *witness) hasOutlastedSuspect(end End) bool {
+	if !w.HasSuspect() || w.epoch == 0 || w.suspects(w.call) || w.looksFatal(end.At) {
+		return false
+	}
+	wentOnTo := end.At
+	if w.isRunning() {
+		wentOnTo = w.began
+	}
+	return min(wentOnTo.Sub(w.TryAt(end.UpSince)), wentOnTo.Sub(w.since)) > *w.busyTime(wire.HandlerLoad)+tryWindow
+}
+
+// endRow keeps the room's earlier crashes from counting against its other calls.
+func (w *witness) endRow() {
+	w.Crashes = 1
+	if w.isRunning() && w.displacesSuspect() {
+		w.dropSuspicion()
+	}
+}
+
+// displacesSuspect reports whether the room's call may become its suspect. A tick must not displace a message that waits for its try.
+func (w *witness) displacesSuspect() bool { return w.call.isRepeated() || !w.Suspect.isRepeated() }
+
 // isOnTrial reports whether the room's call is the try of its suspect. If the room's calls have crashed backends by turns, any call that
 // the next backend would repeat counts.
 func (w *witness) isOnTrial(end End) bool {
 	isSuspected := w.suspects(w.call) || w.Crashes > 1 && w.call.isRepeated()
 	return isSuspected && !end.NoVerdicts && !w.began.Before(w.TryAt(end.UpSince))
+}
+
+// mayBeBadDeploy reports whether the backend has lived as long as that of the suspect's last crash. A guilty call that starts later
+// also crashes later.
+func (w *witness) mayBeBadDeploy(end End) bool {
+	difference := (time.Duration(end.uptime()) - time.Duration(w.Uptime)) * uptimeUnit
+	return w.Uptime != 0 && difference.Abs() < sameUptime && !w.looksFatal(end.At)
 }
 
 // isKnown reports whether earlier crashes speak against the room's call, or it has waited behind a suspect and is as untried.
@@ -101,7 +149,7 @@ func (w *witness) convictTried(end End) {
 	if !w.suspects(guilty) && guilty.hasSource() {
 		guilty = Call{Handler: guilty.Handler}
 	}
-	w.accuse(w.call, 0, end.Blocked)
+	w.accuse(w.call, 0, end)
 	w.blame()
 	w.convict(guilty, end)
 }
@@ -109,15 +157,15 @@ func (w *witness) convictTried(end End) {
 // accuseAll makes suspects of calls, of which the one that started last comes first.
 func accuseAll(calls []*witness, end End) {
 	for i, w := range calls {
-		if w.call.isRepeated() || !w.Suspect.isRepeated() { // a tick must not displace a message that waits for its try
-			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end.Blocked)
+		if w.displacesSuspect() {
+			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end)
 		}
 	}
 	if len(calls) == 0 || end.NoVerdicts {
 		return
 	}
 	// A handler that crashes only now and then passes each try, so its crashes add up instead.
-	if last := calls[0]; end.At.Sub(last.began) < sudden && last.runsRarely(end.At) {
+	if last := calls[0]; last.looksFatal(end.At) {
 		last.blame()
 		if last.Blames >= maxBlames && !last.call.isRepeated() {
 			last.Suspect = last.call
@@ -130,6 +178,11 @@ func (w *witness) blame() {
 	if w.call.Handler != wire.HandlerAlarm { // its failed runs count instead
 		w.Blames = min(w.Blames+1, maxBlames)
 	}
+}
+
+// looksFatal reports whether a crash at the given time is probably the doing of the room's call.
+func (r *room) looksFatal(now time.Time) bool {
+	return r.isRunning() && now.Sub(r.began) < sudden && r.runsRarely(now)
 }
 
 // runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
