@@ -21,7 +21,7 @@ const (
 	TracePostponed                        // the room's handler code was running in a crash, so the node keeps it back for index milliseconds
 )
 
-// TraceHasBlocked is the code of a TraceOn whose room was running a handler when another backend fell silent.
+// TraceHasBlocked is the code of a TraceOn whose room has blocked another backend.
 const TraceHasBlocked = 1
 
 // Handler identifies a handler of a backend SDK. It is the code field of TraceStart, TraceAsk, TraceFailed and TracePostponed.

@@ -138,7 +138,7 @@ func (t *Tunnel) requestLoad(key room.Key, epoch wire.Epoch) {
 		if h := hostOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.row(key.ID).Assigns(t.Backend, epoch) {
 			return
 		}
-		if !t.tracer.clear(key.ID, epoch, nil).allowsFrame() { // a suspected or quarantined room moves without being loaded
+		if !t.tracer.admit(key.ID, epoch, nil).allowsFrame() { // a suspected or quarantined room moves without being loaded
 			t.decideArrival(key.ID, epoch, errArrived)
 			return
 		}

@@ -47,7 +47,7 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 		done(wire.CodeNoBackend)
 		return
 	}
-	if !t.tracer.clear(id, epoch, nil).allowsFrame() {
+	if !t.tracer.admit(id, epoch, nil).allowsFrame() {
 		done(wire.CodeTryLater)
 		return
 	}

@@ -47,7 +47,7 @@ func (nativeTunnel) Attached()            {}
 func (nativeTunnel) Creating(wire.RoomID) {}
 
 func (n nativeTunnel) SendLeave(s *tunnel.Session) {
-	if n.t.tracer.clear(s.Room, s.Epoch, s).allowsFrame() {
+	if n.t.tracer.admit(s.Room, s.Epoch, s).allowsFrame() {
 		CloseLate(n.t.Conn.Downlink(s.Room, s.Epoch), n.t.Gen, n.t.channels.Add(nil), s)
 	}
 }

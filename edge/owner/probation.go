@@ -32,7 +32,7 @@ func (p *probation) start(h *Host, tryAt time.Time) {
 	p.timer = timer
 }
 
-// end opens the members that have waited, and lets the messages of the others pass. During a move, its end opens them.
+// end opens the members that have waited, and lets the messages of the others pass. During a move, they stay closed until it ends.
 func (p *probation) end(h *Host) {
 	p.timer = nil
 	for _, m := range h.Members() {
@@ -57,7 +57,7 @@ func (p *probation) stop() {
 // passCrashCheck reports whether the member may be open on its host's tunnel. If not, it waits or has been closed.
 func (m *Member) passCrashCheck() bool {
 	h := m.host
-	c := h.tunnel.tracer.clear(h.room.ID, h.epoch, m.info)
+	c := h.tunnel.tracer.admit(h.room.ID, h.epoch, m.info)
 	m.onProbation = c.onlyMessages
 	if c.refusal != "" {
 		m.Discard()

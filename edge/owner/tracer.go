@@ -56,9 +56,9 @@ type clearance struct {
 
 func (c clearance) allowsFrame() bool { return c.refusal == "" && (c.tryAt.IsZero() || c.onlyMessages) }
 
-// clear must precede each frame that can load a room. s is the session that the frame opens, or nil. If the frame may be sent, clear
+// admit must precede each frame that can load a room. s is the session that the frame opens, or nil. If the frame may be sent, admit
 // starts the room's trace if it needs one.
-func (x *tracer) clear(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
+func (x *tracer) admit(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
 	c := x.lookup(id)
 	if c.TraceFor == 0 {
 		return result

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file decides when a suspect gets its try. Nothing else ever waits.
+// This file decides when a suspect gets its try. Only the suspect's own room waits.
 
 const (
 	// probation is how long a backend must stay up without a suspect before it gets it. A bad deploy or a series of kills ends the
@@ -45,8 +45,8 @@ func (c *Case) TryAt(upSince time.Time) time.Time {
 
 // Postpones reports whether a join or a request must wait for TryAt. The zero Call stands for anything else that loads the room.
 //
-// A whole room waits for its load or its alarm, and after a second crash in a row. One crash during a tick or a save is too common
-// for that.
+// The whole room waits if the suspect is its load or its alarm, or if two crashes in a row have hit its calls. One crash during a
+// tick or a save is too common for that.
 func (r *Record) Postpones(c Call) bool {
 	isLoadOrAlarm := r.Suspect.isRepeated() && !r.Suspect.hasSource()
 	return r.Crashes > 1 || r.HasSuspect() && (isLoadOrAlarm || c == r.Suspect)

@@ -63,7 +63,7 @@ type Record struct {
 	Rank     uint16  // from 0 for the suspect of a crash that had started last, evenly up to lastRank for the first
 	Blames   uint8   // crashes in a row that have pointed to a call of the room
 	Verdicts uint8   // how often in a row a call of the room was found guilty
-	Blocked  bool    // the backend fell silent during Suspect
+	Blocked  bool    // the backend fell silent at the start of Suspect
 	Uptime   uint16  // of that backend; see End.uptime
 	Unused   [4]byte // zero, except in the records of version 0.4.0; see Decode
 
@@ -133,11 +133,11 @@ func (r *Record) FailedAlarm() uint64 {
 }
 
 // accuse records that c was running in a crash.
-func (r *Record) accuse(c Call, rank int, end End) {
+func (r *Record) accuse(c Call, rank int, end End, blocked bool) {
 	r.Suspect = c
 	r.Crashes = min(r.Crashes, 254) + 1
 	r.Rank = uint16(rank)
-	r.Blocked, r.Uptime = end.Blocked, end.uptime()
+	r.Blocked, r.Uptime = blocked, end.uptime()
 }
 
 func (r *Record) dropSuspicion() {

@@ -149,7 +149,7 @@ func (w *witness) convictTried(end End) {
 	if !w.suspects(guilty) && guilty.hasSource() {
 		guilty = Call{Handler: guilty.Handler}
 	}
-	w.accuse(w.call, 0, end)
+	w.accuse(w.call, 0, end, w.hasBlocked(end))
 	w.blame()
 	w.convict(guilty, end)
 }
@@ -158,7 +158,7 @@ func (w *witness) convictTried(end End) {
 func accuseAll(calls []*witness, end End) {
 	for i, w := range calls {
 		if w.displacesSuspect() {
-			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end)
+			w.accuse(w.call, i*lastRank/max(len(calls)-1, 1), end, i == 0 && w.hasBlocked(end))
 		}
 	}
 	if len(calls) == 0 || end.NoVerdicts {
@@ -184,6 +184,9 @@ func (w *witness) blame() {
 func (r *room) looksFatal(now time.Time) bool {
 	return r.isRunning() && now.Sub(r.began) < sudden && r.runsRarely(now)
 }
+
+// hasBlocked reports whether the backend fell silent just after the start of the room's call.
+func (r *room) hasBlocked(end End) bool { return end.Blocked && end.At.Sub(r.began) < sudden }
 
 // runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
 func (r *room) runsRarely(now time.Time) bool {

@@ -42,14 +42,23 @@ func TestVerdictNeedsATryBesideNoOtherSuspect(t *testing.T) {
 	}
 }
 
-func TestOnlyABlockMarksItsSuspects(t *testing.T) {
-	for _, blocked := range []bool{false, true} {
+func TestOnlyACallAtWhoseStartTheBackendFellSilentHasBlockedIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		end  End
+		want bool
+	}{
+		"a kill":                         {End{At: start}, false},
+		"silence at once":                {End{At: start, Blocked: true}, true},
+		"silence while the call is idle": {End{At: start.Add(time.Second), Blocked: true}, false},
+	} {
 		var trace Trace
-		trace.Add(Record{Room: 1}, 1, start)
-		trace.Start(1, Call{Handler: wire.HandlerLoad}, start)
-		got := trace.Crash(End{At: start, Blocked: blocked}, func(id wire.RoomID) Case { return Case{Record: Record{Room: id}} })
-		if len(got) != 1 || got[0].Blocked != blocked {
-			t.Errorf("after a crash with Blocked %v, got the records %+v", blocked, got)
+		for _, id := range []wire.RoomID{1, 2} {
+			trace.Add(Record{Room: id}, 1, start)
+			trace.Start(id, Call{Handler: wire.HandlerLoad}, start)
+		}
+		got := trace.Crash(c.end, func(id wire.RoomID) Case { return Case{Record: Record{Room: id}} })
+		if len(got) != 2 || got[0].Room != 2 || got[0].Blocked != c.want || got[1].Blocked {
+			t.Errorf("after %s, got the records %+v", name, got)
 		}
 	}
 }

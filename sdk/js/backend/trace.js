@@ -97,8 +97,8 @@ export class RoomTrace {
     if (isPaced) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
     this.#allowance -= Math.max(waited, MIN_COST_MS);
     this.on = this.#allowance > 0 && performance.now() < this.#until;
-    if (this.#hasBlocked) watchdog.add(this);
     if (hadLease && room.paused) await room.awaitLease();
+    if (this.#hasBlocked) watchdog.watchNextCall();
   }
 
   /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
@@ -106,7 +106,6 @@ export class RoomTrace {
     if (!this.#told) return;
     this.#told.send({ type: TRACE, size: END, room: this.#room.id, epoch: this.#room.epoch });
     this.#told = undefined;
-    watchdog.remove(this);
   }
 
   /**

@@ -7,42 +7,35 @@ import { Worker } from "node:worker_threads";
 const BEAT = 500, MISSED_BEATS = 30;
 /** The worker ends after this many beats without a watched call. */
 const IDLE_BEATS = 10;
-/** The cells that the two threads share: the beats that the main thread has missed, and the number of watched calls. */
-const MISSED = 0, CALLS = 1;
+/** The cells that the two threads share: the beats that the main thread has missed, and whether a watched call runs. */
+const MISSED = 0, WATCHES = 1;
 
 // It counts its own beats instead of time, so a process that was paused as a whole lives on.
 const WORKER = `
 const { workerData: cells } = require("node:worker_threads");
 setInterval(() => {
-  if (!Atomics.load(cells, ${CALLS}) || Atomics.add(cells, ${MISSED}, 1) < ${MISSED_BEATS}) return;
+  if (!Atomics.load(cells, ${WATCHES}) || Atomics.add(cells, ${MISSED}, 1) < ${MISSED_BEATS}) return;
   require("node:fs").writeSync(2, "trunkline: a room that has blocked another backend has blocked this one for ${BEAT * MISSED_BEATS / 1000} s, so the process ends; see 'trunkline rooms why'\\n");
   process.kill(process.pid, "SIGKILL");
 }, ${BEAT});`;
 
 class Watchdog {
-  /** @type {Set<object>} */
-  #calls = new Set();
   /** It is undefined unless the worker runs. @type {Int32Array | undefined} */
   #cells;
   #idleBeats = 0;
 
-  /** Watches the process until `remove`. A breakpoint looks like a block, so a process with a debugger is not watched. @param {object} call */
-  add(call) {
+  /**
+   * Watches the handler that the pending microtasks start, until it waits for something. A later block may be another room's.
+   * A breakpoint looks like a block, so a process with a debugger is not watched.
+   */
+  watchNextCall() {
     if (inspector.url()) return;
     this.#cells ??= this.#startWorker();
-    this.#calls.add(call);
     this.#idleBeats = 0;
-    this.#shareCalls();
-  }
-
-  /** @param {object} call */
-  remove(call) {
-    this.#calls.delete(call);
-    this.#shareCalls();
-  }
-
-  #shareCalls() {
-    if (this.#cells) Atomics.store(this.#cells, CALLS, this.#calls.size);
+    const cells = this.#cells;
+    if (!cells) return;
+    Atomics.store(cells, WATCHES, 1);
+    process.nextTick(() => Atomics.store(cells, WATCHES, 0));
   }
 
   #startWorker() {
@@ -56,7 +49,7 @@ class Watchdog {
     worker.on("error", () => {}).unref();
     const timer = setInterval(() => {
       Atomics.store(cells, MISSED, 0);
-      this.#idleBeats = this.#calls.size ? 0 : this.#idleBeats + 1;
+      this.#idleBeats++;
       if (this.#idleBeats < IDLE_BEATS && !inspector.url()) return;
       clearInterval(timer);
       this.#cells = undefined;
