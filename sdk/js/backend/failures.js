@@ -16,6 +16,8 @@ import { catchRejections } from "./rejections.js";
 
 /** It limits how often a room whose ticks throw is reloaded. */
 const MIN_ROOM_AGE_MS = 1000;
+/** A later rejection is only logged, because it may come from another room's use of a connection that the handler has opened for all. */
+const CERTAIN_MS = 5000;
 /** A handler's rejections reload its room again only after a pause of this length, because the reload itself may repeat the handler. */
 const REJECTION_PAUSE_MS = 60_000;
 /** Any client may be able to cause exceptions after which its room goes on. The room logs this many different ones per interval. */
@@ -45,7 +47,11 @@ export class Failures {
    * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
    */
   call(handler, call, session) {
-    return catchRejections((error) => this.#rejected(handler, error, session), call);
+    const start = performance.now();
+    return catchRejections((error) => {
+      if (performance.now() - start < CERTAIN_MS) this.#rejected(handler, error, session);
+      else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameOf(handler)} of room ${this.#room.api.id} has started`, error);
+    }, call);
   }
 
   /** @param {Failure["handler"] | "error" | "release"} handler @param {unknown} error @param {Session} [session] */

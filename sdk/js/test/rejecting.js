@@ -26,6 +26,10 @@ async function settle() {
   const idle = () => Promise.all([...router.rooms.values()].map((room) => room.idle()));
   for (let i = 0; i < 3; i++) await idle().then(() => sleep(2));
   if (options.includes("gone")) receive({ type: ROOM_RELEASED });
+  if (options.includes("late")) {
+    const now = performance.now.bind(performance);
+    performance.now = () => now() + 5000;
+  }
   for (const resolve of pending.splice(0)) resolve();
   for (let i = 0; i < 3; i++) await sleep(2).then(idle);
 }

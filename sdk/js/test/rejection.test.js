@@ -34,6 +34,12 @@ test("a rejection of a room that has left is only logged", () => {
   assert.deepEqual([status, heard, releases, log.length], [0, [], 0, 1]);
 });
 
+test("a rejection long after its handler is only logged, because other rooms may share what the handler has opened", () => {
+  const { status, heard, releases, closes, log } = run(["join", "late"]);
+  assert.deepEqual([status, heard, releases, closes], [0, [], 0, []]);
+  assert.match(log[0], /that join of room 2 has started: Error: no such profile/);
+});
+
 test("a rejection outside all handlers ends the process, even if a room has called the store", () => {
   for (const place of ["outside", "store"]) {
     const { status, stderr, log } = run([place]);
