@@ -69,7 +69,7 @@ func (c *cleaner) run() {
 	for c.err == nil && len(c.files) > 0 {
 		file := c.files[0]
 		c.mu.Unlock()
-		err := c.deleteNow(file)
+		err := c.Bucket.Delete(context.Background(), file.folder, file.name) // the monitor limits the call
 		c.mu.Lock()
 		c.err = err
 		if err == nil {
@@ -78,10 +78,4 @@ func (c *cleaner) run() {
 		c.changed.Broadcast()
 	}
 	c.running = false
-}
-
-func (c *cleaner) deleteNow(file obsoleteFile) error {
-	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
-	defer cancel()
-	return c.Bucket.Delete(ctx, file.folder, file.name)
 }

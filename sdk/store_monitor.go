@@ -184,12 +184,21 @@ func (m *storeMonitor) check(ctx context.Context, writes bool) error {
 	return nil
 }
 
+// limitCall sets no deadline for PostgreSQL, whose bucket limits each statement, and can tell a long queue from a silent server.
+func (m *storeMonitor) limitCall(ctx context.Context) (context.Context, context.CancelFunc) {
+	switch m.bucket.(type) {
+	case store.Postgres, *store.Postgres:
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, storeTimeout)
+}
+
 // watchCheckCall waits for as long as the rooms' calls make progress. It returns errStoreBusy if they disprove a failure.
 func (m *storeMonitor) watchCheckCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
 	c := &checkCall{kind: kind, start: time.Now(), progressAt: time.Now()}
 	m.setWaiting(c)
 	defer m.setWaiting(nil)
-	callCtx, cancel := context.WithTimeout(ctx, storeTimeout)
+	callCtx, cancel := m.limitCall(ctx)
 	defer cancel()
 	done := make(chan error, 1)
 	m.hungChecks.Add(1)
@@ -239,7 +248,7 @@ func (m *storeMonitor) judge(c *checkCall, err error) error {
 
 // watchRoomCall gives up a call that hangs. A store.Writer expects that such a call may still take effect.
 func (m *storeMonitor) watchRoomCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := m.limitCall(ctx)
 	defer cancel()
 	start, failures := time.Now(), m.health.failures()
 	done := make(chan error, 1)

@@ -10,15 +10,15 @@ import (
 	"io/fs"
 	"regexp"
 	"strings"
-	"sync"
 	"unicode/utf8"
 )
 
 // Postgres is a [Bucket] in a table of PostgreSQL, which sdk/js/backend/postgres.js shares. The program brings the driver, such
 // as github.com/jackc/pgx/v5/stdlib.
 //
-// If their context has no deadline, the methods give up after 10 seconds. They close a connection to a server that is read-only, such
-// as a former primary, and try another one. Only [ListRooms] and [ReadRoom] accept the answers of such a server.
+// If their context has no deadline, the methods wait for a connection in order, until no statement has succeeded for 10 seconds, and a
+// statement then has 10 seconds. They close a connection to a server that is read-only, such as a former primary, and try another one.
+// Only [ListRooms] and [ReadRoom] accept the answers of such a server.
 type Postgres struct {
 	// DB connects to the primary server. Unless SetMaxOpenConns has given it a limit, its buckets run 10 statements at a time.
 	DB *sql.DB
@@ -174,21 +174,26 @@ func (p Postgres) validate() error {
 }
 
 // query runs a statement in a transaction of its own, and returns its only column. It returns no rows with an error.
-func (p Postgres) query(ctx context.Context, statement string, args ...any) ([][]byte, error) {
+func (p Postgres) query(ctx context.Context, statement string, args ...any) (_ [][]byte, err error) {
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
+	size := p.DB.Stats().MaxOpenConnections
+	// In a queue that is longer than their deadlines, all statements would get their turn too late. The pool's random order serves some.
+	if _, hasDeadline := ctx.Deadline(); hasDeadline && size > 0 {
+		return p.queryNow(ctx, statement, args)
+	}
+	queue := queueOf(p.DB, cmp.Or(size, defaultStatements))
+	if err := queue.enter(ctx); err != nil {
+		return nil, fmt.Errorf("wait for a connection: %w", err)
+	}
+	defer func() { queue.leave(err == nil) }()
+	return p.queryNow(ctx, statement, args)
+}
+
+func (p Postgres) queryNow(ctx context.Context, statement string, args []any) ([][]byte, error) {
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
-	if p.DB.Stats().MaxOpenConnections == 0 {
-		running := runningStatements(p.DB)
-		select {
-		case running <- struct{}{}:
-			defer func() { <-running }()
-		case <-ctx.Done():
-			return nil, fmt.Errorf("wait for a connection: %w", ctx.Err())
-		}
-	}
 	maxDiscarded := p.DB.Stats().Idle + 1 // after a switchover, all of the pool's connections may be useless
 	for failures, discarded := 0, 0; ; {
 		rows, err := queryOnce(ctx, p.DB, p.expand(statement), args)
@@ -204,15 +209,6 @@ func (p Postgres) query(ctx context.Context, statement string, args ...any) ([][
 		}
 		return rows, err
 	}
-}
-
-// semaphores has a channel for each *sql.DB without a limit. Such a pool would open a connection for each room that commits, until
-// the server refuses them. The pool's own limit is left alone, because the program may use it for other work.
-var semaphores sync.Map
-
-func runningStatements(db *sql.DB) chan struct{} {
-	semaphore, _ := semaphores.LoadOrStore(db, make(chan struct{}, defaultStatements))
-	return semaphore.(chan struct{})
 }
 
 // queryOnce discards its connection if the server is read-only. The pool would keep it, although a new one may reach the new primary.

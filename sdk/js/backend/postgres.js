@@ -2,6 +2,7 @@
 
 import { checkText, warnOnce, warnUnknownKeys } from "./checks.js";
 import { refuseHiddenLocation } from "./location.js";
+import { Queue } from "./queue.js";
 import { SetupError } from "./store.js";
 /** @import { Bucket, ReadOnlyBucket } from "./store.js" */
 
@@ -109,17 +110,82 @@ function checkArguments(pool, options) {
   return { prefix, table };
 }
 
+/**
+ * Gives statements their turns at a Pool of pg, in order. The pool's own queue ends each wait after connectionTimeoutMillis, so on a slow
+ * database a commit would go to the back again and again. Here a wait ends only if no statement has succeeded for that long.
+ */
+class StatementQueue {
+  #free;
+  #patienceMs;
+  #succeededAt = -Infinity;
+  /** @type {Queue<{ since: number, resolve(value?: unknown): void, reject(error: Error): void }>} */
+  #waiters = new Queue();
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+
+  /** @param {number} connections @param {number} patienceMs */
+  constructor(connections, patienceMs) {
+    this.#free = connections;
+    this.#patienceMs = patienceMs;
+  }
+
+  /** @template T @param {() => Promise<T>} statement @returns {Promise<T>} */
+  async run(statement) {
+    if (this.#free > 0) this.#free--;
+    else await this.#awaitTurn();
+    try {
+      const result = await statement();
+      this.#succeededAt = performance.now();
+      return result;
+    } finally {
+      const next = this.#waiters.shift();
+      if (next) next.resolve();
+      else this.#free++;
+    }
+  }
+
+  #awaitTurn() {
+    return new Promise((resolve, reject) => {
+      this.#waiters.push({ since: performance.now(), resolve, reject });
+      if (!this.#timer) this.#expire();
+    });
+  }
+
+  #expire() {
+    this.#timer = undefined;
+    for (let oldest; (oldest = this.#waiters.peek());) {
+      const left = Math.max(oldest.since, this.#succeededAt) + this.#patienceMs - performance.now();
+      if (left > 0) {
+        this.#timer = setTimeout(() => this.#expire(), left).unref();
+        return;
+      }
+      this.#waiters.shift()?.reject(new Error(`wait for a connection: no statement has succeeded for ${this.#patienceMs} ms`));
+    }
+  }
+}
+
+/** The buckets of a pool share its queue. @type {WeakMap<PostgresPool, StatementQueue>} */
+const statementQueues = new WeakMap();
+
 /** Deals with the defaults of a Pool of pg, which turn an outage of the database into one of the backend. @param {any} pool */
 function guardPool(pool) {
   if (!("idleCount" in pool && pool.options)) return;
   // The pool drops an idle connection that breaks, and emits an error. Without a listener, that ends the process.
   if (!pool.listenerCount("error")) pool.on("error", () => {});
+  const { max, connectionTimeoutMillis } = pool.options;
+  if (max && connectionTimeoutMillis && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
   if (pool.options.connectionTimeoutMillis && pool.options.query_timeout) return;
   warnOnce("trunkline: the pool of postgresBucket can wait forever for a server that has vanished; set its connectionTimeoutMillis and query_timeout");
 }
 
 /** Runs a statement, and returns its rows. @param {PostgresPool} pool @param {string} text @param {unknown[]} [values] */
-async function query(pool, text, values = []) {
+function query(pool, text, values = []) {
+  const statement = () => queryNow(pool, text, values);
+  return statementQueues.get(pool)?.run(statement) ?? statement();
+}
+
+/** @param {PostgresPool} pool @param {string} text @param {unknown[]} values */
+async function queryNow(pool, text, values) {
   // A Pool of pg closes a connection whose statement has failed. After a switchover, all of its connections may be useless.
   const maxDiscarded = (Object(pool).idleCount ?? 0) + 1;
   for (let failures = 0, discarded = 0; ;) {

@@ -117,3 +117,35 @@ test("a pool of pg without timeouts causes a warning", (t) => {
   postgresBucket({ ...pool, options: {} });
   assert.match(warn.mock.calls[0].arguments[0], /connectionTimeoutMillis and query_timeout/);
 });
+
+test("a slow database serves statements in order, and a silent one fails them in time", async (t) => {
+  let now = 0;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(performance, "now", () => now);
+  const running = [], results = [];
+  const pass = async (ms) => {
+    now += ms;
+    t.mock.timers.tick(ms);
+    await new Promise(setImmediate);
+  };
+  const { readOnly } = postgresBucket({
+    idleCount: 0, listenerCount: () => 1, options: { max: 2, connectionTimeoutMillis: 5000, query_timeout: 10_000 },
+    query: (_, [, name]) => new Promise((resolve) => running.push(() => resolve({ rows: [{ name }] }))),
+  });
+  const list = (folder) => readOnly.list(folder).then(([name]) => results.push(name), (error) => results.push(error.message));
+  for (const folder of "abcdefgh") list(folder);
+  for (let i = 0; i < 4; i++) {
+    await pass(4000);
+    assert.equal(running.length, 2);
+    running.shift()();
+    await pass(0);
+  }
+  await pass(4999);
+  assert.deepEqual(results.splice(0), [..."abcd"]);
+  await pass(1);
+  assert.deepEqual(results.splice(0), Array(2).fill("wait for a connection: no statement has succeeded for 5000 ms"));
+  for (const finish of running.splice(0)) finish();
+  await pass(0);
+  for (const folder of "ijk") list(folder);
+  assert.equal(running.length, 2);
+});

@@ -1,0 +1,79 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// statementQueue gives statements their turns at a pool, in order. A *sql.DB with a limit serves its waiters in random order, so on
+// a slow database some rooms would starve. One without a limit would open a connection for each room that commits, until the server
+// refuses them. The pool's own limit is left alone, because the program may use it for other work.
+type statementQueue struct {
+	running     chan struct{}
+	succeededAt atomic.Pointer[time.Time]
+}
+
+// queueKey includes the size, because a program may change its pool's limit.
+type queueKey struct {
+	db   *sql.DB
+	size int
+}
+
+var statementQueues sync.Map
+
+func queueOf(db *sql.DB, size int) *statementQueue {
+	queue, ok := statementQueues.Load(queueKey{db, size})
+	if !ok {
+		queue, _ = statementQueues.LoadOrStore(queueKey{db, size}, &statementQueue{running: make(chan struct{}, size)})
+	}
+	return queue.(*statementQueue)
+}
+
+// enter waits for a turn. If ctx has no deadline, it gives up when no statement has succeeded for defaultDeadline.
+func (q *statementQueue) enter(ctx context.Context) error {
+	select {
+	case q.running <- struct{}{}:
+		return nil
+	default:
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if _, ok := ctx.Deadline(); !ok {
+		go func() { // a select that wakes up for a timer would lose its place
+			q.awaitStandstill(ctx)
+			cancel(context.DeadlineExceeded)
+		}()
+	}
+	select {
+	case q.running <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// awaitStandstill also returns when ctx ends.
+func (q *statementQueue) awaitStandstill(ctx context.Context) {
+	for left := defaultDeadline; left > 0; {
+		select {
+		case <-time.After(left):
+		case <-ctx.Done():
+			return
+		}
+		last := q.succeededAt.Load()
+		if last == nil {
+			return
+		}
+		left = defaultDeadline - time.Since(*last)
+	}
+}
+
+func (q *statementQueue) leave(succeeded bool) {
+	if succeeded {
+		q.succeededAt.Store(new(time.Now()))
+	}
+	<-q.running
+}
