@@ -15,6 +15,8 @@ import (
 const (
 	// maxRejections is how many commits in a row the bucket may reject before the room asks for another backend.
 	maxRejections = 4
+	// sharedFaultTime is how long a room waits for its own turn after another room's rejected commit has got through.
+	sharedFaultTime = 10 * time.Second
 	// maxInvalidSaves is how many commits in a row may fail without a fault of the bucket before the room is reloaded.
 	maxInvalidSaves = 5
 	// maxCommitDelay is how long a commit that is due waits for further handlers to share it.
@@ -51,6 +53,7 @@ type committer struct {
 	timerAt      time.Time
 	woken        chan struct{} // signaled when advance has work
 	rejections   int
+	rejectedAt   time.Time // the first rejection since the last commit, or zero
 	invalidSaves int
 	finished     bool // the room has had its last commit
 	stop         finalCommit
@@ -235,7 +238,10 @@ func (c *committer) awaitFlight() error {
 
 func (c *committer) succeed(last *commit) {
 	c.schedule.succeeded()
-	c.rejections, c.invalidSaves = 0, 0
+	if !c.rejectedAt.IsZero() {
+		c.st.room.b.store.retryWorkedAt.Store(new(time.Now()))
+	}
+	c.rejections, c.rejectedAt, c.invalidSaves = 0, time.Time{}, 0
 	c.st.recordCommit(last)
 	finishAll(c.takeWaiters(c.countWaiters(last.change)), true)
 }
@@ -269,6 +275,8 @@ func (c *committer) handleFailure(err error) {
 	_, rejected := errors.AsType[bucketError](err)
 	if !rejected {
 		c.invalidSaves++
+	} else if c.rejectedAt.IsZero() {
+		c.rejectedAt = time.Now()
 	}
 	if c.invalidSaves >= maxInvalidSaves { // the room is about to pause, and no handler could then repair its content
 		r.trace.reportFailure(wire.HandlerSave)
@@ -290,9 +298,15 @@ func (c *committer) handleFailure(err error) {
 		warn = r.b.warnings.Warn
 	}
 	warn("cannot save a room, retrying", "room", r.id, "err", err)
-	if c.rejections >= maxRejections { // the checks miss this failure, so only this room gives way
+	if c.rejections >= maxRejections && !c.sharesFault() { // the checks miss this failure, so only this room gives way
 		r.reportUnsaved()
 	}
+}
+
+// sharesFault reports whether other rooms get through after rejections. Then this one will too, and a move would only rewind it.
+func (c *committer) sharesFault() bool {
+	worked := c.st.room.b.store.retryWorkedAt.Load()
+	return worked != nil && worked.After(c.rejectedAt) && time.Since(*worked) < sharedFaultTime
 }
 
 // commitLastCheckpoint tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails.

@@ -42,8 +42,8 @@ func (e bucketError) Unwrap() error { return e.error }
 // storeMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from it. Only its own checks can fail the
 // store, because a room's call may fail for a reason of that room. A room's call that succeeds does count, in the store's favor.
 //
-// A check reads the store's ID. It also writes a file if a room's call has failed or is slow, so a store that works is not charged
-// for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+// A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
+// works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
 type storeMonitor struct {
 	watchedBucket // for the calls of rooms
 	identity      storeIdentity
@@ -54,6 +54,8 @@ type storeMonitor struct {
 	requested  atomic.Bool   // the node wants a check, even without rooms
 	idle       atomic.Bool   // the last check was left out
 	hungChecks atomic.Int64  // calls of checks that have not returned
+
+	retryWorkedAt atomic.Pointer[time.Time] // when a room has last committed after the bucket had rejected it; the rooms set it
 
 	mu          sync.Mutex
 	succeededAt [callKinds]time.Time // the last call of a room, for each kind
@@ -111,8 +113,8 @@ func (m *storeMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID, epo
 func (m *storeMonitor) run(ctx context.Context, rooms func() int) {
 	for wrote := false; m.pause(ctx, wrote); {
 		requested, suspected := m.requested.Swap(false), m.mustWrite.Swap(false)
-		wrote = suspected || m.Health() != Healthy
-		needless := !wrote && !requested && rooms() == 0
+		wrote = suspected || requested || m.Health() != Healthy
+		needless := !wrote && rooms() == 0
 		wasIdle := m.idle.Swap(needless)
 		if needless {
 			continue

@@ -146,7 +146,7 @@ func TestBackendWithoutRoomsLetsItsStoreSleep(t *testing.T) {
 		rooms.Store(0)
 		expectCalls(time.Hour, 0)
 		m.requestCheck()
-		expectCalls(time.Hour, 1)
+		expectCalls(time.Hour, 4) // one check that writes
 
 		awake := time.Now().Add(5 * time.Second)
 		bucket.fault.Store(new(func(string, string) error { time.Sleep(time.Until(awake)); return nil }))

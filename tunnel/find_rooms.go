@@ -1,7 +1,9 @@
 package tunnel
 
 import (
+	"context"
 	"encoding/binary"
+	"math"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -15,6 +17,23 @@ type RoomFinder interface {
 	FindRooms(rooms []Held)
 	// FoundRooms has the answers. It keeps one, and drops further ones.
 	FoundRooms() <-chan []Held
+	// ProbeStore waits until the backend has had an answer from its store. It returns nil at once if FindRooms would do nothing.
+	ProbeStore(context.Context) error
+}
+
+// probeRoom is the room for which ProbeStore asks. It is almost certainly missing, so the answer costs one call of the store.
+const probeRoom wire.RoomID = math.MaxUint64
+
+func (t *native) ProbeStore(ctx context.Context) error {
+	if t.hello.Features&wire.FeatureFindRooms == 0 {
+		return nil
+	}
+	answered := t.storeAnswered.Next()
+	t.FindRooms([]Held{{Room: probeRoom, Epoch: 1}})
+	if !chans.Wait(ctx, answered) {
+		return ctx.Err()
+	}
+	return nil
 }
 
 func (t *native) FindRooms(rooms []Held) {
@@ -34,7 +53,11 @@ func (t *native) handleFoundRooms(f *wire.Frame) error {
 	if err != nil {
 		return newError(ReasonFrame, err)
 	}
-	chans.TrySend(t.found, rooms)
+	if len(rooms) == 1 && rooms[0].Room == probeRoom {
+		t.storeAnswered.Broadcast()
+	} else {
+		chans.TrySend(t.found, rooms)
+	}
 	return nil
 }
 

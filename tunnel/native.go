@@ -1,6 +1,7 @@
 package tunnel
 
 import (
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -13,6 +14,8 @@ type native struct {
 	nodes     nodelist.Subscription
 	found     chan []Held // see FindRooms
 	helloSent bool        // guarded by the lock of w
+
+	storeAnswered chans.Signal // see ProbeStore
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {

@@ -37,6 +37,8 @@ type Handover struct {
 	Store   wire.StoreID // the store that the next backend must have, or 0
 	Handled []tunnel.Handled
 	Probe   bool // the room still runs, and moves only if ProbeTarget succeeds
+	// ProbesStore means that ProbeStore must succeed too, because the move would rewind the room.
+	ProbesStore bool `json:",omitempty"`
 	// Tried lists the backends that have failed to load or commit the room.
 	Tried []wire.BackendID `json:",omitempty"`
 	// Unproven means that the row was confirmed only for the transfer. Any client can make up a room, so a refusal removes it.

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -28,6 +29,7 @@ const (
 
 var (
 	errNoHealthyTarget = errors.New("no other healthy backend can take the room")
+	errStoreSilent     = errors.New("the target backend gets no answer from its store")
 	errTooManyPassed   = errors.New("too many rooms have failed on their backends; see the backends' logs")
 )
 
@@ -52,7 +54,7 @@ func (h *Host) deferRefusal(why *refusal) bool {
 		return false
 	}
 	if h.move == nil {
-		h.passOn(why.unproven)
+		h.passOn(why.unproven, false)
 	}
 	if h.move == nil || !h.move.forced {
 		return false
@@ -74,7 +76,7 @@ func (h *Host) refuse(why *refusal) {
 
 // passOnUnsaved handles a backend's report that its store keeps rejecting the commits of one room.
 func (t *Tunnel) passOnUnsaved(id wire.RoomID, epoch wire.Epoch) {
-	t.updateUnmovedHost(id, epoch, func(h *Host) { h.passOn(false) })
+	t.updateUnmovedHost(id, epoch, func(h *Host) { h.passOn(false, true) })
 }
 
 // updateUnmovedHost calls change inside Room.Update, if the room runs on t in the given epoch and has no move.
@@ -93,9 +95,11 @@ func (t *Tunnel) updateUnmovedHost(id wire.RoomID, epoch wire.Epoch, change func
 	})
 }
 
-// passOn takes a room from a backend that cannot load or commit it.
-func (h *Host) passOn(unproven bool) {
+// passOn takes a room from a backend that cannot load or commit it. A loaded room loses what it has not committed, so it leaves
+// only for a backend whose store has just answered.
+func (h *Host) passOn(unproven, isLoaded bool) {
 	h.startPass("a backend cannot load or save a room", unproven, func(ctx context.Context, m *move, handover Handover) error {
+		handover.ProbesStore = isLoaded
 		_, err := h.pass(ctx, m, handover, h.seize)
 		return err
 	})
@@ -174,6 +178,18 @@ func (h *Host) findTarget(ctx context.Context, probe Handover) (wire.BackendID, 
 		probe.To = o.nextTarget(key, probe.To)
 	}
 	return 0, errNoHealthyTarget
+}
+
+// ProbeStore fails unless a backend of this node can reach its store now. One without rooms has not looked for a long time.
+func (o *Owner) ProbeStore(ctx context.Context, id wire.BackendID) error {
+	t := o.Tunnel(id)
+	if t == nil {
+		return errTargetDetached
+	}
+	if finder, ok := t.Conn.(tunnel.RoomFinder); ok && finder.ProbeStore(ctx) != nil {
+		return errStoreSilent
+	}
+	return nil
 }
 
 func (h *Host) logPass(fault string, err error) {

@@ -140,7 +140,12 @@ func (m *Mover) acceptHandover(ctx context.Context, q owner.Handover) error {
 	if err := m.Router.Owner().AcceptHandover(q); err != nil || !q.Probe {
 		return err
 	}
-	return m.Router.Owner().ProbeTarget(ctx, q.To)
+	if err := m.Router.Owner().ProbeTarget(ctx, q.To); err != nil || !q.ProbesStore {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	defer cancel()
+	return m.Router.Owner().ProbeStore(ctx, q.To)
 }
 
 func (m *Mover) awaitLocalArrival(ctx context.Context, q owner.MoveRequest) error {

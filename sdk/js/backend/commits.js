@@ -12,6 +12,8 @@ import { sameAlarm } from "./stored.js";
 
 /** How many commits in a row the bucket may reject before the room asks for another backend. */
 const MAX_REJECTIONS = 4;
+/** How long a room waits for its own turn after another room's rejected commit has got through. */
+const SHARED_FAULT_MS = 10_000;
 /** How many commits in a row may fail without a fault of the bucket before the room is reloaded. */
 const MAX_INVALID_SAVES = 5;
 /** How long a commit that is due waits for further handlers to share it. */
@@ -40,6 +42,8 @@ export class Committer {
   /** @type {{ handle: NodeJS.Timeout, due: number } | undefined} */
   #timer;
   #rejections = 0;
+  /** The first rejection since the last commit. @type {number | undefined} */
+  #rejectedSince;
   #invalidSaves = 0;
   /** Whether the room is abandoned, and has had its last commit. */
   #finished = false;
@@ -277,6 +281,8 @@ export class Committer {
   /** @param {Commit} commit */
   #succeed(commit) {
     this.#schedule.succeeded();
+    if (this.#rejectedSince !== undefined && this.#router.store) this.#router.store.retryWorkedAt = performance.now();
+    this.#rejectedSince = undefined;
     this.#rejections = 0;
     this.#invalidSaves = 0;
     this.#stored.recordCommit(commit);
@@ -304,8 +310,12 @@ export class Committer {
     this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
     if (this.#stored.abandoned) return this.#room.release();
     this.#rejections = store?.hasThrown(error) && !store.health ? this.#rejections + 1 : 0;
+    if (!store?.hasThrown(error)) return;
+    this.#rejectedSince ??= performance.now();
+    // If other rooms get through after rejections, this one will too, and a move would only rewind it.
+    const isShared = store.retryWorkedAt > Math.max(this.#rejectedSince, performance.now() - SHARED_FAULT_MS);
     // The checks miss this failure, so the node takes only this room, if another backend can try it.
-    if (this.#rejections >= MAX_REJECTIONS) uplink.send({ type: ROOM_STORE, room, epoch });
+    if (this.#rejections >= MAX_REJECTIONS && !isShared) uplink.send({ type: ROOM_STORE, room, epoch });
   }
 
   /** Tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails. */

@@ -31,11 +31,13 @@ class BusyError extends Error {}
  * The bucket of a backend's rooms. Only its own checks can fail the store, because a room's call may fail for a reason of that room.
  * A room's call that succeeds does count, in the store's favor.
  *
- * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, so a store that works is not charged
- * for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+ * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
+ * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
  * @implements {Bucket}
  */
 export class StoreMonitor {
+  /** When a room has last committed after the bucket had rejected it. The rooms set it. */
+  retryWorkedAt = -Infinity;
   #bucket;
   #log;
   #health;
@@ -83,9 +85,9 @@ export class StoreMonitor {
     for (let writes = false; ;) {
       await this.#pause(writes);
       if (signal.aborted) return;
-      writes = this.#mustWrite || this.health !== 0;
+      writes = this.#mustWrite || this.#requested || this.health !== 0;
       const wasIdle = this.#idle;
-      this.#idle = !writes && !this.#requested && !hasRooms();
+      this.#idle = !writes && !hasRooms();
       if (this.#idle) continue;
       this.#health.setDoubt(wasIdle && this.#requested);
       this.#mustWrite = this.#requested = false;

@@ -132,7 +132,7 @@ describe("with fake time", () => {
     assert.equal(calls, 5);
     await monitor.findRooms(Buffer.alloc(0));
     await pass(5000);
-    assert.equal(calls, 6);
+    assert.equal(calls, 9); // one check that writes
 
     waking = delay(5000);
     hasRooms = true;

@@ -61,6 +61,34 @@ describe("the store's health", { concurrency: true }, () => {
     assert.equal(store.health, 0);
   });
 
+  test("a room stays while another gets through after rejections", async (t) => {
+    const { receive, state, sent } = await start(t), other = { room: 99n };
+    let rejections = 0, turns = 0, seq = 0;
+    receive(open);
+    await until(() => sent(ROOM_ACCEPT));
+    receive({ ...open, ...other, channel: 99 });
+    state.fault = (operation, folder) => {
+      if (operation !== "create" || folder === "store") return undefined;
+      if (folder === `room-${other.room.toString(36)}`) return ++turns === 3 && fail();
+      rejections++;
+      receive({ ...message, ...other, channel: 99, seq: ++seq });
+      return fail();
+    };
+    receive(message);
+    await until(() => rejections > 4);
+    assert.equal(sent(ROOM_STORE), undefined);
+  });
+
+  test("a requested check finds that writes fail, and a node's question shows that reads do", async (t) => {
+    const { store, state } = await start(t), question = Buffer.alloc(16, 0xff);
+    assert(await store.findRooms(question));
+    state.fault = (operation) => operation === "create" && fail();
+    await store.findRooms(Buffer.alloc(0));
+    await until(() => store.health === DEGRADED);
+    state.fault = fail;
+    assert.equal(await store.findRooms(question), undefined);
+  });
+
   test("the empty directory below a lost mount loads no room", async (t) => {
     const { receive, files, sent } = await start(t);
     files.clear();

@@ -16,8 +16,8 @@ export type CheckCall = {
  * The bucket of a backend's rooms. Only its own checks can fail the store, because a room's call may fail for a reason of that room.
  * A room's call that succeeds does count, in the store's favor.
  *
- * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, so a store that works is not charged
- * for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+ * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
+ * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
  * @implements {Bucket}
  */
 export declare class StoreMonitor implements Bucket {
@@ -28,6 +28,8 @@ export declare class StoreMonitor implements Bucket {
     list: (folder: string) => Promise<string[]>;
     delete: (folder: string, name: string) => Promise<void>;
     folders: (() => Promise<string[]>) | undefined;
+    /** When a room has last committed after the bucket had rejected it. The rooms set it. */
+    retryWorkedAt: number;
     /** @param {Bucket} bucket @param {Log} log */
     constructor(bucket: Bucket, log: Log);
     /** DEGRADED or FAILED, or 0 while the store works. */
