@@ -524,6 +524,24 @@ func TestDeployThatExitsAfterTheProbationConvictsNoRoom(t *testing.T) {
 	}
 }
 
+// The client repeats its request after a fixed pause, so all backends live equally long.
+func TestRequestThatReturnsAfterAFixedPauseStopsFourBackends(t *testing.T) {
+	for _, pause := range []time.Duration{5 * time.Second, 20 * time.Second} {
+		m := newModel(1)
+		r := m.addRoom(0, 0)
+		for c := m.lookup(r.id); !c.IsGuilty() && m.crashes < 10; c = m.lookup(r.id) {
+			r.jobs = []job{
+				{Call: Call{Handler: wire.HandlerDo}, takes: pause},
+				{Call: Call{Handler: wire.HandlerRequest, Source: [16]byte{1}}, takes: 300 * ms, fatal: true},
+			}
+			m.runBackend(time.Minute, true)
+		}
+		if c := m.lookup(r.id); m.crashes != 4 || c.Action(m.now) != RequestRefused {
+			t.Errorf("with a pause of %v, %d backends have stopped, and the room has the record %+v", pause, m.crashes, c.Record)
+		}
+	}
+}
+
 func TestKilledBackendsConvictNoRoom(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
 		busy := m.addRoom(5000, 50*ms)

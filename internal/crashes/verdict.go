@@ -131,8 +131,11 @@ func (w *witness) isOnTrial(end End) bool {
 }
 
 // mayBeBadDeploy reports whether the backend has lived as long as that of the suspect's last crash. A guilty call that starts later
-// also crashes later.
+// also crashes later. A request need not start later, because its client may repeat it after a fixed pause.
 func (w *witness) mayBeBadDeploy(end End) bool {
+	if w.call.Handler == wire.HandlerRequest {
+		return false
+	}
 	difference := (time.Duration(end.uptime()) - time.Duration(w.Uptime)) * uptimeUnit
 	return w.Uptime != 0 && difference.Abs() < sameUptime && !w.looksFatal(end.At)
 }
