@@ -11,10 +11,13 @@ import (
 )
 
 const (
-	// A trace ends early once it has cost its room one part in traceShare of its length.
+	// A room stops announcing its calls once that has cost it one part in traceShare of the trace's length.
 	traceShare = 60
 	// minTraceCost is the least that an announcement counts, which limits the calls of a trace.
 	minTraceCost = 500 * time.Microsecond
+	// Each client's first reliable messages are announced at any cost: one for each firstMessageTime of the trace. A message that has
+	// crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
+	firstMessageTime = 1875 * time.Millisecond
 )
 
 // A roomTrace tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node
@@ -27,12 +30,14 @@ type roomTrace struct {
 	failed     atomic.Bool // reportFailure has sent its frame
 	told       *attachment // the tunnel that knows of a call which has not ended; owned by the room's worker
 
-	mu           sync.Mutex
-	until        time.Time
-	allowance    time.Duration // what further announcements may cost
-	skipped      []skippedMessage
-	failedAlarm  int64 // the time of an alarm that has crashed backends, or 0
-	alarmCrashes uint8
+	mu            sync.Mutex
+	until         time.Time
+	allowance     time.Duration // what further announcements may cost
+	firstMessages int
+	messages      map[clientKey]int // how many reliable messages each client has sent during the trace
+	skipped       []skippedMessage
+	failedAlarm   int64 // the time of an alarm that has crashed backends, or 0
+	alarmCrashes  uint8
 }
 
 type skippedMessage struct {
@@ -71,6 +76,7 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	case wire.TraceOn, wire.TraceOnAsking:
 		length := time.Duration(f.Index) * time.Millisecond
 		t.until, t.allowance = time.Now().Add(length), length/traceShare
+		t.firstMessages, t.messages = int(length/firstMessageTime), map[clientKey]int{}
 		t.on.Store(true)
 	case wire.TraceAlarmFailed:
 		t.failedAlarm, t.alarmCrashes = int64(f.Index), uint8(min(f.Code, maxAlarmRetries+1))
@@ -89,6 +95,10 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 		return
 	}
 	t.end()
+	isEssential, isAffordable := t.weigh(handler, from, index)
+	if !isEssential && !isAffordable {
+		return
+	}
 	r := t.room
 	r.mu.Lock()
 	att := r.uplinkAtt
@@ -102,21 +112,35 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 		Kind: wire.TraceStart, Room: r.id, Epoch: r.epoch, Code: uint16(handler), Index: index, Client: from.id, User: from.user,
 	})
 	att.tun.FlushNow()
-	t.charge(time.Since(start))
+	if !isEssential {
+		t.charge(time.Since(start))
+	}
 	if hadLease && !r.b.lease.Held() {
 		defer r.beginStall(&stallLease)()
 		r.b.lease.Wait(r.ctx.Done())
 	}
 }
 
-// charge counts an announcement, and ends a trace whose time or allowance has run out.
+// weigh reports whether a call must be announced at any cost, and whether the allowance covers it. It ends a trace whose time has passed.
+func (t *roomTrace) weigh(handler wire.Handler, from clientKey, index uint64) (isEssential, isAffordable bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !time.Now().Before(t.until) {
+		t.on.Store(false)
+		t.messages = nil
+		return handler == wire.HandlerAlarm, false
+	}
+	if handler == wire.HandlerMessage && index != 0 {
+		t.messages[from]++
+		isEssential = t.messages[from] <= t.firstMessages
+	}
+	return isEssential || handler == wire.HandlerAlarm, t.allowance > 0
+}
+
 func (t *roomTrace) charge(cost time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.allowance -= max(cost, minTraceCost)
-	if t.allowance <= 0 || time.Now().After(t.until) {
-		t.on.Store(false)
-	}
 }
 
 // end tells the node that the announced call has ended, or has not been made. It does nothing without such a call.

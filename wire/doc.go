@@ -196,8 +196,8 @@
 // B tells O which handlers run, so that O can find a room that crashes its backends. B writes TraceStart to the connection before
 // it calls a handler, with the Handler as code, and with the client and user of a join or message. It queues TraceEnd afterwards.
 // B does so for every alarm, and for all handlers of a room after TraceOn, which may precede the frame that loads the room. The trace
-// ends when its time has passed, or earlier if it slows the room. B treats TraceOnAsking alike, and O answers TraceAsk with TraceGoOn.
-// TracePostponed is for B's log.
+// ends when its time has passed, and B may leave out calls if it slows the room.
+// B treats TraceOnAsking alike, and O answers TraceAsk with TraceGoOn. TracePostponed is for B's log.
 // If TraceAlarmFailed names the stored alarm of a room that B is about to load, B counts its crashes as failed runs.
 // TraceSkip precedes the Open of a session. B treats its message as handled without calling the handler, and tells the sender.
 //

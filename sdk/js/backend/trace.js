@@ -16,16 +16,19 @@ const HANDLERS = /** @type {const} */ ([
   "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined",
 ]);
 
-/** A trace ends early once it has cost its room one part in SHARE of its length. */
+/** A room stops announcing its calls once that has cost it one part in SHARE of the trace's length. */
 const SHARE = 60;
 /** The least that an announcement counts, which limits the calls of a trace. */
 const MIN_COST_MS = 0.5;
-/** Calls that no backend repeats, such as ticks, go unannounced while they have waited for over BURST_MS and one part in PACE of the time. */
+/** Ticks, later messages and other frequent calls go unannounced while they have waited for over BURST_MS and one part in PACE of the time. */
 const BURST_MS = 100, PACE = 20;
-/** The handlers whose calls the next backend repeats. */
+/** The handlers that are not paced, because the next backend repeats their calls. */
 const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
-/** The reliable messages that an earlier backend has had arrive this soon after ON. Later ones are paced, and are repeated if they crash. */
-const RESEND_MS = 1000;
+/**
+ * Each client's first reliable messages are announced at any cost: one for each FIRST_MESSAGE_MS of the trace. A message that has crashed
+ * a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
+ */
+const FIRST_MESSAGE_MS = 1875;
 
 /** @type {WeakMap<Tunnel, Announcer>} */
 const announcers = new WeakMap();
@@ -48,8 +51,9 @@ export class RoomTrace {
   #allowance = 0;
   /** The time before which only repeated calls are announced. */
   #pacedUntil = -Infinity;
-  /** The number of ON frames whose resent messages may still be in the room's inbox. */
-  #resends = 0;
+  #firstMessages = 0;
+  /** How many reliable messages each client has sent during the trace. @type {Map<string, number> | undefined} */
+  #messages;
   #hasBlocked = false;
   /** The messages that have crashed backends, each as its number, a space and its session's key. @type {Set<string> | undefined} */
   #skipped;
@@ -70,8 +74,8 @@ export class RoomTrace {
       this.#until = performance.now() + index;
       this.#allowance = index / SHARE;
       this.#hasBlocked = code === HAS_BLOCKED;
-      this.#resends++;
-      setTimeout(() => this.#room.enqueue(() => this.#resends--), RESEND_MS).unref();
+      this.#firstMessages = index / FIRST_MESSAGE_MS;
+      this.#messages = new Map();
     } else if (kind === ALARM_FAILED) {
       this.#failedAlarm = { time: index, crashes: code };
     } else if (kind === SKIP) {
@@ -88,17 +92,33 @@ export class RoomTrace {
   async begin(handler, call) {
     this.end();
     const room = this.#room, { tunnel } = room.uplink;
-    const isPaced = !REPEATED.has(handler) && !(call?.index && this.#resends), start = performance.now();
-    if (!(tunnel.features & FEATURE_TRACE) || isPaced && start < this.#pacedUntil) return;
+    const start = performance.now(), isPaced = !REPEATED.has(handler);
+    if (start >= this.#until) this.#stop();
+    const isEssential = handler === "alarm" || handler === "message" && this.#countMessage(call);
+    const isAffordable = this.#allowance > 0 && !(isPaced && start < this.#pacedUntil);
+    if (!(tunnel.features & FEATURE_TRACE) || !isEssential && !isAffordable) return;
     this.#told = tunnel;
     const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);
     announcers.set(tunnel, announcer);
     const waited = await announcer.announce({ type: TRACE, size: START, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, ...call });
-    if (isPaced) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
-    this.#allowance -= Math.max(waited, MIN_COST_MS);
-    this.on = this.#allowance > 0 && performance.now() < this.#until;
+    if (isPaced && !isEssential) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
+    if (!isEssential) this.#allowance -= Math.max(waited, MIN_COST_MS);
     if (hadLease && room.paused) await room.awaitLease();
     if (this.#hasBlocked) watchdog.watchNextCall();
+  }
+
+  #stop() {
+    this.on = false;
+    this.#allowance = 0;
+    this.#messages = undefined;
+  }
+
+  /** Reports whether a message is one of its client's first reliable ones. @param {{ client?: Uint8Array, index?: number }} [message] */
+  #countMessage({ client = new Uint8Array(), index } = {}) {
+    if (!index || !this.#messages) return false;
+    const key = Buffer.from(client).toString("hex"), count = (this.#messages.get(key) ?? 0) + 1;
+    this.#messages.set(key, count);
+    return count <= this.#firstMessages;
   }
 
   /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */

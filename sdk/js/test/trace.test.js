@@ -10,10 +10,9 @@ function slowTrace(t) {
   const clock = { now: 0 };
   t.mock.method(performance, "now", () => clock.now);
   const tunnel = { features: FEATURE_TRACE, send() {}, sendNow: async () => void (clock.now += WAIT_MS) };
-  t.mock.timers.enable({ apis: ["setTimeout"] });
-  const inbox = [], trace = new RoomTrace({ id: 1n, epoch: 1n, uplink: { tunnel }, enqueue: (task) => inbox.push(task) });
+  const trace = new RoomTrace({ id: 1n, epoch: 1n, uplink: { tunnel } });
   trace.receive({ size: ON, index: LONGEST_TRACE_MS, code: 0 });
-  return { trace, clock, inbox };
+  return { trace, clock };
 }
 
 test("ticks and unreliable messages of a traced room wait for less than a tenth of its time", async (t) => {
@@ -36,15 +35,15 @@ test("each call that the next backend would repeat is announced", async (t) => {
   }
 });
 
-test("reliable messages are paced once the room has handled those of its first second", async (t) => {
-  const { trace, clock, inbox } = slowTrace(t);
-  const waitOfMessages = async () => {
+test("a client's first messages are announced behind any backlog, until the trace ends", async (t) => {
+  const { trace, clock } = slowTrace(t);
+  const waitOfMessages = async (client, count) => {
     const before = clock.now;
-    for (let index = 1; index <= 100; index++) await trace.begin("message", { index });
+    for (let index = 1; index <= count; index++) await trace.begin("message", { client: Buffer.of(client), index });
     return clock.now - before;
   };
-  t.mock.timers.tick(1000);
-  assert.equal(await waitOfMessages(), 100 * WAIT_MS);
-  inbox.forEach((task) => task());
-  assert.ok(await waitOfMessages() < 50 * WAIT_MS);
+  assert.ok(await waitOfMessages(1, 20_000) < 400 * WAIT_MS);
+  assert.equal(await waitOfMessages(2, 100), 100 * WAIT_MS);
+  clock.now += LONGEST_TRACE_MS;
+  assert.deepEqual([await waitOfMessages(3, 100), trace.on], [0, false]);
 });
