@@ -60,7 +60,8 @@ func (r *rig) resources() (sum resources) {
 			r.t.Fatalf("list the goroutines of %s: status %d", n.Name, status)
 		}
 		for stack := range strings.SplitSeq(dump, "\n\n") {
-			if servingPackages.MatchString(stack) {
+			isListener := strings.Contains(stack, "net/http.(*Server).Serve(") // their number differs between the releases of F47
+			if servingPackages.MatchString(stack) && !isListener {
 				sum.serving++
 			}
 		}
