@@ -129,8 +129,10 @@ func TestTracedRoomsKeepTheirTickRate(t *testing.T) {
 		backend.ticks[0].Store(0)
 		backend.ticks[1].Store(0)
 		harness.WaitFor(t, "the ticks of the untraced rooms", func() bool { return backend.ticks[1].Load() >= rooms*ticks })
-		if got, want := backend.ticks[0].Load(), backend.ticks[1].Load(); got < want*9/10 {
-			t.Errorf("the traced rooms have had %d ticks, and the others %d", got, want)
+		got, want := backend.ticks[0].Load(), backend.ticks[1].Load()
+		t.Logf("the traced rooms have had %d ticks, and the others %d", got, want)
+		if got < want*9/10 {
+			t.Error("the traced rooms have lost over a tenth of their ticks")
 		}
 	})
 }

@@ -187,7 +187,7 @@ export class RoomMembers {
     const { session } = channel, { trace, stored } = this.#room;
     if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
     const skipped = trace.skips(session.key, seq);
-    if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq });
+    if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq }, session.resumed);
     if (!this.#isCurrent(channel) || !session.joined) return;
     const isNew = (stored ? stored.admit(session, seq) : !seq || seq > session.lastHandled) && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);

@@ -25,8 +25,8 @@ const BURST_MS = 100, PACE = 20;
 /** The handlers that are not paced, because the next backend repeats their calls. */
 const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
 /**
- * Each client's first reliable messages are announced at any cost: one for each FIRST_MESSAGE_MS of the trace. A message that has crashed
- * a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
+ * A returning client's first reliable messages are announced at any cost: one for each FIRST_MESSAGE_MS of the trace. A message that has
+ * crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
  */
 const FIRST_MESSAGE_MS = 1875;
 
@@ -88,13 +88,14 @@ export class RoomTrace {
    * Announces a handler that is about to start. It waits, so the caller must check afterwards that the room is still its own.
    * @param {typeof HANDLERS[number]} handler
    * @param {{ client?: Uint8Array, user?: Uint8Array, index?: number }} [call]
+   * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
    */
-  async begin(handler, call) {
+  async begin(handler, call, mayBeResent = false) {
     this.end();
     const room = this.#room, { tunnel } = room.uplink;
     const start = performance.now(), isPaced = !REPEATED.has(handler);
     if (start >= this.#until) this.#stop();
-    const isEssential = handler === "alarm" || handler === "message" && this.#countMessage(call);
+    const isEssential = handler === "alarm" || mayBeResent && this.#countMessage(call);
     const isAffordable = this.#allowance > 0 && !(isPaced && start < this.#pacedUntil);
     if (!(tunnel.features & FEATURE_TRACE) || !isEssential && !isAffordable) return;
     this.#told = tunnel;

@@ -30,20 +30,21 @@ test("each call that the next backend would repeat is announced", async (t) => {
   for (let i = 0; i < 100; i++) await trace.begin("do");
   for (const [handler, call] of [["load"], ["join"], ["message", { index: 1 }], ["request", { index: 1 }], ["alarm", { index: 1 }]]) {
     const before = clock.now;
-    await trace.begin(handler, call);
+    await trace.begin(handler, call, handler === "message");
     assert.equal(clock.now - before, WAIT_MS, handler);
   }
 });
 
-test("a client's first messages are announced behind any backlog, until the trace ends", async (t) => {
+test("a returning client's first messages are announced behind any backlog, until the trace ends", async (t) => {
   const { trace, clock } = slowTrace(t);
-  const waitOfMessages = async (client, count) => {
+  const waitOfMessages = async (client, count, returns = true) => {
     const before = clock.now;
-    for (let index = 1; index <= count; index++) await trace.begin("message", { client: Buffer.of(client), index });
+    for (let index = 1; index <= count; index++) await trace.begin("message", { client: Buffer.of(client), index }, returns);
     return clock.now - before;
   };
   assert.ok(await waitOfMessages(1, 20_000) < 400 * WAIT_MS);
   assert.equal(await waitOfMessages(2, 100), 100 * WAIT_MS);
+  assert.ok(await waitOfMessages(4, 100, false) < 50 * WAIT_MS);
   clock.now += LONGEST_TRACE_MS;
   assert.deepEqual([await waitOfMessages(3, 100), trace.on], [0, false]);
 });

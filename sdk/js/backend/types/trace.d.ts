@@ -18,12 +18,13 @@ export declare class RoomTrace {
      * Announces a handler that is about to start. It waits, so the caller must check afterwards that the room is still its own.
      * @param {typeof HANDLERS[number]} handler
      * @param {{ client?: Uint8Array, user?: Uint8Array, index?: number }} [call]
+     * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
      */
     begin(handler: typeof HANDLERS[number], call?: {
         client?: Uint8Array;
         user?: Uint8Array;
         index?: number;
-    }): Promise<void>;
+    }, mayBeResent?: boolean): Promise<void>;
     /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
     end(): void;
     /**
