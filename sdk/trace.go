@@ -17,6 +17,7 @@ const (
 	minTraceCost = 500 * time.Microsecond
 	// Each client's first reliable messages are announced at any cost: one for each firstMessageTime of the trace. A message that has
 	// crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
+	// The JavaScript SDK does that only for returning clients, because its writes may have to wait.
 	firstMessageTime = 1875 * time.Millisecond
 )
 

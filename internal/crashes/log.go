@@ -14,7 +14,7 @@ const (
 	TTL = 10 * time.Minute
 	// untracedCrashes is the number of crashes in a row after which an app's rooms are traced. One is no sign of a faulty room.
 	untracedCrashes = 2
-	// shortestTrace covers what a room repeats after a failover. The SDKs end a trace early if it slows a room, and may then miss the
+	// shortestTrace covers what a room repeats after a failover. The SDKs leave out calls if it slows a room, and may then miss the
 	// guilty call. So the time doubles while crashes go on without a verdict.
 	shortestTrace     = 30 * time.Second
 	maxTraceDoublings = 4
