@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -51,8 +50,8 @@ func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) 
 		return fmt.Errorf("unknown proposal kind %d", p.Kind)
 	case (p.Kind == proposeCommands) != (len(p.decoded) > 0):
 		return fmt.Errorf("invalid proposal: kind %d cannot have %d commands", p.Kind, len(p.decoded))
-	case len(p.Region) > placement.MaxRegion:
-		return fmt.Errorf("invalid proposal: region has %d bytes, limit is %d", len(p.Region), placement.MaxRegion)
+	case max(len(p.Region), len(p.Home)) > placement.MaxRegion:
+		return fmt.Errorf("invalid proposal: region has %d bytes, limit is %d", max(len(p.Region), len(p.Home)), placement.MaxRegion)
 	case p.Request.Counter != 0:
 		if lease, ok := l.table.Lease(p.Request.Lease); ok && lease.Node != from.NodeID {
 			return fmt.Errorf("invalid proposal: lease %d does not belong to node %s", lease.ID, from.NodeID)
@@ -139,44 +138,6 @@ func (l *Leader) checkLimits(p *proposal) error {
 		}
 	}
 	return p.rejection
-}
-
-// placeRoom chooses a backend for a room and adds the command to the batch. If the room is already placed or cannot be
-// placed, it fills in resp instead.
-func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
-	row, known := l.table.Lookup(p.App, p.Room)
-	switch {
-	case known && (p.Kind == proposeCreate || !row.Free): // the room is already placed, or this create is a retry
-		*resp = response{Status: statusDone, Backend: row.Backend, Epoch: row.Epoch}
-		return
-	case known && l.cfg.Now().Before(l.holdFreeRowsUntil):
-		resp.Status = statusNoBackend
-		return
-	case !known && l.table.AtRoomLimit(p.App, p.Room):
-		resp.Status = statusTooManyRooms
-		return
-	}
-	if _, ok := b.candidates[p.App]; !ok { // rooms placed earlier in the batch count toward each backend's load
-		b.candidates[p.App] = l.loads.Candidates(p.App)
-	}
-	needs := l.table.Needs(p.App, p.Room)
-	if p.Kind == proposeCreate { // no store has a room with a new random ID
-		needs.Store = 0
-	}
-	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs})
-	var cmd placement.Command
-	switch {
-	case resp.Backend == 0:
-		resp.Status = statusNoBackend
-		return
-	case known:
-		cmd = &placement.Move{App: p.App, Room: p.Room, Expect: row.Epoch, To: resp.Backend}
-	case p.Kind == proposeCreate:
-		cmd = &placement.Create{App: p.App, Room: p.Room, Backend: resp.Backend, Mode: placement.PendingRow}
-	default:
-		cmd = &placement.Create{App: p.App, Room: p.Room, Backend: resp.Backend, Mode: placement.TentativeRow}
-	}
-	b.add(resp, placement.Request{}, proposalOverhead, cmd)
 }
 
 // writeBatch commits the entries of a batch and fills in its responses.
@@ -304,113 +265,4 @@ func (b *batch) fillResponses(results []placement.Result) {
 			results = results[resp.commands:]
 		}
 	}
-}
-
-// A codec encodes or decodes a forwarded batch, so that one list of fields serves both directions.
-// Integers are varints, and byte strings are length-prefixed. JSON would reduce the rate of room creation by a fifth.
-type codec struct {
-	buf              []byte
-	decoding, failed bool
-}
-
-func codeProposal(c *codec, item **proposal) {
-	if c.decoding {
-		*item = new(proposal)
-	}
-	p := *item
-	codeKindAndVersion(c, p)
-	if c.decoding {
-		copy(p.App[:], c.read(uint64(len(p.App))))
-	} else {
-		c.buf = append(c.buf, p.App[:]...)
-	}
-	codeInt(c, &p.Room)
-	codeBytes(c, &p.Region)
-	codeInt(c, &p.Avoid)
-	codeBytes(c, &p.Commands)
-	codeInt(c, &p.Request.Lease)
-	codeInt(c, &p.Request.Counter)
-}
-
-// codeKindAndVersion omits an empty version, so that nodes below placement.VersionsLevel can decode the proposal.
-func codeKindAndVersion(c *codec, p *proposal) {
-	const versionFollows = 0x80
-	kind := p.Kind
-	if p.Version != "" {
-		kind |= versionFollows
-	}
-	if codeInt(c, &kind); c.decoding {
-		p.Kind = kind &^ versionFollows
-	}
-	if kind&versionFollows != 0 {
-		codeBytes(c, &p.Version)
-	}
-}
-
-func codeResponse(c *codec, r *response) {
-	codeInt(c, &r.Status)
-	codeInt(c, &r.Index)
-	codeInt(c, &r.Backend)
-	codeInt(c, &r.Epoch)
-	codeBytes(c, &r.Reason)
-	codeList(c, &r.Results, codeResult)
-}
-
-func codeResult(c *codec, r *placement.Result) {
-	if c.decoding {
-		_, _ = binary.Decode(c.read(uint64(binary.Size(r))), binary.BigEndian, r) // c.read sets c.failed if the input is too short
-	} else {
-		c.buf, _ = binary.Append(c.buf, binary.BigEndian, r) // cannot fail for a fixed-size type
-	}
-}
-
-func encodeBatch[T any](items []T, code func(*codec, *T)) []byte {
-	var c codec
-	codeList(&c, &items, code)
-	return c.buf
-}
-
-func decodeBatch[T any](body []byte, code func(*codec, *T)) (items []T, ok bool) {
-	c := codec{buf: body, decoding: true}
-	codeList(&c, &items, code)
-	return items, !c.failed && len(c.buf) == 0
-}
-
-func codeList[T any](c *codec, items *[]T, code func(*codec, *T)) {
-	n := uint64(len(*items))
-	codeInt(c, &n)
-	for i := uint64(0); i < n && !c.failed; i++ {
-		if c.decoding { // n is untrusted, so do not preallocate
-			*items = append(*items, *new(T))
-		}
-		code(c, &(*items)[i])
-	}
-}
-
-func codeBytes[T string | []byte](c *codec, v *T) {
-	n := uint64(len(*v))
-	if codeInt(c, &n); !c.decoding {
-		c.buf = append(c.buf, *v...)
-	} else if n > 0 {
-		*v = T(c.read(n))
-	}
-}
-
-func codeInt[T ~uint8 | ~uint64](c *codec, v *T) {
-	if !c.decoding {
-		c.buf = binary.AppendUvarint(c.buf, uint64(*v))
-		return
-	}
-	x, n := binary.Uvarint(c.buf)
-	*v, c.buf = T(x), c.buf[max(n, 0):]
-	c.failed = c.failed || n <= 0 || uint64(*v) != x
-}
-
-func (c *codec) read(n uint64) (b []byte) {
-	if n > uint64(len(c.buf)) {
-		c.failed = true
-		return nil
-	}
-	b, c.buf = c.buf[:n], c.buf[n:]
-	return b
 }

@@ -100,7 +100,7 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest, unanswer
 	if r.env.Draining.Load() {
 		return 0, api.ErrBusy
 	}
-	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region), Version: q.BackendVersion}
+	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region), Home: q.Home, Version: q.BackendVersion}
 	failure := errNoTunnel // Create retries on this error; an attempt that reaches a backend overwrites it
 	for range createAttempts {
 		placed, err := r.env.Placer.Create(ctx, request)

@@ -2,7 +2,9 @@ package placement
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/trunkline-edge/trunkline/internal/distance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -50,10 +52,12 @@ func (c *Candidate) betterThan(d *Candidate) bool {
 
 // Inputs holds the candidate backends and the preferences for placing one room.
 type Inputs struct {
-	Candidates []Candidate    // Choose reorders this slice
-	Version    string         // required backend version, if any
-	Needs      Needs          // from Table.Needs; Version overrides the version in it
-	Region     string         // preferred region, if any
+	Candidates []Candidate // Choose reorders this slice
+	Version    string      // required backend version, if any
+	Needs      Needs       // from Table.Needs; Version overrides the version in it
+	Region     string      // preferred region, if any
+	Near       string      // preferred instead of a Region that has no candidate and no known distance to one
+	Distances  distance.Map
 	Taint      string         // name of a backend that is chosen only as a last resort
 	Avoid      wire.BackendID // backend to use only if all other candidates are tainted
 	Random     uint64         // random number that selects the two candidates to compare
@@ -62,8 +66,8 @@ type Inputs struct {
 // Choose selects a backend for a room. Equal inputs yield the same choice.
 //
 // Choose excludes backends that are draining or lack Version or the room's store, and returns ErrNoBackend if no candidate remains.
-// It then filters by the rest of Needs, health, Taint, Avoid, spare capacity and Region, skipping any filter that would exclude all
-// candidates.
+// It then filters by the rest of Needs, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
+// would exclude all candidates.
 // Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool {
@@ -96,14 +100,31 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	if in.Needs.Version != "" {
 		left = filterOrAll(left, hasLastVersion)
 	}
-	if in.Region != "" {
-		left = filterOrAll(left, func(c *Candidate) bool { return c.Region == in.Region })
-	}
+	left = in.nearest(left)
 	best, other := pickTwo(left, in.Random)
 	if other != nil && other.betterThan(best) {
 		return other.ID, nil
 	}
 	return best.ID, nil
+}
+
+// nearest returns the candidates nearest to Region or else to Near, and all of them if no distance is known.
+func (in *Inputs) nearest(cs []Candidate) []Candidate {
+	regions := make([]string, 0, 8)
+	for i := range cs {
+		if !slices.Contains(regions, cs[i].Region) {
+			regions = append(regions, cs[i].Region)
+		}
+	}
+	if len(regions) == 1 {
+		return cs
+	}
+	for _, from := range [...]string{in.Region, in.Near} {
+		if nearest := in.Distances.Nearest(from, regions); from != "" && len(nearest) > 0 {
+			return filter(cs, func(c *Candidate) bool { return slices.Contains(nearest, c.Region) })
+		}
+	}
+	return cs
 }
 
 // filter moves the candidates that satisfy want to the front of cs, and returns them.

@@ -63,6 +63,9 @@ const (
 	KindCancelReminder Kind = 114
 	KindReportFailure  Kind = 42
 
+	KindCreateWithHome Kind = 43
+	KindSetHome        Kind = 44
+
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65
 	KindTakeLock      Kind = 66

@@ -98,6 +98,7 @@ func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index
 		row.flags &^= flagVersionRequired
 	}
 	c.followMemo(c.apps.get(row.app), row.room, c.backends.get(slot)) // the row has its own flags
+	c.keepHomeOnMove(c.apps.get(row.app), row, c.backends.get(slot))
 	row.backend, row.epoch = slot, wire.MakeEpoch(c.cluster.Generation, index)
 	c.rowCounts[slot]++
 	c.putRow(row)
@@ -181,8 +182,12 @@ func (c *tableState) removeRow(app wire.AppID, row storedRow, known, leavesMemo 
 	case row.epoch == wire.MakeEpoch(c.cluster.Generation, index):
 		return Result{Outcome: Again}
 	}
+	e := c.apps.get(row.app)
 	if leavesMemo {
-		c.leaveMemo(c.apps.get(row.app), row)
+		c.leaveMemo(e, row)
+		c.keepHomeOnRelease(e, row)
+	} else {
+		e.dropUnusedHome(row)
 	}
 	c.dropRow(row)
 	c.recordChange(Change{Kind: RowRemoved, App: app, Room: row.room})

@@ -112,13 +112,13 @@ func (c *tableState) dropApp(e *appEntry) {
 }
 
 // retireIfUnused removes an unlisted app that has no backends or rows left. An app with a login configuration, reminders,
-// a store or memos is marked as idle instead, so that these keep working. An app that is being deleted is always removed.
+// a store, memos or homes is marked as idle instead, so that these keep working. An app that is being deleted is always removed.
 func (c *tableState) retireIfUnused(e *appEntry) {
 	switch {
 	case !e.isUnused() || e.idleSince != 0:
 	case e.deleting:
 		c.dropApp(e)
-	case len(e.lastLogin) == 0 && len(e.reminders) == 0 && e.store == 0 && len(e.memos) == 0:
+	case len(e.lastLogin) == 0 && len(e.reminders) == 0 && e.store == 0 && len(e.memos) == 0 && len(e.homes) == 0:
 		c.dropApp(e)
 		c.recordChange(Change{Kind: AppRemoved, App: e.id})
 	default:
@@ -236,6 +236,8 @@ type appData struct {
 	store               wire.StoreID
 	memos               map[wire.RoomID]memo
 	hasRoomsWithoutMemo bool // store may have rooms that memos lacks
+
+	homes map[wire.RoomID]homeRecord
 }
 
 func (e *appEntry) isUnused() bool {

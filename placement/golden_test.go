@@ -70,6 +70,8 @@ func sampleCommands() []Command {
 		&ReserveVersion{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10), Until: 1_700_000_000_000},
 		&CancelReminder{App: app, Room: 8},
 		&ReportFailure{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10), Handler: wire.HandlerMessage},
+		&CreateWithHome{Create{App: app, Room: 8, Backend: 6, Mode: TentativeRow}, Home{"eu", HomeNamed}},
+		&SetHome{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10), Home: Home{"eu", HomeOfOperator}},
 		&PutRecord{Name: "certificates/edge.key", Expect: 22, Data: []byte{23}},
 		&DeleteRecords{Name: "certificates"},
 		&TakeLock{Name: "issue", Lease: 3},

@@ -15,7 +15,8 @@ import (
 //	   HTTP requests to rooms, the host names of apps, and the reminders of alarms
 //	4: the stores of backends and apps, the version and store of a released room, canceled reminders, and the body limit and
 //	   compression of apps
-const MaxLevel = 4
+//	5: the homes of rooms, and creates with one commit
+const MaxLevel = 5
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
 const ResumeLevel = 2

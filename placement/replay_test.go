@@ -64,7 +64,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 		}
 	}
 	row, _ := table.Lookup(app, room)
-	register := Register{App: app, BackendName: name, Node: lease, Replace: b.ID, ReplaceGen: b.Gen}
+	register := Register{App: app, BackendName: name, Region: node, Node: lease, Replace: b.ID, ReplaceGen: b.Gen}
 	if r.IntN(2) == 0 {
 		register.Native, register.Incarnation = true, [16]byte{byte(1 + r.IntN(2))}
 	}
@@ -74,14 +74,15 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 	versioned := RegisterVersioned{register, []string{"", "1", "2"}[r.IntN(3)]}
 	set := SetApp{App: app, Expect: version, Secrets: []Secret{{Hash: app}}, Settings: AppSettings{MaxRooms: uint64(r.IntN(4))}}
 	move, transfer := &Move{app, room, row.Epoch, b.ID}, &Transfer{app, room, row.Epoch, b.ID, row.Gen}
-	open, unbind := &OpenLease{NodeID: node, Key: [32]byte{1}}, &Unbind{node, 4}
-	store := wire.StoreID(1 + r.IntN(2))
+	open, unbind := &OpenLease{NodeID: node, Region: node, Key: [32]byte{1}}, &Unbind{node, 4}
+	store, home := wire.StoreID(1+r.IntN(2)), Home{node, HomeSource(r.IntN(3))}
 	pick := func(list ...Command) Command { return list[r.IntN(len(list))] }
 	switch {
 	case r.IntN(6) != 0:
 		return pick(&register, &versioned, &RegisterAttempt{versioned, wire.Gen(r.IntN(5))}, &Create{app, room, b.ID, Mode(r.IntN(3))},
 			move, move, move, transfer, transfer, transfer, &MarkGone{row.Backend, row.Gen}, &EndBackend{MarkGone{b.ID, b.Gen}, 1},
 			&Confirm{app, room, row.Epoch}, &Claim{app, room, row.Epoch, b.ID}, &Request{lease, uint64(r.IntN(200))},
+			&CreateWithHome{Create{app, room, b.ID, Mode(r.IntN(3))}, home}, &SetHome{app, room, row.Epoch, home},
 			&HoldReminder{app, room, row.Epoch}, &RegisterStored{RegisterAttempt{versioned, 0}, store})
 	case r.IntN(12) != 0:
 		return pick(&Remove{app, room, row.Epoch}, &Release{app, room, row.Epoch}, &ReleaseAttached{Release{app, room, row.Epoch}, row.Gen},

@@ -40,6 +40,7 @@ func (e *HeldError) Unwrap() error { return ErrHeld }
 type CreateRequest struct {
 	App     wire.AppID
 	Region  string         // preferred region
+	Home    string         // the region that the client names as the room's home, if any
 	Avoid   wire.BackendID // backend to use only as a last resort, or 0
 	Version string         // required backend version, if any; needs VersionsLevel
 }
@@ -55,7 +56,9 @@ type Placed struct {
 type PlaceRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
-	Region  string
+	Region  string // the region of the node that asks
+	Home    string // the region that a client names as the room's home, if any
+	Asker   Asker
 	Avoid   wire.BackendID
 	Version string // backend version for a room that needs a backend, if any; needs VersionsLevel
 	// KeepRemoved makes Place return a zero Row instead of retrying if the new row is removed during the call.

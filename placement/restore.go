@@ -131,6 +131,9 @@ func (s *restorer) readSection(tag byte, in *codec) error {
 	if tag == sectionMemos && s.lastTag == sectionRecords {
 		return s.readMemos(in)
 	}
+	if tag == sectionHomes && s.lastTag == sectionRecords {
+		return s.readHomes(in)
+	}
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.lastTag || tag == s.lastTag && !list || tag > sectionEnd || s.lastTag == 0 && tag != sectionHead {
 		return snapshotError("unexpected section %d after section %d", tag, s.lastTag)

@@ -44,6 +44,7 @@ const (
 	sectionEnd
 	sectionReminders // any number of these precede sectionEnd
 	sectionMemos     // likewise
+	sectionHomes     // likewise
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -76,7 +77,7 @@ type snapshotApp struct {
 }
 
 // Snapshot returns the current state of the table. Shards are copied on write, so the cost of the call is independent of the
-// number of rows. Reminders and memos are copied at once.
+// number of rows. Reminders, memos and homes are copied at once.
 func (t *Table) Snapshot() *Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,7 +91,7 @@ func (t *Table) Snapshot() *Snapshot {
 		var f snapshotApp
 		if e != nil {
 			f = snapshotApp{appData: e.appData, id: e.id, ok: true}
-			f.reminders, f.memos = maps.Clone(e.reminders), maps.Clone(e.memos)
+			f.reminders, f.memos, f.homes = maps.Clone(e.reminders), maps.Clone(e.memos), maps.Clone(e.homes)
 		}
 		s.apps = append(s.apps, f)
 	}
@@ -124,6 +125,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	o.writeSection(sectionRecords, s.appendBans(s.appendRoutes(s.appendRecords(o.buffer()))))
 	s.writeReminders(o, apps)
 	s.writeMemos(o, apps)
+	s.writeHomes(o, apps)
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
 	o.writeSection(sectionEnd, end)
 	if o.err != nil {

@@ -274,6 +274,8 @@ var commandsByKind = map[Kind]func() Command{
 	KindRegisterAttempt:   func() Command { return new(RegisterAttempt) },
 	KindReleaseAttached:   func() Command { return new(ReleaseAttached) },
 	KindReportFailure:     func() Command { return new(ReportFailure) },
+	KindCreateWithHome:    func() Command { return new(CreateWithHome) },
+	KindSetHome:           func() Command { return new(SetHome) },
 	KindUntaint:           func() Command { return new(Untaint) },
 	KindClaim:             func() Command { return new(Claim) },
 	KindSetApp:            func() Command { return new(SetApp) },

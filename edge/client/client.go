@@ -142,6 +142,8 @@ type JoinRequest struct {
 	// versions, which may be unknown until the app has a backend.
 	VersionInQuery bool
 
+	Home string // the region that the client names as the room's home, or empty
+
 	// The fields below are passed to native backends.
 
 	RoomName  string // empty if the client used the room's ID

@@ -53,3 +53,7 @@ func blameHandler(ended, known *admin.Assignment) {
 		ended.Cause, ended.FailedHandler = admin.CauseHandlerFailed, known.FailedHandler
 	}
 }
+
+func isCreate(cmd placement.Command) bool {
+	return cmd.Kind() == placement.KindCreate || cmd.Kind() == placement.KindCreateWithHome
+}

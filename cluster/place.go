@@ -1,0 +1,83 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// placeRoom chooses a backend for a room and adds the command to the batch. If the room is already placed or cannot be
+// placed, it fills in resp instead.
+func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
+	row, known := l.table.Lookup(p.App, p.Room)
+	switch {
+	case known && (p.Kind == proposeCreate || !row.Free): // the room is already placed, or this create is a retry
+		*resp = response{Status: statusDone, Backend: row.Backend, Epoch: row.Epoch}
+		return
+	case known && l.cfg.Now().Before(l.holdFreeRowsUntil):
+		resp.Status = statusNoBackend
+		return
+	case !known && l.table.AtRoomLimit(p.App, p.Room):
+		resp.Status = statusTooManyRooms
+		return
+	}
+	if _, ok := b.candidates[p.App]; !ok { // rooms placed earlier in the batch count toward each backend's load
+		b.candidates[p.App] = l.loads.Candidates(p.App)
+	}
+	needs := l.table.Needs(p.App, p.Room)
+	if p.Kind == proposeCreate { // no store has a room with a new random ID
+		needs.Store = 0
+	}
+	region, home := l.table.Destination(p.App, p.Room, placement.Wish{Region: p.Region, Named: p.Home, Asker: p.Asker})
+	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{
+		Region: region, Near: p.Region, Distances: l.loads.Distances(), Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs,
+	})
+	switch {
+	case resp.Backend == 0:
+		resp.Status = statusNoBackend
+	case known:
+		b.add(resp, placement.Request{}, proposalOverhead, &placement.Move{App: p.App, Room: p.Room, Expect: row.Epoch, To: resp.Backend})
+	default:
+		b.add(resp, placement.Request{}, proposalOverhead, l.createCommand(p, resp.Backend, home))
+	}
+}
+
+// createCommand returns the command that adds a room's row.
+func (l *Leader) createCommand(p *proposal, backend wire.BackendID, home placement.Home) placement.Command {
+	create := placement.Create{App: p.App, Room: p.Room, Backend: backend, Mode: placement.TentativeRow}
+	if p.Kind == proposeCreate {
+		create.Mode = placement.PendingRow
+	}
+	if l.table.Level() < placement.HomesLevel {
+		return &create
+	}
+	return &placement.CreateWithHome{Create: create, Home: home}
+}
+
+// wishFor adds the named home and the asker to a proposal. Below placement.HomesLevel the leader may know neither, and a named home
+// counts for this one placement.
+func (p *Proposer) wishFor(prop *proposal, home string, asker placement.Asker) {
+	if p.table.Level() < placement.HomesLevel {
+		prop.Region = cmp.Or(home, prop.Region)
+		return
+	}
+	prop.Home, prop.Asker = home, asker
+}
+
+// SetHomes changes the homes of rooms, and skips those whose command is stale. It needs placement.HomesLevel.
+func (p *Proposer) SetHomes(ctx context.Context, changes []placement.SetHome) error {
+	for part := range slices.Chunk(changes, bulkSize) {
+		cmds := make([]placement.Command, len(part))
+		for i := range part {
+			cmds[i] = &part[i]
+		}
+		if _, err := p.submit(ctx, newProposal(cmds...)); err != nil {
+			return fmt.Errorf("record the homes of %d rooms: %w", len(part), err)
+		}
+	}
+	return nil
+}

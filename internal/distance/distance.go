@@ -1,0 +1,53 @@
+// Package distance holds measured round trips between regions, and finds the nearest ones. It measures nothing itself, and starts no
+// goroutines.
+package distance
+
+import (
+	"slices"
+	"time"
+)
+
+// sameDistance is the difference below which two regions count as equally near.
+const sameDistance = 5 * time.Millisecond
+
+// Map has the round trips between pairs of regions. A nil Map knows none.
+type Map map[pair]time.Duration
+
+// pair has two regions in alphabetical order.
+type pair struct{ first, second string }
+
+func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
+
+// Add records a round trip between two regions. The shortest one counts, since a queue only ever adds to a measurement.
+func (m Map) Add(a, b string, roundTrip time.Duration) {
+	known, ok := m[pairOf(a, b)]
+	if a != b && (!ok || roundTrip < known) {
+		m[pairOf(a, b)] = roundTrip
+	}
+}
+
+// Between returns the round trip between two regions, and whether it is known. It is 0 within a region.
+func (m Map) Between(a, b string) (time.Duration, bool) {
+	roundTrip, ok := m[pairOf(a, b)]
+	return roundTrip, ok || a == b
+}
+
+// Nearest returns those of the regions that are nearest to from, which is from alone if it is among them. It returns none if it knows
+// no distance to any of them.
+func (m Map) Nearest(from string, regions []string) (nearest []string) {
+	if slices.Contains(regions, from) {
+		return []string{from}
+	}
+	shortest := time.Hour
+	for _, region := range regions {
+		if roundTrip, ok := m.Between(from, region); ok {
+			shortest = min(shortest, roundTrip)
+		}
+	}
+	for _, region := range regions {
+		if roundTrip, ok := m.Between(from, region); ok && roundTrip < shortest+sameDistance {
+			nearest = append(nearest, region)
+		}
+	}
+	return nearest
+}

@@ -1,0 +1,175 @@
+package placement
+
+import (
+	"cmp"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// HomesLevel is the feature level from which the table knows the homes of rooms.
+const HomesLevel = 5
+
+// Home is the region in which a room belongs. The room runs elsewhere while that region has no backend for it.
+type Home struct {
+	Region string // empty if the table knows none
+	Source HomeSource
+}
+
+// HomeSource says who has chosen a Home.
+type HomeSource uint8
+
+// These are the valid values of Home.Source.
+const (
+	HomeOfPlayers  HomeSource = iota // most players are there, or the room was first asked for there
+	HomeNamed                        // the room's create or first join has named the region
+	HomeOfOperator                   // an operator has moved the room there
+)
+
+func (h *Home) layout(c *codec) {
+	c.text(&h.Region, MaxRegion).u8((*uint8)(&h.Source), uint8(HomeOfOperator))
+}
+
+// Asker says who waits for a room that needs a backend.
+type Asker uint8
+
+// A node with several kinds of askers names the one with the highest value.
+const (
+	NoPlayer        Asker = iota // only requests, an alarm or a create
+	NewPlayer                    // a session that has not reached the room yet
+	ReturningPlayer              // a session that the room had on its last backend
+)
+
+// Wish is what the node that asks for a backend knows about the room's place.
+type Wish struct {
+	Region string // where the asker is
+	Named  string // the region that the asker names as the room's home, or empty
+	Asker  Asker
+}
+
+// Home returns the home of a room, which may have a row or not.
+func (t *Table) Home(app wire.AppID, room wire.RoomID) Home {
+	c, done := t.readLock()
+	defer done()
+	e, row, hasRow := c.findRow(app, room)
+	switch {
+	case e == nil:
+		return Home{}
+	case hasRow:
+		return c.homeOf(e, row)
+	}
+	return e.homes[room].Home
+}
+
+// homeOf returns the home of a room with a row. Without a record, that is the region of its backend.
+func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
+	return cmp.Or(e.homes[row.room].Home, Home{Region: c.backends.get(row.backend).Region})
+}
+
+// Destination returns the region in which a room should get its next backend, and the home that the room then has.
+func (t *Table) Destination(app wire.AppID, room wire.RoomID, w Wish) (region string, home Home) {
+	c, done := t.readLock()
+	defer done()
+	asked := Home{Region: w.Region}
+	if w.Named != "" {
+		asked = Home{Region: w.Named, Source: HomeNamed}
+	}
+	e, row, hasRow := c.findRow(app, room)
+	if e == nil {
+		return asked.Region, asked
+	}
+	if hasRow {
+		home = cmp.Or(c.homeOf(e, row), asked)
+		return home.Region, home
+	}
+	last, remembered := e.homes[room]
+	hasState := e.reminders[room] != 0 || e.memos[room].store != 0
+	switch {
+	case !remembered:
+		return asked.Region, asked
+	case w.Asker == ReturningPlayer:
+		return last.Region, last.Home
+	case w.Named != "" && (last.Source == HomeOfPlayers || !hasState):
+		return asked.Region, asked
+	case last.Source == HomeNamed:
+		return last.Region, last.Home
+	case !hasState: // the room has ended with its release, and this is a new one
+		return asked.Region, asked
+	case last.Source == HomeOfOperator, w.Asker == NewPlayer && w.Region == last.Region:
+		return last.Region, last.Home
+	}
+	return last.ranIn, last.Home
+}
+
+// SpansRegions reports whether the cluster's nodes are in more than one region. Nodes without a lease count too.
+func (t *Table) SpansRegions() bool {
+	c, done := t.readLock()
+	defer done()
+	return c.spansRegions()
+}
+
+func (c *tableState) spansRegions() bool {
+	first := ""
+	for _, node := range c.nodes {
+		first = cmp.Or(first, node.Region)
+		if node.Region != "" && node.Region != first {
+			return true
+		}
+	}
+	return false
+}
+
+// CreateWithHome is a Create that also sets the room's home.
+type CreateWithHome struct {
+	Create
+	Home Home
+}
+
+func (*CreateWithHome) Kind() Kind { return KindCreateWithHome }
+
+func (*CreateWithHome) NeedsLevel() uint16 { return HomesLevel }
+
+func (n *CreateWithHome) layout(c *codec) {
+	n.Create.layout(c)
+	n.Home.layout(c)
+}
+
+func (n *CreateWithHome) apply(c *tableState, index uint64) Result {
+	if c.level < HomesLevel {
+		return Result{Outcome: Refused}
+	}
+	result := n.Create.apply(c, index)
+	if result.Outcome == Done {
+		e, row, _ := c.findRow(n.App, n.Room)
+		c.setHome(e, row, n.Home)
+	}
+	return result
+}
+
+// SetHome changes the home of a room. The outcome is Stale unless the row has Epoch, and if the players' region would replace a
+// home that someone has chosen.
+type SetHome struct {
+	App   wire.AppID
+	Room  wire.RoomID
+	Epoch wire.Epoch
+	Home  Home
+}
+
+func (*SetHome) Kind() Kind { return KindSetHome }
+
+func (*SetHome) NeedsLevel() uint16 { return HomesLevel }
+
+func (s *SetHome) layout(c *codec) { s.Home.layout(c.app(&s.App).room(&s.Room).epoch(&s.Epoch)) }
+
+func (s *SetHome) apply(c *tableState, _ uint64) Result {
+	e, row, known := c.findRow(s.App, s.Room)
+	switch {
+	case c.level < HomesLevel || s.Home.Region == "":
+		return Result{Outcome: Refused}
+	case !known || row.epoch != s.Epoch:
+		return Result{Outcome: Stale}
+	case s.Home.Source == HomeOfPlayers && c.homeOf(e, row).Source != HomeOfPlayers:
+		return Result{Outcome: Stale}
+	}
+	c.setHome(e, row, s.Home)
+	return Result{Outcome: Done}
+}

@@ -1,0 +1,134 @@
+package placement
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// MaxHomes is for how many released rooms without a reminder the table remembers the home, in one app.
+	MaxHomes = 1 << 16
+	// homeEvictBatch is how many more records an eviction removes, so that the table rarely has to sort them.
+	homeEvictBatch = MaxHomes / 4
+	// maxSectionHomes keeps a section of homes below 1 MiB.
+	maxSectionHomes = 1 << 12
+)
+
+// homeRecord is a room's home as the table stores it. A room with a row needs none while it runs where its players are.
+type homeRecord struct {
+	Home
+	ranIn string // the region of the backend that has released the room last
+	index uint64 // the log entry that has written the record
+}
+
+func (h *homeRecord) layout(c *codec) {
+	h.Home.layout(c)
+	c.text(&h.ranIn, MaxRegion).u64(&h.index)
+}
+
+// setHome changes the home of a room with a row.
+func (c *tableState) setHome(e *appEntry, row storedRow, home Home) {
+	if home.Region != "" && home != c.homeOf(e, row) {
+		c.putHome(e, row, home)
+	}
+}
+
+// keepHomeOnMove is called before a room gets another backend, whose region would otherwise pass for the room's home.
+func (c *tableState) keepHomeOnMove(e *appEntry, row storedRow, to *Backend) {
+	if home := c.homeOf(e, row); home.Region != to.Region {
+		c.putHome(e, row, home)
+	}
+}
+
+// keepHomeOnRelease is called before the row of a room that has existed is removed.
+func (c *tableState) keepHomeOnRelease(e *appEntry, row storedRow) {
+	if _, recorded := e.homes[row.room]; recorded || c.spansRegions() {
+		c.putHome(e, row, c.homeOf(e, row))
+	}
+}
+
+// dropUnusedHome is called before the row of a room that may never have existed is removed. It drops a record that came with that row.
+func (e *appEntry) dropUnusedHome(row storedRow) {
+	_, hasMemo := e.memos[row.room]
+	if !hasMemo && e.homes[row.room].index >= row.epoch.Index() {
+		delete(e.homes, row.room)
+	}
+}
+
+func (c *tableState) putHome(e *appEntry, row storedRow, home Home) {
+	if c.level < HomesLevel || e.deleting || home.Region == "" {
+		return
+	}
+	if e.homes == nil {
+		e.homes = map[wire.RoomID]homeRecord{}
+	}
+	e.homes[row.room] = homeRecord{Home: home, ranIn: c.backends.get(row.backend).Region, index: c.index}
+	if len(e.homes) > MaxHomes+e.rooms+e.resting {
+		c.evictOldestHomes(e)
+	}
+}
+
+// evictOldestHomes spares the rooms with a row or a reminder, and takes the homes that nobody has chosen first.
+func (c *tableState) evictOldestHomes(e *appEntry) {
+	type aged struct {
+		source HomeSource
+		index  uint64
+		room   wire.RoomID
+	}
+	var all []aged
+	for room, h := range e.homes {
+		if _, _, hasRow := c.findRow(e.id, room); !hasRow && e.reminders[room] == 0 {
+			all = append(all, aged{min(h.Source, HomeNamed), h.index, room})
+		}
+	}
+	slices.SortFunc(all, func(a, b aged) int {
+		return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.index, b.index), cmp.Compare(a.room, b.room))
+	})
+	for _, old := range all[:max(0, len(all)-MaxHomes+homeEvictBatch)] {
+		delete(e.homes, old.room)
+	}
+}
+
+// writeHomes writes sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
+//
+//	u32 app | n times: u64 room, homeRecord
+func (s *Snapshot) writeHomes(o *sectionWriter, apps []uint32) {
+	slots, _ := sortSlots(len(s.apps), func(i int) bool { return len(s.apps[i].homes) > 0 },
+		func(a, b int) int { return int(apps[a]) - int(apps[b]) })
+	for _, slot := range slots {
+		homes := s.apps[slot].homes
+		for part := range slices.Chunk(slices.Sorted(maps.Keys(homes)), maxSectionHomes) {
+			out := appendTo(o.buffer()).u32(&apps[slot])
+			for _, room := range part {
+				h := homes[room]
+				h.layout(out.room(&room))
+			}
+			o.writeSection(sectionHomes, out.b)
+		}
+	}
+}
+
+func (s *restorer) readHomes(in *codec) error {
+	var app uint32
+	in.u32(&app)
+	if s.c.level < HomesLevel || len(in.b) == 0 || int(app) >= len(s.apps) || s.apps[app].deleting {
+		return snapshotError("malformed homes of app %d", app)
+	}
+	e := s.apps[app]
+	if e.homes == nil {
+		e.homes = map[wire.RoomID]homeRecord{}
+	}
+	for len(in.b) > 0 {
+		var room wire.RoomID
+		var h homeRecord
+		h.layout(in.room(&room))
+		if _, twice := e.homes[room]; twice || in.failed || h.Region == "" || h.index > s.c.index {
+			return snapshotError("malformed home of room %s", room)
+		}
+		e.homes[room] = h
+	}
+	return nil
+}
