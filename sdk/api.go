@@ -29,6 +29,8 @@ type API struct {
 	App string
 	// BackendVersion, if set, makes Create choose a backend with that BackendConfig.Version.
 	BackendVersion string
+	// Region, if set, is the home of the rooms that Create creates. They run there whenever it has a backend.
+	Region string
 	// HTTPClient sends the requests. The default is http.DefaultClient.
 	HTTPClient *http.Client
 }
@@ -86,6 +88,9 @@ func (a API) Create(ctx context.Context, token string, data []byte) (room string
 	header := http.Header{"Content-Type": {"application/octet-stream"}, "Authorization": {"Bearer " + cleanText(token)}}
 	var response struct {
 		Room string `json:"stateId"`
+	}
+	if a.Region != "" {
+		header.Set("Trunkline-Region", url.PathEscape(a.Region))
 	}
 	path := "create"
 	if a.BackendVersion != "" {

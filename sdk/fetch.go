@@ -27,6 +27,8 @@ type FetchConfig struct {
 	ExactSecret bool
 	// BackendVersion, if set, must equal the BackendConfig.Version of the room's backend. Otherwise the status is 409.
 	BackendVersion string
+	// Region, if set, becomes the home of a room that the request opens, unless the room has a named home already.
+	Region string
 	// HTTPClient sends the request. The default is http.DefaultClient.
 	HTTPClient *http.Client
 }
@@ -82,6 +84,9 @@ func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, e
 	}
 	if cfg.BackendVersion != "" {
 		out.Header.Set("Trunkline-Backend-Version", url.PathEscape(cfg.BackendVersion))
+	}
+	if cfg.Region != "" {
+		out.Header.Set("Trunkline-Region", url.PathEscape(cfg.Region))
 	}
 	if out.Header.Get("Authorization") == "" {
 		out.Header.Set("Authorization", "Bearer "+token)

@@ -154,6 +154,8 @@ type ConnectBody struct {
 	// BackendVersion is the version that the room's backend must have. The encoding omits an empty value. Any other value
 	// needs FeatureBackendVersion.
 	BackendVersion []byte
+	// Region names the home of a room that has none yet. The encoding omits an empty value. Nodes before 0.5.0 reject any other.
+	Region []byte
 }
 
 // Append appends the encoded body to dst. It panics if Check fails.
@@ -166,13 +168,16 @@ func (b *ConnectBody) Append(dst []byte) []byte {
 	dst = appendField(dst, b.Room)
 	dst = appendField(dst, b.Token)
 	dst = appendField(dst, b.Version)
-	if len(b.BackendVersion) > 0 {
+	if len(b.BackendVersion)+len(b.Region) > 0 {
 		dst = appendField(dst, b.BackendVersion)
+	}
+	if len(b.Region) > 0 {
+		dst = appendField(dst, b.Region)
 	}
 	return dst
 }
 
-// Check returns ErrTooBig or ErrBackendVersion if a field exceeds its limit, and ErrRoomName for an invalid room name.
+// Check returns ErrTooBig or ErrBackendVersion if a field exceeds its limit, and ErrRoomName or ErrRegion for an invalid name.
 func (b *ConnectBody) Check() error {
 	if len(b.Token) > MaxToken {
 		return fmt.Errorf("%w: the token has %d bytes, and the limit is %d", ErrTooBig, len(b.Token), MaxToken)
@@ -182,6 +187,9 @@ func (b *ConnectBody) Check() error {
 	}
 	if len(b.BackendVersion) > MaxVersionText {
 		return ErrBackendVersion
+	}
+	if err := CheckRegion(string(b.Region)); err != nil {
+		return err
 	}
 	return checkRoomName(b.Room)
 }
@@ -194,7 +202,13 @@ func (b *ConnectBody) Decode(p []byte) error {
 		Room: r.Field16(), Token: r.Field16(), Version: r.Field16(),
 	}
 	if r.More() {
-		if b.BackendVersion = r.Field16(); len(b.BackendVersion) == 0 {
+		b.BackendVersion = r.Field16()
+		last := b.BackendVersion
+		if r.More() {
+			b.Region = r.Field16()
+			last = b.Region
+		}
+		if len(last) == 0 {
 			return ErrTrailing
 		}
 	}

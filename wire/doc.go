@@ -143,7 +143,8 @@
 //	RegisterBody    │ incarnation 16 │ capacity u32 │ held u32 │ credit u32 │ largest message u32 │ secret │ name │
 //	                │ region │ login JSON │ version │
 //	RegisteredBody  │ backend u64 │ gen u32 │ heartbeat ms u32 │ credit u32 │ lease ms u32 │
-//	ConnectBody     │ app 32 │ client 16 │ next u64 │ seen u64 │ room │ token │ version │ required backend version, unless empty │
+//	ConnectBody     │ app 32 │ client 16 │ next u64 │ seen u64 │ room │ token │ version │ [required backend version] │
+//	                │ [region] │
 //	ConnectedBody   │ room u64 │ next u64 │ down u64 │
 //	JoinBody        │ room │ display name │ data │ address │ transport │ round trip ms u32 │ version │ [region] │
 //	                │ [RequestHead] │ [app 32, and the rules of its routes] │

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -82,6 +84,11 @@ func (a *API) createOnce(r *http.Request, user auth.Verified, memory *bodyMemory
 	if q.BackendVersion = r.URL.Query().Get("backendVersion"); len(q.BackendVersion) > wire.MaxVersionText {
 		return createResult{}, problemVersionLength
 	}
+	home, err := gateway.ParseRegion(cmp.Or(r.Header.Get(gateway.RegionHeader), r.URL.Query().Get("region")))
+	if err != nil {
+		return createResult{}, problemRegion
+	}
+	q.Home = home
 	holder := a.holderOf(r, q.App, user.ID)
 	q.User = user.ID
 	if !user.Server {
@@ -109,7 +116,7 @@ func (a *API) createOnce(r *http.Request, user auth.Verified, memory *bodyMemory
 	}
 	result, replayed, err := a.attempts.runOnce(r.Context(), holder,
 		hashParts(q.App[:], []byte(q.User), []byte(key)),
-		hashParts([]byte(kind), []byte(q.BackendVersion), request),
+		hashParts([]byte(kind), []byte(q.BackendVersion), []byte(q.Home), request),
 		a.deps.Clock(),
 		func() (createResult, error) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), createTimeout)

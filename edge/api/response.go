@@ -67,6 +67,7 @@ var (
 	problemNotRenewable = &problem{401, "not_renewable", "Only a guest's token for this app can be renewed, if its login set 'renewable', and until 30 days after its expiry. Log in again.", 0}
 
 	problemVersionLength    = &problem{400, "bad_backend_version", "The backendVersion must be at most 64 bytes.", 0}
+	problemRegion           = &problem{400, "bad_region", "The region must be at most 64 bytes of printable text.", 0}
 	problemVersionsDisabled = &problem{503, "versions_disabled", "Backend versions need feature level 2. Upgrade all nodes, wait an hour, and see 'trunkline status'.", 10}
 )
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -43,6 +44,7 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 		defer pending.cancel()
 		pending.attach(t)
 	}
+	home, regionErr := gateway.ParseRegion(string(h.Get(gateway.RegionHeader)))
 	switch version := params.Get("backendVersion"); {
 	case !hs.srv.cfg.URLTokens:
 		c.Close(wire.CodeBadToken, "URL tokens are disabled; start the node with --url-tokens")
@@ -50,12 +52,15 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 		c.Close(wire.CodeBadToken, "The URL has no token; log in and append ?token=TOKEN")
 	case len(version) > wire.MaxVersionText:
 		c.Close(wire.CodeProtocol, wire.ErrBackendVersion.Error())
+	case regionErr != nil:
+		c.Close(wire.CodeProtocol, regionErr.Error())
 	default:
 		if _, ok := hs.applyLogin(claims, loginErr); ok {
 			hs.requestAgentRoom(claims, escapedRoom)
 		}
 		hs.request.Out = agentOut{c, t}
 		hs.request.BackendVersion = strings.Clone(version) // the session must not retain the whole query
+		hs.request.Home = home
 	}
 	hs.join(ctx)
 }

@@ -120,7 +120,7 @@ func (c *call) identify(claims *Claims) *gateway.Problem {
 	c.join = JoinRequest{
 		App: claims.App, Room: room, RoomName: c.Room, User: claims.User, Name: claims.Name, Data: claims.Data, Addr: c.From.Addr, Next: 1,
 		Transport: wire.HTTPTransport, RoomRules: c.srv.roomRules(claims), Fate: &c.fate,
-		BackendVersion: c.BackendVersion, VersionInQuery: c.VersionInQuery,
+		BackendVersion: c.BackendVersion, VersionInQuery: c.VersionInQuery, Home: c.Home,
 	}
 	c.holder = c.srv.holderOf(&c.join)
 	return nil

@@ -117,6 +117,7 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	r := &hs.request
 	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
 	r.BackendVersion, r.Seen, r.Resumes = string(body.BackendVersion), n.sent, n.resumes()
+	r.Home = string(body.Region)
 }
 
 func (n *native) appendJoined(b []byte) []byte {

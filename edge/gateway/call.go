@@ -83,6 +83,7 @@ type Call struct {
 	BackendVersion string
 	// VersionInQuery means that BackendVersion may also be a parameter of the app's own. Its length is then unchecked.
 	VersionInQuery bool
+	Home           string // the region that the client names as the room's home, or empty
 
 	request     *http.Request
 	sites       Sites
@@ -113,6 +114,11 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	if len(version) > wire.MaxVersionText && !inQuery {
 		return c, LongVersion
 	}
+	home, err := ParseRegion(r.Header.Get(RegionHeader))
+	if err != nil {
+		return c, badRegion
+	}
+	c.Home = home
 	name, p := c.takeRoom()
 	c.Room = strings.Clone(name) // a session must not retain the whole URL
 	return c, p

@@ -24,7 +24,9 @@ namespace Trunkline
             writer.Text(options.Room);
             writer.Text(token);
             writer.Text(options.Version ?? "");
-            if (!string.IsNullOrEmpty(options.BackendVersion)) writer.Text(options.BackendVersion!);
+            var region = resumed ? "" : options.Region ?? "";
+            if (!string.IsNullOrEmpty(options.BackendVersion) || region.Length > 0) writer.Text(options.BackendVersion ?? "");
+            if (region.Length > 0) writer.Text(region);
             var flags = resumed ? FrameFlags.Resumed : FrameFlags.None;
             return new Frame { Type = FrameType.Connect, Flags = flags, Payload = body.AsMemory(0, writer.Length) };
         }

@@ -39,6 +39,9 @@ namespace Trunkline
         /// <summary>The version that the room's backend must have.</summary>
         public string? BackendVersion { get; set; }
 
+        /// <summary>The region in which the room runs from now on, if this join opens it and it has no named home yet.</summary>
+        public string? Region { get; set; }
+
         /// <summary>The most bytes of sent messages that may wait for the backend's acknowledgement.</summary>
         public int MaxUnacknowledged { get; set; } = 4 << 20;
 
@@ -49,6 +52,7 @@ namespace Trunkline
         {
             if (Size(Room) is < 1 or > 64) throw new ArgumentException("room name must be 1 to 64 bytes");
             if (Size(Version) > 64 || Size(BackendVersion) > 64) throw new ArgumentException("a version must be at most 64 bytes");
+            if (Size(Region) > 64) throw new ArgumentException("a region must be at most 64 bytes");
             if (MaxUnacknowledged < 1 || MaxUnpolled < 1) throw new ArgumentException("MaxUnacknowledged and MaxUnpolled must be positive");
             return (RoomOptions)MemberwiseClone();
         }

@@ -11,6 +11,7 @@ const TOKEN_SECONDS = 300;
  * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
  * @property {string} [backendVersion] the version that the room's backend must have; otherwise the status is 409
+ * @property {string} [region] the home of a room that the request opens, unless the room has a named home already
  */
 
 /**
@@ -23,11 +24,12 @@ const TOKEN_SECONDS = 300;
  * @returns {Promise<Response>}
  */
 export async function fetchRoom(access, room, path = "", init = {}) {
-  checkKeys("option", access, ["url", "secret", "app", "exactSecret", "backendVersion"]);
+  checkKeys("option", access, ["url", "secret", "app", "exactSecret", "backendVersion", "region"]);
   checkText("room", room, 1, 64);
   const { secret, app, exactSecret } = access, url = roomURL(String(access.url), room, path), headers = new Headers(init.headers);
   const token = signToken(secret, { user: "server", room, lifetime: TOKEN_SECONDS, app, exactSecret }, true);
   if (access.backendVersion) headers.set("trunkline-backend-version", encodeURIComponent(access.backendVersion));
+  if (access.region) headers.set("trunkline-region", encodeURIComponent(access.region));
   // The node passes Authorization on if the token is in the query.
   if (headers.has("authorization")) url.search += `${url.search && "&"}token=${token}`;
   else headers.set("authorization", `Bearer ${token}`);

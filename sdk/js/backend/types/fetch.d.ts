@@ -19,6 +19,10 @@ export type AppAccess = {
      * the version that the room's backend must have; otherwise the status is 409
      */
     backendVersion?: string;
+    /**
+     * the home of a room that the request opens, unless the room has a named home already
+     */
+    region?: string;
 };
 /**
  * @typedef {object} AppAccess
@@ -27,6 +31,7 @@ export type AppAccess = {
  * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
  * @property {string} [backendVersion] the version that the room's backend must have; otherwise the status is 409
+ * @property {string} [region] the home of a room that the request opens, unless the room has a named home already
  */
 /**
  * Sends an HTTP request to a room, whose handler sees `caller.server`. Call it only on a server, because the secret must stay hidden from

@@ -1,0 +1,23 @@
+package gateway
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// RegionHeader names the home of a room that has none yet.
+const RegionHeader = "Trunkline-Region"
+
+var badRegion = &Problem{Status: http.StatusBadRequest, Code: "bad_region", Message: "The region must be at most 64 bytes of printable text."}
+
+// ParseRegion returns the region in a value of RegionHeader, which may be percent-encoded, or wire.ErrRegion.
+func ParseRegion(value string) (string, error) {
+	region, err := url.PathUnescape(value)
+	if err != nil {
+		region = value
+	}
+	return strings.Clone(region), wire.CheckRegion(region)
+}
