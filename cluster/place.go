@@ -49,13 +49,23 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 // createCommand returns the command that adds a room's row.
 func (l *Leader) createCommand(p *proposal, backend wire.BackendID, home placement.Home) placement.Command {
 	create := placement.Create{App: p.App, Room: p.Room, Backend: backend, Mode: placement.TentativeRow}
-	if p.Kind == proposeCreate {
+	isCreate, level := p.Kind == proposeCreate, l.table.Level()
+	switch {
+	case isCreate && level >= placement.FinalCreateLevel:
+		create.Mode = placement.FirmRow
+	case isCreate:
 		create.Mode = placement.PendingRow
 	}
-	if l.table.Level() < placement.HomesLevel {
+	if level < placement.HomesLevel {
 		return &create
 	}
-	return &placement.CreateWithHome{Create: create, Home: home}
+	return &placement.CreateWithHome{Create: create, Home: home, RequiresVersion: isCreate && p.Version != ""}
+}
+
+// Abandon removes the row and the reminder of a room whose create has failed. It needs placement.FinalCreateLevel, and returns
+// placement.ErrStale if the row has another epoch.
+func (p *Proposer) Abandon(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+	return wrapf(outcomeError(p.commit(ctx, &placement.Abandon{App: app, Room: room, Epoch: epoch})), "remove new room %s", room)
 }
 
 // wishFor adds the named home and the asker to a proposal. Below placement.HomesLevel the leader may know neither, and a named home

@@ -94,7 +94,7 @@ type backendSignal chan struct{}
 
 func (s backendSignal) BackendsChanged() { chans.Wake(s) }
 
-// tryBackends tries up to createAttempts times to create the room. Each attempt commits a pending row with a new room ID,
+// tryBackends tries up to createAttempts times to create the room. Each attempt commits a row with a new room ID,
 // and avoids the backend of the previous attempt. It adds the attempts without an answer to unanswered.
 func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest, unanswered *int) (wire.RoomID, error) {
 	if r.env.Draining.Load() {
@@ -134,17 +134,15 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest, unanswer
 	return 0, failure
 }
 
-// completeCreate sends a new room to its backend and then confirms the room's pending row. On failure it removes the row.
+// completeCreate sends a new room to its backend. On failure it removes the room's row.
 func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
+	isPending := r.rooms.Row(room.Key{App: q.App, ID: placed.Room}).Pending
 	backend, err := r.findCreator(placed.Backend), errNoTunnel
 	if backend != nil {
 		err = r.sendRoom(ctx, backend, placed, q)
 	}
-	if err == nil && q.BackendVersion != "" {
-		err = r.env.Placer.RequireVersion(ctx, q.App, placed.Room, placed.Epoch)
-	}
-	if err == nil {
-		err = r.env.Placer.Confirm(ctx, q.App, placed.Room, placed.Epoch)
+	if err == nil && isPending {
+		err = r.confirm(ctx, placed, q)
 	}
 	if err == nil {
 		if q.Lobby != nil {
@@ -160,6 +158,16 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 	}
 	r.rollBack(q.App, placed)
 	return err
+}
+
+// confirm makes a pending row firm. From placement.FinalCreateLevel on, a create's row is firm from the start.
+func (r *Router) confirm(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
+	if q.BackendVersion != "" {
+		if err := r.env.Placer.RequireVersion(ctx, q.App, placed.Room, placed.Epoch); err != nil {
+			return err
+		}
+	}
+	return r.env.Placer.Confirm(ctx, q.App, placed.Room, placed.Epoch)
 }
 
 // rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. It keeps
@@ -190,6 +198,9 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 // removeNewRoom removes a row together with the reminder that the backend may hold by now. The row may be confirmed, because a
 // proposal can commit even if it returns an error. Unlike Remove, Rest and Release also delete confirmed rows.
 func (r *Router) removeNewRoom(ctx context.Context, app wire.AppID, placed placement.Placed) error {
+	if r.env.Table.Level() >= placement.FinalCreateLevel {
+		return r.env.Placer.Abandon(ctx, app, placed.Room, placed.Epoch)
+	}
 	_, reminded := r.env.Table.Reminder(app, placed.Room)
 	if b, known := r.env.Table.Backend(placed.Backend); known && reminded {
 		if err := r.env.Placer.Rest(ctx, app, placed.Room, placed.Epoch, b.Gen, 0); !errors.Is(err, placement.ErrStale) {

@@ -41,6 +41,7 @@ type fakePlacer struct {
 	beforeConfirm    func()
 
 	beforePlace, afterPlace func()
+	lastPlace               atomic.Pointer[placement.PlaceRequest]
 	failedPlacements        atomic.Int32 // how many further calls of Place fail
 
 	leaderless    atomic.Bool  // makes Barrier, EndBackend, Transfer and the releases fail
@@ -156,11 +157,17 @@ func (p *fakePlacer) Create(_ context.Context, q placement.CreateRequest) (place
 	p.lastRoomID++
 	id := p.lastRoomID
 	p.mu.Unlock()
-	res := p.apply(&placement.Create{App: q.App, Room: id, Backend: to, Mode: placement.PendingRow})
+	var create placement.Command = &placement.Create{App: q.App, Room: id, Backend: to, Mode: placement.PendingRow}
+	if p.table.Level() >= placement.FinalCreateLevel {
+		_, home := p.table.Destination(q.App, id, placement.Wish{Region: q.Region, Named: q.Home})
+		create = &placement.CreateWithHome{Create: placement.Create{App: q.App, Room: id, Backend: to}, Home: home, RequiresVersion: q.Version != ""}
+	}
+	res := p.apply(create)
 	return placement.Placed{Room: id, Backend: to, Epoch: res.Epoch}, p.resultError(res)
 }
 
 func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error) {
+	p.lastPlace.Store(&q)
 	if p.beforePlace != nil {
 		p.beforePlace()
 	}
@@ -214,6 +221,23 @@ func (p *fakePlacer) Release(_ context.Context, app wire.AppID, id wire.RoomID, 
 		return context.DeadlineExceeded
 	}
 	return p.resultError(p.apply(&placement.Release{App: app, Room: id, Epoch: epoch}))
+}
+
+func (p *fakePlacer) Abandon(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	if p.leaderless.Load() {
+		return context.DeadlineExceeded
+	}
+	return p.resultError(p.apply(&placement.Abandon{App: app, Room: id, Epoch: epoch}))
+}
+
+func (p *fakePlacer) SetHomes(_ context.Context, changes []placement.SetHome) error {
+	if p.leaderless.Load() {
+		return context.DeadlineExceeded
+	}
+	for i := range changes {
+		p.apply(&changes[i])
+	}
+	return nil
 }
 
 func (p *fakePlacer) RequireVersion(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {

@@ -50,6 +50,8 @@ func (r *Router) applyChange(c *placement.Change) {
 	case placement.BackendLeft:
 		r.rooms.Versions.NoteBackendGone(c.Backend)
 		r.reconcileBackend(c.App, c.Backend)
+	case placement.RoomCreated:
+		r.owner.Creations.NoteCommit(room.Key{App: c.App, ID: c.Room}, wire.MakeEpoch(r.env.Table.Generation(), c.Index), c.Gen)
 	case placement.RowChanged, placement.RowRemoved:
 		key := room.Key{App: c.App, ID: c.Room}
 		r.bridge.RowChanged(key)

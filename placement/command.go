@@ -65,6 +65,7 @@ const (
 
 	KindCreateWithHome Kind = 43
 	KindSetHome        Kind = 44
+	KindAbandon        Kind = 45
 
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65

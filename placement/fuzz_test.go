@@ -127,6 +127,7 @@ func FuzzRestore(f *testing.F) {
 	alarms.load(2, 0)
 	f.Add(fuzzInputFromSnapshot(snapshotOf(f, alarms.table)))
 	f.Add(fuzzInputFromSnapshot(snapshotOf(f, tableWithMemos(f))))
+	f.Add(fuzzInputFromSnapshot(snapshotOf(f, tableWithHomes(f))))
 	f.Add(snapshotOf(f, New()))
 	f.Add([]byte(snapshotMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {

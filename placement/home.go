@@ -118,10 +118,11 @@ func (c *tableState) spansRegions() bool {
 	return false
 }
 
-// CreateWithHome is a Create that also sets the room's home.
+// CreateWithHome is a Create that also sets the room's home. With FirmRow, it is the one commit of a created room.
 type CreateWithHome struct {
 	Create
-	Home Home
+	Home            Home
+	RequiresVersion bool // as after RequireVersion
 }
 
 func (*CreateWithHome) Kind() Kind { return KindCreateWithHome }
@@ -131,6 +132,7 @@ func (*CreateWithHome) NeedsLevel() uint16 { return HomesLevel }
 func (n *CreateWithHome) layout(c *codec) {
 	n.Create.layout(c)
 	n.Home.layout(c)
+	c.bool(&n.RequiresVersion)
 }
 
 func (n *CreateWithHome) apply(c *tableState, index uint64) Result {
@@ -138,9 +140,17 @@ func (n *CreateWithHome) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: Refused}
 	}
 	result := n.Create.apply(c, index)
-	if result.Outcome == Done {
-		e, row, _ := c.findRow(n.App, n.Room)
-		c.setHome(e, row, n.Home)
+	if result.Outcome != Done {
+		return result
+	}
+	e, row, _ := c.findRow(n.App, n.Room)
+	c.setHome(e, row, n.Home)
+	if n.RequiresVersion {
+		row.flags |= flagVersionRequired
+		c.putRow(row)
+	}
+	if n.Mode == FirmRow {
+		c.recordChange(Change{Kind: RoomCreated, App: n.App, Room: n.Room, Backend: n.Backend, Gen: c.backends.get(row.backend).Gen})
 	}
 	return result
 }

@@ -82,7 +82,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 		return pick(&register, &versioned, &RegisterAttempt{versioned, wire.Gen(r.IntN(5))}, &Create{app, room, b.ID, Mode(r.IntN(3))},
 			move, move, move, transfer, transfer, transfer, &MarkGone{row.Backend, row.Gen}, &EndBackend{MarkGone{b.ID, b.Gen}, 1},
 			&Confirm{app, room, row.Epoch}, &Claim{app, room, row.Epoch, b.ID}, &Request{lease, uint64(r.IntN(200))},
-			&CreateWithHome{Create{app, room, b.ID, Mode(r.IntN(3))}, home}, &SetHome{app, room, row.Epoch, home},
+			&CreateWithHome{Create{app, room, b.ID, Mode(r.IntN(3))}, home, r.IntN(2) == 0}, &SetHome{app, room, row.Epoch, home},
 			&HoldReminder{app, room, row.Epoch}, &RegisterStored{RegisterAttempt{versioned, 0}, store})
 	case r.IntN(12) != 0:
 		return pick(&Remove{app, room, row.Epoch}, &Release{app, room, row.Epoch}, &ReleaseAttached{Release{app, room, row.Epoch}, row.Gen},
@@ -94,7 +94,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 			&RemoveBan{app, name}, &ExpireBans{int64(r.IntN(9))}, &SetAppOptions{set}, &SetAppHTTP{SetAppOptions{set}}, &FillKey{app, Secret{app, [32]byte{2}}},
 			&SetProfile{uint8(r.IntN(2))}, &FinishProfile{}, &PutRoute{Route{Host: name, App: app, Rules: []string{node}}}, &DeleteRoute{app, name},
 			&FillStore{b.ID, store}, &AdoptStore{app, b.ID}, &ReserveVersion{app, room, row.Epoch, 9}, &CancelReminder{app, room},
-			&ReportFailure{app, room, row.Epoch, wire.HandlerMessage})
+			&Abandon{app, room, row.Epoch}, &ReportFailure{app, room, row.Epoch, wire.HandlerMessage})
 	}
 	return pick(&DeleteApp{app, version}, &BindNode{node, [32]byte{1}}, &Revoke{node, 3}, &Exclude{node}, unbind, unbind,
 		&Recover{index + 1, [16]byte{1, byte(index)}, 3})

@@ -276,6 +276,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindReportFailure:     func() Command { return new(ReportFailure) },
 	KindCreateWithHome:    func() Command { return new(CreateWithHome) },
 	KindSetHome:           func() Command { return new(SetHome) },
+	KindAbandon:           func() Command { return new(Abandon) },
 	KindUntaint:           func() Command { return new(Untaint) },
 	KindClaim:             func() Command { return new(Claim) },
 	KindSetApp:            func() Command { return new(SetApp) },

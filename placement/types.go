@@ -194,6 +194,7 @@ const (
 	KeysChanged     // a token key was added, retired or removed
 	UserBanned      // PutBan banned a user of the app
 	ReminderChanged // a room's reminder was held, set or removed
+	RoomCreated     // a create has committed its firm row, whose backend is yet to get the room
 )
 
 // Change describes one effect of the entry at Index.
@@ -202,6 +203,7 @@ type Change struct {
 	App     wire.AppID
 	Room    wire.RoomID
 	Backend wire.BackendID
+	Gen     wire.Gen // of Backend, with RoomCreated
 	Kind    ChangeKind
 }
 

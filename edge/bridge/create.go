@@ -6,6 +6,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -41,7 +42,7 @@ func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Cod
 	out.creates.Finish(id, epoch, cmp.Or(code, wire.CodeTryLater))
 }
 
-// remoteCreate tracks a room that a peer is creating on one of this node's backends, until the row is confirmed or removed.
+// remoteCreate tracks a room that a peer is creating on one of this node's backends, until its pending row is confirmed or removed.
 type remoteCreate struct {
 	room    *remoteRoom
 	tunnel  *owner.Tunnel
@@ -59,13 +60,21 @@ func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) 
 
 func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 	b := rr.in.bridge
-	if t := b.owner.Tunnel(rr.in.target.Backend); t != nil && ours && b.rooms.Row(key).Pending {
-		if _, duplicate := b.creates.LoadOrStore(key, &remoteCreate{rr, t, time.Now()}); !duplicate {
-			t.Create(rr.id, rr.epoch, q.user, q.payload, rr.replyToCreate)
-			return
-		}
+	t := b.owner.Tunnel(rr.in.target.Backend)
+	if t == nil || !ours || !b.admitCreate(key, &remoteCreate{rr, t, time.Now()}) {
+		rr.replyToCreate(wire.CodeNoBackend)
+		return
 	}
-	rr.replyToCreate(wire.CodeNoBackend)
+	t.Create(rr.id, rr.epoch, q.user, q.payload, rr.replyToCreate)
+}
+
+// admitCreate reports whether the row may belong to a new room. It tracks a pending row, and owner.Creations a firm one.
+func (b *Bridge) admitCreate(key room.Key, c *remoteCreate) bool {
+	if !b.rooms.Row(key).Pending {
+		return b.env.Table.Level() >= placement.FinalCreateLevel
+	}
+	_, duplicate := b.creates.LoadOrStore(key, c)
+	return !duplicate
 }
 
 func (rr *remoteRoom) replyToCreate(code wire.Code) {
@@ -78,11 +87,14 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 	rr.in.far.Flush()
 }
 
-// NotOwner frees the flow's state for a room after the peer has given up creating the room, and has the backend delete it. RowChanged
-// makes an older backend drop the room once the row is removed.
+// NotOwner frees the flow's state for a room after the peer has given up creating the room, and has the backend delete it. An
+// older backend only drops the room. If the row is pending, RowChanged tells it to, once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	if t := in.bridge.owner.Tunnel(in.target.Backend); t != nil {
 		tunnel.CancelCreate(t.Conn, id, epoch)
+		if in.env.Table.Level() >= placement.FinalCreateLevel {
+			t.Disown(id, epoch)
+		}
 	}
 	in.Released(id, epoch)
 }

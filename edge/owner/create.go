@@ -51,6 +51,19 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 		done(wire.CodeTryLater)
 		return
 	}
+	if !t.row(id).Pending {
+		a, report := assignment{t.key(id), epoch}, done
+		if !t.owner.Creations.begin(t, a) {
+			done(wire.CodeTryLater)
+			return
+		}
+		done = func(code wire.Code) {
+			if code == 0 {
+				t.owner.Creations.accept(t, a)
+			}
+			report(code)
+		}
+	}
 	t.driver.Creating(id)
 	t.creates.Add(id, epoch, done)
 	downlink := t.Conn.Downlink(id, epoch)

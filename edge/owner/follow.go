@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file moves rooms to the region of their users, for apps with AppSettings.FollowPlayers.
+// This file moves rooms to the region of their users, for apps with AppSettings.FollowPlayers. A room with a named home stays.
 
 // failedFollowDelay multiplies Config.FollowAfter after a failed move, because each attempt may pause the room.
 const failedFollowDelay = 10
@@ -62,9 +63,10 @@ func (o *Owner) roomsToFollow(backends []*backend) map[*Host]string {
 		t := b.tunnel.Load()
 		canMove := t != nil && tunnel.SavesRooms(t.Conn)
 		for _, h := range b.allHosts() {
+			isNamed := o.env.Table.Home(b.App, h.room.ID).Source == placement.HomeNamed
 			h.room.Lock()
 			region, now := h.majorityRegion(), time.Now()
-			if region == entry.Region || !canMove || h.tentative.Load() {
+			if region == entry.Region || !canMove || isNamed || h.tentative.Load() {
 				region = ""
 			}
 			if m := &h.majority; m.region != region {
@@ -78,28 +80,11 @@ func (o *Owner) roomsToFollow(backends []*backend) map[*Host]string {
 	return due
 }
 
-// majorityRegion returns the region of at least two thirds of the room's users, or "". A user counts once, with the newest
-// session. A session without a user counts as a user of its own.
+// majorityRegion returns the region of at least two thirds of the room's users, or "".
 func (h *Host) majorityRegion() string {
-	type player struct {
-		user   string
-		serial uint64
-	}
-	newest := make(map[player]*Member, len(h.members))
-	for _, m := range h.members {
-		p := player{user: m.info.User}
-		if p.user == "" {
-			p.serial = m.serial
-		}
-		if other := newest[p]; !m.info.Kind.IsRequest() && (other == nil || other.serial < m.serial) {
-			newest[p] = m
-		}
-	}
-	counts := map[string]int{}
-	for _, m := range newest {
-		if counts[m.info.Region]++; 3*counts[m.info.Region] >= 2*len(newest) {
-			return m.info.Region
-		}
+	counts, total := h.usersByRegion()
+	if most := regionWithMost(counts); 3*counts[most] >= 2*total {
+		return most
 	}
 	return ""
 }

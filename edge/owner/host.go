@@ -83,7 +83,7 @@ func (h *Host) Idle() bool {
 func (h *Host) TunnelChanged() bool { return h.tunnel != h.usableTunnel() }
 
 func (h *Host) usableTunnel() *Tunnel {
-	if h.room.Frozen() {
+	if h.room.Frozen() || h.owner.Creations.waits(assignment{h.room.Key, h.epoch}) {
 		return nil
 	}
 	return h.backend.tunnel.Load()

@@ -162,6 +162,7 @@ func (m *Member) Open(sendFrame bool) {
 		if lease, ok := h.tunnel.env.Table.Lease(m.info.Conn.Node); ok {
 			m.info.Region = lease.Region
 		}
+		h.notePlayer(m)
 		h.sendHandover()
 		h.driver.Sending()
 		h.downlink.Open(m.info)
@@ -251,6 +252,7 @@ func (m *Member) remove() bool {
 	}
 	if h.members[m.key()] == m {
 		delete(h.members, m.key())
+		h.notePlayer(m)
 	}
 	if m.filter != nil {
 		m.filter.Release()

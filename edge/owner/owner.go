@@ -93,8 +93,9 @@ type Owner struct {
 	// Follow, if set, moves a room to a backend in another region. It returns ErrNoTarget if the region has none.
 	Follow func(context.Context, FollowRequest) error
 	// Targets, if set, lets a room leave a backend that cannot load or commit it.
-	Targets Targets
-	Leaves  Leaves
+	Targets   Targets
+	Leaves    Leaves
+	Creations Creations
 
 	env            *env.Env
 	rooms          *room.Registry
@@ -102,6 +103,7 @@ type Owner struct {
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
 
 	handovers *handovers
+	players   playerRegions
 
 	unregistered    ratelimit.HalfOpen[net.Conn]
 	appTunnels      ratelimit.Quota[wire.AppID]
@@ -131,6 +133,8 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	}
 	o.handovers.tried.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
 	o.Leaves.owner, o.Leaves.ledgers = o, make(map[Process]*ledger)
+	o.Creations.owner, o.Creations.entries = o, make(map[assignment]*creation)
+	o.players.owner = o
 	return o
 }
 
@@ -143,6 +147,8 @@ func (o *Owner) Sweep() {
 	o.expireTentativeRows()
 	o.startMissingGraces()
 	o.followPlayers()
+	o.players.sweep()
+	o.Creations.sweep()
 	o.Leaves.sweep()
 	o.handovers.sweep()
 	for _, b := range o.allBackends() {

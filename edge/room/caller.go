@@ -52,6 +52,7 @@ type caller struct {
 // newcomer is a caller that waits for a ready route.
 type newcomer struct {
 	*caller
+	home  string // the region that the client has named
 	enter func() // adds the caller to its room, and opens its channel
 }
 

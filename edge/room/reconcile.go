@@ -65,7 +65,7 @@ func (r *Room) reconcile() bool {
 	case unbound != r.subscribed:
 		r.setSubscribed(unbound)
 	case unbound && !row.Placed() && !r.placing && !r.placeTried:
-		r.startPlacement(r.versionToPlace())
+		r.startPlacement(r.placeRequest())
 
 	case ready && len(r.joining) > 0:
 		r.admitNext(row)
@@ -106,7 +106,7 @@ func (r *Room) BackendsChanged() {
 }
 
 // startPlacement asks the cluster for a backend in the background.
-func (r *Room) startPlacement(version string) {
+func (r *Room) startPlacement(q placement.PlaceRequest) {
 	r.placing, r.placeTried = true, true
 	slots := r.registry.placementSlots(r.App)
 	r.env.Go(func(ctx context.Context) {
@@ -120,20 +120,20 @@ func (r *Room) startPlacement(version string) {
 				r.CloseAll(refusal)
 			}
 		})
-		r.env.CallWithRecover(func() { again, refusal = r.place(ctx, slots, version) })
+		r.env.CallWithRecover(func() { again, refusal = r.place(ctx, slots, q) })
 	})
 }
 
 // place asks the cluster to assign the room to a backend. The caller must not hold the room's lock. If again is true, the
 // room may ask again at once. A result of (false, nil) means that the clients keep waiting for a backend.
-func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (again bool, refusal *client.Refusal) {
+func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.PlaceRequest) (again bool, refusal *client.Refusal) {
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	case <-ctx.Done():
 		return false, nil
 	}
-	_, err := r.env.Placer.Place(ctx, placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, Version: version, KeepRemoved: true})
+	_, err := r.env.Placer.Place(ctx, q)
 	switch {
 	case err == nil:
 		r.env.Stats.Placements.Add(1)

@@ -44,7 +44,7 @@ func (g *Registry) Request(ctx context.Context, join *client.JoinRequest, to cli
 	q := &Request{responder: to, fate: join.Fate}
 	g.describe(&q.caller, join)
 	q.output.To = to
-	if refusal := g.admit(ctx, newcomer{&q.caller, q.enter}, join); refusal != nil {
+	if refusal := g.admit(ctx, newcomer{&q.caller, join.Home, q.enter}, join); refusal != nil {
 		return nil, refusal
 	}
 	return q, nil

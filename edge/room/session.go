@@ -47,7 +47,7 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 	}
 	s := g.newSession(q)
 	start, stats := time.Now(), &g.env.Stats
-	if refusal := g.admit(ctx, newcomer{&s.caller, s.enter}, q); refusal != nil {
+	if refusal := g.admit(ctx, newcomer{&s.caller, q.Home, s.enter}, q); refusal != nil {
 		stats.JoinsRefused.Add(1)
 		return nil, refusal
 	}

@@ -27,7 +27,7 @@ func causeOf(e *placement.Event) admin.Cause {
 		return admin.CauseAppDeleted
 	case *placement.Transfer:
 		return admin.CauseMoved
-	case *placement.Remove:
+	case *placement.Remove, *placement.Abandon:
 		return admin.CauseNotAccepted
 	case *placement.Release, *placement.ReleaseAttached, *placement.Rest:
 		if e.Pending {
@@ -54,6 +54,10 @@ func blameHandler(ended, known *admin.Assignment) {
 	}
 }
 
-func isCreate(cmd placement.Command) bool {
-	return cmd.Kind() == placement.KindCreate || cmd.Kind() == placement.KindCreateWithHome
+// isCreate reports whether the event belongs to the first commit of a created room.
+func isCreate(e *placement.Event) bool {
+	if final, ok := e.Command.(*placement.CreateWithHome); ok {
+		return final.Mode == placement.FirmRow
+	}
+	return e.Command.Kind() == placement.KindCreate && e.Pending
 }

@@ -197,7 +197,7 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 func (p *app) findOrAdd(e *placement.Event) *room {
 	r := p.rooms[e.Room]
 	if r == nil {
-		r = &room{id: e.Room, created: isCreate(e.Command) && e.Pending} // a created room has a new random ID
+		r = &room{id: e.Room, created: isCreate(e)} // a created room has a new random ID
 		if !r.created {
 			r.droppedAt = p.droppedAt
 		}

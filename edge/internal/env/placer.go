@@ -18,7 +18,7 @@ type Placer interface {
 	// Barrier blocks until the cluster has a leader that can commit changes, or until ctx ends.
 	Barrier(ctx context.Context) error
 
-	// Create chooses an ID and a backend for a new room, and commits a pending row.
+	// Create chooses an ID and a backend for a new room, and commits its row. That is pending below placement.FinalCreateLevel.
 	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
 	// Place chooses a backend for a room that is not in the table or has lost its backend.
 	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)
@@ -27,6 +27,10 @@ type Placer interface {
 	Confirm(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Remove(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Release(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	// Abandon removes the row and the reminder of a room whose create has failed. It needs placement.FinalCreateLevel.
+	Abandon(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	// SetHomes changes the homes of rooms. It needs placement.HomesLevel.
+	SetHomes(ctx context.Context, changes []placement.SetHome) error
 	// RequireVersion records that a client requires the version of the room's backend.
 	RequireVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	// ReserveVersion keeps a room's version across its release, for players who wait until the given time.

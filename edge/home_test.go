@@ -1,0 +1,106 @@
+package edge
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func withHomes(t *testing.T, followPlayers bool, f func(*followFixture)) {
+	withFollow(t, followPlayers, savingBackend, func(m *followFixture) {
+		m.nodes[0].placer.apply(&placement.RaiseLevel{Level: placement.HomesLevel})
+		m.setHome(placement.Home{Region: "region-1"})
+		f(m)
+	})
+}
+
+func (m *followFixture) setHome(home placement.Home) {
+	row, _ := m.nodes[0].placer.table.Lookup(room7.App, 1)
+	m.nodes[0].placer.apply(&placement.SetHome{App: room7.App, Room: 1, Epoch: row.Epoch, Home: home})
+}
+
+// expectHome checks the home of room 1 after the next sweep.
+func (m *followFixture) expectHome(want string) {
+	m.t.Helper()
+	time.Sleep(time.Second)
+	if got := m.nodes[2].placer.table.Home(room7.App, 1); got.Region != want {
+		m.t.Errorf("the home is %+v, want %s", got, want)
+	}
+}
+
+func TestTableLearnsWhereMostPlayersAre(t *testing.T) {
+	withHomes(t, false, func(m *followFixture) {
+		m.nodes[0].join(secret, 1, "ann")
+		m.nodes[1].join(secret, 1, "bob")
+		m.nodes[1].join(secret, 1, "bob")
+		m.expectHome("region-1") // a tie, since tabs count once
+		m.nodes[1].join(secret, 1, "cyd")
+		m.nodes[2].join(secret, 1, "dan")
+		m.expectHome("region-2")
+	})
+}
+
+func TestPlayersAtHomeCostNoCommit(t *testing.T) {
+	withHomes(t, false, func(m *followFixture) {
+		m.nodes[0].join(secret, 1, "ann")
+		index := m.nodes[0].placer.table.Index()
+		for range 20 {
+			guest := m.nodes[1].join(secret, 1, "guest")
+			m.expectHome("region-1")
+			guest.leave()
+		}
+		if more := m.nodes[0].placer.table.Index() - index; more != 0 {
+			t.Errorf("%d commits", more)
+		}
+	})
+}
+
+func TestPlayersAreRecordedAfterAnElection(t *testing.T) {
+	withHomes(t, false, func(m *followFixture) {
+		m.nodes[1].join(secret, 1, "bob")
+		m.nodes[0].placer.leaderless.Store(true)
+		m.expectHome("region-1")
+		m.nodes[0].placer.leaderless.Store(false)
+		m.expectHome("region-2")
+	})
+}
+
+func TestNamedHomeDoesNotFollowThePlayers(t *testing.T) {
+	withHomes(t, true, func(m *followFixture) {
+		m.setHome(placement.Home{Region: "region-1", Source: placement.HomeNamed})
+		m.nodes[1].join(secret, 1, "bob")
+		m.expect(5*time.Minute, "")
+		m.expectHome("region-1")
+	})
+}
+
+func TestPlacementSaysWhoAsks(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		expect := func(home string, asker placement.Asker) {
+			t.Helper()
+			synctest.Wait()
+			if got := w.placer.lastPlace.Load(); got.Home != home || got.Asker != asker {
+				t.Errorf("got %+v, want %q and asker %d", got, home, asker)
+			}
+		}
+		w.placer.apply(&placement.RaiseLevel{Level: placement.HomesLevel})
+		b := w.attachBackend(tunnel.Native, secret, "s1")
+		join := plainJoin(secret, 8, "ann", &fakeOut{})
+		join.Home = "ap"
+		if _, refusal := w.r.Join(w.ctx, join); refusal != nil {
+			t.Fatal(refusal)
+		}
+		expect("ap", placement.NewPlayer)
+
+		row, _ := w.placer.table.Lookup(wire.AppIDOf(secret), 8)
+		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(8, row.Epoch) })
+		expect("", placement.ReturningPlayer)
+
+		go func() { _, _ = w.r.rooms.Wake(w.ctx, room7) }()
+		expect("", placement.NoPlayer)
+	})
+}

@@ -1,0 +1,142 @@
+package owner
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Creations follows each created room of this node's backends from the commit of its firm row until the backend accepts it. Meanwhile
+// the room takes no session and does not move. If its creator never finishes, Creations removes the row. It is safe for concurrent use.
+type Creations struct {
+	owner *Owner
+
+	waiting atomic.Int32 // the number of entries whose room waits, so that other rooms need no lock
+
+	mu      sync.Mutex
+	entries map[assignment]*creation
+}
+
+type assignment struct {
+	room.Key
+	epoch wire.Epoch
+}
+
+// creation has the events of one create. The commit and the backend's answer may be noticed in either order.
+type creation struct {
+	gen       wire.Gen // another tunnel of the backend may accept the room unseen
+	since     time.Time
+	committed bool
+	waits     bool // the backend has been sent the room, and has not accepted it
+	accepted  bool
+}
+
+// NoteCommit records that a create has committed a firm row for the tunnel of generation gen.
+func (c *Creations) NoteCommit(key room.Key, epoch wire.Epoch, gen wire.Gen) {
+	if row := c.owner.rooms.Row(key); row.Node == c.owner.env.Node && row.Gen == gen {
+		c.update(assignment{key, epoch}, gen, func(e *creation) { e.committed = true })
+	}
+}
+
+// begin makes the room wait for its backend's answer. It reports false if the room has begun to leave that backend.
+func (c *Creations) begin(t *Tunnel, a assignment) bool {
+	c.update(a, t.Gen, func(e *creation) { e.waits = true })
+	isLeaving := false
+	if r := c.owner.rooms.Find(a.Key); r != nil {
+		r.Update(func() {
+			h := hostOf(r)
+			isLeaving = r.Frozen() || h != nil && h.move != nil
+		})
+	}
+	return !isLeaving && t.row(a.ID).Assigns(t.Backend, a.epoch)
+}
+
+// accept lets the room's sessions through. The caller must not hold the room's lock.
+func (c *Creations) accept(t *Tunnel, a assignment) {
+	c.update(a, t.Gen, func(e *creation) { e.waits, e.accepted = false, true })
+	c.reconcile(a.Key)
+}
+
+func (c *Creations) reconcile(key room.Key) {
+	if r := c.owner.rooms.Find(key); r != nil {
+		r.Update(nil)
+	}
+}
+
+func (c *Creations) update(a assignment, gen wire.Gen, change func(*creation)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[a]
+	if e == nil {
+		e = &creation{gen: gen, since: time.Now()}
+	}
+	c.remove(a)
+	change(e)
+	if e.committed && e.accepted {
+		return
+	}
+	c.entries[a] = e
+	if e.waits {
+		c.waiting.Add(1)
+	}
+}
+
+// remove requires c.mu.
+func (c *Creations) remove(a assignment) {
+	if e := c.entries[a]; e != nil && e.waits {
+		c.waiting.Add(-1)
+	}
+	delete(c.entries, a)
+}
+
+// waits reports whether the room's backend has been sent the room, and has not accepted it.
+func (c *Creations) waits(a assignment) bool {
+	if c.waiting.Load() == 0 {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[a]
+	return e != nil && e.waits
+}
+
+// sweep forgets the creates that have ended, and removes the rows of those that their creator has left unfinished.
+func (c *Creations) sweep() {
+	ended, unfinished := c.takeOld()
+	for _, a := range ended {
+		c.reconcile(a.Key)
+	}
+	o := c.owner
+	for _, a := range unfinished {
+		o.proposeOnce(proposal{command: "abandon", key: a.Key, epoch: a.epoch}, func(ctx context.Context) error {
+			err := o.env.Placer.Abandon(ctx, a.App, a.ID, a.epoch)
+			if err == nil && o.env.MayLog("abandon", a.App.String()) {
+				o.env.Log.Info("removed a new room whose create was never finished", "app", a.App.String(), "room", a.ID.String())
+			}
+			return err
+		})
+	}
+}
+
+// takeOld removes the entries that have ended. The unfinished ones stay until their row is gone.
+func (c *Creations) takeOld() (ended, unfinished []assignment) {
+	cfg := &c.owner.env.Config
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for a, e := range c.entries {
+		row := c.owner.rooms.Row(a.Key)
+		isOld := time.Since(e.since) > 2*cfg.AcceptWait+cfg.TentativeTTL
+		switch {
+		case !row.Placed() || row.Epoch != a.epoch || row.Gen != e.gen || isOld && !e.committed:
+			c.remove(a)
+			ended = append(ended, a)
+		case isOld:
+			unfinished = append(unfinished, a)
+		}
+	}
+	return ended, unfinished
+}

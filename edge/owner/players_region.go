@@ -1,0 +1,133 @@
+package owner
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+// playerRegions records in the table where most players of each room are, so that any node can place the room near them after a
+// failover or a deploy. It does nothing in a cluster with one region. It is safe for concurrent use.
+type playerRegions struct {
+	owner *Owner
+
+	isOn      atomic.Bool // the cluster has several regions, and placement.HomesLevel
+	proposing atomic.Bool
+
+	mu      sync.Mutex
+	changed map[*Host]struct{} // the hosts whose players have come or gone since they were counted
+}
+
+// notePlayer is called when a member has come or gone.
+func (h *Host) notePlayer(m *Member) {
+	if !m.info.Kind.IsRequest() {
+		h.owner.players.noteChange(h)
+	}
+}
+
+// noteChange has the room's players counted at the next sweep.
+func (p *playerRegions) noteChange(h *Host) {
+	if !p.isOn.Load() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.changed == nil {
+		p.changed = map[*Host]struct{}{}
+	}
+	p.changed[h] = struct{}{}
+}
+
+// sweep commits the homes that have changed, in one proposal at a time.
+func (p *playerRegions) sweep() {
+	o := p.owner
+	isOn := o.env.Table.Level() >= placement.HomesLevel && o.env.Table.SpansRegions()
+	if wasOn := p.isOn.Swap(isOn); isOn && !wasOn {
+		p.noteAll()
+	}
+	if p.proposing.Load() {
+		return
+	}
+	hosts, changes := p.count()
+	if len(changes) == 0 {
+		return
+	}
+	p.proposing.Store(true)
+	o.env.Go(func(ctx context.Context) {
+		defer p.proposing.Store(false)
+		err := o.env.Placer.SetHomes(ctx, changes)
+		if err == nil {
+			return
+		}
+		o.env.LogFailedProposal("set home", changes[0].App, changes[0].Room, err)
+		for _, h := range hosts {
+			p.noteChange(h)
+		}
+	})
+}
+
+func (p *playerRegions) noteAll() {
+	for _, b := range p.owner.allBackends() {
+		for _, h := range b.allHosts() {
+			p.noteChange(h)
+		}
+	}
+}
+
+// count returns the rooms in which another region has more players than the recorded one.
+func (p *playerRegions) count() (hosts []*Host, changes []placement.SetHome) {
+	p.mu.Lock()
+	changed := p.changed
+	p.changed = nil
+	p.mu.Unlock()
+	for h := range changed {
+		home := p.owner.env.Table.Home(h.room.App, h.room.ID)
+		if home.Source != placement.HomeOfPlayers {
+			continue
+		}
+		h.room.Lock()
+		counts, _ := h.usersByRegion()
+		h.room.Unlock()
+		if most := regionWithMost(counts); counts[most] > counts[home.Region] && most != "" {
+			hosts = append(hosts, h)
+			changes = append(changes, placement.SetHome{App: h.room.App, Room: h.room.ID, Epoch: h.epoch, Home: placement.Home{Region: most}})
+		}
+	}
+	return hosts, changes
+}
+
+// regionWithMost breaks a tie by the alphabet.
+func regionWithMost(counts map[string]int) (most string) {
+	for region, n := range counts {
+		if n > counts[most] || n == counts[most] && region < most {
+			most = region
+		}
+	}
+	return most
+}
+
+// usersByRegion counts the room's users. A user counts once, with the newest session. A session without a user counts as a user of its
+// own. The caller must hold the room's lock.
+func (h *Host) usersByRegion() (counts map[string]int, total int) {
+	type player struct {
+		user   string
+		serial uint64
+	}
+	newest := make(map[player]*Member, len(h.members))
+	for _, m := range h.members {
+		p := player{user: m.info.User}
+		if p.user == "" {
+			p.serial = m.serial
+		}
+		if other := newest[p]; !m.info.Kind.IsRequest() && (other == nil || other.serial < m.serial) {
+			newest[p] = m
+		}
+	}
+	counts = map[string]int{}
+	for _, m := range newest {
+		counts[m.info.Region]++
+	}
+	return counts, len(newest)
+}

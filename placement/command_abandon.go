@@ -1,0 +1,32 @@
+package placement
+
+import "github.com/trunkline-edge/trunkline/wire"
+
+// FinalCreateLevel is the feature level from which a create commits a firm row at once, and Abandon if the room does not come about.
+const FinalCreateLevel = 5
+
+// Abandon removes the row of a room whose create has failed, together with its reminder. Unlike Release, it leaves no memo and no
+// home. The outcome is Stale if the row has another epoch. Removing a missing row succeeds.
+type Abandon struct {
+	App   wire.AppID
+	Room  wire.RoomID
+	Epoch wire.Epoch
+}
+
+func (*Abandon) Kind() Kind { return KindAbandon }
+
+func (*Abandon) NeedsLevel() uint16 { return FinalCreateLevel }
+
+func (a *Abandon) layout(c *codec) { c.app(&a.App).room(&a.Room).epoch(&a.Epoch) }
+
+func (a *Abandon) apply(c *tableState, index uint64) Result {
+	if c.level < FinalCreateLevel {
+		return Result{Outcome: Refused}
+	}
+	e, row, known := c.findRow(a.App, a.Room)
+	// The reminder goes first, because it decides whether the app outlives its last row.
+	if known && row.epoch == a.Epoch && row.epoch != wire.MakeEpoch(c.cluster.Generation, index) {
+		c.removeReminder(e, a.Room)
+	}
+	return c.removeRow(a.App, row, known, false, a.Epoch, index)
+}
