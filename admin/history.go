@@ -13,6 +13,7 @@ type RoomExplanation struct {
 	Room Room `json:"room"` // its status is "removed" if the table has neither the room nor its reminder
 	RoomHistory
 	Waiting       *RoomWait     `json:"waiting,omitempty"`           // nil unless the room stands still
+	Place         *RoomPlace    `json:"place,omitempty"`             // nil in a cluster with one region, unless the room is away from its home
 	Sessions      []SessionPath `json:"sessions"`                    // oldest first
 	TotalSessions int           `json:"totalSessions"`               // includes the sessions beyond the limit
 	Unresponsive  []string      `json:"unresponsiveNodes,omitempty"` // nodes that did not send their sessions or their history
@@ -59,6 +60,8 @@ type Assignment struct {
 	// JavaScript SDK, such as "message". The error's text stays on the backend, because it may hold game data.
 	FailedHandler string    `json:"failedHandler,omitempty"`
 	FailedAt      time.Time `json:"failedAt,omitzero"`
+	// MovedHome adds to CauseMoved that the move took the room from another region to its present home.
+	MovedHome bool `json:"movedHome,omitempty"`
 }
 
 // Cause tells why a room has left a backend.

@@ -42,12 +42,14 @@ type MoveRequest struct {
 	room.Key
 	Epoch wire.Epoch
 	To    wire.BackendID
-	Cause string // "move", "drain", "rebalance", "follow" or "failed"
+	Cause string // "move", "drain", "rebalance", "follow", "home" or "failed"
 	// DiscardState allows the move even if the backend cannot save the room, or if the target has another store.
 	DiscardState bool
 	// Force takes the room from a backend that fails to save it, as DiscardState does, and lets ctx cancel the move at any step.
 	// Such a move does not wait for requests.
 	Force bool
+	// CutsNothing gives up the move with ErrRequestsOpen if a request or a stream outlasts the stop time.
+	CutsNothing bool `json:",omitempty"`
 }
 
 // move is the state of a Host while its room moves. New members wait during the whole move. The room's lock guards the fields.
@@ -95,6 +97,9 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 				return nil
 			}
 			return ErrOvertaken
+		}
+		if q.CutsNothing && len(source.backend.host(q.ID).requestsThatMovesCut()) > 0 {
+			return ErrRequestsOpen
 		}
 		err := ctx.Err()
 		if err == nil && time.Since(start) > quickRequests { // the target may have failed meanwhile

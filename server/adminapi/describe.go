@@ -45,6 +45,7 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 		App: app.String(), Room: id.String(), Status: "firm", Backend: uint64(row.Backend), Epoch: uint64(row.Epoch),
 		Tainted: row.Taint, Name: h.router.RoomName(app, id),
 	}
+	out.Home = h.describeHome(app, id, row)
 	out.Alarm = h.describeAlarm(app, id)
 	out.Crash, out.Suspect = describeCrashes(h.router.CrashCase(app, id))
 	out.AwaitsStore = h.cluster.Table().AwaitsStore(app, id)

@@ -39,7 +39,7 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	case req.From != 0 && req.From != uint64(from.ID):
 		return nil, admin.Refused.Errorf("move room %q: the room is on backend %d, not %d; see 'trunkline where'", f.Room, from.ID, req.From)
 	}
-	to, err := h.findTarget(from, row, req.To)
+	to, err := h.findTarget(from, id, row, req.To)
 	if err != nil {
 		return nil, admin.Refused.Errorf("move room %q: %v", f.Room, err)
 	}
@@ -47,7 +47,7 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	q.App, q.ID = f.App, id
 	err = h.mover.Move(r.Context(), from.ID, q)
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
-		if to, _ = h.mover.ChooseTarget(from, row, tried...); to.ID == 0 {
+		if to, _ = h.mover.ChooseTarget(from, id, row, tried...); to.ID == 0 {
 			break
 		}
 		q.To = to.ID
@@ -80,9 +80,9 @@ func (h *roomHandler) checkLevel(subject string, level uint16) error {
 }
 
 // findTarget checks the backend that the operator has named. Without a name, it chooses a backend.
-func (h *roomHandler) findTarget(from placement.Backend, row placement.Row, name string) (to placement.Backend, err error) {
+func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row placement.Row, name string) (to placement.Backend, err error) {
 	if name == "" {
-		return h.mover.ChooseTarget(from, row)
+		return h.mover.ChooseTarget(from, id, row)
 	}
 	switch to, err = findBackend(h.cluster.Table().Backends(from.App), name); {
 	case err != nil:
@@ -141,7 +141,7 @@ func (h *roomHandler) drainBackend(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := h.mover.ChooseTarget(backend, placement.Row{}); err != nil && !req.Cancel {
+	if _, err := h.mover.ChooseTarget(backend, 0, placement.Row{}); err != nil && !req.Cancel {
 		return nil, admin.Refused.Errorf("drain backend %q: %v", req.Backend, err)
 	}
 	if !req.DryRun {

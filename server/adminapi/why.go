@@ -11,6 +11,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -28,6 +30,10 @@ type roomReport struct {
 	Alarm              *int64        // what the room has reported to this node, in Unix milliseconds, or 0 for no alarm
 	WakeFailure        string        // set only by the leader
 	Waiting            *admin.RoomWait
+
+	Sessions      int
+	CannotSave    bool   // set only by the owner node, like ReturnFailure
+	ReturnFailure string // why the room has not returned to its named home
 }
 
 // explain serves the former backends of a room, and the path of each session.
@@ -48,7 +54,9 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	id := roomID(f.App, f.Room)
 	out := admin.RoomExplanation{Room: admin.Room{App: f.App.String(), Room: id.String(), Status: "removed"}, Sessions: []admin.SessionPath{}}
 	out.Room.Crash, out.Room.Suspect = describeCrashes(h.router.CrashCase(f.App, id))
-	if row, ok := h.lookupRoom(f.App, id); ok {
+	row, ok := h.lookupRoom(f.App, id)
+	out.Room.Home = h.describeHome(f.App, id, row)
+	if ok {
 		out.Room = h.describeRoom(f.App, id, row)
 	}
 	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
@@ -84,6 +92,10 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 		out.Sessions = append(out.Sessions, pathOf(s, out.Room, byNode))
 	}
 	out.Room.Sessions, out.TotalSessions = total, total
+	out.Place = h.explainPlace(placement.Room{App: f.App, Room: id, Row: row}, &out, byNode)
+	if home := out.Room.Home; home != nil {
+		h.markMovesHome(out.Assignments, home.Region)
+	}
 	out.Unresponsive = slices.Compact(slices.Sorted(slices.Values(append(withoutSessions, withoutReport...))))
 	return out, nil
 }
@@ -102,6 +114,11 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 		return report
 	}
 	report.TunnelRTT = h.router.Attachment(row.Backend).RTT
+	report.Sessions = h.router.SessionsIn(f.App, id)
+	report.CannotSave = h.mover.CannotSave(row.Backend)
+	if err := h.mover.ReturnFailure(room.Key{App: f.App, ID: id}); err != nil {
+		report.ReturnFailure = err.Error()
+	}
 	report.Alarm = h.router.ReportedAlarm(f.App, id)
 	report.Relay, _ = h.cluster.Links.Relay(row.Node)
 	for _, m := range h.cluster.Members() {

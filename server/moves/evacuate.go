@@ -192,9 +192,9 @@ func (m *Mover) HealthyTarget(key room.Key, except []wire.BackendID) wire.Backen
 			otherVersion = append(otherVersion, b.ID)
 		}
 	}
-	to, err := m.ChooseTarget(from, row, slices.Concat(unfit, otherVersion)...)
+	to, err := m.ChooseTarget(from, key.ID, row, slices.Concat(unfit, otherVersion)...)
 	if err != nil {
-		to, _ = m.ChooseTarget(from, row, unfit...)
+		to, _ = m.ChooseTarget(from, key.ID, row, unfit...)
 	}
 	return to.ID
 }

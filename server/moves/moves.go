@@ -1,7 +1,7 @@
-// Package moves moves rooms between backends: on an operator's command, towards their players, and off a failed backend.
+// Package moves moves rooms between backends: on an operator's command, towards their players or their home, and off a failed backend.
 //
 // The owner node of a room's backend runs the move, and hands the room over to the owner node of the target. Package edge/owner
-// has the steps on each node. [Mover.Evacuate] owns the only goroutines.
+// has the steps on each node. [Mover.Evacuate] and [Mover.ReturnHome] own the only goroutines.
 package moves
 
 import (
@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
@@ -43,7 +44,8 @@ type Mover struct {
 	Router  *edge.Router
 	Log     *slog.Logger
 
-	stays stays
+	stays      stays
+	homecoming atomic.Pointer[homecoming] // nil until ReturnHome runs
 }
 
 // Handlers returns this node's part in the moves that any node starts.
@@ -71,9 +73,10 @@ func (m *Mover) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
 	return err
 }
 
-// ChooseTarget chooses the next backend for the room with the given row.
-func (m *Mover) ChooseTarget(from placement.Backend, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
-	in := placement.Inputs{Region: from.Region, Taint: row.Taint}
+// ChooseTarget chooses the next backend for the room with the given row. It prefers the room's home, and then the region nearest to it.
+func (m *Mover) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
+	home := m.Cluster.Table().Home(from.App, id)
+	in := placement.Inputs{Region: home.Region, Near: from.Region, Distances: m.Cluster.Loads.Distances(), Taint: row.Taint}
 	in.Needs.AppStore = from.Store // only a preference, because --discard-state allows any store
 	if row.VersionRequired {
 		in.Version = row.Version
@@ -117,7 +120,11 @@ func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	if err := m.Cluster.Table().WaitIndex(tableCtx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
 		return err
 	}
-	err := m.Router.Owner().Move(ctx, q, m.HandOver)
+	handOver := m.HandOver
+	if q.Cause == "move" {
+		handOver = func(ctx context.Context, h owner.Handover) error { return m.handOverForOperator(ctx, h, q.Epoch) }
+	}
+	err := m.Router.Owner().Move(ctx, q, handOver)
 	if row, found := m.Cluster.Table().Lookup(q.App, q.ID); found && errors.Is(err, owner.ErrOvertaken) {
 		q.Epoch = row.Epoch
 		return m.Move(ctx, row.Backend, q)

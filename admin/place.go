@@ -1,0 +1,51 @@
+package admin
+
+// RoomHome is the region in which a room belongs.
+type RoomHome struct {
+	Region string     `json:"region"`
+	Source HomeSource `json:"source"`
+}
+
+// HomeSource says who has chosen a RoomHome.
+type HomeSource string
+
+// These are the values of RoomHome.Source.
+const (
+	HomeOfPlayers  HomeSource = "players"  // most players are there, or the room was first asked for there
+	HomeNamed      HomeSource = "named"    // the room's create or first join has named the region
+	HomeOfOperator HomeSource = "operator" // an operator has moved the room there
+)
+
+// RoomPlace says why a room is in its region, and what that costs its players.
+type RoomPlace struct {
+	// Region is where the room runs. For a room without a backend, it is where an alarm or a request would load the room now, or
+	// empty if no backend could.
+	Region   string       `json:"region,omitempty"`
+	Obstacle Obstacle     `json:"obstacle,omitempty"` // what keeps a room with a backend from its home
+	Text     []string     `json:"text"`               // the reasons, and what brings the room back, as English sentences
+	Players  []PlayerCost `json:"players"`            // sorted by region
+}
+
+// PlayerCost describes the sessions of a room on the nodes of one region.
+type PlayerCost struct {
+	Region   string `json:"region"`
+	Sessions int    `json:"sessions"`
+	// AddedRTTMillis is how much longer their round trip is than with a backend in their own region. It is nil if not measured.
+	AddedRTTMillis *float64 `json:"addedRttMillis,omitempty"`
+}
+
+// Obstacle says why a room cannot move to its home.
+type Obstacle string
+
+// These are the values of RoomPlace.Obstacle.
+const (
+	ObstacleUnknownRegion Obstacle = "unknown-region" // no node and no backend has the home's name as its region
+	ObstacleNoBackend     Obstacle = "no-backend"     // the app has no backend there
+	ObstacleLegacy        Obstacle = "legacy"         // it has only legacy backends there
+	ObstacleVersion       Obstacle = "version"        // none of them has the version that the room requires
+	ObstacleStore         Obstacle = "store"          // none of them has the room's store
+	ObstacleDraining      Obstacle = "draining"       // the others are draining
+	ObstacleUnhealthy     Obstacle = "unhealthy"      // the others are degraded or have failed
+	ObstacleFull          Obstacle = "full"           // the others have no spare capacity
+	ObstacleCannotSave    Obstacle = "cannot-save"    // the room's backend cannot save it
+)

@@ -1,0 +1,54 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// This file keeps a move that is in no hurry from cutting requests and streams.
+
+// ErrRequestsOpen means that a room stays, because its move would cut a request or a stream.
+var ErrRequestsOpen = errors.New("a slow request or a stream is open")
+
+// AwaitQuickRequests waits until the requests that a room has open now have ended, and delays no other request meanwhile. It returns
+// ErrRequestsOpen if one of them is slow or a stream.
+func (o *Owner) AwaitQuickRequests(ctx context.Context, key room.Key) error {
+	t := o.Tunnel(o.rooms.Row(key).Backend)
+	if t == nil {
+		return errDetached
+	}
+	h := t.backend.host(key.ID)
+	early := h.requestsThatMovesCut()
+	isEarly := func(m *Member) bool { return slices.Contains(early, m) }
+	for end := time.Now().Add(quickRequests); slices.ContainsFunc(h.requestsThatMovesCut(), isEarly); {
+		if slices.ContainsFunc(early, (*Member).isEndless) || time.Now().After(end) || !sleep.For(ctx, finishPoll) {
+			return ErrRequestsOpen
+		}
+	}
+	return nil
+}
+
+// requestsThatMovesCut returns the open requests that the next backend could not repeat. It locks the room. h may be nil.
+func (h *Host) requestsThatMovesCut() (open []*Member) {
+	if h == nil {
+		return nil
+	}
+	h.room.Lock()
+	defer h.room.Unlock()
+	for _, m := range h.members {
+		isRequest := m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake
+		isRepeatable := m.info.Kind == tunnel.SafeRequest && !m.response.begun.Load()
+		if m.state == memberOpen && isRequest && !isRepeatable {
+			open = append(open, m)
+		}
+	}
+	return open
+}
+
+func (m *Member) isEndless() bool { return m.response.endless.Load() }

@@ -1,0 +1,80 @@
+package moves
+
+import (
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// awayRooms knows which rooms of one node's backends run outside their named home. It follows the table's changes, and searches the
+// whole table only when a backend has brought rooms to the node.
+type awayRooms struct {
+	table *placement.Table
+	index uint64 // of the last entry whose changes are known
+	keys  map[room.Key]bool
+}
+
+// update returns the rooms that are away, by their backend.
+func (a *awayRooms) update(node wire.LeaseID) map[wire.BackendID][]exile {
+	a.followChanges(node)
+	if len(a.keys) == 0 {
+		return nil
+	}
+	exiles := map[wire.BackendID][]exile{}
+	for key := range a.keys {
+		row, _ := a.table.Lookup(key.App, key.ID)
+		if home := a.distantHome(key, row, node); home != "" {
+			exiles[row.Backend] = append(exiles[row.Backend], exile{Key: key, epoch: row.Epoch, home: home})
+		} else {
+			delete(a.keys, key)
+		}
+	}
+	return exiles
+}
+
+func (a *awayRooms) followChanges(node wire.LeaseID) {
+	since := a.index
+	a.index = a.table.Index()
+	if a.index == since || a.table.Level() < placement.HomesLevel {
+		return
+	}
+	changes, isComplete := a.table.Changes(since, nil)
+	for _, c := range changes {
+		switch c.Kind {
+		case placement.RowChanged:
+			row, _ := a.table.Lookup(c.App, c.Room)
+			a.addIfAway(room.Key{App: c.App, ID: c.Room}, row, node)
+		case placement.BackendChanged:
+			if b, _ := a.table.Backend(c.Backend); b.Node == node && b.Gen > 1 && b.Rows > 0 {
+				isComplete = false
+			}
+		}
+	}
+	if !isComplete {
+		for r := range a.table.All() {
+			a.addIfAway(room.Key{App: r.App, ID: r.Room}, r.Row, node)
+		}
+	}
+}
+
+func (a *awayRooms) addIfAway(key room.Key, row placement.Row, node wire.LeaseID) {
+	if a.distantHome(key, row, node) == "" {
+		return
+	}
+	if a.keys == nil {
+		a.keys = map[room.Key]bool{}
+	}
+	a.keys[key] = true
+}
+
+// distantHome returns the named home of a room that a backend of the node has accepted in another region, and otherwise "".
+func (a *awayRooms) distantHome(key room.Key, row placement.Row, node wire.LeaseID) string {
+	if row.Backend == 0 || row.Node != node || row.Free || row.Pending || row.Tentative {
+		return ""
+	}
+	home := a.table.Home(key.App, key.ID)
+	if backend, _ := a.table.Backend(row.Backend); home.Source != placement.HomeNamed || home.Region == backend.Region {
+		return ""
+	}
+	return home.Region
+}

@@ -1,0 +1,240 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// fakeHost has rooms whose home is one region with at most one backend. A move takes half a second, and so does a load.
+type fakeHost struct {
+	mu       sync.Mutex
+	away     []wire.RoomID
+	backend  attachment // zero while the home has none
+	moveErr  func(wire.RoomID) error
+	loadErr  func(wire.RoomID) error // such a room comes back
+	attempts []time.Time
+	looks    int // at the home's backends
+}
+
+func (f *fakeHost) locked(do func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	do()
+}
+
+func (f *fakeHost) exiles() (list []exile) {
+	f.locked(func() {
+		for _, id := range f.away {
+			list = append(list, exile{Key: room.Key{ID: id}, home: "syd"})
+		}
+	})
+	return list
+}
+
+func (f *fakeHost) healthy(appRegion) (list []attachment) {
+	f.locked(func() {
+		f.looks++
+		if f.backend.id != 0 {
+			list = append(list, f.backend)
+		}
+	})
+	return list
+}
+
+func (f *fakeHost) target(_ exile, among []wire.BackendID, _ map[wire.BackendID]int) wire.BackendID {
+	return among[0]
+}
+
+func (f *fakeHost) move(_ context.Context, e exile, _ wire.BackendID) (func() error, error) {
+	f.locked(func() { f.attempts = append(f.attempts, time.Now()) })
+	time.Sleep(time.Second / 2)
+	if err := f.moveErr(e.ID); err != nil {
+		return nil, err
+	}
+	f.locked(func() { f.away = slices.DeleteFunc(f.away, func(id wire.RoomID) bool { return id == e.ID }) })
+	return func() error {
+		time.Sleep(time.Second / 2)
+		err := f.loadErr(e.ID)
+		if err != nil {
+			f.locked(func() { f.away = append(f.away, e.ID) })
+		}
+		return err
+	}, nil
+}
+
+// loseHome ends the home's backend, which exiles all rooms.
+func (f *fakeHost) loseHome(rooms int) {
+	f.locked(func() {
+		f.backend, f.away = attachment{}, nil
+		for i := range rooms {
+			f.away = append(f.away, wire.RoomID(i+1))
+		}
+	})
+}
+
+func (f *fakeHost) attach(id wire.BackendID, gen wire.Gen) {
+	f.locked(func() { f.backend = attachment{id, gen} })
+}
+
+func (f *fakeHost) counts() (away, attempts int) {
+	f.locked(func() { away, attempts = len(f.away), len(f.attempts) })
+	return away, attempts
+}
+
+// testHomecoming runs test in fake time, with the given number of rooms away. Its function run lets the homecoming work.
+func testHomecoming(t *testing.T, rooms int, test func(t *testing.T, f *fakeHost, run func(time.Duration))) {
+	synctest.Test(t, func(t *testing.T) {
+		succeed := func(wire.RoomID) error { return nil }
+		f := &fakeHost{moveErr: succeed, loadErr: succeed}
+		f.loseHome(rooms)
+		h := newHomecoming(f, slog.New(slog.DiscardHandler))
+		defer h.workers.Wait()
+		test(t, f, func(d time.Duration) {
+			for range d / returnInterval {
+				h.step(t.Context())
+				time.Sleep(returnInterval)
+				synctest.Wait()
+			}
+		})
+	})
+}
+
+func TestHomecomingDoesNothingWhileNoRoomIsAway(t *testing.T) {
+	testHomecoming(t, 0, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		f.attach(1, 1)
+		run(time.Minute)
+		if _, attempts := f.counts(); attempts != 0 || f.looks != 0 {
+			t.Errorf("%d moves and %d looks at backends", attempts, f.looks)
+		}
+	})
+}
+
+func TestHundredsOfRoomsReturnSoonButNotAtOnce(t *testing.T) {
+	testHomecoming(t, 300, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		run(time.Minute)
+		f.attach(1, 1)
+		run(firstTrial)
+		if _, attempts := f.counts(); attempts != 0 {
+			t.Fatalf("%d rooms moved during the backend's trial", attempts)
+		}
+		run(10 * time.Second)
+		if away, attempts := f.counts(); away != 0 || attempts != 300 {
+			t.Fatalf("%d rooms are away after %d moves", away, attempts)
+		}
+		for i := maxStarts; i < len(f.attempts); i++ {
+			if f.attempts[i].Sub(f.attempts[i-maxStarts]) < returnInterval {
+				t.Fatalf("more than %d moves began together", maxStarts)
+			}
+		}
+	})
+}
+
+func TestBackendWhoseTunnelFlapsGetsNoRooms(t *testing.T) {
+	testHomecoming(t, 10, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		for gen := range wire.Gen(50) {
+			f.attach(1, gen)
+			run(firstTrial - time.Second)
+		}
+		if _, attempts := f.counts(); attempts != 0 {
+			t.Errorf("%d moves", attempts)
+		}
+	})
+}
+
+func TestCrashingBackendGetsItsRoomsOnlyOnce(t *testing.T) {
+	testHomecoming(t, 10, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		for id := range wire.BackendID(50) {
+			f.attach(id+1, 1)
+			run(9 * time.Second)
+			f.loseHome(10)
+			run(time.Second)
+		}
+		if _, attempts := f.counts(); attempts != 10 {
+			t.Errorf("%d moves of 10 rooms", attempts)
+		}
+		f.attach(99, 1)
+		run(15 * time.Second)
+		if away, _ := f.counts(); away != 0 {
+			t.Errorf("%d rooms stay away from a steady backend", away)
+		}
+	})
+}
+
+func TestOrdinaryDeploysDoNotDelayTheReturn(t *testing.T) {
+	testHomecoming(t, 10, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		for id := range wire.BackendID(10) {
+			f.attach(id+1, 1)
+			run(9 * time.Second)
+			if away, _ := f.counts(); away != 0 {
+				t.Fatalf("%d rooms are away after deploy %d", away, id)
+			}
+			run(2 * time.Minute)
+			f.loseHome(10)
+		}
+	})
+}
+
+func TestHomeThatLoadsNothingGetsFewRooms(t *testing.T) {
+	testHomecoming(t, 300, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		f.loadErr = func(wire.RoomID) error { return errors.New("no database") }
+		f.attach(1, 1)
+		run(10 * time.Minute)
+		if _, attempts := f.counts(); attempts == 0 || attempts > 7*firstReturns {
+			t.Errorf("%d moves", attempts)
+		}
+	})
+}
+
+func TestRoomThatFailsToReturnBacksOffAlone(t *testing.T) {
+	failFirst := func(id wire.RoomID) error {
+		if id == 1 {
+			return errors.New("broken room")
+		}
+		return nil
+	}
+	for _, step := range []string{"save", "load"} {
+		testHomecoming(t, 50, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+			if step == "save" {
+				f.moveErr = failFirst
+			} else {
+				f.loadErr = failFirst
+			}
+			f.attach(1, 1)
+			run(15 * time.Second)
+			if away, _ := f.counts(); away != 1 {
+				t.Errorf("%s: %d rooms are away", step, away)
+			}
+			run(10 * time.Minute)
+			if _, attempts := f.counts(); attempts-49 < 2 || attempts-49 > 8 {
+				t.Errorf("%s: the room had %d attempts", step, attempts-49)
+			}
+		})
+	}
+}
+
+func TestBusyRoomReturnsSoonAfterItsStreamHasEnded(t *testing.T) {
+	testHomecoming(t, 1, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		end := time.Now().Add(10 * time.Minute)
+		f.moveErr = func(wire.RoomID) error {
+			if time.Now().Before(end) {
+				return fmt.Errorf("%w: a stream is open", errNotNow)
+			}
+			return nil
+		}
+		f.attach(1, 1)
+		run(10*time.Minute + 2*busyDelay)
+		if away, _ := f.counts(); away != 0 {
+			t.Error("the room is still away")
+		}
+	})
+}
