@@ -22,7 +22,8 @@ const CAUSES = {
   "app-deleted": "the app was deleted",
 };
 
-export function causeText(cause, failedHandler) {
+export function causeText(cause, failedHandler, movedHome) {
+  if (movedHome) return "the room was moved to its home";
   if (cause === "handler-failed" && failedHandler) return `the handler "${failedHandler}" failed`;
   return CAUSES[cause] ?? "the cause was not recorded";
 }
@@ -76,14 +77,14 @@ function lane(assignment) {
 }
 
 function steps(app, assignment) {
-  const { start, end, backendName, nodeId, cause, failedHandler, pause, unserved } = assignment;
+  const { start, end, backendName, nodeId, cause, failedHandler, movedHome, pause, unserved } = assignment;
   const link = backendLink(app, backendName);
   const waited = unserved
     ? ` A connection ended after a wait of ${formatWait(unserved.to - unserved.from, cause)}.`
     : pause && ` The players waited ${formatPause(assignment)}.`;
   return [
     start && { time: start, text: ["Assigned to backend ", link, nodeId && ` at ${nodeId}`, "."] },
-    end && { time: end, text: ["Left backend ", link, `: ${causeText(cause, failedHandler)}.`, waited], warning: Boolean(pause || failedHandler) },
+    end && { time: end, text: ["Left backend ", link, `: ${causeText(cause, failedHandler, movedHome)}.`, waited], warning: Boolean(pause || failedHandler) },
   ].filter(Boolean);
 }
 
@@ -97,7 +98,7 @@ export function assignmentTimeline({ app, range, why, events, silent, csv }) {
     From: ({ start }) => start ? timestamp(start) : "–",
     Until: ({ end }) => end ? timestamp(end) : "–",
     Pause: formatPause,
-    Cause: ({ cause, failedHandler }) => cause && causeText(cause, failedHandler),
+    Cause: ({ cause, failedHandler, movedHome }) => cause && causeText(cause, failedHandler, movedHome),
   };
   return [
     timeline({ title: "Backends of this room", axis: fitAxis(range, rows), lanes: rows.map(lane), legend, silent, csv }, () => table(rows, columns)),

@@ -36,6 +36,15 @@ export async function load(parameters) {
   return { why, list };
 }
 
+/** Shows an admin.RoomPlace. */
+function placeNotice({ text, players }) {
+  const costs = players.map(({ region, sessions, addedRttMillis }) => {
+    const added = addedRttMillis ? `, with ${Math.round(addedRttMillis)} ms more per round trip` : "";
+    return `${count(sessions, "player")} in "${region}"${added}.`;
+  });
+  return h("p.muted", [...text, ...costs].join(" "));
+}
+
 export function view(parameters, { why, list }) {
   const events = (list.events ?? []).filter(({ appId }) => appId === (why.room.appId ?? list.events[0].appId));
   const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room, status, backendName, nodeId, alarm } = why.room;
@@ -61,6 +70,7 @@ export function view(parameters, { why, list }) {
         !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
         " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
       status === "free" && backendGoneNotice(app, backendName),
+      why.place && placeNotice(why.place),
       why.waiting && h("p.bad", `This room is waiting: ${why.waiting.text}.`),
       failureNotice(app, why.assignments),
       why.room.crash && crashNotice(why.room.crash),

@@ -42,7 +42,7 @@ type discardFlag struct {
 type roomMoveCommand struct {
 	roomFlags
 	discardFlag
-	To string `help:"ID or name of the target backend. Default: the node's choice, preferably in the same region." placeholder:"BACKEND"`
+	To string `help:"ID or name of the target backend. Default: the node's choice, preferably in the room's home region." placeholder:"BACKEND"`
 }
 
 func (c *roomMoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
@@ -66,6 +66,9 @@ type plannedMove struct {
 	To       uint64 `json:"to,omitempty"`
 	ToName   string `json:"toName,omitempty"`
 	Error    string `json:"error,omitempty"` // why the room has not moved
+
+	Reason string          `json:"reason,omitempty"` // why rebalance moves the room
+	Home   *admin.RoomHome `json:"home,omitempty"`
 
 	attempted bool // the node began the move, so the room may have left its backend
 }
@@ -99,9 +102,10 @@ func (f *planFlags) checkRate() error {
 
 func (f *planFlags) printPlan(w *cli, plan []plannedMove) error {
 	return f.print(w, map[string]any{"planned": append([]plannedMove{}, plan...)}, func(t io.Writer) {
-		writeRow(t, "ROOM", "APP", "FROM", "TO")
+		hasHomes := slices.ContainsFunc(plan, func(p plannedMove) bool { return p.Home != nil })
+		writeRowAndMore(t, hasHomes, "ROOM", "APP", "FROM", "TO", "WHY")
 		for _, p := range plan {
-			writeRow(t, p.Room, shortID(p.App), p.FromName, cmp.Or(p.ToName, "(any)"))
+			writeRowAndMore(t, hasHomes, p.Room, shortID(p.App), p.FromName, cmp.Or(p.ToName, "(any)"), describeReason(p))
 		}
 	})
 }
@@ -256,30 +260,42 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if c.DryRun {
 		return c.printPlan(w, plan)
 	}
-	return c.printReport(w, "rebalance", c.runPlan(ctx, w, client, "rebalance", plan))
+	report := c.runPlan(ctx, w, client, "rebalance", plan)
+	report.Left = dropOwnReturns(ctx, client, report.Left)
+	return c.printReport(w, "rebalance", report)
 }
 
-// planRebalance evens out the rooms among the native backends that share an app, a region and a version.
-func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) (plan []plannedMove) {
+// planRebalance returns the rooms that are away to their homes. It then evens out the rooms among the native backends that share an
+// app, a region and a version.
+func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []plannedMove {
+	var shares []*backendShare
 	var order [][3]string
 	groups := map[[3]string][]*backendShare{}
 	for _, b := range backends {
-		if b.Kind != "native" || b.Draining || b.Health != "" || b.OtherStore || !b.Connected && !b.Elsewhere {
+		if b.Kind != "native" || b.OtherStore || !b.Connected && !b.Elsewhere {
+			continue
+		}
+		movable := slices.DeleteFunc(slices.Clone(rooms[b.ID]), func(r admin.Room) bool { return r.Status != "firm" })
+		slices.SortStableFunc(movable, func(a, b admin.Room) int { return cmp.Compare(a.Sessions, b.Sessions) })
+		share := &backendShare{backend: b, count: len(rooms[b.ID]), movable: movable}
+		shares = append(shares, share)
+		if !takesRooms(b) {
 			continue
 		}
 		key := [3]string{b.App, b.Region, b.Version}
 		if groups[key] == nil {
 			order = append(order, key)
 		}
-		movable := slices.DeleteFunc(slices.Clone(rooms[b.ID]), func(r admin.Room) bool { return r.Status != "firm" })
-		slices.SortStableFunc(movable, func(a, b admin.Room) int { return cmp.Compare(a.Sessions, b.Sessions) })
-		groups[key] = append(groups[key], &backendShare{backend: b, count: len(rooms[b.ID]), movable: movable})
+		groups[key] = append(groups[key], share)
 	}
+	plan := planReturns(shares)
 	for _, key := range order {
 		plan = append(plan, planGroup(groups[key])...)
 	}
 	return plan
 }
+
+func takesRooms(b admin.Backend) bool { return !b.Draining && b.Health == "" }
 
 // backendShare is a backend's state while planGroup runs.
 type backendShare struct {
@@ -293,6 +309,10 @@ func (s *backendShare) utilization(gained int) float64 {
 	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, defaultCapacity))
 }
 
+func emptiestShare(shares []*backendShare) *backendShare {
+	return slices.MinFunc(shares, func(a, b *backendShare) int { return cmp.Compare(a.utilization(1), b.utilization(1)) })
+}
+
 // planGroup moves rooms off the fullest backend, as long as the target stays less full than that backend was.
 func planGroup(group []*backendShare) (plan []plannedMove) {
 	for {
@@ -302,11 +322,13 @@ func planGroup(group []*backendShare) (plan []plannedMove) {
 				from = s
 			}
 		}
-		to := slices.MinFunc(group, func(a, b *backendShare) int { return cmp.Compare(a.utilization(1), b.utilization(1)) })
+		to := emptiestShare(group)
 		if from == nil || to.utilization(1) >= from.utilization(0) {
 			return plan
 		}
-		plan = append(plan, planMove(from.movable[0], to.backend))
+		move := planMove(from.movable[0], to.backend)
+		move.Reason, move.Home = reasonLoad, from.movable[0].Home
+		plan = append(plan, move)
 		from.movable, from.count, to.count = from.movable[1:], from.count-1, to.count+1
 	}
 }

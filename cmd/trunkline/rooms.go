@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -133,7 +134,8 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 		return fmt.Errorf("room %q not found; see 'trunkline rooms'", c.Room)
 	}
 	return c.print(w, admin.RoomLocationList{Where: list}, func(t io.Writer) {
-		writeRow(t, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH")
+		hasHomes := slices.ContainsFunc(list, func(s admin.RoomLocation) bool { return s.Home != nil })
+		writeRowAndMore(t, hasHomes, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH", "HOME")
 		for _, s := range list {
 			tunnel := "gone"
 			if s.Owner != nil {
@@ -141,9 +143,18 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 			} else if s.Status == "resting" {
 				tunnel = "-"
 			}
-			writeRow(t, s.Room.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, tunnel, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
+			writeRowAndMore(t, hasHomes, s.Room.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, tunnel, orDash(s.NodeID),
+				orDash(s.Region), s.Sessions, s.Epoch, formatHome(s.Home))
 		}
 	})
+}
+
+// writeRowAndMore is writeRow for a table whose last column is optional.
+func writeRowAndMore(t io.Writer, withLast bool, cells ...any) {
+	if !withLast {
+		cells = cells[:len(cells)-1]
+	}
+	writeRow(t, cells...)
 }
 
 type tokenCommand struct {

@@ -34,6 +34,9 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	if e.Room.Status == "free" {
 		writeRow(t, "Its backend "+e.Room.BackendName+" is gone.")
 	}
+	if e.Place != nil {
+		writePlace(t, *e.Place)
+	}
 	if w := e.Waiting; w != nil {
 		writeRow(t, fmt.Sprintf("It is waiting (%s, seen by node %s): %s.", w.Reason, w.NodeID, w.Text))
 	}
@@ -70,7 +73,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t)
 		writeRow(t, "FORMER BACKEND", "NODE", "FROM", "UNTIL", "PAUSE", "CAUSE")
 		for _, a := range former {
-			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), a.Cause.SentenceFor(a.FailedHandler))
+			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), describeCause(a))
 		}
 	}
 	if len(e.Sessions) > 0 {
@@ -80,6 +83,30 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 			writeRow(t, s.SessionID, cmp.Or(s.Name, s.User), s.Transport, formatPath(s), formatRoundTrip(s))
 		}
 	}
+}
+
+func writePlace(t io.Writer, place admin.RoomPlace) {
+	for _, sentence := range place.Text {
+		writeRow(t, sentence)
+	}
+	for _, p := range place.Players {
+		cost := "The added round trip is not measured yet."
+		switch added := p.AddedRTTMillis; {
+		case added == nil:
+		case *added == 0:
+			cost = "Its place adds nothing to their round trip."
+		default:
+			cost = fmt.Sprintf("Its place adds %.0f ms to their round trip.", *added)
+		}
+		writeRow(t, fmt.Sprintf("Players in %q: %d. %s", p.Region, p.Sessions, cost))
+	}
+}
+
+func describeCause(a admin.Assignment) string {
+	if a.MovedHome {
+		return "the room was moved to its home"
+	}
+	return a.Cause.SentenceFor(a.FailedHandler)
 }
 
 func describeLocation(name string, e admin.RoomExplanation, now time.Time) string {

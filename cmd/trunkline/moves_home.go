@@ -1,0 +1,123 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+)
+
+// This file is the part of rebalance that brings rooms back to their homes.
+
+// These are the values of plannedMove.Reason.
+const (
+	reasonHome = "home"
+	reasonLoad = "load"
+)
+
+const (
+	// ownReturnWait is how long rebalance waits for a room that was already returning by itself.
+	ownReturnWait = 3 * time.Second
+	ownReturnPoll = 500 * time.Millisecond
+)
+
+func isAway(r admin.Room) bool { return r.Home != nil && r.Home.Region != r.Region }
+
+// planReturns moves the rooms that are away to the backends of their homes, as far as these have spare capacity. It updates the
+// shares, so that evening them out moves no room again.
+func planReturns(shares []*backendShare) (plan []plannedMove) {
+	type exile struct {
+		admin.Room
+		from *backendShare
+	}
+	var exiles []exile
+	for _, s := range shares {
+		for _, r := range s.movable {
+			if isAway(r) {
+				exiles = append(exiles, exile{r, s})
+			}
+		}
+	}
+	slices.SortStableFunc(exiles, func(a, b exile) int { return compareUrgency(a.Room, b.Room) })
+	isPlanned := map[[2]string]bool{}
+	for _, e := range exiles {
+		to := homeShare(shares, e.Room, e.from.backend)
+		if to == nil {
+			continue
+		}
+		move := planMove(e.Room, to.backend)
+		move.Reason, move.Home = reasonHome, e.Home
+		plan = append(plan, move)
+		isPlanned[[2]string{e.App, e.Room.Room}] = true
+		e.from.count--
+		to.count++
+	}
+	for _, s := range shares {
+		s.movable = slices.DeleteFunc(s.movable, func(r admin.Room) bool { return isPlanned[[2]string{r.App, r.Room}] })
+	}
+	return plan
+}
+
+// compareUrgency puts the rooms with a named home first, since they would take their places anyway, and then the fullest ones.
+func compareUrgency(a, b admin.Room) int {
+	rank := map[admin.HomeSource]int{admin.HomeNamed: -1}
+	return cmp.Or(cmp.Compare(rank[a.Home.Source], rank[b.Home.Source]), cmp.Compare(b.Sessions, a.Sessions))
+}
+
+// homeShare returns the emptiest backend in a room's home that may take it, or nil. It prefers the version that the room has.
+func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backendShare {
+	var fit, sameVersion []*backendShare
+	for _, s := range shares {
+		b := s.backend
+		if b.App != r.App || b.Region != r.Home.Region || !takesRooms(b) || s.utilization(1) > 1 || b.Load >= 1000 {
+			continue
+		}
+		fit = append(fit, s)
+		if b.Version == from.Version {
+			sameVersion = append(sameVersion, s)
+		}
+	}
+	if len(sameVersion) > 0 || r.RequiredVersion != "" {
+		fit = sameVersion
+	}
+	if len(fit) == 0 {
+		return nil
+	}
+	return emptiestShare(fit)
+}
+
+// dropOwnReturns removes the rooms that have returned to their homes by themselves from the failed moves.
+func dropOwnReturns(ctx context.Context, client *admin.Client, left []plannedMove) []plannedMove {
+	returnsByItself := func(p plannedMove) bool { return p.Reason == reasonHome && p.Home.Source == admin.HomeNamed }
+	hasReturned := func(p plannedMove) bool {
+		if !returnsByItself(p) {
+			return false
+		}
+		found, err := client.FindRoom(ctx, p.App, p.Room)
+		return err == nil && len(found) == 1 && found[0].Region == p.Home.Region
+	}
+	for end := time.Now().Add(ownReturnWait); ; {
+		left = slices.DeleteFunc(left, hasReturned)
+		if !slices.ContainsFunc(left, returnsByItself) || time.Now().After(end) || !sleep.For(ctx, ownReturnPoll) {
+			return left
+		}
+	}
+}
+
+// describeReason returns the column WHY of a plan.
+func describeReason(p plannedMove) string {
+	if p.Reason == reasonHome {
+		return "its home is " + formatHome(p.Home)
+	}
+	return "evens out the backends"
+}
+
+func formatHome(home *admin.RoomHome) string {
+	if home == nil {
+		return "-"
+	}
+	return home.Region + " (" + string(home.Source) + ")"
+}
