@@ -47,17 +47,19 @@ func (m *Mover) homeTargetsAmong(all cluster.Candidates, r placement.Room, home 
 	return all, ""
 }
 
-// handOverForOperator makes the target's region the room's home. It does so between the save and the transfer, so a move that is
-// refused changes no home, and the room never runs on the target with its old one.
-func (m *Mover) handOverForOperator(ctx context.Context, q owner.Handover, epoch wire.Epoch) error {
-	if err := m.HandOver(ctx, q); err != nil || q.Probe {
-		return err
+// handOverWithHome returns a HandOver that also makes the target's region the home of the room with the given epoch. It does so between
+// the save and the transfer, so a move that is refused changes no home, and the room never runs on the target with its old one.
+func (m *Mover) handOverWithHome(epoch wire.Epoch) func(context.Context, owner.Handover) error {
+	return func(ctx context.Context, q owner.Handover) error {
+		if err := m.HandOver(ctx, q); err != nil || q.Probe {
+			return err
+		}
+		table := m.Cluster.Table()
+		to, _ := table.Backend(q.To)
+		if table.Level() < placement.HomesLevel || to.Region == "" || to.Region == table.Home(q.App, q.ID).Region {
+			return nil
+		}
+		home := placement.Home{Region: to.Region, Source: placement.HomeOfOperator}
+		return m.Cluster.SetHomes(ctx, []placement.SetHome{{App: q.App, Room: q.ID, Epoch: epoch, Home: home}})
 	}
-	table := m.Cluster.Table()
-	to, _ := table.Backend(q.To)
-	if table.Level() < placement.HomesLevel || to.Region == "" || to.Region == table.Home(q.App, q.ID).Region {
-		return nil
-	}
-	home := placement.Home{Region: to.Region, Source: placement.HomeOfOperator}
-	return m.Cluster.SetHomes(ctx, []placement.SetHome{{App: q.App, Room: q.ID, Epoch: epoch, Home: home}})
 }

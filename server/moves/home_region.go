@@ -16,7 +16,7 @@ const (
 	// A backend that fails within provenAfter of getting a room back is a setback.
 	provenAfter = time.Minute
 	// firstReturns is how many rooms go to a region before it has loaded one.
-	firstReturns = 4
+	firstReturns = 8
 )
 
 type appRegion struct {

@@ -111,7 +111,11 @@ func (m *Mover) Follow(ctx context.Context, q owner.FollowRequest) error {
 	if err := m.Cluster.Barrier(ctx); err != nil { // without a leader, the move would pause the room and then fail
 		return err
 	}
-	return m.Router.Owner().Move(ctx, owner.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, m.HandOver)
+	handOver := m.HandOver
+	if table.Home(q.App, q.ID).Source == placement.HomeOfOperator { // otherwise each rebalance would undo this move
+		handOver = m.handOverWithHome(q.Epoch)
+	}
+	return m.Router.Owner().Move(ctx, owner.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, handOver)
 }
 
 func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
@@ -122,7 +126,7 @@ func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	}
 	handOver := m.HandOver
 	if q.Cause == "move" {
-		handOver = func(ctx context.Context, h owner.Handover) error { return m.handOverForOperator(ctx, h, q.Epoch) }
+		handOver = m.handOverWithHome(q.Epoch)
 	}
 	err := m.Router.Owner().Move(ctx, q, handOver)
 	if row, found := m.Cluster.Table().Lookup(q.App, q.ID); found && errors.Is(err, owner.ErrOvertaken) {

@@ -15,7 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// homesFixture has a node in "eu" and one in "us". A GET of a room streams events until endStreams is closed.
+// homesFixture has a node in "eu" and one in "us". A room ends at the path /release, and otherwise streams events until
+// endStreams is closed.
 type homesFixture struct {
 	movesFixture
 	eu, us     *harness.Node
@@ -46,7 +47,11 @@ func (f *homesFixture) streamEvents(w http.ResponseWriter, req *http.Request) {
 
 func (f *homesFixture) startBackend(t *testing.T, n *harness.Node, cfg sdk.BackendConfig, saves bool) {
 	handlers := f.handlers()
-	handlers.Request = func(_ *sdk.Room, _ http.ResponseWriter, req *http.Request, _ sdk.Caller) {
+	handlers.Request = func(r *sdk.Room, _ http.ResponseWriter, req *http.Request, _ sdk.Caller) {
+		if req.URL.Path == "/release" {
+			_ = r.Release() // the test waits for the release
+			return
+		}
 		sdk.Detach(req, http.HandlerFunc(f.streamEvents))
 	}
 	if !saves {
@@ -76,8 +81,8 @@ func (f *homesFixture) awaitBackend(t *testing.T, room, name string) {
 	f.nodes.WaitAll("the room to reach "+name, func(n *harness.Node) bool { return n.Rooms(f.app)[room].BackendName == name })
 }
 
-func (f *homesFixture) openStream(t *testing.T, room string) io.Reader {
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "/events", nil)
+func (f *homesFixture) get(t *testing.T, room, path string) io.Reader {
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)
 	harness.Check(t, err)
 	res, err := sdk.FetchRoom(sdk.FetchConfig{URL: "http://" + f.eu.Client, Secret: sdk.Secret(f.app.Secret)}, room, req)
 	harness.Check(t, err)
@@ -97,7 +102,7 @@ func TestRoomsReturnToTheirHome(t *testing.T) {
 		sent++
 		_ = p.send(fmt.Append(nil, sent)) // checkUndisturbed reports a closed connection
 	})
-	stream := f.openStream(t, streamed)
+	stream := f.get(t, streamed, "/events")
 	f.expect(t, `(?s)home is "eu", which its create.*runs in "us".*has no backend.*by itself.*Players in "eu": 1\.`, "rooms", "why", played)
 	f.expect(t, `misspelled`, "rooms", "why", misspelled)
 
@@ -150,4 +155,10 @@ func TestDrainPrefersTheHomeAndUnsavedRoomsStay(t *testing.T) {
 	f.expect(t, `(?s)cannot save it.*It stays`, "rooms", "why", room)
 	f.expect(t, "moved: 1, left: 0\n<nil>", "drain", "us-1", "--discard-state")
 	f.awaitBackend(t, room, "eu-1")
+
+	f.get(t, room, "/release")
+	f.nodes.WaitAll("the release", func(n *harness.Node) bool { return len(n.Rooms(f.app)) == 0 })
+	f.expect(t, `It will wake in "eu"\.`, "rooms", "why", room)
+	f.expect(t, "<nil>", "drain", "eu-1")
+	f.expect(t, `It would wake in "us" now`, "rooms", "why", room)
 }
