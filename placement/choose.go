@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/internal/distance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -50,14 +49,20 @@ func (c *Candidate) betterThan(d *Candidate) bool {
 	return c.ID < d.ID
 }
 
+// Distances knows the round trips between regions.
+type Distances interface {
+	// Nearest returns those of the regions that are nearest to from, or none if it knows no distance to any of them.
+	Nearest(from string, regions []string) []string
+}
+
 // Inputs holds the candidate backends and the preferences for placing one room.
 type Inputs struct {
-	Candidates []Candidate // Choose reorders this slice
-	Version    string      // required backend version, if any
-	Needs      Needs       // from Table.Needs; Version overrides the version in it
-	Region     string      // preferred region, if any
-	Near       string      // preferred instead of a Region that has no candidate and no known distance to one
-	Distances  distance.Map
+	Candidates []Candidate    // Choose reorders this slice
+	Version    string         // required backend version, if any
+	Needs      Needs          // from Table.Needs; Version overrides the version in it
+	Region     string         // preferred region, if any
+	Near       string         // preferred instead of a Region that has no candidate and no known distance to one
+	Distances  Distances      // nil if none are known
 	Taint      string         // name of a backend that is chosen only as a last resort
 	Avoid      wire.BackendID // backend to use only if all other candidates are tainted
 	Random     uint64         // random number that selects the two candidates to compare
@@ -120,8 +125,13 @@ func (in *Inputs) nearest(cs []Candidate) []Candidate {
 		return cs
 	}
 	for _, from := range [...]string{in.Region, in.Near} {
-		if nearest := in.Distances.Nearest(from, regions); from != "" && len(nearest) > 0 {
-			return filter(cs, func(c *Candidate) bool { return slices.Contains(nearest, c.Region) })
+		nearest := []string{from}
+		if in.Distances != nil {
+			nearest = in.Distances.Nearest(from, regions)
+		}
+		kept := filter(cs, func(c *Candidate) bool { return slices.Contains(nearest, c.Region) })
+		if from != "" && len(kept) > 0 {
+			return kept
 		}
 	}
 	return cs
