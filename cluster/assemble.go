@@ -29,7 +29,7 @@ func newNode(cfg Config) *Node {
 	n.roster = &roster{self: cfg.NodeID, state: n.state, replica: n.replica.Load, gossip: n.gossip.Load}
 	n.stale = &staleGuard{state: n.state, roster: n.roster}
 	n.Loads = &Loads{
-		table: n.table, state: n.state, roster: n.roster, leaseID: n.holder.leaseID, now: cfg.Now,
+		table: n.table, state: n.state, roster: n.roster, leaseID: n.holder.leaseID, now: cfg.Now, distances: newDistanceMeter(cfg.Region, n.table),
 		local: map[wire.BackendID]loadReport{}, remote: map[wire.BackendID]loadReport{}, forwarded: map[wire.BackendID]loadReport{},
 	}
 	p := &Proposer{

@@ -1,6 +1,108 @@
 package cluster
 
-import "github.com/trunkline-edge/trunkline/internal/distance"
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/distance"
+	"github.com/trunkline-edge/trunkline/placement"
+)
 
 // Distances returns the measured round trips between the cluster's regions. The caller must not modify them.
-func (c *Loads) Distances() distance.Map { return nil }
+func (c *Loads) Distances() distance.Map { return c.distances.current() }
+
+// keptSamples is the number of measurements in a row that must be slow before a round trip counts as longer.
+const keptSamples = 5
+
+// samples has the latest measurements of one round trip, oldest first.
+type samples []time.Duration
+
+func (s samples) with(roundTrip time.Duration) samples {
+	if len(s) == keptSamples {
+		s = slices.Delete(s, 0, 1)
+	}
+	return append(s, roundTrip)
+}
+
+// shortest is the best estimate of the round trip, since a queue or a busy machine only ever adds to a measurement.
+func (s samples) shortest() time.Duration { return slices.Min(s) }
+
+// regionPair has two different regions in alphabetical order.
+type regionPair [2]string
+
+func pairOfRegions(a, b string) regionPair { return regionPair{min(a, b), max(a, b)} }
+
+func (p regionPair) has(region string) bool { return p[0] == region || p[1] == region }
+
+// distanceMeter learns the round trips between all regions from gossip's probes, and sends no packet of its own. A probe measures the
+// way to the peer's region, and its ack reports the round trips that the peer knows. Nothing expires, because the rooms of a region
+// need its distances most when all of its nodes are down.
+type distanceMeter struct {
+	region string // of this node
+	table  *placement.Table
+
+	mu     sync.Mutex
+	pairs  map[regionPair]samples
+	cached distance.Map // nil if pairs has changed
+}
+
+func newDistanceMeter(region string, table *placement.Table) *distanceMeter {
+	return &distanceMeter{region: region, table: table, pairs: map[regionPair]samples{}}
+}
+
+func (m *distanceMeter) current() distance.Map {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.cached == nil {
+		m.cached = make(distance.Map, len(m.pairs))
+		for pair, measured := range m.pairs {
+			m.cached.Add(pair[0], pair[1], measured.shortest())
+		}
+	}
+	return m.cached
+}
+
+// probed records a probe of a peer. A node of release 0.4.0 sends an empty report.
+func (m *distanceMeter) probed(peer string, roundTrip time.Duration, report []byte) {
+	if info, known := m.table.NodeInfo(peer); known {
+		m.record(info.Region, roundTrip, parseDistances(report))
+	}
+}
+
+func (m *distanceMeter) record(peerRegion string, roundTrip time.Duration, reported []pairDistance) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, d := range reported {
+		// What the peer has only heard, or what this node measures itself, merely fills a gap. Otherwise, nodes would keep an outdated
+		// value alive by repeating it to each other.
+		isFirstHand := d.pair.has(peerRegion) && !d.pair.has(m.region)
+		if isFirstHand || m.pairs[d.pair] == nil {
+			m.add(d.pair, d.roundTrip)
+		}
+	}
+	if peerRegion != m.region {
+		m.add(pairOfRegions(m.region, peerRegion), roundTrip)
+	}
+}
+
+func (m *distanceMeter) add(pair regionPair, roundTrip time.Duration) {
+	m.pairs[pair] = m.pairs[pair].with(roundTrip)
+	m.cached = nil
+}
+
+// report returns what this node adds to its acks. Its own region's round trips come first, in case not all fit. The order is otherwise
+// random, so that the rest arrives with later acks.
+func (m *distanceMeter) report() []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var own, heard []pairDistance
+	for pair, measured := range m.pairs {
+		if pair.has(m.region) {
+			own = append(own, pairDistance{pair, measured.shortest()})
+		} else {
+			heard = append(heard, pairDistance{pair, measured.shortest()})
+		}
+	}
+	return encodeDistances(append(own, heard...))
+}

@@ -22,6 +22,8 @@ type Loads struct {
 	leaseID func() wire.LeaseID
 	now     func() time.Time
 
+	distances *distanceMeter // the other hint for placement that gossip carries
+
 	mu     sync.Mutex
 	local  map[wire.BackendID]loadReport
 	remote map[wire.BackendID]loadReport

@@ -130,7 +130,7 @@ func (n *Node) openGossip(bind string) error {
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
 		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.Loads.outgoing, OnLoad: n.Loads.receive,
-		Log: n.log, Now: n.cfg.Now,
+		Report: n.Loads.distances.report, OnProbe: n.Loads.distances.probed, Log: n.log, Now: n.cfg.Now,
 	})
 	if err == nil {
 		n.gossip.Store(g)

@@ -36,14 +36,16 @@ type clockReading struct {
 	received time.Time // on the monotonic clock, so that the reading stays valid when this node's wall clock is set
 }
 
-// appendTime appends the payload of an ack: Unix time in milliseconds. Later versions may append more.
+const timeSize = 8
+
+// appendTime appends the start of an ack's payload: Unix time in milliseconds. The result of Config.Report follows it.
 func appendTime(b []byte, wall time.Time) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(wall.UnixMilli()))
 }
 
 // parseClockReading returns the zero value for the empty acks of release 0.2.0.
 func parseClockReading(ack []byte, rtt time.Duration) clockReading {
-	if len(ack) < 8 {
+	if len(ack) < timeSize {
 		return clockReading{}
 	}
 	return clockReading{time.UnixMilli(int64(binary.BigEndian.Uint64(ack))).Add(rtt / 2), time.Now()}

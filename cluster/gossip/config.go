@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// Config configures a Gossip. All fields except Advertise and Now are required.
+// Config configures a Gossip. All fields except Advertise, Report, OnProbe and Now are required.
 type Config struct {
 	// Name identifies this node and stays the same across restarts.
 	Name string
@@ -34,6 +34,11 @@ type Config struct {
 	Loads func() (loads []Load, to string)
 	// OnLoad receives the loads that a peer has sent. It must not block and must be safe for concurrent use.
 	OnLoad func(loads []Load)
+
+	// Report returns the bytes that this node adds to its answer to a probe. They must fit in one packet with it.
+	Report func() []byte
+	// OnProbe receives the round trip of each probe that a peer has answered, and that peer's report. It must not block.
+	OnProbe func(peer string, rtt time.Duration, report []byte)
 
 	// Now returns the wall clock that this node compares with those of its peers. The default is time.Now.
 	Now func() time.Time

@@ -80,9 +80,18 @@ func (d delegate) NotifyLeave(n *memberlist.Node) { d.members.markGone(n.Name) }
 
 func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, ack []byte) {
 	d.members.update(n.Name, func(m *Member) { m.RTT, m.clock = rtt, parseClockReading(ack, rtt) })
+	if d.cfg.OnProbe != nil {
+		d.cfg.OnProbe(n.Name, rtt, ack[min(len(ack), timeSize):])
+	}
 }
 
-func (d delegate) AckPayload() []byte { return appendTime(nil, d.cfg.Now()) }
+func (d delegate) AckPayload() []byte {
+	ack := appendTime(nil, d.cfg.Now())
+	if d.cfg.Report != nil {
+		ack = append(ack, d.cfg.Report()...)
+	}
+	return ack
+}
 
 func (d delegate) NotifyMsg(b []byte) {
 	msg, err := parseMessage(b)
