@@ -43,6 +43,11 @@ type ClusterStatus struct {
 	MaxVoters   int          `json:"maxVoters"`
 	Nodes       []NodeStatus `json:"nodes"`
 	Unreachable []NodePair   `json:"unreachablePairs"`
+
+	PreferredLeaderRegion string         `json:"preferredLeaderRegion,omitempty"` // set by an operator
+	BestLeaderRegion      string         `json:"bestLeaderRegion,omitempty"`      // by the round trips in Regions
+	Regions               []Region       `json:"regions,omitempty"`               // empty in a cluster with one region
+	ProfileMisfit         *ProfileMisfit `json:"profileMisfit,omitempty"`
 }
 
 // NodeStatus is the status that one node reports.

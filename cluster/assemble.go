@@ -42,6 +42,8 @@ func newNode(cfg Config) *Node {
 	}
 	p.forwards = batcher{flush: p.forward, maxFlushes: maxForwards, maxBytes: maxForwardBytes}
 	l.commits = batcher{flush: l.commitBatch, maxFlushes: 1, maxBytes: maxBatchBytes}
+	l.steering = &steering{leader: l, members: n.Members}
+	n.fit = &profileFit{profile: l.profile, table: n.table, log: n.log, peers: map[string]samples{}}
 	n.Proposer, n.leader, p.localLeader = p, l, l
 	return n
 }
@@ -95,6 +97,7 @@ func (n *Node) openPort() error {
 		methodPropose.Handler(n.leader.handlePropose),
 		methodRenew.Handler(n.leader.handleRenew),
 		methodRemove.Handler(n.leader.handleRemove),
+		methodReach.Answer(n.reachedNodes),
 		methodKeys.Handler(n.Rotation.handle),
 		methodStatus.Answer(func(context.Context, struct{}) NodeStatus { return n.OwnStatus() }),
 	)

@@ -18,8 +18,8 @@ const keptSamples = 5
 // samples has the latest measurements of one round trip, oldest first.
 type samples []time.Duration
 
-func (s samples) with(roundTrip time.Duration) samples {
-	if len(s) == keptSamples {
+func (s samples) with(roundTrip time.Duration, limit int) samples {
+	if len(s) == limit {
 		s = slices.Delete(s, 0, 1)
 	}
 	return append(s, roundTrip)
@@ -87,7 +87,7 @@ func (m *distanceMeter) record(peerRegion string, roundTrip time.Duration, repor
 }
 
 func (m *distanceMeter) add(pair regionPair, roundTrip time.Duration) {
-	m.pairs[pair] = m.pairs[pair].with(roundTrip)
+	m.pairs[pair] = m.pairs[pair].with(roundTrip, keptSamples)
 	m.cached = nil
 }
 

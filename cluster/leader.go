@@ -44,6 +44,7 @@ type Leader struct {
 	commits  batcher
 	announce chan uint64 // passes the number of a committed batch to announceLoop
 	granter  LeaseGranter
+	steering *steering
 
 	serversLock *semaphore.Weighted  // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
@@ -56,6 +57,7 @@ type Leader struct {
 func (l *Leader) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := l.replica().LeadershipChanged()
+		l.steering.observeLeader()
 		if term, ok := l.catchUp(ctx); ok {
 			l.runTerm(ctx, term)
 		} else {
@@ -89,6 +91,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	sweeper := &sweeper{Leader: l, term: term}
 	tasks.Go(func() { l.announceLoop(ctx) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
+	tasks.Go(func() { l.steering.run(ctx) })
 	tasks.Go(func() { l.finishProfileLoop(ctx, term) })
 	tasks.Go(func() {
 		l.runPeriodically(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters)

@@ -35,6 +35,7 @@ type Node struct {
 	admitter *admitter
 	keeper   *leaseKeeper
 	stale    *staleGuard
+	fit      *profileFit
 	relay    *relay
 	peers    *peers.Set
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
@@ -130,12 +131,17 @@ func (n *Node) openGossip(bind string) error {
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
 		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.Loads.outgoing, OnLoad: n.Loads.receive,
-		Report: n.Loads.distances.report, OnProbe: n.Loads.distances.probed, Log: n.log, Now: n.cfg.Now,
+		Report: n.Loads.distances.report, OnProbe: n.onProbe, Log: n.log, Now: n.cfg.Now,
 	})
 	if err == nil {
 		n.gossip.Store(g)
 	}
 	return err
+}
+
+func (n *Node) onProbe(peer string, roundTrip time.Duration, report []byte) {
+	n.Loads.distances.probed(peer, roundTrip, report)
+	n.fit.probed(peer, roundTrip)
 }
 
 var errReplicaMissing = errors.New("table files are missing")

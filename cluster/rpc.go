@@ -15,6 +15,7 @@ var (
 	methodPropose = rpc.Raw{Name: "propose"}
 	methodRenew   = rpc.Method[renewRequest, uint64]{Name: "renew"}
 	methodStatus  = rpc.Method[struct{}, NodeStatus]{Name: "status"}
+	methodReach   = rpc.Method[struct{}, []string]{Name: "reach"}
 	methodRemove  = rpc.Method[removeRequest, struct{}]{Name: "remove"}
 )
 

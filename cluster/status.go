@@ -47,6 +47,9 @@ type NodeStatus struct {
 	LastContact int64 `json:"last_contact_ms"`
 	LeaseLeft   int64 `json:"lease_left_ms"`
 
+	// TooFar is the farthest peer whose round trip does not fit the profile, if there is one.
+	TooFar *FarPeer `json:"too_far,omitempty"`
+
 	Keys []trust.KeyInfo `json:"keys,omitempty"`
 	// Extra holds the data that Config.ExtraStatus returned.
 	Extra json.RawMessage `json:"extra,omitempty"`
@@ -59,7 +62,7 @@ func (n *Node) OwnStatus() NodeStatus {
 	st := NodeStatus{
 		Node: n.cfg.NodeID, Lease: n.LeaseID(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.isStopping(),
 		Server: n.state.get().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
-		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(),
+		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(), TooFar: n.fit.farthest(),
 	}
 	st.Leader, _ = n.Leader()
 	if r := n.replica.Load(); r != nil {

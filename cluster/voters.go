@@ -43,7 +43,21 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 		return err
 	}
 	defer l.serversLock.Release(1)
-	for _, step := range consensus.PlanVoters(l.observePeers(leaving), l.state.get().Server, l.table.Cluster().Region, l.cfg.MaxVoters) {
+	return l.changeVoters(ctx, consensus.PlanVoters(l.observePeers(leaving), l.state.get().Server, l.voterRegion(), l.cfg.MaxVoters))
+}
+
+// voterRegion returns the region whose replicas are promoted first. The votes follow the leader to its preferred region, but do not go
+// ahead of it, since that region may be flapping.
+func (l *Leader) voterRegion() string {
+	if region := preferredLeaderRegion(l.proposer); region != "" && region == l.cfg.Region {
+		return region
+	}
+	return l.table.Cluster().Region
+}
+
+// changeVoters commits the steps in order. The caller holds serversLock.
+func (l *Leader) changeVoters(ctx context.Context, steps []consensus.Change) error {
+	for _, step := range steps {
 		if !step.Promote {
 			if err := l.replica().Demote(ctx, step.ID); err != nil {
 				return err

@@ -40,6 +40,7 @@ type commands struct {
 	Revoke      revokeCommand      `cmd:"" help:"Ban a node from the cluster." group:"A cluster:"`
 	Key         keyCommand         `cmd:"" help:"Rotate the cluster secret." group:"A cluster:"`
 	Profile     profileCommand     `cmd:"" help:"Change the preset for cluster timeouts." group:"A cluster:"`
+	Leader      leaderCommand      `cmd:"" help:"Prefer a region for the leader." group:"A cluster:"`
 	Snapshot    snapshotCommand    `cmd:"" help:"Save, restore and inspect snapshots of the table." group:"A cluster:"`
 	Recover     recoverCommand     `cmd:"" help:"Recover from a lost quorum by making a stopped node the only voter." group:"A cluster:"`
 

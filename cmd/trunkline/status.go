@@ -119,11 +119,17 @@ func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, session
 func writeClusterRows(t io.Writer, c *admin.ClusterStatus) {
 	writeRow(t, "")
 	writeRow(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d, %s)", c.Cluster, shortID(c.Incarnation), c.Generation, c.Profile))
+	if m := c.ProfileMisfit; m != nil {
+		writeRow(t, "profile", fmt.Sprintf("%s and %s are %s apart, too far for %s; run 'trunkline profile set %s'",
+			m.From, m.To, formatMillis(m.RoundTripMillis), c.Profile, m.Needs))
+	}
 	writeRestartRow(t, c)
 	writeRow(t, "formed in", c.Region)
 	writeRow(t, "features", formatLevel(c))
 	writeRow(t, "leader", cmp.Or(c.Leader, "none known at "+c.AskedAt)+fmt.Sprintf(" (term %d)", c.Term))
+	writeLeaderRegionRows(t, c)
 	writeRow(t, "voters", fmt.Sprintf("%s (at most %d; %s)", cmp.Or(strings.Join(c.Voters, " "), "none"), c.MaxVoters, formatTolerance(c)))
+	writeRegionTable(t, c.Regions)
 	writeRow(t, "")
 	writeRow(t, "NODE", "REGION", "ROLE", "APPLIED", "COMMITTED", "BEHIND", "CONTACT", "LEASE", "SESSIONS", "TUNNELS", "LINKS", "VERSION")
 	for _, n := range c.Nodes {

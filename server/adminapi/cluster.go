@@ -42,7 +42,11 @@ func (h *clusterHandler) status(r *http.Request) (any, error) {
 			out.Voters = append(out.Voters, p.Node)
 		}
 	}
-	for _, st := range h.cluster.Status(r.Context()) {
+	out.PreferredLeaderRegion = cluster.LeaderRegionOf(h.cluster).Preferred()
+	out.Regions, out.BestLeaderRegion = describeRegions(h.cluster)
+	nodes := h.cluster.Status(r.Context())
+	out.ProfileMisfit = describeMisfit(nodes)
+	for _, st := range nodes {
 		out.Nodes = append(out.Nodes, describeNode(st))
 	}
 	out.Nodes = append(out.Nodes, describeDeadServers(h.cluster.Members())...)

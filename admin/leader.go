@@ -1,0 +1,38 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+)
+
+// Region has the measured round trips of one of a cluster's regions.
+type Region struct {
+	Name            string           `json:"name"`
+	RoundTripMillis map[string]int64 `json:"roundTripMillis"` // by other region; lacks those that are not measured yet
+	// NewRoomMillis is what a new room would wait if this region led: one round trip to the leader, averaged over the regions, and one
+	// to its quorum. It is -1 if unknown.
+	NewRoomMillis int64 `json:"newRoomMillis"`
+}
+
+// ProfileMisfit names two nodes that are too far apart for the cluster's profile.
+type ProfileMisfit struct {
+	From            string `json:"from"`
+	To              string `json:"to"`
+	RoundTripMillis int64  `json:"roundTripMillis"`
+	Needs           string `json:"needs"` // the profile that fits
+}
+
+// LeaderRegionRequest is the request body of PUT /v1/cluster/leader-region.
+type LeaderRegionRequest struct {
+	Region string `json:"region"`
+}
+
+// PreferLeaderRegion sets the region that should have the leader. It returns the status before the leadership has moved.
+func (c *Client) PreferLeaderRegion(ctx context.Context, region string) (s ClusterStatus, err error) {
+	return s, c.do(ctx, http.MethodPut, "/v1/cluster/leader-region", nil, LeaderRegionRequest{region}, &s)
+}
+
+// ClearLeaderRegion removes the preference for a region, and returns the status. The leader stays where it is.
+func (c *Client) ClearLeaderRegion(ctx context.Context) (s ClusterStatus, err error) {
+	return s, c.do(ctx, http.MethodDelete, "/v1/cluster/leader-region", nil, nil, &s)
+}

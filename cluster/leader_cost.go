@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/internal/distance"
+)
+
+// worthMoving is the gain below which the leader's own region counts as the best, so that jitter does not change the advice.
+const worthMoving = 5 * time.Millisecond
+
+// RegionCost says how well a region suits the leader.
+type RegionCost struct {
+	Region string
+	// NewRoom is what a new room would wait if this region led: one round trip to the leader, averaged over the regions with a live
+	// node, and one to its quorum. It is valid if Known is set, which needs a live node in the region and all those round trips.
+	NewRoom time.Duration
+	Known   bool
+}
+
+// Costs returns the cost of each of the cluster's regions, sorted by name, and the best region or "" if none is known.
+func (r LeaderRegion) Costs() (costs []RegionCost, best string) {
+	n := r.node
+	members := n.Members()
+	model := costModel{distances: n.Loads.Distances(), peers: peersOf(members), maxVoters: n.cfg.MaxVoters}
+	model.leader, _ = n.Leader()
+	leading, _ := n.table.NodeInfo(model.leader)
+	lowest := time.Hour
+	for _, region := range regionsOf(members) {
+		cost, known := model.newRoom(region)
+		costs = append(costs, RegionCost{region, cost, known})
+		if region == leading.Region {
+			cost -= worthMoving
+		}
+		if known && cost < lowest {
+			best, lowest = region, cost
+		}
+	}
+	return costs, best
+}
+
+// peersOf returns one peer for each member with a replica. Its ID is the node's.
+func peersOf(members []Member) []consensus.Peer {
+	byNode := map[string]consensus.Peer{}
+	for _, m := range members { // a node's newest lease comes last
+		if live := m.Status == "live"; m.Role == "voter" || m.Role == "non-voter" {
+			byNode[m.Node] = consensus.Peer{ID: m.Node, Voter: m.Role == "voter", Region: m.Region, Live: live, CaughtUp: live}
+		}
+	}
+	return slices.SortedFunc(maps.Values(byNode), func(a, b consensus.Peer) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// costModel predicts the wait for a new room under another leader.
+type costModel struct {
+	distances distance.Map
+	peers     []consensus.Peer
+	leader    string
+	maxVoters int
+}
+
+func (m costModel) newRoom(region string) (_ time.Duration, known bool) {
+	var successor consensus.Peer
+	toLeader := map[string]time.Duration{}
+	for _, p := range m.peers {
+		if !p.Live {
+			continue
+		}
+		if p.Region == region && !successor.Voter {
+			successor = p
+		}
+		toLeader[p.Region], known = m.distances.Between(p.Region, region)
+		if !known {
+			return 0, false
+		}
+	}
+	if successor.ID == "" {
+		return 0, false
+	}
+	var sum time.Duration
+	for _, roundTrip := range toLeader {
+		sum += roundTrip
+	}
+	voters := consensus.VotersUnder(m.peers, m.leader, successor, m.maxVoters)
+	var toVoters []time.Duration
+	for _, v := range voters {
+		if v.Live {
+			toVoters = append(toVoters, toLeader[v.Region])
+		}
+	}
+	if len(toVoters) <= len(voters)/2 {
+		return 0, false
+	}
+	slices.Sort(toVoters)
+	return sum/time.Duration(len(toLeader)) + toVoters[len(voters)/2], true
+}

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// leaderRegionRecord names the record with the preferred region. It needs no feature level, because older nodes store it unread.
+const leaderRegionRecord = "leader-region"
+
+// ErrNoRegion is returned for a region that no node of the cluster has.
+var ErrNoRegion = errors.New("no node is in the region")
+
+// LeaderRegion is a node's view of the region in which the operator prefers the leader.
+type LeaderRegion struct{ node *Node }
+
+// LeaderRegionOf returns the LeaderRegion of a node.
+func LeaderRegionOf(n *Node) LeaderRegion { return LeaderRegion{n} }
+
+// Preferred returns the preferred region, or "" if there is none.
+func (r LeaderRegion) Preferred() string { return preferredLeaderRegion(r.node.Proposer) }
+
+func preferredLeaderRegion(p *Proposer) string {
+	region, _ := p.Record(leaderRegionRecord)
+	return string(region)
+}
+
+// Prefer stores the preference. It does not wait for the leadership to move.
+func (r LeaderRegion) Prefer(ctx context.Context, region string) error {
+	if regions := regionsOf(r.node.Members()); !slices.Contains(regions, region) {
+		return fmt.Errorf("%w %.64q; use one of %s", ErrNoRegion, region, strings.Join(regions, ", "))
+	}
+	return r.node.PutRecord(ctx, leaderRegionRecord, []byte(region))
+}
+
+// Clear removes the preference, if there is one. The leader stays where it is.
+func (r LeaderRegion) Clear(ctx context.Context) error {
+	return r.node.DeleteRecords(ctx, leaderRegionRecord)
+}
+
+// regionsOf returns the sorted regions of the members, including those that are down.
+func regionsOf(members []Member) (regions []string) {
+	for _, m := range members {
+		if m.Role != "" && !m.Revoked {
+			regions = append(regions, m.Region)
+		}
+	}
+	slices.Sort(regions)
+	return slices.Compact(regions)
+}

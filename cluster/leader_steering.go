@@ -1,0 +1,200 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// minHealthyTime is how long a node must have been healthy before it gets the leadership. Each setback doubles it.
+	minHealthyTime = 15 * time.Second
+	maxSetbacks    = 6
+	// lastingLeadership is how long the preferred region must lead before its setbacks are forgotten.
+	lastingLeadership = 10 * time.Minute
+	// reachTimeout allows for the handshakes with the farthest node.
+	reachTimeout = 4 * time.Second
+)
+
+// steering moves the leadership to the preferred region. Only Leader.run and one task of its term use it, and never at once.
+type steering struct {
+	leader  *Leader
+	members func() []Member
+
+	healthySince map[wire.LeaseID]time.Time // in this term; a node that restarts has a new lease
+	setbacks     setbacks
+}
+
+// setbacks counts how often the preferred region has failed to take the leadership, or has lost it soon. Every node counts, since any
+// may lead next. Without this, a node that fails every minute would cost an election every minute.
+type setbacks struct {
+	count      int
+	preference uint64    // the version of the record that they apply to
+	ledSince   time.Time // zero while another region leads
+}
+
+func (s *setbacks) add() { s.count = min(s.count+1, maxSetbacks) }
+
+func (s *setbacks) observe(preference uint64, regionLeads bool, now time.Time) {
+	if preference != s.preference {
+		*s = setbacks{preference: preference}
+	}
+	switch {
+	case regionLeads:
+		s.ledSince = cmp.Or(s.ledSince, now)
+	case s.ledSince.IsZero():
+	case now.Sub(s.ledSince) >= lastingLeadership:
+		*s = setbacks{preference: preference}
+	default:
+		s.add()
+		s.ledSince = time.Time{}
+	}
+}
+
+// observeLeader notes whether the preferred region leads.
+func (s *steering) observeLeader() {
+	l := s.leader
+	record, isSet := l.table.Record(leaderRegionRecord)
+	if node, known := l.roster.leader(); known && isSet {
+		info, _ := l.table.NodeInfo(node)
+		s.setbacks.observe(record.Version, info.Region == preferredLeaderRegion(l.proposer), l.cfg.Now())
+	}
+}
+
+// run steers until the term's ctx ends.
+func (s *steering) run(ctx context.Context) {
+	s.healthySince = nil
+	s.leader.runPeriodically(ctx, checkInterval, slog.LevelWarn, "moving the leadership to the preferred region", s.steer)
+}
+
+func (s *steering) steer(ctx context.Context) error {
+	l := s.leader
+	s.observeLeader()
+	region := preferredLeaderRegion(l.proposer)
+	if region == "" {
+		s.healthySince = nil
+		return nil
+	}
+	if err := s.dropSecondVote(ctx); err != nil {
+		return err
+	}
+	if region == l.cfg.Region {
+		s.healthySince = nil
+		return nil
+	}
+	members := s.members()
+	s.observeHealth(members)
+	successor, found := s.chooseSuccessor(members, region)
+	if !found {
+		return nil
+	}
+	err := s.handOver(ctx, successor, members)
+	if err != nil && l.isLeader() {
+		s.setbacks.add()
+		delete(s.healthySince, successor.Lease)
+	}
+	return wrapf(err, "hand over to %s", successor.Node)
+}
+
+// dropSecondVote ends the handover of a cluster with a single voter, whether or not it has succeeded. Of two voters, neither may fail.
+func (s *steering) dropSecondVote(ctx context.Context) error {
+	l := s.leader
+	if !l.serversLock.TryAcquire(1) { // another change may be passing through two voters
+		return nil
+	}
+	defer l.serversLock.Release(1)
+	if others := l.otherVoters(); len(others) == 1 {
+		return l.changeVoters(ctx, []consensus.Change{{ID: others[0].ID}})
+	}
+	return nil
+}
+
+func (s *steering) observeHealth(members []Member) {
+	r, now := s.leader.replica(), s.leader.cfg.Now()
+	answers := map[string]bool{}
+	for _, server := range r.Servers() {
+		answers[nodeOf(server.ID)] = now.Sub(r.LastAck(server.ID)) < contactTimeout
+	}
+	since := map[wire.LeaseID]time.Time{}
+	for _, m := range members {
+		caughtUp := m.Lag >= 0 && m.Lag <= maxVoterLag
+		if m.Status == "live" && answers[m.Node] && caughtUp && !m.Draining && !m.WrongClock && !m.Revoked {
+			since[m.Lease] = cmp.Or(s.healthySince[m.Lease], now)
+		}
+	}
+	s.healthySince = since
+}
+
+// chooseSuccessor returns a node of the region that has been healthy for long enough, and a voter if possible.
+func (s *steering) chooseSuccessor(members []Member, region string) (successor Member, found bool) {
+	for _, m := range members {
+		since, healthy := s.healthySince[m.Lease]
+		ready := healthy && s.leader.cfg.Now().Sub(since) >= minHealthyTime<<s.setbacks.count
+		if ready && m.Region == region && successor.Role != "voter" {
+			successor, found = m, true
+		}
+	}
+	return successor, found
+}
+
+func (s *steering) handOver(ctx context.Context, to Member, members []Member) error {
+	l := s.leader
+	if err := s.checkReach(ctx, to, members); err != nil {
+		return err
+	}
+	if err := l.serversLock.Acquire(ctx, 1); err != nil { // keeps reconcileVoters from taking the new vote back
+		return err
+	}
+	defer l.serversLock.Release(1)
+	peers := l.observePeers("")
+	i := slices.IndexFunc(peers, func(p consensus.Peer) bool { return nodeOf(p.ID) == to.Node && p.CaughtUp })
+	if i < 0 || l.roster.isPeerDraining(to.Node) {
+		return errors.New("the node is no longer healthy")
+	}
+	if err := l.changeVoters(ctx, consensus.PlanVote(peers, l.state.get().Server, peers[i].ID)); err != nil {
+		return err
+	}
+	l.log.Info("handing the leadership to the preferred region", "region", to.Region, "peer", to.Node)
+	return l.replica().TransferLeadership(ctx, peers[i].ID)
+}
+
+// checkReach returns an error unless the successor reaches every node that renews its lease here. A node that it does not reach would
+// lose that lease, and its rooms with it.
+func (s *steering) checkReach(ctx context.Context, to Member, members []Member) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)
+	defer cancel()
+	reached, err := methodReach.Call(ctx, s.leader.roster.client, to.NodeAddr, to.Node, struct{}{})
+	switch {
+	case codeOf(err) == rpc.ErrUnknownMethod.Code:
+		return errors.New("the node needs a release after 0.4.0")
+	case err != nil:
+		return fmt.Errorf("ask which nodes it reaches: %w", err)
+	}
+	for _, m := range members {
+		if m.Status == "live" && !slices.Contains(reached, m.Node) {
+			return fmt.Errorf("it does not reach %s", m.Node)
+		}
+	}
+	return nil
+}
+
+// reachedNodes returns the nodes that answer this one, including itself.
+func (n *Node) reachedNodes(ctx context.Context, _ struct{}) (nodes []string) {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	for _, st := range n.statusOfAll(ctx, slices.Collect(maps.Values(n.peers.Leases()))) {
+		if st.Error == "" {
+			nodes = append(nodes, st.Node)
+		}
+	}
+	return nodes
+}

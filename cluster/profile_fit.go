@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+const (
+	// maxOneRegionRoundTrip is more than the zones of a region are apart, and half of what the profile's renewals allow for.
+	maxOneRegionRoundTrip = 25 * time.Millisecond
+	// A peer is too far if its last fitSamples probes were all slow, or all of them since the start and at least minFitSamples.
+	fitSamples    = 60
+	minFitSamples = 8
+)
+
+// FarPeer is a node that is too far away for the cluster's profile.
+type FarPeer struct {
+	Node      string        `json:"node"`
+	RoundTrip time.Duration `json:"round_trip"`
+}
+
+// profileFit checks that the round trips to the peers fit the profile one-region. It judges nodes and not regions, because an operator
+// who has missed the profile may have missed --region too.
+type profileFit struct {
+	profile func() placement.ClusterInfo
+	table   *placement.Table
+	log     *slog.Logger
+
+	mu     sync.Mutex
+	peers  map[string]samples
+	warned bool
+}
+
+// probed records a probe, and logs the first peer that is too far.
+func (f *profileFit) probed(peer string, roundTrip time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.peers[peer] == nil {
+		f.forgetDeparted()
+	}
+	f.peers[peer] = f.peers[peer].with(roundTrip, fitSamples)
+	switch {
+	case !f.isOneRegion():
+		f.warned = false
+	case !f.warned && isTooFar(f.peers[peer]):
+		f.warned = true
+		f.log.Warn("a node is too far away for the profile one-region, so a short delay can pause rooms; run 'trunkline profile set multi-region'",
+			"peer", peer, "round_trip", f.peers[peer].shortest().Round(time.Millisecond), "limit", maxOneRegionRoundTrip)
+	}
+}
+
+// farthest returns the farthest peer that is too far, or nil.
+func (f *profileFit) farthest() (far *FarPeer) {
+	if !f.isOneRegion() {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.forgetDeparted()
+	for peer, measured := range f.peers {
+		if isTooFar(measured) && (far == nil || measured.shortest() > far.RoundTrip) {
+			far = &FarPeer{peer, measured.shortest()}
+		}
+	}
+	return far
+}
+
+func (f *profileFit) isOneRegion() bool { return f.profile().ChosenProfile() == placement.OneRegion }
+
+func isTooFar(s samples) bool { return len(s) >= minFitSamples && s.shortest() > maxOneRegionRoundTrip }
+
+func (f *profileFit) forgetDeparted() {
+	leases := f.table.Leases()
+	maps.DeleteFunc(f.peers, func(peer string, _ samples) bool {
+		return !slices.ContainsFunc(leases, func(l placement.Lease) bool { return l.Node == peer })
+	})
+}
