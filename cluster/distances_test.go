@@ -17,6 +17,7 @@ func startWorld(t *testing.T, profile uint8, names ...string) *clustertest.Clust
 	for _, name := range names {
 		c.Add(name, name[:2])
 	}
+	t.Cleanup(func() { c.Net.SetAll(clustertest.Path{}) }) // a far follower may never have the leader's index, which the final check waits for
 	setDistance(c, "us", "eu", 80*time.Millisecond)
 	setDistance(c, "us", "ap", 150*time.Millisecond)
 	setDistance(c, "eu", "ap", 220*time.Millisecond)
