@@ -59,6 +59,8 @@ func isRoutine(msg string, err error) bool {
 		return errors.Is(err, raft.ErrLogNotFound)
 	case "previous log term mis-match", "appendEntries rejected, sending older logs", "skipping application of old log":
 		return true
+	case "failed to pipeline appendEntries": // a single request follows, which logs a lasting failure
+		return true
 	case "failed to decode incoming command":
 		closed := []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, raft.ErrTransportShutdown}
 		return slices.ContainsFunc(closed, func(target error) bool { return errors.Is(err, target) })

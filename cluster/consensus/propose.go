@@ -91,6 +91,30 @@ func (r *Replica) Barrier(ctx context.Context) error {
 // Propose commits and applies entries in order, and returns the results of all their commands. It has no timeout, but fails
 // if this replica stops or loses leadership. Entries of concurrent calls may interleave.
 func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err error) {
+	return r.proposeCopies(entries, func() {})
+}
+
+// StartProposal is like Propose, but returns as soon as the entries have their place in the log's order, before those of any later
+// call. wait returns the outcome.
+func (r *Replica) StartProposal(entries [][]byte) (wait func() ([]placement.Result, error)) {
+	var results []placement.Result
+	var err error
+	queued, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		results, err = r.proposeCopies(entries, func() { close(queued) })
+	}()
+	select {
+	case <-queued:
+	case <-done:
+	}
+	return func() ([]placement.Result, error) {
+		<-done
+		return results, err
+	}
+}
+
+func (r *Replica) proposeCopies(entries [][]byte, queued func()) (results []placement.Result, err error) {
 	copies := make([][]byte, len(entries))
 	for i, e := range entries {
 		if len(e) > placement.MaxEntry {
@@ -98,7 +122,7 @@ func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err err
 		}
 		copies[i] = append([]byte(nil), e...) // copy the entry, because raft retains the slice
 	}
-	results, _, err = r.propose(context.Background(), copies)
+	results, _, err = r.propose(context.Background(), copies, queued)
 	if err == nil {
 		r.counts.Proposed.Add(uint64(len(entries)))
 	}
@@ -107,7 +131,7 @@ func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err err
 
 // CommitNoop commits an empty entry and returns its index. Success proves that this replica was the leader during the call.
 func (r *Replica) CommitNoop(ctx context.Context) (index uint64, err error) {
-	_, index, err = r.propose(ctx, [][]byte{placement.AppendEntry(nil)})
+	_, index, err = r.propose(ctx, [][]byte{placement.AppendEntry(nil)}, func() {})
 	return index, err
 }
 
@@ -116,12 +140,12 @@ type commitResult struct {
 	index   uint64 // index of the last entry
 }
 
-func (r *Replica) propose(ctx context.Context, entries [][]byte) ([]placement.Result, uint64, error) {
+func (r *Replica) propose(ctx context.Context, entries [][]byte, queued func()) ([]placement.Result, uint64, error) {
 	var out commitResult // after an error, callRaft's goroutine may still write to out
 	err := r.callRaft(ctx, func(rf *raft.Raft) (err error) {
 		r.progress.begin()
 		defer r.progress.end()
-		out, err = applyEntries(rf, entries)
+		out, err = applyEntries(rf, entries, queued)
 		return err
 	})
 	if err != nil {
@@ -130,13 +154,14 @@ func (r *Replica) propose(ctx context.Context, entries [][]byte) ([]placement.Re
 	return out.results, out.index, nil
 }
 
-// applyEntries passes entries to Raft and waits for all of them. It returns ErrNotLeader only if Raft rejected every entry, and
-// ErrUnknown if some may have been committed.
-func applyEntries(rf *raft.Raft, entries [][]byte) (out commitResult, err error) {
+// applyEntries passes entries to Raft, calls queued, and waits for all of them. It returns ErrNotLeader only if Raft rejected every
+// entry, and ErrUnknown if some may have been committed.
+func applyEntries(rf *raft.Raft, entries [][]byte, queued func()) (out commitResult, err error) {
 	futures := make([]raft.ApplyFuture, len(entries))
 	for i, e := range entries {
 		futures[i] = rf.ApplyLog(raft.Log{Data: e}, 0)
 	}
+	queued()
 	rejected := 0
 	for i, f := range futures {
 		if ferr := f.Error(); ferr != nil {

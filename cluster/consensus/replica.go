@@ -118,11 +118,14 @@ func New(cfg Config, table *placement.Table) (*Replica, error) {
 	return r, nil
 }
 
+// commitTimeout is the time without a request after which raft repeats the commit index. Raft adds up to as much at random.
+const commitTimeout = 50 * time.Millisecond
+
 func (r *Replica) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(r.cfg.ID)
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = r.cfg.Timing.Heartbeat, r.cfg.Timing.Election, r.cfg.Timing.LeaderLease
-	c.CommitTimeout = min(c.CommitTimeout, r.cfg.Timing.Heartbeat)
+	c.CommitTimeout = min(commitTimeout, r.cfg.Timing.Heartbeat)
 	c.MaxAppendEntries = raftBatchLimit
 	c.BatchApplyCh = true
 	c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs = time.Minute, 16_384, maxTrailing

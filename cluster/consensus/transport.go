@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
-// transport extends raft's network transport with larger batches and faster retries.
+// transport extends raft's network transport with larger batches, faster retries and a safe pipeline.
 type transport struct {
 	*raft.NetworkTransport
 	stream   *streamLayer
@@ -30,6 +30,7 @@ type transport struct {
 	isVoter  func(raft.ServerID) bool
 
 	handedOver *atomic.Uint64
+	roundTrips roundTripTracker
 
 	mu         sync.Mutex
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
@@ -46,7 +47,7 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
-		MaxRPCsInFlight: 1, // pipelining can deadlock behind a slow follower
+		MaxRPCsInFlight: maxInFlight,
 	})
 	return t
 }
@@ -63,27 +64,16 @@ func (t *transport) filterRequests(f overlapFilter) {
 // before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
 // would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	// Only a voter's answers confirm the leadership. The trackers record real answers alone.
-	if t.repeats.isRepeat(id, args, t.stream.cfg.Now()) && !t.isVoter(id) {
+	if t.isNeedlessRepeat(id, args) {
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
 		return nil
 	}
 	reached := t.nextHeartbeat(id)
 	t.extendBatch(args)
-	sent, answered := t.stream.cfg.Now(), t.answers.expect(id, args.Term)
+	record := t.track(id, args)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	if err == nil {
-		t.contacts.record(id, sent)
-		answered(resp.Term)
-	}
-	switch heartbeat := args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0; {
-	case heartbeat && err == nil:
-		t.heartbeatSucceeded(id)
-	case err == nil:
-		t.appends.record(id, sent)
-		t.repeats.record(id, args, resp.Success, sent)
-	case !heartbeat:
-		t.repeats.record(id, args, false, sent)
+	record(resp, err)
+	if err != nil && !isHeartbeat(args) {
 		select {
 		case <-reached:
 		case <-time.After(maxFailureDelay): // stop waiting, because a removed follower gets no more heartbeats
@@ -91,6 +81,37 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		}
 	}
 	return err
+}
+
+// isNeedlessRepeat reports whether a request tells a follower nothing new. A voter needs it anyway, because its answers confirm
+// the leadership.
+func (t *transport) isNeedlessRepeat(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
+	return t.repeats.isRepeat(id, req, t.stream.cfg.Now()) && !t.isVoter(id)
+}
+
+// track must be called before a request is sent. The returned function records the outcome, which must be a real one.
+func (t *transport) track(id raft.ServerID, req *raft.AppendEntriesRequest) (record func(*raft.AppendEntriesResponse, error)) {
+	began, sent, answered := time.Now(), t.stream.cfg.Now(), t.answers.expect(id, req.Term)
+	return func(resp *raft.AppendEntriesResponse, err error) {
+		if err == nil {
+			t.contacts.record(id, sent)
+			answered(resp.Term)
+		}
+		switch heartbeat := isHeartbeat(req); {
+		case heartbeat && err == nil:
+			t.roundTrips.record(id, time.Since(began))
+			t.heartbeatSucceeded(id)
+		case err == nil:
+			t.appends.record(id, sent)
+			t.repeats.record(id, req, resp.Success, sent)
+		case !heartbeat:
+			t.repeats.record(id, req, false, sent)
+		}
+	}
+}
+
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && req.LeaderCommitIndex == 0 && len(req.Entries) == 0
 }
 
 const (
@@ -103,9 +124,9 @@ const (
 	entryOverhead = 128
 )
 
-// extendBatch adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip, so a
-// follower 200 ms away would otherwise get only 320 entries per second. Adding entries is safe, because raft derives the
-// follower's next index from the last entry in the request.
+// extendBatch adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip to a
+// follower that catches up, which at 200 ms would be only 320 entries per second. Adding entries is safe, because raft derives
+// the follower's next index from the last entry in the request.
 func (t *transport) extendBatch(args *raft.AppendEntriesRequest) {
 	full := args.Entries
 	if len(full) < raftBatchLimit {
