@@ -177,22 +177,30 @@ func (c *Cluster) Partition(groups ...[]string) { c.Net.Partition(groups...) }
 // Heal restores all network paths that were cut.
 func (c *Cluster) Heal() { c.Net.Heal() }
 
-// WaitConverged waits until the running nodes reach the same index, and fails the test if their tables differ.
+// WaitConverged waits until the running nodes have reached the same index, and fails the test if their tables differ there. They
+// need not have it at the same moment, because a far node may always be one of the leader's empty entries behind.
 func (c *Cluster) WaitConverged() {
 	c.t.Helper()
+	var newest uint64
+	for _, table := range c.Tables() {
+		newest = max(newest, table.Index())
+	}
 	var tables map[string]*placement.Snapshot
+	seen := map[uint64]map[string]*placement.Snapshot{} // by index and node
 	c.WaitUntil("all nodes have the same table", func() bool {
-		tables = map[string]*placement.Snapshot{}
-		var index uint64
-		for _, n := range c.Running() {
+		running := c.Running()
+		for _, n := range running {
 			s := n.Get().Table().Snapshot()
-			if len(tables) > 0 && s.Index != index {
-				return false
+			if seen[s.Index] == nil {
+				seen[s.Index] = map[string]*placement.Snapshot{}
 			}
-			index = s.Index
+			tables = seen[s.Index]
 			tables[n.Name] = s
+			if s.Index >= newest && !slices.ContainsFunc(running, func(other *Node) bool { return tables[other.Name] == nil }) {
+				return true
+			}
 		}
-		return true
+		return len(running) == 0
 	})
 	sums := map[[32]byte]string{}
 	for name, s := range tables {
