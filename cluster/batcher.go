@@ -7,28 +7,44 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // outcomeWait is how long a caller whose context has ended still waits for a proposal that has left. A known outcome saves the
 // caller from repairing an unknown one.
 const outcomeWait = time.Second
 
+const (
+	// flushInterval is how long a batch waits for earlier ones. Among near nodes they usually end sooner, and the wait makes batches
+	// large. At a distance, waiting for their end would cost a round trip.
+	flushInterval = 10 * time.Millisecond
+	// stalledFlush is the age at which a flush waits for more than distance. Later proposals then stay in the queue, where their
+	// callers can withdraw them.
+	stalledFlush = time.Second
+)
+
 var (
 	errWithdrawn = errors.New("proposal was withdrawn before it was sent")
 	errAbandoned = errors.New("the caller stopped waiting for the leader's answer")
 )
 
-// A batcher groups concurrent proposals into batches. Callers queue their proposals, and up to maxFlushes goroutines flush the
-// queue. Those goroutines end when the queue is empty.
+// A batcher groups concurrent proposals into batches. Callers queue their proposals, and one goroutine starts the flushes in the
+// order of the queue. Another goroutine waits for each flush. All of them end when the queue is empty.
 type batcher struct {
-	flush      func([]*proposal) ([]response, error) // must return when the node stops
-	maxFlushes int
-	maxBytes   int
+	flush        func([]*proposal) awaitResponses // starts a flush
+	eagerFlushes int                              // so many flushes run at once without waiting for flushInterval
+	maxBytes     int
 
-	mu            sync.Mutex
-	activeFlushes int
-	queue         []*batchCall
+	mu         sync.Mutex
+	queue      []*batchCall
+	flushing   bool         // flushQueue is running
+	active     []*time.Time // when each running flush began, oldest first
+	flushEnded chans.Signal
 }
+
+// awaitResponses waits for the end of a flush. It must return when the node stops.
+type awaitResponses func() ([]response, error)
 
 type batchCall struct {
 	proposals []*proposal
@@ -62,8 +78,8 @@ func (b *batcher) enqueue(call *batchCall) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.queue = append(b.queue, call)
-	if b.activeFlushes < b.maxFlushes {
-		b.activeFlushes++
+	if !b.flushing {
+		b.flushing = true
 		go b.flushQueue()
 	}
 }
@@ -79,24 +95,48 @@ func (b *batcher) withdraw(call *batchCall) bool {
 }
 
 func (b *batcher) flushQueue() {
-	for {
+	for b.waitForTurn() {
 		runtime.Gosched() // lets runnable callers join this batch
-		calls, batch := b.takeBatch()
-		if len(calls) == 0 {
-			return
-		}
-		responses, err := b.flush(batch)
-		for _, call := range calls {
-			call.err = err
-			if err == nil {
-				call.responses, responses = responses[:len(call.proposals)], responses[len(call.proposals):]
-			}
-			close(call.done)
+		if calls, batch := b.takeBatch(); len(calls) > 0 {
+			began := b.beginFlush()
+			wait := b.flush(batch)
+			go b.finishFlush(began, calls, wait)
 		}
 	}
 }
 
-// takeBatch takes queued calls until their proposals reach maxBytes. If there are none, it frees the caller's flush slot.
+// waitForTurn waits until another flush may start. If the queue is empty, it returns false, and flushQueue must end.
+func (b *batcher) waitForTurn() bool {
+	for {
+		ended := b.flushEnded.Next()
+		delay, queued := b.nextTurn()
+		if !queued || delay <= 0 {
+			return queued
+		}
+		select {
+		case <-ended:
+		case <-time.After(delay):
+		}
+	}
+}
+
+// nextTurn returns how long the next flush must wait, unless a running one ends.
+func (b *batcher) nextTurn() (delay time.Duration, queued bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case len(b.queue) == 0:
+		b.flushing = false
+		return 0, false
+	case len(b.active) < b.eagerFlushes:
+		return 0, true
+	case time.Since(*b.active[0]) >= stalledFlush:
+		return stalledFlush, true
+	}
+	return flushInterval - time.Since(*b.active[len(b.active)-1]), true
+}
+
+// takeBatch takes queued calls until their proposals reach maxBytes.
 func (b *batcher) takeBatch() (calls []*batchCall, batch []*proposal) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -107,10 +147,31 @@ func (b *batcher) takeBatch() (calls []*batchCall, batch []*proposal) {
 			size += proposalOverhead + len(p.Commands)
 		}
 	}
-	if len(calls) == 0 {
-		b.activeFlushes--
-	}
 	return calls, batch
+}
+
+func (b *batcher) beginFlush() (began *time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	began = new(time.Now())
+	b.active = append(b.active, began)
+	return began
+}
+
+// finishFlush waits for a flush, and passes its responses to the callers.
+func (b *batcher) finishFlush(began *time.Time, calls []*batchCall, wait awaitResponses) {
+	responses, err := wait()
+	for _, call := range calls {
+		call.err = err
+		if err == nil {
+			call.responses, responses = responses[:len(call.proposals)], responses[len(call.proposals):]
+		}
+		close(call.done)
+	}
+	b.mu.Lock()
+	b.active = slices.DeleteFunc(b.active, func(t *time.Time) bool { return t == began })
+	b.mu.Unlock()
+	b.flushEnded.Broadcast()
 }
 
 func (b *batcher) queueLen() int {

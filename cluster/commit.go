@@ -10,8 +10,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -96,11 +94,12 @@ func (l *Leader) catchUp(ctx context.Context) (term uint64, ok bool) {
 	return term, true
 }
 
-// commitBatch turns proposals into log entries and commits them. Only one call runs at a time.
-func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
+// startCommit turns proposals into log entries and starts to commit them. Only one call runs at a time, so the log has the order
+// of the decisions. Earlier batches may still be waiting for the quorum.
+func (l *Leader) startCommit(proposals []*proposal) awaitResponses {
 	term := l.term.Load()
 	if !l.isLeader() || l.replica().Term() != term {
-		return nil, ErrNoLeader
+		return func() ([]response, error) { return nil, ErrNoLeader }
 	}
 	b := &batch{candidates: map[wire.AppID]Candidates{}}
 	responses := make([]response, len(proposals))
@@ -117,13 +116,24 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 			b.add(resp, p.Request, len(p.Commands), p.decoded...)
 		}
 	}
-	if err := l.writeBatch(b); err != nil {
-		return nil, err
+	forget := l.uncommitted.add(proposals, responses)
+	waitForCommit := l.writeBatch(b)
+	return func() ([]response, error) {
+		err := waitForCommit()
+		forget()
+		if err != nil {
+			return nil, err
+		}
+		index := l.table.Index()
+		for i := range responses {
+			responses[i].Index = index
+		}
+		// The proposer of a room that was placed already also waits for the index.
+		if len(b.entries) > 0 || slices.ContainsFunc(responses, func(r response) bool { return r.Status == statusDone }) {
+			l.announceCommit()
+		}
+		return responses, nil
 	}
-	for i := range responses {
-		responses[i].Index = l.table.Index()
-	}
-	return responses, nil
 }
 
 // checkLimits returns an error if p is too large or invalid. It also rejects a command above the cluster's feature level,
@@ -140,32 +150,32 @@ func (l *Leader) checkLimits(p *proposal) error {
 	return p.rejection
 }
 
-// writeBatch commits the entries of a batch and fills in its responses.
-func (l *Leader) writeBatch(b *batch) error {
+// writeBatch passes the entries of a batch to Raft. wait waits for their commit and fills in the batch's responses.
+func (l *Leader) writeBatch(b *batch) (wait func() error) {
 	if len(b.entries) == 0 {
-		return nil
+		return func() error { return nil }
 	}
 	var entries [][]byte
 	for _, e := range b.entries {
 		entries = append(entries, e.data)
 	}
-	number := l.batchesStarted.Add(1)
-	results, err := l.replica().Propose(entries)
-	if errors.Is(err, consensus.ErrNotLeader) {
-		return ErrNoLeader
+	l.writesStarted.Add(1)
+	outcome := l.replica().StartProposal(entries)
+	return func() error {
+		results, err := outcome()
+		if errors.Is(err, consensus.ErrNotLeader) {
+			return ErrNoLeader
+		}
+		if err != nil {
+			l.log.Error("failed to write the table", "err", err)
+			return fmt.Errorf("commit proposals: %w", err)
+		}
+		l.stats.Batches.Add(1)
+		l.stats.Commands.Add(uint64(len(results)))
+		l.stats.CommandsRejected.Add(uint64(len(results)) - countDone(results))
+		b.fillResponses(results)
+		return nil
 	}
-	if err != nil {
-		l.log.Error("failed to write the table", "err", err)
-		return fmt.Errorf("commit proposals: %w", err)
-	}
-	if l.commits.queueLen() == 0 {
-		chans.TrySend(l.announce, number)
-	}
-	l.stats.Batches.Add(1)
-	l.stats.Commands.Add(uint64(len(results)))
-	l.stats.CommandsRejected.Add(uint64(len(results)) - countDone(results))
-	b.fillResponses(results)
-	return nil
 }
 
 func countDone(results []placement.Result) (n uint64) {
@@ -177,19 +187,15 @@ func countDone(results []placement.Result) (n uint64) {
 	return n
 }
 
-// announceLoop commits an empty entry after the last of a series of batches. The entry carries the commit index to the
-// followers, which would otherwise receive the index 50 to 100 ms later.
-func (l *Leader) announceLoop(ctx context.Context) {
-	for {
-		select {
-		case number := <-l.announce:
-			if sleep.For(ctx, announceDelay) && l.batchesStarted.Load() == number {
-				_, _ = l.replica().CommitNoop(ctx) // after a failure, the next request carries the index
-			}
-		case <-ctx.Done():
-			return
+// announceCommit writes an empty entry, unless another write starts within announceDelay. Either one carries the commit index to
+// the followers, which would otherwise receive the index at least 50 ms later.
+func (l *Leader) announceCommit() {
+	writes := l.writesStarted.Load()
+	time.AfterFunc(announceDelay, func() {
+		if l.writesStarted.CompareAndSwap(writes, writes+1) {
+			_, _ = l.replica().CommitNoop(context.Background()) // after a failure, the next request carries the index
 		}
-	}
+	})
 }
 
 // A batch is a list of log entries that the leader commits together.

@@ -24,7 +24,7 @@ const (
 	forwardTimeout  = 5 * time.Second       // per batch
 	retryInterval   = 50 * time.Millisecond // delay between attempts to reach the leader
 	maxConflicts    = 16                    // maximum attempts for a proposal that conflicts with concurrent changes
-	maxForwards     = 4                     // maximum number of forwarded batches in flight
+	eagerForwards   = 4                     // forwarded batches in flight before the next one waits
 	maxForwardBytes = 256 << 10
 )
 
@@ -293,6 +293,11 @@ func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error 
 		}
 	}
 	return ctx.Err()
+}
+
+// startForward is the flush of the batches that go to the leader. They need no order.
+func (p *Proposer) startForward(batch []*proposal) awaitResponses {
+	return func() ([]response, error) { return p.forward(batch) }
 }
 
 // forward sends a batch to the leader. It uses its own context, so that one caller cannot cancel the proposals of other

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -175,13 +176,16 @@ func TestRequestsHaveEntriesOfTheirOwn(t *testing.T) {
 func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var flushed [][]response
-		b := &batcher{maxFlushes: 1, maxBytes: 2 * proposalOverhead, flush: func(batch []*proposal) (out []response, _ error) {
-			time.Sleep(time.Second)
+		b := &batcher{eagerFlushes: 1, maxBytes: 2 * proposalOverhead, flush: func(batch []*proposal) awaitResponses {
+			var out []response
 			for _, p := range batch {
 				out = append(out, response{Index: uint64(p.Room)})
 			}
 			flushed = append(flushed, out)
-			return out, nil
+			return func() ([]response, error) {
+				time.Sleep(time.Second)
+				return out, nil
+			}
 		}}
 		var callers sync.WaitGroup
 		for i, timeout := range []time.Duration{time.Millisecond, time.Hour, time.Millisecond, time.Hour, time.Hour} {
@@ -199,6 +203,31 @@ func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 		if want := [][]response{{{Index: 0}}, {{Index: 1}, {Index: 3}}, {{Index: 4}}}; !reflect.DeepEqual(flushed, want) {
 			t.Errorf("flushed %+v, want %+v", flushed, want)
 		}
+	})
+}
+
+// Slow flushes overlap. Behind a stalled one, proposals stay in the queue.
+func TestFlushesOverlapUntilOneStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var flushes atomic.Int64
+		release := make(chan struct{})
+		b := &batcher{eagerFlushes: 1, maxBytes: maxBatchBytes, flush: func(batch []*proposal) awaitResponses {
+			flushes.Add(1)
+			return func() ([]response, error) {
+				<-release
+				return make([]response, len(batch)), nil
+			}
+		}}
+		var callers sync.WaitGroup
+		for range 2 * stalledFlush / time.Millisecond {
+			callers.Go(func() { _, _ = b.submit(t.Context(), &proposal{}) })
+			time.Sleep(time.Millisecond)
+		}
+		if got, want := flushes.Load(), int64(stalledFlush/flushInterval); got != want {
+			t.Errorf("%d flushes are running, want %d", got, want)
+		}
+		close(release)
+		callers.Wait()
 	})
 }
 

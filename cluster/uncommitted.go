@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// uncommitted remembers what the batches on their way to the quorum will do to backends. The leader places more rooms meanwhile,
+// and its table does not show those batches yet. Everything else that they change is checked when a command is applied.
+type uncommitted struct {
+	mu      sync.Mutex
+	changes map[wire.BackendID]backendChange
+}
+
+type backendChange struct{ rooms, drains int }
+
+// add records the effects of a batch's proposals, given the leader's decisions. Call remove when the batch is applied or has failed.
+func (u *uncommitted) add(proposals []*proposal, decisions []response) (remove func()) {
+	changes := map[wire.BackendID]backendChange{}
+	for i, p := range proposals {
+		if decisions[i].Status != 0 { // the proposal has its response already, and writes nothing
+			continue
+		}
+		if id := decisions[i].Backend; id != 0 {
+			changes[id] = changes[id].plus(backendChange{rooms: 1}, 1)
+		}
+		for _, cmd := range p.decoded {
+			if drain, ok := cmd.(*placement.Drain); ok && drain.Draining {
+				changes[drain.Backend] = changes[drain.Backend].plus(backendChange{drains: 1}, 1)
+			}
+		}
+	}
+	u.merge(changes, 1)
+	return func() { u.merge(changes, -1) }
+}
+
+func (c backendChange) plus(other backendChange, sign int) backendChange {
+	return backendChange{c.rooms + sign*other.rooms, c.drains + sign*other.drains}
+}
+
+func (u *uncommitted) merge(changes map[wire.BackendID]backendChange, sign int) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.changes == nil {
+		u.changes = map[wire.BackendID]backendChange{}
+	}
+	for id, change := range changes {
+		u.changes[id] = u.changes[id].plus(change, sign)
+		if u.changes[id] == (backendChange{}) {
+			delete(u.changes, id)
+		}
+	}
+}
+
+// candidates returns the backends of an app as they will be once all batches are committed.
+func (u *uncommitted) candidates(loads *Loads, app wire.AppID) Candidates {
+	u.mu.Lock() // held while the table is read, so that a batch that ends meanwhile is not missed in both
+	defer u.mu.Unlock()
+	list := loads.Candidates(app)
+	for i := range list {
+		change := u.changes[list[i].ID]
+		list[i].Pending += change.rooms
+		list[i].Draining = list[i].Draining || change.drains > 0
+	}
+	return list
+}
