@@ -38,10 +38,10 @@ func newNode(cfg Config) *Node {
 	}
 	l := &Leader{
 		cfg: &n.cfg, log: n.log, state: n.state, roster: n.roster, loads: n.Loads, table: n.table, replica: n.replica.Load, proposer: p,
-		announce: make(chan uint64, 1), serversLock: semaphore.NewWeighted(1),
+		serversLock: semaphore.NewWeighted(1),
 	}
-	p.forwards = batcher{flush: p.forward, maxFlushes: maxForwards, maxBytes: maxForwardBytes}
-	l.commits = batcher{flush: l.commitBatch, maxFlushes: 1, maxBytes: maxBatchBytes}
+	p.forwards = batcher{flush: p.startForward, eagerFlushes: eagerForwards, maxBytes: maxForwardBytes}
+	l.commits = batcher{flush: l.startCommit, eagerFlushes: 1, maxBytes: maxBatchBytes}
 	n.Proposer, n.leader, p.localLeader = p, l, l
 	return n
 }

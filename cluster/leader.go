@@ -40,16 +40,16 @@ type Leader struct {
 	// after a recovery.
 	holdFreeRowsUntil time.Time
 
-	term     atomic.Uint64 // the last term in which catchUp succeeded
-	commits  batcher
-	announce chan uint64 // passes the number of a committed batch to announceLoop
-	granter  LeaseGranter
+	term    atomic.Uint64 // the last term in which catchUp succeeded
+	commits batcher
+	granter LeaseGranter
 
 	serversLock *semaphore.Weighted  // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
-	batchesStarted atomic.Uint64
-	stats          metrics.Leader
+	uncommitted   uncommitted
+	writesStarted atomic.Uint64 // see announceCommit
+	stats         metrics.Leader
 }
 
 // run calls runTerm for each term that this node leads, until ctx ends.
@@ -87,7 +87,6 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	sweeper := &sweeper{Leader: l, term: term}
-	tasks.Go(func() { l.announceLoop(ctx) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
 	tasks.Go(func() { l.finishProfileLoop(ctx, term) })
 	tasks.Go(func() {

@@ -26,7 +26,7 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 		return
 	}
 	if _, ok := b.candidates[p.App]; !ok { // rooms placed earlier in the batch count toward each backend's load
-		b.candidates[p.App] = l.loads.Candidates(p.App)
+		b.candidates[p.App] = l.uncommitted.candidates(l.loads, p.App)
 	}
 	needs := l.table.Needs(p.App, p.Room)
 	if p.Kind == proposeCreate { // no store has a room with a new random ID
