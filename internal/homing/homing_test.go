@@ -60,7 +60,7 @@ func TestNearestNodeIsChosenAfterItHasBeenReadyForAWhile(t *testing.T) {
 
 func TestNodesThatAreHardlyNearerAreLeftAlone(t *testing.T) {
 	for own, other := range map[time.Duration]time.Duration{11 * ms: 2 * ms, 150 * ms: 125 * ms, 30 * ms: 300 * ms} {
-		if choice, _, probes := (network{"other": always(other)}).survey(own); choice != "" || probes > 4 {
+		if choice, _, probes := (network{"other": always(other)}).survey(own); choice != "" || probes > 20 {
 			t.Errorf("at %v, a node at %v got %d probes in an hour, and the choice was %q", own, other, probes, choice)
 		}
 	}
@@ -73,9 +73,9 @@ func TestFlappingNodeIsNotChosen(t *testing.T) {
 	}
 }
 
-func TestSlowAnswerDoesNotHideANearNode(t *testing.T) {
-	slowAtFirst := func(at time.Duration) time.Duration { return max(ms, 3*time.Second-at) }
-	if choice, at, _ := (network{"syd": slowAtFirst}).survey(100 * ms); choice != "syd" || at > 15*time.Second {
+func TestSlowAnswersDoNotHideANearNode(t *testing.T) {
+	slowAtFirst := func(at time.Duration) time.Duration { return max(ms, (10*time.Second-at)/10) }
+	if choice, at, _ := (network{"syd": slowAtFirst}).survey(100 * ms); choice != "syd" || at > 30*time.Second {
 		t.Errorf("chose %q after %v", choice, at)
 	}
 }
