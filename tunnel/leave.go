@@ -16,6 +16,9 @@ import (
 // registration that hangs pauses its rooms. If the other nodes may have no leader, the backend therefore probes them first. A probe
 // is a hello and a Heartbeat before the usual handshake, and has no effect.
 
+// ReasonProbeOnly is the reason with which Accept fails if a backend has only measured the node. That is no refusal.
+const ReasonProbeOnly = "probe_only"
+
 // ErrNoProbes means that a node is running, but is too old to answer a probe.
 var ErrNoProbes = errors.New("the node does not support probes")
 
@@ -93,6 +96,9 @@ func answerProbe(c *conn, r *pipe.Reader, theirs wire.Hello) (wire.Hello, error)
 	c.w.Release(wire.AppendFrame(wire.AppendHello(c.w.Acquire(), hello), &wire.Frame{Type: wire.HeartbeatAck}))
 	if err := c.w.Flush(); err != nil {
 		return theirs, err
+	}
+	if _, err := r.Fill(1); err != nil {
+		return theirs, newError(ReasonProbeOnly, err)
 	}
 	return readHello(r)
 }
