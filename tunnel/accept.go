@@ -32,7 +32,9 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	}
 	if err != nil {
 		e := registrationError(ctx, err)
-		cfg.Counters.total().Refused.Add(e.Reason, 1)
+		if e.Reason != ReasonProbeOnly {
+			cfg.Counters.total().Refused.Add(e.Reason, 1)
+		}
 		if cfg.OnWrongPort != nil && (e.Reason == ReasonBareText || e.Reason == ReasonType) {
 			cfg.OnWrongPort(nc.LocalAddr())
 		}

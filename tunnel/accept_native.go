@@ -72,6 +72,7 @@ func nodeHello() wire.Hello {
 	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace | wire.FeatureRoundTrips | wire.FeatureProxy
 	hello.Features |= wire.FeatureFinish | wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeatureFindRooms
+	hello.Features |= wire.FeaturePause | wire.FeatureNodeRegion
 	return hello
 }
 
@@ -110,6 +111,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 	reg.ExistingApp = hello.Features&wire.FeatureExistingApp != 0
+	reg.TakesNodeRegion = hello.Features&wire.FeatureNodeRegion != 0
 	t := newNative(c, hello, credit)
 	t.graceLimit = leaseLimit(reg.Grace)
 	return reg, t, nil

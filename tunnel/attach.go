@@ -17,6 +17,7 @@ import (
 // All methods except Run are safe for concurrent use.
 type Attachment struct {
 	*connMux
+	homingState
 	backend  wire.BackendID
 	gen      wire.Gen
 	features wire.Features
@@ -61,6 +62,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish
 	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
 	ours.Features |= wire.FeatureStalls | wire.FeatureGraceChanges
+	ours.Features |= homingFeatures(reg)
 	if reg.IsProxy {
 		ours.Features |= wire.FeatureProxy
 	}
@@ -134,7 +136,7 @@ func newAttachment(c *conn, features wire.Features, f *wire.Frame) (*Attachment,
 	m.isBackend = true
 	return &Attachment{
 		connMux: m, backend: body.Backend, gen: body.Gen, features: features,
-		longestLease: time.Duration(body.LeaseMs) * time.Millisecond,
+		longestLease: time.Duration(body.LeaseMs) * time.Millisecond, homingState: homingState{nodeRegion: body.Region},
 	}, nil
 }
 
@@ -169,14 +171,15 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 		a.mustProbe.Store(f.Code == wire.CodeTryLater)
 		h.GoAway()
 	case wire.Finish:
-		a.finished.Store(f.Index == wire.FinishDone)
+		a.handleFinish(f)
 	case wire.Hold:
 		return a.handleFindRooms(f)
 	case wire.Nodes:
 		return a.handleNodes(f)
 	case wire.HeartbeatAck:
 		a.extendLease(f)
-		fallthrough
+		a.handleHeartbeat(f)
+		a.recordLeastRTT()
 	case wire.Heartbeat:
 		a.handleHeartbeat(f)
 	case wire.RoomStore:

@@ -44,6 +44,8 @@ type Config struct {
 	Traces bool
 	// CanRegister, if set, answers the probes of backends. It reports whether a registration is likely to succeed at once.
 	CanRegister func() bool
+	// Region is the node's region.
+	Region string
 	// Nodes, if set, has the addresses that backends may learn.
 	Nodes *nodelist.Directory
 	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.

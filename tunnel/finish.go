@@ -33,6 +33,8 @@ func (t *native) handleFinish(f *wire.Frame, sink Sink) {
 		finisher.PrepareStop(t.sendFinishDone)
 	case f.Index == wire.FinishAsk:
 		t.sendFinishDone()
+	case f.Index == wire.FinishPause:
+		t.handlePause(sink)
 	}
 }
 

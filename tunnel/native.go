@@ -42,6 +42,9 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 	if t.grantsLeases {
 		body.LeaseMs = uint32(t.longestGrant().Milliseconds())
 	}
+	if t.hello.Features&wire.FeatureNodeRegion != 0 {
+		body.Region = t.cfg.Region
+	}
 	b := t.w.Acquire()
 	if !t.helloSent && !t.closed.Load() {
 		b = t.appendHello(b)

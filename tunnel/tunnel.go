@@ -52,6 +52,10 @@ type Registration struct {
 	HoldsUnread bool
 	// Region is the region that the backend reported, if any.
 	Region string
+	// TakesNodeRegion means that the backend offers wire.FeatureNodeRegion.
+	TakesNodeRegion bool
+	// IsNear means that the caller of Accept has found the backend to be beside the node.
+	IsNear bool
 	// Version is the optional version of the backend program.
 	Version string
 	// Capacity is a soft limit on the backend's sessions and on its rooms, or 0 if unspecified. Once either number reaches

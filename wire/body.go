@@ -84,6 +84,7 @@ type RegisteredBody struct {
 	HeartbeatMs uint32 // how often the backend sends a Heartbeat, in milliseconds
 	Credit      uint32 // the node's initial receive window per room, in bytes
 	LeaseMs     uint32 // longest lease that the node grants, or 0 if the backend needs none
+	Region      string // the node's region; requires FeatureNodeRegion, and is omitted if empty
 }
 
 // Append appends the encoded body to dst.
@@ -92,13 +93,20 @@ func (b *RegisteredBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(b.Gen))
 	dst = binary.BigEndian.AppendUint32(dst, b.HeartbeatMs)
 	dst = binary.BigEndian.AppendUint32(dst, b.Credit)
-	return binary.BigEndian.AppendUint32(dst, b.LeaseMs)
+	dst = binary.BigEndian.AppendUint32(dst, b.LeaseMs)
+	if b.Region != "" {
+		dst = appendField(dst, []byte(b.Region))
+	}
+	return dst
 }
 
 // Decode reads the Payload of a Registered frame.
 func (b *RegisteredBody) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*b = RegisteredBody{Backend: BackendID(r.U64()), Gen: Gen(r.U32()), HeartbeatMs: r.U32(), Credit: r.U32(), LeaseMs: r.U32()}
+	if len(r.Rest) > 2 {
+		b.Region = string(r.Field16())
+	}
 	return finish(&r)
 }
 

@@ -102,6 +102,7 @@ type Owner struct {
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
 
 	handovers *handovers
+	regions   regionMemory
 
 	unregistered    ratelimit.HalfOpen[net.Conn]
 	appTunnels      ratelimit.Quota[wire.AppID]
