@@ -213,6 +213,9 @@ func (o *Owner) startMissingGraces() {
 // closing. The router calls Reconcile again when that tunnel has ended.
 func (o *Owner) Reconcile(id wire.BackendID) bool {
 	entry, live := o.env.LiveBackend(id)
+	if live {
+		o.regions.note(&entry)
+	}
 	b := o.find(id)
 	if b == nil || live && entry.Node == o.env.Node {
 		return true

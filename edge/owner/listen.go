@@ -115,7 +115,7 @@ func (o *Owner) admitConn(nc net.Conn, secure securing) {
 		switch kept := o.unregistered.Remove(nc); {
 		case kept && refusal == "":
 			o.ServeTunnel(ctx, reg, conn, nc.RemoteAddr())
-		case kept:
+		case kept && refusal != tunnel.ReasonProbeOnly:
 			o.logRefusal(nc.RemoteAddr(), refusal)
 		case refusal == "":
 			conn.Close(refusedLimit)
@@ -132,13 +132,16 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, secure securi
 		raw.Close()
 		refusal = tunnel.ReasonPanic
 	})
+	began := time.Now()
 	secured, refusal := secure(ctx)
+	handshakeTime := time.Since(began)
 	if refusal != "" {
 		raw.Close()
 		return nil, nil, refusal
 	}
 	permit := lease.Permit{Node: o.env.Lease} // until the backend has proved its app
 	cfg := o.env.Tunnel
+	cfg.Region = o.env.Config.Region
 	cfg.NodeLease = lease.Permit{Node: o.env.Lease, Waived: func() bool { return permit.Exempt() }}
 	cfg.CanRegister = func() bool { return o.env.AdmitsTunnel() && o.env.Gate.HearsLeader() }
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
@@ -149,6 +152,8 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, secure securi
 	if err != nil {
 		return nil, nil, tunnel.ReasonOf(err)
 	}
+	_, isTLS := secured.(*tls.Conn)
+	reg.IsNear = isTLS && handshakeTime < nearHandshake
 	if app, refusal := o.authenticate(reg); refusal == "" {
 		permit = o.env.Permit(app)
 		raw.SetHolder(o.env.Holder(app))

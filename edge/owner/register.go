@@ -1,7 +1,6 @@
 package owner
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -140,7 +139,7 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 	p := Process{app, reg.BackendName, reg.Kind == tunnel.Native, reg.Incarnation}
 	q := placement.RegisterRequest{
 		App: app, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Attempt,
-		Region: cmp.Or(reg.Region, o.env.Config.Region), Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store,
+		Region: o.regionOf(p, reg), Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store,
 	}
 	for _, h := range reg.Holds {
 		q.Holds = append(q.Holds, wire.Held(h))

@@ -47,6 +47,7 @@ type Tunnel struct {
 
 	askedToLeave atomic.Bool  // see GoAway
 	stopping     atomic.Bool  // see PrepareStop
+	pausing      atomic.Bool  // see PauseRequests
 	finishTime   atomic.Int64 // see SetFinishTime
 	requestHolds atomic.Int32 // see finisher
 

@@ -1,0 +1,81 @@
+package owner
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+)
+
+// This file finds a moment at which a backend can change its tunnel without cutting a request. It implements tunnel.PauseSink.
+
+const (
+	// pauseWait is how long a pause waits for open requests.
+	pauseWait = 2 * time.Second
+	// pauseHold is how long new requests then wait for the backend's next tunnel. Its registration may fail.
+	pauseHold = 5 * time.Second
+)
+
+// PauseRequests lets new requests wait once the open ones have ended. It ends none, and gives up if one takes long.
+func (t *Tunnel) PauseRequests(answer func(paused bool)) {
+	if t.pausing.Swap(true) {
+		answer(false)
+		return
+	}
+	t.env.Go(func(ctx context.Context) {
+		if !t.pause(ctx) {
+			t.pausing.Store(false)
+			answer(false)
+			return
+		}
+		answer(true)
+		sleep.For(ctx, pauseHold)
+		t.finisher().resume()
+		t.pausing.Store(false)
+	})
+}
+
+// pause adds a hold if it returns true.
+func (t *Tunnel) pause(ctx context.Context) bool {
+	if !t.awaitOpenRequests(ctx) { // without a hold, so that a stream or a download delays no other request
+		return false
+	}
+	t.requestHolds.Add(1)
+	if !t.awaitOpenRequests(ctx) {
+		t.finisher().resume()
+		return false
+	}
+	t.awaitTails(ctx)
+	return true
+}
+
+// awaitOpenRequests reports whether the requests that are open now end within pauseWait. Endless streams count too.
+func (t *Tunnel) awaitOpenRequests(ctx context.Context) bool {
+	var open []*Member
+	for _, h := range t.backend.allHosts() {
+		h.room.Lock()
+		for _, m := range h.members {
+			if m.info.Kind.IsRequest() {
+				open = append(open, m)
+			}
+		}
+		h.room.Unlock()
+	}
+	ctx, cancel := context.WithTimeout(ctx, pauseWait)
+	defer cancel()
+	for _, m := range open {
+		for m.isOpenOnTunnel() {
+			if !sleep.For(ctx, finishPoll) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// isOpenOnTunnel locks the room.
+func (m *Member) isOpenOnTunnel() bool {
+	m.host.room.Lock()
+	defer m.host.room.Unlock()
+	return m.state == memberOpen
+}

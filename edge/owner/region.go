@@ -1,0 +1,50 @@
+package owner
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// This file decides the region of a backend that names none. Such a backend does not take the region of a node that it only borrows.
+
+const (
+	// nearHandshake is the longest TLS handshake that proves a backend to be beside this node.
+	nearHandshake = 25 * time.Millisecond
+	// rememberedRegions is the least number of backends whose region a node remembers.
+	rememberedRegions = 4096
+)
+
+// regionOf returns the region with which a backend registers.
+func (o *Owner) regionOf(p Process, reg *tunnel.Registration) string {
+	if reg.TakesNodeRegion || reg.IsNear || !p.Native { // a legacy backend's name may have passed to another machine
+		return cmp.Or(reg.Region, o.env.Config.Region)
+	}
+	previous, _ := o.lookupProcess(p)
+	return cmp.Or(reg.Region, previous.Region, o.regions.of(p), o.env.Config.Region)
+}
+
+// regionMemory has the regions of recent backends, because the table drops a backend whose grace period has ended. It is safe for
+// concurrent use, and the zero value is empty.
+type regionMemory struct {
+	mu           sync.Mutex
+	newer, older map[Process]string
+}
+
+func (m *regionMemory) note(entry *placement.Backend) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.newer == nil || len(m.newer) >= rememberedRegions {
+		m.older, m.newer = m.newer, make(map[Process]string)
+	}
+	m.newer[ProcessOf(entry)] = entry.Region
+}
+
+func (m *regionMemory) of(p Process) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return cmp.Or(m.newer[p], m.older[p])
+}
