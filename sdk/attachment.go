@@ -18,6 +18,7 @@ import (
 type attachment struct {
 	b              *Backend
 	tun            *tunnel.Attachment
+	addr           nodeAddr
 	remote         netip.AddrPort
 	flushRequests  chan struct{} // asks controlLoop to flush the tunnel
 	goAway         chan struct{} // signaled when the tunnel must be replaced, as after GoAway
@@ -29,6 +30,7 @@ type attachment struct {
 
 	requests        map[uint32]*request // by channel, until the node has closed it
 	hadRequests     atomic.Bool
+	sawRequests     atomic.Bool               // a request has been open since the seeker has last cleared this
 	refusesRequests atomic.Bool               // the tunnel is about to close
 	stopAt          atomic.Pointer[time.Time] // the end of the stop time; nil before Backend.FinishRequests
 }
@@ -135,6 +137,9 @@ func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 
 // Flush starts the handlers of every room that has new events.
 func (att *attachment) Flush() {
+	if len(att.requests) > 0 {
+		att.sawRequests.Store(true)
+	}
 	for i, r := range att.dirty {
 		att.dirty[i] = nil
 		att.b.startWorker(r)

@@ -25,6 +25,9 @@ type BackendConfig struct {
 	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A backend that reaches its node
 	// through a proxy or a load balancer learns no addresses.
 	FixedAddrs bool
+	// StayAtNode keeps the backend at its node until the tunnel ends. By default, a backend at a far node moves to the nearest one
+	// of Addrs and the learned addresses, once that has been ready for a while and no request or stream is open.
+	StayAtNode bool
 	// Secret is the app secret that authenticates the backend to the node.
 	Secret Secret
 	// ExactSecret makes white space and a byte order mark part of Secret. By default they are ignored, as on the command line.
@@ -32,7 +35,8 @@ type BackendConfig struct {
 	// BackendName identifies this backend within its app. It is limited to 256 bytes. A replacement process should use the
 	// same name as its predecessor. The default is a random name.
 	BackendName string
-	// Region is the optional name of the backend's region, at most 64 bytes.
+	// Region is the name of the backend's region, at most 64 bytes. The default is the region of the nearest node that the backend
+	// has used.
 	Region string
 	// Version is the optional version of the backend program, at most 64 bytes. Clients can require the version
 	// with ClientConfig.BackendVersion.

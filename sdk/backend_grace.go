@@ -21,7 +21,7 @@ func (b *Backend) warnIfGraceIsIgnored(a *registered) {
 		return
 	}
 	b.graceWarning.Do(func() {
-		b.cfg.Log.Warn("the node at " + a.addr + " is too old for BackendConfig.Grace, so its own --grace applies; upgrade the node")
+		b.cfg.Log.Warn("the node at " + a.addr.String() + " is too old for BackendConfig.Grace, so its own --grace applies; upgrade the node")
 	})
 }
 

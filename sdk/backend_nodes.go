@@ -31,10 +31,14 @@ func (b *Backend) acceptedBy(d dialed[net.Conn], a *tunnel.Attachment) *register
 	if !b.cfg.FixedAddrs {
 		a.WatchNodes(d.remote, func(addrs []netip.AddrPort) { b.nodes.learn(d.origin, addrs) })
 	}
+	return &registered{a, addrOf(d), d.remote}
+}
+
+func addrOf(d dialed[net.Conn]) nodeAddr {
 	if d.learned {
-		return &registered{a, d.remote.String(), d.remote}
+		return nodeAddr{d.origin, d.remote}
 	}
-	return &registered{a, d.origin, d.remote}
+	return nodeAddr{origin: d.origin}
 }
 
 // refusedBy records a failed registration, and returns its error.

@@ -15,18 +15,27 @@ import (
 // registered is a tunnel that a node has accepted.
 type registered struct {
 	*tunnel.Attachment
-	addr   string
+	addr   nodeAddr
 	remote netip.AddrPort
 }
 
-// awaitReplacement tries each address once for every GoAway on old. The rooms keep running on old in the meantime. It returns
-// the first new tunnel after closing old, or nil if old has ended without a replacement.
+// awaitReplacement tries each address once for every GoAway on old, and otherwise looks for a nearer node. The rooms keep running
+// on old in the meantime. It returns the first new tunnel after closing old, or nil if old has ended without a replacement.
 func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *backoff) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
+	seeker := newSeeker(b, old)
+	defer seeker.stop()
 	for {
 		select {
 		case <-old.tun.Done():
 			return nil
+		case <-seeker.timer.C:
+			next, keepOld := seeker.round(ctx, retry)
+			if keepOld {
+				continue
+			}
+			old.tun.Close("going_away")
+			return next
 		case <-old.goAway:
 		}
 		for range retry.Len() { // the current address comes last, and may lead to another node by now
@@ -47,9 +56,6 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 }
 
 // tryReplacement registers at addr, after a probe if asked to. keepOld is true if the registration certainly had no effect.
-//
-// Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the
-// backend ignores its grants from the moment it sends the registration.
 func (b *Backend) tryReplacement(
 	ctx context.Context, old *attachment, addr string, retry *backoff, probe bool,
 ) (next *registered, keepOld bool, err error) {
@@ -69,18 +75,36 @@ func (b *Backend) tryReplacement(
 		if sent = stopProbeTimer(); !sent {
 			return context.DeadlineExceeded
 		}
-		old.refusesRequests.Store(true)
-		old.finishRequests(retry.timeout/3, false) // the registration ends the old tunnel, unless the node refuses it
-		old.tun.IgnoreGrants(true)
+		old.prepareReplacement(retry.timeout / 3)
 		return nil
 	})
 	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
 		return next, next == nil, err
 	}
-	if refusal, ok := errors.AsType[*tunnel.CodeError](err); sent && (!ok || refusal.Code != wire.CodeRestart) {
+	if sent && !hadNoEffect(err) {
 		return nil, false, err
 	}
-	old.tun.IgnoreGrants(false)
-	old.refusesRequests.Store(false)
+	old.cancelReplacement()
 	return nil, true, err
+}
+
+// hadNoEffect reports whether a node has refused a registration because it is draining or full.
+func hadNoEffect(err error) bool {
+	refusal, ok := errors.AsType[*tunnel.CodeError](err)
+	return ok && refusal.Code == wire.CodeRestart
+}
+
+// prepareReplacement precedes the registration of the next tunnel, which ends this one unless the node refuses it.
+//
+// Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the
+// backend ignores its grants from the moment it sends the registration.
+func (att *attachment) prepareReplacement(requestTime time.Duration) {
+	att.refusesRequests.Store(true)
+	att.finishRequests(requestTime, false)
+	att.tun.IgnoreGrants(true)
+}
+
+func (att *attachment) cancelReplacement() {
+	att.tun.IgnoreGrants(false)
+	att.refusesRequests.Store(false)
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/homing"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
@@ -49,6 +50,8 @@ type Backend struct {
 	reg          tunnel.Registration
 	secret       secretSearch
 	nodes        nodeDialer[net.Conn]
+	region       backendRegion
+	patience     homing.Patience
 	addrs        map[string]tunnel.Address // cfg.Addrs, parsed
 	dialer       *tunnel.Dialer
 	store        *storeMonitor // nil without BackendConfig.Store
@@ -131,11 +134,12 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Store != nil {
 		b.store = newStoreMonitor(cfg.Store, cfg.Log)
 	}
+	b.region = backendRegion{configured: cfg.Region != "", name: cfg.Region}
 	b.warnings = loglimit.New(cfg.Log, loglimit.Interval)
 	b.handoff, b.nodes.connect = make(chan *Room), b.dial
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
-		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
+		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Version: cfg.Version,
 		Capacity: uint32(cfg.Capacity), SavesRooms: h.Save != nil, Grace: cfg.Grace, IsProxy: cfg.Proxy,
 	}
 	if cfg.Login != nil {
@@ -261,14 +265,27 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 		nc.Close()
 		return nil, b.refusedBy(d, err)
 	}
+	next, err := b.registerAt(dialCtx, d, 0, retry)
+	if err != nil {
+		return nil, b.refusedBy(d, err)
+	}
+	return next, nil
+}
+
+// registerAt registers the backend over a connection. roundTrip is the distance to its node, or 0 if that is unknown.
+func (b *Backend) registerAt(ctx context.Context, d dialed[net.Conn], roundTrip time.Duration, retry *backoff) (*registered, error) {
 	b.reg.Attempt++
 	reg := b.reg
 	reg.Holds = b.heldRooms()
 	reg.Grace = b.nextGrace()
 	b.secret.apply(&reg)
-	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
+	b.region.apply(&reg, d.remote, roundTrip)
+	a, err := tunnel.Attach(ctx, d.conn, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {
-		return nil, b.refusedBy(d, err)
+		return nil, err
+	}
+	if reg.TakesNodeRegion {
+		b.region.take(a, d.remote)
 	}
 	retry.adaptTimeout(d.took)
 	b.secret.settle(b.cfg.Log)
@@ -278,7 +295,7 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 // serve runs the rooms on a tunnel until the tunnel ends. It returns the tunnel's replacement, if any.
 func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (next *registered, err error) {
 	att := newAttachment(b, a.Attachment)
-	att.remote = a.remote
+	att.addr, att.remote = a.addr, a.remote
 	b.resumeRooms(att)
 	b.attached.Store(att)
 	defer b.attached.Store(nil)
@@ -287,10 +304,10 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 		a.OnFindRooms(func(rooms []wire.Held) { b.findRooms(ctx, rooms, a.FoundRooms) })
 	}
 	a.Renew(&b.lease)
-	b.cfg.Log.Info("attached to "+a.addr, "backend", uint64(a.Backend()))
+	b.cfg.Log.Info("attached to "+a.addr.String(), "backend", uint64(a.Backend()))
 	b.warnIfGraceIsIgnored(a)
 	if b.cfg.OnAttached != nil {
-		b.cfg.OnAttached(a.addr)
+		b.cfg.OnAttached(a.addr.String())
 	}
 	replacement := make(chan *registered)
 	go func() { replacement <- b.awaitReplacement(ctx, att, retry) }()
@@ -302,7 +319,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 		b.cfg.OnDetached(err)
 	}
 	if next = <-replacement; next == nil && ctx.Err() == nil {
-		b.cfg.Log.Warn("detached from "+a.addr+", reconnecting", "err", err)
+		b.cfg.Log.Warn("detached from "+a.addr.String()+", reconnecting", "err", err)
 	}
 	return next, err
 }

@@ -57,6 +57,7 @@ type nodeDialer[T endpoint] struct {
 	mu       sync.Mutex
 	origin   string // the configured address that has led to addrs
 	addrs    []netip.AddrPort
+	lists    int              // number of calls to learn
 	avoided  []netip.AddrPort // nodes that have failed or sent the SDK away, the most recent last
 	search   *search[T]       // nil if none is running
 	missed   bool             // the last search succeeded, but no dial took its connection
@@ -74,7 +75,15 @@ func (n *nodeDialer[T]) learn(origin string, addrs []netip.AddrPort) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.origin, n.addrs = origin, addrs
+	n.lists++
 	n.avoided = slices.DeleteFunc(n.avoided, func(a netip.AddrPort) bool { return !slices.Contains(addrs, a) })
+}
+
+// learned returns the arguments of the last call to learn, and the number of such calls.
+func (n *nodeDialer[T]) learned() (origin string, addrs []netip.AddrPort, lists int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.origin, n.addrs, n.lists
 }
 
 // forget drops a learned address.

@@ -25,6 +25,7 @@ type agentCommand struct {
 	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
 	Node           []string        `help:"Tunnel addresses of one or more nodes, or URLs of their client ports, such as wss://edge.example.com." placeholder:"HOST:PORT|URL" default:"localhost:7147"`
 	LearnNodes     bool            `help:"Whether to also try the other nodes that a directly reached node announces." default:"true" negatable:""`
+	StayAtNode     bool            `help:"Whether to stay at a far node. By default, the agent moves to the nearest one once that has been ready for a while."`
 	TLS            string          `name:"tls" help:"TLS mode for a --node without a scheme. 'auto' uses TLS unless every --node is a loopback address." enum:"auto,on,off" default:"auto"`
 	CA             string          `name:"ca" help:"PEM file with additional CA certificates for verifying the nodes." placeholder:"FILE"`
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
@@ -105,7 +106,7 @@ func awaitStop(ended <-chan error, signals <-chan os.Signal) error {
 }
 
 func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
-	cfg := sdk.BackendConfig{Addrs: c.Node, FixedAddrs: !c.LearnNodes, BackendName: c.Name, Version: c.BackendVersion}
+	cfg := sdk.BackendConfig{Addrs: c.Node, FixedAddrs: !c.LearnNodes, StayAtNode: c.StayAtNode, BackendName: c.Name, Version: c.BackendVersion}
 	if len(c.Name) > wire.MaxBackendName {
 		return cfg, usageErrorf("invalid --name %.64q: must be at most %d bytes", c.Name, wire.MaxBackendName)
 	}

@@ -60,6 +60,7 @@ func startBackend(j *journal, node string, cfg sdk.BackendConfig, handlers sdk.H
 
 func (b *backend) configure(cfg sdk.BackendConfig) sdk.BackendConfig {
 	cfg.Addrs, cfg.FixedAddrs, cfg.Plain, cfg.Grace = []string{b.relay.Addr().String()}, true, true, grace
+	cfg.StayAtNode = true
 	if cfg.Store != nil {
 		cfg.Store = bucketUntilCrash{cfg.Store, &b.crashed}
 	}

@@ -1,0 +1,233 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// This file moves a backend to the nearest node. sdk/js/backend/seeker.js has the same rules.
+
+const (
+	// pauseTimeout exceeds the time within which a node answers a request for a pause.
+	pauseTimeout = 7 * time.Second
+	// postponedLogInterval is the time between two warnings that requests keep the backend at a far node.
+	postponedLogInterval = 10 * time.Minute
+)
+
+// nodeAddr is a configured address, or a learned one with the configured address whose name TLS verifies.
+type nodeAddr struct {
+	origin  string
+	learned netip.AddrPort
+}
+
+func (a nodeAddr) String() string {
+	if a.learned.IsValid() {
+		return a.learned.String()
+	}
+	return a.origin
+}
+
+// probed is a connection to a node that is ready.
+type probed struct {
+	dialed[net.Conn]
+	roundTrip time.Duration
+}
+
+// seeker looks for a nearer node during one tunnel's life, and moves the backend there. Backend.awaitReplacement owns it.
+type seeker struct {
+	b     *Backend
+	old   *attachment
+	timer *time.Timer // for the next round; it stays stopped once the backend is at a near node
+
+	survey      homing.Survey[nodeAddr]
+	wait        time.Duration // for which a node must have been ready
+	lists       int           // see nodeDialer.learned
+	hadRequests bool          // between the last two rounds
+	moved       bool
+	postponed   loglimit.Limiter
+}
+
+func newSeeker(b *Backend, old *attachment) *seeker {
+	return &seeker{
+		b: b, old: old, timer: time.NewTimer(homing.FirstDelay()), wait: b.patience.Wait(),
+		postponed: loglimit.Limiter{Interval: postponedLogInterval},
+	}
+}
+
+// stop must be called when the tunnel has ended.
+func (s *seeker) stop() {
+	s.timer.Stop()
+	s.b.region.release(s.old.tun)
+	if s.moved {
+		s.b.patience.Returned(time.Now())
+	} else {
+		s.b.patience.Lost(time.Now())
+	}
+}
+
+// round probes the nodes that are due, and moves the backend if one qualifies. Unless keepOld is true, the old tunnel must end.
+func (s *seeker) round(ctx context.Context, retry *backoff) (next *registered, keepOld bool) {
+	if s.old.tun.LeastRTT() == 0 {
+		s.timer.Reset(homing.Interval)
+		return nil, true
+	}
+	addrs, limit := s.candidates()
+	if limit == 0 {
+		return nil, true
+	}
+	s.timer.Reset(homing.Interval)
+	s.hadRequests = s.old.sawRequests.Swap(false)
+	node, ok := s.find(ctx, addrs, limit)
+	if !ok {
+		return nil, true
+	}
+	return s.move(ctx, node, retry)
+}
+
+// candidates returns the nodes to consider, and the round trip that they must beat. That is 0 if the backend has nothing to gain.
+func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
+	b, own := s.b, s.old.tun.LeastRTT()
+	if homing.Nearer(own, b.region.distance()) { // only another registration gives the backend this node's region
+		return []nodeAddr{s.old.addr}, b.region.distance()
+	}
+	if b.cfg.StayAtNode || own <= homing.Near {
+		return nil, 0
+	}
+	origin, learned, lists := b.nodes.learned()
+	if lists != s.lists {
+		s.lists = lists
+		s.survey.Changed()
+	}
+	for _, configured := range b.cfg.Addrs {
+		// The current address may be a load balancer's, and lead to a nearer node by now.
+		if addr := (nodeAddr{origin: configured}); addr != s.old.addr || !slices.Contains(learned, s.old.remote) {
+			addrs = append(addrs, addr)
+		}
+	}
+	for _, at := range learned {
+		if at != s.old.remote && !slices.Contains(b.cfg.Addrs, at.String()) {
+			addrs = append(addrs, nodeAddr{origin, at})
+		}
+	}
+	return addrs, own
+}
+
+// find returns a connection to a node that beats limit and has been ready for long enough, once no request is open.
+func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration) (node probed, ok bool) {
+	ctx, stop := s.untilDisturbed(ctx)
+	defer stop()
+	s.probeAll(ctx, addrs, limit)
+	addr, _, ok := s.survey.Choice(limit, s.wait)
+	if !ok || s.old.stopAt.Load() != nil || s.b.messagesStopped.Load() {
+		return node, false
+	}
+	node = s.probe(ctx, addr)
+	if node.err != nil {
+		return node, false
+	}
+	_, learned, _ := s.b.nodes.learned()
+	isSameNode := slices.Contains(learned, node.remote) // any other address may be a load balancer's
+	if !isSameNode && !homing.Nearer(node.roundTrip, limit) || !s.pauseRequests(ctx, addr) {
+		node.discard()
+		return node, false
+	}
+	s.b.cfg.Log.Info("moving to the nearer node "+addr.String(), "round_trip", node.roundTrip.Round(time.Millisecond),
+		"instead_of", limit.Round(time.Millisecond))
+	return node, true
+}
+
+// untilDisturbed returns a context that ends with the tunnel or at a GoAway, so that probes never delay a failover.
+func (s *seeker) untilDisturbed(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel()
+		select {
+		case <-ctx.Done():
+		case <-s.old.tun.Done():
+		case <-s.old.goAway:
+			chans.Wake(s.old.goAway) // for awaitReplacement
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watcher.Wait()
+	}
+}
+
+func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Duration) {
+	now := time.Now()
+	due := s.survey.Due(now, addrs, limit)
+	results := make([]probed, len(due))
+	var probes sync.WaitGroup
+	for i, addr := range due {
+		probes.Go(func() {
+			results[i] = s.probe(ctx, addr)
+			results[i].discard()
+		})
+	}
+	probes.Wait()
+	for i, result := range results {
+		s.survey.Record(now, due[i], result.err == nil, result.roundTrip)
+	}
+}
+
+// probe sends no secret.
+func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
+	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
+	defer cancel()
+	d := s.b.nodes.dialOne(ctx, addr.origin, addr.learned)
+	if d.err != nil {
+		return probed{dialed: d}
+	}
+	began := time.Now()
+	if d.err = tunnel.ProbeNode(ctx, d.conn); d.err != nil {
+		d.conn.Close()
+	}
+	return probed{d, time.Since(began)}
+}
+
+// pauseRequests reports whether the tunnel can end without cutting a request. At an older node, that takes a time without any.
+func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
+	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
+	defer cancel()
+	var err error
+	if s.old.tun.CanPause() {
+		err = s.old.tun.PauseRequests(ctx)
+	} else if s.hadRequests || s.old.sawRequests.Load() {
+		err = tunnel.ErrBusy
+	}
+	if errors.Is(err, tunnel.ErrBusy) && s.postponed.Allow("postponed", "") {
+		s.b.cfg.Log.Warn("staying at " + s.old.addr.String() + " while requests or streams are open, although " + to.String() + " is nearer")
+	}
+	return err == nil
+}
+
+func (s *seeker) move(ctx context.Context, node probed, retry *backoff) (next *registered, keepOld bool) {
+	attempt, cancel := context.WithTimeout(ctx, 2*retry.timeout)
+	defer cancel()
+	s.old.prepareReplacement(retry.timeout / 3)
+	next, err := s.b.registerAt(attempt, node.dialed, node.roundTrip, retry)
+	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
+		s.moved = err == nil
+		return next, next == nil
+	}
+	s.b.patience.Failed()
+	s.survey, s.wait = homing.Survey[nodeAddr]{}, s.b.patience.Wait()
+	if keepOld = hadNoEffect(err) || isPermanentRejection(err); keepOld {
+		s.old.cancelReplacement()
+	}
+	err = s.b.refusedBy(node.dialed, err)
+	s.b.cfg.Log.Warn("cannot move to the nearer node "+addrOf(node.dialed).String(), "err", err, "retry_after", s.wait.Round(time.Second))
+	return nil, keepOld
+}

@@ -1,0 +1,57 @@
+package sdk
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// backendRegion is the region of a backend: the configured one, or else that of the nearest node that the backend has used.
+// sdk/js/backend/region.js has the same rules.
+type backendRegion struct {
+	configured bool
+	name       string // empty if the node has not told it
+
+	// The tunnel whose node has given the region.
+	remote    netip.AddrPort
+	roundTrip time.Duration      // 0 until it is measured
+	source    *tunnel.Attachment // nil once it has ended
+}
+
+// apply sets the region of a registration at remote. roundTrip is the distance to that node, or 0 if it is unknown.
+func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, roundTrip time.Duration) {
+	switch {
+	case r.configured:
+	case !r.remote.IsValid():
+		reg.TakesNodeRegion = true
+	case roundTrip > 0:
+		reg.TakesNodeRegion = !homing.Nearer(r.distance(), roundTrip)
+	default:
+		reg.TakesNodeRegion = r.name == "" && remote == r.remote
+	}
+	if !reg.TakesNodeRegion {
+		reg.Region = r.name
+	}
+}
+
+// take records a tunnel whose registration has asked for the node's region.
+func (r *backendRegion) take(a *tunnel.Attachment, remote netip.AddrPort) {
+	*r = backendRegion{name: a.NodeRegion(), remote: remote, source: a}
+}
+
+// release drops the reference to a tunnel that has ended.
+func (r *backendRegion) release(a *tunnel.Attachment) {
+	if r.source == a {
+		r.roundTrip, r.source = a.LeastRTT(), nil
+	}
+}
+
+// distance returns the round trip to the node that has given the region, or 0.
+func (r *backendRegion) distance() time.Duration {
+	if r.source != nil {
+		return r.source.LeastRTT()
+	}
+	return r.roundTrip
+}
