@@ -12,12 +12,15 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
 // This file moves a backend to the nearest node. sdk/js/backend/seeker.js has the same rules.
 
 const (
+	// probeDelay lets the end of a handshake pass. A probe right behind it would wait for the node's work, or for a proxy's delayed ACK.
+	probeDelay = 100 * time.Millisecond
 	// pauseTimeout exceeds the time within which a node answers a request for a pause.
 	pauseTimeout = 7 * time.Second
 	// postponedLogInterval is the time between two warnings that requests keep the backend at a far node.
@@ -127,7 +130,7 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 	ctx, stop := s.untilDisturbed(ctx)
 	defer stop()
 	s.probeAll(ctx, addrs, limit)
-	addr, _, ok := s.survey.Choice(limit, s.wait)
+	addr, leastRoundTrip, ok := s.survey.Choice(limit, s.wait)
 	if !ok || s.old.stopAt.Load() != nil || s.b.messagesStopped.Load() {
 		return node, false
 	}
@@ -141,6 +144,7 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 		node.discard()
 		return node, false
 	}
+	node.roundTrip = min(node.roundTrip, leastRoundTrip)
 	s.b.cfg.Log.Info("moving to the nearer node "+addr.String(), "round_trip", node.roundTrip.Round(time.Millisecond),
 		"instead_of", limit.Round(time.Millisecond))
 	return node, true
@@ -190,6 +194,7 @@ func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	if d.err != nil {
 		return probed{dialed: d}
 	}
+	sleep.For(ctx, probeDelay)
 	began := time.Now()
 	if d.err = tunnel.ProbeNode(ctx, d.conn); d.err != nil {
 		d.conn.Close()

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// samples is the number of probes whose shortest round trip counts, so that one slow answer does not make a node look far.
-	samples = 3
+	// samples is the number of probes whose shortest round trip counts, so that slow answers do not make a node look far.
+	samples = 8
 	// A node that is no nearer, or not ready, is probed again after a share of the time for which that has been so. A busy node
 	// looks far too, so the first pauses are short.
 	farShare, maxFarPause         = 2, 30 * time.Minute
