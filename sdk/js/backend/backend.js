@@ -7,6 +7,7 @@
 /// <reference types="node" preserve="true" />
 
 import { randomBytes, randomInt } from "node:crypto";
+import { setMaxListeners } from "node:events";
 import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,13 +17,16 @@ import { CloseError, HANDLER_NAMES, MAX_MESSAGE, checkInteger, checkKeys, checkT
 import { HOLD } from "./codec.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
+import { Patience } from "./homing.js";
 import { DEGRADED } from "./monitor.js";
 import { NodeDialer, waitAtMost } from "./nodes.js";
 import { DialError } from "./outbound.js";
+import { BackendRegion } from "./region.js";
 import { LAST_WAIT_MS } from "./requests.js";
 import { Router } from "./router.js";
 import { warnIfVersioned } from "./s3.js";
 import { SecretSearch, trim } from "./secret.js";
+import { Seeker } from "./seeker.js";
 import { checkStore } from "./store.js";
 import { PROBE_MS, Tunnel } from "./tunnel.js";
 
@@ -52,12 +56,14 @@ export { issueToken } from "./token.js";
  * @property {string | string[]} nodes tunnel addresses as "host:port". The backend tries them in turn. A URL such as
  *   "wss://edge.example.com" uses the client port instead, through the proxy in HTTPS_PROXY unless NO_PROXY excludes the host
  * @property {boolean} [fixedNodes] whether to dial only `nodes`. By default, the backend also tries the nodes that its node announces
+ * @property {boolean} [stayAtNode] whether to stay at a far node. By default, the backend moves to the nearest one once that has been
+ *   ready for a while and no request or stream is open
  * @property {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
  * @property {boolean} [plain] whether to connect to "host:port" without TLS
  * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`
  * @property {string} [name] the backend's unique name within its app. The default is the host name with a random suffix
- * @property {string} [region] the backend's region
+ * @property {string} [region] the backend's region. The default is that of the nearest node that the backend has used
  * @property {string} [version] the version of your program, which clients can require
  * @property {number} [capacity] a soft limit on the number of sessions and of rooms, for placing new rooms
  * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
@@ -103,8 +109,8 @@ export { issueToken } from "./token.js";
  */
 
 const OPTION_NAMES = [
-  "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
-  "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
+  "nodes", "fixedNodes", "stayAtNode", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login",
+  "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
@@ -172,6 +178,9 @@ export class Backend {
   #plain;
   #nodes;
   #fixedNodes;
+  #stayAtNode;
+  #region;
+  #patience = new Patience();
   #stop = new AbortController();
   /** @type {Tunnel | undefined} */
   #tunnel;
@@ -196,6 +205,8 @@ export class Backend {
     this.#plain = Boolean(plain);
     this.#nodes = new NodeDialer(tls, this.#plain);
     this.#fixedNodes = Boolean(options.fixedNodes);
+    this.#stayAtNode = Boolean(options.stayAtNode);
+    this.#region = new BackendRegion(this.#registration.texts[1]);
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,
       grace: this.#registration.grace,
@@ -312,13 +323,66 @@ export class Backend {
   async #attach(targets, timeout) {
     let current = await this.#open(targets, timeout);
     this.#tunnel = current.tunnel;
-    while (await current.tunnel.nextGoAway()) {
-      this.#nodes.avoid(current.dialed);
-      current = await this.#replace(current.tunnel, targets) ?? current;
+    for (;;) {
+      const next = await this.#awaitReplacement(current, targets);
+      if (!next) break;
+      current = next;
     }
+    this.#patience.lost(performance.now());
     const attached = await current.tunnel.opened, error = await current.tunnel.closed;
     if (!attached || current.tunnel.silent) this.#nodes.avoid(current.dialed);
     return { ...current, attached, error };
+  }
+
+  /**
+   * Returns the tunnel's replacement after a GoAway or at a nearer node, or undefined if the tunnel has ended without one.
+   * @param {{ tunnel: Tunnel, address: string, dialed?: import("./nodes.js").Dialed }} current
+   * @param {ReturnType<typeof parseAddress>[]} targets
+   */
+  async #awaitReplacement(current, targets) {
+    const seeker = new Seeker({
+      targets, nodes: this.#nodes, region: this.#region, patience: this.#patience, stayAtNode: this.#stayAtNode, stopped: this.#stop.signal,
+      log: this.#router.log,
+    }, current);
+    for (;;) {
+      const disturbed = new AbortController(), goAway = current.tunnel.nextGoAway().finally(() => disturbed.abort());
+      setMaxListeners(0, disturbed.signal); // each probe listens
+      const nearer = await this.#moveNearer(current.tunnel, seeker, disturbed.signal);
+      if (nearer) return nearer;
+      if (!await goAway) return undefined;
+      this.#nodes.avoid(current.dialed);
+      const next = await this.#replace(current.tunnel, targets);
+      if (!next) continue;
+      this.#patience.lost(performance.now());
+      return next;
+    }
+  }
+
+  /** Returns a tunnel to a nearer node, or undefined when the seeker gives up. @param {Tunnel} old @param {Seeker} seeker @param {AbortSignal} signal */
+  async #moveNearer(old, seeker, signal) {
+    for (;;) {
+      const node = await seeker.find(signal);
+      if (!node) return undefined;
+      await this.#settleRequests(old);
+      if (this.#stop.signal.aborted) return void node.socket.destroy();
+      const next = this.#register(node, node.origin, { timeout: MIN_ATTACH_MS, old, roundTrip: node.roundTrip });
+      if (await next.tunnel.opened) {
+        this.#patience.returned(performance.now());
+        return next;
+      }
+      const error = await next.tunnel.closed, isRejected = error instanceof CloseError && error.code in REJECTIONS;
+      seeker.failed(next.address, error);
+      if (isRejected && node.learned) this.#nodes.forget(node);
+      if (old.ignoresGrants && !isRejected && !hadNoEffect(error)) return void old.abandon();
+      await this.#keep(old);
+    }
+  }
+
+  /** Goes on with a tunnel that was about to be replaced. @param {Tunnel} old */
+  async #keep(old) {
+    old.ignoresGrants = false;
+    await this.#settling; // a connection can end while it waits for the requests
+    if (!this.#router.stopping) this.#router.intake = "open";
   }
 
   /**
@@ -339,10 +403,8 @@ export class Backend {
       }
       this.#nodes.avoid(next.dialed);
       this.#warnOfFailure(next.address, `cannot move the tunnel to ${next.address}: ${error.message}`);
-      if (old.ignoresGrants && !(error instanceof CloseError && error.code === NODE_IS_DRAINING)) return void old.abandon();
-      old.ignoresGrants = false;
-      await this.#settling; // a connection can end while it waits for the requests
-      if (!this.#router.stopping) this.#router.intake = "open";
+      if (old.ignoresGrants && !hadNoEffect(error)) return void old.abandon();
+      await this.#keep(old);
     }
   }
 
@@ -367,9 +429,21 @@ export class Backend {
    * @param {boolean} [probe] ask the node before registering
    */
   async #open(targets, timeout, old, probe) {
-    const router = this.#router, { capacity } = this.#registration, target = targets[this.#attempts++ % targets.length];
-    const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout), dialed = result instanceof Error ? undefined : result;
-    if (dialed && !probe) await this.#settleRequests(old);
+    const target = targets[this.#attempts++ % targets.length];
+    const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout);
+    if (!(result instanceof Error) && !probe) await this.#settleRequests(old);
+    return this.#register(result, target, { timeout, old, probe });
+  }
+
+  /**
+   * Starts a tunnel on the result of a dial.
+   * @param {import("./nodes.js").Dialed | Error} result
+   * @param {ReturnType<typeof parseAddress>} target
+   * @param {{ timeout: number, old?: Tunnel, probe?: boolean, roundTrip?: number }} how `roundTrip` is the distance to the node, if known
+   */
+  #register(result, target, { timeout, old, probe, roundTrip }) {
+    const router = this.#router, { capacity } = this.#registration, dialed = result instanceof Error ? undefined : result;
+    const region = this.#region.nameAt(dialed?.remote, roundTrip);
     // A connection can end while the dial waits for a better one. Its socket then has no event left for the tunnel.
     const failure = result instanceof Error ? result : new Error("the node closed the connection");
     const socket = dialed && !dialed.socket.destroyed ? dialed.socket : new Socket().destroy(failure);
@@ -383,14 +457,16 @@ export class Backend {
       connected: () => {
         // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.
         if (old) old.ignoresGrants = true;
-        const { current, existingApp } = this.#secret, texts = [Buffer.from(current), ...this.#registration.texts];
-        return encodeRegistration({ ...this.#registration, grace: this.#registration.grace && router.lease.grace, existingApp, texts }, [...router.rooms.values()]);
+        const { current, existingApp } = this.#secret, [name, , ...rest] = this.#registration.texts;
+        const texts = [Buffer.from(current), name, region ?? Buffer.alloc(0), ...rest], grace = this.#registration.grace && router.lease.grace;
+        return encodeRegistration({ ...this.#registration, grace, existingApp, takesNodeRegion: !region, texts }, [...router.rooms.values()]);
       },
       attached: () => {
         old?.abandon();
         this.#tunnel = tunnel;
         this.#secret.settle(router.log);
         this.#nodes.accepted();
+        if (dialed && !region) this.#region.take(tunnel, dialed.remote);
         if (dialed && tunnel.listsNodes && !this.#fixedNodes) tunnel.send({ type: NODES, payload: Buffer.from(dialed.remote) });
         else this.#nodes.learn(target, []);
         tunnel.setFinishTime(router.limits.finishWithin);
@@ -417,6 +493,9 @@ export class Backend {
     return { tunnel, address, dialed };
   }
 }
+
+/** Reports whether a node has refused a registration because it is draining or full. @param {Error} error */
+const hadNoEffect = (error) => error instanceof CloseError && error.code === NODE_IS_DRAINING;
 
 /** @param {Options} options @param {"saveEvery" | "pauseAfter" | "releaseAfter"} name @param {number} min */
 function checkStoreTime(options, name, min) {

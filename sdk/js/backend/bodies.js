@@ -32,6 +32,9 @@ export const SILENT = 2 ** 32 - 1;
 /** The frame with which a backend lets its requests finish, two values of its index, and its feature. */
 export const FINISH = 37, FINISH_TIME = 0, FINISH_ASK = 1, FEATURE_FINISH = 1 << 20;
 
+/** The values of that index with which a backend changes its tunnel between requests, and their feature. */
+export const FINISH_PAUSE = 3, FINISH_PAUSED = 4, FINISH_BUSY = 5, FEATURE_PAUSE = 1 << 25;
+
 /** The frame that says why a room stands still, and its feature. */
 export const STALL = 38, FEATURE_STALLS = 1 << 22;
 
@@ -43,13 +46,15 @@ export const WINDOW = 1 << 20;
 
 /** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
 const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE
-  | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES;
+  | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES | FEATURE_PAUSE;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */
 const FEATURE_EXISTING_APP = 64;
 /** The feature of a backend that tells the node which rooms its store has. */
 const FEATURE_FIND_ROOMS = 1 << 24;
+/** The feature of a backend that asks for its node's region. */
+const FEATURE_NODE_REGION = 1 << 30;
 /** The backend probes the next node if a GoAway asks for that. */
 const FEATURE_LEAVE = 1024;
 
@@ -62,6 +67,7 @@ const FEATURE_LEAVE = 1024;
  * @property {number} storeID 0 without a store
  * @property {number} [grace] in milliseconds
  * @property {boolean} [existingApp]
+ * @property {boolean} [takesNodeRegion]
  * @property {Buffer[]} texts the secret, name, region, login configuration and version
  */
 
@@ -89,13 +95,14 @@ export const encodeProbe = () => Buffer.concat([encodeHello(FEATURES), encode({ 
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, texts }, rooms) {
+export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, takesNodeRegion, texts }, rooms) {
   const numbers = Buffer.alloc(16);
   const extra = (/** @type {bigint} */ id, value = 0) => value ? [{ id, epoch: BigInt(value) }] : [];
   rooms = [...rooms, ...extra(GRACE_ROOM, grace), ...extra(STORE_ROOM, storeID), { id: ATTEMPT_ROOM, epoch: ++attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
-  const hello = encodeHello(FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0) | (storeID ? FEATURE_FIND_ROOMS : 0));
+  const hello = encodeHello(FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0) | (storeID ? FEATURE_FIND_ROOMS : 0)
+    | (takesNodeRegion ? FEATURE_NODE_REGION : 0));
   const parts = [hello, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
 
   const holds = Buffer.alloc(16 * rooms.length);
@@ -110,7 +117,7 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, savesRoo
 /** @param {Uint8Array} payload */
 export function decodeRegistered(payload) {
   const body = Buffer.from(payload);
-  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16), leaseMs: body.readUInt32BE(20) };
+  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16), leaseMs: body.readUInt32BE(20), region: body.subarray(26) };
 }
 
 /**

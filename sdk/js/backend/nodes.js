@@ -146,6 +146,21 @@ export class NodeDialer {
     this.#avoided = this.#avoided.filter((address) => addresses.includes(address));
   }
 
+  /** The configured address that has led to the learned ones. */
+  get origin() {
+    return this.#origin;
+  }
+
+  /** The learned addresses. Each list that a node announces is a new array. */
+  get learned() {
+    return this.#learned;
+  }
+
+  /** Dials one node, and no other in its place. @param {Target} origin @param {number} timeout @param {string} [at] a learned address */
+  attempt(origin, timeout, at) {
+    return new Attempt(this.#dialer, origin, timeout, at);
+  }
+
   /** Drops a learned address. @param {Dialed} dialed */
   forget({ origin, remote }) {
     this.learn(origin, this.#learned.filter((address) => address !== remote));

@@ -70,6 +70,7 @@ export class RoomRequests {
   /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
   open(frame, { roomName, userName, info }, head) {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
+    this.#room.uplink.tunnel.sawRequests = true;
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
     if (!head.anonymous || head.wake) this.#room.expiry.admitRequest();
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);

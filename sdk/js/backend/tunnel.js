@@ -1,7 +1,7 @@
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
 import {
-  FEATURE_ALARMS, FEATURE_FINISH, FEATURE_GRACE, FEATURE_GRACE_CHANGES, FEATURE_NODES, FEATURE_RESUME, FINISH, FINISH_ASK, FINISH_TIME, GRACE, NODES,
-  decodeRegistered, encodeProbe,
+  FEATURE_ALARMS, FEATURE_FINISH, FEATURE_GRACE, FEATURE_GRACE_CHANGES, FEATURE_NODES, FEATURE_PAUSE, FEATURE_RESUME, FINISH, FINISH_ASK,
+  FINISH_BUSY, FINISH_PAUSE, FINISH_PAUSED, FINISH_TIME, GRACE, NODES, decodeRegistered, encodeProbe,
 } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { GraceFitter } from "./grace.js";
@@ -67,6 +67,12 @@ export class Tunnel {
   mustProbe = false;
   /** Whether the node has yet to answer a probe. The registration follows the answer. */
   probing = false;
+  /** The region that the registration has asked for. It is empty if the node is too old to tell. @type {Buffer} */
+  nodeRegion = Buffer.alloc(0);
+  /** `least` is the shortest round trip of a heartbeat in milliseconds, or 0 if there is none yet. */
+  heartbeatTime = { least: 0 };
+  /** Whether a request has been open since the seeker has last cleared this. */
+  sawRequests = false;
 
   #sentHeartbeat = 0;
   /** The number of heartbeats in the node's heartbeat interval. It exceeds 1 if they also renew a lease. */
@@ -86,6 +92,8 @@ export class Tunnel {
   /** @type {((seq: number) => void) | undefined} */
   #onHeartbeatAck;
   #onFinished = () => {};
+  /** It is undefined unless an answer is due. @type {((paused: boolean) => void) | undefined} */
+  #onPauseAnswer;
   #helloRead = false;
   #load = { sessions: 0, permille: 0 };
   #silentHeartbeats = 0;
@@ -147,6 +155,18 @@ export class Tunnel {
     this.#sendLoad(++this.#sentHeartbeat); // the load keeps new rooms away
     this.send({ type: FINISH, index: FINISH_ASK });
     await Promise.race([this.closed, new Promise((resolve) => this.#onFinished = () => resolve(null))]);
+  }
+
+  /** Whether the node supports `pauseRequests`. */
+  get canPause() {
+    return Boolean(this.features & FEATURE_PAUSE);
+  }
+
+  /** Resolves with true once no request is open and the node lets new ones wait, or with false if one does not end soon. @returns {Promise<boolean>} */
+  pauseRequests() {
+    if (this.#onPauseAnswer) return Promise.resolve(false); // the answer to an abandoned call must not count for this one
+    this.send({ type: FINISH, index: FINISH_PAUSE });
+    return new Promise((resolve) => this.#onPauseAnswer = resolve);
   }
 
   /** Ends the lease, and tells the node that the backend stops. */
@@ -283,7 +303,7 @@ export class Tunnel {
         this.#onHeartbeatAck?.(frame.seq);
         return this.#extendLease(frame);
       case FINISH:
-        return this.#onFinished();
+        return this.#handleFinish(frame);
       case NODES:
         return this.#events.nodes(String(frame.payload).split(" ").filter(Boolean));
       case GO_AWAY:
@@ -292,6 +312,13 @@ export class Tunnel {
       default:
         this.#events.frame(frame);
     }
+  }
+
+  /** @param {Required<Frame>} frame */
+  #handleFinish({ index }) {
+    if (index !== FINISH_PAUSED && index !== FINISH_BUSY) return this.#onFinished();
+    this.#onPauseAnswer?.(index === FINISH_PAUSED);
+    this.#onPauseAnswer = undefined;
   }
 
   /** @param {Required<Frame>} frame */
@@ -309,10 +336,11 @@ export class Tunnel {
   /** @param {Required<Frame>} frame */
   #completeHandshake(frame) {
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
-    const { heartbeatMs, window, leaseMs } = decodeRegistered(frame.payload);
+    const { heartbeatMs, window, leaseMs, region } = decodeRegistered(frame.payload);
     const { leastGrace, grace } = this.#events.lease;
     const intervalMs = leaseMs ? Math.min(leaseMs / 4, leaseWithin(leastGrace) / 4, MAX_RENEW_MS) : heartbeatMs;
     this.window = window;
+    this.nodeRegion = region;
     this.#heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
     clearTimeout(this.#timer);
     this.#timer = setInterval(() => this.#sendHeartbeat(), intervalMs);
@@ -329,6 +357,7 @@ export class Tunnel {
   #extendLease({ seq, size }) {
     const sent = this.#renewals?.get(seq);
     this.#renewals?.delete(seq);
+    if (sent) this.heartbeatTime.least = Math.min(this.heartbeatTime.least || Infinity, performance.now() - sent.monotonic);
     const { lease } = this.#events;
     if (!sent || !this.#socket.writable || this.ignoresGrants) return;
     lease.extend(sent, Math.min(size, lease.longest));

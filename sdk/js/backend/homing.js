@@ -1,0 +1,116 @@
+// Decides when a backend returns to a nearer node. It has no I/O and no clock. internal/homing has the same rules.
+// All times are in milliseconds.
+
+/** The smallest gain that is worth a move. A backend whose round trip is no longer than this has no reason to probe. */
+export const NEAR_MS = 10;
+/** The time between two rounds of probes, and the timeout of a probe. */
+export const INTERVAL_MS = 2000;
+/** A node must have been ready for the first time and a random part of the second, so that backends do not return all at once. */
+const STEADY_MS = 7000, SPREAD_MS = 4000;
+/** A return that lasts for less than this doubles STEADY_MS, up to a number of times. */
+const LASTING_MS = 120_000, MAX_DOUBLINGS = 5;
+/** The number of probes whose shortest round trip counts, so that slow answers do not make a node look far. */
+const SAMPLES = 8;
+// A node that is no nearer, or not ready, is probed again after a share of the time for which that has been so. A busy node looks far
+// too, so the first pauses are short.
+const FAR_SHARE = 2, MAX_FAR_PAUSE_MS = 1_800_000;
+const FAILURE_SHARE = 16, MAX_FAILURE_PAUSE_MS = 30_000;
+
+/** Reports whether the first round trip is so much shorter than the second that a move pays. @param {number} a @param {number} b */
+export const isNearer = (a, b) => b - a > Math.max(NEAR_MS, b / 5);
+
+/** Returns the time from a tunnel's start to its first round. It is random, because backends lose a node together. */
+export const firstDelay = () => INTERVAL_MS * (0.5 + Math.random());
+
+/** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
+export class Patience {
+  #doublings = 0;
+  /** It is undefined unless the current tunnel is the result of a return. @type {number | undefined} */
+  #returnedAt;
+
+  /** Draws the time for which a node must have been ready before the next return. */
+  wait() {
+    return STEADY_MS * 2 ** this.#doublings + SPREAD_MS * Math.random();
+  }
+
+  /** Records a successful return. @param {number} now */
+  returned(now) {
+    this.#returnedAt = now;
+  }
+
+  /** Records a return that the node has refused. */
+  failed() {
+    this.#doublings = Math.min(this.#doublings + 1, MAX_DOUBLINGS);
+  }
+
+  /** Records that the tunnel has ended for another reason than a return. @param {number} now */
+  lost(now) {
+    if (this.#returnedAt === undefined) return;
+    if (now - this.#returnedAt < LASTING_MS) this.failed();
+    else this.#doublings = 0;
+    this.#returnedAt = undefined;
+  }
+}
+
+class Candidate {
+  /** The round trips of the last successful probes. @type {number[]} */
+  roundTrips = [];
+  /** The result of the last probe. @type {boolean | undefined} */
+  ready;
+  /** Whether the node is measured, and no nearer than the current one. */
+  far = false;
+  /** The last change of `ready` or `far`. */
+  since = 0;
+  probedAt = 0;
+
+  /** @param {number} now */
+  isDue(now) {
+    if (this.far) return now - this.probedAt >= Math.min((this.probedAt - this.since) / FAR_SHARE, MAX_FAR_PAUSE_MS);
+    return this.ready || now - this.probedAt >= Math.min((this.probedAt - this.since) / FAILURE_SHARE, MAX_FAILURE_PAUSE_MS);
+  }
+}
+
+/** What one tunnel's probes have found out about other nodes. `own` is always the round trip to the current node. */
+export class Survey {
+  /** @type {Map<string, Candidate>} */
+  #nodes = new Map();
+  #own = 0;
+
+  /** Returns the addresses that this round probes, and forgets the nodes that are not listed. @param {number} now @param {string[]} addresses @param {number} own */
+  due(now, addresses, own) {
+    this.#own = own;
+    this.#nodes = new Map(addresses.map((address) => [address, this.#nodes.get(address) ?? new Candidate()]));
+    return addresses.filter((address) => this.#nodes.get(address)?.isDue(now));
+  }
+
+  /** Takes the result of a probe that `due` has asked for. @param {number} now @param {string} address @param {number} [roundTrip] only if the node is ready */
+  record(now, address, roundTrip) {
+    const node = /** @type {Candidate} */ (this.#nodes.get(address)), ready = roundTrip !== undefined;
+    if (ready) node.roundTrips = [...node.roundTrips, roundTrip].slice(-SAMPLES);
+    const far = ready ? !isNearer(Math.min(...node.roundTrips), this.#own) : node.far;
+    if (ready !== node.ready || far !== node.far) node.since = now;
+    Object.assign(node, { ready, far, probedAt: now });
+  }
+
+  /** Returns the shortest recent round trip to a node. @param {string} address */
+  roundTrip(address) {
+    return Math.min(...this.#nodes.get(address)?.roundTrips ?? []);
+  }
+
+  /** Records that the cluster's nodes have changed, so that those that were not ready are probed at once. */
+  changed() {
+    for (const node of this.#nodes.values()) if (!node.ready) node.since = node.probedAt;
+  }
+
+  /** Returns the nearest ready node, if it is nearer than the current one and has been ready for the time `wait`. @param {number} own @param {number} wait */
+  choice(own, wait) {
+    let choice, shortest = own;
+    for (const [address, node] of this.#nodes) {
+      const roundTrip = this.roundTrip(address);
+      if (!node.ready || node.far || !isNearer(roundTrip, own) || roundTrip >= shortest) continue;
+      shortest = roundTrip;
+      choice = node.probedAt - node.since >= wait ? address : undefined;
+    }
+    return choice;
+  }
+}
