@@ -29,6 +29,11 @@ export type Options = {
      */
     fixedNodes?: boolean;
     /**
+     * whether to stay at a far node. By default, the backend moves to the nearest one once that has been
+     * ready for a while and no request or stream is open
+     */
+    stayAtNode?: boolean;
+    /**
      * the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
      */
     secret: string;
@@ -49,7 +54,7 @@ export type Options = {
      */
     name?: string;
     /**
-     * the backend's region
+     * the backend's region. The default is that of the nearest node that the backend has used
      */
     region?: string;
     /**

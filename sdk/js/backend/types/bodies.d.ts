@@ -19,6 +19,8 @@ export declare const ROUND_TRIP = 35, ACK_NOW = 36, FEATURE_ROUND_TRIPS: number;
 export declare const SILENT: number;
 /** The frame with which a backend lets its requests finish, two values of its index, and its feature. */
 export declare const FINISH = 37, FINISH_TIME = 0, FINISH_ASK = 1, FEATURE_FINISH: number;
+/** The values of that index with which a backend changes its tunnel between requests, and their feature. */
+export declare const FINISH_PAUSE = 3, FINISH_PAUSED = 4, FINISH_BUSY = 5, FEATURE_PAUSE: number;
 /** The frame that says why a room stands still, and its feature. */
 export declare const STALL = 38, FEATURE_STALLS: number;
 /** The frame that changes the grace period of an open tunnel, and its feature. */
@@ -42,6 +44,7 @@ export type Registration = {
      */
     grace?: number;
     existingApp?: boolean;
+    takesNodeRegion?: boolean;
     /**
      * the secret, name, region, login configuration and version
      */
@@ -54,7 +57,7 @@ export declare const encodeProbe: () => Buffer;
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, texts }: Registration, rooms: {
+export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, takesNodeRegion, texts }: Registration, rooms: {
     id: bigint;
     epoch: bigint;
 }[]): Buffer;
@@ -63,6 +66,7 @@ export declare function decodeRegistered(payload: Uint8Array): {
     heartbeatMs: number;
     window: number;
     leaseMs: number;
+    region: Buffer;
 };
 export type Info = {
     /**

@@ -1,3 +1,4 @@
+import { Dialer } from "./dial.js";
 import type { Target } from "./dial.js";
 export type Dialed = {
     socket: import("node:stream").Duplex;
@@ -21,6 +22,15 @@ export type Dialed = {
  */
 /** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
 export declare function waitAtMost<T>(ms: number, work: Promise<T>): Promise<T | undefined>;
+/** One connection attempt. */
+declare class Attempt {
+    #private;
+    /** Resolves with the connection, or with the cause of the failure. @type {Promise<Dialed | Error>} */
+    result: Promise<Dialed | Error>;
+    /** @param {Dialer} dialer @param {Target} origin @param {number} timeout @param {string} [at] a learned address */
+    constructor(dialer: Dialer, origin: Target, timeout: number, at?: string);
+    cancel(): void;
+}
 /** Dials the learned nodes in the background, so that unreachable ones do not hold up the configured addresses. */
 export declare class NodeDialer {
     #private;
@@ -28,6 +38,12 @@ export declare class NodeDialer {
     constructor(options: import("node:tls").ConnectionOptions, plain?: boolean);
     /** Replaces the learned addresses. @param {Target} origin @param {string[]} addresses */
     learn(origin: Target, addresses: string[]): void;
+    /** The configured address that has led to the learned ones. */
+    get origin(): Target | undefined;
+    /** The learned addresses. Each list that a node announces is a new array. */
+    get learned(): string[];
+    /** Dials one node, and no other in its place. @param {Target} origin @param {number} timeout @param {string} [at] a learned address */
+    attempt(origin: Target, timeout: number, at?: string): Attempt;
     /** Drops a learned address. @param {Dialed} dialed */
     forget({ origin, remote }: Dialed): void;
     /** Makes later dials prefer other nodes. @param {Dialed} [dialed] */
@@ -44,3 +60,4 @@ export declare class NodeDialer {
      */
     dial(target: Target, timeout: number): Promise<Dialed | Error>;
 }
+export {};

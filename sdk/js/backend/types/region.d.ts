@@ -6,7 +6,7 @@ export declare class BackendRegion {
     /** The round trip to the node that has given the region, or 0. */
     get distance(): number;
     /** Returns the region for a registration, or undefined to take the node's. @param {string} [remote] @param {number} [roundTrip] if it is known */
-    nameAt(remote?: string, roundTrip?: number): Buffer<ArrayBufferLike> | undefined;
+    nameAt(remote?: string, roundTrip?: number): Buffer | undefined;
     /** Records a tunnel whose registration has asked for the node's region. @param {import("./tunnel.js").Tunnel} tunnel @param {string} remote */
     take({ nodeRegion, heartbeatTime }: import("./tunnel.js").Tunnel, remote: string): void;
 }

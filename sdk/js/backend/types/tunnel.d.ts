@@ -93,6 +93,14 @@ export declare class Tunnel {
     mustProbe: boolean;
     /** Whether the node has yet to answer a probe. The registration follows the answer. */
     probing: boolean;
+    /** The region that the registration has asked for. It is empty if the node is too old to tell. @type {Buffer} */
+    nodeRegion: Buffer;
+    /** `least` is the shortest round trip of a heartbeat in milliseconds, or 0 if there is none yet. */
+    heartbeatTime: {
+        least: number;
+    };
+    /** Whether a request has been open since the seeker has last cleared this. */
+    sawRequests: boolean;
     /**
      * @param {{ socket: Duplex, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
      * @param {TunnelEvents} events
@@ -108,6 +116,10 @@ export declare class Tunnel {
     setFinishTime(ms: number): void;
     /** Resolves when the node has let the requests finish, or when the tunnel has ended. An older node is not asked. */
     prepareStop(): Promise<void>;
+    /** Whether the node supports `pauseRequests`. */
+    get canPause(): boolean;
+    /** Resolves with true once no request is open and the node lets new ones wait, or with false if one does not end soon. @returns {Promise<boolean>} */
+    pauseRequests(): Promise<boolean>;
     /** Ends the lease, and tells the node that the backend stops. */
     goAway(): void;
     /** Resolves when the node has read all frames so far, or when the tunnel has ended. */
