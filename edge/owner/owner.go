@@ -104,6 +104,7 @@ type Owner struct {
 
 	handovers *handovers
 	players   playerRegions
+	regions   regionMemory
 
 	unregistered    ratelimit.HalfOpen[net.Conn]
 	appTunnels      ratelimit.Quota[wire.AppID]

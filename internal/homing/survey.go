@@ -1,0 +1,95 @@
+package homing
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// samples is the number of probes whose shortest round trip counts, so that slow answers do not make a node look far.
+	samples = 8
+	// A node that is no nearer, or not ready, is probed again after a share of the time for which that has been so. A busy node
+	// looks far too, so the first pauses are short.
+	farShare, maxFarPause         = 2, 30 * time.Minute
+	failureShare, maxFailurePause = 16, 30 * time.Second
+)
+
+// Survey has what one connection's probes have found out about other nodes. A is a node's address. The zero value is ready for use.
+type Survey[A comparable] struct {
+	nodes map[A]*candidate
+	own   time.Duration // the round trip to the current node
+}
+
+type candidate struct {
+	roundTrips []time.Duration // of the last successful probes
+	ready      bool            // in the last probe
+	far        bool            // it is measured, and no nearer than the current node
+	since      time.Time       // the last change of ready or far
+	probedAt   time.Time
+}
+
+func (c *candidate) pause() time.Duration {
+	switch {
+	case c.far:
+		return min(c.probedAt.Sub(c.since)/farShare, maxFarPause)
+	case c.ready:
+		return 0
+	}
+	return min(c.probedAt.Sub(c.since)/failureShare, maxFailurePause)
+}
+
+// Due returns those of addrs that this round probes, and forgets all other nodes. own is the round trip to the current node.
+func (s *Survey[A]) Due(now time.Time, addrs []A, own time.Duration) (due []A) {
+	known := s.nodes
+	s.own = own
+	s.nodes = make(map[A]*candidate, len(addrs))
+	for _, addr := range addrs {
+		c := known[addr]
+		if c == nil {
+			c = new(candidate)
+		}
+		s.nodes[addr] = c
+		if now.Sub(c.probedAt) >= c.pause() {
+			due = append(due, addr)
+		}
+	}
+	return due
+}
+
+// Record takes the result of a probe that Due has asked for at the time now. roundTrip counts only if the node is ready.
+func (s *Survey[A]) Record(now time.Time, addr A, ready bool, roundTrip time.Duration) {
+	c := s.nodes[addr]
+	far := c.far
+	if ready {
+		c.roundTrips = append(c.roundTrips, roundTrip)
+		c.roundTrips = c.roundTrips[max(len(c.roundTrips)-samples, 0):]
+		far = !Nearer(slices.Min(c.roundTrips), s.own)
+	}
+	if ready != c.ready || far != c.far || c.since.IsZero() {
+		c.ready, c.far, c.since = ready, far, now
+	}
+	c.probedAt = now
+}
+
+// Changed records that the cluster's nodes have changed, so that those that were not ready are probed at once.
+func (s *Survey[A]) Changed() {
+	for _, c := range s.nodes {
+		if !c.ready {
+			c.since = c.probedAt
+		}
+	}
+}
+
+// Choice returns the nearest ready node and its round trip, if it is nearer than own and has been ready for the time wait.
+func (s *Survey[A]) Choice(own, wait time.Duration) (addr A, roundTrip time.Duration, ok bool) {
+	roundTrip = own
+	for a, c := range s.nodes {
+		if !c.ready || c.far {
+			continue
+		}
+		if least := slices.Min(c.roundTrips); Nearer(least, own) && least < roundTrip {
+			addr, roundTrip, ok = a, least, c.probedAt.Sub(c.since) >= wait
+		}
+	}
+	return addr, roundTrip, ok
+}
