@@ -80,7 +80,7 @@
 //	                  With FeatureWaiting, size is then the room's WaitReason.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
 //	                  Echoes the seq of a Heartbeat, to measure the round trip. With FeatureLease, size extends B's lease to
-//	                  that many milliseconds after B sent the Heartbeat.
+//	                  that many milliseconds after B sent the Heartbeat. Between C and E, see Movable for both sizes.
 //	19 GoAway         │ code u16 │ reason
 //	                  Any direction. The sender is about to stop or to lose its lease, so the peer should connect elsewhere.
 //	                  Frames may follow. With FeatureLeave, CodeTryLater asks B to probe the next node: B sends a hello and a

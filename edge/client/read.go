@@ -273,7 +273,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Data:
 		return n.handleData(f)
 	case wire.Heartbeat:
-		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+		n.queueReply(c.answerHeartbeat(f))
 		c.measureIfCheap()
 		if f.Index != 0 {
 			n.lateAck.awaited.Store(f.Index)
