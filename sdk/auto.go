@@ -1,20 +1,29 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 )
 
-// measureTimeout is the timeout of each HTTP request that measures the latency to a region.
-const measureTimeout = 3 * time.Second
+const (
+	// measureTimeout is the timeout of each HTTP request that measures the latency to a region.
+	measureTimeout = 3 * time.Second
+	// measureGrace is how much longer than the node that listed it a region may take to answer.
+	measureGrace = 200 * time.Millisecond
+	// firstMeasureTimeout is the longest time for which the measurement delays the first join.
+	firstMeasureTimeout = 2 * time.Second
+	maxRegions          = 64
+)
 
 // measureRegions looks for a nearer region in the background. The returned function ends the search and stores the result in
 // c.nearest.
@@ -28,44 +37,88 @@ func (c *Client) measureRegions(ctx context.Context, addr string) (stop func()) 
 	}
 }
 
-// findNearest measures the latency to one node in each region. It returns the nearest node's address, or "" if the client should
-// stay at addr.
+// findFirstNode returns the address for the first join, so that a new room starts in the client's region. It returns "" if no
+// address answers in time.
+func (c *Client) findFirstNode(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, firstMeasureTimeout)
+	defer cancel()
+	for addrs := c.cfg.Addrs; len(addrs) > 0 && ctx.Err() == nil; addrs = addrs[1:] {
+		if addr, ok := staggered(ctx, addrs, c.nearestFrom, func(string) {}); ok {
+			return addr
+		}
+	}
+	return ""
+}
+
+// findNearest returns the address of a node in the nearest region, or "" if the client should stay at addr.
 func (c *Client) findNearest(ctx context.Context, addr string) string {
+	if nearest, ok := c.nearestFrom(ctx, addr); ok && nearest != addr {
+		return nearest
+	}
+	return ""
+}
+
+// nearestFrom asks the node at addr for the regions, and returns the one that answers first. It returns addr if that is this
+// region, or if no region is about as fast as addr was.
+func (c *Client) nearestFrom(ctx context.Context, addr string) (nearest string, ok bool) {
 	u, err := url.Parse(addr)
 	if err != nil {
-		return ""
+		return "", false
 	}
+	began := time.Now()
 	list, _, err := c.fetchRegions(ctx, u)
 	if err != nil {
 		c.cfg.Log.Debug("cannot measure the regions", "addr", addr, "err", err)
-		return ""
+		return "", false
 	}
-	best, least := u, measureTimeout
+	c.regions.add(list)
+	ctx, cancel := context.WithTimeout(ctx, time.Since(began)+measureGrace)
+	defer cancel()
+	answered := make(chan *url.URL, len(list))
+	var probes sync.WaitGroup
 	for _, at := range list {
-		if _, rtt, err := c.fetchRegions(ctx, at); err == nil && rtt < least {
-			best, least = at, rtt
-		}
+		probes.Go(func() {
+			if _, _, err := c.fetchRegions(ctx, at); err == nil {
+				answered <- at
+				cancel()
+			}
+		})
 	}
+	probes.Wait()
+	close(answered)
+	best := cmp.Or(<-answered, u)
 	// A QUIC URL always has a port, and nodes serve QUIC and HTTP on one port number.
 	if wsdial.Addr(best) == wsdial.Addr(u) && pathPrefix(best) == pathPrefix(u) {
-		return ""
+		return addr, true
 	}
-	return best.String()
+	return best.String(), true
+}
+
+// regionList has the regions' addresses that a client has heard of. It keeps those that a later list omits, because a node
+// is missing from the list while it restarts. It is safe for concurrent use.
+type regionList struct {
+	mu    sync.Mutex
+	addrs []string
+}
+
+func (r *regionList) add(urls []*url.URL) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, u := range urls {
+		r.addrs = append(slices.DeleteFunc(r.addrs, func(known string) bool { return known == u.String() }), u.String())
+	}
+	r.addrs = r.addrs[max(len(r.addrs)-maxRegions, 0):]
+}
+
+func (r *regionList) list() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.addrs)
 }
 
 // fetchRegions queries the node at u and returns the address of one node in each region. rtt is the duration of the
 // request, excluding connection setup.
 func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, rtt time.Duration, err error) {
-	target := url.URL{Scheme: "https", Host: u.Host}
-	if u.Scheme == "ws" {
-		target.Scheme = "http"
-	}
-	var start time.Time
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start = time.Now() }})
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String()+pathPrefix(u)+"/discovery/v2/ping", nil)
-	if err != nil {
-		return nil, 0, err
-	}
 	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: c.tlsConfigFor(u)}}
 	defer client.CloseIdleConnections() // also cancels an unfinished dial
 	var list []struct {
@@ -73,10 +126,10 @@ func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL
 		Port uint16
 		Path *string // nil if the region has the same path prefix as u
 	}
-	if err := doJSON(client, req, &list); err != nil {
+	rtt, err = timedGet(ctx, client, u, "/discovery/v2/ping", &list)
+	if err != nil {
 		return nil, 0, err
 	}
-	rtt = time.Since(start)
 	for _, r := range list {
 		host, prefix := net.JoinHostPort(strings.Trim(r.Host, "[]"), strconv.Itoa(int(r.Port))), pathPrefix(u)
 		if r.Path != nil {

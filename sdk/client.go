@@ -24,7 +24,8 @@ import (
 // ClientConfig configures a client. The callbacks OnMessage, OnConnected, OnGap, OnWaiting and OnDisconnected are optional.
 // They run one at a time and finish before [Client.Run] returns.
 type ClientConfig struct {
-	// Addrs lists the URLs of one or more nodes. The client tries them in turn. The scheme selects the transport:
+	// Addrs lists the URLs of one or more nodes. The client tries them in turn, and starts on the next one if a node is
+	// silent for half a second. The scheme selects the transport:
 	//   - "wss://host[:port][/prefix]" or "ws://host[:port][/prefix]" for WebSocket
 	//   - "quic://host:port" for QUIC, usually on port 443
 	//   - "tls://host:port" or "tcp://host:port" for TCP, usually on port 7148
@@ -37,9 +38,12 @@ type ClientConfig struct {
 	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A client that reaches its node
 	// through a proxy or a load balancer learns no addresses.
 	FixedAddrs bool
-	// Auto makes a connected client measure its latency to each region in the background. The next reconnect tries the
-	// nearest region first. Auto requires WebSocket or QUIC addresses.
+	// Auto makes the client measure its latency to each region. It waits for that for at most 2 seconds, and then joins at the
+	// nearest one. Auto requires WebSocket or QUIC addresses.
 	Auto bool
+	// StayAtNode keeps the client from leaving a working node. By default, it moves to a clearly nearer node once that has been
+	// ready for a while, if its backend resumes sessions. Such a move loses no message, and calls only OnConnected.
+	StayAtNode bool
 	// App is the app's ID, 64 lowercase hex digits.
 	App string
 	// Room is a room name of 1 to 64 bytes, or a room ID as returned by [API.Create].
@@ -140,6 +144,8 @@ type Client struct {
 	tlsConfig  *tls.Config
 	quicTokens quic.TokenStore // QUIC address validation tokens
 	nodes      nodeDialer[transport]
+	hasOwnDial bool
+	regions    regionList
 
 	lastReceived atomic.Uint64 // sequence number of the last received message
 	waiting      atomic.Uint32 // a wire.WaitReason
@@ -147,10 +153,11 @@ type Client struct {
 	tokenMu sync.Mutex // serializes the calls of TokenSource
 	user    string     // user ID in the last token from TokenSource, if known; guarded by tokenMu
 
-	// Owned by the goroutine that calls Run, or by a running nodeSearch.
+	// Owned by the goroutine that calls Run, or by a running nodeSearch or homeFinder.
 	everConnected bool
-	tokenRejected bool   // the node rejected the most recent token
-	nearest       string // address in a nearer region to try next, if any
+	refusing      []string // the addresses that were reached since the last join, and have not kept the client
+	tokenRejected bool     // the node rejected the most recent token
+	nearest       string   // address in a nearer region to try next, if any
 
 	// callbackMu serializes OnMessage and OnGap between the stream and datagram readers.
 	callbackMu     sync.Mutex
@@ -219,11 +226,12 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
-	if cfg.Dial == nil {
+	hasOwnDial := cfg.Dial != nil
+	if !hasOwnDial {
 		cfg.Dial = new(net.Dialer).DialContext
 	}
 	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), quicTokens: quic.NewLRUTokenStore(8, 2)}
-	c.flushed.L, c.nodes.connect = &c.mu, c.dial
+	c.flushed.L, c.nodes.connect, c.hasOwnDial = &c.mu, c.dial, hasOwnDial
 	rand.Read(c.id[:])
 	return c, nil
 }

@@ -62,8 +62,9 @@ func (s *nodeSearch) isFinal(err error) bool {
 }
 
 // serveUntilReplaced serves conn until it ends. After GoAway, it runs the search in the background, and closes conn only once
-// another connection is accepted. It returns that connection, if any. An error means that the client must stop.
-func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, search *nodeSearch) (next *connection, _ error) {
+// another connection is accepted. home may replace conn too. It returns the new connection, if any. An error means that the client
+// must stop.
+func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, search *nodeSearch, home *homeFinder) (next *connection, _ error) {
 	start, stopMeasuring := time.Now(), func() {}
 	if c.cfg.Auto {
 		stopMeasuring = sync.OnceFunc(c.measureRegions(ctx, conn.origin))
@@ -72,11 +73,16 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 	defer cancelSearch()
 	var searching sync.WaitGroup
 	replaced := make(chan struct{})
+	c.refusing = []string{conn.origin}
+	stopHoming := home.start(ctx, conn)
 	err := c.serve(ctx, conn, sync.OnceFunc(func() {
 		stopMeasuring()
 		c.nodes.avoid(conn.remote)
 		search.retry.Reset()
 		searching.Go(func() {
+			if stopHoming() != nil {
+				return
+			}
 			if next, _ = search.run(searchCtx); next != nil { // after a final refusal, conn stays in use
 				close(replaced)
 				conn.t.Close()
@@ -85,6 +91,15 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 	}))
 	stopMeasuring()
 	closed, hasCode := errors.AsType[*CloseError](err)
+	isFinal := hasCode && closed.Code.Reconnect() == wire.ReconnectNever
+	if nearer := stopHoming(); nearer != nil {
+		searching.Wait()
+		if ctx.Err() == nil && !isFinal {
+			c.cfg.Log.Info("moved from "+conn.addr+" to the nearer node "+nearer.addr, "rtt_before", conn.leastRTT, "rtt", nearer.leastRTT)
+			return nearer, nil
+		}
+		nearer.t.Close()
+	}
 	select {
 	case <-replaced:
 		if !hasCode {
@@ -95,7 +110,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 	if ctx.Err() == nil && c.cfg.OnDisconnected != nil {
 		c.cfg.OnDisconnected(err)
 	}
-	if hasCode && closed.Code.Reconnect() == wire.ReconnectNever {
+	if isFinal {
 		cancelSearch()
 	}
 	searching.Wait()

@@ -52,5 +52,6 @@ func (c *Client) handleNodes(conn *connection, f *wire.Frame) error {
 		return fmt.Errorf("read from node: %w", err)
 	}
 	c.nodes.learn(conn.origin, addrs)
+	conn.learned.Store(&addrs)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
@@ -34,9 +35,13 @@ func (c *Client) Run(ctx context.Context) error {
 	defer c.stop()
 	defer c.nodes.stop()
 	search := nodeSearch{c: c, retry: redial.New(c.cfg.Addrs, c.cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
+	home := homeFinder{c: c}
+	if c.cfg.Auto && c.nearest == "" {
+		c.nearest = c.findFirstNode(ctx)
+	}
 	conn, err := search.run(ctx)
 	for err == nil {
-		if conn, err = c.serveUntilReplaced(ctx, conn, &search); conn == nil && err == nil {
+		if conn, err = c.serveUntilReplaced(ctx, conn, &search, &home); conn == nil && err == nil {
 			conn, err = search.run(ctx)
 		}
 	}
@@ -74,23 +79,40 @@ type connection struct {
 	remote   netip.AddrPort
 	dialTime time.Duration
 	features wire.Features
+
+	target    nodeTarget
+	learned   atomic.Pointer[[]netip.AddrPort] // the node's latest list of nodes
+	holdsAcks atomic.Bool                      // heartbeats acknowledge no messages, because a second connection is on trial
+	answers   chan movableAnswer
+	// Owned by the homeFinder.
+	questions uint64
+	leastRTT  time.Duration // starts as dialTime
 }
 
-// connect dials addr and joins the room.
+// connect joins the room at addr, or at another node if addr is silent.
 func (c *Client) connect(ctx context.Context, addr string) (*connection, error) {
+	return c.connectWith(ctx, addr, c.dialStaggered)
+}
+
+// connectWith joins the room on the connection that dial opens for addr.
+func (c *Client) connectWith(ctx context.Context, addr string, dial func(context.Context, string) dialed[transport]) (*connection, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	token, err := c.fetchToken(dialCtx, c.tokenRejected)
 	if err != nil {
 		return nil, fmt.Errorf("get token from TokenSource: %w", err)
 	}
-	d := c.nodes.dial(dialCtx, addr)
+	d := dial(dialCtx, addr)
 	if d.err != nil {
 		return nil, addPortHint(addr, d.err)
 	}
 	t := d.conn
 	conn := &connection{
 		t: t, in: &frameReader{t: t}, addr: nodeURL(d), seen: c.lastReceived.Load(), origin: d.origin, remote: d.remote, dialTime: d.took,
+		target: nodeTarget{origin: d.origin}, answers: make(chan movableAnswer, 1), leastRTT: d.took,
+	}
+	if d.learned {
+		conn.target.at = d.remote
 	}
 	stop := context.AfterFunc(dialCtx, func() { t.Close() })
 	conn.reply, err = c.handshake(conn, token)
@@ -112,10 +134,10 @@ func (c *Client) connect(ctx context.Context, addr string) (*connection, error) 
 		}
 		return nil, fmt.Errorf("connect to the learned node %s: %w", d.remote, err)
 	}
-	if strings.HasPrefix(addr, "ws") { // the upgrade has succeeded, so the port is correct
+	if strings.HasPrefix(d.origin, "ws") { // the upgrade has succeeded, so the port is correct
 		return nil, err
 	}
-	return nil, addPortHint(addr, err)
+	return nil, addPortHint(d.origin, err)
 }
 
 // handshake sends the hello and the Connect frame, and reads the node's response.
@@ -265,12 +287,13 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 			if ctx.Err() != nil {
 				return ctx.Err() // the writer may be blocked and unable to close the connection
 			}
-			out.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+			out.sendControl(conn.heartbeatAck(f.Seq))
 			// The node stops reading while the room has no backend. The heartbeat shows that the node is alive, so a blocked
 			// write may keep waiting.
 			_ = out.t.extendWriteDeadline()
 			c.setWaiting(wire.WaitReason(f.Size))
 		case wire.HeartbeatAck:
+			conn.passAnswer(&f)
 		case wire.Token:
 			if c.cfg.TokenSource != nil && out.renewing.CompareAndSwap(false, true) {
 				wg.Go(func() { out.renewToken(ctx) })

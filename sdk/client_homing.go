@@ -1,0 +1,158 @@
+package sdk
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+)
+
+// sdk/js/client/homing.js does the same for the JavaScript client.
+const (
+	// nearEnough is the round trip below which a client sends no probes.
+	nearEnough = 20 * time.Millisecond
+	// A client waits longer than a backend for a node to prove itself, by clientPatience and a random part of clientSpread.
+	clientPatience = 5 * time.Second
+	clientSpread   = 12 * time.Second
+	// homeSearch is how long a client waits for nodes that are down, and longHomeSearch how long if it has had a nearer node.
+	homeSearch     = 10 * time.Minute
+	longHomeSearch = 24 * time.Hour
+	// ownSamples is the number of round trips to the current node in each round. Jitter then makes no other node look nearer.
+	ownSamples = 3
+)
+
+// nodeTarget is a way to reach one node.
+type nodeTarget struct {
+	origin string         // a URL
+	at     netip.AddrPort // if valid, a learned address that replaces the URL's host
+}
+
+// homeFinder takes a client to the nearest of its nodes. One goroutine uses it at a time.
+type homeFinder struct {
+	c        *Client
+	patience homing.Patience
+	home     formerNode
+}
+
+// formerNode describes the nearest of a client's earlier connections.
+type formerNode struct {
+	target nodeTarget
+	remote netip.AddrPort
+	rtt    time.Duration // 0 before the first connection has ended
+}
+
+func (n formerNode) isAt(t nodeTarget) bool {
+	return t == n.target || t.at.IsValid() && t.at == n.remote
+}
+
+// start looks for a nearer node in the background, and closes conn once such a node has the session. The returned function ends the
+// search, and returns the new connection or nil. It may be called again.
+func (h *homeFinder) start(ctx context.Context, conn *connection) (stop func() *connection) {
+	if h.c.cfg.StayAtNode {
+		return func() *connection { return nil }
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	found := make(chan *connection, 1)
+	go func() {
+		next := h.search(ctx, conn)
+		found <- next
+		if next != nil {
+			conn.t.Close()
+		}
+	}()
+	return sync.OnceValue(func() *connection {
+		cancel()
+		next := <-found
+		if h.home.rtt == 0 || conn.leastRTT < h.home.rtt {
+			h.home = formerNode{conn.target, conn.remote, conn.leastRTT}
+		}
+		if next == nil {
+			h.patience.Lost(time.Now())
+		}
+		return next
+	})
+}
+
+// search returns a connection to a nearer node, or nil if ctx has ended or there is no reason to keep looking.
+func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
+	var survey homing.Survey[nodeTarget]
+	gauges := gaugeSet{c: h.c}
+	defer gauges.release()
+	began, wait := time.Now(), h.drawWait()
+	for pause := homing.FirstDelay(); conn.leastRTT >= nearEnough && sleep.For(ctx, pause); pause = homing.Interval {
+		if age := time.Since(began); age > longHomeSearch || age > homeSearch && !h.isDisplaced(conn) {
+			return nil
+		}
+		h.probe(ctx, conn, &survey, &gauges)
+		target, _, ok := survey.Choice(conn.leastRTT, wait)
+		if !ok {
+			continue
+		}
+		next, err := h.c.tryMove(ctx, conn, target)
+		if err == nil {
+			h.patience.Returned(time.Now())
+			return next
+		}
+		h.c.cfg.Log.Debug("staying at "+conn.addr+", although another node is nearer", "err", err)
+		h.patience.Failed()
+		survey.Record(time.Now(), target, false, 0)
+		wait = h.drawWait()
+	}
+	return nil
+}
+
+// isDisplaced reports whether the client has had a nearer node than that of conn.
+func (h *homeFinder) isDisplaced(conn *connection) bool {
+	return h.home.rtt > 0 && homing.Nearer(h.home.rtt, conn.leastRTT)
+}
+
+// isMissed reports whether target has led to a nearer node than that of conn. Such a target is never written off as far: the node
+// may be busy after its restart, and a name may lead there again.
+func (h *homeFinder) isMissed(conn *connection, target nodeTarget) bool {
+	return h.isDisplaced(conn) && h.home.isAt(target)
+}
+
+func (h *homeFinder) drawWait() time.Duration {
+	return h.patience.Wait() + clientPatience + rand.N(clientSpread)
+}
+
+// candidates returns the other nodes that the client knows.
+func (h *homeFinder) candidates(conn *connection) (targets []nodeTarget) {
+	add := func(t nodeTarget) {
+		if !slices.Contains(targets, t) && (t != conn.target || h.isMissed(conn, t)) {
+			targets = append(targets, t)
+		}
+	}
+	for _, addr := range slices.Concat(h.c.cfg.Addrs, h.c.regions.list()) {
+		add(nodeTarget{origin: addr})
+	}
+	if learned := conn.learned.Load(); learned != nil {
+		for _, at := range without(*learned, conn.remote) {
+			add(nodeTarget{conn.origin, at})
+		}
+	}
+	return targets
+}
+
+// probe runs one round. While the session cannot move, it sends no probes, and no node counts as ready.
+func (h *homeFinder) probe(ctx context.Context, conn *connection, survey *homing.Survey[nodeTarget], gauges *gaugeSet) {
+	now := time.Now()
+	due := survey.Due(now, h.candidates(conn), conn.leastRTT)
+	movable := len(due) > 0
+	for range ownSamples {
+		movable = movable && h.c.askMovable(ctx, conn)
+	}
+	results := make([]probeResult, len(due))
+	if movable && conn.leastRTT >= nearEnough {
+		results = gauges.read(ctx, due)
+	}
+	for i, target := range due {
+		isNotBack := h.isMissed(conn, target) && !homing.Nearer(results[i].rtt, conn.leastRTT)
+		survey.Record(now, target, results[i].ready && !isNotBack, results[i].rtt)
+	}
+}
