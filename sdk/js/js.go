@@ -11,6 +11,8 @@ var (
 	codec string
 	//go:embed client/runtime.js
 	runtime string
+	//go:embed client/stagger.js
+	stagger string
 	//go:embed client/api.js
 	api string
 	//go:embed client/remember.js
@@ -21,6 +23,8 @@ var (
 	transport string
 	//go:embed client/connection.js
 	connection string
+	//go:embed client/homing.js
+	homing string
 	//go:embed client/client.js
 	client string
 
@@ -37,6 +41,6 @@ var (
 // Client returns the JavaScript client as one module, by concatenating its files in dependency order. Top-level names must
 // therefore be unique across the files, and each import must be on one line.
 func Client() []byte {
-	inner := exports.ReplaceAllString(codec+runtime+api+remember+events+transport+connection, "")
+	inner := exports.ReplaceAllString(codec+runtime+stagger+api+remember+events+transport+connection+homing, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))
 }

@@ -1,6 +1,7 @@
 // The HTTP API of a node: requests to it, and new rooms.
 
 import { timeoutSignal, uniqueID } from "./runtime.js";
+import { staggered } from "./stagger.js";
 
 /**
  * The address of an app.
@@ -18,6 +19,12 @@ export const addresses = (nodes) => {
 };
 
 /**
+ * Returns the nodes in the order in which to try them. A list from `auto` names its first node when it has measured the regions.
+ * @param {(string | string[]) & { nearest?: Promise<string> }} nodes
+ */
+export const inOrder = async (nodes) => [...new Set(addresses(nodes.nearest ? [await nodes.nearest, ...nodes] : nodes))];
+
+/**
  * Warns about each option that a function does not have, and reports whether it warned.
  * @param {string} name the function @param {object} options @param {string} known the valid options, separated by ", "
  */
@@ -28,33 +35,40 @@ export function warnUnknown(name, options, known) {
 }
 
 /**
- * Posts to the first reachable node.
+ * Posts to the first reachable node. While a node is silent, the next one gets the request too. A request with an idempotency key
+ * waits instead, because only one node knows that key.
  * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}
  */
 export async function post({ nodes, app }, path, time, body, headers) {
   let failure;
-  for (const node of addresses(nodes)) {
+  const untried = new Set(await inOrder(nodes));
+  /** @param {string} node */
+  const send = async (node) => {
+    const url = `${node}/${String(app).toLowerCase()}/${path}`;
+    const request = { method: "POST", headers, body: /** @type {BodyInit} */ (body), signal: timeoutSignal(time) };
+    untried.delete(node);
+    new Request(url, request); // throws for an invalid URL or header, which `fetch` would report like a failure of the network
+    const answer = await fetch(url, request).catch((cause) => {
+      throw new Error(node + " cannot be reached", { cause });
+    });
+    const json = await answer.json().catch(() => {});
+    if (answer.ok && json) return json;
+    const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
+    throw Object.assign(new Error(message), { code: json?.code, status: answer.status });
+  };
+  while (untried.size) {
     try {
-      const url = `${node}/${String(app).toLowerCase()}/${path}`;
-      const request = { method: "POST", headers, body: /** @type {BodyInit} */ (body), signal: timeoutSignal(time) };
-      new Request(url, request); // throws for an invalid URL or header, which `fetch` would report like a failure of the network
-      const answer = await fetch(url, request).catch((cause) => {
-        throw new Error(node + " cannot be reached", { cause });
-      });
-      const json = await answer.json().catch(() => {});
-      if (answer.ok && json) return json;
-      const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
-      const error = Object.assign(new Error(message), { code: json?.code, status: answer.status });
-      if (error.code === "not_found") { // a newer node may have the route
+      return (await staggered([...untried].slice(0, headers?.["Idempotency-Key"] ? 1 : Infinity), send))[0];
+    } catch (error) {
+      const { code, status } = /** @type {{ code?: unknown, status: number }} */ (error);
+      if (code === "not_found") { // a newer node may have the route
         failure ??= error;
         continue;
       }
       failure = error;
-      if (json?.code && answer.status < 500) break; // only a node's own rejection holds for all nodes
-    } catch (error) {
-      failure = error;
+      if (code && status < 500) break; // only a node's own rejection holds for all nodes
     }
   }
   throw failure;

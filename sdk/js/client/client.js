@@ -1,9 +1,11 @@
 import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
-import { addresses, createRoom, warnUnknown } from "./api.js";
+import { addresses, createRoom, inOrder, warnUnknown } from "./api.js";
 import { codeOfStatus, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
+import { Homing, Trial } from "./homing.js";
 import { login, logout, remembered, userOf } from "./remember.js";
 import { quotaError, uniqueID } from "./runtime.js";
+import { staggered } from "./stagger.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
 /** @typedef {import("./api.js").App} App */
 /** @typedef {import("./codec.js").Frame} Frame */
@@ -25,6 +27,7 @@ export { createRoom, login, logout, Message, RoomError };
  * @property {string} [nickname]
  * @property {boolean | "tab"} [remember] without `token`: stay the same user after a reload, in all tabs if true, or only in this one
  * @property {boolean} [unreliable] use WebTransport if possible, so that `send` can send unreliable messages
+ * @property {boolean} [stayAtNode] never leave a working node for a nearer one
  * @property {number} [keep] the maximum bytes of unacknowledged messages; 4 MiB by default
  * @property {string} [version] the version of your program, for the backend
  * @property {string} [backendVersion] the version that the room's backend must have
@@ -85,11 +88,22 @@ export class Room {
   #current;
   /** The pending connection that will replace the current one. @type {Connection | undefined} */
   #next;
+  /** Set while the pending connection leads to a nearer node, and the current one still works. @type {Trial | undefined} */
+  #trial;
+  #acked = 0; // the last acknowledgement that arrived while a connection was pending
+  /** Undefined with `stayAtNode`. @type {Homing | undefined} */
+  #homing;
+  /** Lets `#run` look for the next node. @type {(then: Reconnect) => void} */
+  #continue = () => {};
+  #lastNode = ""; // the node of the latest attempt or move
+  /** The nodes that have closed a connection or sent the client away since the last join. @type {Set<string>} */
+  #refusing = new Set();
   #joined = false;
   #tries = 0; // attempts since the last stable connection
   #since = Infinity; // when the client joined
   #renew = false; // the node has rejected the token
   #token = ""; // set if the client logged in by itself
+  #presented = ""; // the last token that a node was given
   #reason = "";
   #warned = false; // `send` has warned about an option
   #closing = false;
@@ -112,7 +126,7 @@ export class Room {
   /** @param {App & RoomOptions} options */
   constructor(options) {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
-    warnUnknown("connect", options, "nodes, app, room, token, nickname, remember, unreliable, keep, version, backendVersion, certificateHash, WebSocket");
+    warnUnknown("connect", options, "nodes, app, room, token, nickname, remember, unreliable, stayAtNode, keep, version, backendVersion, certificateHash, WebSocket");
     if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
     if (!/^[0-9a-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
@@ -121,6 +135,7 @@ export class Room {
     this.ready = new Promise((resolve, reject) => this.#settle = { resolve, reject });
     this.ready.catch(() => {}); // the status event also reports the error
     for (const event of EVENTS) globalThis.addEventListener?.(event, this.#retryNow);
+    if (!options.stayAtNode) this.#homing = new Homing(options.nodes, (node) => this.#moveTo(node));
     this.#run(options.nodes);
   }
 
@@ -236,17 +251,18 @@ export class Room {
 
   /** Connects to one node after another until the room is closed. @param {string | string[]} given */
   async #run(given) {
-    for (let turn = 0; !this.#end; turn++) {
-      const nodes = addresses(given); // `auto` adds to its list later
+    for (let step = 0; !this.#end;) {
+      const nodes = await inOrder(given); // `auto` adds to its list later
       await this.#pause(nodes.length);
       if (this.#end) return;
-      const first = turn % nodes.length;
+      const first = Math.max(nodes.indexOf(this.#lastNode) + step, 0) % nodes.length;
+      this.#lastNode = nodes[first];
       this.#tries++;
       const then = await this.#connect([...nodes.slice(first), ...nodes.slice(0, first)]).catch((error) => // a token function may throw any value
         this.#handleEnd({ code: error?.code === "banned" ? 4403 : codeOfStatus(error?.status), reason: error?.message ?? "Cannot get a token: " + error }));
       if (Date.now() - this.#since > STABLE) this.#tries = 0;
       this.#since = Infinity;
-      if (then === "now") turn--;
+      step = then === "now" ? 0 : 1;
       if (then === "later") this.#tries = Math.ceil(this.#tries / nodes.length) * nodes.length; // as if all nodes had been tried
     }
   }
@@ -264,41 +280,89 @@ export class Room {
   }
 
   /**
-   * Connects to the first of the nodes. Resolves with the reconnect policy when the connection ends or the node sends GoAway.
+   * Connects to the first of the nodes, or to a later one if that is silent. Resolves with the reconnect policy when the connection
+   * ends or the node sends GoAway.
    * @param {string[]} nodes
    * @returns {Promise<Reconnect>}
    */
   async #connect(nodes) {
-    const { app, room, version = "", backendVersion = "", unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
-    const [node] = nodes, text = await this.#getToken(nodes), token = encoder.encode(text ?? ""); // Hermes would encode "undefined"
+    const text = await this.#getToken(nodes) ?? "", token = encoder.encode(text); // Hermes would encode "undefined"
     this.user = userOf(text);
     if (this.#end) return "never";
     if (token.length > MAX_TOKEN) return this.#handleEnd({ code: 4002, reason: `The token has ${token.length} bytes, and the limit is ${MAX_TOKEN}` });
-    const pipe = unreliable && await openWebTransport(node, app, signal, certificateHash) || await openWebSocket(node, app, WebSocket, signal);
+    // A node that opens a connection only to refuse it must not keep overtaking a slower one.
+    const [pipe, node] = await this.#open(nodes.filter((node, i) => !i || !this.#refusing.has(node)));
+    this.#lastNode = node;
+    this.#presented = text;
     return new Promise((resolve) => {
-      const connection = new Connection(pipe, {
-        frame: (frame) => {
-          if (frame.type !== GO_AWAY) return this.#handleFrame(connection, frame, node);
-          this.#tries = 0; // the room may already be waiting
-          resolve("elsewhere"); // keep using this connection until the next one is ready
-        },
-        end: (why) => {
-          if (this.#next === connection) this.#next = undefined;
-          if (this.#current === connection) this.#current = undefined;
-          resolve(this.#handleEnd(why));
-        },
-        backlog: () => this.buffered,
-      });
-      if (this.#end) return connection.leave();
-      this.#next = connection;
-      const required = encoder.encode(backendVersion);
-      connection.send({
-        type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(app.match(/../g) ?? [], (x) => parseInt(x, 16)),
-        client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seenAtConnect = this.#seen, name: encoder.encode(room),
-        token, version: encoder.encode(version),
-        payload: backendVersion ? Uint8Array.of(required.length >> 8, required.length, ...required) : undefined,
-      });
+      this.#continue = resolve;
+      this.#attach(pipe, node);
     });
+  }
+
+  /** Opens a connection to the node that answers first. @param {string[]} nodes */
+  #open(nodes) {
+    const { app, unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
+    /** @param {string} node */
+    const open = async (node) => unreliable && await openWebTransport(node, app, signal, certificateHash) || openWebSocket(node, app, WebSocket, signal);
+    return staggered(nodes, open, (pipe) => pipe.close());
+  }
+
+  /** Asks a node to join the room, and makes that connection the pending one. @param {Pipe} pipe @param {string} node */
+  #attach(pipe, node) {
+    const { app, room, version = "", backendVersion = "" } = this.#options, resolve = this.#continue, trial = this.#trial;
+    /** @type {Connection} */
+    const connection = new Connection(pipe, {
+      frame: (frame) => {
+        if (trial && trial === this.#trial) return trial.hold(frame);
+        if (frame.type !== GO_AWAY) return this.#handleFrame(connection, frame, node);
+        this.#dropTrial();
+        this.#refusing.add(node);
+        this.#tries = 0; // the room may already be waiting
+        resolve("elsewhere"); // keep using this connection until the next one is ready
+      },
+      end: (why) => {
+        if (trial && trial === this.#trial) return; // `#moveTo` notices
+        this.#dropTrial();
+        if (this.#next === connection) this.#next = undefined;
+        if (this.#current === connection) this.#current = undefined;
+        this.#refusing.add(node);
+        resolve(this.#handleEnd(why));
+      },
+      backlog: () => this.buffered,
+    });
+    if (this.#end) return connection.leave();
+    this.#next = connection;
+    const required = encoder.encode(backendVersion);
+    connection.send({
+      type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(app.match(/../g) ?? [], (x) => parseInt(x, 16)),
+      client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seenAtConnect = this.#seen, name: encoder.encode(room),
+      token: encoder.encode(this.#presented), version: encoder.encode(version),
+      payload: backendVersion ? Uint8Array.of(required.length >> 8, required.length, ...required) : undefined,
+    });
+  }
+
+  /** Moves the session to a nearer node. If anything goes wrong, the current connection simply continues. @param {string} node */
+  async #moveTo(node) {
+    const current = this.#current, [pipe] = await this.#open([node]).catch(() => []);
+    if (!pipe || !current || this.#current !== current || this.#refusing.size) return pipe?.close();
+    const trial = this.#trial = new Trial();
+    current.ackLimit = this.#seen; // the backend must keep what the new node asks for
+    this.#attach(pipe, node);
+    const next = /** @type {Connection} */ (this.#next), passed = await trial.passes(next, current);
+    if (this.#trial !== trial) return;
+    if (!passed) return this.#dropTrial();
+    this.#trial = undefined;
+    for (const frame of trial.frames) if (!this.#end) this.#handleFrame(next, frame, node);
+  }
+
+  /** Closes a connection that is on trial, in a way that does not end the session. */
+  #dropTrial() {
+    if (!this.#trial) return;
+    this.#next?.end(1006, "");
+    this.#trial = this.#next = undefined;
+    if (this.#current) this.#current.ackLimit = Infinity;
+    this.#forget(this.#acked);
   }
 
   /** @param {string[]} nodes the one to connect to comes first */
@@ -308,7 +372,7 @@ export class Room {
     if (token) return token(this.#renew);
     if (remember || !this.#token || this.#renew) {
       this.#token = await (remember ? remembered({ nodes, app, nickname, remember }, this.#renew ? this.#token : "", true)
-        : login({ nodes: nodes[0], app, nickname }));
+        : staggered(nodes, (node) => login({ nodes: node, app, nickname })).then(([token]) => token));
       // From a new user, the backend could not recognize a message that it has already handled.
       const same = remember && userOf(this.#token) === this.user;
       if (!same && this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
@@ -345,11 +409,13 @@ export class Room {
     else if (type === TOKEN) this.#renewToken(connection);
     else if (type === REPEAT) this.#kept.forEach((message) => message.seq >= seq && this.#write(connection, message));
     else if (type === LOST) this.#lose(index, seq - 1);
-    else if (type === ACK && !this.#next) this.#forget(seq); // a pending connection needs every message from the number it announced
+    else if (type === ACK && this.#next) this.#acked = seq; // a pending connection needs every message from the number it announced
+    else if (type === ACK) this.#forget(seq);
   }
 
   /** Gives up the kept messages up to `to`, and reports those from `from` on. @param {number} from @param {number} to */
   #lose(from, to) {
+    this.#dropTrial(); // its connection would carry these messages again
     if (!this.#next) this.#forget(to);
     if (!this.#listeners.lost.size) console.warn(`Lost the messages ${from} to ${to}`);
     this.#emit("lost", { from, to });
@@ -366,6 +432,9 @@ export class Room {
     this.#current = connection;
     this.#since = Date.now();
     this.#renew = false;
+    this.#lastNode = node;
+    this.#refusing.clear();
+    this.#homing?.watch(connection, node);
     before?.leave();
     this.#forget(next - 1);
     this.#renumbered = Math.abs(this.#seen - this.#seenAtConnect) >= STRIDE;
@@ -419,6 +488,7 @@ export class Room {
         if (userOf(next) !== this.user) return; // after a logout, the session lasts as long as its token
         this.#token = next;
       } else return;
+      this.#presented = next;
       connection.send({ type: TOKEN, payload: encoder.encode(next) });
     } catch {} // the node closes the connection at expiry, and the reconnect retries
   }

@@ -6,6 +6,7 @@ const JOIN_TIME = 10_000; // timeout for joining the room
 const IDLE = 6000; // idle time before a heartbeat. A silent node must be noticed within a backend's default `rejoinWait`
 const SILENCE = 2000; // timeout for a heartbeat's acknowledgement
 const CHECK = 500; // interval between timeout checks
+const MOVABLE = 1; // as a heartbeat's size, it asks whether the session can move. As the size of the reply, it says yes
 const BATCH = 32, SMALL = 1024; // a write is due at this many frames, or after a larger frame. That keeps it below 64 KiB
 
 /** The functions that end the connections' bursts. `process.exit()` skips microtasks, so it calls them too. @type {Set<() => void>} */
@@ -25,6 +26,10 @@ function concat(parts) {
 export class Connection {
   /** The last round trip in milliseconds. */
   rtt = NaN;
+  /** The shortest round trip so far. */
+  leastRTT = Infinity;
+  /** The last message that heartbeats may acknowledge. */
+  ackLimit = Infinity;
 
   #pipe;
   #on;
@@ -47,6 +52,9 @@ export class Connection {
   #filled = 0; // bytes of #message received so far
   #sent = 0; // last unreliable sequence number sent
   #seen = 0; // last unreliable sequence number received
+  #question = 0; // the number of the last heartbeat of `isMovable`
+  #confirmed = 0; // the number of the last one that the node has answered with yes
+  #wake = () => {}; // ends `wait`
 
   /**
    * @param {Pipe} pipe
@@ -110,6 +118,27 @@ export class Connection {
     this.send({ type: HEARTBEAT });
   }
 
+  /** Asks the node whether the session could continue elsewhere without loss. It counts as a call of `wait`. */
+  async isMovable() {
+    const began = performance.now();
+    this.send({ type: HEARTBEAT, seq: ++this.#question, size: MOVABLE });
+    await this.wait(SILENCE);
+    if (this.#done || this.#confirmed !== this.#question) return false;
+    this.leastRTT = Math.min(this.leastRTT, performance.now() - began);
+    return true;
+  }
+
+  /** Waits for `time` milliseconds, or until the connection ends, and returns whether it is open. Calls must not overlap. @param {number} time */
+  async wait(time) {
+    let timer;
+    if (!this.#done) await /** @type {Promise<void>} */ (new Promise((resolve) => {
+      this.#wake = resolve;
+      timer = setTimeout(resolve, Math.max(time, 0));
+    }));
+    clearTimeout(timer);
+    return !this.#done;
+  }
+
   /** Closes the connection without calling `on.end`. */
   leave() {
     if (this.#done) return;
@@ -125,6 +154,7 @@ export class Connection {
     clearInterval(this.#timer);
     this.#flush();
     this.#pipe.close();
+    this.#wake();
     this.#on.end({ code, reason });
   }
 
@@ -161,9 +191,14 @@ export class Connection {
   /** @param {Required<Frame>} frame */
   #handleFrame(frame) {
     const { type, flags, payload, seq } = frame;
-    if (type === HEARTBEAT) this.send({ type: HEARTBEAT_ACK, seq });
+    if (type === HEARTBEAT) this.send({ type: HEARTBEAT_ACK, seq: Math.min(seq, this.ackLimit) });
+    if (type === HEARTBEAT_ACK && seq) {
+      if (frame.size === MOVABLE) this.#confirmed = seq;
+      return this.#wake();
+    }
     if (type === HEARTBEAT_ACK) {
       if (this.#pingSent) this.rtt = Date.now() - this.#pingSent;
+      if (this.rtt >= 0) this.leastRTT = Math.min(this.leastRTT, this.rtt); // unless the clock was set back
       this.#pingSent = 0;
       return;
     }

@@ -77,11 +77,12 @@ let failures = 0, avoidUntil = 0, /** @type {Promise<any>} */ attempt = Promise.
  * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash]
  * @returns {Promise<Pipe | undefined>}
  */
-export function openWebTransport(node, app, signal, hash) {
+export async function openWebTransport(node, app, signal, hash) {
+  if (!globalThis.WebTransport || Date.now() < avoidUntil) return;
+  const answer = await fetch(node + "/webtransport.json", { signal: timeoutSignal(OPEN_TIME) }).catch(() => {});
+  if (!answer) return; // an unreachable node does not count as a WebTransport failure, and delays no other attempt
   return attempt = attempt.then(async () => {
-    if (!globalThis.WebTransport || Date.now() < avoidUntil) return;
-    const answer = await fetch(node + "/webtransport.json", { signal: timeoutSignal(OPEN_TIME) }).catch(() => {});
-    if (!answer) return; // an unreachable node does not count as a WebTransport failure
+    if (Date.now() < avoidUntil) return;
     try {
       const pipe = await tryWebTransport(node, app, signal, answer, hash);
       failures = 0;

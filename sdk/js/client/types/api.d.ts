@@ -19,12 +19,20 @@ export type App = {
 /** @param {string | string[]} nodes */
 export declare const addresses: (nodes: string | string[]) => string[];
 /**
+ * Returns the nodes in the order in which to try them. A list from `auto` names its first node when it has measured the regions.
+ * @param {(string | string[]) & { nearest?: Promise<string> }} nodes
+ */
+export declare const inOrder: (nodes: (string | string[]) & {
+    nearest?: Promise<string>;
+}) => Promise<string[]>;
+/**
  * Warns about each option that a function does not have, and reports whether it warned.
  * @param {string} name the function @param {object} options @param {string} known the valid options, separated by ", "
  */
 export declare function warnUnknown(name: string, options: object, known: string): boolean;
 /**
- * Posts to the first reachable node.
+ * Posts to the first reachable node. While a node is silent, the next one gets the request too. A request with an idempotency key
+ * waits instead, because only one node knows that key.
  * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}

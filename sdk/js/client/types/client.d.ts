@@ -39,6 +39,10 @@ export type RoomOptions = {
      */
     unreliable?: boolean;
     /**
+     * never leave a working node for a nearer one
+     */
+    stayAtNode?: boolean;
+    /**
      * the maximum bytes of unacknowledged messages; 4 MiB by default
      */
     keep?: number;

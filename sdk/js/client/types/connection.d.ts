@@ -6,6 +6,10 @@ export declare class Connection {
     transport: "websocket" | "webtransport";
     /** The last round trip in milliseconds. */
     rtt: number;
+    /** The shortest round trip so far. */
+    leastRTT: number;
+    /** The last message that heartbeats may acknowledge. */
+    ackLimit: number;
     /**
      * @param {Pipe} pipe
      * @param {object} on
@@ -31,6 +35,10 @@ export declare class Connection {
     sendUnreliable(payload: Uint8Array): void;
     /** Sends a heartbeat unless one is pending. */
     ping(): void;
+    /** Asks the node whether the session could continue elsewhere without loss. It counts as a call of `wait`. */
+    isMovable(): Promise<boolean>;
+    /** Waits for `time` milliseconds, or until the connection ends, and returns whether it is open. Calls must not overlap. @param {number} time */
+    wait(time: number): Promise<boolean>;
     /** Closes the connection without calling `on.end`. */
     leave(): void;
     /** @param {number} code @param {string} reason */
