@@ -365,14 +365,17 @@ export class Room {
     this.#forget(this.#acked);
   }
 
-  /** @param {string[]} nodes the one to connect to comes first */
+  /** @param {string[]} nodes the one to connect to comes first. A login removes those that it has found silent */
   async #getToken(nodes) {
     const { token, app, nickname, remember } = this.#options;
     if (typeof token === "string") return token;
     if (token) return token(this.#renew);
     if (remember || !this.#token || this.#renew) {
       this.#token = await (remember ? remembered({ nodes, app, nickname, remember }, this.#renew ? this.#token : "", true)
-        : staggered(nodes, (node) => login({ nodes: node, app, nickname })).then(([token]) => token));
+        : staggered(nodes, (node) => login({ nodes: node, app, nickname })).then(([token, node]) => {
+          nodes.splice(0, nodes.indexOf(node));
+          return token;
+        }));
       // From a new user, the backend could not recognize a message that it has already handled.
       const same = remember && userOf(this.#token) === this.user;
       if (!same && this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);

@@ -238,12 +238,12 @@ test("a client behind a load balancer sends no probes", async (t) => {
   assert.deepEqual(world.log, ["join balancer"]);
 });
 
-test("a silent first node delays the login and the connection by half a second each", async (t) => {
+test("a silent first node delays a client by half a second, and a remembered login by as much again", async (t) => {
   for (const remember of [false, true]) await t.test(`remember: ${remember}`, async (t) => {
     const world = new World(t, { silent: { rtt: 0, silent: true }, other: { rtt: 10 } });
     const client = world.join({ token: undefined, remember });
     await world.run(2000);
-    assert.deepEqual([client.events, client.at], [["connected"], 1030]);
+    assert.deepEqual([client.events, client.at], [["connected"], remember ? 1030 : 530]);
   });
 });
 
