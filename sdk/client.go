@@ -53,6 +53,8 @@ type ClientConfig struct {
 	// BackendVersion, if set, must equal the BackendConfig.Version of the room's backend. A room without a backend is placed
 	// on that version. If the room runs on another version, Run returns a CloseError with code 4406.
 	BackendVersion string
+	// Region, if set, becomes the room's home if this client opens the room, unless the room has a named home already.
+	Region string
 	// Token authenticates the user. It is ignored if TokenSource is set.
 	Token string
 	// TokenSource returns the user's token. It is called before each connection attempt, and from another goroutine when the
@@ -216,6 +218,9 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 	if len(cfg.BackendVersion) > wire.MaxVersionText {
 		return nil, fmt.Errorf("sdk: ClientConfig.BackendVersion must be at most %d bytes, got %d", wire.MaxVersionText, len(cfg.BackendVersion))
+	}
+	if err := wire.CheckRegion(cfg.Region); err != nil {
+		return nil, fmt.Errorf("sdk: invalid ClientConfig.Region: %w", err)
 	}
 	if cfg.Keep < 0 {
 		return nil, fmt.Errorf("sdk: ClientConfig.Keep must not be negative, got %d", cfg.Keep)

@@ -147,6 +147,9 @@ func (c *Client) handshake(conn *connection, token string) (*wire.ConnectedBody,
 		App: c.app, Client: c.id, Next: c.announceNext(), Seen: conn.seen, Room: []byte(c.cfg.Room), Token: []byte(token),
 		Version: []byte(c.cfg.Version), BackendVersion: []byte(c.cfg.BackendVersion),
 	}
+	if !c.everConnected {
+		body.Region = []byte(c.cfg.Region)
+	}
 	if err := body.Check(); err != nil {
 		return nil, fmt.Errorf("build connect request: %w", err)
 	}

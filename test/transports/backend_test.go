@@ -42,6 +42,7 @@ type backend struct {
 	layout          layout
 	createdRoom     string // if set, the players join this room
 	requiredVersion string // the backend version that the players require
+	namesRegions    bool
 }
 
 // startBackend starts a backend for a new app, and prepares a player for each client.

@@ -53,6 +53,7 @@ var cases = []testCase{
 	{name: "message above the limit", oneLayout: true, prepare: limitMessageSize, run: checkMessageLimit},
 	{name: "required version", prepare: requireNewVersion, run: checkRequiredVersion},
 	{name: "wrong version", prepare: requireOldVersion, run: expectClose(wire.CodeBackendVersion, newVersion)},
+	{name: "named region", oneLayout: true, prepare: nameRegions, run: checkNamedRegion},
 	{name: "node dies", stopsNode: true, run: checkFailover, inject: func(w *fixture, _ []*backend) { w.nodes[0].Kill() }},
 	{name: "node stops as planned", stopsNode: true, run: checkFailover, inject: func(w *fixture, _ []*backend) { w.nodes[0].Terminate() }},
 }

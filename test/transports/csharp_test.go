@@ -35,7 +35,7 @@ var (
 
 func cSharpClientKind(name string, runtime cSharpRuntime, scheme string) clientKind {
 	return clientKind{name: name, transport: "websocket", tools: cSharpTools, open: func(w *fixture, at destination) driver {
-		options := url.Values{"app": {at.app.ID}, "room": {at.room}, "token": {at.token}, "backendVersion": {at.backendVersion}}
+		options := url.Values{"app": {at.app.ID}, "room": {at.room}, "token": {at.token}, "backendVersion": {at.backendVersion}, "region": {at.region}}
 		for _, n := range at.nodes {
 			addr := n.Client
 			if scheme == "https" { // Mono matches a certificate's DNS names only

@@ -36,6 +36,7 @@ type destination struct {
 	app            harness.App
 	room, token    string
 	backendVersion string
+	region         string
 }
 
 // event is a notification from a client to its application.

@@ -35,9 +35,9 @@ func openGoClient(t *testing.T, at destination, addrs []string) *goClient {
 	c := new(goClient)
 	c.client = at.app.Connect(t, sdk.ClientConfig{
 		Addrs: addrs, InOrder: true, Room: at.room, Token: at.token, RootCAs: at.nodes[0].RootCAs(), Keep: 4 << 20, Log: slog.New(slog.DiscardHandler),
-		BackendVersion: at.backendVersion,
-		OnConnected:    func(to sdk.Connected) { c.add(event{What: "connected", Node: slices.Index(addrs, to.Addr)}) },
-		OnMessage:      func(data []byte) { c.add(event{What: "message", Data: bytes.Clone(data)}) },
+		BackendVersion: at.backendVersion, Region: at.region,
+		OnConnected: func(to sdk.Connected) { c.add(event{What: "connected", Node: slices.Index(addrs, to.Addr)}) },
+		OnMessage:   func(data []byte) { c.add(event{What: "message", Data: bytes.Clone(data)}) },
 		OnGap: func(g sdk.Gap) {
 			if g.Lost > 0 {
 				c.add(event{What: "lost"})

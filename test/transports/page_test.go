@@ -28,7 +28,7 @@ func browserClientKind(name, transport string) clientKind {
 	return clientKind{name: name, transport: transport, tools: []string{"chromium"}, open: func(w *fixture, at destination) driver {
 		options, _ := json.Marshal(map[string]any{
 			"nodes": at.nodes.URLs(), "app": at.app.ID, "room": at.room, "token": at.token, "unreliable": transport == "webtransport",
-			"backendVersion": at.backendVersion,
+			"backendVersion": at.backendVersion, "region": at.region,
 		})
 		id := lastPageClient.Add(1)
 		c := &pageClient{page: w.page, id: fmt.Sprintf("players[%d]", id)}

@@ -47,7 +47,11 @@ func (p *player) connect(w *fixture, nodes harness.Cluster, room string) {
 	claims := sdk.UserToken{App: issuer.ID, User: p.user, Lifetime: p.backend.tokenLifetime}
 	token, err := sdk.IssueToken(sdk.Secret(issuer.Secret), claims)
 	harness.Check(w.t, err)
-	p.driver = p.open(w, destination{nodes, p.backend.app, room, token, p.backend.requiredVersion})
+	at := destination{nodes: nodes, app: p.backend.app, room: room, token: token, backendVersion: p.backend.requiredVersion}
+	if p.backend.namesRegions {
+		at.room, at.region = "room-of-"+p.user, p.user
+	}
+	p.driver = p.open(w, at)
 }
 
 func (p *player) sendText(messages ...string) error {

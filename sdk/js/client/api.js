@@ -75,15 +75,16 @@ export async function post({ nodes, app }, path, time, body, headers) {
 }
 
 /**
- * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set.
- * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string }} options
+ * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set. `region` names
+ * the room's home.
+ * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string, region?: string }} options
  * @returns {Promise<string>}
  */
-export async function createRoom({ token, data = "", backendVersion = "", ...app }) {
-  warnUnknown("createRoom", app, "nodes, app, token, data, backendVersion");
+export async function createRoom({ token, data = "", backendVersion = "", region, ...app }) {
+  warnUnknown("createRoom", app, "nodes, app, token, data, backendVersion, region");
   const key = uniqueID().join(""); // keeps a retry on another node from creating a second room
   return (await post(app, "create?backendVersion=" + encodeURIComponent(backendVersion), 30_000, data, {
-    Authorization: token, "Idempotency-Key": key,
+    Authorization: token, "Idempotency-Key": key, ...region && { "Trunkline-Region": encodeURIComponent(region) },
     "Content-Type": "application/octet-stream", // React Native on Android sends no body without a type
   })).stateId;
 }

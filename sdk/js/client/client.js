@@ -31,6 +31,7 @@ export { createRoom, login, logout, Message, RoomError };
  * @property {number} [keep] the maximum bytes of unacknowledged messages; 4 MiB by default
  * @property {string} [version] the version of your program, for the backend
  * @property {string} [backendVersion] the version that the room's backend must have
+ * @property {string} [region] the room's home, if this join opens the room and it has no named home yet
  * @property {string} [certificateHash] for WebTransport in development: the SHA-256 of the node's certificate in base64
  * @property {any} [WebSocket] a WebSocket constructor, for runtimes without one
  */
@@ -126,7 +127,7 @@ export class Room {
   /** @param {App & RoomOptions} options */
   constructor(options) {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
-    warnUnknown("connect", options, "nodes, app, room, token, nickname, remember, unreliable, stayAtNode, keep, version, backendVersion, certificateHash, WebSocket");
+    warnUnknown("connect", options, "nodes, app, room, token, nickname, remember, unreliable, stayAtNode, keep, version, backendVersion, region, certificateHash, WebSocket");
     if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
     if (!/^[0-9a-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
@@ -310,7 +311,7 @@ export class Room {
 
   /** Asks a node to join the room, and makes that connection the pending one. @param {Pipe} pipe @param {string} node */
   #attach(pipe, node) {
-    const { app, room, version = "", backendVersion = "" } = this.#options, resolve = this.#continue, trial = this.#trial;
+    const { app, room, version = "", backendVersion = "", region } = this.#options, resolve = this.#continue, trial = this.#trial;
     /** @type {Connection} */
     const connection = new Connection(pipe, {
       frame: (frame) => {
@@ -333,12 +334,12 @@ export class Room {
     });
     if (this.#end) return connection.leave();
     this.#next = connection;
-    const required = encoder.encode(backendVersion);
+    const optional = region && !this.#joined ? [backendVersion, region] : backendVersion ? [backendVersion] : [];
     connection.send({
       type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(app.match(/../g) ?? [], (x) => parseInt(x, 16)),
       client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seenAtConnect = this.#seen, name: encoder.encode(room),
       token: encoder.encode(this.#presented), version: encoder.encode(version),
-      payload: backendVersion ? Uint8Array.of(required.length >> 8, required.length, ...required) : undefined,
+      payload: Uint8Array.from(optional.map((text) => encoder.encode(text)).flatMap((field) => [field.length >> 8, field.length, ...field])),
     });
   }
 

@@ -87,3 +87,15 @@ test("auto keeps path prefixes, and lists only live nodes", async (t) => {
     "https://[2001:db8::2]:8443/edge", "https://last:8443/edge",
   ]);
 });
+
+test("a create and a first join name the region, and a reconnect does not", async (t) => {
+  const { mock } = t.mock.method(globalThis, "fetch", async () => Response.json({ stateId: "id" }));
+  await createRoom({ nodes: "http://one", app: APP, token: "t", region: "São Paulo" });
+  assert.equal(mock.calls[0].arguments[1].headers["Trunkline-Region"], "S%C3%A3o%20Paulo");
+
+  const { node, first } = join(t, { region: "syd" }), socket = await first;
+  assert.deepEqual([...(await socket.join()).payload], [0, 0, 0, 3, ...Buffer.from("syd")]);
+  const again = node.socket();
+  socket.end();
+  assert.deepEqual([...(await (await again).join()).payload], []);
+});

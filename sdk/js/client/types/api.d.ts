@@ -39,12 +39,14 @@ export declare function warnUnknown(name: string, options: object, known: string
  */
 export declare function post({ nodes, app }: App, path: string, time: number, body: string | Uint8Array, headers?: Record<string, string>): Promise<any>;
 /**
- * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set.
- * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string }} options
+ * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set. `region` names
+ * the room's home.
+ * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string, region?: string }} options
  * @returns {Promise<string>}
  */
-export declare function createRoom({ token, data, backendVersion, ...app }: App & {
+export declare function createRoom({ token, data, backendVersion, region, ...app }: App & {
     token: string;
     data?: string | Uint8Array;
     backendVersion?: string;
+    region?: string;
 }): Promise<string>;

@@ -55,6 +55,10 @@ export type RoomOptions = {
      */
     backendVersion?: string;
     /**
+     * the room's home, if this join opens the room and it has no named home yet
+     */
+    region?: string;
+    /**
      * for WebTransport in development: the SHA-256 of the node's certificate in base64
      */
     certificateHash?: string;

@@ -28,7 +28,7 @@ namespace Trunkline.Tests
             room = new Room(new RoomOptions
             {
                 Nodes = nodes, App = Get("app")!, Room = Get("room")!, Nickname = Get("nickname"), BackendVersion = Get("backendVersion"),
-                Token = token, GetToken = values.Contains("getToken") ? AskForToken : null, Renewable = values.Contains("renewable"),
+                Region = Get("region"), Token = token, GetToken = values.Contains("getToken") ? AskForToken : null, Renewable = values.Contains("renewable"),
             });
             room.MessageReceived += message => Report("message " + Convert.ToBase64String(message.Data));
             room.StatusChanged += (status, reason) => Report(status switch
