@@ -1,4 +1,4 @@
-// Package inflight has the window within which the body of a request or a response is sent. It starts no goroutines.
+// Package inflight has the window within which the body of a request, a response or a large message is sent. It starts no goroutines.
 //
 // A fixed window allows one window for each round trip, which is too little for a distant peer. A Window therefore follows twice
 // what the receiver takes in the shortest round trip. That exceeds the initial size only if the receiver is both distant and fast.
@@ -18,7 +18,7 @@ const (
 	// those queues, which other rooms share.
 	minRoundTrip = 30 * time.Millisecond
 	// maxRoundTrip keeps a slow receiver, whose acknowledgements are all late, from passing for a distant one.
-	maxRoundTrip = 300 * time.Millisecond
+	maxRoundTrip = 400 * time.Millisecond
 )
 
 var borrowed atomic.Int64
@@ -34,14 +34,14 @@ type Window struct {
 	used      int
 	unacked   []message
 	lastAcked uint64
-	delivered int64         // cost of all acknowledged messages
+	recent    []message     // the acknowledgements of the last round trip
+	delivered int           // their cost
 	roundTrip time.Duration // the shortest so far
 }
 
 type message struct {
-	cost      int
-	delivered int64 // Window.delivered at sentAt
-	sentAt    time.Time
+	cost int
+	at   time.Time
 }
 
 // IsFull reports whether the sender must wait for an acknowledgement.
@@ -49,9 +49,12 @@ func (w *Window) IsFull() bool {
 	return w.used >= w.Initial && (w.used >= w.size || borrowed.Load() >= maxBorrowed)
 }
 
+// HasGrown reports whether the window exceeds its initial size.
+func (w *Window) HasGrown() bool { return w.size > w.Initial }
+
 // Sent records the next message.
 func (w *Window) Sent(cost int) {
-	w.unacked = append(w.unacked, message{cost, w.delivered, time.Now()})
+	w.unacked = append(w.unacked, message{cost, time.Now()})
 	w.setUsed(w.used + cost)
 }
 
@@ -65,10 +68,9 @@ func (w *Window) Acked(seq uint64) {
 	for _, m := range w.unacked[:n] {
 		cost += m.cost
 	}
-	w.delivered += int64(cost)
 	w.setUsed(w.used - cost)
 	if w.Grows {
-		w.resize(w.unacked[n-1])
+		w.resize(cost, w.unacked[n-1].at)
 	}
 	w.unacked = w.unacked[n:]
 	w.lastAcked += n
@@ -80,9 +82,10 @@ func (w *Window) Close() {
 	w.setUsed(0)
 }
 
-// resize measures the receiver's rate while the message was on its way.
-func (w *Window) resize(acked message) {
-	elapsed := max(time.Since(acked.sentAt), 1)
+// resize follows what was acknowledged in the last round trip. An average over a longer time would lag behind TCP's slow start.
+func (w *Window) resize(cost int, sentAt time.Time) {
+	now := time.Now()
+	elapsed := max(now.Sub(sentAt), 1)
 	if w.roundTrip == 0 || elapsed < w.roundTrip {
 		w.roundTrip = min(elapsed, maxRoundTrip)
 	}
@@ -90,8 +93,13 @@ func (w *Window) resize(acked message) {
 		w.size = 0
 		return
 	}
-	perRoundTrip := (w.delivered - acked.delivered) * int64(w.roundTrip) / int64(elapsed)
-	w.size = int(min(2*perRoundTrip, wire.MaxWindow))
+	w.recent = append(w.recent, message{cost, now})
+	w.delivered += cost
+	for now.Sub(w.recent[0].at) > w.roundTrip {
+		w.delivered -= w.recent[0].cost
+		w.recent = w.recent[1:]
+	}
+	w.size = min(2*w.delivered, wire.MaxWindow)
 }
 
 func (w *Window) setUsed(used int) {

@@ -53,6 +53,26 @@ func TestWindowFillsADistantLink(t *testing.T) {
 	})
 }
 
+// TCP doubles its rate in each round trip, and the window must stay ahead of that.
+func TestWindowKeepsUpWithSlowStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &Window{Initial: initial, Grows: true}
+		defer w.Close()
+		sent, acked := 0, 0
+		for burst := 1; burst*part <= wire.MaxWindow; burst *= 2 {
+			for ; !w.IsFull(); sent++ {
+				w.Sent(part)
+			}
+			if sent-acked < burst {
+				t.Fatalf("TCP could send %d messages, but the window allows %d", burst, sent-acked)
+			}
+			time.Sleep(280 * time.Millisecond)
+			acked += burst
+			w.Acked(uint64(acked))
+		}
+	})
+}
+
 func TestWindowGrowsOnlyForADistantAndFastReceiver(t *testing.T) {
 	for name, test := range map[string]struct {
 		path
