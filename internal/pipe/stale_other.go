@@ -1,0 +1,5 @@
+//go:build !linux
+
+package pipe
+
+func (c *Conn) sendQueue() sendQueue { return sendQueue{} }
