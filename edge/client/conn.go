@@ -47,6 +47,8 @@ type client struct {
 	handled       int32 // bytes of rd up to the end of the WebSocket message being handled; owned by the reader
 	wheelIndex    int32 // position in the server's timing wheel; -1 if not in the wheel
 
+	stale *pipe.StaleFilter // nil until the first unreliable message; guarded by the lock of w
+
 	rateLimited   bool
 	keepAliveOnly bool // use TCP keepalive instead of pings
 	missedPings   uint8

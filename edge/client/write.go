@@ -38,12 +38,20 @@ func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
 	case c.closed.Load() != nil:
 	case unreliable && c.sendDatagram(payload):
 	case unreliable && c.pc.Simulated().LosesMessage():
-	case unreliable && len(b)+c.pc.Pending() > unreliableDropThreshold:
+	case unreliable && (len(b)+c.pc.Pending() > unreliableDropThreshold || c.wouldBeStale(len(payload))):
 		c.srv.counters.DroppedFull.Add(1)
 	default:
 		b = c.transport.appendMessage(b, payload, m, unreliable)
 	}
 	c.w.Release(b)
+}
+
+// wouldBeStale reports whether an unreliable message would wait too long in the kernel. The caller holds the Writer's lock.
+func (c *client) wouldBeStale(size int) bool {
+	if c.stale == nil {
+		c.stale = new(pipe.StaleFilter)
+	}
+	return c.stale.Drops(c.pc, size)
 }
 
 // appendMessage appends one message as one or more Data frames.
