@@ -81,7 +81,7 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	}
 	q.window.Initial = wire.ResponseWindow
 	if q.has(wire.RequestExtended) {
-		q.window.Grows = att.tun.SupportsProxy()
+		q.window.Grows = att.tun.AllowsGrownWindows()
 		q.response.extras.limit = min(q.chunkSize(), wire.MaxHead)
 	}
 	if q.has(wire.RequestStreamed) {

@@ -213,11 +213,12 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
-func TestResponseWindowGrowsOnlyForAProxyAndACurrentNode(t *testing.T) {
+func TestResponseWindowGrowsOnlyForACurrentNode(t *testing.T) {
 	grows := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, w.(*responseWriter).out.window.Grows) }
 	proxy := startProxy(t, BackendConfig{}, grows)
 	proxy.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 true.")
 	proxy.send(testRequest{line: "GET /"}).expect("200 false.")
 	other := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) { grows(w, req) })
-	other.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 false.")
+	other.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 true.")
+	other.send(testRequest{line: "GET /"}).expect("200 false.")
 }

@@ -71,7 +71,7 @@ func nodeHello() wire.Hello {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace | wire.FeatureRoundTrips | wire.FeatureProxy
-	hello.Features |= wire.FeatureFinish | wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeatureFindRooms
+	hello.Features |= wire.FeatureFinish | wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeatureFindRooms | wire.FeatureWindows
 	return hello
 }
 

@@ -67,6 +67,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}
+	ours.Features |= wire.FeatureWindows
 	if reg.Store != 0 {
 		ours.Features |= wire.FeatureFindRooms
 	}

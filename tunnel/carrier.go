@@ -43,6 +43,9 @@ func (c *carrierTransport) Write(b []byte) (int, error) {
 // Close does nothing. The Carrier's owner is responsible for closing the Carrier.
 func (c *carrierTransport) Close() error { return nil }
 
+// wouldBeStale implements transport. Only the Carrier's owner knows the connection, so it drops stale messages itself.
+func (c *carrierTransport) wouldBeStale(int) bool { return false }
+
 // Full reports whether the Carrier is congested, which makes pipe.Writer delay its batch. This keeps Carriers that share a
 // link from overflowing the link by all sending at once.
 func (c *carrierTransport) Full() bool { return c.Pending() >= highWater/2 }

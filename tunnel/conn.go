@@ -76,6 +76,12 @@ type conn struct {
 	handling  atomic.Bool   // the reader is busy with its last input, so it cannot hear the peer
 	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
+	stale struct {
+		sync.Mutex
+		pipe.StaleFilter
+		logged time.Time
+	}
+
 	// onClose, if set, is called when the tunnel ends, and may send a final frame to the peer.
 	onClose func(*Error)
 }

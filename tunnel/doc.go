@@ -12,11 +12,11 @@
 //
 // The frames of a room arrive in order. They go straight into the next batch while the connection keeps up. Otherwise each
 // room queues its frames, and the queues are served round-robin, 32 KiB at a time. Control frames bypass the queues.
-// Unreliable messages are dropped instead of queued.
+// Unreliable messages are dropped instead of queued, also if the queue is in the kernel.
 //
 // Each room has a window of 1 MiB of credit. A message costs its payload size plus 64 bytes, and the receiver returns that
-// credit after consuming the message. Only a body whose own window has grown overdraws it. Legacy tunnels limit queued bytes
-// instead. On both kinds of tunnel, senders must respect [Downlink.Admit].
+// credit after consuming the message. Only a body or a large message whose own window has grown overdraws it.
+// Legacy tunnels limit queued bytes instead. On both kinds of tunnel, senders must respect [Downlink.Admit].
 //
 // # Errors
 //

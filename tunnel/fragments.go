@@ -19,6 +19,8 @@ import (
 func (r *muxRoom) finishLargeMessage() {
 	r.m.unfinishedBytes -= r.sendingSize
 	r.sendingSize = 0
+	r.large.close()
+	r.large = nil
 	r.wakeNextLargeWaiter()
 }
 

@@ -27,6 +27,7 @@ type connMux struct {
 
 func newConnMux(c *conn, peerWindow int) *connMux {
 	c.setDefaultKeepAlive()
+	c.limitUnsentIfFar()
 	return &connMux{mux: newMux(&c.core, c, peerWindow), c: c, tick: c.cfg.Heartbeat, idleTimeout: c.cfg.NativeIdle}
 }
 

@@ -258,7 +258,7 @@ func (r *legacyRoom) Open(s *Session) {
 }
 
 func (r *legacyRoom) Data(s *Session, _ uint64, payload []byte, unreliable bool) {
-	if unreliable && r.t.Pending() > r.t.cfg.RoomMark {
+	if unreliable && (r.t.Pending() > r.t.cfg.RoomMark || r.t.wouldBeStale(len(payload))) {
 		r.t.cfg.Counters.total().DroppedUnreliable.Add(1)
 		return
 	}

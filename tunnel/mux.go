@@ -18,6 +18,7 @@ type mux struct {
 	sendsRegion     bool // the peer supports wire.FeatureRegion
 	sendsRules      bool // the peer can decode wire.JoinBody.RoomRules
 	sendsRoundTrips bool // the peer knows the frames of wire.FeatureRoundTrips
+	growsLarge      bool // the peer takes a largeMessage beyond its credit
 	isBackend       bool // the sender counts its reliable messages, so the queues must keep all of them
 
 	// Guarded by w.Acquire.
@@ -54,6 +55,8 @@ type transport interface {
 	// flushWhenWritable arranges for Flush to be called once the transport has space. It returns false if the transport
 	// already has space and the caller should retry now.
 	flushWhenWritable() bool
+	// wouldBeStale reports whether an unreliable message of that size would wait too long to be of use.
+	wouldBeStale(size int) bool
 	// Charge counts n more bytes against the memory budget. A negative n releases bytes.
 	Charge(n int)
 }
@@ -73,7 +76,7 @@ type channel struct {
 const maxHalfClosed = 1 << 16
 
 func newMux(c *core, b transport, peerWindow int) *mux {
-	m := &mux{core: c, transport: b, rooms: make(map[wire.RoomID]*muxRoom), peerWindow: peerWindow}
+	m := &mux{core: c, transport: b, rooms: make(map[wire.RoomID]*muxRoom), peerWindow: peerWindow, growsLarge: true}
 	m.chans.m = make(map[uint32]*channel)
 	return m
 }

@@ -362,6 +362,7 @@ func (m *mux) handleCredit(f *wire.Frame) error {
 	defer m.w.Release(b)
 	if r := m.rooms[f.Room]; r != nil {
 		r.credit = min(r.credit+int(min(f.Size, 1<<30)), m.peerWindow)
+		r.large.credit(int(min(f.Size, 1<<30)))
 		r.markReady()
 	}
 	return nil

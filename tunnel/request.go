@@ -7,8 +7,10 @@ import "github.com/trunkline-edge/trunkline/wire"
 // SupportsRequests reports whether a tunnel's backend takes sessions that have a wire.RequestHead.
 func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests != 0 }
 
-// SupportsProxy reports whether both the backend and the node have wire.FeatureProxy.
-func (a *Attachment) SupportsProxy() bool { return a.features&wire.FeatureProxy != 0 }
+// AllowsGrownWindows reports whether the node takes a response whose window has grown.
+func (a *Attachment) AllowsGrownWindows() bool {
+	return a.features&(wire.FeatureProxy|wire.FeatureWindows) != 0
+}
 
 // closeRequest ends a request at the end that has opened it. A reply to the peer's Close only frees the channel number, so it
 // waits for the next Open or control frame. That saves a write for each request.

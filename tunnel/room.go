@@ -19,10 +19,11 @@ type muxRoom struct {
 	queue         []byte // queued frames, each with a prefix of recordHeader bytes; queue[head:] is unsent
 	head          int
 	credit        int
-	sendingSize   int      // size of the message that is partly sent, or 0
-	waitsForLarge bool     // whether the room is in m.largeWaiters
-	seq           uint64   // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
-	next          *muxRoom // next room in the m.ready list
+	sendingSize   int           // size of the message that is partly sent, or 0
+	large         *largeMessage // its window, or nil
+	waitsForLarge bool          // whether the room is in m.largeWaiters
+	seq           uint64        // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
+	next          *muxRoom      // next room in the m.ready list
 	wait          chan struct{}
 	minBlocked    int         // size of the smallest message that Admit has blocked
 	ended         atomic.Bool // written only while m.w is locked

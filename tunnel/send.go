@@ -142,7 +142,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 func (r *muxRoom) canSendFrame(cost, total int) bool {
 	m := r.m
 	if total == 0 {
-		return cost <= r.spendable()
+		return cost <= r.spendable() || r.large.mayOverdraw()
 	}
 	if r.credit < min(total+messageOverhead, m.peerWindow-m.peerWindow/4) {
 		return false
@@ -160,6 +160,10 @@ func (r *muxRoom) canSendFrame(cost, total int) bool {
 
 // recordSent updates the credit and the fragment accounting for a frame that enters the batch.
 func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
+	if total > 0 && r.m.growsLarge {
+		r.large = newLargeMessage(total, r.m.peerWindow-r.credit)
+	}
+	r.large.sent(cost)
 	r.credit -= cost
 	switch {
 	case total > 0:
@@ -172,10 +176,10 @@ func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 }
 
 // appendUnreliable appends an unreliable message to the batch, or drops the message if the unsent bytes have reached
-// 2*highWater. Reliable messages start to queue at highWater, so unreliable messages can overtake them. The caller holds the
-// write lock.
+// 2*highWater or would make it stale. Reliable messages start to queue at highWater, so unreliable messages can overtake them.
+// The caller holds the write lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
-	if !r.m.hasSpace(len(b) - highWater) {
+	if !r.m.hasSpace(len(b)-highWater) || r.m.transport.wouldBeStale(len(f.Payload)) {
 		r.m.cfg.Counters.total().DroppedUnreliable.Add(1)
 		return b
 	}

@@ -172,8 +172,8 @@
 // respond and close before the body ends. E's Close has CodeTooBig and a reason for B's log if the body exceeds its limit, and
 // may then precede the first message. If B lacks FeatureProxy, O ends the session with CodeNoProxy instead of opening it.
 //
-// If B has FeatureProxy and the request RequestExtended, the sender of either body may enlarge its window up to MaxWindow. It may
-// overdraw the room's credit by as much, on a tunnel and between nodes.
+// If B has FeatureProxy or FeatureWindows and the request RequestExtended, the sender of either body may enlarge its window up to
+// MaxWindow. It may overdraw the room's credit by as much, on a tunnel and between nodes.
 //
 // With RequestExtended, interim responses may precede the final one, each as a message with only a ResponseHead that has
 // ResponseInterim. The final head may have ResponseTrailers, and the header Trailer.

@@ -15,8 +15,8 @@ const (
 	RequestMessageCost = 64
 )
 
-// MaxWindow is the size to which the sender may enlarge RequestWindow, and with FeatureProxy and RequestExtended also
-// ResponseWindow, in which a message then costs RequestMessageCost too.
+// MaxWindow is the size to which the sender may enlarge RequestWindow, and also ResponseWindow if the request has
+// RequestExtended and the tunnel FeatureProxy or FeatureWindows. A message of the response then costs RequestMessageCost too.
 const MaxWindow = 3 << 20
 
 // Each message of a streamed request body begins with one of these bytes, and has at most MaxFragment bytes.

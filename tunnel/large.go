@@ -1,0 +1,51 @@
+package tunnel
+
+import (
+	"github.com/trunkline-edge/trunkline/internal/inflight"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// largeMessage is the window of a fragmented message that is being sent. Credit alone would limit the message to half a room's
+// window in each round trip. The receiver has to hold all of it anyway, and returns the credit for its later fragments as they
+// arrive. That credit acknowledges them, and fragments within the window may overdraw the room's credit.
+type largeMessage struct {
+	window   inflight.Window
+	withheld int // bytes still to be sent whose credit returns only with the whole message
+	credited int // credit that has returned for the other bytes; negative while earlier messages have some outstanding
+}
+
+// newLargeMessage returns nil for a message that needs no more credit than a room has. owed is the room's outstanding credit.
+func newLargeMessage(size, owed int) *largeMessage {
+	if size <= window {
+		return nil
+	}
+	return &largeMessage{window: inflight.Window{Initial: window / 2, Grows: true}, withheld: withheldCredit(size), credited: -owed}
+}
+
+// mayOverdraw and the other methods accept a nil receiver.
+func (l *largeMessage) mayOverdraw() bool {
+	return l != nil && l.window.HasGrown() && !l.window.IsFull()
+}
+
+func (l *largeMessage) sent(cost int) {
+	switch {
+	case l == nil:
+	case l.withheld > 0:
+		l.withheld -= cost
+	default:
+		l.window.Sent(cost)
+	}
+}
+
+func (l *largeMessage) credit(n int) {
+	if l != nil {
+		l.credited += n
+		l.window.Acked(uint64(max(l.credited, 0) / wire.MaxFragment))
+	}
+}
+
+func (l *largeMessage) close() {
+	if l != nil {
+		l.window.Close()
+	}
+}

@@ -1,0 +1,32 @@
+package tunnel
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+)
+
+// This file keeps the kernel's queue of a tunnel short. There, frames can neither take turns with other rooms nor be dropped.
+
+// farRoundTrip is the round trip from which the kernel's queue is limited. A nearer connection empties that queue at once, and
+// needs it to stay busy between two flushes.
+const farRoundTrip = 10 * time.Millisecond
+
+func (c *conn) limitUnsentIfFar() {
+	if info, ok := c.tcpInfo(); ok && info.RTT >= farRoundTrip {
+		pipe.LimitUnsent(c.nc, highWater)
+	}
+}
+
+// wouldBeStale implements transport.
+func (c *conn) wouldBeStale(size int) bool {
+	c.stale.Lock()
+	defer c.stale.Unlock()
+	wasStrict := c.stale.IsStrict()
+	drops := c.stale.Drops(c.base, size)
+	if drops && !wasStrict && time.Since(c.stale.logged) >= time.Minute {
+		c.stale.logged = time.Now()
+		go c.cfg.Log.Warn("dropping unreliable messages, because the tunnel cannot send them in time", "peer", c.nc.RemoteAddr().String()) // the caller holds locks
+	}
+	return drops
+}
