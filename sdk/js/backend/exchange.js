@@ -1,6 +1,7 @@
+import { FEATURE_WINDOWS } from "./bodies.js";
 import { ACK, CLOSE, DATA, FRAGMENT } from "./codec.js";
 import { encodeResponseHead } from "./heads.js";
-import { Queue } from "./queue.js";
+import { ResponseWindow } from "./window.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { RequestHead } from "./heads.js" */
 /** @import { Reply } from "./reply.js" */
@@ -9,8 +10,6 @@ import { Queue } from "./queue.js";
 /** The codes that end a request. After UNHANDLED the node repeats any request, and after UNDELIVERED only one that is safe to repeat. */
 export const UNHANDLED = 998, UNDELIVERED = 4409;
 const COMPLETE = 1000, BROKEN = 1011, TRY_LATER = 1013;
-/** The size of a response's unacknowledged messages at which the backend waits. */
-const RESPONSE_WINDOW = 512 << 10;
 
 /**
  * @typedef {object} ExchangeEvents
@@ -34,9 +33,7 @@ export class Exchange {
   #abort = new AbortController();
   #arrived = false;
   #lastSent = 0;
-  /** The sizes of the unacknowledged messages, oldest first. @type {Queue<number>} */
-  #sizes = new Queue();
-  #unacknowledged = 0;
+  #window;
   #wake = () => {};
 
   /** @param {Uplink} uplink @param {number} id @param {RequestHead} head @param {ExchangeEvents} events */
@@ -45,6 +42,7 @@ export class Exchange {
     this.head = head;
     this.id = id;
     this.#events = events;
+    this.#window = new ResponseWindow(uplink, head.extended && Boolean(uplink.tunnel.features & FEATURE_WINDOWS));
     uplink.tunnel.channels.set(id, this);
   }
 
@@ -59,6 +57,7 @@ export class Exchange {
     if (frame.type === ACK) return this.#acknowledge(frame.seq);
     if (frame.type !== CLOSE) return;
     this.uplink.tunnel.channels.delete(this.id);
+    this.#window.close();
     this.close(UNDELIVERED);
   }
 
@@ -122,7 +121,7 @@ export class Exchange {
 
   /** @param {number} seq */
   #acknowledge(seq) {
-    while (this.#sizes.length > Math.max(this.#lastSent - seq, 0)) this.#unacknowledged -= this.#sizes.shift() ?? 0;
+    this.#window.acknowledged(seq);
     this.#wake();
   }
 
@@ -130,7 +129,7 @@ export class Exchange {
   async #stream(reply) {
     for (let /** @type {Uint8Array | undefined} */ chunk = reply.body; chunk; chunk = await reply.read()) {
       for (let at = 0; at < chunk.length; at += FRAGMENT) {
-        while (this.#unacknowledged >= RESPONSE_WINDOW && !this.ended) await new Promise((resolve) => this.#wake = () => resolve(null));
+        while (this.#window.full && !this.ended) await new Promise((resolve) => this.#wake = () => resolve(null));
         if (this.uplink.congested) await this.uplink.drained(); // takes turns with the room's handlers and other responses
         if (this.ended) return;
         this.#write(chunk.subarray(at, at + FRAGMENT));
@@ -140,8 +139,7 @@ export class Exchange {
 
   /** @param {Uint8Array} payload */
   #write(payload) {
-    this.#sizes.push(payload.length);
-    this.#unacknowledged += payload.length;
+    this.#window.sent(payload.length);
     this.uplink.sendMessage({ type: DATA, flags: 0, channel: this.id, seq: ++this.#lastSent, payload });
   }
 }

@@ -1,7 +1,7 @@
 // Converts between the heads of HTTP messages on a tunnel and the standard classes. wire/http.go has the layouts.
 
 /** The flags of a request's head. */
-const OWN_HOST = 1, ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32;
+const OWN_HOST = 1, ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32, EXTENDED = 128;
 /** The flag of a response whose first message holds the whole body. */
 const WHOLE = 1;
 const MAX_HEAD = 20 << 10, FIXED_SIZE = 5;
@@ -47,6 +47,8 @@ export class RequestHead {
     this.repeated = Boolean(bytes[0] & REPEATED);
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
     this.wake = Boolean(bytes[0] & WAKE);
+    /** Whether the client's node takes a response whose window has grown. */
+    this.extended = Boolean(bytes[0] & EXTENDED);
     this.method = method.toString("latin1");
     this.target = target;
     this.headers = lines.toString("latin1").split("\r\n").slice(0, -1).map((line) => {

@@ -2,6 +2,7 @@ import { CLOSE, CONT, CREDIT, FRAGMENT, MORE, UNRELIABLE, encode } from "./codec
 import { WINDOW } from "./bodies.js";
 import { Queue } from "./queue.js";
 import { HIGH_WATER } from "./tunnel.js";
+import { Deliveries } from "./window.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Channel } from "./session.js" */
 /** @import { Tunnel } from "./tunnel.js" */
@@ -33,6 +34,8 @@ export class Uplink {
   ended = false;
   /** @type {Set<Channel>} */
   channels = new Set();
+  /** What the room's responses have in flight because their windows have grown. The room may overdraw its credit by as much. */
+  overdraft = 0;
 
   #room;
   #credit;
@@ -41,6 +44,10 @@ export class Uplink {
   #queue = new Queue();
   #queuedBytes = 0;
   #sendingSize = 0;
+  /** The credit that has returned while a large message is sent. @type {Deliveries | undefined} */
+  #deliveries;
+  /** How far the rest of that message may overdraw the credit. Without a limit, it would fill the kernel's queue ahead of the heartbeats. */
+  #messageOverdraft = 0;
   /** @type {(() => void)[]} */
   #onDrained = [];
   /** @type {{ size: number, received: number, parts: Buffer[] } | undefined} */
@@ -90,7 +97,7 @@ export class Uplink {
   sendMessage(frame) {
     const { flags, payload } = frame, size = payload.length;
     if (flags & UNRELIABLE) {
-      if (this.tunnel.unsentBytes >= 2 * HIGH_WATER) return false;
+      if (this.tunnel.unsentBytes >= 2 * HIGH_WATER || this.tunnel.wouldBeStale()) return false;
       this.tunnel.send(frame);
     } else if (size <= FRAGMENT) {
       this.send(frame, size + OVERHEAD);
@@ -119,6 +126,11 @@ export class Uplink {
   /** @param {number} size */
   addCredit(size) {
     this.#credit = Math.min(this.#credit + size, this.tunnel.window);
+    if (this.#sendingSize) {
+      this.#deliveries ??= new Deliveries();
+      const window = this.#deliveries.windowAfter(size, this.tunnel.stale.roundTrip);
+      this.#messageOverdraft = Math.max(window - withheld(this.#sendingSize), 0);
+    }
     if (this.#queue.length) this.tunnel.scheduleFlush();
   }
 
@@ -181,7 +193,7 @@ export class Uplink {
 
   /** @param {Outgoing} outgoing */
   #canWrite({ cost, messageSize }) {
-    if (!messageSize) return cost <= this.#credit;
+    if (!messageSize) return cost <= Math.max(this.#credit + this.overdraft + this.#messageOverdraft, 0);
     const { window, unfinishedBytes } = this.tunnel;
     return this.#credit >= Math.min(messageSize + OVERHEAD, window * 3 / 4) && unfinishedBytes + messageSize <= MAX_UNFINISHED;
   }
@@ -198,5 +210,6 @@ export class Uplink {
   #setSendingSize(size) {
     this.tunnel.unfinishedBytes += size - this.#sendingSize;
     this.#sendingSize = size;
+    this.#messageOverdraft = 0;
   }
 }

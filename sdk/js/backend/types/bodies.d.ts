@@ -23,6 +23,8 @@ export declare const FINISH = 37, FINISH_TIME = 0, FINISH_ASK = 1, FEATURE_FINIS
 export declare const STALL = 38, FEATURE_STALLS: number;
 /** The frame that changes the grace period of an open tunnel, and its feature. */
 export declare const GRACE = 39, FEATURE_GRACE_CHANGES: number;
+/** The feature that lets the window of a response grow, and the later fragments of a message overdraw their room's credit. */
+export declare const FEATURE_WINDOWS: number;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

@@ -10,6 +10,8 @@ export declare class RequestHead {
     repeated: boolean;
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
     wake: boolean;
+    /** Whether the client's node takes a response whose window has grown. */
+    extended: boolean;
     method: string;
     target: Buffer;
     /** The names in lowercase, with their values as Latin-1. @type {[string, string][]} */

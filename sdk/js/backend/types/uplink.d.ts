@@ -18,6 +18,8 @@ export declare class Uplink {
     ended: boolean;
     /** @type {Set<Channel>} */
     channels: Set<Channel>;
+    /** What the room's responses have in flight because their windows have grown. The room may overdraw its credit by as much. */
+    overdraft: number;
     /** @param {Tunnel} tunnel @param {bigint} room */
     constructor(tunnel: Tunnel, room: bigint);
     get congested(): boolean;

@@ -1,0 +1,96 @@
+import { Deliveries } from "./window.js";
+
+/** How long an unreliable message may wait to be sent. */
+const MAX_WAIT_MS = 100;
+/** How long a near tunnel may take to catch up after a burst. A far one gets two and a half round trips, for TCP's slow start. */
+const MIN_PATIENCE_MS = 250;
+/** How long a tunnel gets no patience after a drop. */
+const STRICT_MS = 5000;
+/** How long a verdict holds, so that the messages of one tick pass or are dropped together. */
+const VERDICT_MS = 20;
+/** The least time and the fewest bytes between two heartbeats that the filter asks for. */
+const PROBE_MS = 50, PROBE_BYTES = 2 << 10;
+/** So few bytes are no queue, however late their answer is. */
+const HARMLESS_BYTES = 8 << 10;
+/** The round trip is the shortest of this period and the last, so that it follows a route that becomes longer. */
+const PERIOD_MS = 30_000;
+
+/**
+ * Decides whether an unreliable message would be stale by the time that it reaches the node. Node.js does not show the kernel's
+ * queue, but the answer to a heartbeat confirms all bytes before it. internal/pipe/stale.go has the same times.
+ */
+export class StaleFilter {
+  /** The unanswered heartbeats, oldest first. `offset` counts the bytes before one. @type {{ at: number, offset: number, alone: boolean }[]} */
+  #heartbeats = [];
+  #last = { at: -Infinity, offset: 0 };
+  #queued = 0;
+  #confirmed = 0;
+  #deliveries = new Deliveries();
+  /** What the node has confirmed in the time that a message may take. */
+  #capacity = 0;
+  #wantsHeartbeat = false;
+  #nextCheck = 0;
+  #strictUntil = 0;
+  #drops = false;
+  #period = { end: 0, shortest: Infinity, previous: Infinity };
+  #onDropping;
+
+  /** @param {() => void} onDropping runs at the first drop after some seconds without one */
+  constructor(onDropping) {
+    this.#onDropping = onDropping;
+  }
+
+  /** The round trip to the node without a queue, in milliseconds. It is infinite before the first answer. */
+  get roundTrip() {
+    return Math.min(this.#period.shortest, this.#period.previous);
+  }
+
+  /** Counts bytes for the node. @param {number} size */
+  queued(size) {
+    this.#queued += size;
+  }
+
+  /** Whether the tunnel should end its batch with a heartbeat. */
+  get needsHeartbeat() {
+    return this.#wantsHeartbeat && this.#queued - this.#last.offset >= PROBE_BYTES && performance.now() - this.#last.at >= PROBE_MS;
+  }
+
+  heartbeatSent() {
+    this.#last = { at: performance.now(), offset: this.#queued };
+    this.#heartbeats.push({ ...this.#last, alone: !this.#heartbeats.length });
+    this.#wantsHeartbeat = false;
+  }
+
+  /** The node answers each heartbeat, in order. */
+  heartbeatAnswered() {
+    const heartbeat = this.#heartbeats.shift();
+    if (!heartbeat) return;
+    const now = performance.now();
+    const mayHaveQueued = now < this.#strictUntil && !heartbeat.alone; // a lasting queue must not pass for distance
+    if (now >= this.#period.end && !mayHaveQueued) this.#period = { end: now + PERIOD_MS, shortest: Infinity, previous: this.#period.shortest };
+    this.#period.shortest = Math.min(this.#period.shortest, now - heartbeat.at);
+    const allowed = this.roundTrip + MAX_WAIT_MS + PROBE_MS; // a message also waits for the next heartbeat
+    this.#capacity = this.#deliveries.add(heartbeat.offset - this.#confirmed, allowed);
+    this.#confirmed = heartbeat.offset;
+  }
+
+  /** Returns whether to drop an unreliable message now. */
+  drops() {
+    const now = performance.now();
+    this.#wantsHeartbeat = true;
+    if (now < this.#nextCheck) return this.#drops;
+    this.#nextCheck = now + VERDICT_MS;
+    const isLong = this.#heartbeats.length > 0 && this.#queued - this.#confirmed > Math.max(this.#capacity, HARMLESS_BYTES);
+    const isStrict = now < this.#strictUntil;
+    this.#drops = isLong && (isStrict || this.#isBehind());
+    if (this.#drops && !isStrict) this.#onDropping();
+    if (this.#drops) this.#strictUntil = now + STRICT_MS;
+    return this.#drops;
+  }
+
+  /** It goes by the last heartbeat but one instead of the clock, because answers are not read while a handler blocks the process. */
+  #isBehind() {
+    const waited = (this.#heartbeats.at(-2)?.at ?? 0) - this.#heartbeats[0].at;
+    return waited > this.roundTrip + Math.max(MIN_PATIENCE_MS, 2.5 * this.roundTrip);
+  }
+}
