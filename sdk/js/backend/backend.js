@@ -379,6 +379,7 @@ export class Backend {
     /** @type {Tunnel} */
     const tunnel = new Tunnel({ socket, timeout, probe }, {
       lease: router.lease,
+      dropping: () => router.log.warn(`trunkline: dropping unreliable messages, because the tunnel to ${address} cannot send them in time`),
       probed: () => this.#settling = this.#settleRequests(old),
       connected: () => {
         // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.

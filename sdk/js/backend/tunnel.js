@@ -6,6 +6,7 @@ import {
 import { CloseError } from "./checks.js";
 import { GraceFitter } from "./grace.js";
 import { leaseWithin, now } from "./lease.js";
+import { StaleFilter } from "./stale.js";
 /** @import { Duplex } from "node:stream" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
@@ -36,6 +37,7 @@ export const PROBE_MS = 1000;
  * @property {(frame: Required<Frame>) => void} frame
  * @property {(addresses: string[]) => void} nodes receives each list of the cluster's addresses
  * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
+ * @property {() => void} [dropping] runs when the tunnel begins to drop unreliable messages
  * @property {() => number} [health] returns a value that replaces the load at once, or 0
  */
 
@@ -51,6 +53,9 @@ export class Tunnel {
   window = 0;
   /** The total size of the messages that are partly sent. */
   unfinishedBytes = 0;
+  /** What all responses have in flight because their windows have grown. */
+  borrowed = 0;
+  stale = new StaleFilter(() => this.#events.dropping?.());
   /** Whether the node acknowledges messages to clients, and asks for the missing ones. */
   resumes = false;
   /** Whether the node can list the addresses of the cluster. */
@@ -188,6 +193,13 @@ export class Tunnel {
     return this.#batchBytes + this.#socket.writableLength;
   }
 
+  /** Returns whether an unreliable message would wait too long to be of use. */
+  wouldBeStale() {
+    const drops = this.stale.drops();
+    if (drops) this.scheduleFlush(); // the filter may need a heartbeat
+    return drops;
+  }
+
   /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
   send(frame) {
     this.write(encode(frame));
@@ -207,6 +219,7 @@ export class Tunnel {
   write(bytes) {
     this.#batch.push(bytes);
     this.#batchBytes += bytes.length;
+    this.stale.queued(bytes.length);
     this.scheduleFlush();
   }
 
@@ -234,6 +247,7 @@ export class Tunnel {
       uplink.sendQueuedFrame();
     }
     for (const channel of this.unacknowledged) channel.acknowledge();
+    if (this.stale.needsHeartbeat) this.#sendLoad(0); // no renewal has this number
     if (this.#batchBytes && this.#socket.writable) {
       this.#socket.write(Buffer.concat(this.#batch, this.#batchBytes), () => {
         onWritten?.();
@@ -280,6 +294,7 @@ export class Tunnel {
       case HEARTBEAT:
         return this.send({ type: HEARTBEAT_ACK, seq: frame.seq });
       case HEARTBEAT_ACK:
+        this.stale.heartbeatAnswered();
         this.#onHeartbeatAck?.(frame.seq);
         return this.#extendLease(frame);
       case FINISH:
@@ -358,5 +373,6 @@ export class Tunnel {
   /** @param {number} seq */
   #sendLoad(seq) {
     this.send({ type: HEARTBEAT, seq, index: this.#load.sessions, size: this.#events.health?.() || this.#load.permille });
+    this.stale.heartbeatSent();
   }
 }

@@ -1,3 +1,4 @@
+import { StaleFilter } from "./stale.js";
 import type { Duplex } from "node:stream";
 import type { Lease } from "./lease.js";
 import type { Frame } from "./codec.js";
@@ -44,6 +45,10 @@ export type TunnelEvents = {
         permille: number;
     };
     /**
+     * runs when the tunnel begins to drop unreliable messages
+     */
+    dropping?: () => void;
+    /**
      * returns a value that replaces the load at once, or 0
      */
     health?: () => number;
@@ -58,6 +63,7 @@ export type TunnelEvents = {
  * @property {(frame: Required<Frame>) => void} frame
  * @property {(addresses: string[]) => void} nodes receives each list of the cluster's addresses
  * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
+ * @property {() => void} [dropping] runs when the tunnel begins to drop unreliable messages
  * @property {() => number} [health] returns a value that replaces the load at once, or 0
  */
 /** One connection to a node. It handles the handshake, framing, batched writes and heartbeats. */
@@ -77,6 +83,9 @@ export declare class Tunnel {
     window: number;
     /** The total size of the messages that are partly sent. */
     unfinishedBytes: number;
+    /** What all responses have in flight because their windows have grown. */
+    borrowed: number;
+    stale: StaleFilter;
     /** Whether the node acknowledges messages to clients, and asks for the missing ones. */
     resumes: boolean;
     /** Whether the node can list the addresses of the cluster. */
@@ -115,6 +124,8 @@ export declare class Tunnel {
     /** Ends the tunnel at once, because the node may never close its end. */
     abandon(): void;
     get unsentBytes(): number;
+    /** Returns whether an unreliable message would wait too long to be of use. */
+    wouldBeStale(): boolean;
     /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
     send(frame: Frame): void;
     /**
