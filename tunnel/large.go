@@ -19,7 +19,10 @@ func newLargeMessage(size, owed int) *largeMessage {
 	if size <= window {
 		return nil
 	}
-	return &largeMessage{window: inflight.Window{Initial: window / 2, Grows: true}, withheld: withheldCredit(size), credited: -owed}
+	// TCP's slow start has also grown with the withheld bytes, which the window never sees. A sender that falls behind it loses round
+	// trips, and later sends bursts that overflow a router's queue.
+	withheld := withheldCredit(size)
+	return &largeMessage{window: inflight.Window{Initial: window - withheld, Grows: true, Headroom: withheld}, withheld: withheld, credited: -owed}
 }
 
 // mayOverdraw and the other methods accept a nil receiver.

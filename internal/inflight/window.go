@@ -29,6 +29,8 @@ type Window struct {
 	Initial int
 	// Grows lets the window grow up to wire.MaxWindow.
 	Grows bool
+	// Headroom is added to the size of a distant receiver's window.
+	Headroom int
 
 	size      int // may be below Initial, which then applies
 	used      int
@@ -99,7 +101,7 @@ func (w *Window) resize(cost int, sentAt time.Time) {
 		w.delivered -= w.recent[0].cost
 		w.recent = w.recent[1:]
 	}
-	w.size = min(2*w.delivered, wire.MaxWindow)
+	w.size = min(2*w.delivered+w.Headroom, wire.MaxWindow)
 }
 
 func (w *Window) setUsed(used int) {
