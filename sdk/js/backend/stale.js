@@ -4,7 +4,7 @@ import { Deliveries } from "./window.js";
 const MAX_WAIT_MS = 100;
 /** How long a near tunnel may take to catch up after a burst. A far one gets two and a half round trips, for TCP's slow start. */
 const MIN_PATIENCE_MS = 250;
-/** How long a tunnel gets no patience after a drop. */
+/** How long a tunnel gets no patience after it was behind, or after a drop. */
 const STRICT_MS = 5000;
 /** How long a verdict holds, so that the messages of one tick pass or are dropped together. */
 const VERDICT_MS = 20;
@@ -32,6 +32,7 @@ export class StaleFilter {
   #nextCheck = 0;
   #strictUntil = 0;
   #drops = false;
+  #lastDrop = -Infinity;
   #period = { end: 0, shortest: Infinity, previous: Infinity };
   #onDropping;
 
@@ -59,6 +60,8 @@ export class StaleFilter {
     this.#last = { at: performance.now(), offset: this.#queued };
     this.#heartbeats.push({ ...this.#last, alone: !this.#heartbeats.length });
     this.#wantsHeartbeat = false;
+    // This is not left to the next message, because a late answer may end the lease, and rooms send nothing without one.
+    if (this.#isBehind()) this.#strictUntil = this.#last.at + STRICT_MS;
   }
 
   /** The node answers each heartbeat, in order. */
@@ -81,11 +84,12 @@ export class StaleFilter {
     if (now < this.#nextCheck) return this.#drops;
     this.#nextCheck = now + VERDICT_MS;
     const isLong = this.#heartbeats.length > 0 && this.#queued - this.#confirmed > Math.max(this.#capacity, HARMLESS_BYTES);
-    const isStrict = now < this.#strictUntil;
-    this.#drops = isLong && (isStrict || this.#isBehind());
-    if (this.#drops && !isStrict) this.#onDropping();
-    if (this.#drops) this.#strictUntil = now + STRICT_MS;
-    return this.#drops;
+    this.#drops = isLong && now < this.#strictUntil;
+    if (!this.#drops) return false;
+    if (now - this.#lastDrop > STRICT_MS) this.#onDropping();
+    this.#lastDrop = now;
+    this.#strictUntil = now + STRICT_MS;
+    return true;
   }
 
   /** It goes by the last heartbeat but one instead of the clock, because answers are not read while a handler blocks the process. */

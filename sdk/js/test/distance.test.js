@@ -15,12 +15,13 @@ function fakeClock(t) {
 }
 
 /** Sends ticks for 100 s over a line that carries `rate(now)` bytes per millisecond. Returns the drops, and the longest wait after 10 s. */
-function sendTicks(t, { roundTrip, rate, size = 6000, every = 33, blocked = () => false }) {
-  const clock = fakeClock(t), answers = [], result = { dropped: 0, longest: 0, warnings: 0 };
+function sendTicks(t, { roundTrip, rate, size = 6000, every = 33, blocked = () => false, lease = Infinity }) {
+  const clock = fakeClock(t), answers = [], sent = [], result = { dropped: 0, longest: 0, warnings: 0 };
   const filter = new StaleFilter(() => result.warnings++);
   let unsent = 0;
   const heartbeat = () => {
     filter.heartbeatSent();
+    sent.push(clock.now);
     let arrival = clock.now;
     for (let left = unsent; left > 0; arrival++) left -= rate(arrival);
     answers.push(arrival + roundTrip);
@@ -28,7 +29,8 @@ function sendTicks(t, { roundTrip, rate, size = 6000, every = 33, blocked = () =
   for (heartbeat(); clock.now < 100_000; clock.now++) {
     unsent = Math.max(unsent - rate(clock.now), 0);
     if (blocked(clock.now)) continue;
-    if (clock.now > 1000 && (clock.now % every === 0 || blocked(clock.now - 1))) {
+    const hasLease = !sent.length || clock.now - sent[0] < lease;
+    if (hasLease && clock.now > 1000 && (clock.now % every === 0 || blocked(clock.now - 1))) {
       if (filter.drops()) {
         result.dropped++;
       } else {
@@ -38,7 +40,7 @@ function sendTicks(t, { roundTrip, rate, size = 6000, every = 33, blocked = () =
       }
     }
     if (filter.needsHeartbeat || clock.now % 500 === 0) heartbeat();
-    for (; answers[0] <= clock.now; answers.shift()) filter.heartbeatAnswered();
+    for (; answers[0] <= clock.now; answers.shift(), sent.shift()) filter.heartbeatAnswered();
   }
   return result;
 }
@@ -59,6 +61,11 @@ for (const roundTrip of [20, 150, 280]) {
     assert.equal(warnings, 1);
   });
 }
+
+test("unreliable messages are dropped even if the queue ends the lease first", (t) => {
+  const { longest } = sendTicks(t, { roundTrip: 280, rate: () => 60, lease: 900 });
+  assert.ok(longest < 500, `a tick waited for ${longest} ms`);
+});
 
 test("no more unreliable messages are dropped once a narrow line has recovered", (t) => {
   const { dropped } = sendTicks(t, { roundTrip: 150, rate: (now) => now < 5000 ? 60 : 1000 });
