@@ -65,6 +65,8 @@ type Bridge struct {
 	name   string         // this node's name, which stays the same across leases
 	leases []wire.LeaseID // the peers at the last call of NodesChanged
 
+	openedAhead time.Time // when Sweep last opened links ahead
+
 	peersChanged chans.Signal // at each lease change or call of OnNotice
 	postponed    postponed
 	inbound      sync.Map // set of *Inbound
@@ -96,7 +98,10 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 			b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
 		}
 	}
-	b.Links = link.New(link.Default(), link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, Log: e.Log})
+	b.Links = link.New(link.Default(), link.Deps{
+		Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, KnowsLanes: b.knowsLanes,
+		OnStale: e.Tunnel.Counters.CountStale, Memory: e.Memory, Log: e.Log,
+	})
 	return b
 }
 
@@ -184,9 +189,10 @@ func (b *Bridge) NodesChanged() {
 	b.peersChanged.Broadcast()
 }
 
-// Sweep closes idle flows and the links to expired peers. It also records which peers are unreachable, and rechecks the
-// rooms that peers are creating. The router calls Sweep once per second.
+// Sweep closes idle flows and the links to expired peers. It also opens links ahead, records which peers are unreachable, and
+// rechecks the rooms that peers are creating. The router calls Sweep once per second.
 func (b *Bridge) Sweep() {
+	b.openAllAhead()
 	unreachable := b.UnreachablePeers()
 	for _, node := range unreachable {
 		if !b.IsPeer(node) {

@@ -80,6 +80,11 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	return out
 }
 
+// addChannel returns a new channel number, from which the link can tell the room's strand. c may be nil.
+func (out *Outbound) addChannel(id wire.RoomID, c *channel) uint32 {
+	return out.channels.AddWithSuffix(c, link.Strand(id), link.StrandBits)
+}
+
 func (out *Outbound) isOpenTo(node wire.LeaseID) bool {
 	return out.node == node && out.state.Load() == flowOpen
 }
@@ -94,10 +99,11 @@ func (b *Bridge) Find(id wire.BackendID) *Outbound {
 // Reconcile updates the flow to a backend after a table change. It closes the flow if the backend has moved or is gone.
 func (b *Bridge) Reconcile(id wire.BackendID) {
 	out := b.Find(id)
+	entry, live := b.env.LiveBackend(id)
+	b.openAhead(&entry)
 	if out == nil {
 		return
 	}
-	entry, live := b.env.LiveBackend(id)
 	switch {
 	case live && entry.Node == out.node && !out.gone.Load():
 		out.gen.Store(uint32(entry.Gen))
@@ -294,7 +300,7 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	// same client's new session.
 	if out.protocol.Traits().Sessions {
 		b.owner.Leaves.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
-			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), row.Gen, out.channels.Add(nil), s)
+			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), row.Gen, out.addChannel(s.Room, nil), s)
 			r.FlushLater(out.near)
 		})
 	}
@@ -322,7 +328,7 @@ func (rt *route) Open(e room.Endpoint, previous room.Channel) room.Channel {
 	if old, ok := previous.(*channel); isSession && (!ok || old.route.out.node != out.node) {
 		s.OwnerChanged()
 	}
-	c.number = out.channels.Add(c)
+	c.number = out.addChannel(rt.room.ID, c)
 	rt.channels[c] = struct{}{}
 	info.Channel, info.Gen = c.number, wire.Gen(out.gen.Load())
 	out.protocol.AddSession(out.Process, info)
@@ -407,7 +413,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	if out := b.Connect(entry.ID); out != nil {
 		for _, s := range sessions {
 			out.mu.Lock() // keeps leaveIfUnused from ending the downlink between OPEN and CLOSE
-			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), entry.Gen, out.channels.Add(nil), &s)
+			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), entry.Gen, out.addChannel(s.Room, nil), &s)
 			out.pendingReleases[s.Room] = s.Epoch
 			out.mu.Unlock()
 		}

@@ -16,7 +16,7 @@ import (
 // delivers no record counts as a failed attempt.
 func (s *stream) dialLoop(ctx context.Context) {
 	backoff := s.links.cfg.Redial
-	for {
+	for s.endError() == nil && !s.retired.Load() {
 		if c := s.currentConn(); c != nil {
 			select {
 			case <-c.dropped:
@@ -43,7 +43,22 @@ func (s *stream) dialLoop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		backoff = min(2*backoff, s.links.cfg.MaxRedial)
-		if ctx.Err() != nil || s.endError() != nil {
+		s.awaitMainLane(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// awaitMainLane blocks an extra lane while the main lane is disconnected, so that only one stream keeps dialing a dead peer.
+func (s *stream) awaitMainLane(ctx context.Context) {
+	main := s.link.s
+	for changed := main.connChanged.Next(); s != main && !main.hasConn.Load(); changed = main.connChanged.Next() {
+		select {
+		case <-changed:
+		case <-s.done:
+			return
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -51,9 +66,17 @@ func (s *stream) dialLoop(ctx context.Context) {
 
 // connect dials the peer once and performs the handshake. It times out after handshakeTimeout.
 func (s *stream) connect(ctx context.Context) error {
+	if s.lane != mainLane {
+		select {
+		case s.counts.laneDials <- struct{}{}:
+			defer func() { <-s.counts.laneDials }()
+		case <-s.done:
+			return s.endError()
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	if err := s.detach(ctx); err != nil { // Read may still be using the previous connection
+	if err := s.detach(ctx); err != nil { // read may still be using the previous connection
 		return err
 	}
 	nc, err := s.links.deps.Dial(ctx, s.peer)
@@ -76,6 +99,8 @@ func (s *stream) handshake(nc net.Conn) error {
 	ever := s.everConnected
 	s.mu.Unlock()
 	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.deps.Self, to: s.peer, received: s.received.Load()}
+	h.knowsLanes, h.extra = s.link.knowsLanes, s.lane != mainLane
+	began := time.Now()
 	if _, err := nc.Write(h.encode()); err != nil {
 		return err
 	}
@@ -93,7 +118,7 @@ func (s *stream) handshake(nc net.Conn) error {
 	if err := nc.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	return s.attach(nc, peerReceived)
+	return s.attach(nc, peerReceived, time.Since(began))
 }
 
 // Serve attaches an incoming connection to its link. On error it closes the connection. The caller must have verified that
@@ -134,29 +159,39 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	if err := s.accept(ctx, nc, &h); err != nil {
 		return err
 	}
-	if !fresh {
+	if !fresh && !h.extra {
 		s.counts.resumed.Add(1)
 	}
 	return nil
 }
 
 // findOrCreateStream returns the stream with the ID in h, and reports whether the stream is new. A new stream replaces the
-// link's previous stream. The result is nil if h tries to resume an unknown stream, or after shutdown.
+// link's previous stream. The result is nil if h tries to resume an unknown stream or add a lane to an unknown link, and
+// after shutdown.
 //
 // A new stream's reader starts immediately, because the first handshake may fail and a retry reuses the stream.
 func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
-	key := streamKey{h.from, int(h.link)}
+	key := streamKey{h.from, int(h.link), mainLane}
 	l.mu.Lock()
+	main := l.accepted[key]
+	if h.extra {
+		key.lane = h.id.lane()
+	}
 	old := l.accepted[key]
 	if old != nil && old.id == h.id {
 		l.mu.Unlock()
 		return old, false
 	}
-	if !h.fresh {
+	switch {
+	case h.fresh && !h.extra:
+		s = l.newStream(h.id, int(h.link), h.from)
+		s.link.knowsLanes = h.knowsLanes
+	case h.fresh && old == nil && main != nil && main.id.sharesLink(h.id):
+		s = main.link.newLane(h.id)
+	default:
 		l.mu.Unlock()
 		return nil, false
 	}
-	s = l.newStream(h.id, int(h.link), h.from)
 	l.accepted[key] = s
 	l.mu.Unlock()
 	if old != nil {
@@ -187,5 +222,5 @@ func (s *stream) accept(ctx context.Context, nc net.Conn, h *hello) error {
 	if err := nc.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	return s.attach(nc, h.received)
+	return s.attach(nc, h.received, 0)
 }

@@ -173,3 +173,14 @@ func (w *network) breakRepeatedly(of *node, n uint64, rng *rand.Rand) {
 		}
 	}
 }
+
+// Read lets a test use a stream as an io.Reader.
+func (s *stream) Read(p []byte) (int, error) {
+	b, err := s.read(p[:0:len(p)])
+	return len(b), err
+}
+
+func (s *stream) queueAndWakeWriter(head, p []byte) error {
+	defer s.wakeWriter()
+	return s.queue(head, p)
+}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -23,7 +25,7 @@ var (
 // MaxNotice is the size limit of a notice, in bytes.
 const MaxNotice = 1 << 10
 
-// Receiver handles the events of a flow. All flows of a link share one reader goroutine, so the methods must not block.
+// Receiver handles the events of a flow. The readers of a link take turns to call its receivers, so the methods must not block.
 type Receiver interface {
 	// Receive handles a batch of complete frames. It must not retain the slice. Returning an error closes the flow.
 	Receive(batch []byte) error
@@ -43,11 +45,16 @@ type Receiver interface {
 // A Flow carries one backend's frames between two nodes. Each node has a Flow for its own end. The methods never block and
 // are safe for concurrent use.
 type Flow struct {
-	link *link
-	id   uint32
+	link    *link
+	id      uint32
+	backend wire.BackendID
+
+	// The lock of the link's lanes guards these fields.
+	strands map[uint32]*strand
+	floor   uint64 // the offset on the main lane that the flow's next frames must follow
 
 	receiver Receiver // guarded by link.mu
-	toFlush  Receiver // the receiver that needs a flush, or nil; owned by the reader
+	toFlush  Receiver // the receiver that needs a flush, or nil; guarded by link.handling
 	paused   bool     // the flow is in stream.pausedFlows; guarded by stream.mu
 	closed   atomic.Bool
 }
@@ -65,11 +72,7 @@ func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, rece
 // linkIndex returns the index of the link that carries a backend's flows. It hashes the ID, because IDs are log indexes and
 // often follow a pattern.
 func (l *Links) linkIndex(backend wire.BackendID) int {
-	h := uint64(backend)
-	for range 2 {
-		h = (h ^ h>>32) * 0xd6e8feb86659fd93
-	}
-	return int((h ^ h>>32) % uint64(l.cfg.Links))
+	return int(mix(uint64(backend)) % uint64(l.cfg.Links))
 }
 
 // Notify sends body to the peer's Deps.OnNotice. The notice stays in order with the frames that this node sends to the given
@@ -78,7 +81,7 @@ func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) err
 	if len(body) > MaxNotice {
 		return fmt.Errorf("link: notice of %d bytes exceeds the limit of %d", len(body), MaxNotice)
 	}
-	return l.outgoingStream(to, l.linkIndex(backend)).link.sendItem(itemNotice, 0, body)
+	return l.outgoingStream(to, l.linkIndex(backend)).link.sendNotice(backend, body)
 }
 
 // Close ends the flow. Frames that are already queued are still sent. Close does not wait for a running Receiver.Receive
@@ -88,7 +91,7 @@ func (f *Flow) Close() {
 		return
 	}
 	f.link.remove(f)
-	f.link.sendClosed(f.id, closedDone)
+	f.sendClosed(closedDone)
 }
 
 // Item kinds.
@@ -97,6 +100,10 @@ const (
 	itemFrames
 	itemClosed
 	itemNotice
+	itemAfter
+	itemRoundTrip
+	itemDemand
+	itemRetire
 )
 
 // Close reasons, sent as the payload of an itemClosed.
@@ -109,22 +116,39 @@ const (
 const (
 	itemHeaderSize = 8
 	openSize       = 12
+	afterSize      = 16
+	roundTripSize  = 8
 	maxBatchSize   = 48 << 10 // largest payload of an itemFrames
 	itemBufferSize = 64 << 10 // read buffer size; fits the largest item
 	maxFlows       = 1 << 16  // open flows per link
 	pauseThreshold = 64 << 10 // backlog at which senders must pause, in bytes
 )
 
-// link multiplexes flows on a stream. Only the node that dialed the stream may open flows.
+// link multiplexes flows on one or more streams. Only the node that dialed them may open flows.
 type link struct {
-	s *stream
+	s          *stream // the main lane
+	knowsLanes bool
+	lanes      lanes
+	memory     memory
+	hasFlows   atomic.Bool // mirrors len(flows) > 0
 
 	mu         sync.Mutex
 	flows      map[uint32]*Flow
 	lastFlowID uint32
 	ended      bool
 
-	unflushed []*Flow // flows that need a flush; owned by the reader
+	handling  sync.Mutex // held by the reader that calls the receivers
+	unflushed []*Flow    // flows that need a flush; guarded by handling
+}
+
+func (l *link) allFlows() []*Flow {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Values(l.flows))
+}
+
+func (l *link) newFlow(id uint32, backend wire.BackendID) *Flow {
+	return &Flow{link: l, id: id, backend: backend, strands: make(map[uint32]*strand)}
 }
 
 func (l *link) flowCount() int {
@@ -141,11 +165,13 @@ func (l *link) openFlow(backend wire.BackendID, gen wire.Gen, receiver Receiver)
 		return nil
 	}
 	l.lastFlowID++
-	f := &Flow{link: l, id: l.lastFlowID, receiver: receiver}
+	f := l.newFlow(l.lastFlowID, backend)
+	f.receiver = receiver
 	l.flows[f.id] = f
+	l.hasFlows.Store(true)
 	l.mu.Unlock()
 	body := binary.BigEndian.AppendUint64(make([]byte, 0, openSize), uint64(backend))
-	_ = l.sendItem(itemOpen, f.id, binary.BigEndian.AppendUint32(body, uint32(gen))) // the reader reports a failed stream
+	_ = f.sendItem(itemOpen, binary.BigEndian.AppendUint32(body, uint32(gen))) // the reader reports a failed stream
 	return f
 }
 
@@ -157,18 +183,41 @@ func (l *link) remove(f *Flow) bool {
 		return false
 	}
 	delete(l.flows, f.id)
+	l.hasFlows.Store(len(l.flows) > 0)
 	f.receiver = nil
 	return true
 }
 
-func (l *link) sendItem(kind byte, flow uint32, body []byte) error {
-	var head [itemHeaderSize]byte
-	putItemHeader(&head, kind, len(body), flow)
-	return l.s.queueAndWakeWriter(head[:], body)
+// sendItem sends an item about the flow, in order with all its frames.
+func (f *Flow) sendItem(kind byte, body []byte) error {
+	ls := &f.link.lanes
+	defer f.link.s.itemQueued()
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	return ls.queueInOrder(f, kind, body)
 }
 
-func (l *link) sendClosed(id uint32, reason byte) {
-	_ = l.sendItem(itemClosed, id, []byte{reason}) // a failed stream ends all flows anyway
+func (f *Flow) sendClosed(reason byte) {
+	_ = f.sendItem(itemClosed, []byte{reason}) // a failed stream ends all flows anyway
+}
+
+// sendNotice sends a notice, in order with all frames of the flows to a backend.
+func (l *link) sendNotice(backend wire.BackendID, body []byte) error {
+	defer l.s.itemQueued()
+	l.lanes.mu.Lock()
+	defer l.lanes.mu.Unlock()
+	var flows []*Flow
+	if l.lanes.spreading {
+		flows = slices.DeleteFunc(l.allFlows(), func(f *Flow) bool { return f.backend != backend })
+	}
+	for _, f := range flows {
+		l.lanes.gather(f)
+	}
+	err := l.s.queueItem(itemNotice, 0, body)
+	for _, f := range flows {
+		f.floor = l.s.end().offset
+	}
+	return err
 }
 
 func (l *link) receiverOf(f *Flow) Receiver {
@@ -201,25 +250,26 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 	if l.s.outgoing {
 		return fmt.Errorf("%w: peer opened flow %d, but only the dialing node may open flows", errProtocol, id)
 	}
-	f := &Flow{link: l, id: id}
+	f := l.newFlow(id, backend)
 	l.mu.Lock()
 	duplicate, full := l.flows[id] != nil, len(l.flows) >= maxFlows
 	if !duplicate && !full {
 		l.flows[id] = f
+		l.hasFlows.Store(true)
 	}
 	l.mu.Unlock()
 	switch {
 	case duplicate:
 		return fmt.Errorf("%w: peer opened flow %d twice", errProtocol, id)
 	case full:
-		l.sendClosed(id, closedRefused)
+		f.sendClosed(closedRefused)
 		return nil
 	}
 	receiver := l.s.links.deps.Accept(l.s.peer, backend, gen, f)
 	if receiver == nil {
 		f.closed.Store(true)
 		if l.remove(f) {
-			l.sendClosed(id, closedRefused)
+			f.sendClosed(closedRefused)
 		}
 		return nil
 	}
@@ -255,7 +305,9 @@ func (l *link) handleClosed(id uint32, reason byte) {
 
 // endFlows closes all flows of the link and passes err to their receivers.
 func (l *link) endFlows(err error) {
-	l.flushReceivers()
+	l.handling.Lock()
+	defer l.handling.Unlock()
+	l.flushReceiversLocked()
 	l.mu.Lock()
 	l.ended = true
 	var receivers []Receiver

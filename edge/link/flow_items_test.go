@@ -36,7 +36,7 @@ const golden = "01" + "00000c" + "00000001" + "0000000000000007" + "00000003" + 
 func TestLinkWritesGoldenBytes(t *testing.T) {
 	l, link := unstartedLink(t, refuseAll, nil)
 	link.s.outgoing = true
-	l.opened[streamKey{2, l.linkIndex(7)}] = link.s
+	l.opened[streamKey{2, l.linkIndex(7), mainLane}] = link.s
 	f := link.openFlow(7, 3, newInbox("e"))
 	mustSend(t, f, append(dataFrame("hi"), dataFrame("you")...))
 	if err := l.Notify(2, 7, []byte("be")); err != nil {
@@ -65,7 +65,7 @@ func TestLinkParsesSplitInput(t *testing.T) {
 		var have []byte
 		for at := 0; at < len(b); at += step {
 			have = append(have, b[at:min(at+step, len(b))]...)
-			used, err := link.handleItems(have)
+			used, _, err := link.s.handleItems(have)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -90,14 +90,14 @@ func TestItemsThatEndTheLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, link := unstartedLink(t, func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return newInbox("o") }, nil)
-		if _, err := link.handleItems(b); !errors.Is(err, errProtocol) {
+		if _, _, err := link.s.handleItems(b); !errors.Is(err, errProtocol) {
 			t.Errorf("%s: accepted", name)
 		}
 	}
 	_, link := unstartedLink(t, refuseAll, nil)
 	link.s.outgoing = true
 	if b, _ := hex.DecodeString(open); true {
-		if _, err := link.handleItems(b); !errors.Is(err, errProtocol) {
+		if _, _, err := link.s.handleItems(b); !errors.Is(err, errProtocol) {
 			t.Error("a flow against the direction of the link: accepted")
 		}
 	}
@@ -119,7 +119,7 @@ func FuzzLink(f *testing.F) {
 			}
 			return newInbox("o")
 		}, func(wire.LeaseID, []byte) {})
-		used, err := link.handleItems(data)
+		used, _, err := link.s.handleItems(data)
 		if err != nil && !errors.Is(err, errProtocol) {
 			t.Fatal(err) // the input caused a panic, which the link recovered from
 		}

@@ -12,25 +12,33 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
 	ackBytes         = 256 << 10        // unacknowledged input for which the reader does not wait for Config.AckDelay
 	handshakeTimeout = 10 * time.Second // for one connection attempt
+	maxLaneDials     = 48               // concurrent dials of extra lanes to one peer, whose port allows 64 handshakes per address
 )
 
 // Config holds the limits and timeouts of links.
 type Config struct {
 	// Links is how many links this node opens to each other node, at most 255.
 	Links int
-	// Ring is the maximum number of unacknowledged bytes per link. A link that exceeds Ring ends with ErrOverflow. It must
-	// hold the largest record.
+	// Ring is the maximum number of unacknowledged bytes per stream. A stream that exceeds Ring ends its link with
+	// ErrOverflow. It must hold the largest record.
 	Ring int
 	// AckDelay is the longest time that a link waits before it acknowledges input.
 	AckDelay time.Duration
 	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout, at least twice as long.
 	Heartbeat, Silence time.Duration
+	// Quiet replaces Heartbeat while a link has no flows. Pings are up to twice as far apart, which a relay must bear.
+	Quiet time.Duration
+	// LongLine is the round trip from which a link spreads its rooms over several lanes.
+	LongLine time.Duration
+	// Review is the interval at which such a link checks which lanes it needs.
+	Review time.Duration
 	// Redial and MaxRedial are the initial and maximum reconnect backoff.
 	Redial, MaxRedial time.Duration
 	// Orphan is how long this node waits for a peer to reconnect an incoming link, before ending the link.
@@ -40,7 +48,8 @@ type Config struct {
 // Default returns the default configuration.
 func Default() Config {
 	return Config{
-		Links: 2, Ring: 8 << 20, AckDelay: 250 * time.Millisecond, Heartbeat: 2 * time.Second, Silence: 6 * time.Second,
+		Links: 2, Ring: 32 << 20, AckDelay: 250 * time.Millisecond, Heartbeat: 2 * time.Second, Silence: 6 * time.Second,
+		Quiet: 12 * time.Second, LongLine: 20 * time.Millisecond, Review: time.Second,
 		Redial: 50 * time.Millisecond, MaxRedial: 2 * time.Second, Orphan: 2 * time.Minute,
 	}
 }
@@ -58,6 +67,12 @@ type Deps struct {
 	// OnNotice, if set, handles a notice that a peer sent with Links.Notify. It runs on the link's reader goroutine, in
 	// order with the frames, and must not retain body.
 	OnNotice func(from wire.LeaseID, body []byte)
+	// KnowsLanes, if set, reports whether a peer accepts extra lanes and quiet links. A node of release 0.4.0 does not.
+	KnowsLanes func(peer wire.LeaseID) bool
+	// OnStale, if set, is called for each unreliable frame that a link drops. It must not block.
+	OnStale func()
+	// Memory is the budget for the rings. A link that it evicts ends with ErrOverflow. A nil budget is unlimited.
+	Memory *pipe.Budget
 	// Log, if set, records errors and broken connections.
 	Log *slog.Logger
 }
@@ -87,7 +102,10 @@ type Links struct {
 type streamKey struct {
 	peer wire.LeaseID
 	link int
+	lane laneID
 }
+
+func (s *stream) key() streamKey { return streamKey{s.peer, s.number, s.lane} }
 
 // New returns a Links. It starts no goroutines.
 func New(cfg Config, deps Deps) *Links {
@@ -97,7 +115,7 @@ func New(cfg Config, deps Deps) *Links {
 		opened: make(map[streamKey]*stream), accepted: make(map[streamKey]*stream),
 		counts: make(map[wire.LeaseID]*peerCounters),
 	}
-	l.startReader = func(s *stream) bool { return l.spawn(s.link.readLoop) }
+	l.startReader = func(s *stream) bool { return l.spawn(s.readLoop) }
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l
 }
@@ -124,10 +142,11 @@ func (l *Links) spawn(f func(ctx context.Context)) bool {
 	return true
 }
 
-// outgoingStream returns the stream that this node opened for the given peer and link number. If there is no such stream, it
+// outgoingStream returns the main stream that this node opened for the given peer and link number. If there is no such stream, it
 // creates one and starts dialing.
 func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
-	key := streamKey{to, link}
+	key := streamKey{to, link, mainLane}
+	knowsLanes := l.deps.KnowsLanes != nil && l.deps.KnowsLanes(to)
 	l.mu.Lock()
 	s := l.opened[key]
 	if s != nil {
@@ -137,13 +156,37 @@ func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	var id streamID
 	_, _ = rand.Read(id[:]) // never fails
 	s = l.newStream(id, link, to)
-	s.outgoing = true
+	s.outgoing, s.link.knowsLanes = true, knowsLanes
 	l.opened[key] = s
 	l.mu.Unlock()
+	l.startOutgoing(s)
+	return s
+}
+
+func (l *Links) startOutgoing(s *stream) {
 	if !l.spawn(s.writeLoop) || !l.spawn(s.dialLoop) || !l.startReader(s) {
 		s.fail(net.ErrClosed)
 	}
-	return s
+}
+
+// OpenAhead starts to connect the link for a backend on a peer, so that its first flow waits for no handshake.
+func (l *Links) OpenAhead(to wire.LeaseID, backend wire.BackendID) {
+	l.outgoingStream(to, l.linkIndex(backend))
+}
+
+// findLane returns a stream of the link, or nil for an extra lane that has ended.
+func (l *link) findLane(id laneID) *stream {
+	if id == mainLane {
+		return l.s
+	}
+	links := l.s.links
+	links.mu.Lock()
+	defer links.mu.Unlock()
+	streams := links.accepted
+	if l.s.outgoing {
+		streams = links.opened
+	}
+	return streams[streamKey{l.s.peer, l.s.number, id}]
 }
 
 // End closes all links to and from a peer whose lease has ended. Afterwards, Peers no longer lists that peer.
@@ -168,7 +211,7 @@ func (l *Links) streams() []*stream {
 }
 
 func (l *Links) unregister(s *stream) {
-	key := streamKey{s.peer, s.number}
+	key := s.key()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.opened[key] == s {

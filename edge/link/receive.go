@@ -8,60 +8,134 @@ import (
 	"io"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file implements the receiving side of a link. It parses records into items, and passes the items to the flows'
 // receivers.
 
-// readLoop dispatches items to flows until the stream ends, and then ends the flows.
-func (l *link) readLoop(context.Context) {
-	buf, n := make([]byte, itemBufferSize), 0
-	for {
-		got, err := l.s.Read(buf[n:])
-		if err != nil {
-			l.endFlows(err)
-			return
-		}
-		n += got
-		used, err := l.handleItems(buf[:n])
-		if err != nil {
-			l.s.links.stats.Faults.Add(1)
-			l.s.links.deps.Log.Warn("closing link after malformed data", "peer", uint64(l.s.peer), "link", l.s.number, "err", err)
-			l.s.fail(err)
-			l.endFlows(err)
-			return
-		}
-		n = copy(buf, buf[used:n])
+// readLoop dispatches items to flows until the stream ends. The reader of the main lane then ends the flows.
+func (s *stream) readLoop(context.Context) {
+	err := s.readItems()
+	switch {
+	case s.lane == mainLane:
+		s.link.endFlows(err)
+		s.link.memory.close()
+	case !s.isSpare():
+		s.link.lanes.refuseFrames(err)
+		s.link.flushReceivers()
 	}
 }
 
-// Read reads the peer's data. While the stream is disconnected, Read waits for a new connection.
-func (s *stream) Read(p []byte) (int, error) {
+// readItems returns the error that ends the stream. It holds a buffer only while it has a part of an item.
+func (s *stream) readItems() (err error) {
+	var buf []byte
+	defer func() { pipe.ReturnBuffer(buf) }()
+	for {
+		buf, err = s.read(buf)
+		if err != nil {
+			return err
+		}
+		used, err := s.handleInOrder(buf)
+		if err != nil {
+			return err
+		}
+		buf = buf[:copy(buf, buf[used:])]
+		if len(buf) == 0 {
+			pipe.ReturnBuffer(buf)
+			buf = nil
+		}
+	}
+}
+
+// handleInOrder handles the complete items in b and returns their total size. It waits for other lanes where an item says so.
+func (s *stream) handleInOrder(b []byte) (used int, err error) {
+	for {
+		n, after, err := s.handleItems(b[used:])
+		if err != nil {
+			s.links.stats.Faults.Add(1)
+			s.links.deps.Log.Warn("closing link after malformed data", "peer", uint64(s.peer), "link", s.number, "err", err)
+			s.fail(err)
+			return used, err
+		}
+		used += n
+		s.handled.Add(uint64(n))
+		s.progress.Broadcast()
+		if after == (position{}) {
+			return used, nil
+		}
+		if !s.await(after) {
+			return used, s.endError()
+		}
+	}
+}
+
+// await blocks until another lane's reader has handled p, and returns false if s ends first. Lanes cannot wait for each other in a
+// circle, because the peer had queued p before the item that names it.
+func (s *stream) await(p position) bool {
+	other := s.link.findLane(p.lane)
+	if other == nil {
+		if !s.link.isEnding() {
+			return true // the lane was closed after its last item
+		}
+		<-s.done
+		return false
+	}
+	for next := other.progress.Next(); other.handled.Load() < p.offset; next = other.progress.Next() {
+		s.link.flushReceivers()
+		select {
+		case <-next:
+		case <-s.done:
+			return false
+		}
+	}
+	return true
+}
+
+// isEnding reports whether the link's lanes may close before they have delivered everything.
+func (l *link) isEnding() bool { return l.s.links.ctx.Err() != nil || l.s.endError() != nil }
+
+// read appends the peer's data to buf, within its capacity. If buf is nil, read takes a pooled buffer once there is data. While the
+// stream is disconnected, read waits for a new connection.
+func (s *stream) read(buf []byte) ([]byte, error) {
 	for {
 		c, err := s.beginRead()
 		if err != nil {
-			return 0, err
+			return buf, err
 		}
-		n, err := s.readFrom(c, p)
-		if n > 0 {
-			s.recordReceived(n) // must precede endRead, so that detach sees the final count
+		data, err := s.awaitData(c)
+		if err == nil {
+			buf = s.takeData(c, buf, data) // must precede endRead, so that detach sees the final count
 		}
 		s.endRead(c)
 		switch {
-		case n > 0:
-			return n, nil
 		case err == nil:
+			return buf, nil
 		case errors.Is(err, errPeerClosed):
 			s.fail(io.EOF)
-			return 0, io.EOF
+			return buf, io.EOF
 		default:
 			s.dropConn(c, err)
 		}
 	}
 }
 
-// beginRead waits for a connection and marks it as in use by Read.
+// takeData moves as much of data to buf as fits.
+func (s *stream) takeData(c *connection, buf, data []byte) []byte {
+	if buf == nil {
+		buf = pipe.TakeBuffer(itemBufferSize)
+	}
+	n := min(len(data), cap(buf)-len(buf))
+	buf = append(buf, data[:n]...)
+	c.r.Discard(n)
+	c.dataRemaining -= n
+	s.counts.bytesIn.Add(uint64(n))
+	s.recordReceived(n)
+	return buf
+}
+
+// beginRead waits for a connection and marks it as in use by read.
 func (s *stream) beginRead() (*connection, error) {
 	for {
 		s.mu.Lock()
@@ -93,20 +167,17 @@ func (s *stream) endRead(c *connection) {
 	s.readDone.Broadcast()
 }
 
-// readFrom handles control records until it finds data, and copies that data to p.
-func (s *stream) readFrom(c *connection, p []byte) (int, error) {
-	if len(p) == 0 {
-		return 0, nil
-	}
+// awaitData handles control records until it finds data, and returns the buffered part of that record.
+func (s *stream) awaitData(c *connection) ([]byte, error) {
 	for c.dataRemaining == 0 {
 		head, err := s.fill(c, recordHeaderSize)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		kind, n, err := parseRecordHeader(head)
 		if err != nil {
 			s.links.stats.Refused.Add(1)
-			return 0, err
+			return nil, err
 		}
 		c.r.Discard(recordHeaderSize)
 		c.gotRecord.Store(true)
@@ -117,11 +188,11 @@ func (s *stream) readFrom(c *connection, p []byte) (int, error) {
 		case kindAck:
 			b, err := s.fill(c, 8)
 			if err != nil {
-				return 0, err
+				return nil, err
 			}
 			if err := s.handleAck(binary.BigEndian.Uint64(b)); err != nil {
 				s.links.stats.Refused.Add(1)
-				return 0, err
+				return nil, err
 			}
 			c.r.Discard(8)
 			s.counts.bytesIn.Add(8)
@@ -130,18 +201,14 @@ func (s *stream) readFrom(c *connection, p []byte) (int, error) {
 				s.wakeWriter() // acknowledge immediately
 			}
 		case kindEnd:
-			return 0, errPeerClosed
+			return nil, errPeerClosed
 		}
 	}
 	b, err := s.fill(c, 1)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	n := copy(p[:min(len(p), c.dataRemaining)], b)
-	c.r.Discard(n)
-	c.dataRemaining -= n
-	s.counts.bytesIn.Add(uint64(n))
-	return n, nil
+	return b[:min(len(b), c.dataRemaining)], nil
 }
 
 // parseRecordHeader validates a record header and returns its kind and payload length.
@@ -168,15 +235,6 @@ func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	return c.r.Fill(n)
 }
 
-// extendDeadline moves the read deadline to Config.Silence from now. To save work, it does nothing if the deadline was set
-// recently.
-func (s *stream) extendDeadline(c *connection) {
-	if now := time.Now(); now.Sub(c.deadlineSet) >= min(time.Second, s.links.cfg.Heartbeat) {
-		c.deadlineSet = now
-		_ = c.nc.SetReadDeadline(now.Add(s.links.cfg.Silence))
-	}
-}
-
 // recordReceived counts n received bytes and schedules their acknowledgement.
 func (s *stream) recordReceived(n int) {
 	if received := s.received.Add(uint64(n)); received-s.ackSent.Load() == uint64(n) { // the first unacknowledged bytes
@@ -192,36 +250,39 @@ func (s *stream) handleAck(to uint64) error {
 		return fmt.Errorf("%w: peer acknowledged position %d, want %d to %d", errProtocol, to, s.out.acked, s.sent)
 	}
 	s.out.ack(to)
-	s.pending.Store(int64(s.pendingLocked()))
+	s.link.memory.review()
+	s.ringChangedLocked()
 	s.mu.Unlock()
-	s.wakeFlows()
+	s.link.s.wakeFlows()
 	return nil
 }
 
-// handleItems handles the complete items in b and returns their total size. It converts a panic to an error.
-func (l *link) handleItems(b []byte) (used int, err error) {
+// handleItems handles the complete items in b and returns their total size. It stops behind an itemAfter, and returns the position
+// that this names. It converts a panic to an error.
+func (s *stream) handleItems(b []byte) (used int, after position, err error) {
+	l := s.link
+	l.handling.Lock()
+	defer l.handling.Unlock()
 	defer func() {
 		if p := recover(); p != nil {
 			err = l.logPanic("a link", p)
 		}
 	}()
-	for {
+	for after == (position{}) && len(b)-used >= itemHeaderSize {
 		rest := b[used:]
-		if len(rest) < itemHeaderSize {
-			return used, nil
-		}
 		kind, n, err := parseItemHeader(rest)
-		if err != nil {
-			return used, err
+		if err != nil || len(rest) < itemHeaderSize+n {
+			return used, after, err
 		}
-		if len(rest) < itemHeaderSize+n {
-			return used, nil
-		}
-		if err := l.handleItem(kind, binary.BigEndian.Uint32(rest[4:]), rest[itemHeaderSize:itemHeaderSize+n]); err != nil {
-			return used, err
+		body := rest[itemHeaderSize : itemHeaderSize+n]
+		if kind == itemAfter {
+			after = position{laneID(binary.BigEndian.Uint64(body)), binary.BigEndian.Uint64(body[8:])}
+		} else if err := s.handleItem(kind, binary.BigEndian.Uint32(rest[4:]), body); err != nil {
+			return used, after, err
 		}
 		used += itemHeaderSize + n
 	}
+	return used, after, nil
 }
 
 // parseItemHeader validates an item header and returns its kind and payload length.
@@ -229,13 +290,33 @@ func parseItemHeader(b []byte) (kind byte, n int, err error) {
 	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
 	switch {
 	case kind == itemOpen && n == openSize, kind == itemFrames && n > 0 && n <= maxBatchSize,
-		kind == itemClosed && n == 1, kind == itemNotice && n <= MaxNotice:
+		kind == itemClosed && n == 1, kind == itemNotice && n <= MaxNotice, kind == itemAfter && n == afterSize,
+		kind == itemRoundTrip && n == roundTripSize, kind == itemDemand && n == 1, kind == itemRetire && n == 0:
 		return kind, n, nil
 	}
 	return 0, 0, fmt.Errorf("%w: invalid item header (kind %d, length %d)", errProtocol, kind, n)
 }
 
-func (l *link) handleItem(kind byte, id uint32, body []byte) error {
+// mayReceive reports whether an item of the given kind belongs on this stream, and at this end.
+func (s *stream) mayReceive(kind byte) bool {
+	switch {
+	case kind == itemFrames:
+		return true
+	case s.lane != mainLane:
+		return kind == itemRetire
+	case kind == itemRoundTrip:
+		return !s.outgoing
+	case kind == itemDemand:
+		return s.outgoing
+	}
+	return kind != itemRetire
+}
+
+func (s *stream) handleItem(kind byte, id uint32, body []byte) error {
+	if !s.mayReceive(kind) {
+		return fmt.Errorf("%w: item of kind %d on the wrong stream or in the wrong direction", errProtocol, kind)
+	}
+	l := s.link
 	switch kind {
 	case itemOpen:
 		return l.handleOpen(id, wire.BackendID(binary.BigEndian.Uint64(body)), wire.Gen(binary.BigEndian.Uint32(body[8:])))
@@ -247,6 +328,12 @@ func (l *link) handleItem(kind byte, id uint32, body []byte) error {
 		if notified := l.s.links.deps.OnNotice; notified != nil {
 			notified(l.s.peer, body)
 		}
+	case itemRoundTrip:
+		l.lanes.handleRoundTrip(time.Duration(binary.BigEndian.Uint64(body)))
+	case itemDemand:
+		l.lanes.handleDemand(int(body[0]))
+	case itemRetire:
+		l.lanes.handleRetire(s)
 	}
 	return nil
 }
@@ -257,7 +344,7 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 		l.s.links.stats.LateBatches.Add(1)
 		return
 	}
-	n, frames := measureLeadingFrames(batch)
+	n, frames, _ := measureLeadingFrames(batch)
 	l.s.counts.framesIn.Add(uint64(frames))
 	if f.toFlush == nil {
 		f.toFlush = receiver
@@ -272,7 +359,7 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 	}
 	l.s.links.stats.Faults.Add(1)
 	f.closed.Store(true)
-	l.sendClosed(id, closedFault)
+	f.sendClosed(closedFault)
 	receiver.Ended(fmt.Errorf("handle frames from node lease %d: %w", uint64(l.s.peer), err))
 }
 
@@ -299,6 +386,12 @@ func (l *link) deliver(receiver Receiver, batch []byte) (err error) {
 // flushReceivers flushes every flow that has received frames since the last call, including flows that have ended. A panic
 // in Receiver.Flush ends the link.
 func (l *link) flushReceivers() {
+	l.handling.Lock()
+	defer l.handling.Unlock()
+	l.flushReceiversLocked()
+}
+
+func (l *link) flushReceiversLocked() {
 	if len(l.unflushed) == 0 {
 		return
 	}

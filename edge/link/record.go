@@ -23,7 +23,13 @@ const (
 	answerSize       = 9
 	recordHeaderSize = 4
 	maxRecord        = 256 << 10 // largest payload of a data record
-	flagFresh        = 1         // hello flag for a stream that has never connected
+)
+
+// Flags of a hello.
+const (
+	flagFresh      = 1 << iota // the stream has never connected
+	flagKnowsLanes             // both ends know extra lanes and quiet links
+	flagExtra                  // the stream is an extra lane
 )
 
 // Status codes in the reply to a hello.
@@ -35,23 +41,40 @@ const (
 
 var errProtocol = errors.New("protocol violation")
 
-// streamID identifies a stream. The dialer chooses it at random.
+// streamID identifies a stream. The dialer chooses it at random. The streams of one link share the first linkIDSize
+// bytes, and the rest is the laneID of an extra lane.
 type streamID [16]byte
+
+const linkIDSize = 8
+
+func (id streamID) lane() laneID { return laneID(binary.BigEndian.Uint64(id[linkIDSize:])) }
+
+func (id streamID) sharesLink(other streamID) bool {
+	return [linkIDSize]byte(id[:]) == [linkIDSize]byte(other[:])
+}
 
 // hello is the dialer's first message on a connection.
 type hello struct {
-	fresh    bool
-	link     uint8
-	id       streamID
-	from, to wire.LeaseID
-	received uint64
+	fresh      bool
+	knowsLanes bool
+	extra      bool
+	link       uint8
+	id         streamID
+	from, to   wire.LeaseID
+	received   uint64
 }
 
 func (h *hello) encode() []byte {
 	b := append(make([]byte, 0, helloSize), "TRKL"...)
 	flags := byte(0)
 	if h.fresh {
-		flags = flagFresh
+		flags |= flagFresh
+	}
+	if h.knowsLanes {
+		flags |= flagKnowsLanes
+	}
+	if h.extra {
+		flags |= flagExtra
 	}
 	b = append(b, version, flags, h.link, 0)
 	b = append(b, h.id[:]...)
@@ -70,12 +93,13 @@ func readHello(r io.Reader) (h hello, err error) {
 		return h, fmt.Errorf("read hello: %w: invalid magic %q", errProtocol, b[:4])
 	case b[4] != version:
 		return h, fmt.Errorf("read hello: %w: unsupported version %d, want %d", errProtocol, b[4], version)
-	case b[5]&^flagFresh != 0:
+	case b[5]&^(flagFresh|flagKnowsLanes|flagExtra) != 0:
 		return h, fmt.Errorf("read hello: %w: unknown flags %#x", errProtocol, b[5])
 	case b[7] != 0:
 		return h, fmt.Errorf("read hello: %w: reserved byte is %#x, want 0", errProtocol, b[7])
 	}
-	h.fresh, h.link = b[5] == flagFresh, b[6]
+	h.fresh, h.knowsLanes, h.extra = b[5]&flagFresh != 0, b[5]&flagKnowsLanes != 0, b[5]&flagExtra != 0
+	h.link = b[6]
 	copy(h.id[:], b[8:])
 	h.from = wire.LeaseID(binary.BigEndian.Uint64(b[24:]))
 	h.to = wire.LeaseID(binary.BigEndian.Uint64(b[32:]))

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
@@ -21,52 +20,70 @@ import (
 func (f *Flow) Send(batch []byte) error {
 	s, n := f.link.s, int64(len(batch))
 	s.reserved.Add(n) // makes the bytes visible to Pending before they are queued
-	err := f.queue(batch)
+	touched, err := f.queue(batch, make([]*stream, 0, 8))
 	s.reserved.Add(-n)
-	s.flush(false) // flush even after an error, to wake flows that paused because of s.reserved
+	for _, lane := range touched {
+		lane.flush(false)
+	}
+	if len(touched) == 0 || !f.link.lanes.several.Load() {
+		s.flush(false) // flush even after an error, to wake flows that paused because of s.reserved
+	}
 	return err
 }
 
-// queue splits a batch into items and copies them to the ring.
-func (f *Flow) queue(batch []byte) error {
+// queue splits a batch into items and copies them to the rings. If the link spreads its frames, queue adds the lanes to touched.
+func (f *Flow) queue(batch []byte, touched []*stream) (_ []*stream, err error) {
+	ls := &f.link.lanes
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
 	for len(batch) > 0 {
 		if f.closed.Load() {
-			return net.ErrClosed
+			return touched, net.ErrClosed
 		}
-		n, frames := measureLeadingFrames(batch)
+		n, frames, unreliable := measureLeadingFrames(batch)
 		if frames == 0 {
-			return fmt.Errorf("link: batch of %d bytes contains a truncated or oversized frame", len(batch))
+			return touched, fmt.Errorf("link: batch of %d bytes contains a truncated or oversized frame", len(batch))
 		}
-		var head [itemHeaderSize]byte
-		putItemHeader(&head, itemFrames, n, f.id)
-		if err := f.link.s.queue(head[:], batch[:n]); err != nil {
-			return err
+		ls.dropped = 0
+		touched, err = ls.queueFrames(f, batch[:n], unreliable, touched)
+		if err != nil {
+			return touched, err
 		}
-		f.link.s.counts.framesOut.Add(uint64(frames))
+		f.link.s.counts.framesOut.Add(uint64(frames - ls.dropped))
 		batch = batch[n:]
 	}
-	return nil
+	return touched, nil
 }
 
-// measureLeadingFrames returns the size and number of the leading frames that fit in one item. It returns zeros for a
-// malformed batch.
-func measureLeadingFrames(batch []byte) (n, frames int) {
+// measureLeadingFrames returns the size and number of the leading frames that fit in one item, and whether any is unreliable. It
+// returns zeros for a malformed batch.
+func measureLeadingFrames(batch []byte) (n, frames int, unreliable bool) {
 	for n < len(batch) {
 		rest := batch[n:]
 		if len(rest) < 4 {
-			return 0, 0
+			return 0, 0, false
 		}
 		size := 4 + uint64(binary.BigEndian.Uint32(rest))
 		if size > uint64(min(len(rest), maxBatchSize)) {
-			return 0, 0
+			return 0, 0, false
 		}
 		if n+int(size) > maxBatchSize {
 			break
 		}
+		unreliable = unreliable || isUnreliable(rest[:size])
 		n += int(size)
 		frames++
 	}
-	return n, frames
+	return n, frames, unreliable
+}
+
+// frameSize returns the size of the first of some frames that measureLeadingFrames has checked.
+func frameSize(frames []byte) int { return 4 + int(binary.BigEndian.Uint32(frames)) }
+
+func (s *stream) queueItem(kind byte, flow uint32, body []byte) error {
+	var head [itemHeaderSize]byte
+	putItemHeader(&head, kind, len(body), flow)
+	return s.queue(head[:], body)
 }
 
 func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
@@ -78,12 +95,12 @@ func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
 // Receiver.Writable is called.
 func (f *Flow) Pending() int {
 	s := f.link.s
-	if n := int(s.pending.Load() + s.reserved.Load()); n < pauseThreshold {
+	if n := f.link.backlog(); n < pauseThreshold {
 		return n
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := s.pendingLocked() + int(s.reserved.Load())
+	n := f.link.backlog()
 	if n >= pauseThreshold && !f.paused && !f.closed.Load() && s.err == nil {
 		f.paused = true
 		s.pausedFlows = append(s.pausedFlows, f)
@@ -91,15 +108,18 @@ func (f *Flow) Pending() int {
 	return n
 }
 
+// backlog returns what Flow.Pending reports. With several lanes, the unsent bytes of one must not pause the rooms of the others. The
+// rooms' credit limits those, and the link only watches its memory.
+func (l *link) backlog() int {
+	if l.lanes.several.Load() {
+		return max(l.memory.excess(), 0)
+	}
+	return max(int(l.s.pending.Load()), l.memory.excess()) + int(l.s.reserved.Load())
+}
+
 // Connected reports whether the link has a connection. Frames sent while the link is disconnected are lost if the peer's
 // lease expires before the link reconnects.
 func (f *Flow) Connected() bool { return f.link.s.hasConn.Load() }
-
-func (s *stream) queueAndWakeWriter(head, p []byte) error {
-	err := s.queue(head, p)
-	s.wakeWriter()
-	return err
-}
 
 // queue copies a header and its payload to the ring. The caller must then call flush or wakeWriter.
 func (s *stream) queue(head, p []byte) error {
@@ -114,26 +134,44 @@ func (s *stream) queue(head, p []byte) error {
 		s.fail(ErrOverflow)
 		return ErrOverflow
 	}
+	if s.out.end == 0 && !s.everConnected {
+		s.disconnectedAt = time.Now() // nobody has waited for a link that was opened ahead
+	}
 	s.out.write(head)
 	s.out.write(p)
-	s.pending.Store(int64(s.pendingLocked()))
+	s.ringChangedLocked()
 	s.mu.Unlock()
 	return nil
 }
 
-// pendingLocked returns the backlog that senders must keep low to avoid ErrOverflow. The backlog is the larger of two
-// values: the unsent bytes, and the unacknowledged bytes in excess of half of Config.Ring.
-func (s *stream) pendingLocked() int {
-	return max(int(s.out.end-max(s.sent, s.out.acked)), s.out.len()-s.links.cfg.Ring/2)
+// end returns the position behind the queued bytes.
+func (s *stream) end() position {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return position{s.lane, s.out.end}
+}
+
+func (s *stream) isAcked(offset uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return offset <= s.out.acked
+}
+
+func (s *stream) fastestAck() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.out.fastest
 }
 
 func (s *stream) wakeWriter() { chans.Wake(s.wake) }
 
 // writeLoop flushes queued items, delayed acknowledgements and heartbeats until the stream ends.
 func (s *stream) writeLoop(ctx context.Context) {
-	beat := time.NewTicker(s.links.cfg.Heartbeat)
+	interval := s.heartbeatInterval()
+	beat := time.NewTicker(interval)
 	defer beat.Stop()
-	for {
+	main := s.link.s
+	for !s.outgoing || !s.retired.Load() {
 		select {
 		case <-s.wake:
 			s.flush(false)
@@ -142,12 +180,24 @@ func (s *stream) writeLoop(ctx context.Context) {
 			s.expireOrphan()
 		case <-s.done:
 			return
+		case <-main.done:
+			if ctx.Err() == nil {
+				s.fail(main.endError())
+			}
+			s.shutdown()
+			return
 		case <-ctx.Done():
+			s.link.lanes.stopSpreading()
 			s.shutdown()
 			return
 		}
-		s.wakeFlows()
+		main.wakeFlows()
+		if next := s.heartbeatInterval(); next != interval {
+			interval = next
+			beat.Reset(interval)
+		}
 	}
+	s.shutdown()
 }
 
 const maxWritesPerFlush = 32
@@ -174,7 +224,7 @@ func (s *stream) flush(ping bool) {
 		s.mu.Lock()
 	}
 	s.writing = false
-	more := wrote == maxWritesPerFlush || s.shuttingDown && wrote > 0 || len(s.pausedFlows) > 0 && s.pendingLocked() < pauseThreshold
+	more := wrote == maxWritesPerFlush || s.shuttingDown && wrote > 0 || len(s.pausedFlows) > 0 && s.link.backlog() < pauseThreshold
 	s.mu.Unlock()
 	if more { // leave the remaining work to writeLoop, because the caller may hold locks
 		s.wakeWriter()
@@ -204,7 +254,7 @@ func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
 		b = b[:at+n]
 		s.out.read(b[at:], s.sent)
 		s.sent += uint64(n)
-		s.pending.Store(int64(s.pendingLocked()))
+		s.pending.Store(int64(s.out.end - s.sent))
 		if s.out.needsPing(s.sent) {
 			b = appendRecordHeader(b, kindPing, 0)
 		}
@@ -236,9 +286,9 @@ func (s *stream) writeRecords(c *connection, b []byte) {
 	s.counts.bytesOut.Add(uint64(len(b)))
 }
 
-// wakeFlows calls Writable for paused flows in FIFO order, as long as the link has space.
+// wakeFlows calls Writable for paused flows in FIFO order, as long as the link has space. s is the main lane.
 func (s *stream) wakeFlows() {
-	for s.pending.Load()+s.reserved.Load() < pauseThreshold { // must match Pending, or the flow would pause again immediately
+	for s.link.backlog() < pauseThreshold { // must match Pending, or the flow would pause again immediately
 		s.mu.Lock()
 		if len(s.pausedFlows) == 0 {
 			s.mu.Unlock()
@@ -251,102 +301,5 @@ func (s *stream) wakeFlows() {
 		if to := s.link.receiverOf(f); to != nil {
 			to.Writable()
 		}
-	}
-}
-
-// ring is a circular buffer of unacknowledged bytes. Positions are offsets from the start of the stream.
-type ring struct {
-	buf   []byte
-	head  int    // index of the oldest byte in buf
-	acked uint64 // position of the oldest byte
-	end   uint64 // position after the newest byte
-
-	// These fields sample the latency from a write to its acknowledgement.
-	latency     *metrics.Histogram
-	writes      uint64
-	sampleStart time.Time // start of the current sample; zero if there is none
-	lastSample  time.Time // start of the latest sample
-	sampleEnd   uint64    // the sample ends when the peer acknowledges this position
-	pinged      bool      // a ping was sent for the current sample
-}
-
-const (
-	// sampleEvery is the number of writes per latency sample. Reading the clock for every write is too expensive.
-	sampleEvery = 64
-	// sampleInterval is the shortest time between two samples. Each costs the peer a write and wakes both nodes.
-	sampleInterval = 100 * time.Millisecond
-)
-
-const minRingSize = 16 << 10
-
-func (r *ring) len() int { return int(r.end - r.acked) }
-
-// write appends p. The caller enforces the size limit.
-func (r *ring) write(p []byte) {
-	if len(p) == 0 {
-		return
-	}
-	if need := r.len() + len(p); need > len(r.buf) {
-		r.grow(need)
-	}
-	at := (r.head + r.len()) % len(r.buf)
-	n := copy(r.buf[at:], p)
-	copy(r.buf, p[n:])
-	r.end += uint64(len(p))
-	if r.writes++; r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() && time.Since(r.lastSample) >= sampleInterval {
-		r.lastSample = time.Now()
-		r.sampleStart, r.sampleEnd, r.pinged = r.lastSample, r.end, false
-	}
-}
-
-// needsPing reports whether the sampled write has just been sent. The caller then sends a ping, which makes the peer
-// acknowledge immediately. This keeps AckDelay out of the measured latency.
-func (r *ring) needsPing(sent uint64) bool {
-	if r.sampleStart.IsZero() || r.pinged || sent < r.sampleEnd {
-		return false
-	}
-	r.pinged = true
-	return true
-}
-
-func (r *ring) grow(need int) {
-	size := max(2*len(r.buf), minRingSize)
-	for size < need {
-		size *= 2
-	}
-	buf := make([]byte, size)
-	r.read(buf[:r.len()], r.acked)
-	r.buf, r.head = buf, 0
-}
-
-// read fills p with the bytes that start at the given position. The whole range must be in the ring.
-func (r *ring) read(p []byte, from uint64) {
-	if len(p) == 0 {
-		return
-	}
-	at := (r.head + int(from-r.acked)) % len(r.buf)
-	n := copy(p, r.buf[at:])
-	copy(p[n:], r.buf)
-}
-
-// ack discards the bytes before the given position.
-func (r *ring) ack(to uint64) {
-	n := int(to - r.acked)
-	r.acked = to
-	if to >= r.sampleEnd && !r.sampleStart.IsZero() {
-		r.latency.Observe(time.Since(r.sampleStart))
-		r.sampleStart = time.Time{}
-	}
-	if r.len() == 0 {
-		r.head = 0
-		return
-	}
-	r.head = (r.head + n) % len(r.buf)
-}
-
-// shrink frees the buffer if the ring is empty.
-func (r *ring) shrink() {
-	if r.len() == 0 {
-		r.buf, r.head = nil, 0
 	}
 }

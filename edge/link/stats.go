@@ -11,12 +11,14 @@ import (
 
 type peerCounters struct {
 	bytesOut, bytesIn, framesOut, framesIn, breaks, resumed atomic.Uint64
+
+	laneDials chan struct{} // a semaphore for maxLaneDials
 }
 
 // Peer describes the links to and from another node.
 type Peer struct {
 	Lease wire.LeaseID
-	// Links counts the links in both directions, and Connected counts those that are currently connected.
+	// Links counts the streams of the links in both directions, and Connected counts those that are currently connected.
 	Links, Connected int
 	// Since is the start of the longest ongoing disconnection, or zero if all links are connected.
 	Since time.Time
@@ -36,7 +38,7 @@ func (c *peerCounters) addTo(sum *metrics.LinkTotals) {
 func (l *Links) peerCountersLocked(peer wire.LeaseID) *peerCounters {
 	c := l.counts[peer]
 	if c == nil {
-		c = new(peerCounters)
+		c = &peerCounters{laneDials: make(chan struct{}, maxLaneDials)}
 		l.counts[peer] = c
 	}
 	return c
@@ -57,12 +59,24 @@ func (l *Links) Peers() []Peer {
 			s.addStatsTo(&out[i])
 		}
 	}
-	return out
+	return slices.DeleteFunc(out, func(p Peer) bool { return p == Peer{Lease: p.Lease} }) // a link is still being opened ahead
+}
+
+// isSpare reports whether nothing waits for the stream: it was opened ahead and has yet to connect, or it is retired.
+func (s *stream) isSpare() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.retired.Load() || !s.everConnected && s.out.end == 0 && (s.outgoing || s.lane != mainLane)
 }
 
 func (s *stream) addStatsTo(p *Peer) {
+	if s.isSpare() {
+		return
+	}
 	p.Links++
-	p.Flows += s.link.flowCount()
+	if s.lane == mainLane {
+		p.Flows += s.link.flowCount()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.Unacked += s.out.len()
@@ -75,11 +89,14 @@ func (s *stream) addStatsTo(p *Peer) {
 }
 
 // Unreachable returns the peers that this node has failed to reach for at least d. It ignores accepted links, because only
-// the peer can reconnect them.
+// the peer can reconnect them, and extra lanes, whose failure ends their link in time.
 func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 	var out []wire.LeaseID
 	for _, s := range l.streams() {
-		if connected, since := s.connState(); s.outgoing && !connected && time.Since(since) >= d && !slices.Contains(out, s.peer) {
+		if !s.outgoing || s.lane != mainLane || s.isSpare() {
+			continue
+		}
+		if connected, since := s.connState(); !connected && time.Since(since) >= d && !slices.Contains(out, s.peer) {
 			out = append(out, s.peer)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,7 @@ import (
 
 // These errors end a link. If the peer shuts down normally, the link ends with io.EOF.
 var (
-	// ErrOverflow means that the unacknowledged bytes exceeded Config.Ring.
+	// ErrOverflow means that the unacknowledged bytes exceeded Config.Ring or the memory budget.
 	ErrOverflow = errors.New("link: too many unacknowledged bytes")
 	// ErrLost means that the link cannot be resumed, because the peer lost its state or did not reconnect within
 	// Config.Orphan. Unacknowledged bytes may not have arrived.
@@ -30,11 +31,12 @@ var (
 var errPeerClosed = errors.New("peer closed the stream")
 
 // stream is one end of a reliable byte stream that outlives its connections. Writing never blocks. One goroutine must keep
-// calling Read, which also processes acknowledgements.
+// calling read, which also processes acknowledgements.
 type stream struct {
 	links     *Links
 	id        streamID
 	number    int // index among the links to this peer
+	lane      laneID
 	link      *link
 	peer      wire.LeaseID
 	outgoing  bool          // this node opened the stream
@@ -42,9 +44,14 @@ type stream struct {
 	attachSem chan struct{} // held while attaching a connection
 	done      chan struct{} // closed when the stream has ended
 
-	received atomic.Uint64 // bytes returned by Read
+	received atomic.Uint64 // bytes returned by read
 	ackSent  atomic.Uint64 // received bytes acknowledged to the peer
-	pending  atomic.Int64  // cached result of pendingLocked
+	pending  atomic.Int64  // queued bytes that are not sent yet
+	unacked  atomic.Int64  // queued bytes that are not acknowledged yet
+	handled  atomic.Uint64 // bytes of the items that the reader has handled
+	progress chans.Signal  // at each change of handled
+	retired  atomic.Bool   // the peer has sent its last item on this extra lane
+	lag      lag           // guarded by the lock of the link's lanes
 	reserved atomic.Int64  // bytes that Flow.Send is about to queue
 	hasConn  atomic.Bool   // mirrors conn != nil, for use without mu
 	counts   *peerCounters
@@ -52,16 +59,18 @@ type stream struct {
 
 	mu             sync.Mutex
 	out            ring
+	charged        int    // bytes of the ring that count against the memory budget
 	sent           uint64 // position of the next byte to send
 	writing        bool   // a goroutine is in flush
 	idle           bool   // no writes since the last heartbeat tick
 	shuttingDown   bool   // the node is shutting down, so kindEnd follows the queued bytes
 	conn           *connection
 	connChanged    chans.Signal
-	reading        *connection  // the connection that Read is using, or nil
-	readDone       chans.Signal // lets detach wait for Read
+	reading        *connection  // the connection that read is using, or nil
+	readDone       chans.Signal // lets detach wait for read
 	err            error
 	pausedFlows    []*Flow // oldest first
+	connectedAt    time.Time
 	disconnectedAt time.Time
 	everConnected  bool
 }
@@ -71,34 +80,50 @@ type connection struct {
 	nc            net.Conn
 	base          *pipe.Conn // the pipe.Conn underneath nc
 	r             *pipe.Reader
-	endSent       bool      // the end of the stream was written; guarded by the stream's lock
-	dataRemaining int       // unread bytes of the current data record; owned by the reader
-	deadlineSet   time.Time // when the read deadline was last set; owned by the reader
+	endSent       bool // the end of the stream was written; guarded by the stream's lock
+	dataRemaining int  // unread bytes of the current data record; owned by the reader
+	deadline      readDeadline
 	gotRecord     atomic.Bool
 	dropped       chan struct{} // closed when the stream drops the connection
 }
 
+// newStream returns the main lane of a new link. The caller holds l.mu.
 func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
+	s := l.newBareStream(id, number, peer, l.peerCountersLocked(peer))
+	s.link = &link{s: s, flows: make(map[uint32]*Flow)}
+	s.link.lanes.link, s.link.lanes.list = s.link, []*lane{{s: s}}
+	s.link.memory.open(l.deps.Memory, l.cfg.Ring, func() { s.fail(ErrOverflow) })
+	return s
+}
+
+// newLane returns an extra lane for the link.
+func (l *link) newLane(id streamID) *stream {
+	s := l.s.links.newBareStream(id, l.s.number, l.s.peer, l.s.counts)
+	s.link, s.lane, s.outgoing = l, id.lane(), l.s.outgoing
+	return s
+}
+
+func (l *Links) newBareStream(id streamID, number int, peer wire.LeaseID, counts *peerCounters) *stream {
 	s := &stream{
-		links: l, id: id, number: number, peer: peer, counts: l.peerCountersLocked(peer),
+		links: l, id: id, number: number, peer: peer, counts: counts,
 		wake: make(chan struct{}, 1), attachSem: make(chan struct{}, 1), done: make(chan struct{}),
 		disconnectedAt: time.Now(), idle: true,
 	}
 	s.out.latency = &l.stats.ForwardTime
-	s.link = &link{s: s, flows: make(map[uint32]*Flow)}
 	s.ackTimer = time.AfterFunc(time.Hour, s.wakeWriter)
 	s.ackTimer.Stop()
 	return s
 }
 
 // attach installs nc as the stream's connection, and resumes sending at the first byte that the peer has not received.
-func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
+func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duration) error {
 	base := pipe.Base(nc)
 	if base == nil {
 		base = pipe.NewConn(nc, pipe.Options{})
 		nc = base
 	}
 	base.OnDrained(s.wakeWriter)
+	base.KeepAlive(s.quietSilence(), 1) // heartbeats find a dead peer, and probes would double a quiet link's packets
 	s.mu.Lock()
 	if s.err != nil {
 		defer s.mu.Unlock()
@@ -109,16 +134,19 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 		return fmt.Errorf("%w: peer is at position %d, outside the buffered range [%d, %d]", ErrLost, peerReceived, s.out.acked, s.out.end)
 	}
 	s.out.ack(peerReceived)
-	s.sent = peerReceived
-	s.pending.Store(int64(s.pendingLocked()))
+	s.sent, s.out.fastest = peerReceived, 0
+	s.ringChangedLocked()
 	s.conn = &connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dropped: make(chan struct{})}
-	s.everConnected = true
+	s.everConnected, s.connectedAt = true, time.Now()
 	s.hasConn.Store(true)
 	s.ackSent.Store(s.received.Load()) // the handshake carried this count
 	s.mu.Unlock()
 	s.connChanged.Broadcast()
 	s.wakeWriter()
-	s.link.notifyResumed()
+	s.link.lanes.connected(s, roundTrip)
+	if s.lane == mainLane {
+		s.link.notifyResumed()
+	}
 	return nil
 }
 
@@ -135,13 +163,15 @@ func (s *stream) dropConn(c *connection, cause error) {
 	s.mu.Unlock()
 	c.nc.Close()
 	s.wakeWriter() // shutdown may be waiting for the connection
-	if current {
+	if current && s.lane == mainLane { // a failed path counts once, however many lanes it has
 		s.counts.breaks.Add(1)
+	}
+	if current && !s.retired.Load() {
 		s.links.deps.Log.Debug("link connection lost", "peer", uint64(s.peer), "link", s.number, "err", cause)
 	}
 }
 
-// detach drops the current connection and waits until Read stops using it. After that, s.received is stable.
+// detach drops the current connection and waits until read stops using it. After that, s.received is stable.
 func (s *stream) detach(ctx context.Context) error {
 	if c := s.currentConn(); c != nil {
 		s.dropConn(c, errors.New("replaced by a new connection"))
@@ -157,8 +187,11 @@ func (s *stream) detach(ctx context.Context) error {
 }
 
 // fail ends the stream with err, unless the stream has already ended. It unregisters the stream first, so that a caller that
-// retries gets a new stream.
+// retries gets a new stream. An extra lane that may have lost frames ends its link.
 func (s *stream) fail(err error) {
+	if s.lane != mainLane && !s.isSpare() && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+		s.link.s.fail(err)
+	}
 	s.links.unregister(s)
 	s.mu.Lock()
 	if s.err != nil {
@@ -166,6 +199,7 @@ func (s *stream) fail(err error) {
 		return
 	}
 	s.err = err
+	s.ringChangedLocked()
 	c := s.conn
 	s.mu.Unlock()
 	close(s.done)
@@ -204,15 +238,13 @@ func (s *stream) currentConn() *connection {
 	return s.conn
 }
 
-// heartbeat pings the peer if the stream has been idle since the last tick. It also frees an idle stream's empty ring
-// buffer.
+// heartbeat pings the peer if the stream has been idle since the last tick. It also shrinks the ring.
 func (s *stream) heartbeat() {
 	s.mu.Lock()
 	idle := s.idle
 	s.idle = true
-	if idle {
-		s.out.shrink()
-	}
+	s.out.shrink(idle)
+	s.ringChangedLocked()
 	s.mu.Unlock()
 	s.flush(idle)
 }
@@ -245,10 +277,21 @@ func (s *stream) finishedSending() bool {
 	return c == nil || c.endSent && !s.writing && c.base.Pending() == 0
 }
 
-// expireOrphan ends an accepted stream that has been disconnected for Config.Orphan.
+// expireOrphan ends an accepted stream that has been disconnected for Config.Orphan, and a stranded lane.
 func (s *stream) expireOrphan() {
 	connected, since := s.connState()
-	if !s.outgoing && !connected && time.Since(since) > s.links.cfg.Orphan {
+	if !connected && (!s.outgoing && time.Since(since) > s.links.cfg.Orphan || s.isStranded(since)) {
 		s.fail(ErrLost)
 	}
+}
+
+// isStranded reports whether an extra lane fails to reconnect although the main lane works, as at a relay's limit of connections.
+func (s *stream) isStranded(since time.Time) bool {
+	main, limit := s.link.s, 5*s.links.cfg.Silence
+	if s == main || s.isSpare() || time.Since(since) < limit {
+		return false
+	}
+	main.mu.Lock()
+	defer main.mu.Unlock()
+	return main.conn != nil && time.Since(main.connectedAt) >= limit
 }

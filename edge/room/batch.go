@@ -188,20 +188,23 @@ type Channels[T any] struct {
 }
 
 // Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add only allocates a number.
-func (c *Channels[T]) Add(v *T) uint32 {
+func (c *Channels[T]) Add(v *T) uint32 { return c.AddWithSuffix(v, 0, 0) }
+
+// AddWithSuffix is like Add, for a number whose lowest bits are suffix.
+func (c *Channels[T]) AddWithSuffix(v *T, suffix uint32, bits int) (n uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last++
-	for c.last == 0 || c.open[c.last] != nil {
+	for n == 0 || c.open[n] != nil {
 		c.last++
+		n = c.last<<bits | suffix
 	}
 	if c.open == nil {
 		c.open = make(map[uint32]*T)
 	}
 	if v != nil {
-		c.open[c.last] = v
+		c.open[n] = v
 	}
-	return c.last
+	return n
 }
 
 // Remove frees a channel number.

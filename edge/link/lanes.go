@@ -1,0 +1,195 @@
+package link
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// This file chooses the lane for each frame, and keeps the order of a strand that changes its lane.
+
+// laneID identifies a stream within its link. The dialer chooses it at random.
+type laneID uint64
+
+// mainLane is the stream with which a link begins. It carries all items that concern a whole flow.
+const mainLane laneID = 0
+
+// lane is a stream on which this end may send frames.
+type lane struct {
+	s       *stream
+	load    int    // total weight of its active strands
+	awaited uint64 // the offset on the main lane that its next frames are known to follow
+}
+
+// lanes is the sending side of a link. Each end chooses the lanes for its own direction.
+type lanes struct {
+	link *link
+	// several is set while frames are spread over more than one lane.
+	several atomic.Bool
+
+	mu        sync.Mutex
+	list      []*lane // starts with the main lane
+	spreading bool    // the line is long, and the peer knows lanes
+	floor     uint64  // the offset on the main lane at which spreading began
+	active    []*strand
+	roundTrip time.Duration // the shortest since the main lane connected, or 0 if it is unknown
+	err       error         // the peer has ended a lane, so later frames would follow a hole
+	dropped   int           // stale frames of the current item
+	pool      pool
+}
+
+// queueFrames queues complete frames that fit in one item. It adds the streams that need a flush to touched.
+func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []*stream) (_ []*stream, err error) {
+	if !ls.spreading {
+		return touched, ls.link.s.queueFrames(f.id, frames, unreliable)
+	}
+	for err = ls.err; err == nil && len(frames) > 0; {
+		number, n := leadingStrand(frames)
+		to := ls.link.s
+		if number == wholeFlow {
+			err = ls.queueInOrder(f, itemFrames, frames[:n])
+		} else {
+			st := ls.use(f, number, n)
+			to = st.lane.s
+			err = ls.queueOnStrand(f, st, frames[:n], unreliable)
+		}
+		if !slices.Contains(touched, to) {
+			touched = append(touched, to)
+		}
+		frames = frames[n:]
+	}
+	return touched, err
+}
+
+// queueOnStrand queues frames on their strand's lane, behind whatever they must follow on other lanes.
+func (ls *lanes) queueOnStrand(f *Flow, st *strand, frames []byte, unreliable bool) error {
+	to := st.lane
+	if floor := max(f.floor, ls.floor); floor > to.awaited {
+		to.s.queueAfter(position{mainLane, floor})
+		to.awaited = floor
+	}
+	to.s.queueAfter(st.last)
+	err := to.s.queueFrames(f.id, frames, unreliable)
+	st.last = to.s.end()
+	return err
+}
+
+// queueInOrder queues an item on the main lane. The peer handles it after all earlier frames of f, and before all later ones.
+func (ls *lanes) queueInOrder(f *Flow, kind byte, body []byte) error {
+	ls.gather(f)
+	err := ls.link.s.queueItem(kind, f.id, body)
+	f.floor = ls.link.s.end().offset
+	return err
+}
+
+// gather makes the main lane wait for the frames that f has sent on other lanes. The caller must then raise a floor.
+func (ls *lanes) gather(f *Flow) {
+	ends := map[laneID]uint64{}
+	for _, st := range f.strands {
+		ends[st.last.lane] = max(ends[st.last.lane], st.last.offset)
+		st.last = position{}
+	}
+	for id, offset := range ends {
+		ls.link.s.queueAfter(position{id, offset})
+	}
+}
+
+// queueAfter makes the peer handle the stream's next items only after it has handled p.
+func (s *stream) queueAfter(p position) {
+	if p.lane == s.lane || p.offset == 0 {
+		return
+	}
+	var body [afterSize]byte
+	binary.BigEndian.PutUint64(body[:], uint64(p.lane))
+	binary.BigEndian.PutUint64(body[8:], p.offset)
+	_ = s.queueItem(itemAfter, 0, body[:]) // the next item fails too
+}
+
+// use returns a strand of f with a lane, and counts a write of n bytes.
+func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
+	st := f.strands[number]
+	if st == nil {
+		st = new(strand)
+		f.strands[number] = st
+	}
+	if st.lane == nil {
+		ls.activate(st)
+	}
+	st.idle = 0
+	st.bytes += n
+	st.writes++
+	becomesHeavy := st.bytes >= heavyBytes && st.weight < heavyWeight
+	if becomesHeavy {
+		st.setWeight(heavyWeight)
+		ls.balance() // the other strands leave before they have frames behind this one's
+	}
+	if becomesHeavy || st.writes == busyWrites {
+		ls.pool.busy = true
+		ls.demandChanged()
+	}
+	return st
+}
+
+// activate gives a strand the least used lane. It keeps its former lane if it would otherwise hold up the new one.
+func (ls *lanes) activate(st *strand) {
+	to := ls.leastUsed()
+	for _, former := range ls.list {
+		if former.s.lane == st.last.lane && !former.s.isAcked(st.last.offset) {
+			to = former
+		}
+	}
+	*st = strand{last: st.last, weight: 1}
+	st.moveTo(to)
+	ls.active = append(ls.active, st)
+	ls.demandChanged()
+}
+
+// leastUsed returns the connected lane with the lowest load, or else the main lane. It prefers older lanes.
+func (ls *lanes) leastUsed() *lane {
+	best := ls.list[0]
+	for _, l := range ls.list[1:] {
+		if l.s.hasConn.Load() && (l.load < best.load || !best.s.hasConn.Load()) {
+			best = l
+		}
+	}
+	return best
+}
+
+// balance moves each strand for which another lane has less company. Light strands go first, so that a heavy one can stay. A strand
+// does not leave a disconnected lane, because the new one would have to wait for it.
+func (ls *lanes) balance() {
+	best := ls.leastUsed()
+	for _, weight := range [...]int{1, heavyWeight} {
+		for _, st := range ls.active {
+			if st.weight == weight && best.load+weight < st.lane.load && st.lane.s.hasConn.Load() {
+				st.moveTo(best)
+				best = ls.leastUsed()
+			}
+		}
+	}
+}
+
+// setSpreading starts or stops the use of extra lanes. All later frames follow all earlier ones.
+func (ls *lanes) setSpreading(on bool) {
+	if on == ls.spreading {
+		return
+	}
+	for _, f := range ls.link.allFlows() {
+		ls.gather(f)
+	}
+	for _, st := range ls.active {
+		st.moveTo(nil)
+	}
+	ls.pool.busy = false
+	ls.active, ls.spreading, ls.floor = nil, on, ls.link.s.end().offset
+	ls.lanesChanged()
+}
+
+// lanesChanged adapts the strands and the link's backlog to the lanes that are connected.
+func (ls *lanes) lanesChanged() {
+	ls.balance()
+	ls.several.Store(ls.spreading && slices.ContainsFunc(ls.list[1:], func(l *lane) bool { return l.s.hasConn.Load() }))
+	ls.link.s.wakeWriter() // wakes the paused flows
+}

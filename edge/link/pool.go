@@ -1,0 +1,218 @@
+package link
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+)
+
+// This file opens and retires the extra lanes of a link. Only the dialer does that, and the other end tells it what it needs.
+
+const (
+	// maxLanes is the most lanes of one link, including the main one.
+	maxLanes = 64
+	// spareLanes stay open beside those of a busy link's strands, so that the next room or download finds an empty one.
+	spareLanes = 2
+	// surplusReviews is the number of reviews for which a link keeps lanes that it does not need.
+	surplusReviews = 15
+	// maxUnsent limits the unsent bytes in the kernel on a long line. They are outside the memory budget.
+	maxUnsent = 128 << 10
+)
+
+// pool holds what decides the number of a link's lanes. The lock of the lanes guards it.
+type pool struct {
+	busy      bool        // an active strand writes more than occasionally
+	demand    int         // the lanes that the accepting end needs, as it has last announced
+	surplus   int         // consecutive reviews with more lanes than needed
+	nextCheck *time.Timer // nil while there is nothing to review
+}
+
+// ownDemand returns the number of lanes that this end needs for its direction.
+func (ls *lanes) ownDemand() int {
+	n := len(ls.active)
+	if ls.pool.busy {
+		n += spareLanes
+	}
+	return min(max(n, 1), maxLanes)
+}
+
+func (ls *lanes) needed() int {
+	if !ls.spreading {
+		return 1
+	}
+	return max(ls.ownDemand(), ls.pool.demand)
+}
+
+// demandChanged opens the missing lanes in the background, or asks the dialer for them.
+func (ls *lanes) demandChanged() {
+	main := ls.link.s
+	if main.outgoing {
+		for range ls.needed() - len(ls.list) {
+			ls.open()
+		}
+	} else if n := ls.ownDemand(); n != ls.pool.demand {
+		ls.pool.demand = n
+		_ = main.queueItem(itemDemand, 0, []byte{byte(n)}) // the reader reports a failed stream
+		main.wakeWriter()
+	}
+	if ls.pool.nextCheck == nil && (len(ls.active) > 0 || len(ls.list) > 1) && main.endError() == nil {
+		ls.pool.nextCheck = time.AfterFunc(main.links.cfg.Review, ls.review)
+	}
+}
+
+// open starts to dial another lane. Its ID begins like that of the main lane, which tells the peer the link.
+func (ls *lanes) open() {
+	main := ls.link.s
+	id := main.id
+	_, _ = rand.Read(id[linkIDSize:]) // never fails
+	main.links.mu.Lock()
+	s := ls.link.newLane(id)
+	main.links.opened[s.key()] = s
+	main.links.mu.Unlock()
+	ls.list = append(ls.list, &lane{s: s})
+	if len(ls.list) == 2 {
+		ls.log("link opens more connections, so that a lost packet delays fewer rooms")
+	}
+	main.links.startOutgoing(s)
+}
+
+func (ls *lanes) log(message string) {
+	main := ls.link.s
+	main.links.deps.Log.Info(message, "peer", uint64(main.peer), "link", main.number, "rtt", ls.roundTrip.Round(time.Millisecond))
+}
+
+// review forgets idle strands, and retires the lanes that have been unneeded for a while.
+func (ls *lanes) review() {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.pool.nextCheck = nil
+	if ls.link.s.endError() != nil {
+		return
+	}
+	ls.active = slices.DeleteFunc(ls.active, func(st *strand) bool { return !st.review() })
+	ls.pool.busy = slices.ContainsFunc(ls.active, func(st *strand) bool { return st.writes >= busyWrites || st.weight == heavyWeight })
+	if ls.link.s.outgoing {
+		ls.lowerRoundTrip(ls.link.s.fastestAck())
+		ls.retireSurplus()
+	}
+	ls.lanesChanged()
+	ls.demandChanged()
+}
+
+func (ls *lanes) retireSurplus() {
+	needed := ls.needed()
+	if len(ls.list) <= needed {
+		ls.pool.surplus = 0
+		return
+	}
+	ls.pool.surplus++
+	if ls.pool.surplus < surplusReviews {
+		return
+	}
+	for _, l := range slices.Clone(ls.list[needed:]) {
+		if l.s.hasConn.Load() && l.load < heavyWeight {
+			ls.retire(l.s)
+		}
+	}
+	if len(ls.list) == 1 {
+		ls.log("link closes its extra connections, because no room needs them")
+	}
+}
+
+// retire stops sending on an extra lane, and tells the peer so. The dialer closes the lane when the peer has done the same.
+func (ls *lanes) retire(s *stream) {
+	ls.list = slices.DeleteFunc(ls.list, func(l *lane) bool { return l.s == s })
+	for _, st := range ls.active {
+		if st.lane.s == s {
+			st.moveTo(ls.leastUsed())
+		}
+	}
+	_ = s.queueItem(itemRetire, 0, nil) // the reader reports a failed stream
+	s.wakeWriter()
+}
+
+// handleRetire handles the peer's last item on an extra lane.
+func (ls *lanes) handleRetire(s *stream) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if !s.outgoing {
+		ls.retire(s)
+		ls.lanesChanged()
+	}
+	s.retired.Store(true)
+	s.wakeWriter()
+}
+
+func (ls *lanes) handleDemand(n int) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.pool.demand = min(n, maxLanes)
+	ls.demandChanged()
+}
+
+// refuseFrames makes later frames fail with err.
+func (ls *lanes) refuseFrames(err error) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.err = err
+}
+
+// connected puts a stream to use that has got a connection. Only the dialer knows the handshake's round trip.
+func (ls *lanes) connected(s *stream, roundTrip time.Duration) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	switch {
+	case s.outgoing && s.lane == mainLane: // the path may have changed
+		ls.setRoundTrip(roundTrip)
+	case s.outgoing:
+		ls.lowerRoundTrip(roundTrip)
+	case !s.retired.Load() && !slices.ContainsFunc(ls.list, func(l *lane) bool { return l.s == s }):
+		ls.list = append(ls.list, &lane{s: s})
+	}
+	ls.limitUnsent(s)
+	ls.lanesChanged()
+}
+
+// lowerRoundTrip corrects a measurement that a busy machine has made too long.
+func (ls *lanes) lowerRoundTrip(sample time.Duration) {
+	if sample > 0 && sample < ls.roundTrip*3/4 {
+		ls.setRoundTrip(sample)
+	}
+}
+
+func (ls *lanes) handleRoundTrip(roundTrip time.Duration) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.setRoundTrip(roundTrip)
+}
+
+// setRoundTrip decides whether the line is long. The dialer tells the peer, unless the line has been short all along.
+func (ls *lanes) setRoundTrip(roundTrip time.Duration) {
+	main := ls.link.s
+	ls.roundTrip = roundTrip
+	spreads := ls.link.knowsLanes && ls.isLong()
+	if main.outgoing && (spreads || ls.spreading) {
+		_ = main.queueItem(itemRoundTrip, 0, binary.BigEndian.AppendUint64(nil, uint64(roundTrip))) // the reader reports a failed stream
+		main.wakeWriter()
+	}
+	ls.setSpreading(spreads)
+	ls.limitUnsent(main)
+}
+
+func (ls *lanes) isLong() bool { return ls.roundTrip >= ls.link.s.links.cfg.LongLine }
+
+func (ls *lanes) limitUnsent(s *stream) {
+	if c := s.currentConn(); c != nil && ls.isLong() {
+		pipe.LimitUnsent(c.base, maxUnsent)
+	}
+}
+
+// stopSpreading makes the main lane wait for the frames on all other lanes, so that the link's end cannot overtake them.
+func (ls *lanes) stopSpreading() {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.setSpreading(false)
+}

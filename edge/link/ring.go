@@ -1,0 +1,117 @@
+package link
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/metrics"
+)
+
+// ring is a circular buffer of unacknowledged bytes. Positions are offsets from the start of the stream.
+type ring struct {
+	buf   []byte
+	head  int    // index of the oldest byte in buf
+	acked uint64 // position of the oldest byte
+	end   uint64 // position after the newest byte
+	peak  int    // the highest length since the last call of shrink
+
+	// These fields sample the latency from a write to its acknowledgement.
+	latency     *metrics.Histogram
+	writes      uint64
+	sampleStart time.Time     // start of the current sample; zero if there is none
+	lastSample  time.Time     // start of the latest sample
+	sampleEnd   uint64        // the sample ends when the peer acknowledges this position
+	pinged      bool          // a ping was sent for the current sample
+	fastest     time.Duration // the shortest sample on the current connection, or 0
+}
+
+const (
+	// sampleEvery is the number of writes per latency sample. Reading the clock for every write is too expensive.
+	sampleEvery = 64
+	// sampleInterval is the shortest time between two samples. Each costs the peer a write and wakes both nodes.
+	sampleInterval = 100 * time.Millisecond
+)
+
+const (
+	minRingSize = 16 << 10
+	maxKeptRing = 64 << 10 // the largest buffer that a stream keeps while it has any traffic
+)
+
+func (r *ring) len() int { return int(r.end - r.acked) }
+
+// write appends p. The caller enforces the size limit.
+func (r *ring) write(p []byte) {
+	if len(p) == 0 {
+		return
+	}
+	r.peak = max(r.peak, r.len()+len(p))
+	if need := r.len() + len(p); need > len(r.buf) {
+		r.resize(need)
+	}
+	at := (r.head + r.len()) % len(r.buf)
+	n := copy(r.buf[at:], p)
+	copy(r.buf, p[n:])
+	r.end += uint64(len(p))
+	if r.writes++; r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() && time.Since(r.lastSample) >= sampleInterval {
+		r.lastSample = time.Now()
+		r.sampleStart, r.sampleEnd, r.pinged = r.lastSample, r.end, false
+	}
+}
+
+// needsPing reports whether the sampled write has just been sent. The caller then sends a ping, which makes the peer
+// acknowledge immediately. This keeps AckDelay out of the measured latency.
+func (r *ring) needsPing(sent uint64) bool {
+	if r.sampleStart.IsZero() || r.pinged || sent < r.sampleEnd {
+		return false
+	}
+	r.pinged = true
+	return true
+}
+
+func (r *ring) resize(need int) {
+	size := minRingSize
+	for size < need {
+		size *= 2
+	}
+	buf := make([]byte, size)
+	r.read(buf[:r.len()], r.acked)
+	r.buf, r.head = buf, 0
+}
+
+// read fills p with the bytes that start at the given position. The whole range must be in the ring.
+func (r *ring) read(p []byte, from uint64) {
+	if len(p) == 0 {
+		return
+	}
+	at := (r.head + int(from-r.acked)) % len(r.buf)
+	n := copy(p, r.buf[at:])
+	copy(p[n:], r.buf)
+}
+
+// ack discards the bytes before the given position.
+func (r *ring) ack(to uint64) {
+	n := int(to - r.acked)
+	r.acked = to
+	if to >= r.sampleEnd && !r.sampleStart.IsZero() {
+		took := time.Since(r.sampleStart)
+		r.latency.Observe(took)
+		r.fastest = min(cmp.Or(r.fastest, took), took)
+		r.sampleStart = time.Time{}
+	}
+	if r.len() == 0 {
+		r.head = 0
+		return
+	}
+	r.head = (r.head + n) % len(r.buf)
+}
+
+// shrink frees the buffer if the ring is empty and idle, and replaces one that a past burst has made far too large.
+func (r *ring) shrink(idle bool) {
+	switch {
+	case r.len() == 0 && idle:
+		r.buf, r.head = nil, 0
+	case len(r.buf) > maxKeptRing && r.peak < len(r.buf)/8:
+		r.resize(2 * r.peak)
+	}
+	r.peak = r.len()
+}

@@ -1,0 +1,86 @@
+package link
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file drops unreliable frames that would have to wait. Once queued, a frame is part of the stream and must arrive.
+
+const (
+	// maxSendWait is how long bytes may wait in the ring or the kernel before the stream takes no more unreliable frames.
+	maxSendWait = 100 * time.Millisecond
+	// maxAckWait is the same for the lateness of an acknowledgement. That reveals queues elsewhere, as in a relay.
+	maxAckWait = 500 * time.Millisecond
+)
+
+// lag follows two recent places in a stream, to see how long the one takes to be sent and the other to be acknowledged.
+type lag struct{ toSend, toAck landmark }
+
+// landmark is the end that a stream had at some time.
+type landmark struct {
+	offset uint64
+	at     time.Time
+}
+
+func isUnreliable(frame []byte) bool {
+	if len(frame) < 6 || wire.Flags(frame[5])&wire.Unreliable == 0 {
+		return false
+	}
+	t := wire.Type(frame[4])
+	return t == wire.Data || t == wire.Broadcast
+}
+
+// queueFrames queues complete frames that fit in one item. If some may be unreliable and the stream lags, it leaves those out. The
+// caller holds the lock of the link's lanes.
+func (s *stream) queueFrames(flow uint32, frames []byte, unreliable bool) error {
+	if !unreliable || !s.lags() {
+		return s.queueItem(itemFrames, flow, frames)
+	}
+	for len(frames) > 0 {
+		n := 0
+		for n < len(frames) && !isUnreliable(frames[n:]) {
+			n += frameSize(frames[n:])
+		}
+		if n == 0 {
+			n = frameSize(frames)
+			s.countStale()
+		} else if err := s.queueItem(itemFrames, flow, frames[:n]); err != nil {
+			return err
+		}
+		frames = frames[n:]
+	}
+	return nil
+}
+
+func (s *stream) countStale() {
+	s.link.lanes.dropped++
+	if count := s.links.deps.OnStale; count != nil {
+		count()
+	}
+}
+
+// lags reports whether a frame would be stale by the time it arrives.
+func (s *stream) lags() bool {
+	s.mu.Lock()
+	c, end, sent, acked := s.conn, s.out.end, s.sent, s.out.acked
+	s.mu.Unlock()
+	if c == nil || end-sent >= maxBacklog {
+		return true
+	}
+	now, lag := time.Now(), &s.lag
+	if acked >= lag.toAck.offset {
+		lag.toAck = landmark{end, now}
+	} else if now.Sub(lag.toAck.at) > s.link.lanes.roundTrip+s.links.cfg.AckDelay+maxAckWait {
+		return true
+	}
+	if now.Sub(lag.toSend.at) < maxSendWait {
+		return false
+	}
+	if unsent := end - sent + uint64(c.base.Pending()+c.base.Unsent()); unsent > end-lag.toSend.offset {
+		return true
+	}
+	lag.toSend = landmark{end, now}
+	return false
+}

@@ -1,0 +1,105 @@
+package link
+
+import (
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// StrandBits is the size of a strand's number. A strand is the part of a flow whose frames keep their order: one room, and the
+// few others whose IDs have the same hash. The low StrandBits bits of each channel number must be [Strand] of the channel's room.
+const StrandBits = 10
+
+// Strand returns the number of a room's strand.
+func Strand(room wire.RoomID) uint32 { return uint32(mix(uint64(room)) >> (64 - StrandBits)) }
+
+func mix(h uint64) uint64 {
+	for range 2 {
+		h = (h ^ h>>32) * 0xd6e8feb86659fd93
+	}
+	return h ^ h>>32
+}
+
+// wholeFlow stands for the strand of a frame that names neither a room nor a channel. It keeps its order against all others.
+const wholeFlow = 1 << StrandBits
+
+// leadingStrand returns the strand of the first of some complete frames, and the size of the leading frames that belong to it.
+func leadingStrand(frames []byte) (number uint32, n int) {
+	for n < len(frames) {
+		size := frameSize(frames[n:])
+		next := strandOf(frames[n+4 : n+size])
+		if n > 0 && next != number {
+			break
+		}
+		number = next
+		n += size
+	}
+	return number, n
+}
+
+func strandOf(body []byte) uint32 {
+	var f wire.Frame
+	switch err := f.Decode(body); {
+	case err != nil:
+		return wholeFlow
+	case f.Room != 0:
+		return Strand(f.Room)
+	case f.Channel != 0:
+		return f.Channel % (1 << StrandBits)
+	}
+	return wholeFlow
+}
+
+const (
+	// heavyBytes is the volume in one review interval from which a strand gets a lane to itself.
+	heavyBytes = 64 << 10
+	// heavyWeight makes a heavy strand count for more than all the others that a lane is likely to have.
+	heavyWeight = 1000
+	// busyWrites is the number of writes after which an active strand is more than an occasional heartbeat.
+	busyWrites = 4
+	// idleReviews is the number of reviews without a write after which a strand is no longer active.
+	idleReviews = 3
+)
+
+// strand is the sender's state of one strand. It is active while it has a lane. The lock of the link's lanes guards it.
+type strand struct {
+	last   position // the end of its latest frames
+	lane   *lane    // the lane for its next frames
+	weight int      // its share of lane.load
+	bytes  int      // since the last review
+	writes int      // since it became active
+	idle   int      // reviews since the last write
+}
+
+// position is a place in one of a link's streams.
+type position struct {
+	lane   laneID
+	offset uint64
+}
+
+// moveTo chooses the lane for the strand's next frames. With nil, the strand becomes inactive.
+func (st *strand) moveTo(to *lane) {
+	if st.lane != nil {
+		st.lane.load -= st.weight
+	}
+	if to != nil {
+		to.load += st.weight
+	}
+	st.lane = to
+}
+
+func (st *strand) setWeight(weight int) {
+	st.lane.load += weight - st.weight
+	st.weight = weight
+}
+
+// review ends an interval, and reports whether the strand is still active. It stays heavy until its volume has arrived.
+func (st *strand) review() (active bool) {
+	if st.bytes < heavyBytes && st.lane.s.unacked.Load() < heavyBytes {
+		st.setWeight(1)
+	}
+	st.bytes = 0
+	st.idle++
+	if st.idle > idleReviews && st.weight < heavyWeight {
+		st.moveTo(nil)
+	}
+	return st.lane != nil
+}
