@@ -185,6 +185,16 @@ func (c *relayedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// relayedTo returns the relayed connections to a node, oldest first.
+func (p *linkPaths) relayedTo(to wire.LeaseID) []*relayedConn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(p.relayed), func(c *relayedConn) bool { return c.to != to })
+}
+
+// isOldest reports whether c acts for all relayed connections to its node.
+func (c *relayedConn) isOldest() bool { return slices.Index(c.paths.relayedTo(c.to), c) == 0 }
+
 // trackPath returns the connection of a successful dial. It registers a relayed connection and starts testing the direct path.
 func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
 	if r.via == "" {
@@ -195,13 +205,15 @@ func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
 	l.paths.mu.Lock()
 	l.paths.relayed = append(l.paths.relayed, c)
 	l.paths.mu.Unlock()
-	l.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via)
+	if c.isOldest() {
+		l.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via)
+	}
 	go l.closeWhenDirectWorks(ctx, c, to, r.took)
 	return c
 }
 
-// closeWhenDirectWorks closes c once a direct handshake is fast enough to win the next dial against the relay. The link then
-// dials again and resumes without loss.
+// closeWhenDirectWorks closes the relayed connections to c's node once a direct handshake is fast enough to win the next dial
+// against the relay. The links then dial again and resume without loss.
 func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to placement.Lease, relayTook time.Duration) {
 	retry := time.NewTicker(directRetry)
 	defer retry.Stop()
@@ -213,13 +225,18 @@ func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to pla
 		case <-l.stopped:
 			return
 		}
+		if !c.isOldest() {
+			continue
+		}
 		dialCtx, cancel := context.WithTimeout(ctx, l.directHeadStart(to)+relayTook)
 		direct, err := l.port.Dial(dialCtx, to.NodeAddr, to.Node, nodeport.Link)
 		cancel()
 		if err == nil {
 			l.log.Info("link returns to the direct path", "peer", to.Node)
 			_ = direct.Close()
-			_ = c.Close()
+			for _, relayed := range l.paths.relayedTo(to.ID) {
+				_ = relayed.Close()
+			}
 			return
 		}
 	}

@@ -16,7 +16,7 @@ const (
 	maxHandshakeBytes = 32 << 10
 	maxPending        = 256 // limit for concurrent handshakes and, separately, for Join connections
 	maxPendingPerAddr = 64
-	maxPerNode        = 256 // maximum inbound connections from one node
+	maxPerNode        = 1024 // maximum inbound connections from one node, including the lanes of its links and those that it has relayed
 	listenerBacklog   = 64
 )
 
