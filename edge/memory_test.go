@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -120,7 +121,8 @@ func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 		ann := w[1].join(secret, 7, "ann")
 		w[0].placer.pauseReplication(false)
 		awaitTimers()
-		w[0].r.bridge.Inbound()[0].Data(1, 1, make([]byte, 256<<10), false) // stays in the backlog, because the backend has no tunnel
+		channel := 1<<link.StrandBits | link.Strand(7)
+		w[0].r.bridge.Inbound()[0].Data(channel, 1, make([]byte, 256<<10), false) // stays in the backlog, because the backend has no tunnel
 		other := w[0].r.env.Memory.Reserve(w[0].r.env.Holder(wire.AppID{1}), -1, nil)
 		own := w[0].r.env.Memory.Reserve(w[0].r.env.Holder(app), -1, nil)
 		if !other.GrowTo(350<<10) || own.GrowTo(200<<10) { // with its backlog, the app would hold more than the other

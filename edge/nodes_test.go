@@ -24,6 +24,8 @@ type testCluster struct {
 	stopped map[int]bool
 	down    map[[2]int]bool // pairs of node indexes {from, to} for which dialing fails
 	conns   map[[2]int][]net.Conn
+
+	handshake time.Duration // how long a node takes to answer a link's hello
 }
 
 var errUnreachable = errors.New("node is unreachable")
@@ -105,9 +107,13 @@ func (c *testCluster) dialer(from int) func(context.Context, wire.LeaseID) (net.
 		}
 		near, far := net.Pipe()
 		c.conns[[2]int{from, to}] = append(c.conns[[2]int{from, to}], near, far)
+		handshake := c.handshake
 		c.mu.Unlock()
 		self := c.nodes[from].placer.node
-		go c.nodes[to].r.ServeLink(context.Background(), far, self)
+		go func() {
+			time.Sleep(handshake)
+			c.nodes[to].r.ServeLink(context.Background(), far, self)
+		}()
 		return near, nil
 	}
 }

@@ -8,13 +8,21 @@
 // them in order. Sending never blocks, so senders must check [Flow.Pending] and pause while the backlog is large. The code
 // that runs for every message is in send.go and receive.go.
 //
+// # Lanes
+//
+// On a long line, a link has further streams beside its main one. Each stream is a lane. The sender gives each active strand,
+// which is usually one room, the least used lane. A strand that changes its lane first sends an "after" item, at which the new
+// lane's reader waits until the old one's has caught up. Whatever concerns a whole flow travels on the main lane, and is kept in
+// order with all strands in the same way. The lanes of a link end together, except those that both ends have retired.
+//
 // # Connection format
 //
 // The dialer sends a hello, the peer answers, and then both send records. A record is data, an acknowledgement, a ping or
 // the end of the link. Acknowledgements count bytes, so an interrupted record continues on the next connection.
 //
-//	hello   u32 "TRKL" | u8 version | u8 flags (1: never connected before) | u8 link | u8 0 | u128 stream |
+//	hello   u32 "TRKL" | u8 version | u8 flags | u8 link | u8 0 | u128 stream |
 //	        u64 from lease | u64 to lease | u64 bytes received
+//	flags   1: never connected before, 2: both ends know lanes and quiet links, 4: an extra lane
 //	answer  u8 status | u64 bytes received
 //	record  u8 kind | u24 length | payload; integers are big endian
 //
@@ -28,13 +36,21 @@
 //	3 closed  u8 reason (0 done, 1 refused, 2 invalid frames)
 //	4 notice  at most 1 KiB; its flow is 0
 //
+// These items need flag 2, and their flow is 0. An extra lane carries only frames, "after" and "retire".
+//
+//	5 after       u64 lane (the second half of its stream ID, or 0 for the main lane) | u64 bytes
+//	6 round trip  u64 nanoseconds; from the dialer, and tells whether the line is long
+//	7 demand      u8 lanes that the accepting end needs
+//	8 retire      the last item on an extra lane; the dialer sends it first
+//
 // # Errors
 //
 // A malformed record closes the connection, and a malformed item ends the link. An error or panic in Receiver.Receive ends
-// only its flow. The package neither authenticates peers nor interprets frames.
+// only its flow. The package does not authenticate peers. Of a frame, it reads only the room or channel, and whether it is
+// unreliable.
 //
 // # Goroutines
 //
-// Each link has a reader goroutine and a writer goroutine. The dialing node runs a third goroutine, which reconnects.
+// Each stream has a reader goroutine and a writer goroutine. The dialing node runs a third goroutine, which reconnects.
 // [Links.Run] waits for all of them.
 package link

@@ -78,7 +78,7 @@ func (s *stream) lags() bool {
 	if now.Sub(lag.toSend.at) < maxSendWait {
 		return false
 	}
-	if unsent := end - sent + uint64(c.base.Pending()+c.base.Unsent()); unsent > end-lag.toSend.offset {
+	if acked < lag.toSend.offset && end-sent+uint64(c.base.Pending()+c.base.Unsent()) > end-lag.toSend.offset {
 		return true
 	}
 	lag.toSend = landmark{end, now}

@@ -162,7 +162,7 @@ func (s *stream) dropConn(c *connection, cause error) {
 	}
 	s.mu.Unlock()
 	c.nc.Close()
-	s.wakeWriter() // shutdown may be waiting for the connection
+	s.wakeWriter()                     // shutdown may be waiting for the connection
 	if current && s.lane == mainLane { // a failed path counts once, however many lanes it has
 		s.counts.breaks.Add(1)
 	}
