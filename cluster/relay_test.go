@@ -306,10 +306,22 @@ func TestRelayRejectsBadRequestsAndTooManyConnections(t *testing.T) {
 		if accepted("n2", 4711) || accepted("n2", c.lease("n1")) {
 			t.Error("the relay accepted an unknown lease or its own")
 		}
-		for i := range cluster.MaxRelayedPerPeer + 1 {
-			if got := accepted("n2", c.lease("n3")); got != (i < cluster.MaxRelayedPerPeer) {
-				t.Fatalf("connection %d: accepted is %v", i+1, got)
+		target, _ := c.Node("n1").Get().Table().Lease(c.lease("n3"))
+		route := nodeport.Route{
+			RelayAddr: c.addr("n1"), RelayID: "n1", Request: binary.BigEndian.AppendUint64(nil, uint64(target.ID)),
+			NodeID: "n3", KeyHash: target.Key,
+		}
+		header := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(c.lease("n2"))), uint64(target.ID))
+		for i := range cluster.MaxRelayedPerPeer { // the target would evict so many unfinished handshakes
+			conn, err := c.portOf("n2").DialRelayed(t.Context(), route)
+			if err != nil {
+				t.Fatalf("connection %d: %v", i+1, err)
 			}
+			t.Cleanup(func() { _ = conn.Close() })
+			_, _ = conn.Write(header)
+		}
+		if accepted("n2", target.ID) {
+			t.Error("the relay accepted a connection above its limit")
 		}
 		if !accepted("n3", c.lease("n2")) {
 			t.Error("one node's connections locked out another node")
