@@ -137,8 +137,8 @@ type link struct {
 	lastFlowID uint32
 	ended      bool
 
-	handling  sync.Mutex // held by the reader that calls the receivers
-	unflushed []*Flow    // flows that need a flush; guarded by handling
+	handling  turn    // held by the reader that calls the receivers
+	unflushed []*Flow // flows that need a flush; guarded by handling
 }
 
 func (l *link) allFlows() []*Flow {
@@ -305,8 +305,8 @@ func (l *link) handleClosed(id uint32, reason byte) {
 
 // endFlows closes all flows of the link and passes err to their receivers.
 func (l *link) endFlows(err error) {
-	l.handling.Lock()
-	defer l.handling.Unlock()
+	l.handling.take()
+	defer l.handling.release()
 	l.flushReceiversLocked()
 	l.mu.Lock()
 	l.ended = true

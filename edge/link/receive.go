@@ -261,8 +261,8 @@ func (s *stream) handleAck(to uint64) error {
 // that this names. It converts a panic to an error.
 func (s *stream) handleItems(b []byte) (used int, after position, err error) {
 	l := s.link
-	l.handling.Lock()
-	defer l.handling.Unlock()
+	l.handling.take()
+	defer l.handling.release()
 	defer func() {
 		if p := recover(); p != nil {
 			err = l.logPanic("a link", p)
@@ -386,8 +386,8 @@ func (l *link) deliver(receiver Receiver, batch []byte) (err error) {
 // flushReceivers flushes every flow that has received frames since the last call, including flows that have ended. A panic
 // in Receiver.Flush ends the link.
 func (l *link) flushReceivers() {
-	l.handling.Lock()
-	defer l.handling.Unlock()
+	l.handling.take()
+	defer l.handling.release()
 	l.flushReceiversLocked()
 }
 
@@ -408,3 +408,10 @@ func (l *link) flushReceiversLocked() {
 		receiver.Flush()
 	}
 }
+
+// turn is a lock with a capacity of 1. A reader may hold it while it waits for the node's lease, and a sync.Mutex would then stop
+// the fake time of tests.
+type turn chan struct{}
+
+func (t turn) take()    { t <- struct{}{} }
+func (t turn) release() { <-t }

@@ -90,7 +90,7 @@ type connection struct {
 // newStream returns the main lane of a new link. The caller holds l.mu.
 func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	s := l.newBareStream(id, number, peer, l.peerCountersLocked(peer))
-	s.link = &link{s: s, flows: make(map[uint32]*Flow)}
+	s.link = &link{s: s, handling: make(turn, 1), flows: make(map[uint32]*Flow)}
 	s.link.lanes.link, s.link.lanes.list = s.link, []*lane{{s: s}}
 	s.link.memory.open(l.deps.Memory, l.cfg.Ring, func() { s.fail(ErrOverflow) })
 	return s
