@@ -24,8 +24,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// distantNode is an in-memory node that answers after its round trip. Its backend is always there.
-type distantNode struct {
+// clientNode is an in-memory node that answers after its round trip. Its backend is always there.
+type clientNode struct {
 	addr        netip.AddrPort
 	rtt, jitter time.Duration
 	isReady     func() bool  // nil for always
@@ -38,12 +38,12 @@ type distantNode struct {
 	probes, joins atomic.Int32
 }
 
-func newDistantNode(number byte, rtt time.Duration) *distantNode {
-	return &distantNode{addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, number}), 80), rtt: rtt}
+func newClientNode(number byte, rtt time.Duration) *clientNode {
+	return &clientNode{addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, number}), 80), rtt: rtt}
 }
 
-func (n *distantNode) url() string { return "ws://" + n.addr.String() }
-func (n *distantNode) travel()     { time.Sleep(n.rtt + rand.N(n.jitter+1)) }
+func (n *clientNode) url() string { return "ws://" + n.addr.String() }
+func (n *clientNode) travel()     { time.Sleep(n.rtt + rand.N(n.jitter+1)) }
 
 type distantConn struct {
 	net.Conn
@@ -54,7 +54,7 @@ type distantConn struct {
 func (c distantConn) Read(b []byte) (int, error) { return c.r.Read(b) }
 func (c distantConn) RemoteAddr() net.Addr       { return net.TCPAddrFromAddrPort(c.remote) }
 
-func (n *distantNode) dial(ctx context.Context) (net.Conn, error) {
+func (n *clientNode) dial(ctx context.Context) (net.Conn, error) {
 	if n.silent {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -65,7 +65,7 @@ func (n *distantNode) dial(ctx context.Context) (net.Conn, error) {
 	return distantConn{client, bufio.NewReader(client), n.addr}, nil
 }
 
-func (n *distantNode) serve(nc distantConn) {
+func (n *clientNode) serve(nc distantConn) {
 	defer nc.Close()
 	for {
 		if start, _ := nc.r.Peek(len("GET /readyz")); string(start) != "GET /readyz" {
@@ -83,7 +83,7 @@ func (n *distantNode) serve(nc distantConn) {
 	}
 }
 
-func (n *distantNode) serveSession(nc net.Conn) {
+func (n *clientNode) serveSession(nc net.Conn) {
 	peer := &nodeClient{nc: nc, web: true}
 	if peer.readHandshake() != nil {
 		return
@@ -113,7 +113,7 @@ func (n *distantNode) serveSession(nc net.Conn) {
 
 // watchClient runs a client at the first of the nodes for a time, and returns its callbacks and the time of its last connection.
 // Without cfg.Addrs, it lists all nodes.
-func watchClient(t *testing.T, cfg ClientConfig, duration time.Duration, nodes ...*distantNode) (events []string, last time.Duration) {
+func watchClient(t *testing.T, cfg ClientConfig, duration time.Duration, nodes ...*clientNode) (events []string, last time.Duration) {
 	if cfg.Addrs == nil {
 		for _, n := range nodes {
 			cfg.Addrs = append(cfg.Addrs, n.url())
@@ -157,7 +157,7 @@ func TestClientsReturnToTheNearestNodeOnceItHasBeenReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		seconds := map[time.Duration]bool{}
 		for range 20 {
-			far, middle, near := newDistantNode(1, 280*time.Millisecond), newDistantNode(2, 200*time.Millisecond), newDistantNode(3, 15*time.Millisecond)
+			far, middle, near := newClientNode(1, 280*time.Millisecond), newClientNode(2, 200*time.Millisecond), newClientNode(3, 15*time.Millisecond)
 			began := time.Now()
 			near.isReady = func() bool { return time.Since(began) > 5*time.Second }
 			near.greeting = []wire.Frame{dataFrame(1, "sent during the trial")}
@@ -176,7 +176,7 @@ func TestClientsReturnToTheNearestNodeOnceItHasBeenReady(t *testing.T) {
 
 func TestClientReturnsToItsFormerNodeThatWasSlowAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		near, far := newDistantNode(1, 15*time.Millisecond), newDistantNode(2, 200*time.Millisecond)
+		near, far := newClientNode(1, 15*time.Millisecond), newClientNode(2, 200*time.Millisecond)
 		began := time.Now()
 		near.sendsAway = true
 		near.isReady = func() bool {
@@ -192,7 +192,7 @@ func TestClientReturnsToItsFormerNodeThatWasSlowAfterARestart(t *testing.T) {
 
 func TestClientReturnsToALearnedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		far, near := newDistantNode(1, 200*time.Millisecond), newDistantNode(2, 15*time.Millisecond)
+		far, near := newClientNode(1, 200*time.Millisecond), newClientNode(2, 15*time.Millisecond)
 		far.announces = []netip.AddrPort{near.addr, far.addr}
 		events, _ := watchClient(t, ClientConfig{Addrs: []string{far.url()}}, time.Minute, far, near)
 		wantEvents(t, events, far.url(), near.url())
@@ -202,29 +202,29 @@ func TestClientReturnsToALearnedNode(t *testing.T) {
 func TestClientStaysAtItsNode(t *testing.T) {
 	const many = 1000
 	for name, c := range map[string]struct {
-		change              func(cfg *ClientConfig, own, other *distantNode)
+		change              func(cfg *ClientConfig, own, other *clientNode)
 		maxProbes, maxJoins int32
 	}{
-		"with StayAtNode":     {func(cfg *ClientConfig, _, _ *distantNode) { cfg.StayAtNode = true }, 0, 0},
-		"that is near":        {func(_ *ClientConfig, own, other *distantNode) { own.rtt, other.rtt = 15*time.Millisecond, 0 }, 0, 0},
-		"behind one address":  {func(cfg *ClientConfig, own, _ *distantNode) { cfg.Addrs = []string{own.url()} }, 0, 0},
-		"if it cannot resume": {func(_ *ClientConfig, own, _ *distantNode) { own.immovable = true }, 0, 0},
-		"in a region with two nodes and jitter": {func(_ *ClientConfig, own, other *distantNode) {
+		"with StayAtNode":     {func(cfg *ClientConfig, _, _ *clientNode) { cfg.StayAtNode = true }, 0, 0},
+		"that is near":        {func(_ *ClientConfig, own, other *clientNode) { own.rtt, other.rtt = 15*time.Millisecond, 0 }, 0, 0},
+		"behind one address":  {func(cfg *ClientConfig, own, _ *clientNode) { cfg.Addrs = []string{own.url()} }, 0, 0},
+		"if it cannot resume": {func(_ *ClientConfig, own, _ *clientNode) { own.immovable = true }, 0, 0},
+		"in a region with two nodes and jitter": {func(_ *ClientConfig, own, other *clientNode) {
 			own.rtt, own.jitter, other.rtt, other.jitter = 60*time.Millisecond, 12*time.Millisecond, 60*time.Millisecond, 12*time.Millisecond
 		}, 3, 0},
-		"if the near one only listens": {func(_ *ClientConfig, _, other *distantNode) { other.isReady = func() bool { return false } }, 80, 0},
-		"if the near one flaps": {func(_ *ClientConfig, _, other *distantNode) {
+		"if the near one only listens": {func(_ *ClientConfig, _, other *clientNode) { other.isReady = func() bool { return false } }, 80, 0},
+		"if the near one flaps": {func(_ *ClientConfig, _, other *clientNode) {
 			other.isReady = func() bool { return time.Now().Unix()%14 < 10 }
 		}, many, 0},
-		"if the near one has a gap": {func(_ *ClientConfig, _, other *distantNode) {
+		"if the near one has a gap": {func(_ *ClientConfig, _, other *clientNode) {
 			other.greeting = []wire.Frame{{Type: wire.Gap, Index: 1, Seq: 2}}
 		}, many, 7},
-		"if the near one does not reach the backend": {func(_ *ClientConfig, _, other *distantNode) { other.immovable = true }, many, 7},
+		"if the near one does not reach the backend": {func(_ *ClientConfig, _, other *clientNode) { other.immovable = true }, many, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var cfg ClientConfig
-				own, other := newDistantNode(1, 200*time.Millisecond), newDistantNode(2, 15*time.Millisecond)
+				own, other := newClientNode(1, 200*time.Millisecond), newClientNode(2, 15*time.Millisecond)
 				c.change(&cfg, own, other)
 				events, _ := watchClient(t, cfg, time.Hour, own, other)
 				wantEvents(t, events, own.url())
@@ -238,7 +238,7 @@ func TestClientStaysAtItsNode(t *testing.T) {
 
 func TestSilentFirstNodeDelaysAClientBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first, second := newDistantNode(1, 0), newDistantNode(2, 0)
+		first, second := newClientNode(1, 0), newClientNode(2, 0)
 		first.silent = true
 		events, at := watchClient(t, ClientConfig{}, time.Minute, first, second)
 		wantEvents(t, events, second.url())
