@@ -90,7 +90,8 @@ func (w *scenario) startAnycast(router *faultnet.Host) (speakers []*bgpSpeaker) 
 	harness.Check(t, err)
 	listen := [][]string{{"--dns-addr", anycastAddr + ":53"}, {"--dns-addr", ":53"}, {"--bind-addr", w.nodes[2].IP + "," + anycastAddr}}
 	for i, n := range w.nodes {
-		own, gateway := n.Host.AddUplink(router)
+		own, gateway, err := n.Host.AddUplink(router)
+		harness.Check(w.t, err)
 		values := map[string]string{"prefix": "203.0.113.0/24", "local_addr": own.String(), "local_as": "64501", "peer_addr": gateway.String(), "peer_as": "64500"}
 		config += fmt.Sprintf("protocol bgp %s from region { neighbor %s as 64501; }\n", n.Name, own)
 		s := startBGPSpeaker(t, n.Host, os.Expand(string(template), func(name string) string { return values[name] }))
@@ -108,9 +109,10 @@ func (w *scenario) startAnycast(router *faultnet.Host) (speakers []*bgpSpeaker) 
 // The time limits allow for a busy machine, but stay below the node's drain time and the BGP hold time.
 func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 	testenv.NeedTools(t, "bird")
-	w := newScenario(t, threeRegions, "router:eu", "client:eu")
+	w := newScenario(t, threeRegions, "router:fra", "client:fra")
 	router, client, first := w.net.Host("router"), w.net.Host("client"), w.nodes[0]
-	client.AddUplink(router)
+	_, _, err := client.AddUplink(router)
+	harness.Check(t, err)
 	speakers := w.startAnycast(router)
 	reaches := func(n *harness.Node) {
 		t.Helper()

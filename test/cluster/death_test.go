@@ -27,12 +27,12 @@ func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 	w := startScenario(t)
 	edge, first, second, addr := w.nodes[0], w.nodes[1], w.nodes[2], netip.MustParseAddr("10.77.200.1")
-	first.Host.AddAddr(addr)
+	harness.Check(t, first.Host.AddAddr(addr))
 	l := w.startWorkload(workloadConfig{backends: 1, kind: legacy, players: 3, tunnels: []string{addr.String() + ":7147"}, clientNodes: harness.Cluster{edge}, killsNodes: true})
 	l.stopRequests() // a legacy backend may lose a create that is in flight
 	before := edge.Rooms(l.app)
 	first.Kill()
-	second.Host.AddAddr(addr)
+	harness.Check(t, second.Host.AddAddr(addr))
 	l.waitForReplies()
 	if owner := edge.Backends(l.app)["backend-1"].NodeID; owner != second.Name {
 		t.Errorf("owner node = %s, want %s", owner, second.Name)

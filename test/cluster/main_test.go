@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
@@ -29,11 +28,12 @@ type scenario struct {
 	random *rand.Rand
 	net    *faultnet.Network
 	nodes  harness.Cluster
+	world  faultnet.World // the distances, once setLoss has applied them
 }
 
 var (
 	oneRegion    = []string{"n1:us", "n2:us", "n3:us"}
-	threeRegions = []string{"n1:eu", "n2:us", "n3:ap"}
+	threeRegions = []string{"n1:fra", "n2:iad", "n3:syd"}
 )
 
 // newScenario configures one node on each host in nodeHosts, but does not start the nodes. It calls t.Parallel.
@@ -71,11 +71,13 @@ func (w *scenario) heal() {
 	}
 }
 
-// setLoss sets the packet loss of all links. It also adds realistic delays between regions.
-func (w *scenario) setLoss(loss float64) {
-	rtt := map[string]time.Duration{"us eu": 80 * time.Millisecond, "eu ap": 150 * time.Millisecond, "us ap": 220 * time.Millisecond}
+// setLoss sets the packet loss of all links. It also adds the delays between regions.
+func (w *scenario) setLoss(loss float64) { w.disturb(netsim.Path{Loss: loss}) }
+
+// disturb gives all links the loss and jitter of p, and the delays between regions.
+func (w *scenario) disturb(p netsim.Path) {
 	w.net.SetPaths(func(from, to *faultnet.Host) netsim.Path {
-		return netsim.Path{Delay: max(rtt[from.Region+" "+to.Region], rtt[to.Region+" "+from.Region]) / 2, Loss: loss}
+		return netsim.Path{Delay: w.world.Path(from, to).Delay, Jitter: p.Jitter, Loss: p.Loss}
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
-	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -131,9 +130,8 @@ func flapLinks(r *rig) {
 }
 
 func (r *rig) degradeNetwork() (repair func()) {
-	set := func(p netsim.Path) { r.net.SetPaths(func(_, _ *faultnet.Host) netsim.Path { return p }) }
-	set(netsim.Path{Loss: 0.05, Jitter: 30 * time.Millisecond})
-	return func() { set(netsim.Path{}) }
+	r.disturb(netsim.Path{Loss: 0.05, Jitter: 30 * time.Millisecond})
+	return func() { r.disturb(netsim.Path{}) }
 }
 
 func losePackets(r *rig) {
@@ -210,7 +208,7 @@ func changeAddress(r *rig) {
 	r.control.stopRequests() // the requests read the node's address
 	restart := r.killNode(moved)
 	r.waitAnswers()
-	moved.Host.SetAddr(netip.MustParseAddr("10.77.9.3"))
+	harness.Check(r.t, moved.Host.SetAddr(netip.MustParseAddr("10.77.9.3")))
 	moved.SetIP(moved.Host.Addr.String())
 	restart()
 	r.timed("rejoin", 30*time.Second, moved.WaitReady)

@@ -60,9 +60,9 @@ func resolve(t *testing.T, host *faultnet.Host, name string) string {
 func startBrowser(t *testing.T, host *faultnet.Host) func(code string) string {
 	file := filepath.Join(t.TempDir(), "resolv.conf")
 	harness.Check(t, os.WriteFile(file, []byte("nameserver 127.0.0.1\n"), 0o644))
-	// The bind mount affects only Chromium, because `ip netns exec` creates a mount namespace. The benchmarking flags let
+	// The bind mount affects only Chromium, which has a mount namespace of its own. The benchmarking flags let
 	// the page clear its DNS cache.
-	page := harness.OpenPageOn(t, host, "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, file,
+	page := harness.OpenPageOn(t, host, "unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, file,
 		"chromium", "--no-proxy-server", "--enable-benchmarking", "--enable-net-benchmarking")
 	return func(code string) (result string) {
 		t.Helper()
@@ -93,20 +93,20 @@ func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.
 // leader and a name server. To keep the test short, DNS caches expire after one second, except during a soak.
 func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	testenv.NeedTools(t, "unbound", "dig")
-	w := newScenario(t, threeRegions, "laptop:eu")
-	laptop, eu, us, public := w.net.Host("laptop"), w.nodes[0], w.nodes[1], netip.MustParseAddr("198.51.100.7")
-	laptop.SetSourceAddr(public) // nodes measure round-trip times only for clients with public addresses
+	w := newScenario(t, threeRegions, "laptop:fra")
+	laptop, fra, iad, public := w.net.Host("laptop"), w.nodes[0], w.nodes[1], netip.MustParseAddr("198.51.100.7")
+	harness.Check(t, laptop.SetSourceAddr(public)) // nodes measure round-trip times only for clients with public addresses
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)
 	run := startBrowser(t, laptop)
 	w.setLoss(0) // add the delays before the nodes start, because they remember the shortest round-trip time
 	w.nodes.Start()
 	w.startResolver(laptop)
 	app := harness.NewApp("zone")
-	backend := harness.Backend{App: app, Name: "backend-1", Region: "eu"}.Attach(t, eu)
-	w.trainRoute(laptop, public, eu)
+	backend := harness.Backend{App: app, Name: "backend-1", Region: "fra"}.Attach(t, fra)
+	w.trainRoute(laptop, public, fra)
 	run(fmt.Sprintf(`globalThis.zone = "http://%s:8080", globalThis.app = %q;
 			const { auto } = await import(zone + "/auto.js");
-			for (const lists = []; !lists.some((nodes) => nodes.includes(zone.replace("//", "//ap.")));) {
+			for (const lists = []; !lists.some((nodes) => nodes.includes(zone.replace("//", "//syd.")));) {
 				lists.push(auto(zone));
 				await new Promise((resolve) => setTimeout(resolve, 1000));
 			}
@@ -116,26 +116,26 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 				return room.id + " " + reply.values[0].replace(" " + text, "");
 			};`, zone, app.ID))
 	w.nodes.WaitHealthy()
-	harness.WaitFor(t, "the resolver to lead to the nearest region", func() bool { return resolve(t, laptop, zone) == eu.IP })
+	harness.WaitFor(t, "the resolver to lead to the nearest region", func() bool { return resolve(t, laptop, zone) == fra.IP })
 	before := run(`chrome.benchmarking.clearHostResolverCache();
 			globalThis.plain = await join({ app, nodes: [zone] });
 			return ask(plain, "before");`)
-	if status, err := eu.AdminAPI().Status(t.Context()); err != nil || status.Sessions == 0 || !strings.Contains(before, "backend-1") {
+	if status, err := fra.AdminAPI().Status(t.Context()); err != nil || status.Sessions == 0 || !strings.Contains(before, "backend-1") {
 		t.Fatalf("the nearest node has %d sessions (%v), and the reply is %q", status.Sessions, err, before)
 	}
-	harness.Backend{App: app, Name: "backend-2", Region: "us"}.Attach(t, us)
+	harness.Backend{App: app, Name: "backend-2", Region: "iad"}.Attach(t, iad)
 
-	w.net.Cut(eu.Host, w.net.Hosts...)
-	died := eu.Kill()
+	w.net.Cut(fra.Host, w.net.Hosts...)
+	died := fra.Kill()
 	backend.Kill()
 	after := run(testenv.Scale(`setInterval(() => chrome.benchmarking.clearHostResolverCache(), 1000);`, "") + `return ask(plain, "after");`)
 	t.Logf("the room answers again after %v", time.Since(died).Round(time.Millisecond))
 	if want := strings.Replace(before, "backend-1", "backend-2", 1); after != want {
 		t.Errorf("room, backend and user are %q, want %q", after, want)
 	}
-	harness.WaitFor(t, "the lease of the dead node to end", func() bool { return us.Members()[eu.Name].Status == "gone" })
+	harness.WaitFor(t, "the lease of the dead node to end", func() bool { return iad.Members()[fra.Name].Status == "gone" })
 	time.Sleep(200 * time.Millisecond) // the name server caches its list of nodes for 100 ms
-	if got := queryIPv4(t, laptop, "tcp", us.IP, "eu."+zone, harness.Timeout); got == "" || got == eu.IP {
+	if got := queryIPv4(t, laptop, "tcp", iad.IP, "fra."+zone, harness.Timeout); got == "" || got == fra.IP {
 		t.Errorf("the dead region's name resolves to %q", got)
 	}
 }
@@ -147,14 +147,14 @@ func TestASilentNodeLeavesTheAnswersWithoutGossip(t *testing.T) {
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)
 	w.nodes.Start()
 	harness.WaitFor(t, "all nodes to be live", w.nodes.AllLive)
-	us, ap := w.nodes[1], w.nodes[2]
+	iad, syd := w.nodes[1], w.nodes[2]
 	harness.WaitFor(t, "the region to be offered", func() bool {
-		_, body := ap.Get("/discovery/v2/ping", "")
-		return strings.Contains(body, "us."+zone)
+		_, body := syd.Get("/discovery/v2/ping", "")
+		return strings.Contains(body, "iad."+zone)
 	})
-	w.net.Cut(us.Host, ap.Host)
+	w.net.Cut(iad.Host, syd.Host)
 	harness.WaitWithin(t, 10*time.Second+harness.Slack, "another node in the answers", func() bool {
-		got := queryIPv4(t, ap.Host, "tcp", "127.0.0.1", "us."+zone, harness.Timeout)
-		return got != "" && got != us.IP
+		got := queryIPv4(t, syd.Host, "tcp", "127.0.0.1", "iad."+zone, harness.Timeout)
+		return got != "" && got != iad.IP
 	})
 }

@@ -2,6 +2,7 @@ package faultnet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -9,13 +10,9 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
-	"sync/atomic"
-	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Host is a simulated machine on a Network. Each host has its own network namespace.
@@ -23,76 +20,86 @@ type Host struct {
 	Name, Region string
 	Addr         netip.Addr
 
-	t         testing.TB
 	network   *Network
-	namespace string
+	namespace *os.File
 	tun       *os.File
 }
 
-const device = "tun0"
+const (
+	device = "tun0"
+	// route reaches all other hosts. It sets the congestion control, because a namespace may not choose every one as its default.
+	route = "route replace 10.77.0.0/16 dev " + device + " congctl cubic"
+)
 
-var lastNamespace atomic.Uint32
-
-func (h *Host) create() {
-	h.namespace = fmt.Sprintf("trunkline-%d-%d", os.Getpid(), lastNamespace.Add(1))
-	h.remove() // a killed test with the same process ID may have left this namespace behind
-	if out, err := exec.Command("ip", "netns", "add", h.namespace).CombinedOutput(); err != nil {
-		testenv.SkipOrFail(h.t, "create network namespace (needs root and iproute2): %v: %s", err, out)
+func (h *Host) create() error {
+	err := onOwnThread(func() (err error) {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return fmt.Errorf("create a network namespace (needs root): %w", err)
+		}
+		if h.namespace, err = os.Open("/proc/thread-self/ns/net"); err != nil {
+			return err
+		}
+		if err := h.openTUN(); err != nil {
+			return fmt.Errorf("open /dev/net/tun: %w", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	h.t.Cleanup(h.remove)
-	if err := h.runInNamespace(h.openTUN); err != nil {
-		testenv.SkipOrFail(h.t, "open /dev/net/tun: %v", err)
+	if err := h.runIP("link set lo up\nlink set %s mtu 1500 txqueuelen 2000 up", device); err != nil {
+		return err
 	}
-	h.runIP("link set lo up")
-	h.runIP("link set %s mtu 1500 txqueuelen 2000 up", device)
-	h.AddAddr(h.Addr)
+	return h.AddAddr(h.Addr)
 }
 
 func (h *Host) remove() {
 	_ = h.tun.Close()
-	_ = exec.Command("ip", "netns", "del", h.namespace).Run()
+	_ = h.namespace.Close()
 }
 
-// runIP runs an iproute2 command in the namespace.
-func (h *Host) runIP(format string, args ...any) {
-	h.t.Helper()
-	cmd := exec.Command("ip", strings.Fields("-n "+h.namespace+" "+fmt.Sprintf(format, args...))...)
+// namespacePath returns a path at which other processes can open the namespace.
+func (h *Host) namespacePath() string {
+	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), h.namespace.Fd())
+}
+
+// runIP runs iproute2 commands in the namespace, one on each line.
+func (h *Host) runIP(format string, args ...any) error {
+	commands := fmt.Sprintf(format, args...)
+	cmd := h.Command("ip", "-batch", "-")
+	cmd.Stdin = strings.NewReader(commands + "\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		h.t.Fatalf("%s: %v: %s", cmd, err, out)
+		return fmt.Errorf("run %q on %s (needs iproute2 and nsenter): %w: %s", commands, h.Name, err, out)
 	}
+	return nil
 }
 
 func (h *Host) runInNamespace(f func() error) error {
 	if h == nil {
 		return f()
 	}
-	ch := make(chan error, 1)
-	var enter func()
-	enter = func() {
-		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
-		if unix.Gettid() == unix.Getpid() {
-			// The main thread must stay in its namespace, because it never exits and represents the process in /proc. Retry
-			// on another thread.
-			defer runtime.UnlockOSThread()
-			entered := make(chan struct{})
-			go func() { defer close(entered); enter() }()
-			<-entered
+	return onOwnThread(func() error {
+		if err := unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET); err != nil {
+			return os.NewSyscallError("setns", err)
+		}
+		return f()
+	})
+}
+
+// onOwnThread calls f on a thread that ends afterwards, so f may change the thread's namespace.
+func onOwnThread(f func() error) error {
+	result := make(chan error, 1)
+	go func() {
+		runtime.LockOSThread()
+		if unix.Gettid() != unix.Getpid() {
+			result <- f() // the thread stays locked, so it exits with the goroutine
 			return
 		}
-		ns, err := os.Open("/run/netns/" + h.namespace)
-		if err != nil {
-			ch <- err
-			return
-		}
-		defer ns.Close()
-		if err := unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET); err != nil {
-			ch <- os.NewSyscallError("setns", err)
-			return
-		}
-		ch <- f()
-	}
-	go enter()
-	return <-ch
+		// The main thread must stay in its namespace, because it never exits and represents the process in /proc. Retry on another.
+		defer runtime.UnlockOSThread()
+		result <- onOwnThread(f)
+	}()
+	return <-result
 }
 
 func (h *Host) openTUN() error {
@@ -106,7 +113,7 @@ func (h *Host) openTUN() error {
 		return err
 	}
 	err = unix.IoctlIfreq(fd, unix.TUNSETIFF, req)
-	h.tun = os.NewFile(uintptr(fd), h.namespace)
+	h.tun = os.NewFile(uintptr(fd), h.Name)
 	return err
 }
 
@@ -115,7 +122,7 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	if h == nil {
 		return exec.Command(name, args...)
 	}
-	return exec.Command("ip", append([]string{"netns", "exec", h.namespace, name}, args...)...)
+	return exec.Command("nsenter", append([]string{"--net=" + h.namespacePath(), "--", name}, args...)...)
 }
 
 // Dial connects from h to an IP address and port. If h is nil, Dial uses the test's own network namespace.
@@ -138,49 +145,51 @@ func (h *Host) Listen(address string) (ln net.Listener, err error) {
 
 // SetSourceAddr makes the host use addr, which may lie outside 10.77.0.0/16, as its source address. It adds a return route
 // on every other host.
-func (h *Host) SetSourceAddr(addr netip.Addr) {
-	h.AddAddr(addr)
-	h.runIP("route replace 10.77.0.0/16 src %s dev %s", addr, device)
+func (h *Host) SetSourceAddr(addr netip.Addr) error {
+	err := errors.Join(h.AddAddr(addr), h.runIP("%s src %s", route, addr))
 	for _, other := range h.network.Hosts {
 		if other != h {
-			other.runIP("route replace %s dev %s", addr, device)
+			err = errors.Join(err, other.runIP("route replace %s dev %s congctl cubic", addr, device))
 		}
 	}
+	return err
 }
 
 // AddUplink connects h to router with a veth pair and makes router the default gateway of h. It returns the addresses of
 // both ends. Packets on this connection bypass the simulated faults.
-func (h *Host) AddUplink(router *Host) (own, gateway netip.Addr) {
+func (h *Host) AddUplink(router *Host) (own, gateway netip.Addr, err error) {
 	gateway = netip.AddrFrom4([4]byte{10, 78, h.Addr.As4()[3], 1})
 	own = gateway.Next()
-	h.runIP("link add uplink up type veth peer name to-%s netns %s", h.Name, router.namespace)
-	router.runIP("link set to-%s up", h.Name)
-	router.runIP("addr add %s/24 dev to-%s", gateway, h.Name)
-	h.runIP("addr add %s/24 dev uplink", own)
-	h.runIP("route replace default via %s", gateway)
-	if err := router.runInNamespace(func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0) }); err != nil {
-		h.t.Fatal(err)
-	}
-	return own, gateway
+	return own, gateway, errors.Join(
+		h.runIP("link add uplink up type veth peer name to-%s netns %s", h.Name, router.namespacePath()),
+		router.runIP("link set to-%[1]s up\naddr add %[2]s/24 dev to-%[1]s", h.Name, gateway),
+		h.runIP("addr add %s/24 dev uplink\nroute replace default via %s", own, gateway),
+		router.runInNamespace(func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0) }),
+	)
 }
 
 // AddAddr assigns addr to the host, first removing the address from any other host.
-func (h *Host) AddAddr(addr netip.Addr) {
+func (h *Host) AddAddr(addr netip.Addr) error {
 	if previous := h.network.hostAt(addr); previous != nil {
-		previous.removeAddr(addr)
+		if err := previous.removeAddr(addr); err != nil {
+			return err
+		}
 	}
-	h.runIP("addr add %s/16 dev %s", addr, device)
+	err := h.runIP("addr add %s/16 dev %s noprefixroute\n%s", addr, device, route)
 	h.network.routes.Store(addr, h)
+	return err
 }
 
 // SetAddr replaces the host's address. Connections to the old address hang.
-func (h *Host) SetAddr(addr netip.Addr) {
-	h.removeAddr(h.Addr)
+func (h *Host) SetAddr(addr netip.Addr) error {
+	if err := h.removeAddr(h.Addr); err != nil {
+		return err
+	}
 	h.Addr = addr
-	h.AddAddr(addr)
+	return h.AddAddr(addr)
 }
 
-func (h *Host) removeAddr(addr netip.Addr) {
+func (h *Host) removeAddr(addr netip.Addr) error {
 	h.network.routes.Delete(addr)
-	h.runIP("addr del %s/16 dev %s", addr, device)
+	return h.runIP("addr del %s/16 dev %s", addr, device)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Network is a simulated IPv4 network that can delay and drop packets. Its hosts have addresses in 10.77.0.0/16.
@@ -19,11 +20,14 @@ type Network struct {
 
 	links  map[[2]*Host]*link // keyed by sender and receiver
 	routes sync.Map           // maps netip.Addr to *Host
+
+	forwarders sync.WaitGroup
 }
 
 type link struct {
 	*netsim.Link
 	reset atomic.Bool
+	delay atomic.Int64 // of the link's path, in nanoseconds
 
 	maxPacket, bytesPerSecond atomic.Int64 // 0 means unlimited
 	busyUntil                 time.Time    // owned by the sender's forward loop
@@ -46,17 +50,28 @@ func (l *link) admit(size int64) (passed time.Time, ok bool) {
 	return l.busyUntil, true
 }
 
-// New creates a network of hosts, each given as "name" or "name:region". The seed determines which packets are lost.
+// New is like Open, but closes the network when the test ends. It skips the test if this machine cannot make a network.
 func New(t testing.TB, seed uint64, hosts ...string) *Network {
 	t.Helper()
+	n, err := Open(seed, hosts...)
+	if err != nil {
+		testenv.SkipOrFail(t, "%v", err)
+	}
+	t.Cleanup(n.Close)
+	return n
+}
+
+// Open creates a network of hosts, each given as "name" or "name:region". The seed determines which packets are lost.
+func Open(seed uint64, hosts ...string) (*Network, error) {
 	n := &Network{links: map[[2]*Host]*link{}}
-	var readers sync.WaitGroup
-	t.Cleanup(readers.Wait)
 	for i, text := range hosts {
-		h := &Host{t: t, network: n, Addr: netip.AddrFrom4([4]byte{10, 77, 0, byte(i + 1)})}
+		h := &Host{network: n, Addr: netip.AddrFrom4([4]byte{10, 77, 0, byte(i + 1)})}
 		h.Name, h.Region, _ = strings.Cut(text, ":")
-		h.create()
 		n.Hosts = append(n.Hosts, h)
+		if err := h.create(); err != nil {
+			n.Close()
+			return nil, err
+		}
 	}
 	for _, from := range n.Hosts {
 		for _, to := range n.Hosts {
@@ -64,9 +79,17 @@ func New(t testing.TB, seed uint64, hosts ...string) *Network {
 		}
 	}
 	for _, h := range n.Hosts {
-		readers.Go(func() { n.forward(h) })
+		n.forwarders.Go(func() { n.forward(h) })
 	}
-	return n
+	return n, nil
+}
+
+// Close removes the hosts. The caller must end their processes.
+func (n *Network) Close() {
+	for _, h := range n.Hosts {
+		h.remove()
+	}
+	n.forwarders.Wait()
 }
 
 // forward routes the IPv4 packets that a host sends, until the host's TUN device is closed.
@@ -92,8 +115,9 @@ func (n *Network) forward(from *Host) {
 			continue
 		}
 		if passed, ok := link.admit(int64(size)); ok {
+			arrival := passed.Add(time.Duration(link.delay.Load()))
 			link.Send(func() {
-				time.Sleep(time.Until(passed))
+				time.Sleep(time.Until(arrival))
 				_, _ = to.tun.Write(packet)
 			})
 		}
@@ -114,7 +138,9 @@ func (n *Network) Host(name string) *Host {
 // SetPaths sets the delay and loss of every link.
 func (n *Network) SetPaths(path func(from, to *Host) netsim.Path) {
 	for pair, l := range n.links {
-		l.SetPath(path(pair[0], pair[1]))
+		p := path(pair[0], pair[1])
+		l.SetPath(p)
+		l.delay.Store(int64(p.Delay))
 	}
 }
 
