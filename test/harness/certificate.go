@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"math/big"
 	"net"
 	"os"
@@ -18,20 +19,26 @@ import (
 // use it, which also enable QUIC, and the certificate's file.
 func TLSFlags(t *testing.T, ips ...string) (flags []string, certFile string) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	certFile, keyFile, err := WriteCertificate(t.TempDir(), ips...)
 	Check(t, err)
+	return []string{"--tls", "both", "--tls-cert", certFile, "--tls-key", keyFile}, certFile
+}
+
+// WriteCertificate writes a self-signed certificate for localhost and the given IP addresses into dir, together with its key.
+func WriteCertificate(dir string, ips ...string) (certFile, keyFile string, err error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return "", "", err
+	}
 	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(24 * time.Hour), DNSNames: []string{"localhost"}}
 	for _, ip := range ips {
 		c.IPAddresses = append(c.IPAddresses, net.ParseIP(ip))
 	}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
-	Check(t, err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	Check(t, err)
-	dir := t.TempDir()
-	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	for file, block := range map[string]*pem.Block{certFile: {Type: "CERTIFICATE", Bytes: der}, keyFile: {Type: "PRIVATE KEY", Bytes: keyDER}} {
-		Check(t, os.WriteFile(file, pem.EncodeToMemory(block), 0o600))
-	}
-	return []string{"--tls", "both", "--tls-cert", certFile, "--tls-key", keyFile}, certFile
+	der, certErr := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	certFile, keyFile = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	return certFile, keyFile, errors.Join(certErr, keyErr,
+		os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600),
+		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600),
+	)
 }

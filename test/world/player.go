@@ -1,0 +1,151 @@
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// pingInterval is how often Ping asks again. A failover may lose an answer, but not those to later questions.
+const pingInterval = 100 * time.Millisecond
+
+var errLeft = errors.New("the player has left")
+
+// Player plays the game in one room, through a node or on a direct connection.
+type Player struct {
+	send     func([]byte) error
+	running  context.Context // its cause says why the player has ended
+	end      context.CancelCauseFunc
+	received chan struct{} // signals a message
+
+	mu              sync.Mutex
+	place           Place
+	asked, answered int // numbers of pings
+	ticks           []Tick
+}
+
+// Place says where a player plays. Node and Room are empty on a direct connection.
+type Place struct {
+	Node    string // the region of the player's node
+	Backend string // the region of the backend that has answered last
+	Room    string // the room's ID
+}
+
+// Tick is a tick that a player has received.
+type Tick struct{ Sent, Received time.Time }
+
+func (w *World) newPlayer() *Player {
+	p := &Player{received: make(chan struct{}, 1)}
+	p.running, p.end = context.WithCancelCause(w.running)
+	return p
+}
+
+func (p *Player) receive(message []byte) {
+	fields := strings.Fields(string(message))
+	if len(fields) < 2 {
+		p.end(fmt.Errorf("unexpected message %.80q", message))
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch fields[0] {
+	case "hello":
+		p.place.Backend = fields[1]
+	case "tick":
+		sent, _ := strconv.ParseInt(fields[1], 10, 64)
+		p.ticks = append(p.ticks, Tick{time.UnixMicro(sent), time.Now()})
+	default:
+		p.answered, _ = strconv.Atoi(fields[0])
+		p.place.Backend = fields[1]
+	}
+	chans.TrySend(p.received, struct{}{})
+}
+
+// waitUntil waits for a message after which done is true. It calls done with p.mu held. Only one goroutine may wait at a time.
+func (p *Player) waitUntil(ctx context.Context, limit time.Duration, done func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		p.mu.Lock()
+		isDone := done()
+		p.mu.Unlock()
+		if isDone {
+			return nil
+		}
+		select {
+		case <-p.received:
+		case <-p.running.Done():
+			return context.Cause(p.running)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (p *Player) waitForHello(ctx context.Context) (*Player, error) {
+	if err := p.waitUntil(ctx, timeout, func() bool { return p.place.Backend != "" }); err != nil {
+		p.Leave()
+		return nil, fmt.Errorf("wait for the first message: %w", err)
+	}
+	return p, nil
+}
+
+// Place returns where the player is now.
+func (p *Player) Place() Place {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.place
+}
+
+// Leave ends the player's session.
+func (p *Player) Leave() { p.end(errLeft) }
+
+// Ping returns the time until the room answers a message.
+func (p *Player) Ping(ctx context.Context) (time.Duration, error) {
+	began, first := time.Now(), p.asked+1
+	for ctx.Err() == nil && time.Since(began) < timeout {
+		p.asked++
+		if err := p.send([]byte(strconv.Itoa(p.asked))); err != nil {
+			return 0, err
+		}
+		err := p.waitUntil(ctx, pingInterval, func() bool { return p.answered >= first })
+		if err == nil || p.running.Err() != nil {
+			return time.Since(began), err
+		}
+	}
+	return 0, errors.Join(fmt.Errorf("no answer after %v at %+v", time.Since(began).Round(time.Second), p.Place()), ctx.Err())
+}
+
+// SetAlarm makes the room set its alarm, which is due after the room has had time to rest.
+func (p *Player) SetAlarm(ctx context.Context) error {
+	if err := p.send([]byte("alarm")); err != nil {
+		return err
+	}
+	_, err := p.Ping(ctx)
+	return err
+}
+
+// StartTicks makes the room tick.
+func (p *Player) StartTicks() error { return p.send([]byte("tick")) }
+
+// TicksBetween returns the ticks that were sent in a period. It waits for a later one, so late ticks are not left out.
+func (p *Player) TicksBetween(ctx context.Context, from, to time.Time) (ticks []Tick, err error) {
+	err = p.waitUntil(ctx, timeout, func() bool { return len(p.ticks) > 0 && p.ticks[len(p.ticks)-1].Sent.After(to) })
+	if err != nil {
+		return nil, fmt.Errorf("wait for the last tick: %w", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, tick := range p.ticks {
+		if !tick.Sent.Before(from) && !tick.Sent.After(to) {
+			ticks = append(ticks, tick)
+		}
+	}
+	return ticks, nil
+}
