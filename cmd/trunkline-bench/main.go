@@ -3,7 +3,7 @@
 //
 // Each benchmark prints a table with one row per configuration. Every round measures each configuration with fresh processes
 // on loopback. Nodes are ordinary `trunkline dev` processes, or `trunkline serve` in the benchmark `cluster`. Their CPU time and
-// memory are reported only on Linux.
+// memory are reported only on Linux. The benchmark `world` runs `trunkline serve` in the network namespaces of package world instead.
 //
 // A benchmark fails if a connection closes, or if a reliable message is lost, corrupted or
 // reordered. Each measurement waits for the goroutines and processes that it started.
@@ -40,6 +40,7 @@ type commands struct {
 	Crowd      crowdCommand     `cmd:"" help:"Measure 100,000 clients while a backend and then a node are killed. Needs Linux."`
 	Storm      stormCommand     `cmd:"" set:"duration=1.5s" help:"Measure the round trips of players while 1,500 TLS clients reconnect to a node on one CPU. Needs Linux and taskset."`
 	Realtime   realtimeCommand  `cmd:"" help:"Measure the ticks of an action game with each backend SDK and store, through a stalled store and a killed backend. Needs Node and PostgreSQL."`
+	World      worldCommand     `cmd:"" help:"Measure joins, ticks, downloads and faults across three regions with delay and loss, beside direct connections. Needs Linux, root, iproute2 and Node."`
 
 	// The benchmarks run these commands as child processes.
 	Backend   backendCommand   `cmd:"" hidden:""`
@@ -52,6 +53,7 @@ type commands struct {
 	StormClients stormClientsCommand `cmd:"" hidden:""`
 	RoomServer   roomServerCommand   `cmd:"" hidden:""`
 	GameBackend  gameBackendCommand  `cmd:"" hidden:""`
+	WorldBackend worldBackendCommand `cmd:"" hidden:""`
 }
 
 // defaults holds the default flag values. A command can override them with kong's `set` struct tag.
@@ -67,6 +69,7 @@ var defaults = kong.Vars{
 	"native":     "false",
 	"transport":  "legacy",
 	"transports": transportNames(),
+	"worldRows":  worldRows,
 }
 
 type runFlags struct {

@@ -56,8 +56,8 @@ func decodeGameTick(b []byte) gameTick {
 	return t
 }
 
-// world is a room's content.
-type world struct {
+// gameWorld is a room's content.
+type gameWorld struct {
 	Counts   [seats]uint32 // each player's messages
 	Disorder uint32        // messages whose number was not the next of their player
 	Units    []unit
@@ -65,8 +65,8 @@ type world struct {
 
 type unit struct{ X, Y, DX, DY int }
 
-func newWorld() *world {
-	w := &world{Units: make([]unit, units)}
+func newWorld() *gameWorld {
+	w := &gameWorld{Units: make([]unit, units)}
 	for i := range w.Units {
 		w.Units[i] = unit{rand.N(worldSize), rand.N(worldSize), 1 + rand.N(999), 1 + rand.N(999)}
 	}
@@ -74,7 +74,7 @@ func newWorld() *world {
 }
 
 // count handles a message, which has a seat in one byte and a number in four.
-func (w *world) count(message []byte) {
+func (w *gameWorld) count(message []byte) {
 	seat := message[0]
 	w.Counts[seat]++
 	if binary.BigEndian.Uint32(message[1:]) != w.Counts[seat] {
@@ -82,7 +82,7 @@ func (w *world) count(message []byte) {
 	}
 }
 
-func (w *world) move() {
+func (w *gameWorld) move() {
 	for i := range w.Units {
 		u := &w.Units[i]
 		u.X, u.Y = (u.X+u.DX)%worldSize, (u.Y+u.DY)%worldSize
@@ -104,7 +104,7 @@ func gameHandlers(hz int) sdk.Handlers {
 			}
 			return json.Unmarshal(r.Saved(), w)
 		},
-		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) { r.Data.(*world).count(data) },
+		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) { r.Data.(*gameWorld).count(data) },
 		Request: func(*sdk.Room, http.ResponseWriter, *http.Request, sdk.Caller) {}, // forces a commit
 		Save:    func(r *sdk.Room) ([]byte, error) { return json.Marshal(r.Data) },
 	}

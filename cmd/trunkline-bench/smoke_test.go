@@ -36,6 +36,7 @@ func TestSmoke(t *testing.T) {
 	t.Run("peers", func(t *testing.T) { smokePeers(t, binary) })
 	t.Run("tick", func(t *testing.T) { smokeTick(t, binary) })
 	t.Run("realtime", func(t *testing.T) { smokeRealtime(t, binary) })
+	t.Run("world", func(t *testing.T) { smokeWorld(t, binary) })
 	const brief = " --duration 20ms --warmup 0s"
 	for line, wantRows := range map[string]int{
 		"echo --nodes 2" + brief: 3,

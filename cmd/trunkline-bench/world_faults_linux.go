@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/test/world"
+)
+
+// A worldFault breaks a world whose leader is in fra. It returns the region whose players it has cut off, or nil.
+type worldFault func(w *world.World, backends map[*world.Region]world.Backend) (lost *world.Region)
+
+func faultTrials() []worldTrial {
+	type backends = map[*world.Region]world.Backend
+	pause := func(line string, fault worldFault) worldTrial {
+		return worldTrial{"pauses", func(s *stage, ctx context.Context) error { return s.measurePause(ctx, line, fault) }}
+	}
+	return []worldTrial{
+		{"restart", (*stage).measureRestart},
+		pause("the backend in syd is killed", func(w *world.World, b backends) *world.Region {
+			b[w.SYD].Kill()
+			return nil
+		}),
+		pause("the follower in syd is killed", func(w *world.World, _ backends) *world.Region {
+			w.SYD.Node.Kill()
+			return nil
+		}),
+		pause("the leader in fra is killed", func(w *world.World, _ backends) *world.Region {
+			w.FRA.Node.Kill()
+			return nil
+		}),
+		pause("fra and syd are cut from each other", func(w *world.World, _ backends) *world.Region {
+			w.Cut(w.FRA, w.SYD)
+			return nil
+		}),
+		pause("syd, a follower's region, is lost", func(w *world.World, _ backends) *world.Region {
+			w.Cut(w.SYD, w.FRA, w.IAD)
+			return w.SYD
+		}),
+		pause("fra, the leader's region, is lost", func(w *world.World, _ backends) *world.Region {
+			w.Cut(w.FRA, w.IAD, w.SYD)
+			return w.FRA
+		}),
+	}
+}
+
+// measurePause gives each region a room with a player from every region, and reports the longest wait of those who are not cut off.
+func (s *stage) measurePause(ctx context.Context, line string, fault worldFault) error {
+	app, backends, err := s.startApp(ctx, s.Regions()...)
+	if err != nil {
+		return err
+	}
+	players := map[*world.Region][]*world.Player{}
+	for i, home := range s.Regions() {
+		for _, r := range slices.Concat(s.Regions()[i:], s.Regions()[:i]) { // the first player places the room
+			p, err := app.Join(ctx, r, "at-"+home.Name)
+			if err != nil {
+				return err
+			}
+			players[r] = append(players[r], p)
+		}
+	}
+	sleep.For(ctx, world.SettleTime)
+	if err := s.CheckLeader(ctx, s.FRA); err != nil {
+		return err
+	}
+	lost := fault(s.World, backends)
+	delete(players, lost)
+	longest, err := longestPing(ctx, slices.Concat(players[s.FRA], players[s.IAD], players[s.SYD]), s.flags.Watch)
+	if err != nil {
+		return fmt.Errorf("%s: %w", line, err)
+	}
+	s.report("longest wait of a player for an answer, s", line, throughNodes, longest.Seconds())
+	return nil
+}
+
+// longestPing keeps all players asking for some time.
+func longestPing(ctx context.Context, players []*world.Player, watch time.Duration) (time.Duration, error) {
+	longest, end := make([]time.Duration, len(players)), time.Now().Add(watch)
+	err := inParallel(len(players), func(i int) error {
+		for {
+			took, err := players[i].Ping(ctx)
+			longest[i] = max(longest[i], took)
+			if err != nil || time.Now().After(end) {
+				return err
+			}
+			sleep.For(ctx, 100*time.Millisecond)
+		}
+	})
+	return slices.Max(longest), err
+}
+
+func (s *stage) measureRestart(ctx context.Context) error {
+	app, _, err := s.startApp(ctx, s.Regions()...)
+	if err != nil {
+		return err
+	}
+	old, err := s.joinLocalRooms(ctx, app)
+	if err != nil {
+		return err
+	}
+	if err := s.reportPing(ctx, "before a rolling restart", old); err != nil {
+		return err
+	}
+	if err := s.RestartNodes(ctx); err != nil {
+		return err
+	}
+	if _, err := longestPing(ctx, old, s.flags.Settle); err != nil {
+		return err
+	}
+	if err := s.reportPing(ctx, fmt.Sprintf("%g s after it, old players", s.flags.Settle.Seconds()), old); err != nil {
+		return err
+	}
+	newcomers, err := s.joinLocalRooms(ctx, app)
+	if err != nil {
+		return err
+	}
+	return s.reportPing(ctx, fmt.Sprintf("%g s after it, new players", s.flags.Settle.Seconds()), newcomers)
+}
+
+// joinLocalRooms returns five players in syd, each in a new room.
+func (s *stage) joinLocalRooms(ctx context.Context, app *world.App) ([]*world.Player, error) {
+	players := make([]*world.Player, 5)
+	return players, inParallel(len(players), func(i int) (err error) {
+		players[i], err = app.Join(ctx, s.SYD, world.NewRoomName())
+		return err
+	})
+}
+
+// reportPing reports the median ping of the player who is worst off, beside that of a direct connection.
+func (s *stage) reportPing(ctx context.Context, line string, players []*world.Player) error {
+	const table, pings = "local ping in syd, ms", 21
+	direct, err := s.direct[s.SYD].Join(ctx, s.SYD)
+	if err != nil {
+		return err
+	}
+	defer direct.Leave()
+	players = append([]*world.Player{direct}, players...)
+	medians := make([]float64, len(players))
+	err = inParallel(len(players), func(i int) (err error) {
+		times := make([]time.Duration, pings)
+		for k := range times {
+			if times[k], err = players[i].Ping(ctx); err != nil {
+				return err
+			}
+		}
+		medians[i] = quantileMillis(times, 0.5)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	s.report(table, line, throughNodes, slices.Max(medians[1:]))
+	s.report(table, line, directly, medians[0])
+	return nil
+}

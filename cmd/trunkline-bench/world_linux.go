@@ -1,0 +1,191 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/test/world"
+)
+
+// The columns of the report.
+const (
+	throughNodes = "Trunkline"
+	directly     = "direct"
+)
+
+// A worldTrial measures a part of a row.
+type worldTrial struct {
+	row     string
+	measure func(*stage, context.Context) error
+}
+
+// sharedTrials leave the cluster as it was, and so take turns in one world. The first one needs links that nobody has used.
+var sharedTrials = []worldTrial{
+	{"first-player", (*stage).measureFirstPlayer},
+	{"far-room", (*stage).measureFarRoom},
+	{"new-room", (*stage).measureNewRooms},
+	{"download", (*stage).measureDownload},
+	{"last-mile", (*stage).measureLastMile},
+	{"ticks", func(s *stage, ctx context.Context) error { return s.measureLongLine(ctx, usualRooms, 0.005) }},
+	{"ticks", func(s *stage, ctx context.Context) error { return s.measureLongLine(ctx, usualRooms, 0.02) }},
+	{"many-rooms", func(s *stage, ctx context.Context) error {
+		return s.measureLongLine(ctx, int(s.flags.ManyRooms), 0.005)
+	}},
+}
+
+func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
+	if _, err := os.Stat(c.Script); err != nil && slices.Contains(c.SDK, world.JavaScript) {
+		return fmt.Errorf("find the JavaScript backend: %w; run this in the repository, or pass --script or --sdk=go", err)
+	}
+	if c.Duration < time.Second {
+		return fmt.Errorf("--duration must be at least 1s, got %v", c.Duration)
+	}
+	if err := enterNetworkNamespace(ctx); err != nil { // the players run in this process
+		return err
+	}
+	run := &worldRun{flags: c}
+	var rows []*row
+	for _, sdk := range c.SDK {
+		rows = append(rows, &row{Name: realtimeLabels[sdk], measure: func(ctx context.Context, _ *environment) (sample, error) {
+			run.measure(ctx, sdk)
+			return sample{}, ctx.Err()
+		}})
+	}
+	if err := measureRounds(ctx, int(c.Rounds), rows); err != nil {
+		return err
+	}
+	if c.JSON {
+		return errors.Join(writeJSON(out, run.tables), run.failures)
+	}
+	return errors.Join(run.tables.writeMarkdown(out, rows), run.failures)
+}
+
+func (worldBackendCommand) Run(ctx context.Context) error { return world.RunBackend(ctx) }
+
+// worldRun collects the results of all worlds. A trial that fails does not keep the others from their figures.
+type worldRun struct {
+	flags    *worldCommand
+	tables   figureTables
+	failures error
+}
+
+// measure runs the selected trials with one SDK. Those with a fault mostly wait, so they run at once, each in a world of its own.
+func (r *worldRun) measure(ctx context.Context, sdk string) {
+	if trials := r.selected(sharedTrials); len(trials) > 0 {
+		r.runWorlds(ctx, sdk, [][]worldTrial{trials})
+	}
+	r.runWorlds(ctx, sdk, slices.Collect(slices.Chunk(r.selected(faultTrials()), 1)))
+}
+
+func (r *worldRun) selected(trials []worldTrial) []worldTrial {
+	return slices.DeleteFunc(slices.Clone(trials), func(t worldTrial) bool { return !slices.Contains(r.flags.Only, t.row) })
+}
+
+func (r *worldRun) runWorlds(ctx context.Context, sdk string, worlds [][]worldTrial) {
+	stages := make([]stage, len(worlds))
+	var all sync.WaitGroup
+	for i, trials := range worlds {
+		s := &stages[i]
+		s.flags, s.sdk = r.flags, sdk
+		all.Go(func() { s.failure = s.run(ctx, trials) })
+	}
+	all.Wait()
+	for _, s := range stages {
+		r.failures = errors.Join(r.failures, s.failure)
+		for _, f := range s.figures {
+			r.tables.add(f.table, f.line+", "+realtimeLabels[sdk], f.column, f.value)
+		}
+	}
+}
+
+// stage is one world, with the figures that were measured in it.
+type stage struct {
+	*world.World
+	flags   *worldCommand
+	sdk     string
+	figures []worldFigure
+	failure error
+
+	direct map[*world.Region]*world.DirectServer
+}
+
+type worldFigure struct {
+	table, line, column string
+	value               float64
+}
+
+func (s *stage) run(ctx context.Context, trials []worldTrial) (err error) {
+	if s.World, err = world.Start(ctx, world.Config{Binary: binaryPath(s.flags.Binary), Script: s.flags.Script}); err != nil {
+		return fmt.Errorf("start a world: %w", err)
+	}
+	defer s.Close()
+	s.direct = map[*world.Region]*world.DirectServer{}
+	for _, r := range s.Regions() {
+		if s.direct[r], err = s.StartDirectServer(r); err != nil {
+			return err
+		}
+	}
+	for _, t := range trials {
+		began := time.Now()
+		if failure := t.measure(s, ctx); failure != nil {
+			err = errors.Join(err, fmt.Errorf("measure %s with %s: %w", t.row, realtimeLabels[s.sdk], failure))
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		fmt.Fprintf(os.Stderr, "%s: %s (%.1fs)\n", realtimeLabels[s.sdk], t.row, time.Since(began).Seconds())
+	}
+	return err
+}
+
+func (s *stage) report(table, line, column string, value float64) {
+	s.figures = append(s.figures, worldFigure{table, line, column, value})
+}
+
+// startApp starts a new app with a backend in each of the regions.
+func (s *stage) startApp(ctx context.Context, regions ...*world.Region) (*world.App, map[*world.Region]world.Backend, error) {
+	app, err := s.NewApp(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	backends := map[*world.Region]world.Backend{}
+	for _, r := range regions {
+		if backends[r], err = app.StartBackend(ctx, r, s.sdk); err != nil {
+			return nil, nil, err
+		}
+	}
+	return app, backends, nil
+}
+
+// reportMedian calls try several times, and reports the median of its results in milliseconds.
+func (s *stage) reportMedian(ctx context.Context, table, line, column string, try func() (time.Duration, error)) error {
+	var times []time.Duration
+	for range s.flags.Tries {
+		sleep.For(ctx, 300*time.Millisecond) // lets the traffic of the last try end
+		took, err := try()
+		if err != nil {
+			return err
+		}
+		times = append(times, took)
+	}
+	s.report(table, line, column, quantileMillis(times, 0.5))
+	return nil
+}
+
+// inParallel calls f with the numbers below n, each in a goroutine, and returns the first error.
+func inParallel(n int, f func(i int) error) error {
+	var all errgroup.Group
+	for i := range n {
+		all.Go(func() error { return f(i) })
+	}
+	return all.Wait()
+}

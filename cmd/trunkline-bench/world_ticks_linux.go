@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/test/world"
+)
+
+const (
+	tickTable = "delay of ticks from fra to syd beyond the minimum, ms"
+	// usualRooms is also the most direct connections. They share nothing, so more of them would only load the machine.
+	usualRooms = 30
+	tickWarmup = 2 * time.Second
+	lateTick   = 50 * time.Millisecond
+)
+
+func (s *stage) measureLongLine(ctx context.Context, rooms int, loss float64) error {
+	delays, err := s.tickDelays(ctx, rooms, loss, 0)
+	if err != nil {
+		return err
+	}
+	line := fmt.Sprintf("%d rooms, %g %% loss on the long line", rooms, 100*loss)
+	for _, column := range []string{throughNodes, directly} {
+		s.report(tickTable, line+", p50", column, quantileMillis(delays[column], 0.5))
+		s.report(tickTable, line+", p99", column, quantileMillis(delays[column], 0.99))
+	}
+	return nil
+}
+
+func (s *stage) measureLastMile(ctx context.Context) error {
+	const line = "2 % loss on the last mile"
+	delays, err := s.tickDelays(ctx, usualRooms, 0, 0.02)
+	if err != nil {
+		return err
+	}
+	for _, column := range []string{throughNodes, directly} {
+		s.report(tickTable, line+", p99", column, quantileMillis(delays[column], 0.99))
+		late := slices.DeleteFunc(slices.Clone(delays[column]), func(d time.Duration) bool { return d <= lateTick })
+		s.report("ticks that are more than 50 ms late, %", line, column, 100*float64(len(late))/float64(len(delays[column])))
+	}
+	return nil
+}
+
+// tickDelays gives each of some rooms in fra one player in syd, and has direct connections tick at the same time. It returns the
+// delays of all ticks, by column.
+func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLoss float64) (map[string][]time.Duration, error) {
+	app, backends, err := s.startApp(ctx, s.FRA)
+	if err != nil {
+		return nil, err
+	}
+	defer backends[s.FRA].Kill() // ends the ticks
+	players := make([]*world.Player, rooms+min(rooms, usualRooms))
+	defer leave(players)
+	err = inParallel(len(players), func(i int) (err error) {
+		if i < rooms {
+			players[i], err = app.Join(ctx, s.SYD, world.NewRoomName())
+		} else {
+			players[i], err = s.direct[s.FRA].Join(ctx, s.SYD)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range players {
+		if err := p.StartTicks(); err != nil {
+			return nil, err
+		}
+		time.Sleep(world.TickInterval / usualRooms) // rooms do not tick in step
+	}
+	sleep.For(ctx, tickWarmup)
+	s.SetLoss(longLoss, lastMileLoss)
+	defer s.SetLoss(0, 0)
+	began := time.Now()
+	sleep.For(ctx, s.flags.Duration)
+
+	delays, minimum := map[string][]time.Duration{}, (s.RoundTrip(s.FRA, s.SYD)+faultnet.LastMile)/2
+	for i, p := range players {
+		ticks, err := p.TicksBetween(ctx, began, began.Add(s.flags.Duration))
+		if err != nil {
+			return nil, err
+		}
+		if len(ticks) == 0 {
+			return nil, fmt.Errorf("a room sent no tick in %v", s.flags.Duration)
+		}
+		column := throughNodes
+		if i >= rooms {
+			column = directly
+		}
+		for _, tick := range ticks {
+			delays[column] = append(delays[column], tick.Received.Sub(tick.Sent)-minimum)
+		}
+	}
+	return delays, nil
+}
+
+func leave(players []*world.Player) {
+	for _, p := range players {
+		if p != nil {
+			p.Leave()
+		}
+	}
+}
