@@ -80,7 +80,7 @@ test-background:
 	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint vulncheck build-race compile-race tools
 
 test-clients:
-	@MAKEFLAGS= $(MAKE) -sk browser transports
+	@MAKEFLAGS= $(MAKE) -sk browser transports world
 
 test-race:
 	@MAKEFLAGS= nice -n 5 $(MAKE) -sk cover plain race
@@ -92,7 +92,7 @@ test-installs:
 	@MAKEFLAGS= $(MAKE) -sk packages real s3 runtimes postgres examples
 
 test-nightly: ## run the full simulation, all fault scenarios, repeated tests, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
-	@test/steps.sh 'simulation fuzz race-all hundred-nodes runbooks repeat scenarios mutants terraform-test helm-test soak-faults soak-messages soak'
+	@test/steps.sh 'simulation fuzz race-all hundred-nodes runbooks repeat scenarios world-scenarios mutants terraform-test helm-test soak-faults soak-messages soak'
 
 # The build tag e2e marks tests that need more than Go and Node, or take long. The tag nightly marks the slowest.
 GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
@@ -178,7 +178,12 @@ compat-clustered: build-race npm ## run the compat tests against three nodes, wi
 	@$(LOGGED) $(WITH_RACE) TRUNKLINE_CLUSTERED=1 $(GO_TEST) ./test/compat
 
 cluster: build ## test clusters of processes with network and disk faults (needs root)
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 3 ./test/cluster
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 3 -skip TestWorld ./test/cluster
+
+# The players of test/world run in the test's process, so that gets a network namespace without a route outward.
+world: build ## test places, round trips, faults and an upgrade across three distant regions (needs root)
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 6 -exec 'unshare --net' ./test/world
+	@test/logged.sh world-faults $(WITH_BINARY) $(GO_TEST) -parallel 4 -run TestWorld ./test/cluster
 
 browser: build npm ## test the JavaScript client in Chromium
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/browser
@@ -269,6 +274,9 @@ bench-realtime: build-bench test/postgres/node_modules/.package-lock.json ## mea
 	@command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || $(APT_INSTALL) postgresql
 	bin/trunkline-bench realtime $(REALTIME)
 
+bench-world: build-bench ## measure three distant regions beside direct connections (needs root): make bench-world WORLD="--sdk go --only ticks"
+	bin/trunkline-bench world $(WORLD)
+
 soak: build npm ## run the randomized and process tests SOAK (20) times, longer and with random seeds
 	TRUNKLINE_SOAK=1 go test -tags e2e -count=$(SOAK) -timeout 0 ./placement ./cluster ./edge ./cmd/trunkline ./test/faults ./test/simulation
 	TRUNKLINE_SOAK=1 $(WITH_BINARY) go test -tags e2e -count=$(SOAK) -timeout 0 -p 1 -parallel 2 ./test/cluster ./test/node
@@ -287,6 +295,9 @@ TEST_SCENARIOS := go test -tags e2e -count=1 -timeout 0 -v -parallel $(PARALLEL)
 
 scenarios: build ## run the faults of test/cluster/README.md: make scenarios ONLY='F01|F05' RUNS=100 CLIENTS=200 (needs root)
 	$(SCENARIOS) $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
+
+world-scenarios: build ## run the same faults across three distant regions, with the same options (needs root)
+	$(SCENARIOS) $(TEST_SCENARIOS) 'TestWorldScenarios/($(ONLY))'
 
 soak-faults: build ## run scenarios F33 and F47, up to three random faults at once, for SOAK_TIME each (60m; needs root)
 	$(SCENARIOS) TRUNKLINE_SOAK_TIME=$(SOAK_TIME) $(TEST_SCENARIOS) 'TestScenarios/(F33|F47)'

@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [simulation fuzz, race-all hundred-nodes runbooks, repeat, scenarios, mutants, terraform-test, helm-test,
+        target: [simulation fuzz, race-all hundred-nodes runbooks, repeat, scenarios, world-scenarios, mutants, terraform-test, helm-test,
           soak-faults, soak-messages, soak]
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts.

@@ -27,6 +27,7 @@ import (
 type rig struct {
 	*scenario
 	spec    faultScenario
+	layout  layout
 	control *workload
 	app     harness.App
 	dir     string // the store
@@ -64,13 +65,13 @@ type backendProcess struct {
 
 var backendNames = []string{"b1", "b2", "b3"}
 
-func runScenario(t *testing.T, spec faultScenario) {
-	hosts := oneRegion
+func runScenario(t *testing.T, spec faultScenario, where layout) {
+	hosts := where.voters
 	if spec.nonVoter {
-		hosts = append(slices.Clone(hosts), "n4:us")
+		hosts = append(slices.Clone(hosts), where.nonVoter)
 	}
 	r := &rig{
-		scenario: newScenario(t, hosts, "b1", "b2", "b3", "clients", "spare:us"), spec: spec, app: harness.NewApp("stored"),
+		scenario: newScenario(t, hosts, where.others...), spec: spec, layout: where, app: harness.NewApp("stored"),
 		backends: map[string]backendProcess{}, checker: newChecker(), size: setting(t, "TRUNKLINE_CLIENTS", 12, strconv.Atoi),
 	}
 	r.checker.lossless, r.checker.mayDrop, r.checker.cloned, r.checker.mayAsk = !spec.mayGap, spec.mayDrop, spec.cloned, spec.mayAsk
@@ -106,12 +107,15 @@ func (r *rig) start() {
 	t := r.t
 	r.openHistory()
 	r.dir = newStoreDir(t)
+	if r.layout.distant {
+		r.spreadOut()
+	}
 	if r.spec.prepare != nil {
 		r.spec.prepare(r)
 	}
 	r.nodes.AddFlags("--pprof", "--drain", "10s")
-	if r.spec.keepsEpochs { // CI may be too busy for a backend to reconnect within the default grace period
-		r.nodes.AddFlags("--grace", testenv.Scale("5s", "1s"))
+	if r.spec.keepsEpochs {
+		r.nodes.AddFlags("--grace", r.grace())
 	}
 	r.nodes.Start()
 	r.waitHealthy()
@@ -122,7 +126,7 @@ func (r *rig) start() {
 	r.nodes.WaitAll("all backends to register", func(n *harness.Node) bool { return len(n.Backends(r.app)) == len(backendNames) })
 	for token := r.app.IssueToken(t, r.nodes[0], "creator"); len(r.rooms) < max(6, r.size/4); {
 		harness.Retry(t, harness.Timeout, func() error {
-			room, err := r.nodes[0].API(r.app).Create(t.Context(), token, nil)
+			room, err := r.nextCreator().API(r.app).Create(t.Context(), token, nil)
 			if err == nil {
 				r.rooms = append(r.rooms, room)
 			}
@@ -141,6 +145,23 @@ func (r *rig) start() {
 	r.record(event{Op: "prepared"})
 }
 
+// grace returns the grace period for a scenario in which no room may move. CI may be too busy for a backend to reconnect within
+// the default, and another region is too far.
+func (r *rig) grace() string {
+	if r.layout.distant {
+		return "5s"
+	}
+	return testenv.Scale("5s", "1s")
+}
+
+// nextCreator returns the node that creates the next room. A room starts in that node's region, so distant nodes take turns.
+func (r *rig) nextCreator() *harness.Node {
+	if r.layout.distant {
+		return r.nodes[len(r.rooms)%len(r.nodes)]
+	}
+	return r.nodes[0]
+}
+
 // newStoreDir returns a directory in memory, so that the backends' commits do not delay the disks of the nodes.
 func newStoreDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "trunkline-store-")
@@ -157,7 +178,7 @@ func (r *rig) startClients() {
 	}
 	r.clients = r.startRole("clients", g)
 	if r.spec.javaScript {
-		r.scripts, r.size = startScript(r.t, r.net.Host("clients"), rolesScript, "clients", g, r.record), r.size+len(r.rooms)
+		r.scripts, r.size = startScript(r.t, r.net.Host("clients"), r.script(), "clients", g, r.record), r.size+len(r.rooms)
 	}
 	r.control = r.startWorkload(workloadConfig{
 		backends: 1, players: 3, hosts: harness.Cluster{{Host: r.net.Host("clients")}},
@@ -245,12 +266,15 @@ func (r *rig) startBackend(name string) {
 		b.realTime = realTimeBackends[name]
 	}
 	if r.spec.javaScript && name == scriptBackend {
-		r.backends[name] = backendProcess{startScript(r.t, r.net.Host(name), rolesScript, "backend", b, r.record), b}
+		r.backends[name] = backendProcess{startScript(r.t, r.net.Host(name), r.script(), "backend", b, r.record), b}
 		return
 	}
 	b.Identity = newIdentity()
 	r.backends[name] = backendProcess{r.startRole(name, b), b}
 }
+
+// script returns the JavaScript roles. In a cluster of mixed releases, a scenario may choose those of the last release.
+func (r *rig) script() string { return cmp.Or(r.released.script, rolesScript) }
 
 // startRole runs a role on a host. In a cluster of mixed releases, b1 and the Go clients are those of the last release.
 func (r *rig) startRole(host string, role harness.Role) *harness.Process {
@@ -363,13 +387,14 @@ func (r *rig) checkHistory() {
 		k.checkStored(room, storedContent(r.t, r.dir, room))
 	}
 	k.checkCommits()
+	limits := r.limitsInLayout()
 	if os.Getenv("TRUNKLINE_LIMITS") != "" {
-		k.checkTimes(r.limits)
+		k.checkTimes(limits)
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.timings)) {
 		v, limit := k.timings[name], "none"
-		if r.limits[name] != 0 {
-			limit = r.limits[name].String()
+		if limits[name] != 0 {
+			limit = limits[name].String()
 		}
 		r.t.Logf("time: %s | %s | %d runs | p50 %.2f s | p99 %.2f s | max %.2f s | limit %s",
 			r.spec.name, name, len(v), percentile(v, 50).Seconds(), percentile(v, 99).Seconds(), slices.Max(v).Seconds(), limit)

@@ -18,7 +18,8 @@ type faultScenario struct {
 	prepare func(*rig)    // if set, runs before the nodes start
 	limit   time.Duration // longest wait of an affected client for an answer, if there is a target
 
-	short           bool // whether CI runs the scenario
+	short           bool // whether CI runs the scenario in one region
+	world           bool // whether CI runs it across the world
 	runs, shortRuns int  // default number of runs in one cluster, if not 1
 	once            bool // the fault cannot be repeated
 	timed           bool // the runs continue for TRUNKLINE_SOAK_TIME
@@ -106,13 +107,14 @@ var scenarios = []faultScenario{
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true, short: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true, short: true},
 	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true, realTime: true},
+	{name: "F48_RollingUpgradeLosesNothing", run: upgradeNode, prepare: startAsLastRelease, keepsEpochs: true, runs: 3, shortRuns: 3, javaScript: true, world: true},
 }
 
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	for _, spec := range scenarios {
 		if spec.short || os.Getenv("TRUNKLINE_ALL_SCENARIOS") != "" {
-			t.Run(spec.name, func(t *testing.T) { runScenario(t, spec) })
+			t.Run(spec.name, func(t *testing.T) { runScenario(t, spec, inOneRegion) })
 		}
 	}
 }
