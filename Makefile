@@ -178,12 +178,11 @@ compat-clustered: build-race npm ## run the compat tests against three nodes, wi
 	@$(LOGGED) $(WITH_RACE) TRUNKLINE_CLUSTERED=1 $(GO_TEST) ./test/compat
 
 cluster: build ## test clusters of processes with network and disk faults (needs root)
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 3 -skip TestWorld ./test/cluster
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 3 ./test/cluster
 
 # The players of test/world run in the test's process, so that gets a network namespace without a route outward.
-world: build ## test places, round trips, faults and an upgrade across three distant regions (needs root)
+world: build ## test places and round trips across three distant regions (needs root)
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 6 -exec 'unshare --net' ./test/world
-	@test/logged.sh world-faults $(WITH_BINARY) $(GO_TEST) -parallel 4 -run TestWorld ./test/cluster
 
 browser: build npm ## test the JavaScript client in Chromium
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/browser
