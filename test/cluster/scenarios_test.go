@@ -18,7 +18,8 @@ type faultScenario struct {
 	prepare func(*rig)    // if set, runs before the nodes start
 	limit   time.Duration // longest wait of an affected client for an answer, if there is a target
 
-	short           bool // whether CI runs the scenario
+	short           bool // whether CI runs the scenario in one region
+	world           bool // whether CI runs it across the world
 	runs, shortRuns int  // default number of runs in one cluster, if not 1
 	once            bool // the fault cannot be repeated
 	timed           bool // the runs continue for TRUNKLINE_SOAK_TIME
@@ -49,16 +50,16 @@ const (
 )
 
 var scenarios = []faultScenario{
-	{name: "F01_KilledBackendLosesNothing", run: killBackend, limit: crashLimit, short: true},
+	{name: "F01_KilledBackendLosesNothing", run: killBackend, limit: crashLimit, short: true, world: true},
 	{name: "F02_BackendKeepsItsRoomsThroughAShortPause", run: pauseBackendBriefly, limit: time.Second + bystanderLimit, keepsEpochs: true},
 	{name: "F03_PausedBackendLosesItsRooms", run: pauseBackendForLong, limit: silentBackendLimit},
-	{name: "F04_CommitOfAPausedBackendIsRejected", run: pauseBackendInACommit, limit: silentBackendLimit, short: true},
-	{name: "F05_RoomsOutliveTheirOwnerNode", run: killOwner, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true},
+	{name: "F04_CommitOfAPausedBackendIsRejected", run: pauseBackendInACommit, limit: silentBackendLimit, short: true, world: true},
+	{name: "F05_RoomsOutliveTheirOwnerNode", run: killOwner, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true, world: true},
 	{name: "F06_NodeKeepsItsLeaseThroughAShortPause", run: pauseOwnerBriefly, limit: silentOwnerLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true},
 	{name: "F06_BackendsLeaveAPausedNode", run: pauseOwnerForLong, limit: silentOwnerLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true},
-	{name: "F07_LeadersDieInARow", run: killLeader, limit: electionLimit + reconnectLimit, keepsEpochs: true, runs: 20, shortRuns: 3, short: true},
+	{name: "F07_LeadersDieInARow", run: killLeader, limit: electionLimit + reconnectLimit, keepsEpochs: true, runs: 20, shortRuns: 3, short: true, world: true},
 	{name: "F08_LeaderWithoutVotersRenewsNoLease", run: cutLeaderFromVoters, limit: electionLimit + partitionLimit, nonVoter: true},
-	{name: "F09_RoomsLeaveTheMinority", run: partitionFollower, limit: partitionLimit, short: true},
+	{name: "F09_RoomsLeaveTheMinority", run: partitionFollower, limit: partitionLimit, short: true, world: true},
 	{name: "F09_RoomsLeaveAMinorityWithTheLeader", run: partitionLeader, limit: electionLimit + partitionLimit},
 	{name: "F10_ServiceResumesAfterAllLinksWereCut", run: cutAllLinks, mayGap: true, short: true},
 	{name: "F11_NodeThatCannotSendLosesItsLease", run: cutOneWay(true), limit: partitionLimit, tunnelsAtFollowers: true},
@@ -81,15 +82,15 @@ var scenarios = []faultScenario{
 	{name: "F23_BackendsDrainInTurn", run: drainBackend, limit: drainLimit, runs: 3, shortRuns: 3, short: true},
 	// F24 is TestUpgradeAndBackLosesNoMessage.
 	{name: "F25_VoterRejoinsAtANewAddress", run: changeAddress, once: true, short: true},
-	{name: "F26_AllNodesDieAtOnce", run: killAllNodes, mayGap: true, runs: 5, short: true},
+	{name: "F26_AllNodesDieAtOnce", run: killAllNodes, mayGap: true, runs: 5, short: true, world: true},
 	{name: "F27_RecoveredClusterContinuesWithHigherEpochs", run: recoverCluster, mayGap: true, once: true, short: true},
 	{name: "F28_SlowPeersDelayNoOtherClient", run: stallPeers, keepsEpochs: true, once: true},
-	{name: "F29_ClientsOutliveTheirNode", run: killClientNode, limit: reconnectLimit, keepsEpochs: true, clientsAtFollowers: true, short: true},
+	{name: "F29_ClientsOutliveTheirNode", run: killClientNode, limit: reconnectLimit, keepsEpochs: true, clientsAtFollowers: true, short: true, world: true},
 	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, limit: partitionLimit, keepsEpochs: true},
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
 	{name: "F33_RandomFaultsLoseNothing", run: injectAppFaults, prepare: addTallies, runs: 12, shortRuns: 5, mayGap: true, mayAsk: true, timed: true, javaScript: true, realTime: true, short: true},
-	{name: "F34_SlowDisksPauseNoRoom", run: slowAllDisks, keepsEpochs: true, javaScript: true, short: true},
+	{name: "F34_SlowDisksPauseNoRoom", run: slowAllDisks, keepsEpochs: true, javaScript: true, short: true, world: true},
 	{name: "F35_OnlyNodeOutlastsAStalledDisk", run: stallOnlyDisk, prepare: keepOneNode, keepsEpochs: true, javaScript: true, short: true},
 	{name: "F36_LeaderOutlastsAStalledDisk", run: stallLeadersDisk, keepsEpochs: true, javaScript: true, short: true},
 	// A busy CI machine takes most of the leader's short turns. One follower may then miss renewals that the other gets, and ask its
@@ -97,22 +98,23 @@ var scenarios = []faultScenario{
 	{name: "F36_StarvedLeaderDelaysNoOtherRoom", run: starveLeader, runs: 2, mayAsk: testenv.Scale(true, false), javaScript: true, short: true},
 	{name: "F37_RoomsResumeWithTheQuorum", run: restoreQuorum, mayGap: true, javaScript: true, short: true},
 	{name: "F38_BackendsLeaveAFollowerWithoutTheLeader", run: cutFollowerFromLeader, limit: departureLimit, keepsEpochs: true, javaScript: true, short: true},
-	{name: "F39_ClientsLeaveANodeThatIsCutOff", run: cutOffClientsNode, limit: departureLimit, keepsEpochs: true, javaScript: true, short: true},
+	{name: "F39_ClientsLeaveANodeThatIsCutOff", run: cutOffClientsNode, limit: departureLimit, keepsEpochs: true, javaScript: true, short: true, world: true},
 	{name: "F40_BackendsWithOneAddressOutliveALeavingNode", run: leaveNamedNode, limit: drainLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, javaScript: true, short: true},
-	{name: "F41_BackendsWithOneAddressOutliveTheirNode", run: killNamedNode, limit: reconnectLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, javaScript: true, short: true},
+	{name: "F41_BackendsWithOneAddressOutliveTheirNode", run: killNamedNode, limit: reconnectLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, javaScript: true, short: true, world: true},
 	{name: "F42_ClientsLeaveASilentNode", run: pauseClientNode, prepare: enableTLS, limit: silentNodeLimit, keepsEpochs: true, oneAddress: true, clientsAtFollowers: true, javaScript: true, short: true},
 	{name: "F43_OnlyBackendKeepsItsRoomsThroughALongPause", run: pauseOnlyBackend, javaScript: true, short: true},
 	{name: "F44_BlockingMessageStopsFourBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true, short: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true, short: true},
 	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true, realTime: true},
+	{name: "F48_RollingUpgradeLosesNothing", run: upgradeNode, prepare: startAsLastRelease, keepsEpochs: true, runs: 3, shortRuns: 3, javaScript: true, world: true},
 }
 
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	for _, spec := range scenarios {
 		if spec.short || os.Getenv("TRUNKLINE_ALL_SCENARIOS") != "" {
-			t.Run(spec.name, func(t *testing.T) { runScenario(t, spec) })
+			t.Run(spec.name, func(t *testing.T) { runScenario(t, spec, inOneRegion) })
 		}
 	}
 }
