@@ -201,7 +201,7 @@ type Room struct {
 	RequiredVersion string `json:"requiredVersion,omitempty"` // the backend version that the room keeps
 	AwaitsStore     bool   `json:"awaitsStore,omitempty"`     // the app has backends, but none with the room's store
 
-	Home *RoomHome `json:"home,omitempty"` // nil below feature level 5, and in a cluster with one region unless the room is away
+	Home RoomHome `json:"home,omitzero"` // zero below feature level 5, and in a cluster with one region unless the room is away
 }
 
 // RoomAlarm describes a room's next alarm.

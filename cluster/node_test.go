@@ -122,7 +122,7 @@ func (r *testNode) row(room wire.RoomID) placement.Row {
 }
 
 func TestCreatePlaceAndForget(t *testing.T) {
-	l := startNode(t, Config{})
+	l := startNode(t, Config{Level: placement.FinalCreateLevel - 1})
 	ctx := t.Context()
 	_, err := l.Create(ctx, placement.CreateRequest{App: app})
 	l.wantErr(placement.ErrNoBackend, err)

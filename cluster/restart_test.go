@@ -122,7 +122,7 @@ func TestSnapshotsShortenTheLog(t *testing.T) {
 			for i := range 50 {
 				p, err := l.Create(t.Context(), placement.CreateRequest{App: app})
 				if err == nil && i%3 == 0 {
-					err = l.Remove(t.Context(), app, p.Room, p.Epoch)
+					err = l.Abandon(t.Context(), app, p.Room, p.Epoch)
 				}
 				if err != nil {
 					t.Error(err)

@@ -46,7 +46,7 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 // with that key have expired.
 func TestSweepAfterRestart(t *testing.T) {
 	dir, clock := t.TempDir(), newClock()
-	l := startNode(t, Config{DataDir: dir, Now: clock.Now})
+	l := startNode(t, Config{DataDir: dir, Now: clock.Now, Level: placement.FinalCreateLevel - 1})
 	ctx := t.Context()
 	l.must(l.PutKey(ctx, "old", bytes.Repeat([]byte{1}, 32)))
 	a := l.registerLegacy("a")
@@ -57,7 +57,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	first := l.LeaseID()
 	l.mustStop()
 
-	l = startNode(t, Config{DataDir: dir, Now: clock.Now})
+	l = startNode(t, Config{DataDir: dir, Now: clock.Now, Level: placement.FinalCreateLevel - 1})
 	s := &sweeper{Leader: l.leader}
 	l.must(l.PutKey(ctx, "new", bytes.Repeat([]byte{2}, 32)))
 	if n := len(l.Table().Leases()); n != 2 {

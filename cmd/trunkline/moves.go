@@ -67,8 +67,8 @@ type plannedMove struct {
 	ToName   string `json:"toName,omitempty"`
 	Error    string `json:"error,omitempty"` // why the room has not moved
 
-	Reason string          `json:"reason,omitempty"` // why rebalance moves the room
-	Home   *admin.RoomHome `json:"home,omitempty"`
+	Reason string         `json:"reason,omitempty"` // why rebalance moves the room
+	Home   admin.RoomHome `json:"home,omitzero"`
 
 	attempted bool // the node began the move, so the room may have left its backend
 }
@@ -102,7 +102,7 @@ func (f *planFlags) checkRate() error {
 
 func (f *planFlags) printPlan(w *cli, plan []plannedMove) error {
 	return f.print(w, map[string]any{"planned": append([]plannedMove{}, plan...)}, func(t io.Writer) {
-		hasHomes := slices.ContainsFunc(plan, func(p plannedMove) bool { return p.Home != nil })
+		hasHomes := slices.ContainsFunc(plan, func(p plannedMove) bool { return p.Home.Region != "" })
 		writeRowAndMore(t, hasHomes, "ROOM", "APP", "FROM", "TO", "WHY")
 		for _, p := range plan {
 			writeRowAndMore(t, hasHomes, p.Room, shortID(p.App), p.FromName, cmp.Or(p.ToName, "(any)"), describeReason(p))

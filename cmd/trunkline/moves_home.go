@@ -24,7 +24,7 @@ const (
 	ownReturnPoll = 500 * time.Millisecond
 )
 
-func isAway(r admin.Room) bool { return r.Home != nil && r.Home.Region != r.Region }
+func isAway(r admin.Room) bool { return r.Home.Region != "" && r.Home.Region != r.Region }
 
 // planReturns moves the rooms that are away to the backends of their homes, as far as these have spare capacity. It updates the
 // shares, so that evening them out moves no room again.
@@ -115,8 +115,8 @@ func describeReason(p plannedMove) string {
 	return "evens out the backends"
 }
 
-func formatHome(home *admin.RoomHome) string {
-	if home == nil {
+func formatHome(home admin.RoomHome) string {
+	if home.Region == "" {
 		return "-"
 	}
 	return home.Region + " (" + string(home.Source) + ")"

@@ -22,12 +22,12 @@ func TestRebalanceBringsRoomsHomeAndThenRests(t *testing.T) {
 		backends[i].ID, backends[i].Kind, backends[i].Connected = uint64(i+1), "native", true
 	}
 	all := []admin.Room{
-		{Room: "small", Sessions: 1, Home: &admin.RoomHome{Region: "syd", Source: admin.HomeOfPlayers}},
-		{Room: "large", Sessions: 9, Home: &admin.RoomHome{Region: "syd", Source: admin.HomeOfOperator}},
-		{Room: "named", Home: &admin.RoomHome{Region: "syd", Source: admin.HomeNamed}},
-		{Room: "any-version", Home: &admin.RoomHome{Region: "fra"}},
-		{Room: "own-version", Sessions: 2, RequiredVersion: "1", Home: &admin.RoomHome{Region: "fra"}},
-		{Room: "local", Sessions: 3, Home: &admin.RoomHome{Region: "iad"}},
+		{Room: "small", Sessions: 1, Home: admin.RoomHome{Region: "syd", Source: admin.HomeOfPlayers}},
+		{Room: "large", Sessions: 9, Home: admin.RoomHome{Region: "syd", Source: admin.HomeOfOperator}},
+		{Room: "named", Home: admin.RoomHome{Region: "syd", Source: admin.HomeNamed}},
+		{Room: "any-version", Home: admin.RoomHome{Region: "fra"}},
+		{Room: "own-version", Sessions: 2, RequiredVersion: "1", Home: admin.RoomHome{Region: "fra"}},
+		{Room: "local", Sessions: 3, Home: admin.RoomHome{Region: "iad"}},
 	}
 	movedTo := map[string]uint64{}
 	for _, want := range []string{"[named>3 home large>3 home any-version>8 home small>2 load]", "[]"} {

@@ -134,7 +134,7 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 		return fmt.Errorf("room %q not found; see 'trunkline rooms'", c.Room)
 	}
 	return c.print(w, admin.RoomLocationList{Where: list}, func(t io.Writer) {
-		hasHomes := slices.ContainsFunc(list, func(s admin.RoomLocation) bool { return s.Home != nil })
+		hasHomes := slices.ContainsFunc(list, func(s admin.RoomLocation) bool { return s.Home.Region != "" })
 		writeRowAndMore(t, hasHomes, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH", "HOME")
 		for _, s := range list {
 			tunnel := "gone"

@@ -35,28 +35,28 @@ var obstacleClauses = map[admin.Obstacle]string{
 	admin.ObstacleCannotSave:    "its backend cannot save it",
 }
 
-// describeHome returns nil if the room's home is unknown, or if it is the only region in sight.
-func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.Row) *admin.RoomHome {
+// describeHome returns the zero value if the room's home is unknown, or if it is the only region in sight.
+func (h *describer) describeHome(app wire.AppID, id wire.RoomID, row placement.Row) admin.RoomHome {
 	table := h.cluster.Table()
 	home := table.Home(app, id)
 	if home.Region == "" || table.Level() < placement.HomesLevel {
-		return nil
+		return admin.RoomHome{}
 	}
 	backend, hasBackend := table.Backend(row.Backend)
 	if isAway := hasBackend && backend.Region != home.Region; !isAway && !table.SpansRegions() {
-		return nil
+		return admin.RoomHome{}
 	}
-	return &admin.RoomHome{Region: home.Region, Source: homeSources[home.Source]}
+	return admin.RoomHome{Region: home.Region, Source: homeSources[home.Source]}
 }
 
 // explainPlace returns nil if there is nothing to say, as in a cluster with one region.
 func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, reports map[string]roomReport) *admin.RoomPlace {
 	home, isRunning := e.Room.Home, e.Room.NodeID != ""
-	if home == nil && (!isRunning || !h.cluster.Table().SpansRegions()) {
+	if home.Region == "" && (!isRunning || !h.cluster.Table().SpansRegions()) {
 		return nil
 	}
 	place := &admin.RoomPlace{Region: e.Room.Region, Players: []admin.PlayerCost{}}
-	if home != nil {
+	if home.Region != "" {
 		place.Text = append(place.Text, fmt.Sprintf(homeSentences[home.Source], home.Region))
 	}
 	if !isRunning {
@@ -65,7 +65,7 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 	}
 	owner := reports[e.Room.NodeID]
 	switch {
-	case home == nil:
+	case home.Region == "":
 		place.Text = append(place.Text, fmt.Sprintf("It runs in %q. Rooms have a home from feature level %d.", place.Region, placement.HomesLevel))
 	case home.Region == place.Region:
 		place.Text = append(place.Text, "It runs there.")

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"reflect"
 	"slices"
 	"testing"
 
@@ -73,7 +72,7 @@ func (l *workload) checkTablesMatch() {
 	running.WaitAll("all nodes to list the same rooms", func(n *harness.Node) bool {
 		return maps.EqualFunc(n.Rooms(l.app), running[0].Rooms(l.app), func(a, b admin.Room) bool {
 			a.Sessions = b.Sessions // session counts may differ between nodes, so ignore them
-			return reflect.DeepEqual(a, b)
+			return a == b
 		})
 	})
 }

@@ -22,7 +22,7 @@ func checkNamedRegion(ctx context.Context, p *player) error {
 		return err
 	}
 	for _, room := range page.Rooms {
-		if room.Home != nil && room.Home.Region == p.user {
+		if room.Home.Region == p.user {
 			return nil
 		}
 	}
