@@ -25,7 +25,8 @@ type line struct {
 	t      *testing.T
 	oneWay time.Duration
 	budget *pipe.Budget
-	oldEnd bool // node 2 does not know lanes
+	oldEnd bool          // node 2 does not know lanes
+	perKiB time.Duration // how long a connection takes to pass on 1 KiB
 
 	nodes  [2]*Links
 	stops  [2]context.CancelFunc
@@ -124,6 +125,7 @@ func (w *line) carry(p *wirePair, from, to net.Conn) {
 	defer to.Close()
 	for next := range packets {
 		time.Sleep(time.Until(next.due))
+		time.Sleep(w.perKiB * time.Duration(len(next.data)) >> 10)
 		for p.stalled.Load() {
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -425,6 +427,26 @@ func TestUnreliableFramesAreDroppedOnlyWhileTheyWouldWait(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestADownloadDropsNoUnreliableFramesOfTheOtherDirection(t *testing.T) {
+	for from := range 2 {
+		w := &line{t: t, oneWay: longWay, perKiB: 20 * time.Millisecond}
+		w.run(func() {
+			w.openFlow()
+			time.Sleep(time.Second)
+			for n := range 20 {
+				w.send(1-from, 1000, n, 30<<10, 0)
+			}
+			for n := range 100 {
+				w.send(from, 1, n, 0, wire.Unreliable)
+				time.Sleep(100 * time.Millisecond)
+			}
+			if n := w.stale.Load(); n > 0 {
+				w.t.Errorf("%d of 100 frames were dropped", n)
+			}
+		})
 	}
 }
 

@@ -13,10 +13,16 @@ const (
 	maxSendWait = 100 * time.Millisecond
 	// maxAckWait is the same for the lateness of an acknowledgement. That reveals queues elsewhere, as in a relay.
 	maxAckWait = 500 * time.Millisecond
+	// ackExcuse is the input after which that wait starts anew. An acknowledgement queues behind the peer's own data, and is then late
+	// although this direction is clear.
+	ackExcuse = 8 << 10
 )
 
 // lag follows two recent places in a stream, to see how long the one takes to be sent and the other to be acknowledged.
-type lag struct{ toSend, toAck landmark }
+type lag struct {
+	toSend, toAck landmark
+	received      uint64 // the stream's input at toAck.at
+}
 
 // landmark is the end that a stream had at some time.
 type landmark struct {
@@ -69,9 +75,9 @@ func (s *stream) lags() bool {
 	if c == nil || end-sent >= maxBacklog {
 		return true
 	}
-	now, lag := time.Now(), &s.lag
-	if acked >= lag.toAck.offset {
-		lag.toAck = landmark{end, now}
+	now, lag, received := time.Now(), &s.lag, s.received.Load()
+	if acked >= lag.toAck.offset || received-lag.received >= ackExcuse {
+		lag.toAck, lag.received = landmark{end, now}, received
 	} else if now.Sub(lag.toAck.at) > s.link.lanes.roundTrip+s.links.cfg.AckDelay+maxAckWait {
 		return true
 	}
