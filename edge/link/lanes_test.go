@@ -241,6 +241,16 @@ func TestAStalledConnectionDelaysOneRoom(t *testing.T) {
 	}
 }
 
+func TestRoomZeroHasAStrandLikeAnyOther(t *testing.T) {
+	for _, f := range []wire.Frame{
+		{Type: wire.Broadcast, Epoch: 1}, {Type: wire.Credit, Size: 1}, {Type: wire.Data, Channel: 1<<StrandBits | Strand(0)},
+	} {
+		if got, _ := leadingStrand(wire.AppendFrame(nil, &f)); got != Strand(0) {
+			t.Errorf("%v is on strand %d, want %d", f.Type, got, Strand(0))
+		}
+	}
+}
+
 func TestLanesCloseWhenRoomsAreIdle(t *testing.T) {
 	w := &line{t: t, oneWay: longWay}
 	w.run(func() {

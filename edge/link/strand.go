@@ -40,7 +40,7 @@ func strandOf(body []byte) uint32 {
 	switch err := f.Decode(body); {
 	case err != nil:
 		return wholeFlow
-	case f.Room != 0:
+	case f.Room != 0, f.Epoch != 0, f.Type == wire.Credit: // 0 is a room too
 		return Strand(f.Room)
 	case f.Channel != 0:
 		return f.Channel % (1 << StrandBits)
