@@ -100,6 +100,9 @@ func TestPlacementSaysWhoAsks(t *testing.T) {
 		w.fromBackend(b, func(s tunnel.Sink) { s.RoomReleased(8, row.Epoch) })
 		expect("", placement.ReturningPlayer)
 
+		resting := w.placer.apply(&placement.Create{App: room7.App, Room: room7.ID, Backend: row.Backend})
+		release := placement.Release{App: room7.App, Room: room7.ID, Epoch: resting.Epoch}
+		w.placer.apply(&placement.Rest{ReleaseAttached: placement.ReleaseAttached{Release: release, Gen: row.Gen}, At: 1})
 		go func() { _, _ = w.r.rooms.Wake(w.ctx, room7) }()
 		expect("", placement.NoPlayer)
 	})

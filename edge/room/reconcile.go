@@ -64,6 +64,8 @@ func (r *Room) reconcile() bool {
 	case unbound && r.tryOpenRoute(row):
 	case unbound != r.subscribed:
 		r.setSubscribed(unbound)
+	case unbound && !row.Placed() && r.hasOnlyNeedlessWakes():
+		r.CloseAll(Refusal(wire.CodeRoomNotFound))
 	case unbound && !row.Placed() && !r.placing && !r.placeTried:
 		r.startPlacement(r.placeRequest())
 

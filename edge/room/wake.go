@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -40,6 +42,19 @@ func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *client.Refus
 		why = &client.Refusal{Code: code, Reason: cmp.Or(why.Reason, code.Reason()), ByBackend: why.ByBackend}
 	}
 	return q.Info.Epoch, why
+}
+
+// hasOnlyNeedlessWakes reports whether only wakes wait for a room that has lost its reminder, as after a failed create. They would
+// load what the backend is about to delete.
+func (r *Room) hasOnlyNeedlessWakes() bool {
+	hasClient := len(r.sessions) > 0 ||
+		slices.ContainsFunc(r.requests, func(q *Request) bool { return q.Info.Kind != tunnel.Wake }) ||
+		slices.ContainsFunc(r.joining, func(n newcomer) bool { return n.Info.Kind != tunnel.Wake })
+	if hasClient {
+		return false
+	}
+	_, hasReminder := r.env.Table.Reminder(r.App, r.ID)
+	return !hasReminder
 }
 
 // wakeResult is the client.Responder of a wake. It takes the response's head or the request's end, whichever comes first. Nil
