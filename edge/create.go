@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -100,7 +101,8 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest, unanswer
 	if r.env.Draining.Load() {
 		return 0, api.ErrBusy
 	}
-	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region), Home: q.Home, Version: q.BackendVersion}
+	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region), Version: q.BackendVersion}
+	request.Home = cmp.Or(q.Home, r.lobbyHome(q))
 	failure := errNoTunnel // Create retries on this error; an attempt that reaches a backend overwrites it
 	for range createAttempts {
 		placed, err := r.env.Placer.Create(ctx, request)
@@ -132,6 +134,20 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest, unanswer
 		request.Avoid = placed.Backend
 	}
 	return 0, failure
+}
+
+// lobbyHome returns the region of a lobby if it counts as a named home. Hathora's clients must send a region, so it does not if the
+// cluster lacks that region, or if the app's rooms follow their players.
+func (r *Router) lobbyHome(q *api.CreateRequest) string {
+	if q.Region == "" {
+		return ""
+	}
+	app, _ := r.env.Table.App(q.App)
+	isKnown := slices.ContainsFunc(r.env.Table.NodeInfos(), func(n placement.NodeInfo) bool { return n.Region == q.Region })
+	if !isKnown || app.Settings.FollowPlayers {
+		return ""
+	}
+	return q.Region
 }
 
 // completeCreate sends a new room to its backend. On failure it removes the room's row.

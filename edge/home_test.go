@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -106,4 +107,29 @@ func TestPlacementSaysWhoAsks(t *testing.T) {
 		go func() { _, _ = w.r.rooms.Wake(w.ctx, room7) }()
 		expect("", placement.NoPlayer)
 	})
+}
+
+func TestLobbyHasANamedHomeInARegionOfTheCluster(t *testing.T) {
+	for _, c := range []struct {
+		region        string
+		followPlayers bool
+		want          placement.HomeSource
+	}{
+		{"region-2", false, placement.HomeNamed},
+		{"Seattle", false, placement.HomeOfPlayers},
+		{"region-2", true, placement.HomeOfPlayers},
+	} {
+		withHomes(t, c.followPlayers, func(m *followFixture) {
+			w := m.nodes[0]
+			go func() {
+				_, _ = w.r.Create(w.ctx, api.CreateRequest{App: room7.App, Region: c.region, Lobby: &api.Lobby{}})
+			}()
+			synctest.Wait()
+			rooms := w.placer.table.Rooms(room7.App, 0, 10)
+			lobby := rooms[len(rooms)-1]
+			if got := w.placer.table.Home(room7.App, lobby.Room); got != (placement.Home{Region: c.region, Source: c.want}) {
+				t.Errorf("%+v: the home is %+v", c, got)
+			}
+		})
+	}
 }

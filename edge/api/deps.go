@@ -80,7 +80,7 @@ type CreateRequest struct {
 	App            wire.AppID
 	User           string
 	Data           []byte
-	Region         string // preferred for this one placement, or empty
+	Region         string // that of a lobby, or empty
 	Home           string // the region that the client names as the room's home, or empty
 	BackendVersion string // version that the backend must have, or empty for any version
 	Lobby          *Lobby // nil unless the room is a lobby; Lobby.Room is not set yet
