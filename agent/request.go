@@ -262,12 +262,25 @@ func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 		x.upload.setWatch(s.hang)
 		return x.upload.roundTrip(s.transport, req)
 	}
-	s.hang.beginWait()
-	response, err := s.transport.RoundTrip(req)
-	s.hang.endWait(err == nil)
+	response, err := s.roundTrip(req)
 	if err == nil {
 		s.hang.watchResponse(response)
 	}
+	return response, err
+}
+
+// roundTrip tells the hang watch that the server owes a response, except for a long poll, which a healthy server leaves unanswered.
+func (s *upstream) roundTrip(req *http.Request) (*http.Response, error) {
+	if isLongPoll(req) {
+		response, err := s.transport.RoundTrip(req)
+		if err == nil {
+			s.hang.noteAnswer()
+		}
+		return response, err
+	}
+	s.hang.beginWait()
+	response, err := s.transport.RoundTrip(req)
+	s.hang.endWait(err == nil)
 	return response, err
 }
 

@@ -32,7 +32,7 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	if p.Kind == proposeCreate { // no store has a room with a new random ID
 		needs.Store = 0
 	}
-	region, home := l.table.Destination(p.App, p.Room, placement.Wish{Region: p.Region, Named: p.Home, Asker: p.Asker})
+	region, home := l.table.Destination(p.App, p.Room, placement.Wish{AskerRegion: p.Region, NamedHome: p.Home, Asker: p.Asker})
 	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{
 		Region: region, Near: p.Region, Distances: l.loads.Distances(), Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs,
 	})

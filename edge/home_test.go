@@ -133,3 +133,22 @@ func TestLobbyHasANamedHomeInARegionOfTheCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyADeletedRoomForgetsItsHome(t *testing.T) {
+	for deleted, want := range map[bool]string{false: "ap", true: ""} {
+		withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+			w[0].placer.apply(&placement.RaiseLevel{Level: placement.HomesLevel})
+			b := w[0].attachBackend(tunnel.Native, secret, "s1")
+			placed, _ := w[0].placer.Create(w[0].ctx, placement.CreateRequest{App: room7.App, Home: "ap"})
+			w[0].fromBackend(b, func(s tunnel.Sink) {
+				if deleted {
+					s.(tunnel.DeletionSink).RoomDeleted(placed.Room, placed.Epoch)
+				}
+				s.RoomReleased(placed.Room, placed.Epoch)
+			})
+			if got := w[1].placer.table.Home(room7.App, placed.Room); got.Region != want {
+				t.Errorf("deleted %t: the home is %+v", deleted, got)
+			}
+		})
+	}
+}

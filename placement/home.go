@@ -41,9 +41,9 @@ const (
 
 // Wish is what the node that asks for a backend knows about the room's place.
 type Wish struct {
-	Region string // where the asker is
-	Named  string // the region that the asker names as the room's home, or empty
-	Asker  Asker
+	AskerRegion string
+	NamedHome   string // the region that the asker names as the room's home, or empty
+	Asker       Asker
 }
 
 // Home returns the home of a room, which may have a row or not.
@@ -69,9 +69,9 @@ func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
 func (t *Table) Destination(app wire.AppID, room wire.RoomID, w Wish) (region string, home Home) {
 	c, done := t.readLock()
 	defer done()
-	asked := Home{Region: w.Region}
-	if w.Named != "" {
-		asked = Home{Region: w.Named, Source: HomeNamed}
+	asked := Home{Region: w.AskerRegion}
+	if w.NamedHome != "" {
+		asked = Home{Region: w.NamedHome, Source: HomeNamed}
 	}
 	e, row, hasRow := c.findRow(app, room)
 	if e == nil {
@@ -86,18 +86,28 @@ func (t *Table) Destination(app wire.AppID, room wire.RoomID, w Wish) (region st
 	switch {
 	case !remembered:
 		return asked.Region, asked
-	case w.Asker == ReturningPlayer:
+	case w.Asker == ReturningPlayer: // a deploy or an exception has released the room under its players
 		return last.Region, last.Home
-	case w.Named != "" && (last.Source == HomeOfPlayers || !hasState):
+	case w.NamedHome != "" && (last.Source == HomeOfPlayers || !hasState): // no chosen home of a stored room stands against the name
 		return asked.Region, asked
 	case last.Source == HomeNamed:
 		return last.Region, last.Home
 	case !hasState: // the room has ended with its release, and this is a new one
 		return asked.Region, asked
-	case last.Source == HomeOfOperator, w.Asker == NewPlayer && w.Region == last.Region:
+	case last.Source == HomeOfOperator:
+		return last.Region, last.Home
+	case w.Asker == NewPlayer && w.AskerRegion == last.Region: // the room may have last run elsewhere only because of an outage
 		return last.Region, last.Home
 	}
 	return last.ranIn, last.Home
+}
+
+// KeepsHome reports whether the table would remember a room's home after its release.
+func (t *Table) KeepsHome(app wire.AppID, room wire.RoomID) bool {
+	c, done := t.readLock()
+	defer done()
+	e := c.appIndex.find(app)
+	return e != nil && c.keepsHome(e, room)
 }
 
 // SpansRegions reports whether the cluster's nodes are in more than one region. Nodes without a lease count too.
@@ -155,8 +165,8 @@ func (n *CreateWithHome) apply(c *tableState, index uint64) Result {
 	return result
 }
 
-// SetHome changes the home of a room. The outcome is Stale unless the row has Epoch, and if the players' region would replace a
-// home that someone has chosen.
+// SetHome changes the home of a room. Without a region, it makes the room's release drop the home, as is right for a deleted room. The
+// outcome is Stale unless the row has Epoch, and if the players' region would replace a home that someone has chosen.
 type SetHome struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -173,10 +183,13 @@ func (s *SetHome) layout(c *codec) { s.Home.layout(c.app(&s.App).room(&s.Room).e
 func (s *SetHome) apply(c *tableState, _ uint64) Result {
 	e, row, known := c.findRow(s.App, s.Room)
 	switch {
-	case c.level < HomesLevel || s.Home.Region == "":
+	case c.level < HomesLevel:
 		return Result{Outcome: Refused}
 	case !known || row.epoch != s.Epoch:
 		return Result{Outcome: Stale}
+	case s.Home.Region == "":
+		c.endHome(e, row)
+		return Result{Outcome: Done}
 	case s.Home.Source == HomeOfPlayers && c.homeOf(e, row).Source != HomeOfPlayers:
 		return Result{Outcome: Stale}
 	}

@@ -21,12 +21,13 @@ const (
 type homeRecord struct {
 	Home
 	ranIn string // the region of the backend that has released the room last
+	ends  bool   // the room was deleted, so its release drops the record
 	index uint64 // the log entry that has written the record
 }
 
 func (h *homeRecord) layout(c *codec) {
 	h.Home.layout(c)
-	c.text(&h.ranIn, MaxRegion).u64(&h.index)
+	c.text(&h.ranIn, MaxRegion).bool(&h.ends).u64(&h.index)
 }
 
 // setHome changes the home of a room with a row.
@@ -45,15 +46,33 @@ func (c *tableState) keepHomeOnMove(e *appEntry, row storedRow, to *Backend) {
 
 // keepHomeOnRelease is called before the row of a room that has existed is removed.
 func (c *tableState) keepHomeOnRelease(e *appEntry, row storedRow) {
-	if _, recorded := e.homes[row.room]; recorded || c.spansRegions() {
+	switch {
+	case e.homes[row.room].ends:
+		delete(e.homes, row.room)
+	case c.keepsHome(e, row.room):
 		c.putHome(e, row, c.homeOf(e, row))
+	}
+}
+
+func (c *tableState) keepsHome(e *appEntry, room wire.RoomID) bool {
+	_, recorded := e.homes[room]
+	return c.level >= HomesLevel && (recorded || c.spansRegions())
+}
+
+// endHome makes the room's release drop its home.
+func (c *tableState) endHome(e *appEntry, row storedRow) {
+	c.putHome(e, row, c.homeOf(e, row))
+	if record, ok := e.homes[row.room]; ok {
+		record.ends = true
+		e.homes[row.room] = record
 	}
 }
 
 // dropUnusedHome is called before the row of a room that may never have existed is removed. It drops a record that came with that row.
 func (e *appEntry) dropUnusedHome(row storedRow) {
 	_, hasMemo := e.memos[row.room]
-	if !hasMemo && e.homes[row.room].index >= row.epoch.Index() {
+	record := e.homes[row.room]
+	if record.ends || !hasMemo && record.index >= row.epoch.Index() {
 		delete(e.homes, row.room)
 	}
 }

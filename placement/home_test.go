@@ -60,21 +60,21 @@ func TestHomeSurvivesFailoversAndRests(t *testing.T) {
 		row := w.open("syd", Home{"syd", source})
 		first, _ := w.table.Lookup(appA, 1)
 		w.stop(first.Backend)
-		w.wantRegion(Wish{Region: "fra", Named: "fra", Asker: NewPlayer}, "syd")
+		w.wantRegion(Wish{AskerRegion: "fra", NamedHome: "fra", Asker: NewPlayer}, "syd")
 
 		row.Epoch = w.mustApply(&Move{appA, 1, row.Epoch, w.startIn("iad")}).Epoch
-		w.wantRegion(Wish{Region: "fra"}, "syd")
+		w.wantRegion(Wish{AskerRegion: "fra"}, "syd")
 
 		w.rest(row, 5000)
-		w.wantRegion(Wish{Region: "fra", Asker: ReturningPlayer}, "syd")
-		w.wantRegion(Wish{Region: "syd", Asker: NewPlayer}, "syd")
+		w.wantRegion(Wish{AskerRegion: "fra", Asker: ReturningPlayer}, "syd")
+		w.wantRegion(Wish{AskerRegion: "syd", Asker: NewPlayer}, "syd")
 		wakesIn := "syd"
 		if source == HomeOfPlayers {
 			wakesIn = "iad"
 		}
-		w.wantRegion(Wish{Region: "fra"}, wakesIn)
-		w.wantRegion(Wish{Region: "syd"}, wakesIn)
-		w.wantRegion(Wish{Region: "fra", Asker: NewPlayer}, wakesIn)
+		w.wantRegion(Wish{AskerRegion: "fra"}, wakesIn)
+		w.wantRegion(Wish{AskerRegion: "syd"}, wakesIn)
+		w.wantRegion(Wish{AskerRegion: "fra", Asker: NewPlayer}, wakesIn)
 	}
 }
 
@@ -82,16 +82,16 @@ func TestOnlyAStoredRoomKeepsItsNamedHomeAgainstAnotherName(t *testing.T) {
 	for store, want := range map[wire.StoreID]string{0: "fra", rightStore: "syd"} {
 		w := newHomeFixture(t, HomesLevel, store)
 		w.mustApply(new(w.open("syd", Home{"syd", HomeNamed})))
-		w.wantRegion(Wish{Region: "iad", Asker: NewPlayer}, "syd")
-		w.wantRegion(Wish{Region: "iad", Named: "fra", Asker: NewPlayer}, want)
+		w.wantRegion(Wish{AskerRegion: "iad", Asker: NewPlayer}, "syd")
+		w.wantRegion(Wish{AskerRegion: "iad", NamedHome: "fra", Asker: NewPlayer}, want)
 	}
 }
 
 func TestRoomWithoutStateStaysForItsPlayersAndBeginsAnewForOthers(t *testing.T) {
 	w := newHomeFixture(t, HomesLevel, 0)
 	w.mustApply(new(w.open("syd", Home{Region: "syd"})))
-	w.wantRegion(Wish{Region: "fra", Asker: ReturningPlayer}, "syd")
-	w.wantRegion(Wish{Region: "fra", Asker: NewPlayer}, "fra")
+	w.wantRegion(Wish{AskerRegion: "fra", Asker: ReturningPlayer}, "syd")
+	w.wantRegion(Wish{AskerRegion: "fra", Asker: NewPlayer}, "fra")
 }
 
 func TestPlayersDoNotReplaceAChosenHome(t *testing.T) {
@@ -106,19 +106,30 @@ func TestRoomThatNeverExistedLeavesNoHome(t *testing.T) {
 	backend, home := w.startIn("syd"), Home{"syd", HomeNamed}
 	epoch := w.mustApply(&CreateWithHome{Create: Create{appA, 1, backend, TentativeRow}, Home: home}).Epoch
 	w.mustApply(&Remove{appA, 1, epoch})
-	w.wantRegion(Wish{Region: "fra"}, "fra")
+	w.wantRegion(Wish{AskerRegion: "fra"}, "fra")
 	epoch = w.mustApply(&CreateWithHome{Create: Create{appA, 1, backend, FirmRow}, Home: home}).Epoch
 	w.mustApply(&Abandon{appA, 1, epoch})
-	w.wantRegion(Wish{Region: "fra"}, "fra")
+	w.wantRegion(Wish{AskerRegion: "fra"}, "fra")
 	if needs := w.table.Needs(appA, 1); needs.Store != 0 {
 		t.Errorf("the room has left a memo: %+v", needs)
+	}
+}
+
+func TestDeletedRoomLeavesNoHome(t *testing.T) {
+	for _, source := range []HomeSource{HomeOfPlayers, HomeNamed} {
+		w := newHomeFixture(t, HomesLevel, rightStore)
+		row := w.open("syd", Home{"syd", source})
+		w.mustApply(&SetHome{App: appA, Room: 1, Epoch: row.Epoch})
+		w.wantRegion(Wish{AskerRegion: "fra"}, "syd")
+		w.mustApply(&row)
+		w.wantRegion(Wish{AskerRegion: "fra", Asker: NewPlayer}, "fra")
 	}
 }
 
 func TestNoHomeIsRecordedBelowItsLevel(t *testing.T) {
 	w := newHomeFixture(t, HomesLevel-1, rightStore)
 	w.rest(w.place(1, w.startIn("syd")), 5000)
-	w.wantRegion(Wish{Region: "fra"}, "fra")
+	w.wantRegion(Wish{AskerRegion: "fra"}, "fra")
 }
 
 func TestHomesAreBoundedAndNamedOnesGoLast(t *testing.T) {
@@ -142,7 +153,7 @@ func TestHomesAreBoundedAndNamedOnesGoLast(t *testing.T) {
 	if n := len(w.table.state.Load().appIndex.find(appA).homes); n > MaxHomes || n < MaxHomes-homeEvictBatch {
 		t.Errorf("the app has %d homes", n)
 	}
-	w.wantRegion(Wish{Region: "fra"}, "syd")
+	w.wantRegion(Wish{AskerRegion: "fra"}, "syd")
 }
 
 func tableWithHomes(t testing.TB) *Table {

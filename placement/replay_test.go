@@ -82,7 +82,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 		return pick(&register, &versioned, &RegisterAttempt{versioned, wire.Gen(r.IntN(5))}, &Create{app, room, b.ID, Mode(r.IntN(3))},
 			move, move, move, transfer, transfer, transfer, &MarkGone{row.Backend, row.Gen}, &EndBackend{MarkGone{b.ID, b.Gen}, 1},
 			&Confirm{app, room, row.Epoch}, &Claim{app, room, row.Epoch, b.ID}, &Request{lease, uint64(r.IntN(200))},
-			&CreateWithHome{Create{app, room, b.ID, Mode(r.IntN(3))}, home, r.IntN(2) == 0}, &SetHome{app, room, row.Epoch, home},
+			&CreateWithHome{Create{app, room, b.ID, Mode(r.IntN(3))}, home, r.IntN(2) == 0}, &SetHome{app, room, row.Epoch, []Home{home, {}}[r.IntN(2)]},
 			&HoldReminder{app, room, row.Epoch}, &RegisterStored{RegisterAttempt{versioned, 0}, store})
 	case r.IntN(12) != 0:
 		return pick(&Remove{app, room, row.Epoch}, &Release{app, room, row.Epoch}, &ReleaseAttached{Release{app, room, row.Epoch}, row.Gen},

@@ -195,7 +195,13 @@ func (r *Room) handleRelease(att *attachment) {
 		r.closeDeleted()
 	}
 	rests := r.stored.knowsAlarm() && !r.moving
-	release := func(up tunnel.Uplink) { r.alarm.reminder.release(up, rests) }
+	deleted := r.deleting.Load() && (r.stored == nil || r.stored.deleted)
+	release := func(up tunnel.Uplink) {
+		if deleted && r.att.tun.SupportsAlarms() {
+			up.ReportDeletion()
+		}
+		r.alarm.reminder.release(up, rests)
+	}
 	finished := r.requests.interrupt(false, true)
 	if r.stored.delayRelease(); finished {
 		r.closeLateSessions()

@@ -17,6 +17,12 @@ type AlarmSink interface {
 	AlarmRest(room wire.RoomID, epoch wire.Epoch, at int64)
 }
 
+// DeletionSink is a Sink that learns which rooms were deleted.
+type DeletionSink interface {
+	// RoomDeleted is called before RoomReleased.
+	RoomDeleted(room wire.RoomID, epoch wire.Epoch)
+}
+
 // AlarmHandler is a Handler that takes the answers to Uplink.AlarmHold. They are dropped for any other Handler.
 type AlarmHandler interface {
 	// AlarmHeld is called when the cluster has committed the reminder.
@@ -47,6 +53,11 @@ func (u Uplink) AlarmRest(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRest, at))
 }
 
+// ReportDeletion tells the node that the next Release ends a deleted room.
+func (u Uplink) ReportDeletion() {
+	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmDeleted, 0))
+}
+
 // HoldAnswerer is the node's end of a tunnel that can carry alarms.
 type HoldAnswerer interface {
 	// AnswerHold queues the echo of an AlarmHold, or AlarmRefused if refusal is not empty.
@@ -66,6 +77,9 @@ func alarmFrame(room wire.RoomID, epoch wire.Epoch, kind wire.AlarmKind, at int6
 }
 
 func handleBackendAlarm(f *wire.Frame, sink Sink) {
+	if deletions, ok := sink.(DeletionSink); ok && wire.AlarmKind(f.Size) == wire.AlarmDeleted {
+		deletions.RoomDeleted(f.Room, f.Epoch)
+	}
 	alarms, ok := sink.(AlarmSink)
 	if !ok {
 		return

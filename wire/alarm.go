@@ -12,4 +12,5 @@ const (
 	AlarmReport                       // the room has committed this time
 	AlarmRest                         // the RoomRelease that follows leaves the room with this time
 	AlarmRefused                      // the node's answer to an AlarmHold that it cannot fulfil, with a reason
+	AlarmDeleted                      // the RoomRelease that follows ends a deleted room, whose name may then open in any region
 )

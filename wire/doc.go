@@ -188,6 +188,7 @@
 // it sends AlarmHold. O commits a reminder that is due at once, and echoes the frame, or answers with AlarmRefused or NotOwner.
 // B repeats an unanswered AlarmHold. AlarmReport tells O the committed time, which O only shows to operators. AlarmRest directly
 // precedes a RoomRelease, whose log entry then sets the reminder to that time, or removes it. Without AlarmRest, it stays due.
+// AlarmDeleted precedes the release of a deleted room, so that the table forgets the room's home.
 //
 // When a reminder is due and its room is not loaded, a node sends the room a GET request with RequestWake. B loads the room and
 // answers with status 204.

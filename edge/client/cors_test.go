@@ -72,3 +72,12 @@ func TestPageWithCredentialsCanReadTheNodesErrors(t *testing.T) {
 		t.Errorf("got %v", got.Header)
 	}
 }
+
+func TestPreflightThatAnnouncesARegionOpensNoRoom(t *testing.T) {
+	w := newFixture(t, withUploads)
+	asks := "Access-Control-Request-Method: GET\r\nAccess-Control-Request-Headers: content-type,trunkline-region\r\n"
+	got := w.sendRaw("OPTIONS /room/abc?token="+goodToken+" HTTP/1.1\r\nHost: x\r\n"+fromPage+asks+"\r\n").expect(204, "") // no backend answers
+	if headers := got.Header.Get("Access-Control-Allow-Headers"); headers != "content-type,trunkline-region" {
+		t.Errorf("the allowed headers are %q", headers)
+	}
+}

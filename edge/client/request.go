@@ -46,6 +46,9 @@ func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gatew
 	defer c.requests.Add(-1)
 	if p := r.prepare(site); p != nil {
 		r.fail(p)
+	} else if r.hasDefaultCORS && gateway.AsksForRegion(req) { // the preflight lacks the region, so it must not open the room
+		r.release()
+		r.allowPreflight(!r.HasCookies(r.From))
 	} else {
 		r.respond()
 	}

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -20,4 +22,9 @@ func ParseRegion(value string) (string, error) {
 		region = value
 	}
 	return strings.Clone(region), wire.CheckRegion(region)
+}
+
+// AsksForRegion reports whether a preflight announces RegionHeader.
+func AsksForRegion(preflight *http.Request) bool {
+	return httpguts.HeaderValuesContainsToken(preflight.Header["Access-Control-Request-Headers"], RegionHeader)
 }

@@ -62,11 +62,13 @@ func (l *Links) Peers() []Peer {
 	return slices.DeleteFunc(out, func(p Peer) bool { return p == Peer{Lease: p.Lease} }) // a link is still being opened ahead
 }
 
-// isSpare reports whether nothing waits for the stream: it was opened ahead and has yet to connect, or it is retired.
+// isSpare reports whether the stream says nothing about its peer: it was opened ahead and has yet to connect, it is retired, or it is an
+// extra lane that has been without a connection only briefly.
 func (s *stream) isSpare() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.retired.Load() || !s.everConnected && s.out.end == 0 && (s.outgoing || s.lane != mainLane)
+	isConnecting := s.lane != mainLane && s.conn == nil && time.Since(s.disconnectedAt) < s.links.cfg.Silence
+	return s.retired.Load() || isConnecting || !s.everConnected && s.out.end == 0 && (s.outgoing || s.lane != mainLane)
 }
 
 func (s *stream) addStatsTo(p *Peer) {

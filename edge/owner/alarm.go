@@ -25,6 +25,7 @@ type alarmState struct {
 	epoch    wire.Epoch
 	reported *int64 // the time of the last AlarmReport
 	rest     *int64 // the time of an AlarmRest that waits for its release
+	deleted  bool   // see RoomDeleted
 
 	holding chan struct{} // closed when the hold that is being committed has ended; otherwise nil
 	resting bool          // a release with a time is being committed

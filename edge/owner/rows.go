@@ -183,6 +183,7 @@ func (t *Tunnel) startRelease(r *room.Room, epoch wire.Epoch, rest *int64) {
 		if hasMembers {
 			t.reserveVersion(ctx, r.ID, epoch)
 		}
+		t.forgetHomeIfDeleted(ctx, r.ID, epoch)
 		release(ctx)
 	})
 }

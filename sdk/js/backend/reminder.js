@@ -4,7 +4,7 @@ import { ALARM } from "./bodies.js";
 /** @import { RoomState } from "./room.js" */
 
 /** The kinds of Alarm frames. */
-export const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4;
+export const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
 /** The pauses before the backend repeats a hold that has no answer, and one that the node has refused. */
 const REPEAT_MS = 2000, REFUSED_MS = 30_000;
 /** The shortest time between two reports. */
@@ -81,6 +81,12 @@ export class Reminder {
   resume() {
     if (this.#state === "asked" || this.#state === "refused") this.#ask();
     if (this.#time) this.#report();
+  }
+
+  /** Tells the node that the release which follows ends a deleted room. */
+  reportDeletion() {
+    const { uplink } = this.#room;
+    if (uplink.tunnel.alarms) uplink.send(this.#frame(DELETED, 0));
   }
 
   /** Sets the reminder to the committed alarm. The release must follow directly, and the result of every commit must be known. */

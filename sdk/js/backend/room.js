@@ -296,6 +296,7 @@ export class RoomState {
   #sendRelease() {
     this.requests.end(); // the node repeats each request that is still open at the release
     for (const session of this.members.sessions.values()) session.channels.forEach((channel) => channel.acknowledge());
+    if (this.deletion && !this.stored?.abandoned) this.reminder.reportDeletion();
     if (this.stored?.settled && !this.#moving) this.reminder.rest(); // otherwise the reminder stays due, and loads the room again
     this.reminder.stop();
     this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });

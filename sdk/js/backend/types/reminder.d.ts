@@ -5,7 +5,7 @@ import type { RoomState } from "./room.js";
 /** @import { Log } from "./backend.js" */
 /** @import { RoomState } from "./room.js" */
 /** The kinds of Alarm frames. */
-export declare const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4;
+export declare const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
 /**
  * The backend's side of a room's reminder, with which the cluster loads the room for its alarm. While the store has an alarm, the
  * cluster must have a reminder that is not later. A held reminder is due at once, so it covers every alarm of a loaded room.
@@ -30,6 +30,8 @@ export declare class Reminder {
     receive({ size: kind, payload }: Required<Frame>): void;
     /** Repeats on a new tunnel what the node may have lost with the old one. */
     resume(): void;
+    /** Tells the node that the release which follows ends a deleted room. */
+    reportDeletion(): void;
     /** Sets the reminder to the committed alarm. The release must follow directly, and the result of every commit must be known. */
     rest(): void;
     stop(): void;

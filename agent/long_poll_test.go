@@ -1,0 +1,30 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+)
+
+// Socket.IO on a bare HTTP server ignores every path but its own, and so answers no probe.
+func TestLongPollOfSocketIORaisesNoSuspicion(t *testing.T) {
+	for query, isProbed := range map[string]bool{"EIO=4&transport=polling": false, "page=2": true} {
+		withHangWatch(t, func(t *testing.T, h *hangFixture) {
+			silent := func(context.Context, string, string) (net.Conn, error) {
+				near, far := net.Pipe()
+				go func() { _, _ = io.Copy(io.Discard, far) }()
+				return near, nil
+			}
+			server := &upstream{hang: h.hangWatch, transport: &http.Transport{DialContext: silent}}
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://server/socket.io/?"+query, nil)
+			if _, err := server.roundTrip(req); err == nil || h.probes.Load() > 0 != isProbed {
+				t.Errorf("%s: %d probes, and the error %v", query, h.probes.Load(), err)
+			}
+		})
+	}
+}
