@@ -53,6 +53,32 @@ func TestPauseEndsNoLongRequestAndDelaysNoOther(t *testing.T) {
 	})
 }
 
+func TestPauseThatHasHeldRequestsInVainIsNotRepeatedSoon(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		// Each request ends when the next has begun, as long polls do that another player's POST answers.
+		holdsInVain := func() bool {
+			open, answer := m.channel, m.pauseRequests()
+			m.post("ann")
+			m.completeResponse(open)
+			began := time.Now()
+			if <-answer {
+				t.Fatal("the node lets the backend leave while a request is open")
+			}
+			return time.Since(began) > time.Second
+		}
+		m.post("ann")
+		holds := 0
+		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); elapse(2 * time.Second) {
+			if holdsInVain() {
+				holds++
+			}
+		}
+		if holds < 2 || holds > 4 {
+			t.Errorf("the node has held new requests %d times in two minutes, want 2 to 4", holds)
+		}
+	})
+}
+
 func TestBackendKeepsItsRegionAtABorrowedNode(t *testing.T) {
 	for name, c := range map[string]struct {
 		reg       tunnel.Registration

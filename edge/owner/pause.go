@@ -2,6 +2,7 @@ package owner
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/sleep"
@@ -14,35 +15,49 @@ const (
 	pauseWait = 2 * time.Second
 	// pauseHold is how long new requests then wait for the backend's next tunnel. Its registration may fail.
 	pauseHold = 5 * time.Second
+	// After a pause has held new requests in vain, the node refuses the next ones for minPauseGap. That doubles up to maxPauseGap.
+	minPauseGap, maxPauseGap = 15 * time.Second, 15 * time.Minute
 )
+
+// pauseState has one tunnel's pauses.
+type pauseState struct {
+	running atomic.Bool // the goroutine that has set it owns the other fields
+	gap     time.Duration
+	next    time.Time // of the earliest pause
+}
 
 // PauseRequests lets new requests wait once the open ones have ended. It ends none, and gives up if one takes long.
 func (t *Tunnel) PauseRequests(answer func(paused bool)) {
-	if t.pausing.Swap(true) {
+	if t.pauses.running.Swap(true) {
 		answer(false)
 		return
 	}
 	t.env.Go(func(ctx context.Context) {
 		if !t.pause(ctx) {
-			t.pausing.Store(false)
+			t.pauses.running.Store(false)
 			answer(false)
 			return
 		}
 		answer(true)
 		sleep.For(ctx, pauseHold)
 		t.finisher().resume()
-		t.pausing.Store(false)
+		t.pauses.running.Store(false)
 	})
 }
 
 // pause adds a hold if it returns true.
 func (t *Tunnel) pause(ctx context.Context) bool {
+	if time.Now().Before(t.pauses.next) {
+		return false
+	}
 	if !t.awaitOpenRequests(ctx) { // without a hold, so that a stream or a download delays no other request
 		return false
 	}
 	t.requestHolds.Add(1)
-	if !t.awaitOpenRequests(ctx) {
+	if !t.awaitOpenRequests(ctx) { // a long poll may wait for a request that is held
 		t.finisher().resume()
+		t.pauses.gap = min(max(2*t.pauses.gap, minPauseGap), maxPauseGap)
+		t.pauses.next = time.Now().Add(t.pauses.gap)
 		return false
 	}
 	t.awaitTails(ctx)

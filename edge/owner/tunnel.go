@@ -45,9 +45,9 @@ type Tunnel struct {
 	ended       chan struct{} // closed when the reader has returned and the rooms are paused
 	holdsLeaves atomic.Bool   // see HoldLeaves
 
-	askedToLeave atomic.Bool  // see GoAway
-	stopping     atomic.Bool  // see PrepareStop
-	pausing      atomic.Bool  // see PauseRequests
+	askedToLeave atomic.Bool // see GoAway
+	stopping     atomic.Bool // see PrepareStop
+	pauses       pauseState
 	finishTime   atomic.Int64 // see SetFinishTime
 	requestHolds atomic.Int32 // see finisher
 
