@@ -152,8 +152,9 @@ type Client struct {
 	lastReceived atomic.Uint64 // sequence number of the last received message
 	waiting      atomic.Uint32 // a wire.WaitReason
 
-	tokenMu sync.Mutex // serializes the calls of TokenSource
-	user    string     // user ID in the last token from TokenSource, if known; guarded by tokenMu
+	tokenMu   sync.Mutex // serializes the calls of TokenSource
+	user      string     // user ID in the last token from TokenSource, if known; guarded by tokenMu
+	lastToken string     // from TokenSource; guarded by tokenMu
 
 	// Owned by the goroutine that calls Run, or by a running nodeSearch or homeFinder.
 	everConnected bool

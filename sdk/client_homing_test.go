@@ -199,6 +199,23 @@ func TestClientReturnsToALearnedNode(t *testing.T) {
 	})
 }
 
+// A source that logs in at each call would turn the player into another user.
+func TestClientReturnsWithTheTokenThatItHas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		far, near := newClientNode(1, 200*time.Millisecond), newClientNode(2, 15*time.Millisecond)
+		logins := 0
+		login := func(context.Context, bool) (string, error) {
+			logins++
+			return fmt.Sprint("guest", logins), nil
+		}
+		events, _ := watchClient(t, ClientConfig{TokenSource: login}, time.Minute, far, near)
+		wantEvents(t, events, far.url(), near.url())
+		if logins != 1 {
+			t.Errorf("the client has asked for %d tokens, want 1", logins)
+		}
+	})
+}
+
 func TestClientStaysAtItsNode(t *testing.T) {
 	const many = 1000
 	for name, c := range map[string]struct {

@@ -91,17 +91,21 @@ type connection struct {
 
 // connect joins the room at addr, or at another node if addr is silent.
 func (c *Client) connect(ctx context.Context, addr string) (*connection, error) {
-	return c.connectWith(ctx, addr, c.dialStaggered)
-}
-
-// connectWith joins the room on the connection that dial opens for addr.
-func (c *Client) connectWith(ctx context.Context, addr string, dial func(context.Context, string) dialed[transport]) (*connection, error) {
-	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	token, err := c.fetchToken(dialCtx, c.tokenRejected)
+	token, err := c.fetchToken(ctx, c.tokenRejected)
 	if err != nil {
 		return nil, fmt.Errorf("get token from TokenSource: %w", err)
 	}
+	return c.connectWith(ctx, addr, token, c.dialStaggered)
+}
+
+// connectWith joins the room on the connection that dial opens for addr.
+func (c *Client) connectWith(
+	ctx context.Context, addr, token string, dial func(context.Context, string) dialed[transport],
+) (*connection, error) {
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
 	d := dial(dialCtx, addr)
 	if d.err != nil {
 		return nil, addPortHint(addr, d.err)
@@ -115,6 +119,7 @@ func (c *Client) connectWith(ctx context.Context, addr string, dial func(context
 		conn.target.at = d.remote
 	}
 	stop := context.AfterFunc(dialCtx, func() { t.Close() })
+	var err error
 	conn.reply, err = c.handshake(conn, token)
 	if !stop() && err == nil {
 		err = dialCtx.Err()

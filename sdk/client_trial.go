@@ -76,7 +76,7 @@ func (c *Client) askMovable(ctx context.Context, conn *connection) bool {
 // tryMove returns a connection to target that is nearer than current, and can replace it without loss.
 func (c *Client) tryMove(ctx context.Context, current *connection, target nodeTarget) (*connection, error) {
 	current.holdsAcks.Store(true) // the backend must keep what the new node asks for
-	next, err := c.connectWith(ctx, target.origin, func(ctx context.Context, origin string) dialed[transport] {
+	next, err := c.connectWith(ctx, target.origin, c.currentToken(), func(ctx context.Context, origin string) dialed[transport] {
 		return c.nodes.dialOne(ctx, origin, target.at)
 	})
 	if err == nil {

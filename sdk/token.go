@@ -23,8 +23,15 @@ func (c *Client) fetchToken(ctx context.Context, renew bool) (string, error) {
 	if user != "" && c.user != "" && user != c.user {
 		c.cfg.Log.Warn("TokenSource returned a token for another user, so resent messages may be handled twice")
 	}
-	c.user = user
+	c.user, c.lastToken = user, token
 	return token, nil
+}
+
+// currentToken returns the session's token without calling TokenSource.
+func (c *Client) currentToken() string {
+	c.tokenMu.Lock()
+	defer c.tokenMu.Unlock()
+	return cmp.Or(c.lastToken, cleanText(c.cfg.Token))
 }
 
 // tokenUserID returns the user ID in a token, or "" if there is none. It does not verify the token.
