@@ -2,7 +2,7 @@ import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEA
 import { addresses, createRoom, inOrder, warnUnknown } from "./api.js";
 import { codeOfStatus, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
-import { Homing, Trial } from "./homing.js";
+import { homing, passesTrial } from "./homing.js";
 import { login, logout, remembered, userOf } from "./remember.js";
 import { quotaError, uniqueID } from "./runtime.js";
 import { staggered } from "./stagger.js";
@@ -89,11 +89,11 @@ export class Room {
   #current;
   /** The pending connection that will replace the current one. @type {Connection | undefined} */
   #next;
-  /** Set while the pending connection leads to a nearer node, and the current one still works. @type {Trial | undefined} */
+  /** The held frames of a pending connection to a nearer node, while the current one still works. @type {Required<Frame>[] | undefined} */
   #trial;
   #acked = 0; // the last acknowledgement that arrived while a connection was pending
-  /** Undefined with `stayAtNode`. @type {Homing | undefined} */
-  #homing;
+  /** Undefined with `stayAtNode`. @type {ReturnType<typeof homing> | undefined} */
+  #seekNearer;
   /** Lets `#run` look for the next node. @type {(then: Reconnect) => void} */
   #continue = () => {};
   #lastNode = ""; // the node of the latest attempt or move
@@ -136,7 +136,7 @@ export class Room {
     this.ready = new Promise((resolve, reject) => this.#settle = { resolve, reject });
     this.ready.catch(() => {}); // the status event also reports the error
     for (const event of EVENTS) globalThis.addEventListener?.(event, this.#retryNow);
-    if (!options.stayAtNode) this.#homing = new Homing(options.nodes, (node) => this.#moveTo(node));
+    if (!options.stayAtNode) this.#seekNearer = homing(options.nodes, (node) => this.#moveTo(node));
     this.#run(options.nodes);
   }
 
@@ -315,7 +315,7 @@ export class Room {
     /** @type {Connection} */
     const connection = new Connection(pipe, {
       frame: (frame) => {
-        if (trial && trial === this.#trial) return trial.hold(frame);
+        if (trial && trial === this.#trial) return frame.flags & UNRELIABLE || trial.push(frame); // an unreliable one would be stale
         if (frame.type !== GO_AWAY) return this.#handleFrame(connection, frame, node);
         this.#dropTrial();
         this.#refusing.add(node);
@@ -347,14 +347,14 @@ export class Room {
   async #moveTo(node) {
     const current = this.#current, [pipe] = await this.#open([node]).catch(() => []);
     if (!pipe || !current || this.#current !== current || this.#refusing.size) return pipe?.close();
-    const trial = this.#trial = new Trial();
+    const trial = this.#trial = /** @type {Required<Frame>[]} */ ([]);
     current.ackLimit = this.#seen; // the backend must keep what the new node asks for
     this.#attach(pipe, node);
-    const next = /** @type {Connection} */ (this.#next), passed = await trial.passes(next, current);
+    const next = /** @type {Connection} */ (this.#next), passed = await passesTrial(next, current, trial);
     if (this.#trial !== trial) return;
     if (!passed) return this.#dropTrial();
     this.#trial = undefined;
-    for (const frame of trial.frames) if (!this.#end) this.#handleFrame(next, frame, node);
+    for (const frame of trial) if (!this.#end) this.#handleFrame(next, frame, node);
   }
 
   /** Closes a connection that is on trial, in a way that does not end the session. */
@@ -438,7 +438,7 @@ export class Room {
     this.#renew = false;
     this.#lastNode = node;
     this.#refusing.clear();
-    this.#homing?.watch(connection, node);
+    this.#seekNearer?.(connection, node);
     before?.leave();
     this.#forget(next - 1);
     this.#renumbered = Math.abs(this.#seen - this.#seenAtConnect) >= STRIDE;

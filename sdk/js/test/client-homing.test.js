@@ -12,6 +12,7 @@ import { APP } from "./fake.js";
  * @property {number} rtt
  * @property {number} [jitter]
  * @property {(now: number) => boolean} [isReady]
+ * @property {boolean} [unlisted] the list of regions omits it
  * @property {boolean} [silent] it answers nothing
  * @property {boolean} [refuses] it closes each connection after Connect
  * @property {boolean} [immovable] its backend cannot resume
@@ -78,7 +79,8 @@ class World {
     const [name] = hostname.split(".");
     this.log.push(`${pathname === "/readyz" ? "probe" : pathname.split("/").at(-1)} ${name}`);
     await new Promise((resolve) => this.#answer(name, () => resolve(undefined)));
-    const ok = this.nodes[name].isReady?.(this.now) ?? true, regions = Object.keys(this.nodes).map((host) => ({ host: host + this.#domain, port: 80 }));
+    const ok = this.nodes[name].isReady?.(this.now) ?? true;
+    const regions = Object.keys(this.nodes).filter((host) => !this.nodes[host].unlisted).map((host) => ({ host: host + this.#domain, port: 80 }));
     return { ok, json: async () => pathname.endsWith("/ping") ? regions : ok ? { status: "ok", token: "t", stateId: "1" } : { code: "not_ready" } };
   }
 
@@ -167,6 +169,39 @@ test("a client returns to its former node, although that was slow after its rest
   world.nodes.near.rtt = 15;
   await world.run(40_000);
   assert.deepEqual(events, ["connected", "moved far", "moved near"]);
+});
+
+test("a client that has joined during an outage returns, although its node was slow after the restart", async (t) => {
+  const world = new World(t, { far: { rtt: 200 }, near: { rtt: 400, isReady: (now) => now > 5000 } });
+  const { events } = world.join();
+  await world.run(20_000);
+  world.nodes.near.rtt = 15;
+  await world.run(40_000);
+  assert.deepEqual(events, ["connected", "moved near"]);
+});
+
+test("clients with one name return, although their requests to it keep reaching the far node", async (t) => {
+  const world = new World(t, { name: { rtt: 15, unlisted: true }, near: { rtt: 15, unlisted: true } });
+  const clients = Array.from({ length: 20 }, () => world.join({ nodes: world.url("name") }));
+  await world.run(1000);
+  world.nodes.name.rtt = 200;
+  for (const socket of [...world.sockets]) socket.say({ type: GO_AWAY, code: 1001 });
+  await world.run(10_000);
+  world.nodes.near.unlisted = false;
+  await world.run(50_000);
+  for (const { events } of clients) assert.deepEqual(events, ["connected", "moved near"]);
+  assert.ok(world.count("ping") < 40, `${world.count("ping")} requests for the regions`);
+});
+
+test("auto finds a region that was down at first, and slow after that", async (t) => {
+  const world = new World(t, { fra: { rtt: 280 }, syd: { rtt: 400, unlisted: true } });
+  const { events } = world.join({ nodes: auto(world.url("fra")) });
+  await world.run(5000);
+  world.nodes.syd.unlisted = false;
+  await world.run(15_000);
+  world.nodes.syd.rtt = 15;
+  await world.run(40_000);
+  assert.deepEqual(events, ["connected", "moved syd"]);
 });
 
 test("the first connection works until the second has the session, and no message is lost or repeated", async (t) => {

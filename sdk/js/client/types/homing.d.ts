@@ -1,27 +1,28 @@
 import type { Frame } from "./codec.js";
 import type { Connection } from "./connection.js";
-export type Visit = {
-    connection: Connection;
-    node: string;
-    began: number;
-};
-/** Decides when one session moves, and where to. */
-export declare class Homing {
-    #private;
+export type Gauge = {
     /**
-     * @param {string | string[]} nodes `auto` adds to its list later
-     * @param {(node: string) => Promise<void>} move tries to replace the current connection
+     * the round trips of the last probes that have found the node ready
      */
-    constructor(nodes: string | string[], move: (node: string) => Promise<void>);
-    /** Looks for a nearer node while a connection lasts. @param {Connection} connection @param {string} own its node */
-    watch(connection: Connection, own: string): Promise<void>;
-}
-/** Holds back the frames of a second connection until it is known to be able to replace the first without loss. */
-export declare class Trial {
-    /** @type {Required<Frame>[]} */
-    frames: Required<Frame>[];
-    /** @param {Required<Frame>} frame */
-    hold(frame: Required<Frame>): void;
-    /** Resolves with whether `next` is nearer than `current`, and has the session. @param {Connection} next @param {Connection} current */
-    passes(next: Connection, current: Connection): Promise<boolean>;
-}
+    samples: number[];
+    probedAt: number;
+    answer?: Promise<any>;
+    /**
+     * a probe has found the node not ready
+     */
+    wasDown?: boolean;
+};
+/**
+ * Decides when one session moves, and where to.
+ * @param {(string | string[]) & { nearest?: unknown }} nodes a list from `auto` has `nearest`, and grows later
+ * @param {(node: string) => Promise<void>} move tries to replace the current connection
+ * @returns {(connection: Connection, own: string) => Promise<void>} looks for a nearer node than `own` while the connection lasts
+ */
+export declare function homing(nodes: (string | string[]) & {
+    nearest?: unknown;
+}, move: (node: string) => Promise<void>): (connection: Connection, own: string) => Promise<void>;
+/**
+ * Resolves with whether `next` is nearer than `current`, and can replace it without loss.
+ * @param {Connection} next @param {Connection} current @param {Frame[]} frames gets the frames of `next` meanwhile
+ */
+export declare function passesTrial(next: Connection, current: Connection, frames: Frame[]): Promise<boolean>;
