@@ -237,6 +237,7 @@ func TestBackendLearnsWhatClientsHaveReceived(t *testing.T) {
 		for _, seq := range []uint64{2, 2, 1, 3} { // only the first acknowledgement is new and true
 			ann.session.Received(seq)
 		}
+		ann.session.Flush()
 		synctest.Wait()
 		checkReceived(t, "backend", b.takeFrames(), "ack bob 2; ack ann 2")
 

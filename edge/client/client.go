@@ -35,7 +35,7 @@ type Session interface {
 	// QueueDatagram queues an unreliable message on a best-effort basis, and the caller must flush the result unless it is nil. It must not
 	// block or retain payload. Any goroutine may call it, even during Down or after Leave.
 	QueueDatagram(payload []byte) Flusher
-	// Received is called when a native client confirms that it has received the messages up to seq.
+	// Received is called when a native client confirms that it has received the messages up to seq. Like Down, it needs a flush.
 	Received(seq uint64)
 	// RoundTripChanged is called with the first measured round trip of the client, and then with each notable change or
 	// with wire.RoundTripSilent. The calls come one at a time, from any goroutine, and may follow Leave.

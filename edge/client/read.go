@@ -285,6 +285,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		}
 		if !c.sentGoAway.Load() { // the client's next node may still ask for these messages
 			c.session.Received(f.Seq)
+			c.sessionNeedsFlush = true
 		}
 	case wire.Ack, wire.Repeat: // these frames only keep the connection alive
 	case wire.GoAway:

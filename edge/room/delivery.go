@@ -70,6 +70,16 @@ func (s *Session) Received(seq uint64) {
 	s.room.Update(func() {
 		if s.closeReason == nil && s.toClient.Acked(seq) == delivery.Send {
 			s.channel.Ack(seq)
+			s.leaveFlushToReader()
 		}
 	})
+}
+
+// leaveFlushToReader lets an acknowledgement share the write of the reader's turn. Only an SDK client's reader calls Received.
+func (s *Session) leaveFlushToReader() {
+	r := s.room
+	if s.usesSDK && len(r.flushes) == 1 && (s.unflushed == nil || s.unflushed == r.flushes[0]) {
+		s.unflushed = r.flushes[0]
+		r.flushes = nil
+	}
 }
