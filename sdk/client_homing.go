@@ -143,6 +143,7 @@ func (h *homeFinder) candidates(conn *connection) (targets []nodeTarget) {
 func (h *homeFinder) probe(ctx context.Context, conn *connection, survey *homing.Survey[nodeTarget], gauges *gaugeSet) {
 	now := time.Now()
 	due := survey.Due(now, h.candidates(conn), conn.leastRTT)
+	due = slices.DeleteFunc(due, survey.IsPlainlyFar) // unlike backends, clients are too many to keep probing
 	movable := len(due) > 0
 	for range ownSamples {
 		movable = movable && h.c.askMovable(ctx, conn)

@@ -8,6 +8,8 @@ import (
 const (
 	// samples is the number of probes whose shortest round trip counts, so that slow answers do not make a node look far.
 	samples = 8
+	// enoughSamples is the number of probes after which a node that has always been ready is plainly far.
+	enoughSamples = 3
 	// A node that is no nearer, or not ready, is probed again after a share of the time for which that has been so. A busy node
 	// looks far too, so the first pauses are short.
 	farShare, maxFarPause         = 2, 30 * time.Minute
@@ -23,6 +25,7 @@ type Survey[A comparable] struct {
 type candidate struct {
 	roundTrips []time.Duration // of the last successful probes
 	ready      bool            // in the last probe
+	wasDown    bool            // in any probe, so that it may be busy after a restart
 	far        bool            // it is measured, and no nearer than the current node
 	since      time.Time       // the last change of ready or far
 	probedAt   time.Time
@@ -68,7 +71,14 @@ func (s *Survey[A]) Record(now time.Time, addr A, ready bool, roundTrip time.Dur
 	if ready != c.ready || far != c.far || c.since.IsZero() {
 		c.ready, c.far, c.since = ready, far, now
 	}
+	c.wasDown = c.wasDown || !ready
 	c.probedAt = now
+}
+
+// IsPlainlyFar reports whether a node has always been ready, and no nearer in several probes. addr must come from Due.
+func (s *Survey[A]) IsPlainlyFar(addr A) bool {
+	c := s.nodes[addr]
+	return c.far && !c.wasDown && len(c.roundTrips) >= enoughSamples
 }
 
 // Changed records that the cluster's nodes have changed, so that those that were not ready are probed at once.

@@ -89,7 +89,7 @@ export function homing(nodes, move) {
 
       const [nearest] = ready.sort((a, b) => rttOf(a) - rttOf(b));
       if (!nearest || streaks[nearest] < STEADY * 2 ** (setbacks[nearest] ??= 0) + extraRounds) continue;
-      setbacks[nearest]++; // until the move has lasted
+      if (setbacks[nearest] < 5) setbacks[nearest]++; // until the move has lasted
       streaks[nearest] = 0;
       await move(nearest);
     }
