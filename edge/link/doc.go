@@ -12,8 +12,9 @@
 //
 // On a long line, a link has further streams beside its main one. Each stream is a lane. The sender gives each active strand,
 // which is usually one room, the least used lane. A strand that changes its lane first sends an "after" item, at which the new
-// lane's reader waits until the old one's has caught up. Whatever concerns a whole flow travels on the main lane, and is kept in
-// order with all strands in the same way. The lanes of a link end together, except those that both ends have retired.
+// lane's reader waits until the old one's has caught up. A busy strand with several players takes turns on several lanes.
+// Whatever concerns a whole flow travels on the main lane, and is kept in order with all strands in the same way. The lanes of a
+// link end together, except those that both ends have retired.
 //
 // # Connection format
 //
@@ -46,8 +47,8 @@
 // # Errors
 //
 // A malformed record closes the connection, and a malformed item ends the link. An error or panic in Receiver.Receive ends
-// only its flow. The package does not authenticate peers. Of a frame, it reads only the room or channel, and whether it is
-// unreliable.
+// only its flow. The package does not authenticate peers. Of a frame, it reads only the size, the room or channel, and
+// whether it is unreliable.
 //
 // # Goroutines
 //

@@ -52,8 +52,9 @@ func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []
 			err = ls.queueInOrder(f, itemFrames, frames[:n])
 		} else {
 			st := ls.use(f, number, n)
-			to = st.lane.s
-			err = ls.queueOnStrand(f, st, frames[:n], unreliable)
+			chosen := st.laneFor(frames[:n])
+			to = chosen.s
+			err = ls.queueOnStrand(f, st, chosen, frames[:n], unreliable)
 		}
 		if !slices.Contains(touched, to) {
 			touched = append(touched, to)
@@ -63,9 +64,8 @@ func (ls *lanes) queueFrames(f *Flow, frames []byte, unreliable bool, touched []
 	return touched, err
 }
 
-// queueOnStrand queues frames on their strand's lane, behind whatever they must follow on other lanes.
-func (ls *lanes) queueOnStrand(f *Flow, st *strand, frames []byte, unreliable bool) error {
-	to := st.lane
+// queueOnStrand queues frames on a lane of their strand, behind whatever they must follow on other lanes.
+func (ls *lanes) queueOnStrand(f *Flow, st *strand, to *lane, frames []byte, unreliable bool) error {
 	if floor := max(f.floor, ls.floor); floor > to.awaited {
 		to.s.queueAfter(position{mainLane, floor})
 		to.awaited = floor
@@ -182,7 +182,7 @@ func (ls *lanes) setSpreading(on bool) {
 	for _, st := range ls.active {
 		st.moveTo(nil)
 	}
-	ls.pool.busy = false
+	ls.pool.busy, ls.pool.stripes = false, 0
 	ls.active, ls.spreading, ls.floor = nil, on, ls.link.s.end().offset
 	ls.lanesChanged()
 }
@@ -190,6 +190,7 @@ func (ls *lanes) setSpreading(on bool) {
 // lanesChanged adapts the strands and the link's backlog to the lanes that are connected.
 func (ls *lanes) lanesChanged() {
 	ls.balance()
+	ls.fillStripes()
 	ls.several.Store(ls.spreading && slices.ContainsFunc(ls.list[1:], func(l *lane) bool { return l.s.hasConn.Load() }))
 	ls.link.s.wakeWriter() // wakes the paused flows
 }

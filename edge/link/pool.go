@@ -25,6 +25,7 @@ const (
 // pool holds what decides the number of a link's lanes. The lock of the lanes guards it.
 type pool struct {
 	busy      bool        // an active strand writes more than occasionally
+	stripes   int         // the lanes that strands want beside their own
 	demand    int         // the lanes that the accepting end needs, as it has last announced
 	surplus   int         // consecutive reviews with more lanes than needed
 	nextCheck *time.Timer // nil while there is nothing to review
@@ -32,7 +33,7 @@ type pool struct {
 
 // ownDemand returns the number of lanes that this end needs for its direction.
 func (ls *lanes) ownDemand() int {
-	n := len(ls.active)
+	n := len(ls.active) + ls.pool.stripes
 	if ls.pool.busy {
 		n += spareLanes
 	}
@@ -94,6 +95,7 @@ func (ls *lanes) review() {
 	}
 	ls.active = slices.DeleteFunc(ls.active, func(st *strand) bool { return !st.review() })
 	ls.pool.busy = slices.ContainsFunc(ls.active, func(st *strand) bool { return st.writes >= busyWrites || st.weight == heavyWeight })
+	ls.reviewStripes()
 	if ls.link.s.outgoing {
 		ls.lowerRoundTrip(ls.link.s.fastestAck())
 		ls.retireSurplus()
@@ -126,6 +128,7 @@ func (ls *lanes) retireSurplus() {
 func (ls *lanes) retire(s *stream) {
 	ls.list = slices.DeleteFunc(ls.list, func(l *lane) bool { return l.s == s })
 	for _, st := range ls.active {
+		st.stripes.release(s)
 		if st.lane.s == s {
 			st.moveTo(ls.leastUsed())
 		}

@@ -67,6 +67,8 @@ type strand struct {
 	bytes  int      // since the last review
 	writes int      // since it became active
 	idle   int      // reviews since the last write
+
+	stripes stripes
 }
 
 // position is a place in one of a link's streams.
@@ -82,6 +84,8 @@ func (st *strand) moveTo(to *lane) {
 	}
 	if to != nil {
 		to.load += st.weight
+	} else {
+		st.stripes.want(0)
 	}
 	st.lane = to
 }

@@ -1,0 +1,114 @@
+package link
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file lets a heavy strand with several players take turns on several lanes. On a lossy line, one connection carries much less
+// than the players' direct connections together.
+
+const (
+	// maxStripes is the most lanes of one strand.
+	maxStripes = 8
+	// stripeBytes is the volume of small frames in one review interval for which a strand gets another lane.
+	stripeBytes = 32 << 10
+	// turnBytes is the volume after which a strand goes on to its next lane.
+	turnBytes = 2 << 10
+	// largeFrame is the size from which a frame may be part of a bulk transfer.
+	largeFrame = 8 << 10
+)
+
+// stripes is the state of a strand's lanes beyond its own. Each has the load of a heavy strand, so that other strands stay away.
+type stripes struct {
+	lanes  []*lane
+	wanted int
+	turn   int      // the index in lanes for the next frames, or len(lanes) for the strand's own lane
+	sent   int      // bytes in this turn
+	bulk   position // the end of the latest frames of a bulk transfer
+
+	// These count since the last review, while the strand is heavy.
+	small, large int    // bytes, by the size of their frames
+	channels     uint64 // a bit for each channel with small frames; some share one
+}
+
+// laneFor returns the lane for some frames of the strand. A bulk transfer keeps the whole strand on its own lane until it has arrived,
+// so that it takes no more of a narrow line than a direct one.
+func (st *strand) laneFor(frames []byte) *lane {
+	if st.weight < heavyWeight {
+		return st.lane
+	}
+	sp, own := &st.stripes, st.lane.s
+	hasLarge := sp.count(frames)
+	inBulk := sp.bulk.lane == own.lane && !own.isAcked(sp.bulk.offset)
+	if hasLarge && (inBulk || sp.large >= heavyBytes) {
+		sp.bulk, inBulk = position{own.lane, own.end().offset + uint64(len(frames))}, true
+	}
+	if sp.sent >= turnBytes {
+		sp.turn, sp.sent = (sp.turn+1)%(len(sp.lanes)+1), 0
+	}
+	sp.sent += len(frames)
+	if inBulk || sp.turn >= len(sp.lanes) || !sp.lanes[sp.turn].s.hasConn.Load() {
+		return st.lane
+	}
+	return sp.lanes[sp.turn]
+}
+
+func (sp *stripes) count(frames []byte) (hasLarge bool) {
+	for len(frames) > 0 {
+		size := frameSize(frames)
+		var f wire.Frame
+		if size >= largeFrame {
+			sp.large += size
+			hasLarge = true
+		} else if f.Decode(frames[4:size]) == nil && f.Channel != 0 {
+			sp.small += size
+			sp.channels |= 1 << (f.Channel >> StrandBits % 64)
+		}
+		frames = frames[size:]
+	}
+	return hasLarge
+}
+
+// want sets the number of lanes, and gives up those beyond it.
+func (sp *stripes) want(n int) {
+	sp.wanted = n
+	for len(sp.lanes) > n {
+		sp.release(sp.lanes[n].s)
+	}
+}
+
+func (sp *stripes) release(s *stream) {
+	if i := slices.IndexFunc(sp.lanes, func(l *lane) bool { return l.s == s }); i >= 0 {
+		sp.lanes[i].load -= heavyWeight
+		sp.lanes = slices.Delete(sp.lanes, i, i+1)
+	}
+}
+
+// reviewStripes shares out the lanes that no strand needs as its own. A strand gets no more than its players would have directly.
+func (ls *lanes) reviewStripes() {
+	free := maxLanes - spareLanes - len(ls.active)
+	ls.pool.stripes = 0
+	for _, st := range ls.active {
+		sp := &st.stripes
+		sp.want(max(0, min(sp.small/stripeBytes, bits.OnesCount64(sp.channels)-1, maxStripes-1, free-ls.pool.stripes)))
+		sp.small, sp.large, sp.channels = 0, 0, 0
+		ls.pool.stripes += sp.wanted
+	}
+}
+
+// fillStripes gives empty lanes to the strands that want more.
+func (ls *lanes) fillStripes() {
+	for _, st := range ls.active {
+		for sp := &st.stripes; len(sp.lanes) < sp.wanted; {
+			empty := ls.leastUsed()
+			if empty.load > 0 {
+				return
+			}
+			empty.load += heavyWeight
+			sp.lanes = append(sp.lanes, empty)
+		}
+	}
+}
