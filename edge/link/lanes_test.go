@@ -34,6 +34,7 @@ type line struct {
 	in     [2]*inbox // what each node has received, including notices
 	stale  atomic.Int64
 	writes atomic.Int64
+	detour atomic.Int64 // nanoseconds beyond oneWay
 
 	mu    sync.Mutex
 	wires []*wirePair
@@ -119,7 +120,7 @@ func (w *line) carry(p *wirePair, from, to net.Conn) {
 				return
 			}
 			w.writes.Add(1)
-			packets <- packet{slices.Clone(buf[:n]), time.Now().Add(w.oneWay)}
+			packets <- packet{slices.Clone(buf[:n]), time.Now().Add(w.oneWay + time.Duration(w.detour.Load()))}
 		}
 	}()
 	defer to.Close()
@@ -282,6 +283,22 @@ func TestNearAndOldPeersGetOneConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALineThatBecomesLongGetsLanes(t *testing.T) {
+	w := &line{t: t, oneWay: time.Millisecond}
+	w.run(func() {
+		w.openFlow()
+		w.tick(0, 4, 0, 250)
+		w.detour.Store(int64(longWay))
+		w.tick(0, 4, 250, 450)
+		w.checkStreams(1) // so far, this may be a busy spell
+		w.tick(0, 4, 450, 700)
+		w.checkStreams(4 + spareLanes)
+		if late := w.lateRooms(1, 4, 690); late > 0 {
+			w.t.Errorf("%d rooms lack messages", late)
+		}
+	})
 }
 
 func TestRoomsKeepTheirOrderThroughStallsAndBreaks(t *testing.T) {

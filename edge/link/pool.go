@@ -186,6 +186,22 @@ func (ls *lanes) lowerRoundTrip(sample time.Duration) {
 	}
 }
 
+// noticeLongLine finds out that a short line has become long without a reconnect.
+func (ls *lanes) noticeLongLine() {
+	main := ls.link.s
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.isLong() {
+		return
+	}
+	main.mu.Lock()
+	fastest := main.out.takeFastest()
+	main.mu.Unlock()
+	if fastest >= main.links.cfg.LongLine {
+		ls.setRoundTrip(fastest)
+	}
+}
+
 func (ls *lanes) handleRoundTrip(roundTrip time.Duration) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

@@ -16,13 +16,15 @@ type ring struct {
 	peak  int    // the highest length since the last call of shrink
 
 	// These fields sample the latency from a write to its acknowledgement.
-	latency     *metrics.Histogram
-	writes      uint64
-	sampleStart time.Time     // start of the current sample; zero if there is none
-	lastSample  time.Time     // start of the latest sample
-	sampleEnd   uint64        // the sample ends when the peer acknowledges this position
-	pinged      bool          // a ping was sent for the current sample
-	fastest     time.Duration // the shortest sample on the current connection, or 0
+	latency      *metrics.Histogram
+	writes       uint64
+	sampleStart  time.Time     // start of the current sample; zero if there is none
+	lastSample   time.Time     // start of the latest sample
+	sampleEnd    uint64        // the sample ends when the peer acknowledges this position
+	pinged       bool          // a ping was sent for the current sample
+	fastest      time.Duration // the shortest sample since fastestSince, or 0
+	samples      int           // their number
+	fastestSince time.Time
 }
 
 const (
@@ -68,6 +70,17 @@ func (r *ring) needsPing(sent uint64) bool {
 	return true
 }
 
+func (r *ring) forgetSamples() { r.fastest, r.samples, r.fastestSince = 0, 0, time.Now() }
+
+// takeFastest returns the shortest sample and starts anew, once there are enough to outlast a busy spell. Until then it returns 0.
+func (r *ring) takeFastest() time.Duration {
+	if r.samples < 8 || time.Since(r.fastestSince) < 30*time.Second {
+		return 0
+	}
+	defer r.forgetSamples()
+	return r.fastest
+}
+
 func (r *ring) resize(need int) {
 	size := minRingSize
 	for size < need {
@@ -96,6 +109,7 @@ func (r *ring) ack(to uint64) {
 		took := time.Since(r.sampleStart)
 		r.latency.Observe(took)
 		r.fastest = min(cmp.Or(r.fastest, took), took)
+		r.samples++
 		r.sampleStart = time.Time{}
 	}
 	if r.len() == 0 {

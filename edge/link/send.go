@@ -178,6 +178,9 @@ func (s *stream) writeLoop(ctx context.Context) {
 		case <-beat.C:
 			s.heartbeat()
 			s.expireOrphan()
+			if s == main && s.outgoing {
+				s.link.lanes.noticeLongLine()
+			}
 		case <-s.done:
 			return
 		case <-main.done:

@@ -134,7 +134,8 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 		return fmt.Errorf("%w: peer is at position %d, outside the buffered range [%d, %d]", ErrLost, peerReceived, s.out.acked, s.out.end)
 	}
 	s.out.ack(peerReceived)
-	s.sent, s.out.fastest = peerReceived, 0
+	s.out.forgetSamples()
+	s.sent = peerReceived
 	s.ringChangedLocked()
 	s.conn = &connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dropped: make(chan struct{})}
 	s.everConnected, s.connectedAt = true, time.Now()
