@@ -51,6 +51,20 @@ func TestNodeWithoutALeasePassesNoFrames(t *testing.T) {
 	}
 }
 
+// After a freeze of the node, one read has both.
+func TestMessageBehindAnAcknowledgementWaitsForTheLease(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b, ann, _ := joinNumbered(owner, edge)
+		owner.fromBackend(b, func(s tunnel.Sink) { broadcastText(owner, s, "m2") })
+		edge.expireLease()
+		ann.session.Received(2)
+		ann.send("hello")
+		checkReceived(t, "backend", withoutFrames(b.takeFrames(), "ack"), "")
+		edge.renewLease()
+		checkReceived(t, "backend", withoutFrames(b.takeFrames(), "ack"), `data 7 ann 1 "hello"`)
+	})
+}
+
 func TestClientsOfANodeWithoutALeaseAreSentElsewhere(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.attachBackend(tunnel.Native, secret, "s1")

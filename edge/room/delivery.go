@@ -76,9 +76,10 @@ func (s *Session) Received(seq uint64) {
 }
 
 // leaveFlushToReader lets an acknowledgement share the write of the reader's turn. Only an SDK client's reader calls Received.
+// It needs the permit, because mustWaitForLease takes a pending flush as proof of one.
 func (s *Session) leaveFlushToReader() {
 	r := s.room
-	if s.usesSDK && len(r.flushes) == 1 && (s.unflushed == nil || s.unflushed == r.flushes[0]) {
+	if s.usesSDK && len(r.flushes) == 1 && (s.unflushed == r.flushes[0] || s.unflushed == nil && r.permit.Held()) {
 		s.unflushed = r.flushes[0]
 		r.flushes = nil
 	}
