@@ -11,7 +11,8 @@ import (
 
 // Socket.IO on a bare HTTP server ignores every path but its own, and so answers no probe.
 func TestLongPollOfSocketIORaisesNoSuspicion(t *testing.T) {
-	for query, isProbed := range map[string]bool{"EIO=4&transport=polling": false, "page=2": true} {
+	const handshake = "EIO=4&transport=polling"
+	for query, isProbed := range map[string]bool{handshake + "&sid=a": false, handshake: true, "page=2": true} {
 		withHangWatch(t, func(t *testing.T, h *hangFixture) {
 			silent := func(context.Context, string, string) (net.Conn, error) {
 				near, far := net.Pipe()

@@ -271,7 +271,7 @@ func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 
 // roundTrip tells the hang watch that the server owes a response, except for a long poll, which a healthy server leaves unanswered.
 func (s *upstream) roundTrip(req *http.Request) (*http.Response, error) {
-	if isLongPoll(req) {
+	if isLongPoll(req) && req.URL.Query().Has("sid") { // without a session, it is the handshake, which is answered at once
 		response, err := s.transport.RoundTrip(req)
 		if err == nil {
 			s.hang.noteAnswer()
