@@ -162,6 +162,8 @@ func (n *fakeTunnel) handleAlarm(f *wire.Frame) {
 	case kind == wire.AlarmHold && f.Epoch != n.holdEpoch:
 		n.holdEpoch = f.Epoch
 		n.events.add("reminder", "hold") // it may overtake the room's other frames
+	case kind == wire.AlarmDeleted:
+		n.events.add("room", "deleted")
 	case kind == wire.AlarmRest && f.Index == 0:
 		n.events.add("room", "rest without alarm")
 	case kind == wire.AlarmRest:
