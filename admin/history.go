@@ -60,8 +60,6 @@ type Assignment struct {
 	// JavaScript SDK, such as "message". The error's text stays on the backend, because it may hold game data.
 	FailedHandler string    `json:"failedHandler,omitempty"`
 	FailedAt      time.Time `json:"failedAt,omitzero"`
-	// MovedHome adds to CauseMoved that the move took the room from another region to its present home.
-	MovedHome bool `json:"movedHome,omitempty"`
 }
 
 // Cause tells why a room has left a backend.
@@ -90,7 +88,7 @@ var causeSentences = map[Cause]string{
 	CauseShutdown:      "the backend shut down",
 	CauseGone:          "the backend crashed, stopped responding or shut down",
 	CauseNodeLost:      "the owner node lost its lease or was removed",
-	CauseMoved:         "the room was moved on command, followed its players, or left an unhealthy backend",
+	CauseMoved:         "the room was moved on command, went to its home or its players, or left an unhealthy backend",
 	CauseReleased:      "the backend released the room",
 	CauseHandlerFailed: "a handler failed",
 	CauseNotAccepted:   "the backend never accepted the room",

@@ -13,7 +13,7 @@ const CAUSES = {
   "backend-shutdown": "the backend shut down",
   "backend-gone": "the backend crashed, stopped responding or shut down",
   "node-lost": "the owner node lost its lease or was removed",
-  moved: "the room was moved on command, followed its players, or left an unhealthy backend",
+  moved: "the room was moved on command, went to its home or its players, or left an unhealthy backend",
   released: "the backend released the room",
   "handler-failed": "a handler failed",
   "not-accepted": "the backend never accepted the room",
@@ -22,8 +22,7 @@ const CAUSES = {
   "app-deleted": "the app was deleted",
 };
 
-export function causeText(cause, failedHandler, movedHome) {
-  if (movedHome) return "the room was moved to its home";
+export function causeText(cause, failedHandler) {
   if (cause === "handler-failed" && failedHandler) return `the handler "${failedHandler}" failed`;
   return CAUSES[cause] ?? "the cause was not recorded";
 }
@@ -77,14 +76,14 @@ function lane(assignment) {
 }
 
 function steps(app, assignment) {
-  const { start, end, backendName, nodeId, cause, failedHandler, movedHome, pause, unserved } = assignment;
+  const { start, end, backendName, nodeId, cause, failedHandler, pause, unserved } = assignment;
   const link = backendLink(app, backendName);
   const waited = unserved
     ? ` A connection ended after a wait of ${formatWait(unserved.to - unserved.from, cause)}.`
     : pause && ` The players waited ${formatPause(assignment)}.`;
   return [
     start && { time: start, text: ["Assigned to backend ", link, nodeId && ` at ${nodeId}`, "."] },
-    end && { time: end, text: ["Left backend ", link, `: ${causeText(cause, failedHandler, movedHome)}.`, waited], warning: Boolean(pause || failedHandler) },
+    end && { time: end, text: ["Left backend ", link, `: ${causeText(cause, failedHandler)}.`, waited], warning: Boolean(pause || failedHandler) },
   ].filter(Boolean);
 }
 
@@ -98,7 +97,7 @@ export function assignmentTimeline({ app, range, why, events, silent, csv }) {
     From: ({ start }) => start ? timestamp(start) : "–",
     Until: ({ end }) => end ? timestamp(end) : "–",
     Pause: formatPause,
-    Cause: ({ cause, failedHandler, movedHome }) => cause && causeText(cause, failedHandler, movedHome),
+    Cause: ({ cause, failedHandler }) => cause && causeText(cause, failedHandler),
   };
   return [
     timeline({ title: "Backends of this room", axis: fitAxis(range, rows), lanes: rows.map(lane), legend, silent, csv }, () => table(rows, columns)),

@@ -73,7 +73,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t)
 		writeRow(t, "FORMER BACKEND", "NODE", "FROM", "UNTIL", "PAUSE", "CAUSE")
 		for _, a := range former {
-			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), describeCause(a))
+			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), a.Cause.SentenceFor(a.FailedHandler))
 		}
 	}
 	if len(e.Sessions) > 0 {
@@ -100,13 +100,6 @@ func writePlace(t io.Writer, place admin.RoomPlace) {
 		}
 		writeRow(t, fmt.Sprintf("Players in %q: %d. %s", p.Region, p.Sessions, cost))
 	}
-}
-
-func describeCause(a admin.Assignment) string {
-	if a.MovedHome {
-		return "the room was moved to its home"
-	}
-	return a.Cause.SentenceFor(a.FailedHandler)
 }
 
 func describeLocation(name string, e admin.RoomExplanation, now time.Time) string {

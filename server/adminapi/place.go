@@ -167,14 +167,6 @@ func (h *roomHandler) regionOfAssignment(a admin.Assignment) string {
 	return backend.Region
 }
 
-// markMovesHome sets MovedHome in the assignments of a room with a home.
-func (h *roomHandler) markMovesHome(assignments []admin.Assignment, home string) {
-	for i := 1; i < len(assignments); i++ {
-		from, to := h.regionOfAssignment(assignments[i-1]), h.regionOfAssignment(assignments[i])
-		assignments[i-1].MovedHome = assignments[i-1].Cause == admin.CauseMoved && to == home && from != home && from != ""
-	}
-}
-
 // explainReturn says what brings a room back to its home.
 func explainReturn(source admin.HomeSource, obstacle admin.Obstacle, owner roomReport) string {
 	switch {

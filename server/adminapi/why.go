@@ -93,9 +93,6 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	}
 	out.Room.Sessions, out.TotalSessions = total, total
 	out.Place = h.explainPlace(placement.Room{App: f.App, Room: id, Row: row}, &out, byNode)
-	if home := out.Room.Home; home.Region != "" {
-		h.markMovesHome(out.Assignments, home.Region)
-	}
 	out.Unresponsive = slices.Compact(slices.Sorted(slices.Values(append(withoutSessions, withoutReport...))))
 	return out, nil
 }

@@ -121,7 +121,7 @@ func TestRoomsReturnToTheirHome(t *testing.T) {
 	stop()
 	f.checkHandledOnce(t, "ann", sent)
 	p.checkUndisturbed(t)
-	f.expect(t, `(?s)runs there.*adds nothing.*moved to its home`, "rooms", "why", played)
+	f.expect(t, `(?s)runs there.*adds nothing.*went to its home`, "rooms", "why", played)
 
 	harness.WaitFor(t, "an attempt to move the room with the stream", func() bool {
 		out, _ := f.eu.CLI("rooms", "why", streamed, "--admin", f.eu.Admin)

@@ -40,7 +40,7 @@ func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 	expectWhy(`[\d.]+m?s +the backend shut down`)
 	attach("cut-off", owner)
 	expect("moved room", "rooms", "move", "lobby", "--to", "cut-off", "--discard-state")
-	expectWhy(`moved +` + owner.Name + ` .* [\d.]+m?s +the room was moved on command, followed its players, or left an unhealthy backend\n\n.*\n\w+ +ann +websocket +` +
+	expectWhy(`moved +` + owner.Name + ` .* [\d.]+m?s +the room was moved on command, went to its home or its players, or left an unhealthy backend\n\n.*\n\w+ +ann +websocket +` +
 		edge.Name + " > " + owner.Name + ` > cut-off +[\d.]+ms \(client`)
 
 	attach("last", asked)
