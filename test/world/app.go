@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,7 +49,10 @@ func (w *World) NewApp(ctx context.Context) (*App, error) {
 		return nil, err
 	}
 	return a, a.waitForNodes(ctx, "the app", func(n *Node) error {
-		_, err := n.Admin.Backends(ctx, a.ID)
+		apps, err := n.Admin.Apps(ctx)
+		if err == nil && !slices.ContainsFunc(apps, func(app admin.App) bool { return app.ID == a.ID }) {
+			return errors.New("the node does not list it")
+		}
 		return err
 	})
 }
