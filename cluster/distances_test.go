@@ -54,7 +54,7 @@ func TestEveryNodeKnowsTheDistances(t *testing.T) {
 				t.Fatalf("%s, not every node has %v between %s and %s", when, want, a, b)
 			}
 		}
-		time.Sleep(4 * time.Second)
+		time.Sleep(10 * time.Second) // probes come in a random order, and a node needs two to learn of the other pair
 		expect("after the start", "us", "eu", 80*time.Millisecond)
 		expect("after the start", "us", "ap", 150*time.Millisecond)
 		expect("after the start", "eu", "ap", 220*time.Millisecond)

@@ -87,6 +87,13 @@ func (w *line) deps(i int) Deps {
 	}
 }
 
+// flow returns a node's end of the flow.
+func (w *line) flow(node int) *Flow {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.flows[node]
+}
+
 func (w *line) openFlow() {
 	w.flows[0] = w.nodes[0].Flow(2, 7, 1, w.in[0])
 	time.Sleep(w.oneWay)
@@ -174,7 +181,7 @@ func (w *line) send(from int, room wire.RoomID, n, padding int, flags wire.Flags
 		f = wire.Frame{Type: wire.Data, Flags: flags, Channel: 5<<StrandBits | Strand(room), Seq: 1}
 	}
 	f.Payload = fmt.Appendf(nil, "%d %d %s", room, n, strings.Repeat("x", padding))
-	mustSend(w.t, w.flows[from], wire.AppendFrame(nil, &f))
+	mustSend(w.t, w.flow(from), wire.AppendFrame(nil, &f))
 }
 
 // tick sends the messages from first to before end in rooms 1 to rooms, ten in a second.
@@ -341,7 +348,7 @@ func TestWhatConcernsAWholeFlowKeepsItsPlace(t *testing.T) {
 	for name, act := range map[string]func(w *line){
 		"notice": func(w *line) { _ = w.nodes[0].Notify(2, 7, []byte("all")) },
 		"frame without a room": func(w *line) {
-			mustSend(w.t, w.flows[0], wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Code: wire.CodeNormal, Payload: []byte("all")}))
+			mustSend(w.t, w.flow(0), wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Code: wire.CodeNormal, Payload: []byte("all")}))
 		},
 	} {
 		for _, slow := range []int{0, 3} {
@@ -364,7 +371,7 @@ func TestWhatConcernsAWholeFlowKeepsItsPlace(t *testing.T) {
 
 func TestAnEndFollowsTheFramesOfAllLanes(t *testing.T) {
 	for name, end := range map[string]func(w *line){
-		"flow": func(w *line) { w.flows[1].Close() },
+		"flow": func(w *line) { w.flow(1).Close() },
 		"node": func(w *line) { w.stops[1]() },
 	} {
 		w := &line{t: t, oneWay: longWay}
@@ -408,14 +415,14 @@ func TestAHeavyRoomGetsALaneToItself(t *testing.T) {
 		for n := range 100 {
 			w.send(1, 1000, n, 30<<10, 0)
 		}
-		if n := w.flows[1].Pending(); n >= pauseThreshold {
+		if n := w.flow(1).Pending(); n >= pauseThreshold {
 			w.t.Errorf("a backlog of %d bytes pauses all rooms", n)
 		}
 		w.tick(1, 100, 15, 16)
-		ls := &w.flows[1].link.lanes
+		ls := &w.flow(1).link.lanes
 		ls.mu.Lock()
 		defer ls.mu.Unlock()
-		if load := w.flows[1].strands[Strand(1000)].lane.load; load != heavyWeight {
+		if load := w.flow(1).strands[Strand(1000)].lane.load; load != heavyWeight {
 			w.t.Errorf("the heavy room has %d others on its lane", load-heavyWeight)
 		}
 	})
@@ -431,7 +438,7 @@ func TestUnreliableFramesAreDroppedOnlyWhileTheyWouldWait(t *testing.T) {
 				tick := func(times int) (dropped int64) {
 					for range times {
 						w.send(from, 1, 2*next, 0, 0)
-						mustSend(w.t, w.flows[from], wire.AppendFrame(nil, &wire.Frame{
+						mustSend(w.t, w.flow(from), wire.AppendFrame(nil, &wire.Frame{
 							Type: wire.Broadcast, Flags: wire.Unreliable, Room: 1, Epoch: 1, Seq: 1, Payload: []byte("unreliable"),
 						}))
 						w.send(from, 1, 2*next+1, 0, 0)
@@ -481,7 +488,7 @@ func TestUnreliableFramesDoNotQueueBehindUnsentBytes(t *testing.T) {
 	w := &line{t: t, oneWay: longWay}
 	w.run(func() {
 		w.openFlow()
-		s := w.flows[0].link.s
+		s := w.flow(0).link.s
 		s.mu.Lock()
 		s.writing = true // as if the connection took nothing
 		s.mu.Unlock()
@@ -501,7 +508,7 @@ func TestRingsCountAgainstTheBudget(t *testing.T) {
 		w.openFlow()
 		w.tick(1, 8, 0, 15)
 		w.stallAll(true)
-		for n := 0; w.flows[1].Pending() < pauseThreshold; n++ {
+		for n := 0; w.flow(1).Pending() < pauseThreshold; n++ {
 			w.send(1, wire.RoomID(100+n%4), n/4, 30<<10, 0)
 		}
 		if used, evictions := w.budget.Used(); used < 4<<20 || evictions > 0 {
@@ -509,8 +516,8 @@ func TestRingsCountAgainstTheBudget(t *testing.T) {
 		}
 		w.stallAll(false)
 		time.Sleep(10 * time.Second)
-		if used, _ := w.budget.Used(); used > 0 || w.flows[1].Pending() > 0 {
-			w.t.Errorf("an idle link uses %d bytes, and has a backlog of %d", used, w.flows[1].Pending())
+		if used, _ := w.budget.Used(); used > 0 || w.flow(1).Pending() > 0 {
+			w.t.Errorf("an idle link uses %d bytes, and has a backlog of %d", used, w.flow(1).Pending())
 		}
 	})
 }
@@ -520,7 +527,7 @@ func TestALinkWithoutFlowsIsQuiet(t *testing.T) {
 	w.run(func() {
 		w.openFlow()
 		time.Sleep(time.Minute)
-		w.flows[0].Close()
+		w.flow(0).Close()
 		time.Sleep(time.Minute)
 		w.writes.Store(0)
 		time.Sleep(4 * time.Minute)
@@ -530,7 +537,7 @@ func TestALinkWithoutFlowsIsQuiet(t *testing.T) {
 		w.stallAll(true)
 		w.openFlow()
 		time.Sleep(Default().Silence + time.Second)
-		if len(w.allWires()) != 2 || !w.flows[0].Connected() {
+		if len(w.allWires()) != 2 || !w.flow(0).Connected() {
 			w.t.Error("a new flow has not replaced the dead connection in time")
 		}
 	})

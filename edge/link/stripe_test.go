@@ -16,7 +16,7 @@ func (w *line) play(from, players, size, first, seconds int) (next int) {
 		for player := range uint32(players) {
 			f := wire.Frame{Type: wire.Data, Channel: (player+1)<<StrandBits | Strand(1), Seq: 1}
 			f.Payload = fmt.Appendf(nil, "1 %d %s", next, strings.Repeat("x", size))
-			mustSend(w.t, w.flows[from], wire.AppendFrame(nil, &f))
+			mustSend(w.t, w.flow(from), wire.AppendFrame(nil, &f))
 			next++
 		}
 		time.Sleep(40 * time.Millisecond)
