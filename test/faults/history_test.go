@@ -32,7 +32,7 @@ type entry struct {
 type kind uint8
 
 const (
-	create  kind = iota // adds a pending row with a new ID
+	create  kind = iota // adds a firm row with a new ID
 	place               // returns the room's row, first assigning a backend if necessary
 	confirm             // confirms a pending or tentative row
 	remove              // deletes a row that is pending, tentative or without a backend

@@ -118,7 +118,7 @@ func (a *actor) request(e entry, do func(ctx context.Context, n *cluster.Node, e
 	return e, err
 }
 
-// createRoom creates a room, and sometimes confirms or deletes it.
+// createRoom creates a room, and sometimes tries to delete it.
 func (a *actor) createRoom() {
 	e, err := a.request(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
@@ -128,13 +128,14 @@ func (a *actor) createRoom() {
 	if err != nil {
 		return
 	}
-	if a.rand.IntN(3) > 0 {
-		_, _ = a.updateRow(confirm, e.room, e.epoch)
-	}
 	switch a.rand.IntN(4) {
 	case 0:
 		_, _ = a.updateRow(release, e.room, e.epoch)
-	case 1, 2:
+	case 1: // for the row, that is a release
+		_, _ = a.request(entry{kind: release, room: e.room, expect: e.epoch}, func(ctx context.Context, n *cluster.Node, _ *entry) error {
+			return n.Abandon(ctx, app, e.room, e.epoch)
+		})
+	case 2:
 		_, _ = a.updateRow(remove, e.room, e.epoch)
 	}
 }

@@ -77,7 +77,9 @@ func nextStates(r row, e entry) []row {
 	switch e.kind {
 	case create:
 		if !r.exists && r.last == 0 {
-			return []row{r.afterAssignment(e.epoch)}
+			created := r.afterAssignment(e.epoch)
+			created.unconfirmed = false
+			return []row{created}
 		}
 	case place:
 		if current, ok := r.withEpoch(e.epoch); ok {
@@ -158,8 +160,9 @@ func TestModelRejectsInvalidHistories(t *testing.T) {
 		"removed and back":          {false, []entry{made, did(remove, 10, 0), saw(12)}},
 		"perhaps removed, there":    {true, []entry{made, no(remove, 10, unknown), saw(10)}},
 		"perhaps removed, gone":     {true, []entry{made, no(remove, 10, unknown), saw(0)}},
-		"not removed, soft":         {false, []entry{made, no(remove, 10, stale), saw(10)}},
-		"not removed, firm":         {true, []entry{made, did(confirm, 10, 0), no(remove, 10, stale), saw(10)}},
+		"not removed, soft":         {false, []entry{did(place, 0, 10), no(remove, 10, stale), saw(10)}},
+		"not removed, created":      {true, []entry{made, no(remove, 10, stale), saw(10)}},
+		"not removed, firm":         {true, []entry{did(place, 0, 10), did(confirm, 10, 0), no(remove, 10, stale), saw(10)}},
 		"firm, though it is gone":   {false, []entry{made, did(release, 10, 0), did(confirm, 10, 0), saw(0)}},
 		"moved":                     {true, []entry{made, did(move, 10, 12), saw(12)}},
 		"moved from a wrong epoch":  {false, []entry{made, did(move, 9, 12), saw(12)}},
