@@ -116,8 +116,8 @@ const (
 	statusRejected // the proposal is invalid and must not be retried
 )
 
-// Create commits a pending row with a random room ID, on a backend that the leader chooses.
-// It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
+// Create commits a row with a random room ID, on a backend that the leader chooses. The row is pending below
+// placement.FinalCreateLevel. Create can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
 	// All attempts use the same ID, so a retry cannot create a second room.
 	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid, Version: r.Version}

@@ -264,7 +264,7 @@ func (r *Router) sendRoom(ctx context.Context, backend owner.Creator, placed pla
 	return errRefused
 }
 
-// IsJoinable reports whether clients may join a room. It returns false only while the room is being created.
+// IsJoinable reports whether clients may join a room. It returns false only while a pending row awaits its confirmation.
 func (r *Router) IsJoinable(app wire.AppID, id wire.RoomID) bool {
 	return !r.rooms.Row(room.Key{App: app, ID: id}).Pending
 }

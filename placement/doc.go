@@ -7,11 +7,14 @@
 // # Rows
 //
 // A row assigns a room to a backend. Each assignment has an epoch.
-// The row of a newly created room is pending. If a client asks for an
-// unknown room, the new row is tentative. Either kind becomes firm when the backend accepts the room. A row is free
-// when its backend is gone.
+// A created room's row is firm, or pending below FinalCreateLevel. If a client asks for an unknown room, the new row is tentative.
+// A pending or tentative row becomes firm when the backend accepts the room. A row is free when its backend is gone.
 //
 // A row's taint names the room's previous backend, which may hold a stale copy. Choose avoids that backend if it can.
+//
+// # Homes
+//
+// A room's Home is the region in which it belongs, and outlives the row. Table.Destination says where its next backend should be.
 //
 // # Reminders
 //

@@ -98,8 +98,8 @@ type Rooms interface {
 	CheckBan(app wire.AppID, user string) error
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
-	// IsJoinable reports whether clients may join a room. It returns false only while the room is being created. An unknown room
-	// counts as joinable, because the first join assigns it to a backend.
+	// IsJoinable reports whether clients may join a room. It returns false only while a pending row awaits its confirmation. An
+	// unknown room counts as joinable, because the first join assigns it to a backend.
 	IsJoinable(app wire.AppID, room wire.RoomID) bool
 }
 

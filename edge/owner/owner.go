@@ -3,7 +3,8 @@
 // It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
 // [Leaves] notifies a backend of the sessions that ended while it was unreachable. [Owner.Move] moves a room to another backend.
-// For apps that allow it, the package also finds the rooms that should follow their players to another region.
+// [Creations] holds a new room until its backend has accepted it. The package also records the region of each room's players, and for
+// apps that allow it, finds the rooms that should follow them.
 //
 // What differs between kinds of backends lies behind [Protocol].
 //
