@@ -66,7 +66,7 @@ func (c *Client) nearestFrom(ctx context.Context, addr string) (nearest string, 
 		return "", false
 	}
 	began := time.Now()
-	list, _, err := c.fetchRegions(ctx, u)
+	list, err := c.fetchRegions(ctx, u)
 	if err != nil {
 		c.cfg.Log.Debug("cannot measure the regions", "addr", addr, "err", err)
 		return "", false
@@ -78,7 +78,7 @@ func (c *Client) nearestFrom(ctx context.Context, addr string) (nearest string, 
 	var probes sync.WaitGroup
 	for _, at := range list {
 		probes.Go(func() {
-			if _, _, err := c.fetchRegions(ctx, at); err == nil {
+			if _, err := c.fetchRegions(ctx, at); err == nil {
 				answered <- at
 				cancel()
 			}
@@ -116,9 +116,8 @@ func (r *regionList) list() []string {
 	return slices.Clone(r.addrs)
 }
 
-// fetchRegions queries the node at u and returns the address of one node in each region. rtt is the duration of the
-// request, excluding connection setup.
-func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, rtt time.Duration, err error) {
+// fetchRegions queries the node at u and returns the address of one node in each region.
+func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, err error) {
 	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: c.tlsConfigFor(u)}}
 	defer client.CloseIdleConnections() // also cancels an unfinished dial
 	var list []struct {
@@ -126,9 +125,9 @@ func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL
 		Port uint16
 		Path *string // nil if the region has the same path prefix as u
 	}
-	rtt, err = timedGet(ctx, client, u, "/discovery/v2/ping", &list)
+	_, err = timedGet(ctx, client, u, "/discovery/v2/ping", &list)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	for _, r := range list {
 		host, prefix := net.JoinHostPort(strings.Trim(r.Host, "[]"), strconv.Itoa(int(r.Port))), pathPrefix(u)
@@ -139,7 +138,7 @@ func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL
 			nodes = append(nodes, at)
 		}
 	}
-	return nodes, rtt, nil
+	return nodes, nil
 }
 
 // pathPrefix returns the escaped path under which a proxy serves the node, without a final slash.

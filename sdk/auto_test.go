@@ -93,7 +93,7 @@ func TestRegionsKeepTheirPrefixAndBrackets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes, _, err := autoClient(t, "ws://"+u.Host).fetchRegions(t.Context(), u)
+	nodes, err := autoClient(t, "ws://"+u.Host).fetchRegions(t.Context(), u)
 	if want := "[ws://[2001:db8::1]:80/my%20edge ws://[2001:db8::2]:80 ws://eu:81/eu]"; err != nil || fmt.Sprint(nodes) != want {
 		t.Errorf("got %v, %v, want %s", nodes, err, want)
 	}
