@@ -83,7 +83,8 @@ func TestClientsReturnToTheNearNodeUnnoticed(t *testing.T) {
 		},
 	})
 	harness.Check(t, err)
-	harness.Go(t, func(ctx context.Context) { _ = client.Run(ctx) })
+	stopClient := harness.Go(t, func(ctx context.Context) { _ = client.Run(ctx) })
+	defer stopClient() // before the end of the test closes its path
 	harness.Go(t, func(ctx context.Context) {
 		for n := 1; sleep.For(ctx, 20*time.Millisecond); n++ {
 			_ = client.Send([]byte(strconv.Itoa(n)))
