@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
@@ -335,6 +338,21 @@ func finish(r *unpack.Reader) error {
 		return ErrShort
 	case r.More():
 		return ErrTrailing
+	}
+	return nil
+}
+
+// MaxRoomRules is the size limit of JoinBody.RoomRules in bytes.
+const MaxRoomRules = 8 << 10
+
+// ErrRegion means that a client has named an invalid region as its room's home.
+var ErrRegion = errors.New("region must be at most 64 bytes of printable text")
+
+// CheckRegion returns ErrRegion unless a client may name the region. The empty name stands for none.
+func CheckRegion(region string) error {
+	isUnprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	if len(region) > MaxRegion || !utf8.ValidString(region) || strings.ContainsFunc(region, isUnprintable) {
+		return ErrRegion
 	}
 	return nil
 }

@@ -17,52 +17,12 @@ const (
 	MaxVersion = 1
 )
 
-// Features is a set of optional protocol features. A connection uses a feature only if both ends offer it.
-type Features uint32
-
-// FeatureBackendVersion allows the field ConnectBody.BackendVersion.
-const FeatureBackendVersion Features = 1
-
-// FeatureRegion allows the field JoinBody.Region on a tunnel.
-const FeatureRegion Features = 2
-
-// FeatureLease makes a backend act only while it has a lease, which HeartbeatAck frames extend.
-const FeatureLease Features = 4
-
-// FeatureMoves allows the frames RoomStore and Handled on a tunnel.
-const FeatureMoves Features = 8
-
-// FeatureResume allows the frames that resend a backend's messages on a tunnel: Sequence, and Ack and Repeat to the backend. A
-// client offers it if it drops a message that arrives on two connections.
-const FeatureResume Features = 16
-
 // SequenceStride separates the numberings of two sessions of one client, under FeatureResume. A backend starts a returning
 // client's new session at a random multiple of it, so that the client's earlier count fits no message.
 const SequenceStride = 1 << 24
 
-// FeatureSave states that a backend saves a room's content before a move. Only the two ends of a tunnel add it to OurHello.
-const FeatureSave Features = 32
-
-// FeatureExistingApp asks the node to reject a backend unless the table already has its app, also if the node accepts unlisted
-// apps. Only the two ends of a tunnel add it to OurHello.
-const FeatureExistingApp Features = 64
-
-// FeatureNodes allows the frame Nodes. The two ends add it to OurHello.
-const FeatureNodes Features = 128
-
 // MaxNodes is the largest number of addresses in a Nodes frame.
 const MaxNodes = 16
-
-// FeatureWaiting makes each Heartbeat from a node to its client carry a WaitReason as its size. A client that offers it must
-// keep its connection after GoAway, until another node has accepted it. The two ends add it to OurHello.
-const FeatureWaiting Features = 256
-
-// FeatureRequests allows the field JoinBody.Request on a tunnel. Only the two ends of a tunnel add it to OurHello.
-const FeatureRequests Features = 512
-
-// FeatureLeave allows a probe before a registration, and states that a backend probes the next node after a GoAway with
-// CodeTryLater. Only the two ends of a tunnel add it to OurHello.
-const FeatureLeave Features = 1024
 
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
@@ -124,3 +84,11 @@ func (h Hello) Check(answer Hello) error {
 	}
 	return nil
 }
+
+// A backend can open its tunnel as a WebSocket on a node's client port. Its binary frames then carry the tunnel's byte stream.
+const (
+	// TunnelPath is the path of such a WebSocket. Its two segments keep it apart from the IDs of apps and rooms.
+	TunnelPath = "/tunnel/v1"
+	// TunnelSubprotocol is the subprotocol that the backend offers and the node chooses.
+	TunnelSubprotocol = "trunkline.tunnel.v1"
+)

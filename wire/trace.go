@@ -1,8 +1,5 @@
 package wire
 
-// FeatureTrace allows the frame Trace on a tunnel. Only the two ends of a tunnel add it to OurHello.
-const FeatureTrace Features = 4096
-
 // TraceKind is the size field of a Trace frame. The package comment describes the exchange.
 type TraceKind uint32
 

@@ -1,8 +1,5 @@
 package wire
 
-// FeatureStalls allows the frame Stall. Only the two ends of a tunnel add it to OurHello.
-const FeatureStalls Features = 1 << 22
-
 // WaitReason says why a room handles no messages. Later versions may add reasons.
 type WaitReason uint32
 

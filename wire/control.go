@@ -1,0 +1,64 @@
+package wire
+
+import "math"
+
+// This file has the values that control frames carry in their size and index fields.
+
+// AlarmKind is the size field of an Alarm frame. The package comment describes the exchange.
+type AlarmKind uint32
+
+// The kinds of Alarm frames. A receiver ignores any other.
+const (
+	AlarmHold    AlarmKind = 1 + iota // the cluster must load the room again if it loses its backend. The node echoes the frame
+	AlarmReport                       // the room has committed this time
+	AlarmRest                         // the RoomRelease that follows leaves the room with this time
+	AlarmRefused                      // the node's answer to an AlarmHold that it cannot fulfil, with a reason
+	AlarmDeleted                      // the RoomRelease that follows ends a deleted room, whose name may then open in any region
+)
+
+// The index of a Finish frame says what the frame does.
+const (
+	FinishTime = iota // B to O: size is the time that requests get before a move or a stop, in milliseconds
+	FinishAsk         // B to O: B wants to stop
+	FinishDone        // O to B: the requests have finished or their time is over, and O opens no more
+)
+
+// These indexes of a Finish frame need FeaturePause.
+const (
+	FinishPause  = FinishDone + 1 + iota // B to O: B wants to change its tunnel
+	FinishPaused                         // O to B: no request is open, and O opens none for a few seconds
+	FinishBusy                           // O to B: a request or a stream is still open, and O goes on as before
+)
+
+// MaxFindRooms limits the list of FeatureFindRooms.
+const MaxFindRooms = 16
+
+// RoundTripSilent is the size in a RoundTrip frame for a client that has stopped answering. Any later size means that it is back.
+const RoundTripSilent = math.MaxUint32
+
+// Movable is a size in the heartbeats between a client and its node. In a client's Heartbeat, it asks whether the session could
+// continue at another node without loss. The HeartbeatAck has the same size if so, and 0 otherwise.
+//
+// A node says yes once the backend has stated its count on this connection's channel, and any Gap that follows from that count is
+// ahead of the answer. On a second connection, a yes without a Gap therefore means that the client can close the first one.
+const Movable uint32 = 1
+
+// A backend reports one of these values as its load while it cannot serve rooms. A node of version 0.2.0 takes both for a
+// backend that is full.
+const (
+	// LoadDegraded asks for no new rooms, unless the app has no other backend.
+	LoadDegraded = math.MaxUint32 - 1
+	// LoadFailed also asks the owner node to move the rooms to other backends, even if they lose their content.
+	LoadFailed = math.MaxUint32
+)
+
+// HealthOf returns "degraded" or "failed" for those two loads, and "" for any other.
+func HealthOf(load uint32) string {
+	switch load {
+	case LoadDegraded:
+		return "degraded"
+	case LoadFailed:
+		return "failed"
+	}
+	return ""
+}

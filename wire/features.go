@@ -1,0 +1,73 @@
+package wire
+
+// Features is a set of optional protocol features. A connection uses a feature only if both ends offer it.
+type Features uint32
+
+// The feature bits. OurHello has the first five, and each end adds those of the others that it supports on its kind of connection.
+const (
+	// FeatureBackendVersion allows the field ConnectBody.BackendVersion.
+	FeatureBackendVersion Features = 1 << 0
+	// FeatureRegion allows the field JoinBody.Region on a tunnel.
+	FeatureRegion Features = 1 << 1
+	// FeatureLease makes a backend act only while it has a lease, which HeartbeatAck frames extend.
+	FeatureLease Features = 1 << 2
+	// FeatureMoves allows the frames RoomStore and Handled on a tunnel.
+	FeatureMoves Features = 1 << 3
+	// FeatureResume allows the frames that resend a backend's messages on a tunnel: Sequence, and Ack and Repeat to the backend. A
+	// client offers it if it drops a message that arrives on two connections.
+	FeatureResume Features = 1 << 4
+	// FeatureSave states that a backend saves a room's content before a move.
+	FeatureSave Features = 1 << 5
+	// FeatureExistingApp asks the node to reject a backend unless the table already has its app, also if the node accepts unlisted
+	// apps.
+	FeatureExistingApp Features = 1 << 6
+	// FeatureNodes allows the frame Nodes.
+	FeatureNodes Features = 1 << 7
+	// FeatureWaiting makes each Heartbeat from a node to its client carry a WaitReason as its size. A client that offers it must
+	// keep its connection after GoAway, until another node has accepted it.
+	FeatureWaiting Features = 1 << 8
+	// FeatureRequests allows the field JoinBody.Request on a tunnel.
+	FeatureRequests Features = 1 << 9
+	// FeatureLeave allows a probe before a registration, and states that a backend probes the next node after a GoAway with
+	// CodeTryLater.
+	FeatureLeave Features = 1 << 10
+	// FeatureAlarms allows the frame Alarm and the flag RequestWake on a tunnel.
+	FeatureAlarms Features = 1 << 11
+	// FeatureTrace allows the frame Trace on a tunnel.
+	FeatureTrace Features = 1 << 12
+	// FeatureOutcomes lets each end of a tunnel report work that has failed: a backend sends Lost for a message that it has given
+	// up, and a node sends RoomRefuse for a NewRoom that it has given up.
+	FeatureOutcomes Features = 1 << 14
+	// FeatureRoomRules allows the field JoinBody.RoomRules on a tunnel.
+	FeatureRoomRules Features = 1 << 16
+	// FeatureGrace states that a node shortens a backend's grace period to Extras.GraceMs.
+	FeatureGrace Features = 1 << 17
+	// FeatureRoundTrips allows the frames RoundTrip and AckNow on a tunnel.
+	FeatureRoundTrips Features = 1 << 18
+	// FeatureProxy states that a backend passes requests on to another server, as the agent does. Only such a backend gets
+	// requests with RequestStreamed.
+	FeatureProxy Features = 1 << 19
+	// FeatureFinish allows the frame Finish.
+	FeatureFinish Features = 1 << 20
+	// FeatureLateAcks lets a node keep an Ack until its next message to the client, for at most 50 ms. Only a client offers it. A
+	// client that waits for an Ack names the message in the Index of a Heartbeat.
+	FeatureLateAcks Features = 1 << 21
+	// FeatureStalls allows the frame Stall.
+	FeatureStalls Features = 1 << 22
+	// FeatureGraceChanges allows the frame Grace.
+	FeatureGraceChanges Features = 1 << 23
+	// FeatureFindRooms allows the frame Hold after Registered. Only the node and a backend with a store offer it.
+	//
+	// The node lists up to MaxFindRooms rooms. The backend sends the list back, with the last epoch of each room in its store, or
+	// with 0 for a room that is not there. A deleted room is there only if the node has listed it with the epoch 0. The backend
+	// stays silent if the store fails. An empty list gets no answer, and makes the backend check its store.
+	FeatureFindRooms Features = 1 << 24
+	// FeaturePause allows the indexes FinishPause, FinishPaused and FinishBusy, with which a backend changes its tunnel between
+	// requests.
+	FeaturePause Features = 1 << 25
+	// FeatureWindows lets the window of any response grow, and the later fragments of a message overdraw their room's credit.
+	FeatureWindows Features = 1 << 28
+	// FeatureNodeRegion asks the node to give its own region to a backend that names none, and to state it in
+	// RegisteredBody.Region. Without it, such a backend keeps the region that it has had.
+	FeatureNodeRegion Features = 1 << 30
+)
