@@ -15,7 +15,6 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -167,7 +166,7 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 		return nil
 	}
 	if t := r.owner.Tunnel(placed.Backend); t != nil { // the owner node does this for a remote backend
-		tunnel.CancelCreate(t.Conn, placed.Room, placed.Epoch)
+		t.Conn.CancelCreate(placed.Room, placed.Epoch)
 	}
 	if backend != nil {
 		backend.Disown(placed.Room, placed.Epoch)

@@ -19,7 +19,7 @@ func (r *Router) Admits(app wire.AppID, id wire.RoomID) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	t := r.owner.Tunnel(row.Backend)
 	switch local := row.Node == r.env.Node; {
-	case !row.Placed(), !r.env.Permit(app).Held(), local && (t == nil || tunnel.IsQuiet(t.Conn)): // the room may run elsewhere by now
+	case !row.Placed(), !r.env.Permit(app).Held(), local && (t == nil || t.Conn.IsQuiet()): // the room may run elsewhere by now
 		return r.env.Gate.AdmitsClient(0)
 	case local && r.env.Table.ServesWithoutQuorum(app):
 		return true
@@ -32,7 +32,7 @@ func (r *Router) Admits(app wire.AppID, id wire.RoomID) bool {
 func (r *Router) AskBackendsToLeave(onlyProbing bool) {
 	for _, t := range r.owner.Tunnels() {
 		if t.CanRedirect() && (!onlyProbing || tunnel.Probes(t.Conn)) {
-			t.GoAway(tunnel.AskToLeave)
+			t.GoAway(tunnel.Tunnel.AskToLeave)
 		}
 	}
 }

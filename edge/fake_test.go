@@ -127,6 +127,14 @@ func (f *fakeTunnel) Queued() int        { return 0 }
 func (f *fakeTunnel) RTT() time.Duration { return 0 }
 func (f *fakeTunnel) GoAway()            { f.record("goaway") }
 
+func (f *fakeTunnel) AskToLeave()     { f.GoAway() }
+func (f *fakeTunnel) IsBlocked() bool { return false }
+
+func (f *fakeTunnel) CancelCreate(wire.RoomID, wire.Epoch) {}
+func (f *fakeTunnel) FindRooms([]tunnel.Held)              {}
+func (f *fakeTunnel) FoundRooms() <-chan []tunnel.Held     { return nil }
+func (f *fakeTunnel) ProbeStore(context.Context) error     { return nil }
+
 func (f *fakeTunnel) KeepIfSilent(keep func() bool) { f.keepIfSilent = keep }
 
 func (f *fakeTunnel) Probe(ctx context.Context) error {

@@ -20,12 +20,12 @@ func elapse(d time.Duration) {
 }
 
 func (m *moveFixture) setFinishTime(d time.Duration) {
-	m.fromOldBackend(func(s tunnel.Sink) { s.(tunnel.FinishSink).SetFinishTime(d) })
+	m.fromOldBackend(func(s tunnel.Sink) { s.SetFinishTime(d) })
 }
 
 func (m *moveFixture) prepareStop() <-chan struct{} {
 	done := make(chan struct{})
-	m.fromOldBackend(func(s tunnel.Sink) { s.(tunnel.FinishSink).PrepareStop(func() { close(done) }) })
+	m.fromOldBackend(func(s tunnel.Sink) { s.PrepareStop(func() { close(done) }) })
 	return done
 }
 

@@ -133,7 +133,7 @@ func TestChangedGraceFollowsTheTunnel(t *testing.T) {
 			b := owner.attachWithGrace("s1", tunnel.MinGrace)
 			ann := edge.joinSDK(secret, 7, "ann")
 			other := owner.attachBackend(tunnel.Native, secret, "s2")
-			owner.fromBackend(b, func(s tunnel.Sink) { s.(tunnel.GraceSink).GraceAsked(asked) })
+			owner.fromBackend(b, func(s tunnel.Sink) { s.GraceAsked(asked) })
 			owner.breakTunnel(b)
 			time.Sleep(want - time.Millisecond)
 			checkReceived(t, "the other backend during the grace", other.takeFrames(), "confirm")

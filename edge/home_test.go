@@ -142,7 +142,7 @@ func TestOnlyADeletedRoomForgetsItsHome(t *testing.T) {
 			placed, _ := w[0].placer.Create(w[0].ctx, placement.CreateRequest{App: room7.App, Home: "ap"})
 			w[0].fromBackend(b, func(s tunnel.Sink) {
 				if deleted {
-					s.(tunnel.DeletionSink).RoomDeleted(placed.Room, placed.Epoch)
+					s.RoomDeleted(placed.Room, placed.Epoch)
 				}
 				s.RoomReleased(placed.Room, placed.Epoch)
 			})

@@ -12,7 +12,7 @@ import (
 // pauseRequests returns a channel for the node's answer.
 func (m *moveFixture) pauseRequests() <-chan bool {
 	answer := make(chan bool, 1)
-	m.fromOldBackend(func(s tunnel.Sink) { s.(tunnel.PauseSink).PauseRequests(func(paused bool) { answer <- paused }) })
+	m.fromOldBackend(func(s tunnel.Sink) { s.PauseRequests(func(paused bool) { answer <- paused }) })
 	return answer
 }
 

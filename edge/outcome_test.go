@@ -17,7 +17,7 @@ import (
 
 // giveUp sends what a tunnel makes of a Lost frame.
 func giveUp(s tunnel.Sink, channel uint32, seq uint64) {
-	s.(tunnel.LostSink).Lost(channel, seq)
+	s.Lost(channel, seq)
 	s.Acked(channel, seq)
 }
 

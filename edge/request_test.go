@@ -216,7 +216,7 @@ func TestRequestThatCrossesAReleaseIsUnhandled(t *testing.T) {
 
 func TestRequestWaitsWhileItsBackendLeaves(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
-		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.AskToLeave)
+		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.Tunnel.AskToLeave)
 		m.post("ann")
 		m.expect(0, "goaway")
 		time.Sleep(2 * time.Second) // the backend finds no other node
@@ -243,7 +243,7 @@ func TestSafeRequestCrossesALinkOnce(t *testing.T) {
 		if m.clients == m.nodes[0] {
 			return
 		}
-		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.AskToLeave) // the owner node holds requests, and sends no Resume
+		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.Tunnel.AskToLeave) // the owner node holds requests, and sends no Resume
 		get, post := m.join(getRequest, "ann"), m.join(httpRequest, "bob")
 		get.send("")
 		post.send("")

@@ -206,7 +206,7 @@ func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) 
 // wait for a quiet backend, because the caller would take its timeout for a failure of this node.
 func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen wire.Gen) bool {
 	t := r.owner.Tunnel(backend)
-	return t != nil && t.Gen == gen && !tunnel.IsQuiet(t.Conn) && t.Conn.Probe(ctx) == nil
+	return t != nil && t.Gen == gen && !t.Conn.IsQuiet() && t.Conn.Probe(ctx) == nil
 }
 
 // Drain is the last step of a shutdown. It rejects new clients and tunnels, and sends all remaining clients and native

@@ -13,7 +13,7 @@ import (
 const stallNoticeTime = waitCheckInterval + room.WaitNoticeDelay
 
 func (m *moveFixture) reportStall(epoch wire.Epoch, reason wire.WaitReason) {
-	m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.(tunnel.StallSink).Stalled(room7.ID, epoch, reason, "the detail") })
+	m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.Stalled(room7.ID, epoch, reason, "the detail") })
 }
 
 func TestClientLearnsOfAStall(t *testing.T) {

@@ -42,7 +42,7 @@ func (m *moveFixture) fail(handler wire.Handler) {
 	row := m.row()
 	i := slices.Index(m.ids[:], row.Backend)
 	m.nodes[i].fromBackend(m.backends[i], func(s tunnel.Sink) {
-		s.(tunnel.TraceReceiver).Traced(tunnel.Trace{Kind: wire.TraceFailed, Room: 7, Epoch: row.Epoch, Code: uint16(handler)})
+		s.Traced(tunnel.Trace{Kind: wire.TraceFailed, Room: 7, Epoch: row.Epoch, Code: uint16(handler)})
 		s.RoomReleased(7, row.Epoch)
 	})
 	time.Sleep(time.Second)

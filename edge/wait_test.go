@@ -40,7 +40,7 @@ func (o *waitingOut) expectAfter(t *testing.T, d time.Duration, want ...wire.Wai
 	o.reasons = nil
 }
 
-func (f *fakeTunnel) Quiet() bool { return f.paused.Load() }
+func (f *fakeTunnel) IsQuiet() bool { return f.paused.Load() }
 
 func (m *moveFixture) joinAndWatch(user string) *waitingOut {
 	out := &waitingOut{fakeOut: &fakeOut{}}

@@ -243,7 +243,7 @@ func (s *alarmSink) AlarmReport(_ wire.RoomID, _ wire.Epoch, at int64) {
 
 func (s *alarmSink) AlarmHold(_ wire.RoomID, epoch wire.Epoch) {
 	if s.record("hold"); !s.f.silent.Load() {
-		s.tun.(tunnel.HoldAnswerer).AnswerHold(2, epoch, "")
+		s.tun.AnswerHold(2, epoch, "")
 		go s.tun.Flush()
 	}
 }
@@ -256,7 +256,7 @@ func (s *alarmSink) RoomReleased(_ wire.RoomID, epoch wire.Epoch) {
 }
 
 func (f *alarmFixture) answerHold(refusal string) {
-	f.tun.Tunnel.(tunnel.HoldAnswerer).AnswerHold(2, f.epoch, refusal)
+	f.tun.Tunnel.AnswerHold(2, f.epoch, refusal)
 	f.tun.Flush()
 }
 

@@ -20,7 +20,7 @@ func askToLeave(t *testing.T) (b *Backend, old *nodeTunnel, accept func() net.Co
 	b, _ = runBackend(t, BackendConfig{Addrs: []string{first.addr(), second.Addr().String()}, InOrder: true, Plain: true}, Handlers{})
 	old = first.nextTunnel(t)
 	first.rejectReasons <- wire.CodeRestart.String()
-	tunnel.AskToLeave(old.Tunnel)
+	old.Tunnel.AskToLeave()
 	return b, old, func() net.Conn {
 		nc, err := second.Accept()
 		if err != nil {

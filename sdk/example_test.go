@@ -341,3 +341,7 @@ func ExampleFetchRoom() {
 	defer resp.Body.Close()
 	fmt.Println(resp.Status)
 }
+
+func (*exampleTunnelNode) SetFinishTime(time.Duration) {}
+func (*exampleTunnelNode) GraceAsked(time.Duration)    {}
+func (*exampleTunnelNode) PrepareStop(done func())     { done() }

@@ -150,7 +150,7 @@ func TestRoomReportsACongestedTunnel(t *testing.T) {
 	tun.Flush()
 	for !strings.Contains(testenv.Receive(t, records, "the log has no reason"), stallCongestion.text) {
 	}
-	for deadline := time.Now().Add(testTimeout); !tunnel.IsBlocked(tun.Tunnel); time.Sleep(stallCheckInterval) {
+	for deadline := time.Now().Add(testTimeout); !tun.Tunnel.IsBlocked(); time.Sleep(stallCheckInterval) {
 		if time.Now().After(deadline) {
 			t.Fatal("the node does not see that its reader is blocked")
 		}

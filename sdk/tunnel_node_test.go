@@ -307,3 +307,15 @@ func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop f
 }
 
 func clientID(n byte) wire.ClientID { return wire.ClientID{n} }
+
+// A sink ignores these frames, and lets a backend stop at once.
+func (s *sink) AlarmHold(wire.RoomID, wire.Epoch)          {}
+func (s *sink) AlarmReport(wire.RoomID, wire.Epoch, int64) {}
+func (s *sink) AlarmRest(wire.RoomID, wire.Epoch, int64)   {}
+func (s *sink) RoomDeleted(wire.RoomID, wire.Epoch)        {}
+func (s *sink) GraceAsked(time.Duration)                   {}
+func (s *sink) Traced(tunnel.Trace)                        {}
+func (s *sink) Lost(uint32, uint64)                        {}
+func (s *sink) SetFinishTime(time.Duration)                {}
+func (s *sink) PrepareStop(done func())                    { done() }
+func (s *sink) PauseRequests(answer func(bool))            { answer(true) }

@@ -38,8 +38,8 @@ func TestAlarmFramesReachBothEnds(t *testing.T) {
 	if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
 		t.Errorf("the node got %q, want %q", got, want)
 	}
-	p.node.(HoldAnswerer).AnswerHold(7, 2, "")
-	p.node.(HoldAnswerer).AnswerHold(7, 2, "no")
+	p.node.AnswerHold(7, 2, "")
+	p.node.AnswerHold(7, 2, "no")
 	p.node.Flush()
 	want = []string{"held 7 2", "hold refused 7 2 no"}
 	if got := p.handler.await(t, len(want)); !slices.Equal(got, want) {

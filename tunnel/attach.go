@@ -188,7 +188,9 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	case wire.Alarm:
 		handleNodeAlarm(f, h)
 	case wire.Trace:
-		handleTrace(f, h)
+		h.Traced(traceOf(f))
+	case wire.RoomRefuse:
+		h.CreateCanceled(f.Room, f.Epoch)
 	case wire.Handled:
 		h.RoomHandled(f.Room, f.Epoch, handledOf(f))
 	default:

@@ -11,16 +11,6 @@ import (
 
 // This file has both ends of wire.FeatureFindRooms.
 
-// RoomFinder is a Tunnel that can ask its backend about the backend's store.
-type RoomFinder interface {
-	// FindRooms asks for the epochs of up to wire.MaxFindRooms rooms. It does nothing if the backend is too old, or has no store.
-	FindRooms(rooms []Held)
-	// FoundRooms has the answers. It keeps one, and drops further ones.
-	FoundRooms() <-chan []Held
-	// ProbeStore waits until the backend has had an answer from its store. It returns nil at once if FindRooms would do nothing.
-	ProbeStore(context.Context) error
-}
-
 // probeRoom is the room for which ProbeStore asks. It is almost certainly missing, so the answer costs one call of the store.
 const probeRoom wire.RoomID = math.MaxUint64
 

@@ -16,25 +16,14 @@ const (
 	MaxFinishTime = time.Hour
 )
 
-// FinishSink is a Sink that lets a backend's requests finish before a planned stop. With any other, the backend stops at once.
-type FinishSink interface {
-	// SetFinishTime is called with the time that the backend's requests get, which is at most MaxFinishTime.
-	SetFinishTime(time.Duration)
-	// PrepareStop is called when the backend wants to stop. It must not block. A call of done lets the backend go on.
-	PrepareStop(done func())
-}
-
-func (t *native) handleFinish(f *wire.Frame, sink Sink) {
-	finisher, ok := sink.(FinishSink)
-	switch {
-	case f.Index == wire.FinishTime && ok:
-		finisher.SetFinishTime(min(time.Duration(f.Size)*time.Millisecond, MaxFinishTime))
-	case f.Index == wire.FinishAsk && ok:
-		finisher.PrepareStop(t.sendFinishDone)
-	case f.Index == wire.FinishAsk:
-		t.sendFinishDone()
-	case f.Index == wire.FinishPause:
-		t.handlePause(sink)
+func (t *native) handleFinish(f *wire.Frame, sink StopSink) {
+	switch f.Index {
+	case wire.FinishTime:
+		sink.SetFinishTime(min(time.Duration(f.Size)*time.Millisecond, MaxFinishTime))
+	case wire.FinishAsk:
+		sink.PrepareStop(t.sendFinishDone)
+	case wire.FinishPause:
+		sink.PauseRequests(t.answerPause)
 	}
 }
 

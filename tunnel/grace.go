@@ -40,18 +40,10 @@ func leaseLimit(grace time.Duration) time.Duration {
 // SupportsGrace reports whether the node supports wire.FeatureGrace.
 func (a *Attachment) SupportsGrace() bool { return a.features&wire.FeatureGrace != 0 }
 
-// GraceSink is a Sink that takes Grace frames. For any other, the grace period of the registration stays.
-type GraceSink interface {
-	// GraceAsked is called before the tunnel grants leases that end within grace.
-	GraceAsked(grace time.Duration)
-}
-
 func (t *native) handleGrace(f *wire.Frame, sink Sink) {
-	if receiver, ok := sink.(GraceSink); ok {
-		grace := graceOf(f.Size)
-		receiver.GraceAsked(grace)
-		t.graceLimit = leaseLimit(grace)
-	}
+	grace := graceOf(f.Size)
+	sink.GraceAsked(grace)
+	t.graceLimit = leaseLimit(grace)
 }
 
 // GraceChange describes what a backend has made of the round trip to its node.

@@ -12,6 +12,14 @@ type Handler interface {
 	SaveRoom(room wire.RoomID, epoch wire.Epoch)
 	// RoomHandled tells the new backend a client's last message that the old one has handled.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
+	// CreateCanceled is called when the node has given up a NewRoom, even if the backend has accepted it.
+	CreateCanceled(room wire.RoomID, epoch wire.Epoch)
+	// AlarmHeld answers Uplink.AlarmHold when the cluster has committed the reminder.
+	AlarmHeld(room wire.RoomID, epoch wire.Epoch)
+	// AlarmRefused answers Uplink.AlarmHold when the cluster cannot keep a reminder.
+	AlarmRefused(room wire.RoomID, epoch wire.Epoch, reason string)
+	// Traced is called for each Trace frame.
+	Traced(t Trace)
 	// GoAway is called when the node asks the backend to reconnect to another node.
 	GoAway()
 	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
@@ -45,4 +53,8 @@ type commonHandler interface {
 	Acked(channel uint32, seq uint64)
 	// Repeat is called when the client lacks the messages from seq on. Reply with Uplink.Sequence and the messages.
 	Repeat(channel uint32, seq uint64)
+	// RoundTrip is called with the time between a session's client and its node. The channel may have closed.
+	RoundTrip(channel, micros uint32)
+	// AckNow is called when a session's client waits for the acknowledgement of a message, which may not have arrived yet.
+	AckNow(channel uint32, seq uint64)
 }

@@ -37,8 +37,6 @@ func (m *connMux) RTT() time.Duration { return time.Duration(m.rtt.Load()) }
 // Close ends the tunnel. It keeps writing queued frames for up to Config.Linger.
 func (m *connMux) Close(reason string) { m.c.closeWithError(newError(reason, nil)) }
 
-// KeepIfSilent makes the tunnel call keep at each tick at which it would close because the peer is silent. It stays open if
-// keep returns true. Call KeepIfSilent before Run.
 func (m *connMux) KeepIfSilent(keep func() bool) { m.keepIfSilent = keep }
 
 // runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested.

@@ -14,20 +14,6 @@ import (
 // ErrBusy means that the end of the tunnel would cut a request.
 var ErrBusy = errors.New("requests or streams are open")
 
-// PauseSink is a Sink that lets a backend change its tunnel between requests. With any other, the backend does so at once.
-type PauseSink interface {
-	// PauseRequests must not block. It calls answer once, with whether no request is open and new ones wait.
-	PauseRequests(answer func(paused bool))
-}
-
-func (t *native) handlePause(sink Sink) {
-	if pauser, ok := sink.(PauseSink); ok {
-		pauser.PauseRequests(t.answerPause)
-	} else {
-		t.answerPause(true)
-	}
-}
-
 func (t *native) answerPause(paused bool) {
 	f := wire.Frame{Type: wire.Finish, Index: wire.FinishBusy}
 	if paused {

@@ -97,7 +97,7 @@ func TestBackendIsQuietOnlyWhileItMissesRenewals(t *testing.T) {
 			p.backendConn.muted.Store(muted)
 			time.Sleep(time.Second)
 			for range 10 {
-				if time.Sleep(100 * time.Millisecond); IsQuiet(p.tunnel) != muted {
+				if time.Sleep(100 * time.Millisecond); p.tunnel.IsQuiet() != muted {
 					t.Fatalf("IsQuiet returned %v", !muted)
 				}
 			}

@@ -25,14 +25,13 @@ var ErrNoProbes = errors.New("the node does not support probes")
 // Probes reports whether a tunnel's backend probes the next node after AskToLeave.
 func Probes(t Tunnel) bool { return t.Features()&wire.FeatureLeave != 0 }
 
-// AskToLeave is like Tunnel.GoAway, but warns the backend that other nodes may be unable to take it.
-func AskToLeave(t Tunnel) {
-	if n, ok := t.(*native); ok && Probes(t) {
-		n.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeTryLater})
-		n.Flush()
-	} else {
+func (t *native) AskToLeave() {
+	if !Probes(t) {
 		t.GoAway()
+		return
 	}
+	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeTryLater})
+	t.Flush()
 }
 
 // MustProbe reports whether the node's last GoAway came from AskToLeave.

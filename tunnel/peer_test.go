@@ -256,3 +256,16 @@ func readExactly(t testing.TB, r io.Reader, want []byte) {
 		t.Fatalf("got  %x\nwant %x", got, want)
 	}
 }
+
+// Other tests cover these calls, through the node and the SDK.
+func (n *recorder) GraceAsked(time.Duration)                                 {}
+func (n *recorder) Stalled(wire.RoomID, wire.Epoch, wire.WaitReason, string) {}
+func (n *recorder) Traced(Trace)                                             {}
+func (n *recorder) Lost(uint32, uint64)                                      {}
+func (n *recorder) RoomDeleted(wire.RoomID, wire.Epoch)                      {}
+func (n *recorder) CreateCanceled(wire.RoomID, wire.Epoch)                   {}
+func (n *recorder) RoundTrip(uint32, uint32)                                 {}
+func (n *recorder) AckNow(uint32, uint64)                                    {}
+func (n *recorder) SetFinishTime(time.Duration)                              {}
+func (n *recorder) PrepareStop(done func())                                  { done() }
+func (n *recorder) PauseRequests(answer func(bool))                          { answer(true) }

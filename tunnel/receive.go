@@ -104,9 +104,9 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	case wire.Alarm:
 		handleBackendAlarm(f, sink)
 	case wire.Trace:
-		handleTrace(f, sink)
+		sink.Traced(traceOf(f))
 	case wire.Stall:
-		handleStall(f, sink)
+		sink.Stalled(f.Room, f.Epoch, wire.WaitReason(f.Size), string(f.Payload))
 	case wire.Grace:
 		t.handleGrace(f, sink)
 	case wire.Handled:
@@ -253,8 +253,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		}
 	case wire.RoomReleased:
 		h.Released(f.Room, f.Epoch)
-	case wire.RoomRefuse:
-		handleCanceledCreate(f, h)
+	case wire.RoomRefuse: // only a backend takes it, and a flow ignores it
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
 	case wire.Ack:
@@ -262,8 +261,10 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		h.Acked(f.Channel, f.Seq)
 	case wire.Repeat:
 		h.Repeat(f.Channel, f.Seq)
-	case wire.RoundTrip, wire.AckNow:
-		handleRoundTrip(f, h)
+	case wire.RoundTrip:
+		h.RoundTrip(f.Channel, f.Size)
+	case wire.AckNow:
+		h.AckNow(f.Channel, f.Seq)
 	default:
 		return m.handleCredit(f)
 	}

@@ -1,6 +1,10 @@
 package tunnel
 
-import "github.com/trunkline-edge/trunkline/wire"
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
 
 // This file declares what a node receives: from a backend through a Sink, and from the backend's node through a NearSink.
 
@@ -9,6 +13,8 @@ import "github.com/trunkline-edge/trunkline/wire"
 type Sink interface {
 	SessionSink
 	RoomSink
+	AlarmSink
+	StopSink
 	// RoomHandled is called with a client's last message that the room has handled before its move.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 	// RoomReleased is called when the backend releases a room.
@@ -19,6 +25,12 @@ type Sink interface {
 	CloseUser(room wire.RoomID, user []byte)
 	// Load is called for each heartbeat with the backend's load report.
 	Load(load Load)
+	// GraceAsked is called before the tunnel grants leases that end within grace.
+	GraceAsked(grace time.Duration)
+	// Stalled is called when a room stands still, when the reason changes, and with wire.NotWaiting when the room goes on.
+	Stalled(room wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string)
+	// Traced is called for each Trace frame.
+	Traced(t Trace)
 	// Leaving is called when a native backend announces its shutdown.
 	Leaving()
 	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
@@ -59,6 +71,8 @@ type SessionSink interface {
 	ToAll(room wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool)
 	// Acked is called when the backend has handled all messages up to seq.
 	Acked(channel uint32, seq uint64)
+	// Lost is called when the backend has given up message seq, and has handled all earlier ones. A call of Acked follows.
+	Lost(channel uint32, seq uint64)
 	// Repeat requests that the client resend its messages, starting at seq.
 	Repeat(channel uint32, seq uint64)
 	// Gap is called when messages to a session may have been lost.
@@ -72,4 +86,27 @@ type SessionSink interface {
 type RoomSink interface {
 	RoomAccepted(room wire.RoomID, epoch wire.Epoch)
 	RoomRefused(room wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte)
+}
+
+// AlarmSink handles a native backend's Alarm frames.
+type AlarmSink interface {
+	// AlarmHold asks for a reminder that is due at once. Reply with Tunnel.AnswerHold or Downlink.NotOwner.
+	AlarmHold(room wire.RoomID, epoch wire.Epoch)
+	// AlarmReport is called with the time that the room has committed.
+	AlarmReport(room wire.RoomID, epoch wire.Epoch, at int64)
+	// AlarmRest is called before RoomReleased, with the time at which the room must be loaded again.
+	AlarmRest(room wire.RoomID, epoch wire.Epoch, at int64)
+	// RoomDeleted is called before RoomReleased if the room was deleted.
+	RoomDeleted(room wire.RoomID, epoch wire.Epoch)
+}
+
+// StopSink lets a native backend's requests finish before it stops or changes its tunnel.
+type StopSink interface {
+	// SetFinishTime is called with the time that the backend's requests get, which is at most MaxFinishTime.
+	SetFinishTime(time.Duration)
+	// PrepareStop is called when the backend wants to stop. A call of done lets the backend go on.
+	PrepareStop(done func())
+	// PauseRequests is called when the backend wants to change its tunnel. It calls answer once, with whether no request is open
+	// and new ones wait.
+	PauseRequests(answer func(paused bool))
 }

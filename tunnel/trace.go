@@ -17,21 +17,10 @@ type Trace struct {
 	User   string
 }
 
-// TraceReceiver is a Sink or a Handler that takes Trace frames. They are dropped for any other.
-type TraceReceiver interface {
-	Traced(t Trace)
-}
-
-// TraceSender is an end of a native tunnel.
-type TraceSender interface {
-	// SendTrace queues a Trace frame. It ends the tunnel unless both ends have wire.FeatureTrace.
-	SendTrace(t Trace)
-}
-
 // SupportsTraces reports whether the node supports wire.FeatureTrace.
 func (a *Attachment) SupportsTraces() bool { return a.features&wire.FeatureTrace != 0 }
 
-// SendTrace implements TraceSender.
+// SendTrace queues a Trace frame. It ends the tunnel unless both ends have wire.FeatureTrace.
 func (m *connMux) SendTrace(t Trace) {
 	m.sendControl(&wire.Frame{
 		Type: wire.Trace, Size: uint32(t.Kind), Room: t.Room, Epoch: t.Epoch,
@@ -43,11 +32,9 @@ func (m *connMux) SendTrace(t Trace) {
 // congested tunnel.
 func (a *Attachment) FlushNow() { _ = a.w.FlushAndWait() }
 
-func handleTrace(f *wire.Frame, to any) {
-	if receiver, ok := to.(TraceReceiver); ok {
-		receiver.Traced(Trace{
-			Kind: wire.TraceKind(f.Size), Room: f.Room, Epoch: f.Epoch,
-			Code: uint16(f.Code), Index: f.Index, Client: f.Client, User: string(f.User),
-		})
+func traceOf(f *wire.Frame) Trace {
+	return Trace{
+		Kind: wire.TraceKind(f.Size), Room: f.Room, Epoch: f.Epoch,
+		Code: uint16(f.Code), Index: f.Index, Client: f.Client, User: string(f.User),
 	}
 }

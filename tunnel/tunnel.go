@@ -107,8 +107,37 @@ type Tunnel interface {
 	Probe(ctx context.Context) error
 	// Run passes incoming frames to sink until the tunnel ends. It always returns an *[Error].
 	Run(ctx context.Context, sink Sink) error
-	// GoAway asks a native backend to reconnect to another node. It does nothing on a legacy tunnel.
+	nativeCalls
+}
+
+// nativeCalls is the part of a Tunnel that needs the native protocol. On a legacy tunnel, each call does nothing.
+type nativeCalls interface {
+	// GoAway asks the backend to reconnect to another node.
 	GoAway()
+	// AskToLeave is like GoAway, but warns the backend that other nodes may be unable to take it.
+	AskToLeave()
+	// KeepIfSilent makes the tunnel call keep whenever it would close because the backend is silent. It stays open if keep
+	// returns true. Call KeepIfSilent before Run.
+	KeepIfSilent(keep func() bool)
+	// IsQuiet reports whether a backend with a lease has missed a renewal. It is false for all other backends.
+	IsQuiet() bool
+	// IsBlocked reports whether the node has stopped reading, because it cannot pass on what it has read. The backend's lease
+	// then runs out, and its Stall frames do not arrive.
+	IsBlocked() bool
+
+	// AnswerHold queues the echo of an AlarmHold, or AlarmRefused if refusal is not empty.
+	AnswerHold(room wire.RoomID, epoch wire.Epoch, refusal string)
+	// CancelCreate tells the backend, if it understands that, to delete what it has stored of a new room.
+	CancelCreate(room wire.RoomID, epoch wire.Epoch)
+	// SendTrace queues a Trace frame. It requires wire.FeatureTrace.
+	SendTrace(t Trace)
+
+	// FindRooms asks for the epochs of up to wire.MaxFindRooms rooms. It does nothing if the backend is too old, or has no store.
+	FindRooms(rooms []Held)
+	// FoundRooms has the answers. It keeps one, and drops further ones.
+	FoundRooms() <-chan []Held
+	// ProbeStore waits until the backend has had an answer from its store. It returns nil at once if FindRooms would do nothing.
+	ProbeStore(context.Context) error
 }
 
 // Downlink queues one room's frames for the backend, in call order. Its methods copy their payloads and never block.

@@ -7,7 +7,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -91,7 +90,7 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 // older backend only drops the room. If the row is pending, RowChanged tells it to, once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	if t := in.bridge.owner.Tunnel(in.target.Backend); t != nil {
-		tunnel.CancelCreate(t.Conn, id, epoch)
+		t.Conn.CancelCreate(id, epoch)
 		if in.env.Table.Level() >= placement.FinalCreateLevel {
 			t.Disown(id, epoch)
 		}

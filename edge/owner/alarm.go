@@ -8,7 +8,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -95,7 +94,7 @@ func (t *Tunnel) AlarmHold(id wire.RoomID, epoch wire.Epoch) {
 		t.env.Stats.DroppedNotOwner.Add(1)
 		t.Disown(id, epoch)
 	case t.env.Table.Level() < placement.RemindersLevel:
-		t.answerHold(id, epoch, levelRefusal)
+		t.Conn.AnswerHold(id, epoch, levelRefusal)
 	default:
 		isHeld := false
 		t.alarms.update(id, epoch, func(a *alarmState) {
@@ -111,7 +110,7 @@ func (t *Tunnel) AlarmHold(id wire.RoomID, epoch wire.Epoch) {
 			}
 		})
 		if isHeld {
-			t.answerHold(id, epoch, "")
+			t.Conn.AnswerHold(id, epoch, "")
 		}
 	}
 }
@@ -121,19 +120,13 @@ func (t *Tunnel) commitHold(ctx context.Context, id wire.RoomID, epoch wire.Epoc
 	err := t.owner.try(func() error { return t.env.Placer.HoldReminder(ctx, t.backend.App, id, epoch) })
 	t.alarms.ifKnown(id, epoch, func(a *alarmState) { a.holding, a.restMayCommit = nil, a.restMayCommit && err != nil })
 	if err == nil {
-		t.answerHold(id, epoch, "")
+		t.Conn.AnswerHold(id, epoch, "")
 		t.Conn.Flush()
 		return
 	}
 	t.env.LogFailedProposal("hold", t.backend.App, id, err)
 	if errors.Is(err, placement.ErrStale) {
 		t.Disown(id, epoch)
-	}
-}
-
-func (t *Tunnel) answerHold(id wire.RoomID, epoch wire.Epoch, refusal string) {
-	if conn, ok := t.Conn.(tunnel.HoldAnswerer); ok {
-		conn.AnswerHold(id, epoch, refusal)
 	}
 }
 

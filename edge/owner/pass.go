@@ -9,7 +9,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -186,7 +185,7 @@ func (o *Owner) ProbeStore(ctx context.Context, id wire.BackendID) error {
 	if t == nil {
 		return errTargetDetached
 	}
-	if finder, ok := t.Conn.(tunnel.RoomFinder); ok && finder.ProbeStore(ctx) != nil {
+	if t.Conn.ProbeStore(ctx) != nil {
 		return errStoreSilent
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,15 +27,14 @@ const (
 
 // watchSilence decides when the tunnel of a silent backend stays open. It must precede Conn.Run.
 func (t *Tunnel) watchSilence() {
-	conn, native := t.Conn.(interface{ KeepIfSilent(func() bool) })
-	if !native {
+	if t.Conn.Kind() != tunnel.Native {
 		return
 	}
 	if t.env.Config.WaitForDebugger {
 		t.debug = new(debugWait)
 		t.debug.heard(t.env.Table)
 	}
-	conn.KeepIfSilent(func() bool {
+	t.Conn.KeepIfSilent(func() bool {
 		canRegister := t.env.Lease.Held() && t.env.Gate.HearsLeader()
 		servesWithoutQuorum := !canRegister && t.env.Permit(t.backend.App).Exempt()
 		return servesWithoutQuorum || t.awaitsDebugger()

@@ -20,8 +20,8 @@ const maxRenewalGap = 600 * time.Millisecond
 // A tracer runs the crashes.Trace of one tunnel. It is safe for concurrent use, also under a room's lock.
 type tracer struct {
 	tunnel  *Tunnel
-	sender  tunnel.TraceSender // nil if the backend lacks wire.FeatureTrace
-	upSince time.Time          // when the backend attached, or zero if it has brought rooms from an earlier tunnel
+	sender  tunnel.Tunnel // nil if the backend lacks wire.FeatureTrace
+	upSince time.Time     // when the backend attached, or zero if it has brought rooms from an earlier tunnel
 
 	mu      sync.Mutex
 	trace   crashes.Trace
@@ -31,7 +31,7 @@ type tracer struct {
 func (x *tracer) init(t *Tunnel, hasRooms bool) {
 	x.tunnel = t
 	if t.Conn.Features()&wire.FeatureTrace != 0 {
-		x.sender, _ = t.Conn.(tunnel.TraceSender)
+		x.sender = t.Conn
 	}
 	if !hasRooms {
 		x.upSince = time.Now()

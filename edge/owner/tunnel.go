@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Tunnel is one registered connection of a backend. It implements tunnel.Sink and tunnel.AlarmSink. Only the connection's
+// Tunnel is one registered connection of a backend. It implements tunnel.Sink. Only the connection's
 // reader may call their methods.
 type Tunnel struct {
 	Attachment

@@ -1,7 +1,6 @@
 package owner
 
 import (
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -28,11 +27,11 @@ func (b *backend) waitReason() wire.WaitReason {
 	switch t := b.tunnel.Load(); {
 	case !b.owner.env.Permit(b.App).Held():
 		return wire.WaitNoQuorum
-	case t != nil && tunnel.IsQuiet(t.Conn), t == nil && b.silentSince.Load() != nil:
+	case t != nil && t.Conn.IsQuiet(), t == nil && b.silentSince.Load() != nil:
 		return wire.WaitSilentBackend
 	case t == nil:
 		return wire.WaitNoBackend
-	case tunnel.IsBlocked(t.Conn):
+	case t.Conn.IsBlocked():
 		return wire.WaitCongested
 	}
 	return wire.NotWaiting

@@ -60,21 +60,18 @@ func (w *Watcher) sweep(ctx context.Context) {
 		if t == nil || b.Store == 0 {
 			continue
 		}
-		finder, ok := t.Conn.(tunnel.RoomFinder)
-		if !ok {
-			continue
-		}
+
 		if _, known := apps[b.App]; !known {
 			app, _ := table.App(b.App)
 			apps[b.App] = stateOf(app.Store, w.Cluster.Loads.Candidates(b.App))
 		}
 		app := apps[b.App]
 		if app.givesWay { // if the store fails for all, this backend must not look like a way out
-			finder.FindRooms(nil)
+			t.Conn.FindRooms(nil)
 		}
 		if app.lacksStore && b.Store != app.store && !b.Draining {
 			successors[id] = true
-			w.examineOnce(ctx, b, finder)
+			w.examineOnce(ctx, b, t.Conn)
 		}
 	}
 	for id := range w.examined.Range {
@@ -99,7 +96,7 @@ func stateOf(store wire.StoreID, backends []placement.Candidate) appState {
 	return appState{store, store != 0 && !slices.ContainsFunc(backends, servesStore), slices.ContainsFunc(backends, givesWay)}
 }
 
-func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, finder tunnel.RoomFinder) {
+func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, conn tunnel.Tunnel) {
 	load, _, _ := w.Cluster.Loads.Of(b.ID)
 	if load >= wire.LoadDegraded {
 		return
@@ -108,14 +105,14 @@ func (w *Watcher) examineOnce(ctx context.Context, b placement.Backend, finder t
 		return
 	}
 	w.running.Go(func() {
-		if !w.examine(ctx, b, finder) {
+		if !w.examine(ctx, b, conn) {
 			w.examined.Delete(b.ID)
 		}
 	})
 }
 
 // examine reports whether it has come to a decision.
-func (w *Watcher) examine(ctx context.Context, b placement.Backend, finder tunnel.RoomFinder) bool {
+func (w *Watcher) examine(ctx context.Context, b placement.Backend, conn tunnel.Tunnel) bool {
 	app, _ := w.Cluster.Table().App(b.App)
 	if w.replacementOf(b.App) == (replacement{App: b.App, Former: b.Store, By: app.Store}) {
 		return w.adopt(ctx, b, 0, "the app's former store is back, so the one that replaced it was a copy; the app returns to the former one")
@@ -127,9 +124,9 @@ func (w *Watcher) examine(ctx context.Context, b placement.Backend, finder tunne
 	if len(asked) == 0 {
 		return true
 	}
-	finder.FindRooms(asked)
+	conn.FindRooms(asked)
 	select {
-	case found := <-finder.FoundRooms():
+	case found := <-conn.FoundRooms():
 		if !isSameStore(asked, found, w.Cluster.Table().Generation()) {
 			return true
 		}
