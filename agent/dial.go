@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 )
 
@@ -67,7 +66,7 @@ func isAnswer(err error) bool {
 // path, and the client's node limits the wait.
 func (r *relay) watchHandshake(ctx context.Context) {
 	a := r.agent
-	for sleep.For(ctx, a.slowHandshake) {
+	for chans.Sleep(ctx, a.slowHandshake) {
 		answered, left := r.server.health.hasAnswered(a.slowHandshake/2), chans.IsClosed(r.left)
 		if !r.upgrade.passesRefusal() && (answered || left) {
 			return

@@ -16,7 +16,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -183,7 +183,7 @@ func (r *watchedReader) Close() error {
 func (w *hangWatch) run(ctx context.Context) {
 	var pings sync.WaitGroup
 	defer pings.Wait()
-	for pinged := false; sleep.For(ctx, hangCheckInterval); {
+	for pinged := false; chans.Sleep(ctx, hangCheckInterval); {
 		isQuiet := w.age(&w.heardAt) >= stallTime
 		if isQuiet && !pinged {
 			pings.Go(w.ping) // the write may block
@@ -290,7 +290,7 @@ func (s *upstream) reacts(ctx context.Context) bool {
 		})
 	}
 	ask(unknown, http.Header{})
-	if sleep.For(ctx, probeTimeout/2) {
+	if chans.Sleep(ctx, probeTimeout/2) {
 		ask(home, http.Header{})
 		ask(cmp.Or(s.hang.upgradeURL.Load(), home), upgrade)
 	}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
@@ -178,7 +177,7 @@ func (h *serverHealth) takesNoMessages() bool {
 // run checks the server while it is down, until ctx ends.
 func (h *serverHealth) run(ctx context.Context) {
 	for chans.Wait(ctx, h.failed) {
-		for down := true; down && sleep.For(ctx, probeInterval); {
+		for down := true; down && chans.Sleep(ctx, probeInterval); {
 			down = h.check(ctx)
 		}
 	}

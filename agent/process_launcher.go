@@ -12,7 +12,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -131,13 +130,13 @@ func (l *launcher) sendsElsewhere(room *sdk.Room, err error) bool {
 		<-m.done
 		wait = max(wait, lastMessageDelay)
 	}
-	return wait > 0 && sleep.For(room.Context(), wait) && room.Release() == nil
+	return wait > 0 && chans.Sleep(room.Context(), wait) && room.Release() == nil
 }
 
 // watch reports the agent's health, and ends all matches when their rooms may have moved. It returns when ctx ends.
 func (l *launcher) watch(ctx context.Context, backend *sdk.Backend) {
 	leasedAt, wasBroken := time.Now(), false
-	for sleep.For(ctx, launcherCheckInterval) {
+	for chans.Sleep(ctx, launcherCheckInterval) {
 		if backend.HasLease() {
 			leasedAt = time.Now()
 		} else if time.Since(leasedAt) >= l.leaseWait {
@@ -199,5 +198,5 @@ func (l *launcher) finish(ctx context.Context) {
 	for _, done := range ends {
 		chans.Wait(ctx, done)
 	}
-	sleep.For(ctx, closeForwardDelay)
+	chans.Sleep(ctx, closeForwardDelay)
 }

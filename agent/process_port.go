@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -76,7 +76,7 @@ func (r *portReservation) release() {
 
 // awaitPort reports whether probe has succeeded before ctx has ended.
 func awaitPort(ctx context.Context, probe func(context.Context) error) bool {
-	for sleep.For(ctx, listenPoll) {
+	for chans.Sleep(ctx, listenPoll) {
 		if probe(ctx) == nil {
 			return true
 		}

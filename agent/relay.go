@@ -17,7 +17,6 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -145,7 +144,7 @@ func (r *relay) run() {
 		r.refuseUpgrade(cause)
 	}
 	for ok && !chans.IsClosed(r.left) && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
-		ok = sleep.For(r.session.Room().Context(), maxRetryDelay)
+		ok = chans.Sleep(r.session.Room().Context(), maxRetryDelay)
 	}
 	if chans.IsClosed(r.left) && r.awaitsReply.Load() { // after Leave, the session may already have another relay
 		_ = r.session.Close(wire.CodeCloseReply, "") // if the tunnel is down, the node replies after a timeout
@@ -181,7 +180,7 @@ func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct
 	select {
 	case <-time.After(delay/2 + rand.N(delay/2)):
 	case <-recovery:
-		sleep.For(ctx, rand.N(recoverySpread))
+		chans.Sleep(ctx, rand.N(recoverySpread))
 	case <-ctx.Done():
 	}
 }
@@ -296,7 +295,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	}
 	select {
 	case <-rejoined:
-		if sleep.For(r.ctx, writeDelay) && errors.Is(r.copyToServer(conn, readDone), os.ErrDeadlineExceeded) {
+		if chans.Sleep(r.ctx, writeDelay) && errors.Is(r.copyToServer(conn, readDone), os.ErrDeadlineExceeded) {
 			r.stop(errServerSlow)
 		}
 	case <-time.After(serverTimeout):

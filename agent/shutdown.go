@@ -10,7 +10,6 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -101,7 +100,7 @@ func (r *relay) awaitReplies(ctx context.Context, conn *serverConn) bool {
 	// each of a drain's many moves.
 	listens := !isSDK && chans.IsClosed(r.agent.flushing)
 	for r.conn.Load() == conn && (isBusy() || listens && conn.replies.askedWithin(flushTimeout)) {
-		if !sleep.For(ctx, replyCheckInterval) {
+		if !chans.Sleep(ctx, replyCheckInterval) {
 			return isSDK || !isBusy()
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -243,7 +242,7 @@ func (k *leaseKeeper) sinceRenewal() time.Duration {
 
 // logLapses logs each expiry of the node's lease with its cause, and the renewal that ends it.
 func (k *leaseKeeper) logLapses(ctx context.Context) error {
-	for sleep.For(ctx, max(k.holder.Left(), retryInterval)) {
+	for chans.Sleep(ctx, max(k.holder.Left(), retryInterval)) {
 		if k.holder.Held() || k.holder.hasResigned() {
 			continue
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -47,7 +47,7 @@ func (p Profile) Set(ctx context.Context, profile uint8) error {
 		err = p.keeper.catchUp(ctx)
 	}
 	for err == nil && p.proposer.table.Cluster().Profile == placement.LeavingMultiRegion {
-		sleep.For(ctx, leaseCheckInterval)
+		chans.Sleep(ctx, leaseCheckInterval)
 		err = ctx.Err()
 	}
 	return wrapf(err, "set profile")
@@ -105,7 +105,7 @@ func (l *Leader) finishProfileLoop(ctx context.Context, term uint64) {
 		if leaving {
 			wait = TimesOf(placement.MultiRegion).ExpireAfter
 		}
-		if !sleep.For(ctx, wait) || !leaving {
+		if !chans.Sleep(ctx, wait) || !leaving {
 			continue
 		}
 		if _, err := l.commitInTerm(ctx, term, &placement.FinishProfile{}); err != nil && ctx.Err() == nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -136,7 +136,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 		seen, due = index, false
 		select {
 		case <-changed:
-			sleep.For(ctx, 20*time.Millisecond) // handle a burst of entries in one pass
+			chans.Sleep(ctx, 20*time.Millisecond) // handle a burst of entries in one pass
 		case <-tick:
 			due = true
 		case <-ctx.Done():

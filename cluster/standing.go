@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -95,7 +95,7 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 		if left := t.silent - s.silence(); left > 0 && !s.missesRenewals() {
 			behind, askAll = 0, false
 			s.dropout.Store(nil)
-			sleep.For(ctx, min(left, t.heard))
+			chans.Sleep(ctx, min(left, t.heard))
 			continue
 		}
 		leader, _ := s.roster.leader()

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -117,7 +117,7 @@ func (n *Node) WaitReplicated(ctx context.Context) error {
 	index := n.table.Index()
 	behind := func(st NodeStatus) bool { return st.Error == "" && st.AppliedIndex < index }
 	for slices.ContainsFunc(n.Status(ctx), behind) {
-		if !sleep.For(ctx, 20*time.Millisecond) {
+		if !chans.Sleep(ctx, 20*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -121,7 +121,7 @@ func (l *Leader) probeVoters(ctx context.Context) error {
 		return !r.AckedSince(s.ID, start) && l.cfg.Now().Sub(r.LastAck(s.ID)) < contactTimeout
 	}
 	for slices.ContainsFunc(l.otherVoters(), undecided) {
-		if !sleep.For(ctx, retryInterval) {
+		if !chans.Sleep(ctx, retryInterval) {
 			return ctx.Err()
 		}
 	}
@@ -222,7 +222,7 @@ func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 			if !l.isLeader() {
 				return ErrNoLeader
 			}
-			if !sleep.For(ctx, retryInterval) {
+			if !chans.Sleep(ctx, retryInterval) {
 				return ctx.Err()
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
@@ -31,7 +31,7 @@ func (w *testNode) attachBlockingBackend(name string, stops *atomic.Int32) {
 				if time.Sleep(handlingTime); m.blocks {
 					stops.Add(1)
 					tun.paused.Store(true)
-					sleep.For(ctx, tunnel.SilentBackendTimeout+500*time.Millisecond)
+					chans.Sleep(ctx, tunnel.SilentBackendTimeout+500*time.Millisecond)
 					tun.Close(tunnel.ReasonIdle)
 					return
 				}

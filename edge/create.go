@@ -13,7 +13,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -198,7 +197,7 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 			}
 			r.env.LogFailedProposal("release", app, placed.Room, err)
 			temporary := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, placement.ErrUnknown)
-			if !temporary || !sleep.For(ctx, createBackoff) {
+			if !temporary || !chans.Sleep(ctx, createBackoff) {
 				return
 			}
 		}

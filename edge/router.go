@@ -31,9 +31,9 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -144,7 +144,7 @@ func (r *Router) Run(ctx context.Context) error {
 	r.env.Go(r.watch)
 	r.env.Go(r.watchWaits)
 	r.env.Go(func(ctx context.Context) { _ = r.bridge.Links.Run(ctx) }) // always returns nil
-	for sleep.For(ctx, time.Second) {
+	for chans.Sleep(ctx, time.Second) {
 		r.env.CallWithRecover(r.rooms.Sweep)
 		r.env.CallWithRecover(r.bridge.Sweep)
 		r.env.CallWithRecover(r.owner.Sweep)
@@ -231,7 +231,7 @@ func (r *Router) sendAllElsewhere() {
 func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
 	r.sendAllElsewhere()
 	if len(r.owner.Backends()) > 0 { // includes backends with a broken tunnel, which may not have noticed yet
-		sleep.For(ctx, min(r.env.Config.Grace, left*11/10))
+		chans.Sleep(ctx, min(r.env.Config.Grace, left*11/10))
 	}
 }
 

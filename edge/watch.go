@@ -8,7 +8,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -150,7 +149,7 @@ const waitCheckInterval = 250 * time.Millisecond
 
 // watchWaits finds the waits that begin without an event: a backend falls silent, or this node's lease expires.
 func (r *Router) watchWaits(ctx context.Context) {
-	for hadLease := true; sleep.For(ctx, waitCheckInterval); {
+	for hadLease := true; chans.Sleep(ctx, waitCheckInterval); {
 		r.env.CallWithRecover(func() { r.owner.ReportWaits(r.bridge.AnnounceWait) })
 		r.env.CallWithRecover(r.bridge.AnnounceStalls)
 		if held := r.env.Lease.Held(); held != hadLease {

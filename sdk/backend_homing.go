@@ -12,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -194,7 +193,7 @@ func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	if d.err != nil {
 		return probed{dialed: d}
 	}
-	sleep.For(ctx, probeDelay)
+	chans.Sleep(ctx, probeDelay)
 	began := time.Now()
 	if d.err = tunnel.ProbeNode(ctx, d.conn); d.err != nil {
 		d.conn.Close()

@@ -22,7 +22,6 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/homing"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -188,7 +187,7 @@ func (b *Backend) run(ctx context.Context) error {
 	for {
 		retry.urgent = b.Rooms() > 0
 		addr, wait := retry.next()
-		if !sleep.For(ctx, wait) {
+		if !chans.Sleep(ctx, wait) {
 			return nil
 		}
 		attached, err := b.attach(ctx, addr, retry)

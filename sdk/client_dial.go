@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/redial"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -28,7 +28,7 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 	}
 	for {
 		addr, wait := s.retry.Next(redial.MaxDelay)
-		if !sleep.For(ctx, wait) {
+		if !chans.Sleep(ctx, wait) {
 			return nil, ctx.Err()
 		}
 		conn, err := c.connect(ctx, addr)

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // sdk/js/client/homing.js does the same for the JavaScript client.
@@ -84,7 +84,7 @@ func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
 	gauges := gaugeSet{c: h.c}
 	defer gauges.release()
 	began, wait := time.Now(), h.drawWait()
-	for pause := homing.FirstDelay(); conn.leastRTT >= nearEnough && sleep.For(ctx, pause); pause = homing.Interval {
+	for pause := homing.FirstDelay(); conn.leastRTT >= nearEnough && chans.Sleep(ctx, pause); pause = homing.Interval {
 		if age := time.Since(began); age > longHomeSearch || age > homeSearch && !h.isDisplaced(conn) {
 			return nil
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -130,7 +130,7 @@ func (t *trial) run(ctx context.Context, currentRTT time.Duration) error {
 		if movable {
 			samples++
 		}
-		if !sleep.For(ctx, trialPoll) {
+		if !chans.Sleep(ctx, trialPoll) {
 			return ctx.Err()
 		}
 	}

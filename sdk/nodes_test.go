@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/redial"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 var (
@@ -45,7 +45,7 @@ func newFakeDialer(t *testing.T, network map[netip.AddrPort]time.Duration) *node
 		if !at.IsValid() {
 			at = nodeA
 		}
-		if network[at] == refuses || !sleep.For(ctx, network[at]) {
+		if network[at] == refuses || !chans.Sleep(ctx, network[at]) {
 			return fakeEndpoint{}, errors.New("no connection")
 		}
 		open.Add(1)

@@ -8,7 +8,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -109,7 +109,7 @@ func (g handlerGuard) callTimer(name string, reported wire.Handler, f func()) {
 	r := g.room
 	if err := g.call(name, nil, func() error { f(); return nil }); errors.Is(err, errPanic) {
 		r.beginRelease()
-		sleep.For(r.ctx, minRoomAge-time.Since(r.acceptedAt))
+		chans.Sleep(r.ctx, minRoomAge-time.Since(r.acceptedAt))
 		r.releaseAfterPanic(reported)
 	}
 }

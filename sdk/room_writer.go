@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -54,7 +54,7 @@ func (w *roomWriter) openPatiently(ctx context.Context) (store.State, error) {
 		state, err := w.open(ctx)
 		_, rejected := errors.AsType[bucketError](err)
 		mayPass := attempt < minOpenAttempts || attempt < maxOpenAttempts && w.bucket.Health() != Healthy
-		if !rejected || !wasHealthy || !mayPass || !sleep.For(ctx, saveInterval) {
+		if !rejected || !wasHealthy || !mayPass || !chans.Sleep(ctx, saveInterval) {
 			return state, err
 		}
 	}

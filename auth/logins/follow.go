@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // This file serves and follows the stores of releases up to 0.2.0, which do not use package spread. Such a store long-polls every
@@ -110,14 +109,14 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 			return
 		case errors.Is(err, ErrPeerJoining):
 			s.cfg.Log.Debug("cannot fetch logins from peer yet; retrying", "peer", p.Name, "err", err)
-			sleep.For(ctx, pollRetryDelay)
+			chans.Sleep(ctx, pollRetryDelay)
 			continue
 		case !failing:
 			s.cfg.Log.Warn("cannot fetch logins from peer; retrying", "peer", p.Name, "err", err)
 		}
 		failing = true
 		s.pollFailures.Add(1)
-		sleep.For(ctx, pollRetryDelay)
+		chans.Sleep(ctx, pollRetryDelay)
 	}
 }
 

@@ -24,7 +24,6 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 )
 
@@ -243,14 +242,14 @@ func (s *Store) Run(ctx context.Context) error {
 				return err
 			}
 		case <-s.wake:
-			if !sleep.For(ctx, flushDelay) {
+			if !chans.Sleep(ctx, flushDelay) {
 				continue
 			}
 			if err := s.flush(); errors.Is(err, errCorrupt) {
 				return err
 			} else if err != nil {
 				s.cfg.Log.Error("cannot write logins; they stay queued", "err", err)
-				sleep.For(ctx, writeRetryDelay)
+				chans.Sleep(ctx, writeRetryDelay)
 				chans.Wake(s.wake)
 			}
 		}

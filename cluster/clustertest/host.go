@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -172,7 +172,7 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 			return nil, err
 		}
 		if !arrival.IsZero() {
-			if !sleep.For(ctx, time.Until(arrival)) {
+			if !chans.Sleep(ctx, time.Until(arrival)) {
 				return nil, context.Cause(ctx)
 			}
 			c, replyAt, err := h.handshake(to, at)
@@ -180,14 +180,14 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 				return awaitReply(ctx, c, replyAt, err)
 			}
 		}
-		if !sleep.For(ctx, dialRetryInterval) {
+		if !chans.Sleep(ctx, dialRetryInterval) {
 			return nil, context.Cause(ctx)
 		}
 	}
 }
 
 func awaitReply(ctx context.Context, c *conn, arrival time.Time, err error) (net.Conn, error) {
-	if !sleep.For(ctx, time.Until(arrival)) {
+	if !chans.Sleep(ctx, time.Until(arrival)) {
 		if c != nil {
 			_ = c.Close()
 		}

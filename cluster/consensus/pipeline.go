@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -122,7 +121,7 @@ func (p *pipeline) isNeedless(req *raft.AppendEntriesRequest) bool {
 // skip slows down a leadership transfer, during which raft sends empty requests in a loop until the follower has caught up.
 func (p *pipeline) skip() {
 	if time.Since(p.lastSkip) < skipPause {
-		sleep.For(p.ctx, skipPause)
+		chans.Sleep(p.ctx, skipPause)
 	}
 	p.lastSkip = time.Now()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // transport extends raft's network transport with larger batches, faster retries and a safe pipeline.
@@ -221,7 +221,7 @@ func (s *streamLayer) acceptLoop() {
 			s.enqueue(conn)
 			continue
 		}
-		sleep.For(s.ctx, 50*time.Millisecond)
+		chans.Sleep(s.ctx, 50*time.Millisecond)
 	}
 }
 

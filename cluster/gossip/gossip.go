@@ -28,7 +28,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -211,7 +210,7 @@ func (g *Gossip) rejoinLoop(ctx context.Context, list *memberlist.Memberlist) {
 				log.Warn("gossip: cannot join any peer; retrying", "err", err)
 			}
 		}
-		if !sleep.For(ctx, pause) {
+		if !chans.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -141,7 +141,7 @@ func (t *transport) receiveLoop(receive func() error) {
 			continue
 		}
 		backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
-		sleep.For(t.ctx, backoff)
+		chans.Sleep(t.ctx, backoff)
 	}
 }
 

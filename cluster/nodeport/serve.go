@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/panics"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // Run serves connections until ctx is done or the listener fails. It then closes all connections and waits for their handlers.
@@ -63,7 +63,7 @@ func (p *Port) acceptLoop(ctx context.Context, g *errgroup.Group) error {
 		case isTemporary(err):
 			p.cfg.Log.Warn("node port: accept failed", "err", err)
 			backoff = min(2*backoff+5*time.Millisecond, time.Second)
-			sleep.For(ctx, backoff)
+			chans.Sleep(ctx, backoff)
 		default:
 			return fmt.Errorf("accept on node port: %w", err)
 		}

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -126,10 +126,10 @@ type clusterMeasurement struct {
 
 // idle lets the cluster settle, and then measures it without requests.
 func (m *clusterMeasurement) idle(ctx context.Context, settle time.Duration) (counters, error) {
-	if !sleep.For(ctx, settle) {
+	if !chans.Sleep(ctx, settle) {
 		return counters{}, context.Cause(ctx)
 	}
-	return m.during(ctx, func() error { sleep.For(ctx, m.duration); return context.Cause(ctx) })
+	return m.during(ctx, func() error { chans.Sleep(ctx, m.duration); return context.Cause(ctx) })
 }
 
 func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
@@ -157,7 +157,7 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 			return fmt.Errorf("log in: %w", err)
 		}
 	}
-	if !sleep.For(ctx, m.duration/4) {
+	if !chans.Sleep(ctx, m.duration/4) {
 		return context.Cause(ctx)
 	}
 	login, err := m.costOfOne(ctx, idle, loginsPerSecond, func(ctx context.Context, i int) error {
@@ -194,7 +194,7 @@ func (m *clusterMeasurement) costOfOne(ctx context.Context, idle counters, perSe
 		if err := sendAtRate(ctx, count, perSecond, request); err != nil {
 			return err
 		}
-		sleep.For(ctx, m.duration/4)
+		chans.Sleep(ctx, m.duration/4)
 		return context.Cause(ctx)
 	})
 	return total.above(idle).dividedBy(float64(count)), err
@@ -220,7 +220,7 @@ func (m *clusterMeasurement) addElections(ctx context.Context, name string) (err
 func sendAtRate(ctx context.Context, count, perSecond int, request func(context.Context, int) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	start, interval := time.Now(), time.Second/time.Duration(perSecond)
-	for i := 0; i < count && sleep.For(groupCtx, time.Until(start.Add(time.Duration(i)*interval))); i++ {
+	for i := 0; i < count && chans.Sleep(groupCtx, time.Until(start.Add(time.Duration(i)*interval))); i++ {
 		group.Go(func() error { return request(groupCtx, i) })
 	}
 	if err := group.Wait(); err != nil {

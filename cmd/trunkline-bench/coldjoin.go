@@ -11,7 +11,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -99,7 +99,7 @@ type roomServerCommand struct {
 }
 
 func (c *roomServerCommand) Run(ctx context.Context, out io.Writer) error {
-	if !sleep.For(ctx, c.Startup) {
+	if !chans.Sleep(ctx, c.Startup) {
 		return nil
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:"+c.Port)

@@ -12,8 +12,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/process"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -216,7 +216,7 @@ func (m *crowdMeasurement) play(ctx context.Context) error {
 }
 
 func (m *crowdMeasurement) playUntil(ctx context.Context, end time.Time) (crowdReport, error) {
-	if !sleep.For(ctx, time.Until(end)) {
+	if !chans.Sleep(ctx, time.Until(end)) {
 		return crowdReport{}, context.Cause(ctx)
 	}
 	return m.order(crowdOrder{})

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -202,7 +201,7 @@ func disconnectReason(err error) string {
 // pace spreads the players evenly over the interval. A round trip starts when its message was due, even if this process is late.
 func (c *crowd) pace(ctx context.Context, interval time.Duration) {
 	slots := int(interval / paceTick)
-	for slot, due := 0, time.Now(); sleep.For(ctx, time.Until(due)); slot, due = (slot+1)%slots, due.Add(paceTick) {
+	for slot, due := 0, time.Now(); chans.Sleep(ctx, time.Until(due)); slot, due = (slot+1)%slots, due.Add(paceTick) {
 		c.mu.Lock()
 		for i := slot; i < len(c.players); i += slots {
 			c.players[i].send(due)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/redial"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -57,7 +57,7 @@ func (c *lightClient) run(ctx context.Context, resumed bool) error {
 	retry := redial.New(c.cfg.Addrs, c.cfg.InOrder)
 	for {
 		addr, wait := retry.Next(redial.MaxDelay)
-		if !sleep.For(ctx, wait) {
+		if !chans.Sleep(ctx, wait) {
 			return nil
 		}
 		conn, err := c.connect(ctx, addr, resumed)

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/process"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -54,7 +54,7 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 
 // measureResident measures what a login and a join add to the resident memory. It forces no collection, so garbage counts.
 func (c *idleCommand) measureResident(ctx context.Context, t *target) (sample, error) {
-	sleep.For(ctx, startupTime)
+	chans.Sleep(ctx, startupTime)
 	before, err := t.readUsage(ctx)
 	if err == nil && t.api.App != "" {
 		err = t.ensureUsersAndRooms(ctx, int(c.Conns), 0)
@@ -95,7 +95,7 @@ func (c *idleCommand) memoryAfterGC(ctx context.Context, s *server) (float64, er
 }
 
 func (c *idleCommand) memoryAfterWait(ctx context.Context, s *server) (float64, error) {
-	if !sleep.For(ctx, c.Duration) {
+	if !chans.Sleep(ctx, c.Duration) {
 		return 0, context.Cause(ctx)
 	}
 	u, err := s.readUsage(ctx)

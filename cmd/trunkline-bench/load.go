@@ -15,7 +15,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -137,7 +137,7 @@ func (r *receiver) verify(message []byte) error {
 
 // measure waits for the warmup, measures the running traffic and then stops the senders.
 func (l *workload) measure(s *server) (sample, error) {
-	if !sleep.For(l.ctx, l.Warmup) {
+	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)
 	}
 	l.recording.Store(true)
@@ -172,7 +172,7 @@ func (l *workload) waitAndProfile(s *server) error {
 			return err
 		}
 	}
-	sleep.For(l.ctx, end-l.elapsed())
+	chans.Sleep(l.ctx, end-l.elapsed())
 	return context.Cause(l.ctx)
 }
 

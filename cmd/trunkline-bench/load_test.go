@@ -11,7 +11,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // newTestWorkload returns a workload with one connection to an in-memory echo server that takes a millisecond per message.
@@ -98,7 +98,7 @@ func TestOpenLoopChargesAStallToAllDelayedMessages(t *testing.T) {
 		})
 		l.startReceivers()
 		l.spawn(func() error {
-			return l.sendOnSchedule(2*time.Millisecond, func() error { sleep.For(l.ctx, time.Millisecond); return context.Cause(l.ctx) })
+			return l.sendOnSchedule(2*time.Millisecond, func() error { chans.Sleep(l.ctx, time.Millisecond); return context.Cause(l.ctx) })
 		})
 		if s, err := l.measure(&server{}); err != nil || s.P50Micros < 100_000 {
 			t.Errorf("got %v, %v; want a median above 100ms", s, err)

@@ -20,7 +20,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 //lint:file-ignore SA5008 Kong accepts repeated set tags.
@@ -130,7 +130,7 @@ func retry(ctx context.Context, timeout time.Duration, try func() error) error {
 		if err == nil || time.Now().After(deadline) {
 			return err
 		}
-		if !sleep.For(ctx, 20*time.Millisecond) {
+		if !chans.Sleep(ctx, 20*time.Millisecond) {
 			return context.Cause(ctx)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -57,7 +57,7 @@ func (g *gamer) send(ctx, stop context.Context, start time.Time, hasSaveEvery bo
 	first := start.Add(rand.N(sendInterval))
 	for sent := uint32(0); ; sent++ {
 		due := first.Add(time.Duration(sent) * sendInterval)
-		if wait := time.Until(due); wait > 0 && !sleep.For(stop, wait) && time.Now().Before(due) {
+		if wait := time.Until(due); wait > 0 && !chans.Sleep(stop, wait) && time.Now().Before(due) {
 			return waiting.Wait()
 		}
 		sentAt := time.Now()

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/process"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -123,7 +123,7 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	for i, g := range m.gamers {
 		sending.Go(func() { errs[i] = g.send(ctx, playing, start, m.game.SaveEveryMs > 0) })
 	}
-	sleep.For(ctx, warmup)
+	chans.Sleep(ctx, warmup)
 	result, err := m.observe(ctx, t)
 	if err != nil {
 		return result, err
@@ -194,7 +194,7 @@ func (m *match) takeCalls(ctx context.Context) (calls map[string]int, err error)
 
 func playFor(d time.Duration) func(*match, context.Context) error {
 	return func(_ *match, ctx context.Context) error {
-		sleep.For(ctx, d)
+		chans.Sleep(ctx, d)
 		return context.Cause(ctx)
 	}
 }

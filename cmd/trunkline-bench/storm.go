@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/process"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -99,7 +99,7 @@ func (c *stormCommand) measure(ctx context.Context, e *environment, binary strin
 // measureStorm records the round trips that are due in the storm's first l.Duration, however late they end. The players go on
 // until all clients are back.
 func (l *workload) measureStorm(s *server, clients *process.Process) (sample, error) {
-	if !sleep.For(l.ctx, l.Warmup) {
+	if !chans.Sleep(l.ctx, l.Warmup) {
 		return sample{}, context.Cause(l.ctx)
 	}
 	l.recordBefore = l.elapsed() + l.Duration
@@ -115,7 +115,7 @@ func (l *workload) measureStorm(s *server, clients *process.Process) (sample, er
 		if !clients.Running() {
 			return sample{}, fmt.Errorf("the reconnecting clients have failed: %s", clients.Tail())
 		}
-		if !sleep.For(l.ctx, 20*time.Millisecond) {
+		if !chans.Sleep(l.ctx, 20*time.Millisecond) {
 			return sample{}, context.Cause(l.ctx)
 		}
 		result.BackMicros = numberAfter([]byte(clients.Tail()), allBackLabel)

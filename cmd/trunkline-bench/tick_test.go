@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 func TestTickFailsForALostInputOrBroadcast(t *testing.T) {
@@ -37,7 +37,7 @@ func TestTickFailsForALostInputOrBroadcast(t *testing.T) {
 				}
 			}
 			l.spawn(func() error {
-				for sleep.For(l.ctx, tickInterval) {
+				for chans.Sleep(l.ctx, tickInterval) {
 					broadcast := room.tick()
 					if room.ticks != c.lostTick {
 						room.send(broadcast)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/test/world"
 )
 
@@ -63,7 +63,7 @@ func (s *stage) measurePause(ctx context.Context, line string, fault worldFault)
 			players[r] = append(players[r], p)
 		}
 	}
-	sleep.For(ctx, world.SettleTime)
+	chans.Sleep(ctx, world.SettleTime)
 	if err := s.CheckLeader(ctx, s.FRA); err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func longestPing(ctx context.Context, players []*world.Player, watch time.Durati
 			if err != nil || time.Now().After(end) {
 				return err
 			}
-			sleep.For(ctx, 100*time.Millisecond)
+			chans.Sleep(ctx, 100*time.Millisecond)
 		}
 	})
 	return slices.Max(longest), err

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/test/world"
 )
 
@@ -53,7 +53,7 @@ func (s *stage) measureFirstPlayer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sleep.For(ctx, world.SettleTime)
+	chans.Sleep(ctx, world.SettleTime)
 	took, err := app.TimeEntry(ctx, s.SYD, runningRoom)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/test/world"
 )
 
@@ -170,7 +170,7 @@ func (s *stage) startApp(ctx context.Context, regions ...*world.Region) (*world.
 func (s *stage) reportMedian(ctx context.Context, table, line, column string, try func() (time.Duration, error)) error {
 	var times []time.Duration
 	for range s.flags.Tries {
-		sleep.For(ctx, 300*time.Millisecond) // lets the traffic of the last try end
+		chans.Sleep(ctx, 300*time.Millisecond) // lets the traffic of the last try end
 		took, err := try()
 		if err != nil {
 			return err

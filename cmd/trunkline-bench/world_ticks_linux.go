@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/world"
 )
@@ -73,11 +73,11 @@ func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLos
 		}
 		time.Sleep(world.TickInterval / usualRooms) // rooms do not tick in step
 	}
-	sleep.For(ctx, tickWarmup)
+	chans.Sleep(ctx, tickWarmup)
 	s.SetLoss(longLoss, lastMileLoss)
 	defer s.SetLoss(0, 0)
 	began := time.Now()
-	sleep.For(ctx, s.flags.Duration)
+	chans.Sleep(ctx, s.flags.Duration)
 
 	delays, minimum := map[string][]time.Duration{}, (s.RoundTrip(s.FRA, s.SYD)+faultnet.LastMile)/2
 	for i, p := range players {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 type eventsCommand struct {
@@ -61,7 +61,7 @@ func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client
 }
 
 func followEvents(ctx context.Context, f *eventFollower, q admin.EventQuery, out *eventPrinter) error {
-	for wait := followInterval; sleep.For(ctx, wait); {
+	for wait := followInterval; chans.Sleep(ctx, wait); {
 		wait = followInterval
 		list, err := f.fetch(ctx, q)
 		if err != nil {

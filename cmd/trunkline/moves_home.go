@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // This file is the part of rebalance that brings rooms back to their homes.
@@ -101,7 +101,7 @@ func dropOwnReturns(ctx context.Context, client *admin.Client, left []plannedMov
 	}
 	for end := time.Now().Add(ownReturnWait); ; {
 		left = slices.DeleteFunc(left, hasReturned)
-		if !slices.ContainsFunc(left, returnsByItself) || time.Now().After(end) || !sleep.For(ctx, ownReturnPoll) {
+		if !slices.ContainsFunc(left, returnsByItself) || time.Now().After(end) || !chans.Sleep(ctx, ownReturnPoll) {
 			return left
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -55,7 +55,7 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 // AwaitPeers waits until no peer is missing, and returns false after the timeout. It checks again after each change of the
 // peers, and after each call of OnNotice.
 func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool {
-	return sleep.Until(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
+	return chans.WaitUntil(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
 }
 
 // An "in flight" notice lists the messages that a native backend had not acknowledged when its tunnel ended.

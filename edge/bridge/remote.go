@@ -11,7 +11,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -97,7 +96,7 @@ func (in *Inbound) Ended(err error) {
 		return
 	}
 	in.env.Go(func(ctx context.Context) {
-		sleep.Until(ctx, reopenTimeout, b.peersChanged.Next, func() bool { return !b.IsPeer(in.node) })
+		chans.WaitUntil(ctx, reopenTimeout, b.peersChanged.Next, func() bool { return !b.IsPeer(in.node) })
 		if ctx.Err() == nil {
 			for rr := range in.allRooms() {
 				rr.close()

@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -127,7 +127,7 @@ func (b *Bridge) Reconcile(id wire.BackendID) {
 // closeAfterLastFrames closes the flow to a backend that is gone. The table's change can overtake the backend's last messages,
 // acknowledgements and goodbye. The rooms need not wait for the flow's end, because NOT_OWNER follows those frames.
 func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
-	sleep.For(ctx, lastFramesWait)
+	chans.Sleep(ctx, lastFramesWait)
 	out.close()
 }
 
@@ -137,7 +137,7 @@ func (out *Outbound) closeAfterResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lastFramesWait)
 	defer cancel()
 	for out.awaitsResponses() {
-		if !sleep.For(ctx, responsePoll) {
+		if !chans.Sleep(ctx, responsePoll) {
 			break
 		}
 	}
@@ -189,7 +189,7 @@ func (out *Outbound) Ended(err error) {
 		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
 		out.shutDown(err)
 		out.bridge.owner.Leaves.MarkUnsent(out.Process, nil)
-		if sleep.For(ctx, out.bridge.reopenings.delayAfter(out.Backend, err)) {
+		if chans.Sleep(ctx, out.bridge.reopenings.delayAfter(out.Backend, err)) {
 			out.unregister()
 			out.env.BackendChanged(out.Process.App, out.Backend)
 		}

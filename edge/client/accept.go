@@ -10,7 +10,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // This file accepts connections. When the clients of a failed node arrive at once, they wait in the kernel until a slot is free.
@@ -61,7 +60,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 			// The process is probably out of file descriptors, so retry with backoff.
 			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
 			s.deps.Log.Warn("cannot accept a client", "err", err, "retry", wait)
-			sleep.For(ctx, wait)
+			chans.Sleep(ctx, wait)
 			continue
 		}
 		wait = 0

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -95,7 +95,7 @@ func (b *body) awaitPace(isWanted bool) {
 	} else if r.http.ProtoMajor == 2 {
 		_ = r.http.Body.Close() // net/http would fill the stream's window meanwhile
 	}
-	sleep.For(r.ctx, wait)
+	chans.Sleep(r.ctx, wait)
 }
 
 // begin reads the body if it fits into one message and is known to, or arrives within gatherTime.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -82,7 +82,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 				c.Close(wire.CodeGoingAway, "")
 			}
 		}
-		if len(all)+len(streams) > 0 && spread > 0 && !sleep.For(ctx, spread/redirectBatches) {
+		if len(all)+len(streams) > 0 && spread > 0 && !chans.Sleep(ctx, spread/redirectBatches) {
 			return ctx.Err()
 		}
 	}
@@ -90,7 +90,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 		return nil
 	}
 	for end := time.Now().Add(min(spread/2, maxRedirectGrace)); time.Now().Before(end) && slices.ContainsFunc(all, (*client).isOpen); {
-		if !sleep.For(ctx, drainPoll) {
+		if !chans.Sleep(ctx, drainPoll) {
 			return ctx.Err()
 		}
 	}
@@ -111,7 +111,7 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	}
 	s.requests.refusing.Store(true)
 	for s.wheel.len()+s.requests.perRoom.Len() > 0 || s.owesResponses() {
-		if !sleep.For(ctx, drainPoll) {
+		if !chans.Sleep(ctx, drainPoll) {
 			return ctx.Err()
 		}
 		closeGoingAway(s.wheel.all())
@@ -125,7 +125,7 @@ func (s *Server) AwaitResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Linger)
 	defer cancel()
 	for s.owesResponses() {
-		if !sleep.For(ctx, drainPoll) {
+		if !chans.Sleep(ctx, drainPoll) {
 			return
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -45,7 +45,7 @@ func (c *call) forward(attempt func() *failure) *failure {
 		if f == nil || f.verdict != delivery.Repeat {
 			return f
 		}
-		if !sleep.For(c.ctx, pause) {
+		if !chans.Sleep(c.ctx, pause) {
 			return c.giveUp()
 		}
 	}

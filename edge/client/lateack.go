@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -95,7 +94,7 @@ func (q *ackQueue) add(n *native) {
 func (q *ackQueue) run(ctx context.Context) {
 	var waiting []*native
 	for chans.Wait(ctx, q.wake) {
-		for next := time.Now().Add(ackStep); sleep.For(ctx, time.Until(next)); next = next.Add(ackStep) {
+		for next := time.Now().Add(ackStep); chans.Sleep(ctx, time.Until(next)); next = next.Add(ackStep) {
 			waiting = q.advance(waiting)
 			if len(waiting) == 0 {
 				break

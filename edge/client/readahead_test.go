@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -273,7 +273,7 @@ func TestAnswersToAHeldClientKeepTheirPace(t *testing.T) {
 				})
 				c, write := w.joinNativeOver(false)
 				testenv.Serve(t, func(ctx context.Context) error {
-					for seq := uint64(1); sleep.For(ctx, 10*time.Millisecond); seq++ {
+					for seq := uint64(1); chans.Sleep(ctx, 10*time.Millisecond); seq++ {
 						write(wire.Frame{Type: wire.Data, Seq: seq, Payload: make([]byte, size)})
 					}
 					return nil

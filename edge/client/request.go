@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -267,7 +267,7 @@ func (r *request) delayReset() {
 	if r.http.ProtoMajor == 2 && !r.body.done.Load() {
 		_ = r.http.Body.Close() // frees the stream's window
 		_ = http.NewResponseController(r.w).Flush()
-		sleep.For(r.http.Context(), resetDelay)
+		chans.Sleep(r.http.Context(), resetDelay)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/admission"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -93,7 +93,7 @@ func (q *probeQueue) advance(due []*client, limit int) []*client {
 // run pings the clients of the queue until ctx ends.
 func (q *probeQueue) run(ctx context.Context, load *admission.Monitor) {
 	var due []*client
-	for sleep.For(ctx, probeStep) {
+	for chans.Sleep(ctx, probeStep) {
 		limit := probesPerStep
 		if load.IsBusy() {
 			limit = busyProbesPerStep

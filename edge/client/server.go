@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -95,7 +95,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.running.Go(func() { s.probes.run(ctx, s.deps.Load) })
 	s.running.Go(func() { s.acks.run(ctx) })
 	wasDraining := false
-	for sleep.For(ctx, s.cfg.Ping/wheelSlots) {
+	for chans.Sleep(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
 		s.requests.sweep()
 		isDraining := s.isDraining()

@@ -10,7 +10,6 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/inflight"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -59,7 +58,7 @@ func (u *upload) run() {
 		return
 	}
 	for !b.done.Load() {
-		if wait := b.pace.charge(r.srv, 0, 0); wait > 0 && !sleep.For(u.ctx, wait) {
+		if wait := b.pace.charge(r.srv, 0, 0); wait > 0 && !chans.Sleep(u.ctx, wait) {
 			return
 		}
 		part, err := b.next(u.ctx)
@@ -94,7 +93,7 @@ func (u *upload) fail(err error) {
 	r := u.request
 	u.body.kept.drop()
 	if r.answered.Load() && err != errBodyTooLarge {
-		sleep.For(u.ctx, r.srv.cfg.Linger)
+		chans.Sleep(u.ctx, r.srv.cfg.Linger)
 	}
 	r.stop(u.body.problemOf(err))
 }

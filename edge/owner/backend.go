@@ -12,7 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -133,7 +133,7 @@ func (b *backend) startGrace(gen wire.Gen, grace time.Duration) {
 		}
 		end := time.Now().Add(grace + b.owner.graceAfterOutage())
 		b.awaitReplacement(ctx, gen)
-		if sleep.For(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() && b.endedTunnels.Load() == ended {
+		if chans.Sleep(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() && b.endedTunnels.Load() == ended {
 			b.markGone(ctx, gen)
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -67,7 +67,7 @@ func (f finisher) awaitChange(ctx context.Context, stop StopTime, seen map[*Memb
 		if step := stop.step(time.Now(), f.stillOpen(seen)); step != current {
 			return step
 		}
-		if !sleep.For(ctx, finishPoll) {
+		if !chans.Sleep(ctx, finishPoll) {
 			return stopNow
 		}
 		if time.Since(searched) >= quickRequests { // a search visits all sessions too
@@ -163,7 +163,7 @@ func (t *Tunnel) finishBeforeMove(ctx context.Context, id wire.RoomID) (resume f
 	wasMoving := h.isMoving()
 	f.finish(ctx, t.stopTime())
 	for !wasMoving && h.isMoving() && ctx.Err() == nil {
-		sleep.For(ctx, finishPoll)
+		chans.Sleep(ctx, finishPoll)
 	}
 	return f.resume
 }
@@ -183,7 +183,7 @@ func (t *Tunnel) awaitTails(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, tailWait)
 	defer cancel()
 	for t.owner.Remote.HasQueued(t.Backend) {
-		if !sleep.For(ctx, finishPoll) {
+		if !chans.Sleep(ctx, finishPoll) {
 			return
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -53,7 +53,7 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 			return nil
 		case os.IsTimeout(err), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
 			o.env.Stats.AcceptsFailed.Add(1)
-			sleep.For(ctx, acceptBackoff)
+			chans.Sleep(ctx, acceptBackoff)
 		default:
 			return fmt.Errorf("accept tunnel: %w", err)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -167,7 +167,7 @@ func (h *Host) findTarget(ctx context.Context, probe Handover) (wire.BackendID, 
 	for waited := false; probe.To != 0; {
 		if target, _ := o.env.LiveBackend(probe.To); !waited && target.Version != o.rooms.Row(key).Version {
 			waited = true
-			sleep.For(ctx, versionWait)
+			chans.Sleep(ctx, versionWait)
 			probe.To = o.nextTarget(key, h.backend.id)
 			continue
 		}

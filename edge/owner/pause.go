@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // This file finds a moment at which a backend can change its tunnel without cutting a request. It implements tunnel.PauseSink.
@@ -39,7 +39,7 @@ func (t *Tunnel) PauseRequests(answer func(paused bool)) {
 			return
 		}
 		answer(true)
-		sleep.For(ctx, pauseHold)
+		chans.Sleep(ctx, pauseHold)
 		t.finisher().resume()
 		t.pauses.running.Store(false)
 	})
@@ -80,7 +80,7 @@ func (t *Tunnel) awaitOpenRequests(ctx context.Context) bool {
 	defer cancel()
 	for _, m := range open {
 		for m.isOpenOnTunnel() {
-			if !sleep.For(ctx, finishPoll) {
+			if !chans.Sleep(ctx, finishPoll) {
 				return false
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -27,7 +27,7 @@ func (o *Owner) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	early := h.requestsThatMovesCut()
 	isEarly := func(m *Member) bool { return slices.Contains(early, m) }
 	for end := time.Now().Add(quickRequests); slices.ContainsFunc(h.requestsThatMovesCut(), isEarly); {
-		if slices.ContainsFunc(early, (*Member).isEndless) || time.Now().After(end) || !sleep.For(ctx, finishPoll) {
+		if slices.ContainsFunc(early, (*Member).isEndless) || time.Now().After(end) || !chans.Sleep(ctx, finishPoll) {
 			return ErrRequestsOpen
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -82,6 +82,6 @@ func (t *Tunnel) GoAway(send func(tunnel.Tunnel)) {
 }
 
 func (t *Tunnel) resumeAfterGoAway(ctx context.Context) {
-	sleep.For(ctx, goAwayHold)
+	chans.Sleep(ctx, goAwayHold)
 	t.finisher().resume()
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -53,7 +53,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 	}
 	ctx, cancel := context.WithDeadline(ctx, since.Add(e.Config.Hold))
 	defer cancel()
-	for waited := false; ctx.Err() == nil; sleep.For(ctx, replacementPoll) {
+	for waited := false; ctx.Err() == nil; chans.Sleep(ctx, replacementPoll) {
 		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 || b.tunnel.Load() != nil {
 			return
 		}
@@ -66,7 +66,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 		for _, other := range others[:min(len(others), maxProbes)] {
 			if b.owner.responds(ctx, other.ID) {
 				if waited {
-					sleep.For(ctx, e.Config.Grace)
+					chans.Sleep(ctx, e.Config.Grace)
 				}
 				return
 			}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -57,7 +57,7 @@ func (s *backendStop) run(ctx context.Context) {
 		s.requests.finish(waiting, s.tunnel.stopTime())
 	})
 	tried := make(map[*Host]bool)
-	for lastMember := s.requests.lastMember; sleep.For(waiting, idleMoveInterval); lastMember = s.tunnel.owner.lastMember.Load() {
+	for lastMember := s.requests.lastMember; chans.Sleep(waiting, idleMoveInterval); lastMember = s.tunnel.owner.lastMember.Load() {
 		s.moveIdleRooms(waiting, lastMember, tried)
 	}
 	s.tunnel.awaitTails(ctx)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -150,7 +150,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
 	if _, sessions := r.NameAndSessions(); sessions > 0 { // the hold limits the retries
-		return sleep.For(ctx, maxBackoff/2+rand.N(maxBackoff/2)), nil
+		return chans.Sleep(ctx, maxBackoff/2+rand.N(maxBackoff/2)), nil
 	}
 	return false, Refusal(wire.CodeInternal)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -98,7 +98,7 @@ func (r *Room) recordRequiredVersion() {
 				return
 			}
 			r.env.LogFailedProposal("require version", r.App, r.ID, err)
-			if !sleep.For(ctx, maxBackoff) || r.registry.Find(r.Key) != r {
+			if !chans.Sleep(ctx, maxBackoff) || r.registry.Find(r.Key) != r {
 				return
 			}
 		}

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -77,7 +77,7 @@ func (m *Monitor) RefusesNewcomer() bool {
 
 // Run takes samples until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
-	for due := time.Now().Add(sampleInterval); sleep.For(ctx, time.Until(due)); due = time.Now().Add(sampleInterval) {
+	for due := time.Now().Add(sampleInterval); chans.Sleep(ctx, time.Until(due)); due = time.Now().Add(sampleInterval) {
 		m.record(max(time.Since(due), m.loopDelay()))
 	}
 	return nil

@@ -1,4 +1,4 @@
-// Package chans has the ways in which goroutines wake each other through channels. It starts no goroutines.
+// Package chans has the ways in which goroutines wait, and wake each other through channels. It starts no goroutines.
 package chans
 
 import (

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -57,7 +57,7 @@ func (d Delayed) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	oneWay := d.oneWayDelay(nc.RemoteAddr())
-	if !sleep.For(ctx, 2*oneWay) {
+	if !chans.Sleep(ctx, 2*oneWay) {
 		_ = nc.Close()
 		return nil, ctx.Err()
 	}

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // WaitForCluster waits up to a minute for all nodes to become ready. With three or more nodes, it also waits for three
@@ -25,7 +25,7 @@ func WaitForCluster(ctx context.Context, nodes []*Dev) error {
 			if err == nil {
 				break
 			}
-			if !sleep.For(ctx, 20*time.Millisecond) {
+			if !chans.Sleep(ctx, 20*time.Millisecond) {
 				return fmt.Errorf("wait for cluster to become ready: %w (last error: %v)", context.Cause(ctx), err)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -53,7 +53,7 @@ func watch(ctx context.Context, read func() usage, release func()) {
 	limiter := rate.NewLimiter(rate.Every(releaseInterval), releasesInARow)
 	last := read()
 	lowest, busiest := last.held, uint64(0) // since the last release
-	for calm := 0; sleep.For(ctx, sampleInterval); {
+	for calm := 0; chans.Sleep(ctx, sampleInterval); {
 		now := read()
 		allocated := now.allocated - last.allocated
 		last, lowest, busiest = now, min(lowest, now.held), max(busiest, allocated)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -56,7 +56,7 @@ func (l *link) run(t *task, work func() error) {
 			warned = true
 			n.log.Warn("cannot exchange records with a peer; retrying", "records", l.topic.name, "peer", l.peer.Name, "err", err)
 		}
-		sleep.For(l.ctx, delay)
+		chans.Sleep(l.ctx, delay)
 		delay = min(2*delay, maxRetry)
 	}
 }

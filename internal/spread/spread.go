@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -107,7 +107,7 @@ func (n *Node) SetPeers(start uint64, peers []Peer) {
 
 // Run repairs the logs until ctx ends, and then cancels all calls.
 func (n *Node) Run(ctx context.Context) error {
-	for sleep.For(ctx, repairInterval/2+rand.N(repairInterval)) {
+	for chans.Sleep(ctx, repairInterval/2+rand.N(repairInterval)) {
 		n.repair()
 	}
 	n.mu.Lock()

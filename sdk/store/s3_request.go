@@ -18,8 +18,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/outbound"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -103,7 +103,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		if deadline, _ := ctx.Deadline(); attempt == maxAttempts || time.Until(deadline) < pause {
 			return nil, fmt.Errorf("give up after attempt %d: %w", attempt, err)
 		}
-		if !sleep.For(ctx, pause) {
+		if !chans.Sleep(ctx, pause) {
 			return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 	}

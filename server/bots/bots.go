@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -114,7 +113,7 @@ func (b backend) run(ctx context.Context, nodes []Node, onAttached func()) error
 		if err != nil {
 			return fmt.Errorf("run %s: %w", b.name, err)
 		}
-		sleep.For(ctx, downtime)
+		chans.Sleep(ctx, downtime)
 		select {
 		case <-b.stopFor: // discard a request that arrived during the downtime
 		default:
@@ -166,7 +165,7 @@ func runPlayer(ctx context.Context, index int, nodes []Node) error {
 			return fmt.Errorf("run %s: %w", user.User, err)
 		}
 		playUntilClosed(ctx, client, user.Name)
-		sleep.For(ctx, rejoinDelay)
+		chans.Sleep(ctx, rejoinDelay)
 	}
 	return nil
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/caddyserver/certmagic"
 	"go.uber.org/zap"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -106,7 +106,7 @@ func (a *ACME) Run(ctx context.Context) error {
 	defer hosts.stop()
 	hosts.update(ctx)
 	close(a.loaded)
-	for checked := (time.Time{}); sleep.For(ctx, time.Second); {
+	for checked := (time.Time{}); chans.Sleep(ctx, time.Second); {
 		hosts.update(ctx)
 		every := a.renewCheckInterval()
 		if time.Since(checked) < every {
@@ -213,7 +213,7 @@ func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, 
 			return
 		}
 		a.cfg.Log.Warn("failed to obtain a certificate; retrying", "domain", domain, "err", err, "after", retryInterval)
-		if !sleep.For(ctx, retryInterval) {
+		if !chans.Sleep(ctx, retryInterval) {
 			return
 		}
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/usage"
@@ -128,7 +127,7 @@ func watchLeases(ctx context.Context, table *placement.Table, changed func()) {
 		if index = latest; !complete || slices.ContainsFunc(changes, func(c placement.Change) bool { return c.Kind == placement.NodesChanged }) {
 			changed()
 		}
-		sleep.For(ctx, pause)
+		chans.Sleep(ctx, pause)
 		chans.Wait(ctx, next)
 	}
 }

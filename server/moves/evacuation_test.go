@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -112,7 +112,7 @@ func (s *fakeSource) expect(t *testing.T, left int, loaded map[wire.BackendID]in
 
 func loadsIn(d time.Duration) func(context.Context, wire.RoomID, wire.BackendID) error {
 	return func(ctx context.Context, _ wire.RoomID, _ wire.BackendID) error {
-		sleep.For(ctx, d)
+		chans.Sleep(ctx, d)
 		return nil
 	}
 }
@@ -167,7 +167,7 @@ func TestLoadsOfDifferentLengthsAreNoCongestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeSource(200, 1)
 		s.loadRoom = func(ctx context.Context, id wire.RoomID, _ wire.BackendID) error {
-			sleep.For(ctx, 2100*time.Millisecond+time.Duration((id-1)*7%10)*300*time.Millisecond)
+			chans.Sleep(ctx, 2100*time.Millisecond+time.Duration((id-1)*7%10)*300*time.Millisecond)
 			return nil
 		}
 		s.evacuateFor(t, time.Minute)
@@ -180,9 +180,9 @@ func TestStoreThatIsDownForAllCostsOneRoomAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeSource(50, 1)
 		s.loadRoom = func(ctx context.Context, _ wire.RoomID, _ wire.BackendID) error {
-			sleep.For(ctx, 5*time.Second)
+			chans.Sleep(ctx, 5*time.Second)
 			s.locked(func() { s.targets = nil })
-			sleep.For(ctx, 25*time.Second)
+			chans.Sleep(ctx, 25*time.Second)
 			return errLoad
 		}
 		s.evacuateFor(t, time.Hour)
@@ -217,10 +217,10 @@ func TestRoomsThatLoadNowhereHoldUpNoOthers(t *testing.T) {
 				s := newFakeSource(50, 1)
 				s.loadRoom = func(ctx context.Context, id wire.RoomID, _ wire.BackendID) error {
 					if id%5 == 1 {
-						sleep.For(ctx, c.failsAfter)
+						chans.Sleep(ctx, c.failsAfter)
 						return errLoad
 					}
-					sleep.For(ctx, 100*time.Millisecond)
+					chans.Sleep(ctx, 100*time.Millisecond)
 					return nil
 				}
 				s.evacuateFor(t, c.within)

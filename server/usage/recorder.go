@@ -14,7 +14,7 @@ import (
 
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -132,7 +132,7 @@ func (r *Recorder) every(ctx context.Context, interval time.Duration, f func(at 
 	for {
 		now := r.cfg.Now()
 		next := now.Truncate(interval).Add(interval)
-		if !sleep.For(ctx, next.Sub(now)) {
+		if !chans.Sleep(ctx, next.Sub(now)) {
 			return
 		}
 		f(next)

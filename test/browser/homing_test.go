@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -86,7 +86,7 @@ func TestClientsReturnToTheNearNodeUnnoticed(t *testing.T) {
 	stopClient := harness.Go(t, func(ctx context.Context) { _ = client.Run(ctx) })
 	defer stopClient() // before the end of the test closes its path
 	harness.Go(t, func(ctx context.Context) {
-		for n := 1; sleep.For(ctx, 20*time.Millisecond); n++ {
+		for n := 1; chans.Sleep(ctx, 20*time.Millisecond); n++ {
 			_ = client.Send([]byte(strconv.Itoa(n)))
 		}
 	})

@@ -12,5 +12,5 @@ var giveWayMutants = []mutant{
 	{"a later request excuses no hang", "agent/patience.go", "began.Sub(silentSince) <= stallTime", "began != nil", "agent", "UntilItsRequestTimesOut"},
 	{"a lost mount loads no room", "sdk/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
 	{"a failed write makes the check write", "sdk/store_monitor.go", "wrote = suspected || ", "wrote = suspected && ", "sdk", "HealthFollowsTheStore"},
-	{"only a probe shows a hang", "agent/hang.go", "return w.probe(ctx)", "return w.probe(ctx) && !sleep.For(ctx, probeTimeout/2)", "agent", "LongPollIsNoHang"},
+	{"only a probe shows a hang", "agent/hang.go", "return w.probe(ctx)", "return w.probe(ctx) && !chans.Sleep(ctx, probeTimeout/2)", "agent", "LongPollIsNoHang"},
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -38,7 +38,7 @@ func (s *oneThreadServer) run(command string) string {
 	defer s.thread.Unlock()
 	switch command {
 	case "block":
-		sleep.For(s.t.Context(), blockTime)
+		chans.Sleep(s.t.Context(), blockTime)
 	case "hang":
 		<-s.t.Context().Done()
 	case "count":

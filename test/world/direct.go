@@ -14,7 +14,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // DirectServer is the game without Trunkline: a server with TLS on the host of a region's backends, to which players connect themselves.
@@ -63,7 +63,7 @@ func (s *DirectServer) serve(w http.ResponseWriter, req *http.Request) {
 }
 
 func sendTicks(ctx context.Context, send func([]byte) error) {
-	for next := time.Now(); sleep.For(ctx, time.Until(next)); next = next.Add(TickInterval) {
+	for next := time.Now(); chans.Sleep(ctx, time.Until(next)); next = next.Add(TickInterval) {
 		if send(tickMessage()) != nil {
 			return
 		}

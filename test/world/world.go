@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/process"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -205,7 +205,7 @@ func WaitFor(ctx context.Context, what string, check func() error) error {
 		if err == nil {
 			return nil
 		}
-		if !sleep.For(ctx, 100*time.Millisecond) {
+		if !chans.Sleep(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("wait for %s: %w", what, errors.Join(ctx.Err(), err))
 		}
 	}

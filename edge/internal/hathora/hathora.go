@@ -19,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -71,7 +71,7 @@ func (p *Protocol) RefusesTakeover(ctx context.Context, process owner.Process, i
 	}
 	delay := min(max(2*p.duplicates.Take(process), minDuplicateDelay), maxDuplicateDelay)
 	p.duplicates.Add(process, delay, duplicateTTL)
-	sleep.For(ctx, delay)
+	chans.Sleep(ctx, delay)
 	return true
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -104,7 +104,7 @@ func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
 	n.early.Add(1)
 	n.env.Go(func(ctx context.Context) {
 		defer n.early.Add(-1)
-		sleep.Until(ctx, syncTimeout, n.env.Table.Changed, func() bool { return n.importLeaves(id, sessions) })
+		chans.WaitUntil(ctx, syncTimeout, n.env.Table.Changed, func() bool { return n.importLeaves(id, sessions) })
 	})
 }
 
