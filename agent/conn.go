@@ -21,8 +21,8 @@ import (
 	"github.com/gobwas/ws/wsflate"
 	"github.com/gobwas/ws/wsutil"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -41,9 +41,9 @@ var errServerMessageTooBig = &sdk.CloseError{Code: wire.CodeTooBig, Reason: "The
 // A *sdk.CloseError from dialServer or readMessage is a deliberate end. Any other error means a broken connection.
 type serverConn struct {
 	net.Conn
-	response *wsdial.Conn
+	response *websocket.Conn
 	reader   wsutil.Reader
-	inflater *wsdeflate.Inflater // nil unless the server has accepted compression
+	inflater *deflate.Inflater // nil unless the server has accepted compression
 	deflate  wsflate.MessageState
 	// onKeepAlive receives the server's pings and unsolicited pongs. It must be set before the first read.
 	onKeepAlive func(kind wire.AgentControl, payload []byte)
@@ -58,14 +58,14 @@ type serverConn struct {
 	pongs       chan struct{} // closed when the reader has ended
 }
 
-func dialServer(ctx context.Context, u *url.URL, options wsdial.Options) (*serverConn, error) {
+func dialServer(ctx context.Context, u *url.URL, options websocket.Options) (*serverConn, error) {
 	options.ConnectTimeout = serverTimeout
-	conn, err := wsdial.Dial(ctx, u, options)
-	if status, ok := errors.AsType[wsdial.StatusError](err); ok && !isTemporary(status) && !options.ReadRefusal {
+	conn, err := websocket.Dial(ctx, u, options)
+	if status, ok := errors.AsType[websocket.StatusError](err); ok && !isTemporary(status) && !options.ReadRefusal {
 		reason := fmt.Sprintf("The server rejected the connection with HTTP %d; check the agent's URL and the server's log", int(status))
 		return nil, &sdk.CloseError{Code: wire.CodePolicy, Reason: reason}
 	}
-	if invalid, ok := errors.AsType[wsdial.HandshakeError](err); ok {
+	if invalid, ok := errors.AsType[websocket.HandshakeError](err); ok {
 		return nil, &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server sent an " + invalid.Error()}
 	}
 	if err != nil {
@@ -85,21 +85,21 @@ func dialServer(ctx context.Context, u *url.URL, options wsdial.Options) (*serve
 
 // acceptExtensions prepares for compressed messages. The agent itself sends none, because its server is nearby.
 func (c *serverConn) acceptExtensions() error {
-	answer := strings.Join(c.response.Header.Values(wsdeflate.Header), ",")
+	answer := strings.Join(c.response.Header.Values(deflate.Header), ",")
 	if answer == "" {
 		return nil
 	}
-	c.inflater = wsdeflate.ParseAnswer(answer)
+	c.inflater = deflate.ParseAnswer(answer)
 	if c.inflater == nil {
 		return &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server chose an extension that was not offered, or invalid parameters"}
 	}
 	c.reader.State |= ws.StateExtended
 	c.reader.Extensions = []wsutil.RecvExtension{&c.deflate}
-	c.reader.MaxMessageSize = int64(wsdeflate.MaxCompressed(maxServerMessage))
+	c.reader.MaxMessageSize = int64(deflate.MaxCompressed(maxServerMessage))
 	return nil
 }
 
-func isTemporary(status wsdial.StatusError) bool {
+func isTemporary(status websocket.StatusError) bool {
 	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || status == http.StatusTooEarly
 }
 
@@ -163,10 +163,10 @@ func (c *serverConn) readMessage() (m message, err error) {
 		m.op = header.OpCode
 		m.data, err = c.readContent(header)
 	}
-	if errors.Is(err, wsutil.ErrMessageTooLarge) || errors.Is(err, wsdeflate.ErrTooBig) {
+	if errors.Is(err, wsutil.ErrMessageTooLarge) || errors.Is(err, deflate.ErrTooBig) {
 		return m, errServerMessageTooBig
 	}
-	if _, malformed := errors.AsType[ws.ProtocolError](err); malformed || errors.Is(err, wsutil.ErrInvalidUTF8) || errors.Is(err, wsdeflate.ErrCorrupt) {
+	if _, malformed := errors.AsType[ws.ProtocolError](err); malformed || errors.Is(err, wsutil.ErrInvalidUTF8) || errors.Is(err, deflate.ErrCorrupt) {
 		return m, &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server sent an invalid frame: " + err.Error()}
 	}
 	return m, err

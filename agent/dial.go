@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 )
 
 // answerTimeout is how long a server has for the request of upstream.answers.
@@ -27,7 +27,7 @@ func (r *relay) dial() (*serverConn, error) {
 		defer r.server.hang.patience.beginRequest()()
 	}
 	r.server.hang.beginWait()
-	conn, err := dialServer(ctx, r.url, wsdial.Options{
+	conn, err := dialServer(ctx, r.url, websocket.Options{
 		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
 		Extensions: r.upgrade.extensions,
 	})
@@ -57,7 +57,7 @@ func (r *relay) dial() (*serverConn, error) {
 
 // isAnswer reports whether the result of dialServer comes from a response.
 func isAnswer(err error) bool {
-	_, hasStatus := errors.AsType[wsdial.StatusError](err)
+	_, hasStatus := errors.AsType[websocket.StatusError](err)
 	return hasStatus || !meansDown(err)
 }
 
@@ -92,5 +92,5 @@ func (s *upstream) answers(ctx context.Context) bool {
 		return false
 	}
 	status, err := s.get(ctx, u, http.Header{})
-	return err == nil && !meansDown(wsdial.StatusError(status))
+	return err == nil && !meansDown(websocket.StatusError(status))
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -69,7 +69,7 @@ func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
 
 // meansDown reports whether the result of dialServer concerns the whole server. Of the statuses, only a proxy's do.
 func meansDown(err error) bool {
-	if status, ok := errors.AsType[wsdial.StatusError](err); ok {
+	if status, ok := errors.AsType[websocket.StatusError](err); ok {
 		return status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
 	}
 	_, rejected := errors.AsType[*sdk.CloseError](err)

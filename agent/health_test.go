@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -108,11 +108,11 @@ func TestRequestsKeepTheRoomsOfAServerThatHasStoppedListening(t *testing.T) {
 
 func TestOnlyFailuresOfTheWholeServerCount(t *testing.T) {
 	withHealth(t, func(t *testing.T, h *healthFixture) {
-		for _, err := range []error{wsdial.StatusError(429), wsdial.StatusError(500), &sdk.CloseError{}} {
+		for _, err := range []error{websocket.StatusError(429), websocket.StatusError(500), &sdk.CloseError{}} {
 			h.dialed(err)
 			h.expectAfter(time.Second)
 		}
-		for _, err := range []error{wsdial.StatusError(502), io.EOF} {
+		for _, err := range []error{websocket.StatusError(502), io.EOF} {
 			h.dialed(err)
 			h.expectAfter(failureTTL-time.Second, sdk.Failed)
 			h.expectAfter(time.Minute, sdk.Healthy)
@@ -131,7 +131,7 @@ func TestDroppedHandshakeDoesNotCountWhileOtherSessionsAreConnected(t *testing.T
 			h.dialed(err)
 			h.expectAfter(time.Minute)
 		}
-		for _, err := range []error{wsdial.StatusError(503), context.DeadlineExceeded} {
+		for _, err := range []error{websocket.StatusError(503), context.DeadlineExceeded} {
 			h.dialed(err)
 			h.expectAfter(time.Minute, sdk.Degraded, sdk.Healthy)
 		}

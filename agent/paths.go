@@ -9,7 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/rawurl"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 )
 
 // pathMap translates between a client's URLs and the server's, for one request.
@@ -97,7 +97,7 @@ func (m *pathMap) rewriteLocation(header http.Header) {
 // isServer reports whether u has the server's own address.
 func (m *pathMap) isServer(u *url.URL) bool {
 	theirs := &url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host}
-	return strings.EqualFold(localAliases.Replace(wsdial.Addr(theirs)), localAliases.Replace(wsdial.Addr(m.server)))
+	return strings.EqualFold(localAliases.Replace(websocket.Addr(theirs)), localAliases.Replace(websocket.Addr(m.server)))
 }
 
 // localAliases unifies the names that a server has for its own machine.

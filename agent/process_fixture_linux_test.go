@@ -25,7 +25,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/sdktest"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -243,7 +243,7 @@ func (app processApp) tryJoin(room, user string) (p player, err error) {
 
 func (app processApp) dial(path, user string) (p player, err error) {
 	u, _ := url.Parse("ws" + strings.TrimPrefix(app.access.URL, "http") + path + "?token=" + app.token(user))
-	conn, err := wsdial.Dial(app.Context(), u, wsdial.Options{})
+	conn, err := websocket.Dial(app.Context(), u, websocket.Options{})
 	if err != nil {
 		return p, err
 	}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -60,7 +60,7 @@ func TestFiftyRoomsNeverExceedMaxRooms(t *testing.T) {
 	if joined.Load() != 5 || agents[0].starts() != 2 || agents[1].starts() != 3 {
 		t.Errorf("%d rooms run, after %d and %d starts", joined.Load(), agents[0].starts(), agents[1].starts())
 	}
-	if _, err := app.dial("/room/late", "ann"); !errors.Is(err, wsdial.StatusError(http.StatusServiceUnavailable)) {
+	if _, err := app.dial("/room/late", "ann"); !errors.Is(err, websocket.StatusError(http.StatusServiceUnavailable)) {
 		t.Errorf("an upgrade got %v", err)
 	}
 	if _, status := app.fetch("later"); status != http.StatusServiceUnavailable {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -37,7 +37,7 @@ type upgrade struct {
 	isPending  bool     // the client has no response yet
 	chosen     *string  // the subprotocol in this agent's response
 	deflates   bool     // the server has accepted compression
-	refusal    *wsdial.Refusal
+	refusal    *websocket.Refusal
 }
 
 // forwardUpgrade makes the relay's connections repeat the client's request.
@@ -48,8 +48,8 @@ func (r *relay) forwardUpgrade(req *http.Request) {
 			r.upgrade.offered = append(r.upgrade.offered, name)
 		}
 	}
-	if wsdeflate.Accept(strings.Join(req.Header.Values(wsdeflate.Header), ",")) != "" {
-		r.upgrade.extensions = wsdeflate.Offer
+	if deflate.Accept(strings.Join(req.Header.Values(deflate.Header), ",")) != "" {
+		r.upgrade.extensions = deflate.Offer
 	}
 	if r.upgrade.flags&wire.RequestAgentPath != 0 {
 		return
@@ -69,7 +69,7 @@ func (u *upgrade) explainDial(err error) error {
 	if !u.passesRefusal() {
 		return err
 	}
-	u.refusal, _ = errors.AsType[*wsdial.Refusal](err)
+	u.refusal, _ = errors.AsType[*websocket.Refusal](err)
 	if u.refusal == nil || u.refusal.Status == http.StatusBadGateway || u.refusal.Status == http.StatusGatewayTimeout {
 		return err
 	}
@@ -77,7 +77,7 @@ func (u *upgrade) explainDial(err error) error {
 }
 
 // acceptUpgrade passes the server's response to a waiting client, or checks that a later connection has the same subprotocol.
-func (r *relay) acceptUpgrade(conn *wsdial.Conn) error {
+func (r *relay) acceptUpgrade(conn *websocket.Conn) error {
 	u := &r.upgrade
 	if !u.isPending {
 		if u.chosen != nil && *u.chosen != conn.Protocol {
@@ -94,7 +94,7 @@ func (r *relay) acceptUpgrade(conn *wsdial.Conn) error {
 		u.offered = slices.Concat(u.offered[i:i+1], u.offered[:i], u.offered[i+1:])
 	}
 	u.chosen = &conn.Protocol
-	u.deflates = conn.Header.Get(wsdeflate.Header) != ""
+	u.deflates = conn.Header.Get(deflate.Header) != ""
 	return r.respond(http.StatusSwitchingProtocols, header, conn.Protocol, nil)
 }
 

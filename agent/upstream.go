@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -21,7 +21,7 @@ type upstream struct {
 
 // newUpstream takes a URL as text and parsed. onHealth gets each change of the health, and onHang each result of the hang watch.
 func newUpstream(text string, u *url.URL, onHealth, onHang func(sdk.Health)) *upstream {
-	addr := wsdial.Addr(&url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host})
+	addr := websocket.Addr(&url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host})
 	s := &upstream{url: text, host: u.Host, health: newServerHealth(addr, onHealth), transport: newTransport()}
 	s.hang = newHangWatch(s.reacts, onHang)
 	return s

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 )
 
 const (
@@ -88,7 +88,7 @@ func (c *Client) nearestFrom(ctx context.Context, addr string) (nearest string, 
 	close(answered)
 	best := cmp.Or(<-answered, u)
 	// A QUIC URL always has a port, and nodes serve QUIC and HTTP on one port number.
-	if wsdial.Addr(best) == wsdial.Addr(u) && pathPrefix(best) == pathPrefix(u) {
+	if websocket.Addr(best) == websocket.Addr(u) && pathPrefix(best) == pathPrefix(u) {
 		return addr, true
 	}
 	return best.String(), true

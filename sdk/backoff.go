@@ -13,7 +13,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/trunkline-edge/trunkline/internal/redial"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -50,7 +50,7 @@ func (b *backoff) next() (addr string, wait time.Duration) {
 // recordDial records the result of a backend's dial. A node without a lease ends the TLS handshake at once.
 func (b *backoff) recordDial(err error) {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
-	_, answered := errors.AsType[wsdial.StatusError](err)
+	_, answered := errors.AsType[websocket.StatusError](err)
 	b.reached = b.reached || err == nil || answered || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
 }
 

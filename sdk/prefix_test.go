@@ -9,7 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 )
 
 func TestWebSocketAddressKeepsItsPrefix(t *testing.T) {
@@ -28,7 +28,7 @@ func TestWebSocketAddressKeepsItsPrefix(t *testing.T) {
 			}
 		}))
 		u, _ := url.Parse(strings.Replace(server.URL, "http", "ws", 1) + path)
-		if conn, err := dialWebSocket(t.Context(), u, "app", wsdial.Options{}); err != nil {
+		if conn, err := dialWebSocket(t.Context(), u, "app", websocket.Options{}); err != nil {
 			t.Errorf("the address with the path %q did not reach %s: %v", path, want, err)
 		} else {
 			conn.Close()

@@ -21,8 +21,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -65,7 +64,7 @@ func (c *Client) dial(ctx context.Context, addr string, at netip.AddrPort) (tran
 	case "quic":
 		return c.dialQUIC(ctx, &url.URL{Scheme: u.Scheme, Host: host}, tlsConfig)
 	case "ws", "wss":
-		return dialWebSocket(ctx, u, c.cfg.App, wsdial.Options{TLS: tlsConfig, Addr: learned, Dial: c.cfg.Dial})
+		return dialWebSocket(ctx, u, c.cfg.App, websocket.Options{TLS: tlsConfig, Addr: learned, Dial: c.cfg.Dial})
 	}
 	nc, err := c.cfg.Dial(ctx, "tcp", host)
 	if err == nil && u.Scheme == "tls" {
@@ -148,14 +147,14 @@ type wsTransport struct {
 
 // dialWebSocket connects to the node at u, whose path is the prefix of a proxy. If nothing is served under that path, it
 // connects to the root, so that an address may also end in a path that is no prefix, such as "/connect/APP".
-func dialWebSocket(ctx context.Context, u *url.URL, app string, options wsdial.Options) (transport, error) {
+func dialWebSocket(ctx context.Context, u *url.URL, app string, options websocket.Options) (transport, error) {
 	options.Protocol = subprotocol
 	root := &url.URL{Scheme: u.Scheme, User: u.User, Host: u.Host, Path: "/"}
-	conn, err := wsdial.Dial(ctx, root.JoinPath(u.EscapedPath(), "connect", app), options)
-	if errors.Is(err, wsdial.StatusError(http.StatusNotFound)) && strings.Trim(u.Path, "/") != "" {
-		conn, err = wsdial.Dial(ctx, root.JoinPath("connect", app), options)
+	conn, err := websocket.Dial(ctx, root.JoinPath(u.EscapedPath(), "connect", app), options)
+	if errors.Is(err, websocket.StatusError(http.StatusNotFound)) && strings.Trim(u.Path, "/") != "" {
+		conn, err = websocket.Dial(ctx, root.JoinPath("connect", app), options)
 	}
-	if status, refused := errors.AsType[wsdial.StatusError](err); refused {
+	if status, refused := errors.AsType[websocket.StatusError](err); refused {
 		err = &CloseError{Code: wire.CodeOfStatus(int(status)), Reason: status.Error()}
 	}
 	if err != nil {
@@ -250,6 +249,6 @@ func (t *wsTransport) writeFrame(op ws.OpCode, payload []byte) error {
 	defer t.mu.Unlock()
 	var mask [4]byte
 	rand.Read(mask[:])
-	t.out = wsframe.AppendMasked(t.out[:0], op, payload, mask)
+	t.out = websocket.AppendMasked(t.out[:0], op, payload, mask)
 	return writeAll(t.Conn, t.out)
 }

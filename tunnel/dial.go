@@ -19,8 +19,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/outbound"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
-	"github.com/trunkline-edge/trunkline/internal/wsstream"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -61,7 +60,7 @@ func ParseAddress(text string) (Address, error) {
 		return invalid("must have no credentials, query or fragment")
 	}
 	u = (&url.URL{Scheme: webSocketSchemes[u.Scheme], Host: u.Host, Path: "/"}).JoinPath(u.EscapedPath(), wire.TunnelPath)
-	return Address{Host: u.Hostname(), WebSocket: u, hostPort: wsdial.Addr(u)}, nil
+	return Address{Host: u.Hostname(), WebSocket: u, hostPort: websocket.Addr(u)}, nil
 }
 
 // Dialer opens a backend's connections to nodes. It is safe for concurrent use.
@@ -124,7 +123,7 @@ func (d *Dialer) negotiateTLS(ctx context.Context, nc net.Conn, a Address) (net.
 }
 
 // upgradeHints explains the statuses with which a client port refuses a tunnel. sdk/js/backend/websocket.js has the same.
-var upgradeHints = map[wsdial.StatusError]string{
+var upgradeHints = map[websocket.StatusError]string{
 	http.StatusBadRequest:         "use wss://, because the node or its proxy may require TLS",
 	http.StatusForbidden:          "the node needs --client-port-tunnels on, or a proxy forbids the request",
 	http.StatusNotFound:           "check the host and the path, and upgrade a node of 0.2.0 or older, or use its tunnel port",
@@ -133,8 +132,8 @@ var upgradeHints = map[wsdial.StatusError]string{
 }
 
 func upgrade(ctx context.Context, nc net.Conn, u *url.URL) (net.Conn, error) {
-	conn, err := wsdial.Upgrade(ctx, nc, u, wsdial.Options{Protocol: wire.TunnelSubprotocol})
-	if status, refused := errors.AsType[wsdial.StatusError](err); refused {
+	conn, err := websocket.Upgrade(ctx, nc, u, websocket.Options{Protocol: wire.TunnelSubprotocol})
+	if status, refused := errors.AsType[websocket.StatusError](err); refused {
 		err = fmt.Errorf("%w; %s", err, cmp.Or(upgradeHints[status], "check that the URL leads to a node's client port, and that proxies pass WebSockets"))
 	} else if err == nil && conn.Protocol != wire.TunnelSubprotocol {
 		nc.Close()
@@ -143,5 +142,5 @@ func upgrade(ctx context.Context, nc net.Conn, u *url.URL) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open a WebSocket to %s: %w", u, err)
 	}
-	return wsstream.New(nc, conn.Reader, ws.StateClientSide), nil
+	return websocket.NewStream(nc, conn.Reader, ws.StateClientSide), nil
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/quic-go/quic-go"
 
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 )
 
 func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
@@ -124,7 +124,7 @@ func (b *baselineCommand) echoMessages(nc net.Conn) {
 		flush = func() error { return b.flushToAll(c) }
 	}
 	echo := func(message []byte) error {
-		c.out = append(wsframe.AppendHeader(c.out, ws.OpBinary, len(message)), message...)
+		c.out = append(websocket.AppendHeader(c.out, ws.OpBinary, len(message)), message...)
 		return nil
 	}
 	for c.receive(echo) == nil && flush() == nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -119,7 +119,7 @@ type bareRoom struct {
 }
 
 func (r *bareRoom) send(broadcast []byte) {
-	r.frame = append(wsframe.AppendHeader(r.frame[:0], ws.OpBinary, len(broadcast)), broadcast...)
+	r.frame = append(websocket.AppendHeader(r.frame[:0], ws.OpBinary, len(broadcast)), broadcast...)
 	for _, nc := range r.clients {
 		_, _ = nc.Write(r.frame)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 )
 
 // dialWebSocket opens a WebSocket connection. It returns the raw socket for the legacy protocol, and a webSocketStream for
@@ -139,5 +139,5 @@ func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 func appendClientFrame(dst []byte, op ws.OpCode, payload []byte) []byte {
 	var mask [4]byte
 	binary.BigEndian.PutUint32(mask[:], rand.Uint32())
-	return wsframe.AppendMasked(dst, op, payload, mask)
+	return websocket.AppendMasked(dst, op, payload, mask)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -28,9 +28,9 @@ func (s *webSocket) deflates(payload []byte) bool {
 // appendData appends a text or binary message. See transport.appendMessage for m.
 func (s *webSocket) appendData(b []byte, op ws.OpCode, payload []byte, m *pipe.Shared) []byte {
 	if !s.deflates(payload) {
-		return s.c.w.Append(wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
+		return s.c.w.Append(websocket.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
 	}
-	return s.appendDeflated(b, wsdeflate.Frame{Op: op, Content: payload}, m)
+	return s.appendDeflated(b, deflate.Frame{Op: op, Content: payload}, m)
 }
 
 // appendDeflatedNative appends a native frame with the given payload as one compressed message.
@@ -38,11 +38,11 @@ func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte,
 	f.Payload = nil
 	header := wire.AppendFrame(make([]byte, 0, 32), &f)
 	binary.BigEndian.PutUint32(header, uint32(len(header)-4+len(payload)))
-	return s.appendDeflated(b, wsdeflate.Frame{Op: ws.OpBinary, Prefix: header, Content: payload}, m)
+	return s.appendDeflated(b, deflate.Frame{Op: ws.OpBinary, Prefix: header, Content: payload}, m)
 }
 
 // appendDeflated appends one compressed message.
-func (s *webSocket) appendDeflated(b []byte, frame wsdeflate.Frame, m *pipe.Shared) []byte {
+func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *pipe.Shared) []byte {
 	frame.Cache, frame.App = &s.c.srv.deflated, s.c.app
 	if m != nil && len(m.Bytes()) >= minSharedSize {
 		return s.appendDeflatedLater(b, frame, m)
@@ -55,16 +55,16 @@ func (s *webSocket) appendDeflated(b []byte, frame wsdeflate.Frame, m *pipe.Shar
 
 // appendDeflatedLater leaves the compression of a large message to the Writer, because the caller is the reader of a tunnel or link,
 // for which other rooms wait.
-func (s *webSocket) appendDeflatedLater(b []byte, frame wsdeflate.Frame, m *pipe.Shared) []byte {
+func (s *webSocket) appendDeflatedLater(b []byte, frame deflate.Frame, m *pipe.Shared) []byte {
 	frame.Yields = true
 	encode := func([]byte) []byte { return s.appendPiece(nil, &frame) }
-	for piece := range slices.Chunk(frame.Content, wsdeflate.MaxPiece) {
+	for piece := range slices.Chunk(frame.Content, deflate.MaxPiece) {
 		b = s.c.w.AppendEncoded(b, piece, m, encode)
 	}
 	return b
 }
 
-func (s *webSocket) appendPiece(b []byte, frame *wsdeflate.Frame) []byte {
+func (s *webSocket) appendPiece(b []byte, frame *deflate.Frame) []byte {
 	b, ok := frame.AppendPiece(b)
 	if !ok {
 		s.c.srv.deps.Log.Error("closing a client, because a message has changed its size when it was compressed again")
@@ -77,12 +77,12 @@ func (s *webSocket) appendPiece(b []byte, frame *wsdeflate.Frame) []byte {
 func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text bool, payload []byte) bool) bool {
 	c := s.c
 	out := inflated{conn: c.pc}
-	err := new(wsdeflate.Inflater).Inflate(&out, in.payload, limit)
+	err := new(deflate.Inflater).Inflate(&out, in.payload, limit)
 	ok := false
 	switch {
-	case errors.Is(err, wsdeflate.ErrTooBig):
+	case errors.Is(err, deflate.ErrTooBig):
 		s.reject(wire.CodeTooBig, limit)
-	case errors.Is(err, wsdeflate.ErrCorrupt):
+	case errors.Is(err, deflate.ErrCorrupt):
 		c.Close(wire.CodeBadData, "The message has invalid compressed data")
 	case err != nil: // the memory budget has closed the connection
 	case in.op == ws.OpText && !utf8.Valid(out.content):

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -49,7 +49,7 @@ func TestCompressionNeedsTheAppsSettingOrTheServersConsent(t *testing.T) {
 			conn := w.offer("/room/abc?token="+goodToken, "x")
 			s := w.awaitSession()
 			s.begin(101, flags, "", "")
-			if got := conn.expect(101, "").Header.Get(wsdeflate.Header); (got != "") != (enabled || flags != 0) {
+			if got := conn.expect(101, "").Header.Get(deflate.Header); (got != "") != (enabled || flags != 0) {
 				t.Errorf("setting %v, flags %d: got %q", enabled, flags, got)
 			}
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 )
 
 // FuzzFrames checks that the WebSocket decoder uses bounded memory, and that its output does not depend on how the input is
@@ -40,7 +39,7 @@ func FuzzFrames(f *testing.F) {
 				return messages, int(code)
 			case n == 0 && more <= len(have):
 				panic("decoder requests bytes that it already has")
-			case n == 0 && more > limit+14 && !fr.compressed, more > wsdeflate.MaxCompressed(limit)+14:
+			case n == 0 && more > limit+14 && !fr.compressed, more > deflate.MaxCompressed(limit)+14:
 				panic("asks for more than a message")
 			case cap(fr.part) > 4*limit+64<<10:
 				panic("keeps too much")

@@ -9,7 +9,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -132,11 +132,11 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	size, headSize := int(b[1]&0x7f), 6
 	reserved := b[0] & 0x70
 	if f.deflate && (op == ws.OpText || op == ws.OpBinary) {
-		f.compressed = reserved&wsdeflate.CompressedBit != 0
-		reserved &^= wsdeflate.CompressedBit
+		f.compressed = reserved&deflate.CompressedBit != 0
+		reserved &^= deflate.CompressedBit
 	}
 	if f.compressed {
-		limit = wsdeflate.MaxCompressed(limit)
+		limit = deflate.MaxCompressed(limit)
 	}
 	if reserved != 0 || b[1]&0x80 == 0 || !f.opAllowed(op, fin, size) {
 		return in, 0, 0, wire.CodeProtocol

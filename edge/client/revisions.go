@@ -10,13 +10,13 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
 // revisionDJoinAck is the empty binary message that confirms a join in revision D.
-var revisionDJoinAck = wsframe.AppendHeader(nil, ws.OpBinary, 0)
+var revisionDJoinAck = websocket.AppendHeader(nil, ws.OpBinary, 0)
 
 // upgrade selects the protocol from the URL, upgrades the connection to a WebSocket, and adds the client to its room.
 func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) {

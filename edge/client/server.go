@@ -19,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -39,7 +39,7 @@ type Server struct {
 	perApp     ratelimit.Places[wire.AppID]
 	unlisted   ratelimit.Places[struct{}] // sessions of all unlisted apps
 	halfOpen   ratelimit.HalfOpen[*handshake]
-	deflated   wsdeflate.Cache
+	deflated   deflate.Cache
 	sites      gateway.Sites
 	requests   openRequests
 	counters   metrics.Clients

@@ -8,7 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -19,7 +19,7 @@ func (s AppSettings) acceptDeflate(h *http1.Request) string {
 	if !s.Compression {
 		return ""
 	}
-	return wsdeflate.Accept(h.List(wsdeflate.Header))
+	return deflate.Accept(h.List(deflate.Header))
 }
 
 // switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts no subprotocol but the given one,
@@ -27,7 +27,7 @@ func (s AppSettings) acceptDeflate(h *http1.Request) string {
 func (hs *handshake) switchProtocols(raw []byte, protocol, extension string) (negotiated, ok bool) {
 	up := ws.Upgrader{}
 	if extension != "" {
-		up.Header = ws.HandshakeHeaderBytes(wire.AppendHeader(nil, wsdeflate.Header, extension))
+		up.Header = ws.HandshakeHeaderBytes(wire.AppendHeader(nil, deflate.Header, extension))
 	}
 	if protocol != "" {
 		up.Protocol = func(p []byte) bool { return string(p) == protocol }
@@ -50,7 +50,7 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 	settings := p.t.c.srv.settingsOf(p.t.c.app)
 	var extension string
 	if settings.Compression || flags&wire.ResponseDeflate != 0 {
-		extension = wsdeflate.Accept(p.extensions)
+		extension = deflate.Accept(p.extensions)
 	}
 	p.t.c.queue(func(b []byte) []byte {
 		p.t.unswitched = false
@@ -61,7 +61,7 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+headSpace), p.key)
 		if extension != "" {
 			p.t.decoder.deflate = true
-			b = wire.AppendHeader(b, wsdeflate.Header, extension)
+			b = wire.AppendHeader(b, deflate.Header, extension)
 		}
 		return append(append(b, headers...), "\r\n"...)
 	})

@@ -11,7 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/internal/wsstream"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -62,7 +62,7 @@ func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
 	hs.pc.ReleaseSlot()
 	hs.srv.halfOpen.Remove(hs)
 	hs.unregister()
-	hs.srv.deps.Tunnels.AdoptTunnel(tunnelConn{wsstream.New(hs.nc, input, ws.StateServerSide), remote})
+	hs.srv.deps.Tunnels.AdoptTunnel(tunnelConn{websocket.NewStream(hs.nc, input, ws.StateServerSide), remote})
 	hs.handedOver = true
 	hs.srv.connClosed(hs.addr)
 }
@@ -78,7 +78,7 @@ func (hs *handshake) protectsSecret(h *http1.Request) bool {
 
 // tunnelConn has the backend's own address, even behind a trusted proxy.
 type tunnelConn struct {
-	*wsstream.Conn
+	*websocket.Stream
 	remote net.Addr
 }
 

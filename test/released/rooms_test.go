@@ -18,7 +18,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -51,9 +51,9 @@ func startAgentApp(t *testing.T, name, binary string, n *harness.Node) agentApp 
 	return agentApp{t, app.IssueToken(t, n, "ann")}
 }
 
-func (a agentApp) dial(ctx context.Context, n *harness.Node, path, offer string) (*wsdial.Conn, error) {
+func (a agentApp) dial(ctx context.Context, n *harness.Node, path, offer string) (*websocket.Conn, error) {
 	req := httptest.NewRequest(http.MethodGet, "ws://"+n.Client+path+"?token="+a.token, nil)
-	return wsdial.Dial(ctx, req.URL, wsdial.Options{Protocol: offer, ReadRefusal: true})
+	return websocket.Dial(ctx, req.URL, websocket.Options{Protocol: offer, ReadRefusal: true})
 }
 
 // expectEcho checks /agent/, where a client may offer a subprotocol and gets none.
@@ -80,7 +80,7 @@ func (a agentApp) expectRefusal(n *harness.Node, status int, text string) {
 			a.Errorf("%s answers a request for %s with %d %q, want %d %q", n.Name, room, got, body, status, text)
 		}
 		_, err := a.dial(harness.Context(a.T), n, room, "")
-		if r, ok := errors.AsType[*wsdial.Refusal](err); !ok || r.Status != status || !strings.Contains(string(r.Body), text) {
+		if r, ok := errors.AsType[*websocket.Refusal](err); !ok || r.Status != status || !strings.Contains(string(r.Body), text) {
 			a.Errorf("%s answers an upgrade for %s with %v, want %d %q", n.Name, room, err, status, text)
 		}
 	}

@@ -1,6 +1,6 @@
-// Package wsdeflate has the parts of permessage-deflate (RFC 7692) that the node and the agent use. No connection owns a compressor
+// Package deflate has the parts of permessage-deflate (RFC 7692) that the node and the agent use. No connection owns a compressor
 // or a decompressor: each call borrows one from a pool. The package starts no goroutines, apart from the timer of a Cache.
-package wsdeflate
+package deflate
 
 import (
 	"github.com/gobwas/httphead"

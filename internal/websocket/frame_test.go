@@ -1,4 +1,4 @@
-package wsframe
+package websocket
 
 import (
 	"bytes"

@@ -1,6 +1,4 @@
-// Package wsstream carries a byte stream in the binary frames of a WebSocket. It ignores the boundaries of messages, and so
-// buffers none and needs no limit for their size. A short-lived goroutine answers pings.
-package wsstream
+package websocket
 
 import (
 	"bytes"
@@ -17,15 +15,14 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
 )
 
 // maxFrame is the largest payload of an outgoing frame, in bytes. Some proxies buffer whole frames.
 const maxFrame = 64 << 10
 
-// Conn is one end of a stream. It may lie between a pipe.Conn and a pipe.Reader, because a Read that has failed with a
+// Stream is one end of a stream. It may lie between a pipe.Conn and a pipe.Reader, because a Read that has failed with a
 // timeout can be repeated.
-type Conn struct {
+type Stream struct {
 	net.Conn
 	side ws.State
 
@@ -44,17 +41,17 @@ type Conn struct {
 	sentClose bool
 }
 
-// New returns the stream on an upgraded connection. It reads from r, which yields what has followed the handshake and then the
+// NewStream returns the stream on an upgraded connection. It reads from r, which yields what has followed the handshake and then the
 // input of nc. side is ws.StateServerSide or ws.StateClientSide.
-func New(nc net.Conn, r io.Reader, side ws.State) *Conn {
-	return &Conn{Conn: nc, r: r, side: side, state: side}
+func NewStream(nc net.Conn, r io.Reader, side ws.State) *Stream {
+	return &Stream{Conn: nc, r: r, side: side, state: side}
 }
 
 // NetConn returns the connection underneath, for pipe.Base.
-func (c *Conn) NetConn() net.Conn { return c.Conn }
+func (c *Stream) NetConn() net.Conn { return c.Conn }
 
 // Read returns io.EOF after a close frame.
-func (c *Conn) Read(p []byte) (n int, err error) {
+func (c *Stream) Read(p []byte) (n int, err error) {
 	for n == 0 && err == nil && len(p) > 0 {
 		if c.err != nil {
 			return 0, c.err
@@ -66,7 +63,7 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 }
 
 // decode moves the stream's bytes in b to the front, and returns their number.
-func (c *Conn) decode(b []byte) (n int) {
+func (c *Stream) decode(b []byte) (n int) {
 	for rest := b; len(rest) > 0 && c.err == nil; {
 		if c.done == c.frame.Length {
 			c.head, rest = append(c.head, rest[0]), rest[1:]
@@ -106,7 +103,7 @@ func headerSize(b []byte) int {
 	return size
 }
 
-func (c *Conn) beginFrame() error {
+func (c *Stream) beginFrame() error {
 	h, err := ws.ReadHeader(bytes.NewReader(c.head))
 	if err == nil {
 		err = ws.CheckHeader(h, c.state)
@@ -126,7 +123,7 @@ func (c *Conn) beginFrame() error {
 	return nil
 }
 
-func (c *Conn) handleControl() {
+func (c *Stream) handleControl() {
 	switch payload := c.control; {
 	case c.frame.OpCode == ws.OpClose:
 		c.err = io.EOF
@@ -141,7 +138,7 @@ func (c *Conn) handleControl() {
 }
 
 // Write sends p with one write to the connection.
-func (c *Conn) Write(p []byte) (int, error) {
+func (c *Stream) Write(p []byte) (int, error) {
 	b := pipe.TakeBuffer(len(p) + (len(p)/maxFrame+1)*ws.MaxHeaderSize)
 	for part := range slices.Chunk(p, maxFrame) {
 		b = c.appendFrame(b, ws.OpBinary, part)
@@ -155,7 +152,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 }
 
 // CloseWrite sends a close frame, and shuts down TLS.
-func (c *Conn) CloseWrite() error {
+func (c *Stream) CloseWrite() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.send(c.appendFrame(pipe.TakeBuffer(ws.MaxHeaderSize), ws.OpClose, ws.NewCloseFrameBody(ws.StatusNormalClosure, "")))
@@ -166,17 +163,17 @@ func (c *Conn) CloseWrite() error {
 	return err
 }
 
-func (c *Conn) appendFrame(b []byte, op ws.OpCode, payload []byte) []byte {
+func (c *Stream) appendFrame(b []byte, op ws.OpCode, payload []byte) []byte {
 	if c.side.ServerSide() {
-		return append(wsframe.AppendHeader(b, op, len(payload)), payload...)
+		return append(AppendHeader(b, op, len(payload)), payload...)
 	}
 	var mask [4]byte
 	rand.Read(mask[:])
-	return wsframe.AppendMasked(b, op, payload, mask)
+	return AppendMasked(b, op, payload, mask)
 }
 
 // send writes frames and recycles their buffer. The caller holds c.mu.
-func (c *Conn) send(frames []byte) (err error) {
+func (c *Stream) send(frames []byte) (err error) {
 	defer pipe.ReturnBuffer(frames)
 	switch base := pipe.Base(c.Conn); {
 	case c.sentClose:

@@ -1,6 +1,4 @@
-// Package wsframe appends unfragmented WebSocket frames to a buffer, which gobwas/ws cannot do without allocating. It starts no
-// goroutines.
-package wsframe
+package websocket
 
 import (
 	"encoding/binary"

@@ -1,6 +1,4 @@
-// Package wsdial opens WebSocket connections for the agent and the Go SDK. It accepts the responses that browsers accept.
-// The parsers of net/http and gobwas/ws reject some of those, so the package has its own.
-package wsdial
+package websocket
 
 import (
 	"bufio"

@@ -1,4 +1,4 @@
-package wsstream
+package websocket
 
 import (
 	"bytes"
@@ -28,9 +28,9 @@ func (r recorder) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func newStream(r io.Reader, side ws.State) (*Conn, <-chan []byte) {
+func newStream(r io.Reader, side ws.State) (*Stream, <-chan []byte) {
 	writes := make(chan []byte, 4)
-	return New(recorder{writes: writes}, r, side), writes
+	return NewStream(recorder{writes: writes}, r, side), writes
 }
 
 func TestGoldenFrames(t *testing.T) {

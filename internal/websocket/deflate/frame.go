@@ -1,4 +1,4 @@
-package wsdeflate
+package deflate
 
 import (
 	"encoding/binary"
@@ -8,7 +8,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -74,7 +74,7 @@ func (f *Frame) appendHeader(dst []byte) []byte {
 		prefixSize = storedHeaderSize + len(f.Prefix)
 	}
 	start := len(dst)
-	dst = wsframe.AppendHeader(pipe.Grow(dst, ws.MaxHeaderSize+prefixSize), f.Op, prefixSize+f.due)
+	dst = websocket.AppendHeader(pipe.Grow(dst, ws.MaxHeaderSize+prefixSize), f.Op, prefixSize+f.due)
 	dst[start] |= CompressedBit
 	if n := uint16(len(f.Prefix)); n > 0 {
 		dst = binary.LittleEndian.AppendUint16(append(dst, 0), n)

@@ -1,4 +1,4 @@
-package wsdial
+package websocket
 
 import (
 	"bufio"
