@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/supervisor"
+	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 )
 
 const (

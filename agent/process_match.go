@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/supervisor"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )

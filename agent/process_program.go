@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/internal/supervisor"
+	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pgtest"
+	"github.com/trunkline-edge/trunkline/test/pgtest"
 )
 
 const (

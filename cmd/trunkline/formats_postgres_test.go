@@ -11,8 +11,8 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/trunkline-edge/trunkline/internal/pgtest"
 	"github.com/trunkline-edge/trunkline/test/formats"
+	"github.com/trunkline-edge/trunkline/test/pgtest"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

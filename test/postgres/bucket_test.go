@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/pgtest"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/pgtest"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

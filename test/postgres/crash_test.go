@@ -19,11 +19,11 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/pgtest"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/pgtest"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

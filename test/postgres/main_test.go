@@ -13,10 +13,10 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/trunkline-edge/trunkline/internal/pgtest"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/sdk/store/buckettest"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/pgtest"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

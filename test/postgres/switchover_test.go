@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/pgtest"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/pgtest"
 )
 
 // stalePool is the number of connections that switchOver leaves on the former primary. bucket.mjs has the same.
