@@ -8,6 +8,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 )
 
 // FuzzFrames checks that the WebSocket decoder uses bounded memory, and that its output does not depend on how the input is
@@ -20,8 +21,8 @@ func FuzzFrames(f *testing.F) {
 	f.Add(appendMasked(nil, 0x82, bytes.Repeat([]byte("x"), 70_000)), uint8(255))
 	f.Add(appendMasked(appendMasked(nil, 0x41, []byte("\xf2")), 0x80, []byte{0}), uint8(2))
 	const limit = 4096
-	read := func(b []byte, piece int, deflate bool) (messages []string, code int) {
-		fr := wsDecoder{deflate: deflate}
+	read := func(b []byte, piece int, compressed bool) (messages []string, code int) {
+		fr := wsDecoder{compressed: compressed}
 		defer fr.release()
 		var have []byte
 		need := 1
