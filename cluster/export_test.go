@@ -71,6 +71,6 @@ func (n *Node) TableStuck() bool            { return n.keeper.tableStuck() }
 
 // Sample returns the leases that the node's first survey asks.
 func Sample(n *Node) []placement.Lease {
-	asked, _ := NewStanding(n).sample(n.table.Leases(), n.roster.roles())
+	asked, _ := NewDropoutDetector(n).sample(n.table.Leases(), n.roster.roles())
 	return asked
 }

@@ -39,7 +39,7 @@ func TestHundredNodesSurviveTheLossOfARegion(t *testing.T) {
 
 		dropouts, before := map[string]*atomic.Int32{}, map[string]*cluster.Node{}
 		for _, n := range rest {
-			_, dropouts[n.Name] = watchStanding(t, n)
+			_, dropouts[n.Name] = watchDropouts(t, n)
 			before[n.Name] = n.Get()
 		}
 		dialed := sumOfMetric(rest, "node_port_dialled_total")

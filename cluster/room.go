@@ -61,9 +61,9 @@ func (p *Proposer) ReportFailure(ctx context.Context, app wire.AppID, room wire.
 	return wrapf(err, "report the failure of room %s", room)
 }
 
-// HoldReminder makes a room's reminder due at once. It commits even if the reminder is held, which disarms any earlier Rest that is
+// PinReminder makes a room's reminder due at once. It commits even if the reminder is held, which disarms any earlier Rest that is
 // still on its way. It returns placement.ErrStale if the row has another epoch, or if its backend is gone.
-func (p *Proposer) HoldReminder(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+func (p *Proposer) PinReminder(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	err := outcomeError(p.commit(ctx, &placement.HoldReminder{App: app, Room: room, Epoch: epoch}))
 	return wrapf(err, "hold the reminder of room %s", room)
 }

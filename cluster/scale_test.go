@@ -65,7 +65,7 @@ func TestNodeAsksASampleBeforeAllPeers(t *testing.T) {
 		if addrs := cluster.PossibleLeaders(victim.Get()); len(addrs) != 3+3 {
 			t.Errorf("a renewal tries %v, want three voters and three others", addrs)
 		}
-		s, _ := watchStanding(t, victim)
+		s, _ := watchDropouts(t, victim)
 		for _, n := range c.All() {
 			if n != victim && n != friend {
 				c.Net.Cut(victim.Name, n.Name)

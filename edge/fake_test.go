@@ -131,8 +131,8 @@ func (f *fakeTunnel) AskToLeave()     { f.GoAway() }
 func (f *fakeTunnel) IsBlocked() bool { return false }
 
 func (f *fakeTunnel) CancelCreate(wire.RoomID, wire.Epoch) {}
-func (f *fakeTunnel) FindRooms([]tunnel.Held)              {}
-func (f *fakeTunnel) FoundRooms() <-chan []tunnel.Held     { return nil }
+func (f *fakeTunnel) FindRooms([]tunnel.KeptRoom)          {}
+func (f *fakeTunnel) FoundRooms() <-chan []tunnel.KeptRoom { return nil }
 func (f *fakeTunnel) ProbeStore(context.Context) error     { return nil }
 
 func (f *fakeTunnel) KeepIfSilent(keep func() bool) { f.keepIfSilent = keep }

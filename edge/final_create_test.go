@@ -70,7 +70,7 @@ func TestCreateTakesOneCommitAndReturnsWhenTheBackendHasTheRoom(t *testing.T) {
 func TestRefusedFinalCreateLeavesNothing(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		table := c.home.placer.table
-		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.(*owner.Tunnel).AlarmHold(c.row.Room, c.row.Epoch) })
+		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.(*owner.Tunnel).PinReminder(c.row.Room, c.row.Epoch) })
 		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.RoomRefused(c.row.Room, c.row.Epoch, wire.CodeTryLater, nil) })
 		_, reminded := table.Reminder(room7.App, c.row.Room)
 		if home := table.Home(room7.App, c.row.Room); c.hasRow() || reminded || home.Region != "" {
@@ -127,7 +127,7 @@ func TestRowOfACreatorThatDiedIsRemoved(t *testing.T) {
 func TestWakeDoesNotBringBackARoomWhoseCreateHasFailed(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		c.backend.features |= wire.FeatureAlarms
-		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.(*owner.Tunnel).AlarmHold(c.row.Room, c.row.Epoch) })
+		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.(*owner.Tunnel).PinReminder(c.row.Room, c.row.Epoch) })
 		go c.edge.r.Wake(c.edge.ctx, room7.App, c.row.Room) // a held reminder is due at once
 		synctest.Wait()
 		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.RoomRefused(c.row.Room, c.row.Epoch, wire.CodeTryLater, nil) })

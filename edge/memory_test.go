@@ -123,8 +123,8 @@ func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 		awaitTimers()
 		channel := 1<<link.StrandBits | link.Strand(7)
 		w[0].r.bridge.Inbound()[0].Data(channel, 1, make([]byte, 256<<10), false) // stays in the backlog, because the backend has no tunnel
-		other := w[0].r.env.Memory.Reserve(w[0].r.env.Holder(wire.AppID{1}), -1, nil)
-		own := w[0].r.env.Memory.Reserve(w[0].r.env.Holder(app), -1, nil)
+		other := w[0].r.env.Memory.Reserve(w[0].r.env.Consumer(wire.AppID{1}), -1, nil)
+		own := w[0].r.env.Memory.Reserve(w[0].r.env.Consumer(app), -1, nil)
 		if !other.GrowTo(350<<10) || own.GrowTo(200<<10) { // with its backlog, the app would hold more than the other
 			t.Error("the app has displaced one that holds less")
 		}

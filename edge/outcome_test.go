@@ -72,7 +72,7 @@ func TestCreateThatIsGivenUpLeavesNoReminderAndIsCanceled(t *testing.T) {
 		synctest.Wait()
 		table := home.placer.table
 		first := table.Rooms(room7.App, 0, 1)[0]
-		home.fromBackend(b, func(s tunnel.Sink) { s.(*owner.Tunnel).AlarmHold(first.Room, first.Epoch) })
+		home.fromBackend(b, func(s tunnel.Sink) { s.(*owner.Tunnel).PinReminder(first.Room, first.Epoch) })
 		if _, held := table.Reminder(room7.App, first.Room); !held {
 			t.Fatal("the new room has no reminder")
 		}

@@ -262,7 +262,7 @@ func (p *fakePlacer) ReleaseAttached(ctx context.Context, app wire.AppID, id wir
 	return p.resultError(p.apply(&placement.ReleaseAttached{Release: placement.Release{App: app, Room: id, Epoch: epoch}, Gen: gen}))
 }
 
-func (p *fakePlacer) HoldReminder(ctx context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+func (p *fakePlacer) PinReminder(ctx context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
 	if err := p.Barrier(ctx); err != nil {
 		return err
 	}

@@ -13,9 +13,9 @@ import (
 )
 
 // reattach registers the first backend again, on a new tunnel to the given node.
-func (m *moveFixture) reattach(node *testNode, attempt wire.Gen, holds ...tunnel.Held) *fakeTunnel {
+func (m *moveFixture) reattach(node *testNode, attempt wire.Gen, holds ...tunnel.KeptRoom) *fakeTunnel {
 	tun := newFakeTunnel(tunnel.Native)
-	reg := &tunnel.Registration{Kind: tunnel.Native, Secret: secret, BackendName: "s0", Named: true, Attempt: attempt, Holds: holds}
+	reg := &tunnel.Registration{Kind: tunnel.Native, Secret: secret, BackendName: "s0", Named: true, Attempt: attempt, KeptRooms: holds}
 	copy(reg.Incarnation[:], "s0-incarnation")
 	node.r.env.Go(func(ctx context.Context) { node.r.owner.ServeTunnel(ctx, reg, tun, fakeAddr{}) })
 	synctest.Wait()
@@ -36,8 +36,8 @@ func TestAbandonedRegistrationDoesNotTakeTheBackend(t *testing.T) {
 func TestReturningBackendDropsARoomOfAnEarlierEpoch(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		epoch := m.row().Epoch
-		kept := m.reattach(m.nodes[0], 0, tunnel.Held{Room: 7, Epoch: epoch}).takeFrames()
-		if dropped := m.reattach(m.nodes[0], 0, tunnel.Held{Room: 7, Epoch: epoch - 1}).takeFrames(); !strings.Contains(dropped, "not-owner 7") || strings.Contains(kept, "not-owner") {
+		kept := m.reattach(m.nodes[0], 0, tunnel.KeptRoom{Room: 7, Epoch: epoch}).takeFrames()
+		if dropped := m.reattach(m.nodes[0], 0, tunnel.KeptRoom{Room: 7, Epoch: epoch - 1}).takeFrames(); !strings.Contains(dropped, "not-owner 7") || strings.Contains(kept, "not-owner") {
 			t.Errorf("the backend received %q for the row's epoch, and %q for an earlier one", kept, dropped)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 
 var _ tunnel.AlarmSink = (*owner.Tunnel)(nil)
 
-func (f *fakeTunnel) AnswerHold(id wire.RoomID, _ wire.Epoch, refusal string) {
+func (f *fakeTunnel) AnswerPin(id wire.RoomID, _ wire.Epoch, refusal string) {
 	if reason, _, _ := strings.Cut(refusal, ";"); reason != "" {
 		f.record("refused %s: %s", id, reason)
 	} else {
@@ -41,7 +41,7 @@ func (m reminderFixture) send(frames func(*owner.Tunnel)) {
 	m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { frames(s.(*owner.Tunnel)) })
 }
 
-func (m reminderFixture) hold() { m.send(func(s *owner.Tunnel) { s.AlarmHold(7, m.epoch) }) }
+func (m reminderFixture) hold() { m.send(func(s *owner.Tunnel) { s.PinReminder(7, m.epoch) }) }
 
 func (m reminderFixture) rest(at int64) {
 	m.send(func(s *owner.Tunnel) {
@@ -70,7 +70,7 @@ func TestRemindersCostTwoEntriesForEachLoad(t *testing.T) {
 		before := m.placer.table.Index()
 		m.send(func(s *owner.Tunnel) {
 			for at := range int64(10_000) {
-				s.AlarmHold(7, m.epoch)
+				s.PinReminder(7, m.epoch)
 				s.AlarmReport(7, m.epoch, at)
 			}
 		})

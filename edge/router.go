@@ -125,7 +125,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 // package room.
 type routeSelector struct{ *Router }
 
-func (b routeSelector) Route(rm *room.Room, row room.Row) room.Route {
+func (b routeSelector) Route(rm *room.Room, row room.Row) room.Path {
 	if row.Node == b.env.Node {
 		return b.owner.Route(rm, row)
 	}

@@ -79,7 +79,7 @@ type alarmFixture struct {
 	room       atomic.Pointer[Room]
 	warnings   *eventLog
 	stored     string      // the last commit in the log
-	silent     atomic.Bool // the node does not answer AlarmHold
+	silent     atomic.Bool // the node does not answer PinReminder
 	savePanics atomic.Bool
 	failing    atomic.Bool  // Create fails
 	commitTime atomic.Int64 // how long the store takes to create a file
@@ -241,9 +241,9 @@ func (s *alarmSink) AlarmReport(_ wire.RoomID, _ wire.Epoch, at int64) {
 	s.record("report %s", s.f.since(at))
 }
 
-func (s *alarmSink) AlarmHold(_ wire.RoomID, epoch wire.Epoch) {
+func (s *alarmSink) PinReminder(_ wire.RoomID, epoch wire.Epoch) {
 	if s.record("hold"); !s.f.silent.Load() {
-		s.tun.AnswerHold(2, epoch, "")
+		s.tun.AnswerPin(2, epoch, "")
 		go s.tun.Flush()
 	}
 }
@@ -256,7 +256,7 @@ func (s *alarmSink) RoomReleased(_ wire.RoomID, epoch wire.Epoch) {
 }
 
 func (f *alarmFixture) answerHold(refusal string) {
-	f.tun.Tunnel.AnswerHold(2, f.epoch, refusal)
+	f.tun.Tunnel.AnswerPin(2, f.epoch, refusal)
 	f.tun.Flush()
 }
 

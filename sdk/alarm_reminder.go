@@ -14,7 +14,7 @@ import (
 // This file is the backend's side of "Alarms" in the comment of package wire.
 
 const (
-	// holdTimeout and holdRefusedPause are the times until an unanswered or a refused AlarmHold is repeated.
+	// holdTimeout and holdRefusedPause are the times until an unanswered or a refused PinReminder is repeated.
 	holdTimeout      = 2 * time.Second
 	holdRefusedPause = 30 * time.Second
 	// reportDelay lets the changes of an alarm share an AlarmReport.
@@ -77,7 +77,7 @@ func (m *reminder) want() {
 	}
 }
 
-// ask sends AlarmHold, and repeats it until the node has echoed it.
+// ask sends PinReminder, and repeats it until the node has echoed it.
 func (m *reminder) ask() {
 	r := m.room
 	switch {
@@ -85,7 +85,7 @@ func (m *reminder) ask() {
 	case !r.att.tun.SupportsAlarms():
 		m.refused(errOldNode.Error())
 	default:
-		r.up.AlarmHold()
+		r.up.PinReminder()
 		r.att.scheduleFlush()
 		m.askAfter(holdTimeout)
 	}
@@ -164,8 +164,8 @@ func (m *reminder) release(up tunnel.Uplink, known bool) {
 	up.Release()
 }
 
-// AlarmHeld lets a room commit alarms.
-func (att *attachment) AlarmHeld(id wire.RoomID, epoch wire.Epoch) {
+// ReminderPinned lets a room commit alarms.
+func (att *attachment) ReminderPinned(id wire.RoomID, epoch wire.Epoch) {
 	if r := att.b.findRoom(id, epoch); r != nil {
 		r.withUplink(att, func(tunnel.Uplink) { r.alarm.reminder.held() })
 	}

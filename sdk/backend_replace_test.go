@@ -30,8 +30,8 @@ func TestBackendKeepsItsTunnelUntilAnotherNodeAcceptsIt(t *testing.T) {
 	first.awaitLine(t, "accepted 2 1")
 
 	old.GoAway()
-	if next := second.nextTunnel(t); len(next.reg.Holds) != 1 {
-		t.Errorf("the backend registered with the rooms %v, want room 2", next.reg.Holds)
+	if next := second.nextTunnel(t); len(next.reg.KeptRooms) != 1 {
+		t.Errorf("the backend registered with the rooms %v, want room 2", next.reg.KeptRooms)
 	}
 	<-old.ended
 	j.expect(t, "detached")

@@ -275,7 +275,7 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 func (b *Backend) registerAt(ctx context.Context, d dialed[net.Conn], roundTrip time.Duration, retry *backoff) (*registered, error) {
 	b.reg.Attempt++
 	reg := b.reg
-	reg.Holds = b.heldRooms()
+	reg.KeptRooms = b.heldRooms()
 	reg.Grace = b.nextGrace()
 	b.secret.apply(&reg)
 	b.region.apply(&reg, d.remote, roundTrip)
@@ -359,12 +359,12 @@ func (b *Backend) Rooms() int {
 	return len(b.rooms)
 }
 
-func (b *Backend) heldRooms() []tunnel.Held {
+func (b *Backend) heldRooms() []tunnel.KeptRoom {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	held := make([]tunnel.Held, 0, len(b.rooms))
+	held := make([]tunnel.KeptRoom, 0, len(b.rooms))
 	for _, r := range b.rooms {
-		held = append(held, tunnel.Held{Room: r.id, Epoch: r.epoch})
+		held = append(held, tunnel.KeptRoom{Room: r.id, Epoch: r.epoch})
 	}
 	return held
 }

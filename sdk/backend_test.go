@@ -181,7 +181,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	}
 	again := c.nextTunnel(t)
 	if again.reg.Incarnation != a.reg.Incarnation || again.reg.BackendName != a.reg.BackendName || a.reg.Attempt != 1 || again.reg.Attempt != 2 ||
-		len(again.reg.Holds) != 1 || again.reg.Holds[0] != (tunnel.Held{Room: 2, Epoch: 1}) {
+		len(again.reg.KeptRooms) != 1 || again.reg.KeptRooms[0] != (tunnel.KeptRoom{Room: 2, Epoch: 1}) {
 		t.Fatalf("registered again as %+v", again.reg)
 	}
 	j.expect(t, "load 2", "join 2 u", "join 2 v", "message u block")

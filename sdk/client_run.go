@@ -80,10 +80,10 @@ type connection struct {
 	dialTime time.Duration
 	features wire.Features
 
-	target    nodeTarget
-	learned   atomic.Pointer[[]netip.AddrPort] // the node's latest list of nodes
-	holdsAcks atomic.Bool                      // heartbeats acknowledge no messages, because a second connection is on trial
-	answers   chan movableAnswer
+	target     nodeTarget
+	learned    atomic.Pointer[[]netip.AddrPort] // the node's latest list of nodes
+	delaysAcks atomic.Bool                      // heartbeats acknowledge no messages, because a second connection is on trial
+	answers    chan movableAnswer
 	// Owned by the homeFinder.
 	questions uint64
 	leastRTT  time.Duration // starts as dialTime

@@ -75,7 +75,7 @@ func (c *Client) askMovable(ctx context.Context, conn *connection) bool {
 
 // tryMove returns a connection to target that is nearer than current, and can replace it without loss.
 func (c *Client) tryMove(ctx context.Context, current *connection, target nodeTarget) (*connection, error) {
-	current.holdsAcks.Store(true) // the backend must keep what the new node asks for
+	current.delaysAcks.Store(true) // the backend must keep what the new node asks for
 	next, err := c.connectWith(ctx, target.origin, c.currentToken(), func(ctx context.Context, origin string) dialed[transport] {
 		return c.nodes.dialOne(ctx, origin, target.at)
 	})
@@ -83,7 +83,7 @@ func (c *Client) tryMove(ctx context.Context, current *connection, target nodeTa
 		err = c.runTrial(ctx, next, current.leastRTT)
 	}
 	if err != nil {
-		current.holdsAcks.Store(false)
+		current.delaysAcks.Store(false)
 		c.withdrawNext()
 		c.dropCompleted()
 		return nil, err
@@ -177,7 +177,7 @@ func (c *Client) dropCompleted() {
 
 // heartbeatAck returns the reply to a node's heartbeat, which acknowledges the messages up to seq unless a trial runs.
 func (conn *connection) heartbeatAck(seq uint64) *wire.Frame {
-	if conn.holdsAcks.Load() {
+	if conn.delaysAcks.Load() {
 		seq = 0
 	}
 	return &wire.Frame{Type: wire.HeartbeatAck, Seq: seq}

@@ -34,7 +34,7 @@ type Session struct {
 	ending   tunnel.Ending // from the node's last Close frame
 	resumed  bool          // the client was reconnecting when it opened this session
 	lost     lostMessages
-	held     heldClose
+	held     delayedClose
 
 	// Owned by the tunnel's reader.
 	newestChannel *inboundChannel // head of the list of open channels, linked by prev

@@ -2,9 +2,9 @@ package sdk
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// heldClose postpones a call of Session.Close in Handlers.Error until the failed message is acknowledged. Otherwise its sender would
+// delayedClose postpones a call of Session.Close in Handlers.Error until the failed message is acknowledged. Otherwise its sender would
 // take for lost what the room has counted as handled. Room.mu guards it.
-type heldClose struct {
+type delayedClose struct {
 	holding bool
 	close   *CloseError // set while a close waits. The session's further messages are dropped
 }
@@ -16,7 +16,7 @@ func (s *Session) holdClose() {
 }
 
 // take reports whether a close must wait. The caller holds Room.mu.
-func (h *heldClose) take(code wire.Code, reason string) bool {
+func (h *delayedClose) take(code wire.Code, reason string) bool {
 	if h.holding && h.close == nil {
 		h.close = &CloseError{Code: code, Reason: reason}
 	}

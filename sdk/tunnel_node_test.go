@@ -309,7 +309,7 @@ func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop f
 func clientID(n byte) wire.ClientID { return wire.ClientID{n} }
 
 // A sink ignores these frames, and lets a backend stop at once.
-func (s *sink) AlarmHold(wire.RoomID, wire.Epoch)          {}
+func (s *sink) PinReminder(wire.RoomID, wire.Epoch)        {}
 func (s *sink) AlarmReport(wire.RoomID, wire.Epoch, int64) {}
 func (s *sink) AlarmRest(wire.RoomID, wire.Epoch, int64)   {}
 func (s *sink) RoomDeleted(wire.RoomID, wire.Epoch)        {}

@@ -149,8 +149,8 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	if body.Credit < minWindow {
 		return nil, 0, newError(ReasonRegistration, fmt.Errorf("read registration: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
 	}
-	if int(body.Held) > cfg.MaxHolds {
-		return nil, 0, newError(ReasonRegistration, fmt.Errorf("read registration: backend lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))
+	if int(body.Held) > cfg.MaxKeptRooms {
+		return nil, 0, newError(ReasonRegistration, fmt.Errorf("read registration: backend lists %d rooms, limit is %d", body.Held, cfg.MaxKeptRooms))
 	}
 	reg := &Registration{
 		Kind: Native, Secret: wire.Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
@@ -161,19 +161,19 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	credit, held := int(min(body.Credit, 64<<20)), int(body.Held)
 	done()
 	if held > maxExtras && cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
-		reg.HoldsUnread = true
+		reg.RoomsUnread = true
 		return reg, credit, nil
 	}
 	holds, err := readHolds(r, held)
 	holds, extras := wire.CutExtras(holds)
-	reg.Holds, reg.Store, reg.Attempt = holds, extras.Store, extras.Attempt
+	reg.KeptRooms, reg.Store, reg.Attempt = holds, extras.Store, extras.Attempt
 	reg.Grace = graceOf(extras.GraceMs)
 	return reg, credit, err
 }
 
 // readHolds reads the list of n rooms that a reconnecting backend still hosts.
-func readHolds(r *pipe.Reader, n int) ([]Held, error) {
-	var holds []Held
+func readHolds(r *pipe.Reader, n int) ([]KeptRoom, error) {
+	var holds []KeptRoom
 	var batch []wire.Held
 	for len(holds) < n {
 		var f wire.Frame

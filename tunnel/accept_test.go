@@ -121,7 +121,7 @@ func TestRefusedRegistrations(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := testConfig()
-			cfg.MaxHolds = 1000
+			cfg.MaxKeptRooms = 1000
 			_, _, err := acceptBytes(t, []byte(c.data), 1<<20, cfg)
 			if ReasonOf(err) != c.reason {
 				t.Fatalf("got %v, want reason %s", err, c.reason)
@@ -156,19 +156,19 @@ func TestAcceptEndsWithItsContext(t *testing.T) {
 }
 
 func TestNativeRegistration(t *testing.T) {
-	holds := make([]Held, 5000)
+	holds := make([]KeptRoom, 5000)
 	for i := range holds {
-		holds[i] = Held{Room: wire.RoomID(i), Epoch: wire.MakeEpoch(1, uint64(i))}
+		holds[i] = KeptRoom{Room: wire.RoomID(i), Epoch: wire.MakeEpoch(1, uint64(i))}
 	}
 	reg := Registration{
 		Secret: "s3cr3t", BackendName: "store-9", Incarnation: [16]byte{1, 2}, Region: "eu", Capacity: 50,
-		Login: []byte(`{"nickname":{}}`), Holds: holds,
+		Login: []byte(`{"nickname":{}}`), KeptRooms: holds,
 	}
 	p := nativePair(t, testConfig(), reg)
 	got := p.registration
 	if got.Kind != Native || got.Secret != "s3cr3t" || got.BackendName != "store-9" || !got.Named ||
 		got.Incarnation != reg.Incarnation || got.Region != "eu" || got.Capacity != 50 || got.MaxMessage != testConfig().MaxMessage ||
-		string(got.Login) != string(reg.Login) || len(got.Holds) != 5000 || got.Holds[4999] != holds[4999] {
+		string(got.Login) != string(reg.Login) || len(got.KeptRooms) != 5000 || got.KeptRooms[4999] != holds[4999] {
 		t.Fatalf("registration %+v", got)
 	}
 	if p.backend.Backend() != 11 || p.backend.Gen() != 3 {
@@ -252,8 +252,8 @@ func TestHoldsOfAnUnknownAppAreNotRead(t *testing.T) {
 			t.Fatalf("%s: %v, want the reason %q", secret, err, want)
 		}
 		if err == nil {
-			if len(reg.Holds) != 0 {
-				t.Errorf("%d rooms were read", len(reg.Holds))
+			if len(reg.KeptRooms) != 0 {
+				t.Errorf("%d rooms were read", len(reg.KeptRooms))
 			}
 			tun.Close("unknown_app")
 		}

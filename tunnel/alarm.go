@@ -13,9 +13,9 @@ func (a *Attachment) SupportsAlarms() bool { return a.features&wire.FeatureAlarm
 // SupportsAlarms reports whether a tunnel's backend understands wire.RequestWake.
 func SupportsAlarms(t Tunnel) bool { return t.Features()&wire.FeatureAlarms != 0 }
 
-// AlarmHold asks the node for a reminder that is due at once. The reply is a call of the Handler. The
+// PinReminder asks the node for a reminder that is due at once. The reply is a call of the Handler. The
 // frame bypasses the room's queue, because a commit waits for it.
-func (u Uplink) AlarmHold() {
+func (u Uplink) PinReminder() {
 	u.room.m.sendControl(alarmFrame(u.room.id, u.room.epoch, wire.AlarmHold, 0))
 }
 
@@ -34,7 +34,7 @@ func (u Uplink) ReportDeletion() {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmDeleted, 0))
 }
 
-func (t *native) AnswerHold(room wire.RoomID, epoch wire.Epoch, refusal string) {
+func (t *native) AnswerPin(room wire.RoomID, epoch wire.Epoch, refusal string) {
 	f := alarmFrame(room, epoch, wire.AlarmHold, 0)
 	if refusal != "" {
 		f.Size, f.Payload = uint32(wire.AlarmRefused), []byte(refusal)
@@ -50,7 +50,7 @@ func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
 	at := int64(min(f.Index, latestAlarm))
 	switch wire.AlarmKind(f.Size) {
 	case wire.AlarmHold:
-		sink.AlarmHold(f.Room, f.Epoch)
+		sink.PinReminder(f.Room, f.Epoch)
 	case wire.AlarmReport:
 		sink.AlarmReport(f.Room, f.Epoch, at)
 	case wire.AlarmRest:
@@ -63,7 +63,7 @@ func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
 func handleNodeAlarm(f *wire.Frame, h Handler) {
 	switch wire.AlarmKind(f.Size) {
 	case wire.AlarmHold:
-		h.AlarmHeld(f.Room, f.Epoch)
+		h.ReminderPinned(f.Room, f.Epoch)
 	case wire.AlarmRefused:
 		h.AlarmRefused(f.Room, f.Epoch, string(f.Payload))
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func (n *recorder) AlarmHold(s wire.RoomID, e wire.Epoch) { n.record("hold %v %d", s, e) }
-func (n *recorder) AlarmHeld(s wire.RoomID, e wire.Epoch) { n.record("held %v %d", s, e) }
+func (n *recorder) PinReminder(s wire.RoomID, e wire.Epoch)    { n.record("hold %v %d", s, e) }
+func (n *recorder) ReminderPinned(s wire.RoomID, e wire.Epoch) { n.record("held %v %d", s, e) }
 
 func (n *recorder) AlarmReport(s wire.RoomID, e wire.Epoch, at int64) {
 	n.record("report %v %d %d", s, e, at)
@@ -29,7 +29,7 @@ func TestAlarmFramesReachBothEnds(t *testing.T) {
 	}
 	up := p.backend.Uplink(7, 2)
 	p.backend.sendControl(alarmFrame(7, 2, 99, 0)) // a kind of a later version
-	up.AlarmHold()
+	up.PinReminder()
 	up.AlarmReport(-1)
 	up.AlarmRest(5000)
 	up.Release()
@@ -38,8 +38,8 @@ func TestAlarmFramesReachBothEnds(t *testing.T) {
 	if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
 		t.Errorf("the node got %q, want %q", got, want)
 	}
-	p.node.AnswerHold(7, 2, "")
-	p.node.AnswerHold(7, 2, "no")
+	p.node.AnswerPin(7, 2, "")
+	p.node.AnswerPin(7, 2, "no")
 	p.node.Flush()
 	want = []string{"held 7 2", "hold refused 7 2 no"}
 	if got := p.handler.await(t, len(want)); !slices.Equal(got, want) {

@@ -24,7 +24,7 @@ type Attachment struct {
 	finished atomic.Bool // the node has sent wire.FinishDone
 
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
-	findRooms  func([]Held)           // nil without OnFindRooms
+	findRooms  func([]KeptRoom)       // nil without OnFindRooms
 
 	longestLease time.Duration // within the shortest grace period that the tunnel may have; 0 if the node grants no leases
 	grace        time.Duration // the period for which the backend now asks, or 0; owned by Run
@@ -102,7 +102,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 }
 
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
-	holds := wire.WithExtras(reg.Holds, wire.Extras{Store: reg.Store, Attempt: reg.Attempt, GraceMs: graceMs(reg.Grace)})
+	holds := wire.WithExtras(reg.KeptRooms, wire.Extras{Store: reg.Store, Attempt: reg.Attempt, GraceMs: graceMs(reg.Grace)})
 	body := wire.RegisterBody{
 		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(holds)), Credit: window,
 		MaxMessage: uint32(c.cfg.MaxMessage),

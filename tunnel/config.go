@@ -33,8 +33,8 @@ type Config struct {
 	MaxMessage int
 	// MaxAssembly limits the total size of the fragmented messages that a tunnel reassembles at once, in bytes.
 	MaxAssembly int
-	// MaxHolds is the maximum number of rooms in Registration.Holds. Accept rejects a registration that lists more.
-	MaxHolds int
+	// MaxKeptRooms is the maximum number of rooms in Registration.Holds. Accept rejects a registration that lists more.
+	MaxKeptRooms int
 	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read a list of more than three rooms, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
@@ -80,7 +80,7 @@ func Default() Config {
 		MaxSkip:         16 << 20,
 		MaxMessage:      maxLegacyFrame - maxLegacyHeader,
 		MaxAssembly:     64 << 20,
-		MaxHolds:        1 << 20,
+		MaxKeptRooms:    1 << 20,
 		RoomMark:        256 << 10,
 		TunnelMark:      8 << 20,
 		LegacyIdle:      35 * time.Second,
@@ -113,8 +113,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("tunnel: Config.RoomMark must be between 1 and TunnelMark (%d), got %d", c.TunnelMark, c.RoomMark)
 	case c.MaxSkip < 0:
 		return fmt.Errorf("tunnel: Config.MaxSkip must not be negative, got %d", c.MaxSkip)
-	case c.MaxHolds < 0:
-		return fmt.Errorf("tunnel: Config.MaxHolds must not be negative, got %d", c.MaxHolds)
+	case c.MaxKeptRooms < 0:
+		return fmt.Errorf("tunnel: Config.MaxKeptRooms must not be negative, got %d", c.MaxKeptRooms)
 	}
 	return nil
 }

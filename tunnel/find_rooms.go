@@ -19,21 +19,21 @@ func (t *native) ProbeStore(ctx context.Context) error {
 		return nil
 	}
 	answered := t.storeAnswered.Next()
-	t.FindRooms([]Held{{Room: probeRoom, Epoch: 1}})
+	t.FindRooms([]KeptRoom{{Room: probeRoom, Epoch: 1}})
 	if !chans.Wait(ctx, answered) {
 		return ctx.Err()
 	}
 	return nil
 }
 
-func (t *native) FindRooms(rooms []Held) {
+func (t *native) FindRooms(rooms []KeptRoom) {
 	if t.hello.Features&wire.FeatureFindRooms != 0 {
 		t.sendControl(holdFrame(rooms))
 		t.Flush()
 	}
 }
 
-func (t *native) FoundRooms() <-chan []Held { return t.found }
+func (t *native) FoundRooms() <-chan []KeptRoom { return t.found }
 
 func (t *native) handleFoundRooms(f *wire.Frame) error {
 	if t.hello.Features&wire.FeatureFindRooms == 0 {
@@ -52,10 +52,10 @@ func (t *native) handleFoundRooms(f *wire.Frame) error {
 }
 
 // OnFindRooms makes Run call find with each list of the node. find must not block. Call OnFindRooms before Run.
-func (a *Attachment) OnFindRooms(find func(rooms []Held)) { a.findRooms = find }
+func (a *Attachment) OnFindRooms(find func(rooms []KeptRoom)) { a.findRooms = find }
 
 // FoundRooms answers a list of the node.
-func (a *Attachment) FoundRooms(rooms []Held) {
+func (a *Attachment) FoundRooms(rooms []KeptRoom) {
 	a.sendControl(holdFrame(rooms))
 	a.Flush()
 }
@@ -74,7 +74,7 @@ func (a *Attachment) handleFindRooms(f *wire.Frame) error {
 	return nil
 }
 
-func holdFrame(rooms []Held) *wire.Frame {
+func holdFrame(rooms []KeptRoom) *wire.Frame {
 	f := &wire.Frame{Type: wire.Hold}
 	for _, room := range rooms {
 		f.Payload = binary.BigEndian.AppendUint64(f.Payload, uint64(room.Room))

@@ -14,9 +14,9 @@ type Handler interface {
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 	// CreateCanceled is called when the node has given up a NewRoom, even if the backend has accepted it.
 	CreateCanceled(room wire.RoomID, epoch wire.Epoch)
-	// AlarmHeld answers Uplink.AlarmHold when the cluster has committed the reminder.
-	AlarmHeld(room wire.RoomID, epoch wire.Epoch)
-	// AlarmRefused answers Uplink.AlarmHold when the cluster cannot keep a reminder.
+	// ReminderPinned answers Uplink.PinReminder when the cluster has committed the reminder.
+	ReminderPinned(room wire.RoomID, epoch wire.Epoch)
+	// AlarmRefused answers Uplink.PinReminder when the cluster cannot keep a reminder.
 	AlarmRefused(room wire.RoomID, epoch wire.Epoch, reason string)
 	// Traced is called for each Trace frame.
 	Traced(t Trace)

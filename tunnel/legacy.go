@@ -28,17 +28,17 @@ func newLegacy(c *conn) *legacy {
 
 func (t *legacy) Confirm(wire.BackendID, wire.Gen) {}
 
-func (t *legacy) GoAway()                                    {}
-func (t *legacy) AskToLeave()                                {}
-func (t *legacy) KeepIfSilent(func() bool)                   {}
-func (t *legacy) IsQuiet() bool                              { return false }
-func (t *legacy) IsBlocked() bool                            { return false }
-func (t *legacy) AnswerHold(wire.RoomID, wire.Epoch, string) {}
-func (t *legacy) CancelCreate(wire.RoomID, wire.Epoch)       {}
-func (t *legacy) SendTrace(Trace)                            {}
-func (t *legacy) FindRooms([]Held)                           {}
-func (t *legacy) FoundRooms() <-chan []Held                  { return nil }
-func (t *legacy) ProbeStore(context.Context) error           { return nil }
+func (t *legacy) GoAway()                                   {}
+func (t *legacy) AskToLeave()                               {}
+func (t *legacy) KeepIfSilent(func() bool)                  {}
+func (t *legacy) IsQuiet() bool                             { return false }
+func (t *legacy) IsBlocked() bool                           { return false }
+func (t *legacy) AnswerPin(wire.RoomID, wire.Epoch, string) {}
+func (t *legacy) CancelCreate(wire.RoomID, wire.Epoch)      {}
+func (t *legacy) SendTrace(Trace)                           {}
+func (t *legacy) FindRooms([]KeptRoom)                      {}
+func (t *legacy) FoundRooms() <-chan []KeptRoom             { return nil }
+func (t *legacy) ProbeStore(context.Context) error          { return nil }
 
 func (t *legacy) Features() wire.Features { return 0 }
 

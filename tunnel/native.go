@@ -12,14 +12,14 @@ type native struct {
 	*connMux
 	hello     wire.Hello // the reply to the backend's hello
 	nodes     nodelist.Subscription
-	found     chan []Held // see FindRooms
-	helloSent bool        // guarded by the lock of w
+	found     chan []KeptRoom // see FindRooms
+	helloSent bool            // guarded by the lock of w
 
 	storeAnswered chans.Signal // see ProbeStore
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
-	t := &native{connMux: newConnMux(c, peerWindow), hello: hello, found: make(chan []Held, 1)}
+	t := &native{connMux: newConnMux(c, peerWindow), hello: hello, found: make(chan []KeptRoom, 1)}
 	t.graceLimit = lease.Forever
 	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
 	t.sendsRules = hello.Features&wire.FeatureRoomRules != 0

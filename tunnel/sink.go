@@ -90,8 +90,8 @@ type RoomSink interface {
 
 // AlarmSink handles a native backend's Alarm frames.
 type AlarmSink interface {
-	// AlarmHold asks for a reminder that is due at once. Reply with Tunnel.AnswerHold or Downlink.NotOwner.
-	AlarmHold(room wire.RoomID, epoch wire.Epoch)
+	// PinReminder asks for a reminder that is due at once. Reply with Tunnel.AnswerPin or Downlink.NotOwner.
+	PinReminder(room wire.RoomID, epoch wire.Epoch)
 	// AlarmReport is called with the time that the room has committed.
 	AlarmReport(room wire.RoomID, epoch wire.Epoch, at int64)
 	// AlarmRest is called before RoomReleased, with the time at which the room must be loaded again.

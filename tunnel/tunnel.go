@@ -30,8 +30,8 @@ func (k Kind) String() string {
 	}
 }
 
-// Held identifies a room that a native backend kept from an earlier tunnel.
-type Held = wire.Held
+// KeptRoom identifies a room that a native backend kept from an earlier tunnel.
+type KeptRoom = wire.Held
 
 // Registration holds the identity and settings that a backend sends when it connects.
 type Registration struct {
@@ -48,8 +48,8 @@ type Registration struct {
 	Incarnation [16]byte
 	// Attempt counts the registrations of a native backend process, starting at 1. It is 0 if the backend does not count them.
 	Attempt wire.Gen
-	// HoldsUnread is true if the backend lists rooms, but its app is unknown. Holds, Store, Attempt and Grace are then unset.
-	HoldsUnread bool
+	// RoomsUnread is true if the backend lists rooms, but its app is unknown. Holds, Store, Attempt and Grace are then unset.
+	RoomsUnread bool
 	// Region is the region that the backend reported, if any.
 	Region string
 	// TakesNodeRegion means that the backend offers wire.FeatureNodeRegion.
@@ -76,8 +76,8 @@ type Registration struct {
 	Grace time.Duration
 	// Login is the login configuration in the legacy JSON form, or nil.
 	Login json.RawMessage
-	// Holds lists the rooms that a reconnecting native backend still has in memory.
-	Holds []Held
+	// KeptRooms lists the rooms that a reconnecting native backend still has in memory.
+	KeptRooms []KeptRoom
 }
 
 // Tunnel is the node's end of a backend's connection. All methods except Run are safe for concurrent use.
@@ -125,17 +125,17 @@ type nativeCalls interface {
 	// then runs out, and its Stall frames do not arrive.
 	IsBlocked() bool
 
-	// AnswerHold queues the echo of an AlarmHold, or AlarmRefused if refusal is not empty.
-	AnswerHold(room wire.RoomID, epoch wire.Epoch, refusal string)
+	// AnswerPin queues the echo of an PinReminder, or AlarmRefused if refusal is not empty.
+	AnswerPin(room wire.RoomID, epoch wire.Epoch, refusal string)
 	// CancelCreate tells the backend, if it understands that, to delete what it has stored of a new room.
 	CancelCreate(room wire.RoomID, epoch wire.Epoch)
 	// SendTrace queues a Trace frame. It requires wire.FeatureTrace.
 	SendTrace(t Trace)
 
 	// FindRooms asks for the epochs of up to wire.MaxFindRooms rooms. It does nothing if the backend is too old, or has no store.
-	FindRooms(rooms []Held)
+	FindRooms(rooms []KeptRoom)
 	// FoundRooms has the answers. It keeps one, and drops further ones.
-	FoundRooms() <-chan []Held
+	FoundRooms() <-chan []KeptRoom
 	// ProbeStore waits until the backend has had an answer from its store. It returns nil at once if FindRooms would do nothing.
 	ProbeStore(context.Context) error
 }

@@ -50,10 +50,10 @@ type API struct {
 	sizeWarning  *loglimit.Logger
 }
 
-// holderOf returns the parties against which a request counts in all that it shares with others.
-func (a *API) holderOf(r *http.Request, app wire.AppID, user string) ratelimit.Holder {
+// consumerOf returns the parties against which a request counts in all that it shares with others.
+func (a *API) consumerOf(r *http.Request, app wire.AppID, user string) ratelimit.Consumer {
 	listed := a.deps.IsListed == nil || a.deps.IsListed(app)
-	return ratelimit.AppHolder(app, listed).AsUser(user).From(clientAddr(r))
+	return ratelimit.AppConsumer(app, listed).AsUser(user).From(clientAddr(r))
 }
 
 // clientAddr returns the client's address. The server has already applied the headers of trusted proxies.

@@ -30,10 +30,10 @@ type bodyMemory struct {
 }
 
 // reserve returns the memory for the body of r. The caller must call its Release.
-func (a *API) reserve(w http.ResponseWriter, r *http.Request, holder ratelimit.Holder) *bodyMemory {
+func (a *API) reserve(w http.ResponseWriter, r *http.Request, consumer ratelimit.Consumer) *bodyMemory {
 	evicted, cancel := context.WithCancel(context.Background())
 	m := &bodyMemory{evicted: evicted}
-	m.Reservation = a.deps.Memory.Reserve(holder, r.ContentLength, func() {
+	m.Reservation = a.deps.Memory.Reserve(consumer, r.ContentLength, func() {
 		cancel()
 		if !m.isRead.Load() { // afterwards, an expired deadline would cancel the connection's later requests
 			_ = http.NewResponseController(w).SetReadDeadline(time.Unix(1, 0)) // fails only in tests, which have no connection

@@ -58,7 +58,7 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	if err != nil {
 		return err
 	}
-	memory := a.reserve(w, r, a.holderOf(r, app, user.ID))
+	memory := a.reserve(w, r, a.consumerOf(r, app, user.ID))
 	defer memory.Release()
 	body, err := readBody(w, r, a.roomDataLimit(app), memory)
 	if err != nil {
@@ -89,10 +89,10 @@ func (a *API) createOnce(r *http.Request, user auth.Verified, memory *bodyMemory
 		return createResult{}, problemRegion
 	}
 	q.Home = home
-	holder := a.holderOf(r, q.App, user.ID)
+	consumer := a.consumerOf(r, q.App, user.ID)
 	q.User = user.ID
 	if !user.Server {
-		q.Holder = holder
+		q.Consumer = consumer
 	}
 	run := func(ctx context.Context) (createResult, error) {
 		at := time.Time{}
@@ -114,7 +114,7 @@ func (a *API) createOnce(r *http.Request, user auth.Verified, memory *bodyMemory
 	if key == "" {
 		return run(r.Context())
 	}
-	result, replayed, err := a.attempts.runOnce(r.Context(), holder,
+	result, replayed, err := a.attempts.runOnce(r.Context(), consumer,
 		hashParts(q.App[:], []byte(q.User), []byte(key)),
 		hashParts([]byte(kind), []byte(q.BackendVersion), []byte(q.Home), request),
 		a.deps.Clock(),
@@ -165,7 +165,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	}
 	limit := a.roomDataLimit(app)
 	limit.overhead = lobbyOverhead
-	memory := a.reserve(w, r, a.holderOf(r, app, user.ID))
+	memory := a.reserve(w, r, a.consumerOf(r, app, user.ID))
 	defer memory.Release()
 	body, err := readBody(w, r, limit, memory)
 	if err != nil {

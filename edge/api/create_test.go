@@ -233,24 +233,24 @@ func TestAttemptsAreBounded(t *testing.T) {
 	key := func(i int) [32]byte { return hashParts([]byte(strconv.Itoa(i))) }
 	made := func() (createResult, error) { return createResult{room: 7}, nil }
 	for i := range most + 10 {
-		if _, _, err := at.runOnce(context.Background(), ratelimit.Holder{}, key(i), key(i), now, made); err != nil {
+		if _, _, err := at.runOnce(context.Background(), ratelimit.Consumer{}, key(i), key(i), now, made); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if n := at.size(); n != most || len(at.byKey) != most {
 		t.Errorf("%d attempts, %d keys", n, len(at.byKey))
 	}
-	if _, replayed, _ := at.runOnce(context.Background(), ratelimit.Holder{}, key(0), key(0), now, made); replayed {
+	if _, replayed, _ := at.runOnce(context.Background(), ratelimit.Consumer{}, key(0), key(0), now, made); replayed {
 		t.Error("the oldest was not forgotten")
 	}
 	// A cache that is full of unfinished attempts rejects new requests.
 	full := newIdempotencyCache(most)
 	for i := range most {
-		if _, first, err := full.findOrAdd(ratelimit.Holder{}, key(i), key(i), now); !first || err != nil {
+		if _, first, err := full.findOrAdd(ratelimit.Consumer{}, key(i), key(i), now); !first || err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, _, err := full.findOrAdd(ratelimit.Holder{}, key(-1), key(-1), now); !errors.Is(err, problemBusy) {
+	if _, _, err := full.findOrAdd(ratelimit.Consumer{}, key(-1), key(-1), now); !errors.Is(err, problemBusy) {
 		t.Errorf("all in flight: %v", err)
 	}
 }

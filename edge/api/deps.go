@@ -85,8 +85,8 @@ type CreateRequest struct {
 	BackendVersion string // version that the backend must have, or empty for any version
 	Lobby          *Lobby // nil unless the room is a lobby; Lobby.Room is not set yet
 
-	// Holder is who asks for the room. It is zero for an app's server, which acts for all users.
-	Holder ratelimit.Holder
+	// Consumer is who asks for the room. It is zero for an app's server, which acts for all users.
+	Consumer ratelimit.Consumer
 }
 
 // Rooms creates and lists rooms.

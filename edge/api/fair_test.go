@@ -47,7 +47,7 @@ func TestEvictedCreateGets503(t *testing.T) {
 			if sent == size {
 				testenv.Receive(t, waits, "the create does not begin")
 			}
-			if !memory.Reserve(ratelimit.AppHolder(otherApp, true), -1, nil).GrowTo(20_000) {
+			if !memory.Reserve(ratelimit.AppConsumer(otherApp, true), -1, nil).GrowTo(20_000) {
 				t.Fatal("another app got no memory")
 			}
 			_ = eve.SetReadDeadline(time.Now().Add(maxBodyPause / 2))

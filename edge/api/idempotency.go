@@ -30,7 +30,7 @@ type createResult struct {
 type attempt struct {
 	key         [sha256.Size]byte
 	requestHash [sha256.Size]byte
-	holder      ratelimit.Holder
+	consumer    ratelimit.Consumer
 	startedAt   time.Time
 	done        chan struct{} // closed when the fields below are set
 	result      createResult
@@ -68,8 +68,8 @@ func hashParts(parts ...[]byte) [sha256.Size]byte {
 
 // runOnce calls run and caches the result under key. If key already has an attempt, runOnce waits for that result instead,
 // and sets replayed. request is a hash of the request, and detects a key reused for different content.
-func (t *idempotencyCache) runOnce(ctx context.Context, holder ratelimit.Holder, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
-	a, first, err := t.findOrAdd(holder, key, request, now)
+func (t *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
+	a, first, err := t.findOrAdd(consumer, key, request, now)
 	if err != nil {
 		return createResult{}, false, err
 	}
@@ -94,7 +94,7 @@ func (t *idempotencyCache) runOnce(ctx context.Context, holder ratelimit.Holder,
 
 // findOrAdd returns the attempt for a key, and reports whether the attempt is new. It fails if the key belongs to a
 // different request or the cache has no space.
-func (t *idempotencyCache) findOrAdd(holder ratelimit.Holder, key, request [sha256.Size]byte, now time.Time) (a *attempt, first bool, err error) {
+func (t *idempotencyCache) findOrAdd(consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time) (a *attempt, first bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire(now)
@@ -108,8 +108,8 @@ func (t *idempotencyCache) findOrAdd(holder ratelimit.Holder, key, request [sha2
 	if t.order.Len() >= t.max && !t.evict() {
 		return nil, false, problemBusy
 	}
-	a = &attempt{key: key, requestHash: request, holder: holder, startedAt: now, done: make(chan struct{})}
-	t.held.Add(holder, 1)
+	a = &attempt{key: key, requestHash: request, consumer: consumer, startedAt: now, done: make(chan struct{})}
+	t.held.Add(consumer, 1)
 	t.byKey[key] = t.order.PushBack(a)
 	return a, true, nil
 }
@@ -120,7 +120,7 @@ func (t *idempotencyCache) evict() bool {
 	sampled := 0
 	for _, e := range t.byKey {
 		a := e.Value.(*attempt)
-		if rank := t.held.Rank(a.holder, 1); rank.Above(highest) && chans.IsClosed(a.done) {
+		if rank := t.held.Rank(a.consumer, 1); rank.Above(highest) && chans.IsClosed(a.done) {
 			highest = rank
 		}
 		sampled++
@@ -129,7 +129,7 @@ func (t *idempotencyCache) evict() bool {
 		}
 	}
 	for e := t.order.Front(); e != nil; e = e.Next() {
-		if a := e.Value.(*attempt); !highest.Above(t.held.Rank(a.holder, 1)) && chans.IsClosed(a.done) {
+		if a := e.Value.(*attempt); !highest.Above(t.held.Rank(a.consumer, 1)) && chans.IsClosed(a.done) {
 			t.remove(e)
 			return true
 		}
@@ -149,7 +149,7 @@ func (t *idempotencyCache) expire(now time.Time) {
 func (t *idempotencyCache) remove(e *list.Element) {
 	a := t.order.Remove(e).(*attempt)
 	delete(t.byKey, a.key)
-	t.held.Add(a.holder, -1)
+	t.held.Add(a.consumer, -1)
 }
 
 func (t *idempotencyCache) forget(a *attempt) {

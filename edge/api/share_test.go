@@ -35,7 +35,7 @@ func TestUnlistedAppsLeaveMemoryForBodiesOfListedOnes(t *testing.T) {
 	})
 	hold := func(app wire.AppID) error {
 		w, q := httptest.NewRecorder(), httptest.NewRequest("POST", "/", strings.NewReader(strings.Repeat("x", 40<<10)))
-		_, err := readBody(w, q, bodyLimit{bytes: 1 << 20}, r.reserve(w, q, r.holderOf(q, app, "ann")))
+		_, err := readBody(w, q, bodyLimit{bytes: 1 << 20}, r.reserve(w, q, r.consumerOf(q, app, "ann")))
 		return err
 	}
 	for i := range byte(10) {

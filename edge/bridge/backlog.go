@@ -161,7 +161,7 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	case q.kind == requestDrained:
 		rr.confirmDrains()
 	case q.kind == requestData:
-		attempt := room.Attempt{Since: q.queuedAt}
+		attempt := room.SendState{Since: q.queuedAt}
 		done = s.forward(q.seq, q.payload, &attempt, f)
 		return done, attempt.Space
 	case q.kind == requestClose:
@@ -212,7 +212,7 @@ func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-c
 	case !row.Assigns(entry.ID, rr.epoch):
 		e.Stats.StaleEpochs.Add(1)
 	default:
-		in.flow.memory.SetHolder(e.Holder(entry.App)) // the app may have been unknown when the flow opened
+		in.flow.memory.SetConsumer(e.Consumer(entry.App)) // the app may have been unknown when the flow opened
 		ours = true
 	}
 	return key, ours, retry

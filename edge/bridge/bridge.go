@@ -1,8 +1,8 @@
 // Package bridge connects the sessions of one node to the backends of another. It is the only part of the router that talks to
 // other nodes.
 //
-// The client's node opens an [Outbound] flow to the owner node, and offers it to rooms as a room.Route. The owner node accepts it
-// as an [Inbound] flow, and adds each session to an owner.Host. Flows use native frames, whatever the backend speaks. A broadcast
+// The client's node opens an [Outbound] flow to the owner node, and offers it to rooms as a room.Path. The owner node accepts it
+// as an [Inbound] flow, and adds each session to an owner.HostedRoom. Flows use native frames, whatever the backend speaks. A broadcast
 // crosses a flow once, and no frame takes more than one hop.
 //
 // The bridge never trusts a peer's view of the table. If the owner node's table lags behind the peer's, the peer's request

@@ -32,7 +32,7 @@ type Inbound struct {
 	env    *env.Env
 	permit lease.Permit
 	node   wire.LeaseID
-	target owner.Attachment // the backend and generation that the peer named when it opened the flow
+	target owner.TunnelID // the backend and generation that the peer named when it opened the flow
 	flow   meteredFlow
 	far    *tunnel.Far
 	output room.Output
@@ -70,7 +70,7 @@ func (in *Inbound) session(channel uint32) *remoteSession {
 // Data forwards a client's message to the backend. It queues a reliable message in the room's backlog if the backend cannot
 // accept it yet.
 func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
-	var attempt room.Attempt
+	var attempt room.SendState
 	switch s := in.session(channel); {
 	case s == nil:
 	case unreliable:
@@ -82,7 +82,7 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 
 // forward tries to send a message to the backend, and returns false if the message must wait. Once the message is sent or
 // dropped, the peer regains the message's flow-control credit.
-func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *pendingFlush) bool {
+func (s *remoteSession) forward(seq uint64, payload []byte, a *room.SendState, f *pendingFlush) bool {
 	if r := s.room.Load(); r != nil && !s.trySend(r, seq, payload, a, f) {
 		why := a.Refusal
 		if why == nil {
@@ -94,10 +94,10 @@ func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *
 	return true
 }
 
-func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.Attempt, f *pendingFlush) bool {
+func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.SendState, f *pendingFlush) bool {
 	r.Lock()
 	defer r.Unlock()
-	if !s.joined || s.member.ShouldDrop(seq) || len(payload) == 0 && s.member.HoldEmptyBody() {
+	if !s.joined || s.member.ShouldDrop(seq) || len(payload) == 0 && s.member.AwaitBody() {
 		return true
 	}
 	if a.Space = s.member.AwaitTurn(seq); a.Space != nil {
@@ -130,16 +130,16 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 
 // Acked forwards a client's acknowledgement to the backend.
 func (in *Inbound) Acked(channel uint32, seq uint64) {
-	in.updateMember(channel, func(m *owner.Member) { m.Ack(seq) })
+	in.updateMember(channel, func(m *owner.HostedSession) { m.Ack(seq) })
 }
 
 // Repeat asks the backend to resend its messages to a session.
 func (in *Inbound) Repeat(channel uint32, first uint64) {
-	in.updateMember(channel, func(m *owner.Member) { m.Repeat(first) })
+	in.updateMember(channel, func(m *owner.HostedSession) { m.Repeat(first) })
 }
 
 // updateMember calls change inside Room.Update, if the session's backend takes acknowledgements.
-func (in *Inbound) updateMember(channel uint32, change func(m *owner.Member)) {
+func (in *Inbound) updateMember(channel uint32, change func(m *owner.HostedSession)) {
 	if s := in.session(channel); s != nil && s.room.Load() != nil {
 		s.room.Load().Update(func() {
 			if s.numbered || s.info.Kind.IsRequest() {

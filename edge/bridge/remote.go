@@ -34,7 +34,7 @@ type remoteRoom struct {
 
 	// The room's lock guards these fields.
 	room     *room.Room
-	host     *owner.Host
+	host     *owner.HostedRoom
 	users    map[string]int // joined sessions per user
 	accepted int            // sessions that receive broadcasts
 	handover bool           // the peer will reopen the sessions on the backend's new node
@@ -44,7 +44,7 @@ type remoteRoom struct {
 type remoteSession struct {
 	parent         *remoteRoom
 	channel        uint32 // the session's channel number on the flow
-	member         *owner.Member
+	member         *owner.HostedSession
 	room           atomic.Pointer[room.Room] // nil until the session's OPEN has passed checkTable
 	backlog        atomic.Int32              // number of this session's requests in the room's backlog
 	pauseRequested bool                      // the peer was asked to pause the client; guarded by backlog.mu
@@ -61,7 +61,7 @@ type remoteSession struct {
 // Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
 func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow Flow) *Inbound {
 	in := &Inbound{
-		bridge: b, env: b.env, node: from, target: owner.Attachment{Backend: backend, Gen: gen},
+		bridge: b, env: b.env, node: from, target: owner.TunnelID{Backend: backend, Gen: gen},
 		rooms: make(map[wire.RoomID]*remoteRoom), sessions: make(map[uint32]*remoteSession),
 	}
 	in.permit = b.env.BackendPermit(backend)

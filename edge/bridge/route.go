@@ -65,7 +65,7 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out.gen.Store(uint32(entry.Gen))
 	gated := &gatedFlow{flowReceiver: out, permit: b.env.Permit(entry.App), later: &b.postponed}
 	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, gated), func() { out.Ended(errCut) })
-	out.flow.memory.SetHolder(b.env.Holder(entry.App))
+	out.flow.memory.SetConsumer(b.env.Consumer(entry.App))
 	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
 	// The peer's own level counts, because the cluster's follows only an hour after an upgrade.
 	peer, _ := b.env.Table.Lease(entry.Node)
@@ -273,7 +273,7 @@ func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// route is one room on an Outbound flow. It implements room.Route.
+// route is one room on an Outbound flow. It implements room.Path.
 type route struct {
 	out      *Outbound
 	room     *room.Room
@@ -286,7 +286,7 @@ type route struct {
 }
 
 // Route returns a route from r to its backend on a peer, or nil if no flow is available. The caller must hold r's lock.
-func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
+func (b *Bridge) Route(r *room.Room, row room.Row) room.Path {
 	out := b.Connect(row.Backend)
 	if out == nil {
 		return nil
@@ -299,7 +299,7 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	// Send pending leave notifications first. Each one briefly reopens an old session, which would otherwise displace the
 	// same client's new session.
 	if out.protocol.Traits().Sessions {
-		b.owner.Leaves.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
+		b.owner.Leaves.SendUnsent(out.Process, &r.ID, owner.TunnelID{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
 			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), row.Gen, out.addChannel(s.Room, nil), s)
 			r.FlushLater(out.near)
 		})
@@ -315,7 +315,7 @@ func (rt *route) StreamsBodies() bool { return rt.out.level >= placement.Uploads
 
 func (rt *route) ShuttingDown() bool { return rt.out.shuttingDown.Load() }
 
-// Stale implements room.Route. If the room's row changes, the route stays valid while the owner node is reachable, so that
+// Stale implements room.Path. If the room's row changes, the route stays valid while the owner node is reachable, so that
 // the backend's last messages arrive. The owner node then ends the route with NOT_OWNER.
 func (rt *route) Stale(row room.Row) bool {
 	return rt.rejected || rt.out.state.Load() != flowOpen || !rt.Ready() && !row.Assigns(rt.row.Backend, rt.row.Epoch)
@@ -376,7 +376,7 @@ func (c *channel) Close(code wire.Code) {
 			out.bridge.owner.Leaves.Later(c.route.room, out.Process, c.info)
 		}
 	default: // the owner node needs a CLOSE for every session, even if the user has other sessions
-		out.protocol.Leave(out.Process, c.info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
+		out.protocol.Leave(out.Process, c.info, owner.TunnelID{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
 		c.sendClose(code)
 	}
 }

@@ -57,7 +57,7 @@ func (out *Outbound) expireWait() {
 	}
 }
 
-// WaitReason implements room.Route.
+// WaitReason implements room.Path.
 func (rt *route) WaitReason() wire.WaitReason {
 	switch w := rt.out.wait.Load(); {
 	case !rt.out.flow.Connected() && rt.out.awaitLink():

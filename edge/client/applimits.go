@@ -14,21 +14,21 @@ type appPlaces struct{ ofApp, ofUnlisted ratelimit.Place }
 
 func (s *Server) isListed(app wire.AppID) bool { return s.deps.IsListed == nil || s.deps.IsListed(app) }
 
-// holderOf returns the parties against which a session or a request counts in all that it shares with others.
-func (s *Server) holderOf(q *JoinRequest) ratelimit.Holder {
-	return ratelimit.AppHolder(q.App, s.isListed(q.App)).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
+// consumerOf returns the parties against which a session or a request counts in all that it shares with others.
+func (s *Server) consumerOf(q *JoinRequest) ratelimit.Consumer {
+	return ratelimit.AppConsumer(q.App, s.isListed(q.App)).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
 }
 
 // acquireApp returns the places of a session or a request, or else the reason for its refusal.
-func (s *Server) acquireApp(app wire.AppID, holder ratelimit.Holder) (places appPlaces, refusal string) {
-	places.ofApp = s.perApp.Acquire(app, s.cfg.ConnsPerApp, holder.Within(ratelimit.App))
+func (s *Server) acquireApp(app wire.AppID, consumer ratelimit.Consumer) (places appPlaces, refusal string) {
+	places.ofApp = s.perApp.Acquire(app, s.cfg.ConnsPerApp, consumer.Within(ratelimit.App))
 	if !places.ofApp.Taken() {
 		return appPlaces{}, s.reasonAppFull()
 	}
-	if !holder.Has(ratelimit.Strangers) {
+	if !consumer.Has(ratelimit.Strangers) {
 		return places, ""
 	}
-	places.ofUnlisted = s.unlisted.Acquire(struct{}{}, s.cfg.UnlistedConns, holder.Within(ratelimit.Strangers))
+	places.ofUnlisted = s.unlisted.Acquire(struct{}{}, s.cfg.UnlistedConns, consumer.Within(ratelimit.Strangers))
 	if !places.ofUnlisted.Taken() {
 		s.releaseApp(app, places)
 		return appPlaces{}, fmt.Sprintf("Too many connections of unlisted apps; the limit is %d; see 'trunkline apps create'", s.cfg.UnlistedConns)

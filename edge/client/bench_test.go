@@ -212,7 +212,7 @@ func BenchmarkBroadcast(b *testing.B) {
 						cl.Deliver(payload, false)
 					}
 				} else {
-					m := (*pipe.Budget)(nil).Share(ratelimit.Holder{}, payload)
+					m := (*pipe.Budget)(nil).Share(ratelimit.Consumer{}, payload)
 					for _, cl := range sessions {
 						cl.DeliverShared(m, false)
 					}

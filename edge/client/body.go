@@ -267,7 +267,7 @@ func (b *body) reserveBacklog() {
 	if b.backlog != nil || b.done.Load() || size <= sessionBufferSize {
 		return
 	}
-	b.backlog = r.srv.deps.Memory.Reserve(r.holder, 0, func() { r.stop(problemNoMemory) })
+	b.backlog = r.srv.deps.Memory.Reserve(r.consumer, 0, func() { r.stop(problemNoMemory) })
 	if !b.backlog.GrowTo(int(size)) {
 		r.stop(problemNoMemory)
 	}

@@ -30,7 +30,7 @@ type call struct {
 	join       JoinRequest
 	flags      wire.RequestFlags
 	maxMessage int
-	holder     ratelimit.Holder
+	consumer   ratelimit.Consumer
 	places     places
 
 	fate    delivery.Request
@@ -122,7 +122,7 @@ func (c *call) identify(claims *Claims) *gateway.Problem {
 		Transport: wire.HTTPTransport, RoomRules: c.srv.roomRules(claims), Fate: &c.fate,
 		BackendVersion: c.BackendVersion, VersionInQuery: c.VersionInQuery, Home: c.Home,
 	}
-	c.holder = c.srv.holderOf(&c.join)
+	c.consumer = c.srv.consumerOf(&c.join)
 	return nil
 }
 

@@ -16,10 +16,10 @@ func (s *Server) routesFor(claims *Claims) hostroute.App {
 	return s.deps.AppRoutes(claims.App)
 }
 
-// closesSharedPaths reports whether a token's holder must not use /room/ and /agent/.
+// closesSharedPaths reports whether a token's consumer must not use /room/ and /agent/.
 func (s *Server) closesSharedPaths(claims *Claims) bool { return s.routesFor(claims).Exclusive }
 
-// roomRules returns the JoinRequest.RoomRules of a token's holder.
+// roomRules returns the JoinRequest.RoomRules of a token's consumer.
 func (s *Server) roomRules(claims *Claims) []byte {
 	if claims.Room == "" {
 		return nil

@@ -131,7 +131,7 @@ func TestOneUnlistedAppLeavesSessionsForOthers(t *testing.T) {
 		c.UnlistedConns, d.IsListed = 100, func(wire.AppID) bool { return false }
 	})
 	acquire := func(app wire.AppID, room wire.RoomID) (refusal string) {
-		places, refusal := w.srv.acquireApp(app, w.srv.holderOf(&JoinRequest{App: app, Room: room}))
+		places, refusal := w.srv.acquireApp(app, w.srv.consumerOf(&JoinRequest{App: app, Room: room}))
 		t.Cleanup(func() { w.srv.releaseApp(app, places) })
 		return refusal
 	}

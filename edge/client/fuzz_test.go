@@ -22,7 +22,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(appendMasked(appendMasked(nil, 0x41, []byte("\xf2")), 0x80, []byte{0}), uint8(2))
 	const limit = 4096
 	read := func(b []byte, piece int, compressed bool) (messages []string, code int) {
-		fr := wsDecoder{compressed: compressed}
+		fr := wsDecoder{deflate: compressed}
 		defer fr.release()
 		var have []byte
 		need := 1

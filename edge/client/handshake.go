@@ -127,7 +127,7 @@ func (hs *handshake) admitAddr(addr netip.Addr) bool {
 		return false
 	}
 	hs.addr = addr
-	hs.pc.SetHolder(ratelimit.Stranger.From(addr))
+	hs.pc.SetConsumer(ratelimit.Stranger.From(addr))
 	return true
 }
 
@@ -242,9 +242,9 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	if !hs.request.Resumed && hs.refuseNewcomer() {
 		return false
 	}
-	holder := s.holderOf(&hs.request)
+	consumer := s.consumerOf(&hs.request)
 	var full string
-	c.places, full = s.acquireApp(c.app, holder)
+	c.places, full = s.acquireApp(c.app, consumer)
 	if full != "" {
 		hs.rejectAppFull(full)
 		return false
@@ -256,7 +256,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	}()
 	c.sessionID, c.joinedAt = rand.Uint64(), time.Now().UnixNano()
 	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
-	c.pc.SetHolder(holder)
+	c.pc.SetConsumer(consumer)
 	join := s.deps.Router.Join
 	if hs.socket != nil {
 		join = hs.socket.joinRoom

@@ -40,7 +40,7 @@ func (k *keptBody) reserve(size int) bool {
 	if r := k.request; k.memory == nil {
 		evicted := make(chan struct{})
 		k.evicted = evicted
-		k.memory = r.srv.deps.Memory.Reserve(r.holder, min(r.http.ContentLength, int64(r.maxMessage)), func() {
+		k.memory = r.srv.deps.Memory.Reserve(r.consumer, min(r.http.ContentLength, int64(r.maxMessage)), func() {
 			close(evicted)
 			if !r.sent.Load() { // otherwise the request only loses its repeats
 				r.stop(problemNoMemory)

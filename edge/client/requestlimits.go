@@ -115,7 +115,7 @@ func (r *request) acquire() (p *gateway.Problem) {
 		return p
 	}
 	var refusal string
-	r.places.app, refusal = r.srv.acquireApp(r.join.App, r.holder)
+	r.places.app, refusal = r.srv.acquireApp(r.join.App, r.consumer)
 	if refusal != "" {
 		r.srv.counters.Refused.Add("per_app", 1)
 		return gateway.Unavailable("busy", refusal)
@@ -127,7 +127,7 @@ func (r *request) acquire() (p *gateway.Problem) {
 // its connection may carry the requests of other users.
 func (r *request) responseAccount() (account *pipe.Conn, closeAccount func()) {
 	if r.http.ProtoMajor == 1 {
-		r.hs.pc.SetHolder(r.holder)
+		r.hs.pc.SetConsumer(r.consumer)
 		return r.hs.pc, func() {}
 	}
 	var ended sync.Once // an eviction must not use the ResponseWriter of a handler that has returned
@@ -137,7 +137,7 @@ func (r *request) responseAccount() (account *pipe.Conn, closeAccount func()) {
 			_ = http.NewResponseController(r.w).SetWriteDeadline(time.Unix(1, 0))
 		})
 	})
-	account.SetHolder(r.holder)
+	account.SetConsumer(r.consumer)
 	return account, func() {
 		ended.Do(func() {})
 		_ = account.Close()
@@ -150,7 +150,7 @@ func (c *call) acquireRoom() *gateway.Problem {
 	if s.requests.refusing.Load() {
 		return problemNodeStops
 	}
-	c.places.room = s.requests.perRoom.Acquire(appRoom{c.join.App, c.join.Room}, s.cfg.RequestsPerRoom, c.holder.Within(ratelimit.Room))
+	c.places.room = s.requests.perRoom.Acquire(appRoom{c.join.App, c.join.Room}, s.cfg.RequestsPerRoom, c.consumer.Within(ratelimit.Room))
 	if !c.places.room.Taken() {
 		s.counters.Refused.Add("per_room", 1)
 		return gateway.Unavailable("busy", fmt.Sprintf("Too many open requests for this room; the limit is %d (--limit-requests-per-room)", s.cfg.RequestsPerRoom))

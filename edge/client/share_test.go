@@ -13,7 +13,7 @@ func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
 	})
 	acquire := func(c *client) bool {
 		var refusal string
-		c.places, refusal = w.srv.acquireApp(c.app, w.srv.holderOf(&JoinRequest{App: c.app}))
+		c.places, refusal = w.srv.acquireApp(c.app, w.srv.consumerOf(&JoinRequest{App: c.app}))
 		return refusal == ""
 	}
 	release := func(c *client) { w.srv.releaseApp(c.app, c.places) }

@@ -23,7 +23,7 @@ func (c *client) Deliver(payload []byte, unreliable bool) {
 		c.deliver(payload, nil, unreliable)
 		return
 	}
-	m := c.srv.deps.Memory.Share(c.pc.Holder(), payload)
+	m := c.srv.deps.Memory.Share(c.pc.Consumer(), payload)
 	c.deliver(m.Bytes(), m, unreliable)
 	m.Release()
 }

@@ -22,7 +22,7 @@ type memory struct {
 // open prepares m. The budget calls evict if it must end the link.
 func (m *memory) open(budget *pipe.Budget, ring int, evict func()) {
 	m.budget, m.account, m.ample = budget, budget.Account(evict), int64(ring/2)
-	m.account.SetHolder(ratelimit.Holder{}) // a link serves all apps, so only its own size counts against it
+	m.account.SetConsumer(ratelimit.Consumer{}) // a link serves all apps, so only its own size counts against it
 	m.allowance.Store(m.ample)
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // This file keeps the table's reminders in step with the alarms of a backend's rooms. The invariant is that a room's reminder stays
-// held from the echo of its AlarmHold until the backend sends AlarmRest.
+// held from the echo of its PinReminder until the backend sends AlarmRest.
 
 // sweptAlarms is how many entries of an alarmSet one sweep checks.
 const sweptAlarms = 1000
@@ -84,9 +84,9 @@ func (t *Tunnel) isAssigned(id wire.RoomID, epoch wire.Epoch) bool {
 	return t.row(id).Assigns(t.Backend, epoch)
 }
 
-// AlarmHold commits a held reminder, unless the table has it, and then echoes the frame. The backend repeats a hold that gets no
+// PinReminder commits a held reminder, unless the table has it, and then echoes the frame. The backend repeats a hold that gets no
 // answer, so a room needs at most one proposal at a time.
-func (t *Tunnel) AlarmHold(id wire.RoomID, epoch wire.Epoch) {
+func (t *Tunnel) PinReminder(id wire.RoomID, epoch wire.Epoch) {
 	switch row := t.row(id); {
 	case row.Backend == t.Backend && epoch > row.Epoch:
 		t.env.Stats.DroppedStaleEpoch.Add(1)
@@ -94,7 +94,7 @@ func (t *Tunnel) AlarmHold(id wire.RoomID, epoch wire.Epoch) {
 		t.env.Stats.DroppedNotOwner.Add(1)
 		t.Disown(id, epoch)
 	case t.env.Table.Level() < placement.RemindersLevel:
-		t.Conn.AnswerHold(id, epoch, levelRefusal)
+		t.Conn.AnswerPin(id, epoch, levelRefusal)
 	default:
 		isHeld := false
 		t.alarms.update(id, epoch, func(a *alarmState) {
@@ -106,21 +106,21 @@ func (t *Tunnel) AlarmHold(id wire.RoomID, epoch wire.Epoch) {
 			if !isHeld {
 				done := make(chan struct{})
 				a.holding = done
-				t.env.Go(func(ctx context.Context) { t.commitHold(ctx, id, epoch, done) })
+				t.env.Go(func(ctx context.Context) { t.pinReminder(ctx, id, epoch, done) })
 			}
 		})
 		if isHeld {
-			t.Conn.AnswerHold(id, epoch, "")
+			t.Conn.AnswerPin(id, epoch, "")
 		}
 	}
 }
 
-func (t *Tunnel) commitHold(ctx context.Context, id wire.RoomID, epoch wire.Epoch, done chan<- struct{}) {
+func (t *Tunnel) pinReminder(ctx context.Context, id wire.RoomID, epoch wire.Epoch, done chan<- struct{}) {
 	defer close(done) // after the answer, which must precede that of a release
-	err := t.owner.try(func() error { return t.env.Placer.HoldReminder(ctx, t.backend.App, id, epoch) })
+	err := t.owner.try(func() error { return t.env.Placer.PinReminder(ctx, t.backend.App, id, epoch) })
 	t.alarms.ifKnown(id, epoch, func(a *alarmState) { a.holding, a.restMayCommit = nil, a.restMayCommit && err != nil })
 	if err == nil {
-		t.Conn.AnswerHold(id, epoch, "")
+		t.Conn.AnswerPin(id, epoch, "")
 		t.Conn.Flush()
 		return
 	}

@@ -38,10 +38,10 @@ type backend struct {
 	departed env.Expiring[room.Sender, room.InFlight] // see noteDeparture
 
 	mu    sync.Mutex
-	hosts map[wire.RoomID]*Host
+	hosts map[wire.RoomID]*HostedRoom
 }
 
-func (b *backend) allHosts() []*Host {
+func (b *backend) allHosts() []*HostedRoom {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Collect(maps.Values(b.hosts))

@@ -32,23 +32,23 @@ func (p *responseProgress) observe(message []byte) {
 
 // finisher waits for the requests of one room, or of all rooms of a tunnel.
 type finisher struct {
-	hosts         func() []*Host
-	holds         *atomic.Int32    // the hosts open no request while it is above 0
-	lastMember    uint64           // the serial of the newest member when the stop began
-	isLastBackend func(*Host) bool // reports whether no backend could repeat a request; nil unless the backend stops
+	hosts         func() []*HostedRoom
+	holds         *atomic.Int32          // the hosts open no request while it is above 0
+	lastMember    uint64                 // the serial of the newest member when the stop began
+	isLastBackend func(*HostedRoom) bool // reports whether no backend could repeat a request; nil unless the backend stops
 }
 
-func (h *Host) finisher() finisher {
-	return finisher{hosts: func() []*Host { return []*Host{h} }, holds: &h.requestHolds, lastMember: h.owner.lastMember.Load()}
+func (h *HostedRoom) finisher() finisher {
+	return finisher{hosts: func() []*HostedRoom { return []*HostedRoom{h} }, holds: &h.requestPauses, lastMember: h.owner.lastMember.Load()}
 }
 
 func (t *Tunnel) finisher() finisher {
-	return finisher{hosts: t.backend.allHosts, holds: &t.requestHolds, lastMember: t.owner.lastMember.Load()}
+	return finisher{hosts: t.backend.allHosts, holds: &t.requestPauses, lastMember: t.owner.lastMember.Load()}
 }
 
 // finish follows StopTime.step until it says to stop, or until ctx ends. New requests then wait for resume.
 func (f finisher) finish(ctx context.Context, stop StopTime) {
-	seen := make(map[*Member]time.Time)
+	seen := make(map[*HostedSession]time.Time)
 	for {
 		f.holds.Add(1)
 		f.findRequests(seen) // no request opens during a hold, so none is missed
@@ -61,7 +61,7 @@ func (f finisher) finish(ctx context.Context, stop StopTime) {
 }
 
 // awaitChange returns the first step that differs from current, or stopNow when ctx ends.
-func (f finisher) awaitChange(ctx context.Context, stop StopTime, seen map[*Member]time.Time, current stopStep) stopStep {
+func (f finisher) awaitChange(ctx context.Context, stop StopTime, seen map[*HostedSession]time.Time, current stopStep) stopStep {
 	searched := time.Now()
 	for {
 		if step := stop.step(time.Now(), f.stillOpen(seen)); step != current {
@@ -78,7 +78,7 @@ func (f finisher) awaitChange(ctx context.Context, stop StopTime, seen map[*Memb
 }
 
 // findRequests notes when it has first seen each open request.
-func (f finisher) findRequests(seen map[*Member]time.Time) {
+func (f finisher) findRequests(seen map[*HostedSession]time.Time) {
 	for _, h := range f.hosts() {
 		for _, m := range h.openRequests() {
 			if _, known := seen[m]; !known {
@@ -89,7 +89,7 @@ func (f finisher) findRequests(seen map[*Member]time.Time) {
 }
 
 // stillOpen describes the requests in seen, and deletes those that have ended.
-func (f finisher) stillOpen(seen map[*Member]time.Time) (open []openRequest) {
+func (f finisher) stillOpen(seen map[*HostedSession]time.Time) (open []openRequest) {
 	for m, at := range seen {
 		m.host.room.Lock()
 		isOpen := m.isFiniteRequest()
@@ -103,7 +103,7 @@ func (f finisher) stillOpen(seen map[*Member]time.Time) (open []openRequest) {
 	return open
 }
 
-func (f finisher) kindOf(m *Member) requestKind {
+func (f finisher) kindOf(m *HostedSession) requestKind {
 	switch {
 	case m.info.Kind != tunnel.SafeRequest || m.response.begun.Load():
 		return unrepeatable
@@ -136,7 +136,7 @@ func isLongPoll(join []byte) bool {
 }
 
 // openRequests returns the room's open requests, except for wakes and endless streams. It locks the room.
-func (h *Host) openRequests() (open []*Member) {
+func (h *HostedRoom) openRequests() (open []*HostedSession) {
 	h.room.Lock()
 	defer h.room.Unlock()
 	for _, m := range h.members {
@@ -147,7 +147,7 @@ func (h *Host) openRequests() (open []*Member) {
 	return open
 }
 
-func (m *Member) isFiniteRequest() bool {
+func (m *HostedSession) isFiniteRequest() bool {
 	isEndless := m.info.Kind == tunnel.SafeRequest && m.response.endless.Load()
 	return m.state == memberOpen && m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake && !isEndless
 }
@@ -169,7 +169,7 @@ func (t *Tunnel) finishBeforeMove(ctx context.Context, id wire.RoomID) (resume f
 }
 
 // isMoving locks the room.
-func (h *Host) isMoving() bool {
+func (h *HostedRoom) isMoving() bool {
 	h.room.Lock()
 	defer h.room.Unlock()
 	return h.move != nil

@@ -56,8 +56,8 @@ func (o *Owner) followPlayers() {
 }
 
 // roomsToFollow updates the majority of each room, and returns the rooms that are due to move.
-func (o *Owner) roomsToFollow(backends []*backend) map[*Host]string {
-	due := map[*Host]string{}
+func (o *Owner) roomsToFollow(backends []*backend) map[*HostedRoom]string {
+	due := map[*HostedRoom]string{}
 	for _, b := range backends {
 		entry, _ := o.env.LiveBackend(b.id)
 		t := b.tunnel.Load()
@@ -81,7 +81,7 @@ func (o *Owner) roomsToFollow(backends []*backend) map[*Host]string {
 }
 
 // majorityRegion returns the region of at least two thirds of the room's users, or "".
-func (h *Host) majorityRegion() string {
+func (h *HostedRoom) majorityRegion() string {
 	counts, total := h.usersByRegion()
 	if most := regionWithMost(counts); 3*counts[most] >= 2*total {
 		return most
@@ -90,7 +90,7 @@ func (h *Host) majorityRegion() string {
 }
 
 // moveOneRoom tries to move the first room that has a target. The other rooms stay due.
-func (o *Owner) moveOneRoom(ctx context.Context, due map[*Host]string) {
+func (o *Owner) moveOneRoom(ctx context.Context, due map[*HostedRoom]string) {
 	for h, region := range due {
 		err := o.Follow(ctx, FollowRequest{h.room.Key, h.epoch, region})
 		if err == nil {

@@ -80,7 +80,7 @@ func (o *Owner) AcceptHandover(q Handover) error {
 }
 
 // sendHandover sends the backend what the room's previous backend has handled. It must precede the room's first Open.
-func (h *Host) sendHandover() {
+func (h *HostedRoom) sendHandover() {
 	if h.handedOver {
 		return
 	}

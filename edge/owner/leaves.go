@@ -43,8 +43,8 @@ type leaveKey struct {
 // Leave is the notification that a session has ended.
 type Leave struct {
 	Session tunnel.Session
-	SentTo  Attachment // tunnel that last carried the notification; zero if unsent
-	Since   time.Time  // when the notification was queued or last sent
+	SentTo  TunnelID  // tunnel that last carried the notification; zero if unsent
+	Since   time.Time // when the notification was queued or last sent
 }
 
 // ledgerOf returns or creates the ledger of p. The caller holds q.mu.
@@ -63,7 +63,7 @@ func (l *ledger) remove(id wire.RoomID, key leaveKey) {
 }
 
 // Add queues a notification, unless it is already queued or p has too many.
-func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo Attachment) {
+func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo TunnelID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l, key := q.ledgerOf(p), leaveKey{s.User, s.Conn}
@@ -134,7 +134,7 @@ func (q *Leaves) filter(p Process, onlyRoom *wire.RoomID, keep func(*Leave) bool
 // unaffected.
 func (q *Leaves) MarkUnsent(p Process, onlyRoom *wire.RoomID) {
 	q.filter(p, onlyRoom, func(lv *Leave) bool {
-		lv.SentTo = Attachment{}
+		lv.SentTo = TunnelID{}
 		return true
 	})
 }
@@ -153,7 +153,7 @@ func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
 		}
 	} else if o.Remote.Reachable(&entry) {
 		var sessions []tunnel.Session
-		q.SendUnsent(p, onlyRoom, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
+		q.SendUnsent(p, onlyRoom, TunnelID{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
 		o.ProtocolOf(p).Relay(&entry, sessions)
 	}
 }
@@ -161,10 +161,10 @@ func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
 // queueOn queues the pending notifications on a tunnel of this node, and reports whether there were any. It holds q.mu
 // meanwhile, so that they cannot arrive after the user's next join. The caller must flush the tunnel.
 func (q *Leaves) queueOn(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
-	if t.holdsLeaves.Load() {
+	if t.defersLeaves.Load() {
 		return false
 	}
-	q.SendUnsent(t.backend.Process, onlyRoom, t.Attachment, func(s *tunnel.Session) {
+	q.SendUnsent(t.backend.Process, onlyRoom, t.TunnelID, func(s *tunnel.Session) {
 		queued = true
 		t.driver.SendLeave(s)
 	})
@@ -173,7 +173,7 @@ func (q *Leaves) queueOn(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
 
 // SendUnsent calls send, with q.mu held, for each leave notification that the given tunnel must carry. If onlyRoom is not nil,
 // it skips other rooms.
-func (q *Leaves) SendUnsent(p Process, onlyRoom *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
+func (q *Leaves) SendUnsent(p Process, onlyRoom *wire.RoomID, to TunnelID, send func(*tunnel.Session)) {
 	protocol := q.owner.ProtocolOf(p)
 	q.filter(p, onlyRoom, func(lv *Leave) bool {
 		due, keep := protocol.Offer(p, lv, to)

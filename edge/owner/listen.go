@@ -156,7 +156,7 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, secure securi
 	reg.IsNear = isTLS && handshakeTime < nearHandshake
 	if app, refusal := o.authenticate(reg); refusal == "" {
 		permit = o.env.Permit(app)
-		raw.SetHolder(o.env.Holder(app))
+		raw.SetConsumer(o.env.Consumer(app))
 	}
 	return reg, conn, ""
 }

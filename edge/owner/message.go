@@ -25,7 +25,7 @@ type Audience interface {
 }
 
 // Downlink implements room.Channel.
-func (m *Member) Downlink() *room.Downlink {
+func (m *HostedSession) Downlink() *room.Downlink {
 	if m.state != memberOpen || m.onProbation || m.host.move != nil && m.host.move.saving && !m.info.Kind.ContinuesUpload(m.toBackend.Next()) {
 		return nil
 	}
@@ -34,12 +34,12 @@ func (m *Member) Downlink() *room.Downlink {
 
 // ShouldDrop reports whether the caller must drop message seq, either because the member is closed or because the client
 // will resend the message.
-func (m *Member) ShouldDrop(seq uint64) bool {
+func (m *HostedSession) ShouldDrop(seq uint64) bool {
 	return m.state == memberClosed || m.state == memberOpen && m.toBackend.Offer(seq) == delivery.Skip
 }
 
 // Send implements room.Channel.
-func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
+func (m *HostedSession) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		if m.toBackend.Sent(seq); m.filter != nil && m.filter.IsDuplicate(seq) {
 			return
@@ -53,7 +53,7 @@ func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 }
 
 // Ack implements room.Channel.
-func (m *Member) Ack(seq uint64) {
+func (m *HostedSession) Ack(seq uint64) {
 	if h := m.host; m.state == memberOpen {
 		h.downlink.Ack(m.info, seq)
 		h.room.FlushLater(h.downlink.Conn)
@@ -61,7 +61,7 @@ func (m *Member) Ack(seq uint64) {
 }
 
 // Repeat implements room.Channel. Without a tunnel it does nothing, because the next channel starts with the backend's count.
-func (m *Member) Repeat(first uint64) {
+func (m *HostedSession) Repeat(first uint64) {
 	if h := m.host; m.state == memberOpen {
 		h.downlink.Repeat(m.info, first)
 		h.room.FlushLater(h.downlink.Conn)
@@ -152,7 +152,7 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 func (t *Tunnel) Flush() { t.batch.Flush() }
 
 // lockHost returns the host that a frame addresses, with its room locked. It returns nil if the caller must drop the frame.
-func (t *Tunnel) lockHost(id wire.RoomID, epoch wire.Epoch) *Host {
+func (t *Tunnel) lockHost(id wire.RoomID, epoch wire.Epoch) *HostedRoom {
 	h := t.lastHost
 	if h == nil || h.room.ID != id || h.ended.Load() {
 		h = t.backend.host(id)
@@ -176,7 +176,7 @@ func (t *Tunnel) lockHost(id wire.RoomID, epoch wire.Epoch) *Host {
 	return h
 }
 
-func (b *backend) host(id wire.RoomID) *Host {
+func (b *backend) host(id wire.RoomID) *HostedRoom {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.hosts[id]
@@ -184,7 +184,7 @@ func (b *backend) host(id wire.RoomID) *Host {
 
 // confirmRow records in the table that the backend has the room, if the row is still tentative. It does not require the
 // room's lock.
-func (h *Host) confirmRow() {
+func (h *HostedRoom) confirmRow() {
 	if h.tentative.Load() && h.tentative.Swap(false) {
 		h.owner.ConfirmRow(h.room.Key, h.epoch)
 	}

@@ -146,7 +146,7 @@ func (o *Owner) try(f func() error) (err error) {
 }
 
 // runMove calls the steps of a move that has started. However they fail, the room continues afterwards.
-func (h *Host) runMove(m *move, steps func() error) error {
+func (h *HostedRoom) runMove(m *move, steps func() error) error {
 	unfreeze := func() {
 		h.room.Unfreeze(nil)
 		h.endMove()
@@ -168,7 +168,7 @@ func (h *Host) runMove(m *move, steps func() error) error {
 }
 
 // awaitPeers waits for the last messages from other nodes. A stored room needs none of them, because its clients resend.
-func (h *Host) awaitPeers(ctx context.Context, m *move, held []<-chan struct{}) {
+func (h *HostedRoom) awaitPeers(ctx context.Context, m *move, held []<-chan struct{}) {
 	if !m.forced || m.tunnel.store == 0 {
 		for _, peerIsDone := range held {
 			h.awaitOrCancel(ctx, m, peerIsDone, holdTimeout, errHoldTimeout)
@@ -183,7 +183,7 @@ func (h *Host) awaitPeers(ctx context.Context, m *move, held []<-chan struct{}) 
 }
 
 // save makes the backend give up the room. It returns when m is decided.
-func (h *Host) save(ctx context.Context, m *move) error {
+func (h *HostedRoom) save(ctx context.Context, m *move) error {
 	h.room.Update(func() {
 		if m.saving = h.move == m; m.saving {
 			h.saveSentOn = m.tunnel
@@ -200,7 +200,7 @@ func (h *Host) save(ctx context.Context, m *move) error {
 }
 
 // reassign assigns a room that has left its backend to handover.To.
-func (h *Host) reassign(ctx context.Context, m *move, handover Handover, handOver func(context.Context, Handover) error) error {
+func (h *HostedRoom) reassign(ctx context.Context, m *move, handover Handover, handOver func(context.Context, Handover) error) error {
 	o, key := h.owner, h.room.Key
 	handover.Handled, handover.Probe = m.handled.entries, false
 	if len(handover.Handled) == 0 { // the backend may never have loaded the room
@@ -219,7 +219,7 @@ func (h *Host) reassign(ctx context.Context, m *move, handover Handover, handOve
 
 // startMove stops admitting members, and asks the room's peers to hold their messages. Each channel in held is closed when one
 // peer's last message has been forwarded.
-func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *Host, m *move, held []<-chan struct{}, err error) {
+func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom, m *move, held []<-chan struct{}, err error) {
 	err = errRowChanged
 	o.rooms.Update(q.Key, func(r *room.Room) {
 		if h = o.Host(r, o.rooms.Row(q.Key).Backend, q.Epoch); h == nil {
@@ -253,7 +253,7 @@ func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *Host, m 
 }
 
 // awaitOrCancel waits until done is closed or m is decided. After the timeout, it cancels m with timeoutErr.
-func (h *Host) awaitOrCancel(ctx context.Context, m *move, done <-chan struct{}, timeout time.Duration, timeoutErr error) {
+func (h *HostedRoom) awaitOrCancel(ctx context.Context, m *move, done <-chan struct{}, timeout time.Duration, timeoutErr error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
 	defer cancel()
 	select {
@@ -265,7 +265,7 @@ func (h *Host) awaitOrCancel(ctx context.Context, m *move, done <-chan struct{},
 }
 
 // abortMove cancels m, unless it is decided. The caller must not hold the room's lock.
-func (h *Host) abortMove(m *move, err error) {
+func (h *HostedRoom) abortMove(m *move, err error) {
 	h.room.Update(func() {
 		if h.move != m || m.released {
 			return
@@ -278,7 +278,7 @@ func (h *Host) abortMove(m *move, err error) {
 }
 
 // cancelMove lets the room continue on its backend. It does nothing without a move, or after the backend's release.
-func (h *Host) cancelMove(err error) {
+func (h *HostedRoom) cancelMove(err error) {
 	m := h.move
 	if m == nil || m.released {
 		return
@@ -289,7 +289,7 @@ func (h *Host) cancelMove(err error) {
 }
 
 // endMove resumes the clients that the move has held.
-func (h *Host) endMove() {
+func (h *HostedRoom) endMove() {
 	audiences := h.move.audiences
 	h.move = nil
 	if h.ended.Load() || h.Stale(h.owner.rooms.Row(h.room.Key)) { // the peers get NOT_OWNER, and must hold their messages until then
@@ -312,13 +312,15 @@ func (h *Host) endMove() {
 }
 
 // awaitsSaveAnswer reports whether the backend has yet to answer SaveRoom, even if that move has timed out.
-func (h *Host) awaitsSaveAnswer() bool { return h.tunnel != nil && h.saveSentOn == h.tunnel }
+func (h *HostedRoom) awaitsSaveAnswer() bool { return h.tunnel != nil && h.saveSentOn == h.tunnel }
 
 // isSavingOn reports whether the current move has sent SaveRoom on t.
-func (h *Host) isSavingOn(t *Tunnel) bool { return h.tunnel == t && h.move != nil && h.move.saving }
+func (h *HostedRoom) isSavingOn(t *Tunnel) bool {
+	return h.tunnel == t && h.move != nil && h.move.saving
+}
 
 // endSave handles the backend's response to SaveRoom. It calls decide inside Room.Update, and reports whether a move was waiting.
-func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Host)) (waiting bool) {
+func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *HostedRoom)) (waiting bool) {
 	if h := t.backend.host(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {
 			if h.saveSentOn == t {
@@ -338,7 +340,7 @@ func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
 	if h != nil {
 		h.room.Update(func() { asked = h.saveSentOn == t }) // that move may have timed out
 	}
-	t.endSave(id, epoch, func(h *Host) {
+	t.endSave(id, epoch, func(h *HostedRoom) {
 		if h.move.forced {
 			h.move.noteSaveFailure()
 		} else {
@@ -362,13 +364,13 @@ func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Ha
 }
 
 // releaseForMove handles the backend's release of a moving room.
-func (h *Host) releaseForMove() {
+func (h *HostedRoom) releaseForMove() {
 	h.returnRequests(h.move.tunnel)
 	h.freezeForTransfer()
 }
 
 // freezeForTransfer lets reassign commit the room's next assignment, and unfreeze the room.
-func (h *Host) freezeForTransfer() {
+func (h *HostedRoom) freezeForTransfer() {
 	h.move.released = true
 	close(h.move.decided)
 	h.room.Freeze()

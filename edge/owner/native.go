@@ -23,16 +23,16 @@ func (native) RefusesTakeover(context.Context, Process, func() bool) bool { retu
 func (native) Drive(t *Tunnel, _ Process, _ bool) Driver        { return nativeTunnel{t} }
 func (native) NewFilter(wire.BackendID, *tunnel.Session) Filter { return nil }
 func (native) AddSession(Process, *tunnel.Session)              {}
-func (native) Leave(Process, *tunnel.Session, Attachment) bool  { return true }
+func (native) Leave(Process, *tunnel.Session, TunnelID) bool    { return true }
 func (native) Forget(Process, *tunnel.Session)                  {}
 
 func (n native) QueueLeave(p Process, s *tunnel.Session) {
 	if row := n.o.rooms.Row(room.Key{App: p.App, ID: s.Room}); row.Placed() && row.Epoch == s.Epoch {
-		n.o.Leaves.Add(p, s, Attachment{})
+		n.o.Leaves.Add(p, s, TunnelID{})
 	}
 }
 
-func (n native) Offer(p Process, lv *Leave, to Attachment) (send, keep bool) {
+func (n native) Offer(p Process, lv *Leave, to TunnelID) (send, keep bool) {
 	return n.o.rooms.Row(room.Key{App: p.App, ID: lv.Session.Room}).Assigns(to.Backend, lv.Session.Epoch), false
 }
 
@@ -52,7 +52,7 @@ func (n nativeTunnel) SendLeave(s *tunnel.Session) {
 	}
 }
 
-func (nativeTunnel) DriveRoom(h *Host, _ *room.Room, _ wire.Epoch, _ tunnel.Downlink) RoomDriver {
+func (nativeTunnel) DriveRoom(h *HostedRoom, _ *room.Room, _ wire.Epoch, _ tunnel.Downlink) RoomDriver {
 	return nativeRoom{h}
 }
 
@@ -68,7 +68,7 @@ func (n nativeTunnel) Ended(string) bool {
 	return false
 }
 
-type nativeRoom struct{ h *Host }
+type nativeRoom struct{ h *HostedRoom }
 
 func (n nativeRoom) Start() {
 	for _, m := range n.h.Members() {
@@ -76,10 +76,10 @@ func (n nativeRoom) Start() {
 	}
 }
 
-func (nativeRoom) Join(m *Member, _ bool) { m.Open(true) }
-func (nativeRoom) Sending()               {}
-func (nativeRoom) Heard(bool)             {}
-func (nativeRoom) Answered()              {}
+func (nativeRoom) Join(m *HostedSession, _ bool) { m.Open(true) }
+func (nativeRoom) Sending()                      {}
+func (nativeRoom) Heard(bool)                    {}
+func (nativeRoom) Answered()                     {}
 
 // Stop leaves the downlink open, because it must keep its flow-control credit while the backend has the room.
 func (nativeRoom) Stop() {}

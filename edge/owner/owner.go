@@ -61,8 +61,8 @@ type Remote interface {
 	AnnounceCrash(report crashes.Report)
 }
 
-// Attachment identifies one tunnel of a backend across the cluster.
-type Attachment struct {
+// TunnelID identifies one tunnel of a backend across the cluster.
+type TunnelID struct {
 	Backend wire.BackendID
 	Gen     wire.Gen
 }
@@ -225,7 +225,7 @@ func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	if o.backends[id] == nil {
 		if entry, ok := o.env.LiveBackend(id); ok {
 			p := ProcessOf(&entry)
-			b := &backend{Process: p, protocol: o.ProtocolOf(p), owner: o, id: id, hosts: make(map[wire.RoomID]*Host)}
+			b := &backend{Process: p, protocol: o.ProtocolOf(p), owner: o, id: id, hosts: make(map[wire.RoomID]*HostedRoom)}
 			b.Traits, b.departed.Limit, o.backends[id] = b.protocol.Traits(), maxDeparted, b
 		}
 	}

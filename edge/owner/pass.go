@@ -48,7 +48,7 @@ type refusal struct {
 }
 
 // deferRefusal reports whether the room leaves for another backend, so that its clients need not learn of the refusal.
-func (h *Host) deferRefusal(why *refusal) bool {
+func (h *HostedRoom) deferRefusal(why *refusal) bool {
 	if why.code != wire.CodeInternal { // the backend's code has chosen any other
 		return false
 	}
@@ -64,7 +64,7 @@ func (h *Host) deferRefusal(why *refusal) bool {
 }
 
 // refuse closes the sessions of a room that its backend has not loaded.
-func (h *Host) refuse(why *refusal) {
+func (h *HostedRoom) refuse(why *refusal) {
 	t := h.tunnel
 	h.KickAll(why.code, why.reason)
 	h.leaveTunnel() // later sessions get a new downlink
@@ -75,11 +75,11 @@ func (h *Host) refuse(why *refusal) {
 
 // passOnUnsaved handles a backend's report that its store keeps rejecting the commits of one room.
 func (t *Tunnel) passOnUnsaved(id wire.RoomID, epoch wire.Epoch) {
-	t.updateUnmovedHost(id, epoch, func(h *Host) { h.passOn(false, true) })
+	t.updateUnmovedHost(id, epoch, func(h *HostedRoom) { h.passOn(false, true) })
 }
 
 // updateUnmovedHost calls change inside Room.Update, if the room runs on t in the given epoch and has no move.
-func (t *Tunnel) updateUnmovedHost(id wire.RoomID, epoch wire.Epoch, change func(*Host)) {
+func (t *Tunnel) updateUnmovedHost(id wire.RoomID, epoch wire.Epoch, change func(*HostedRoom)) {
 	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
 		h := t.owner.Host(r, t.Backend, epoch)
 		if h == nil {
@@ -96,7 +96,7 @@ func (t *Tunnel) updateUnmovedHost(id wire.RoomID, epoch wire.Epoch, change func
 
 // passOn takes a room from a backend that cannot load or commit it. A loaded room loses what it has not committed, so it leaves
 // only for a backend whose store has just answered.
-func (h *Host) passOn(unproven, isLoaded bool) {
+func (h *HostedRoom) passOn(unproven, isLoaded bool) {
 	h.startPass("a backend cannot load or save a room", unproven, func(ctx context.Context, m *move, handover Handover) error {
 		handover.ProbesStore = isLoaded
 		_, err := h.pass(ctx, m, handover, h.seize)
@@ -105,7 +105,7 @@ func (h *Host) passOn(unproven, isLoaded bool) {
 }
 
 // startPass starts a move, if a backend is left to try. The host must have a tunnel and no move. fault is for the log.
-func (h *Host) startPass(fault string, unproven bool, steps func(context.Context, *move, Handover) error) {
+func (h *HostedRoom) startPass(fault string, unproven bool, steps func(context.Context, *move, Handover) error) {
 	o, key := h.owner, h.room.Key
 	canCommit := o.env.Table.Level() >= placement.TransferLevel && o.env.Lease.Held()
 	if o.Targets == nil || !canCommit || o.rooms.Row(key).Pending || o.RoomsEnd(key.App) {
@@ -139,7 +139,7 @@ func (o *Owner) nextTarget(key room.Key, failed wire.BackendID) wire.BackendID {
 }
 
 // pass returns the room's next backend. take must make the backend give up the room, and decide m.
-func (h *Host) pass(ctx context.Context, m *move, handover Handover, take func(context.Context, *move)) (wire.BackendID, error) {
+func (h *HostedRoom) pass(ctx context.Context, m *move, handover Handover, take func(context.Context, *move)) (wire.BackendID, error) {
 	o, key := h.owner, h.room.Key
 	to, err := h.findTarget(ctx, handover)
 	if err != nil {
@@ -161,7 +161,7 @@ func (h *Host) pass(ctx context.Context, m *move, handover Handover, take func(c
 }
 
 // findTarget returns a backend that responds, and has the room's store.
-func (h *Host) findTarget(ctx context.Context, probe Handover) (wire.BackendID, error) {
+func (h *HostedRoom) findTarget(ctx context.Context, probe Handover) (wire.BackendID, error) {
 	o, key := h.owner, h.room.Key
 	probe.Probe, probe.To = true, o.nextTarget(key, h.backend.id)
 	for waited := false; probe.To != 0; {
@@ -191,7 +191,7 @@ func (o *Owner) ProbeStore(ctx context.Context, id wire.BackendID) error {
 	return nil
 }
 
-func (h *Host) logPass(fault string, err error) {
+func (h *HostedRoom) logPass(fault string, err error) {
 	if !h.owner.env.MayLog("pass", h.room.App.String()) {
 		return
 	}

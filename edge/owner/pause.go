@@ -53,7 +53,7 @@ func (t *Tunnel) pause(ctx context.Context) bool {
 	if !t.awaitOpenRequests(ctx) { // without a hold, so that a stream or a download delays no other request
 		return false
 	}
-	t.requestHolds.Add(1)
+	t.requestPauses.Add(1)
 	if !t.awaitOpenRequests(ctx) { // a long poll may wait for a request that is held
 		t.finisher().resume()
 		t.pauses.gap = min(max(2*t.pauses.gap, minPauseGap), maxPauseGap)
@@ -66,7 +66,7 @@ func (t *Tunnel) pause(ctx context.Context) bool {
 
 // awaitOpenRequests reports whether the requests that are open now end within pauseWait. Endless streams count too.
 func (t *Tunnel) awaitOpenRequests(ctx context.Context) bool {
-	var open []*Member
+	var open []*HostedSession
 	for _, h := range t.backend.allHosts() {
 		h.room.Lock()
 		for _, m := range h.members {
@@ -89,7 +89,7 @@ func (t *Tunnel) awaitOpenRequests(ctx context.Context) bool {
 }
 
 // isOpenOnTunnel locks the room.
-func (m *Member) isOpenOnTunnel() bool {
+func (m *HostedSession) isOpenOnTunnel() bool {
 	m.host.room.Lock()
 	defer m.host.room.Unlock()
 	return m.state == memberOpen

@@ -17,25 +17,25 @@ type playerRegions struct {
 	proposing atomic.Bool
 
 	mu      sync.Mutex
-	changed map[*Host]struct{} // the hosts whose players have come or gone since they were counted
+	changed map[*HostedRoom]struct{} // the hosts whose players have come or gone since they were counted
 }
 
 // notePlayer is called when a member has come or gone.
-func (h *Host) notePlayer(m *Member) {
+func (h *HostedRoom) notePlayer(m *HostedSession) {
 	if !m.info.Kind.IsRequest() {
 		h.owner.players.noteChange(h)
 	}
 }
 
 // noteChange has the room's players counted at the next sweep.
-func (p *playerRegions) noteChange(h *Host) {
+func (p *playerRegions) noteChange(h *HostedRoom) {
 	if !p.isOn.Load() {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.changed == nil {
-		p.changed = map[*Host]struct{}{}
+		p.changed = map[*HostedRoom]struct{}{}
 	}
 	p.changed[h] = struct{}{}
 }
@@ -77,7 +77,7 @@ func (p *playerRegions) noteAll() {
 }
 
 // count returns the rooms in which another region has more players than the recorded one.
-func (p *playerRegions) count() (hosts []*Host, changes []placement.SetHome) {
+func (p *playerRegions) count() (hosts []*HostedRoom, changes []placement.SetHome) {
 	p.mu.Lock()
 	changed := p.changed
 	p.changed = nil
@@ -110,12 +110,12 @@ func regionWithMost(counts map[string]int) (most string) {
 
 // usersByRegion counts the room's users. A user counts once, with the newest session. A session without a user counts as a user of its
 // own. The caller must hold the room's lock.
-func (h *Host) usersByRegion() (counts map[string]int, total int) {
+func (h *HostedRoom) usersByRegion() (counts map[string]int, total int) {
 	type player struct {
 		user   string
 		serial uint64
 	}
-	newest := make(map[player]*Member, len(h.members))
+	newest := make(map[player]*HostedSession, len(h.members))
 	for _, m := range h.members {
 		p := player{user: m.info.User}
 		if p.user == "" {

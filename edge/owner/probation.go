@@ -13,7 +13,7 @@ type probation struct {
 }
 
 // start makes the host's members go on at the given time.
-func (p *probation) start(h *Host, tryAt time.Time) {
+func (p *probation) start(h *HostedRoom, tryAt time.Time) {
 	if p.timer != nil {
 		return
 	}
@@ -33,7 +33,7 @@ func (p *probation) start(h *Host, tryAt time.Time) {
 }
 
 // end opens the members that have waited, and lets the messages of the others pass. During a move, they stay closed until it ends.
-func (p *probation) end(h *Host) {
+func (p *probation) end(h *HostedRoom) {
 	p.timer = nil
 	for _, m := range h.Members() {
 		switch {
@@ -55,7 +55,7 @@ func (p *probation) stop() {
 }
 
 // passCrashCheck reports whether the member may be open on its host's tunnel. If not, it waits or has been closed.
-func (m *Member) passCrashCheck() bool {
+func (m *HostedSession) passCrashCheck() bool {
 	h := m.host
 	c := h.tunnel.tracer.admit(h.room.ID, h.epoch, m.info)
 	m.onProbation = c.onlyMessages

@@ -45,13 +45,13 @@ type Departures interface {
 	AddSession(p Process, s *tunnel.Session)
 	// Leave records the end of a session while its backend is reachable. It reports whether the caller must notify the
 	// backend on the tunnel that sentTo identifies.
-	Leave(p Process, s *tunnel.Session, sentTo Attachment) (send bool)
+	Leave(p Process, s *tunnel.Session, sentTo TunnelID) (send bool)
 	// QueueLeave records the end of a session, and adds a notification to Leaves if the backend needs one.
 	QueueLeave(p Process, s *tunnel.Session)
 	// Forget records the end of a session without notifying the backend.
 	Forget(p Process, s *tunnel.Session)
 	// Offer reports whether to send a queued notification on a tunnel, and whether to keep it afterwards. Leaves is locked.
-	Offer(p Process, lv *Leave, to Attachment) (send, keep bool)
+	Offer(p Process, lv *Leave, to TunnelID) (send, keep bool)
 	// Relay passes notifications to a backend on another node.
 	Relay(entry *placement.Backend, sessions []tunnel.Session)
 }
@@ -67,7 +67,7 @@ type Driver interface {
 	// SendLeave queues the frames of a notification from Leaves, which is locked.
 	SendLeave(s *tunnel.Session)
 	// DriveRoom returns the driver of a room that starts to use the tunnel. The caller holds r's lock.
-	DriveRoom(h *Host, r *room.Room, epoch wire.Epoch, downlink tunnel.Downlink) RoomDriver
+	DriveRoom(h *HostedRoom, r *room.Room, epoch wire.Epoch, downlink tunnel.Downlink) RoomDriver
 	// Ended is called when the tunnel has ended, before its rooms are paused. It reports whether the backend has lost its
 	// rooms for good, so that a grace period would keep nothing.
 	Ended(reason string) (lostRooms bool)
@@ -78,7 +78,7 @@ type RoomDriver interface {
 	// Start opens the members that have waited for a tunnel.
 	Start()
 	// Join opens a new member. first reports whether it is the room's only one.
-	Join(m *Member, first bool)
+	Join(m *HostedSession, first bool)
 	// Sending is called before each frame of a member.
 	Sending()
 	// Heard is called for each message of the backend to a user. found reports whether the user has a session.

@@ -25,9 +25,9 @@ func (o *Owner) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	}
 	h := t.backend.host(key.ID)
 	early := h.requestsThatMovesCut()
-	isEarly := func(m *Member) bool { return slices.Contains(early, m) }
+	isEarly := func(m *HostedSession) bool { return slices.Contains(early, m) }
 	for end := time.Now().Add(quickRequests); slices.ContainsFunc(h.requestsThatMovesCut(), isEarly); {
-		if slices.ContainsFunc(early, (*Member).isEndless) || time.Now().After(end) || !chans.Sleep(ctx, finishPoll) {
+		if slices.ContainsFunc(early, (*HostedSession).isEndless) || time.Now().After(end) || !chans.Sleep(ctx, finishPoll) {
 			return ErrRequestsOpen
 		}
 	}
@@ -35,7 +35,7 @@ func (o *Owner) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 }
 
 // requestsThatMovesCut returns the open requests that the next backend could not repeat. It locks the room. h may be nil.
-func (h *Host) requestsThatMovesCut() (open []*Member) {
+func (h *HostedRoom) requestsThatMovesCut() (open []*HostedSession) {
 	if h == nil {
 		return nil
 	}
@@ -51,4 +51,4 @@ func (h *Host) requestsThatMovesCut() (open []*Member) {
 	return open
 }
 
-func (m *Member) isEndless() bool { return m.response.endless.Load() }
+func (m *HostedSession) isEndless() bool { return m.response.endless.Load() }

@@ -49,7 +49,7 @@ const refusedEmptyCluster = "cluster_has_no_apps"
 // mayAwaitRestore reports whether a rejected backend may belong to a lost cluster whose snapshot is not restored yet: the backend has
 // registered before, and this cluster has never had an app. A backend that starts with a wrong secret fails its first registration.
 func (o *Owner) mayAwaitRestore(reg *tunnel.Registration) bool {
-	isReturning := reg.Attempt > 1 || reg.HoldsUnread || len(reg.Holds) > 0
+	isReturning := reg.Attempt > 1 || reg.RoomsUnread || len(reg.KeptRooms) > 0
 	return isReturning && !reg.ExistingApp && !o.env.Table.HasHadApps()
 }
 
@@ -113,10 +113,10 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 		env: o.env, owner: o, named: reg.Named, maxMessage: reg.MaxMessage, store: reg.Store, batch: room.NewBatch(o.env, app),
 		isolation: room.NewIsolator(), ended: make(chan struct{}),
 	}
-	t.tracer.init(t, len(reg.Holds) > 0)
+	t.tracer.init(t, len(reg.KeptRooms) > 0)
 	t.failures.init(t)
 	if refusal = o.register(ctx, app, reg, t); refusal == "" {
-		t.run(ctx, reg.Holds)
+		t.run(ctx, reg.KeptRooms)
 	}
 	return refusal
 }
@@ -141,7 +141,7 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 		App: app, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Attempt,
 		Region: o.regionOf(p, reg), Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store,
 	}
-	for _, h := range reg.Holds {
+	for _, h := range reg.KeptRooms {
 		q.Holds = append(q.Holds, wire.Held(h))
 	}
 	if q.Secret = placement.SecretOf(string(reg.Secret)); q.Secret.Hash == app {
@@ -170,7 +170,7 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 		if t.backend = o.findOrAdd(got.Backend); t.backend == nil {
 			return refusedTable
 		}
-		t.Attachment = Attachment{got.Backend, got.Gen}
+		t.TunnelID = TunnelID{got.Backend, got.Gen}
 		t.Grace = t.backend.graceFor(reg)
 		t.driver = t.backend.protocol.Drive(t, p, got.Reattached && previous.Node != o.env.Node)
 		return ""

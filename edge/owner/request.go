@@ -30,7 +30,7 @@ func (requestClient) Sequence(_, _ uint64)     {}
 
 // mayOpenExchange reports whether a member with a RequestHead can be opened on its host's tunnel. If not, the member waits or
 // has been closed.
-func (m *Member) mayOpenExchange() bool {
+func (m *HostedSession) mayOpenExchange() bool {
 	h := m.host
 	if m.info.Kind == tunnel.Wake && !tunnel.SupportsAlarms(h.tunnel.Conn) {
 		m.Kick(wire.CodeNoRequests, room.NoAlarmsReason)
@@ -44,18 +44,18 @@ func (m *Member) mayOpenExchange() bool {
 		m.Kick(wire.CodeNoProxy, "")
 		return false
 	}
-	return !m.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && h.tunnel.requestHolds.Load() == 0 && h.requestHolds.Load() == 0
+	return !m.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && h.tunnel.requestPauses.Load() == 0 && h.requestPauses.Load() == 0
 }
 
-// HoldEmptyBody reports whether m is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
+// AwaitBody reports whether m is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
 // the room's backlog, where it would delay a move.
-func (m *Member) HoldEmptyBody() bool {
-	m.holdsBody = m.info.Kind.IsRequest() && m.state == memberWaiting
-	return m.holdsBody
+func (m *HostedSession) AwaitBody() bool {
+	m.bodyPending = m.info.Kind.IsRequest() && m.state == memberWaiting
+	return m.bodyPending
 }
 
 // endRequest closes an open request whose tunnel has ended or has lost the room.
-func (m *Member) endRequest() {
+func (m *HostedSession) endRequest() {
 	code := wire.CodeUndelivered
 	if m.toBackend.Next() == 1 { // the body has not passed
 		code = wire.CodeUnhandled
@@ -64,7 +64,7 @@ func (m *Member) endRequest() {
 }
 
 // returnRequests closes the open requests of a room that its backend has released on t. The backend has closed all that it has begun.
-func (h *Host) returnRequests(t *Tunnel) {
+func (h *HostedRoom) returnRequests(t *Tunnel) {
 	for _, m := range h.members {
 		if h.tunnel == t && m.info.Kind.IsRequest() && m.state == memberOpen {
 			m.Kick(wire.CodeUnhandled, "")
@@ -75,7 +75,7 @@ func (h *Host) returnRequests(t *Tunnel) {
 // GoAway asks the backend to reconnect to another node. New requests wait meanwhile, so that few end with the tunnel.
 func (t *Tunnel) GoAway(send func(tunnel.Tunnel)) {
 	if !t.askedToLeave.Swap(true) { // a backend that stays is asked again, and must serve requests meanwhile
-		t.requestHolds.Add(1)
+		t.requestPauses.Add(1)
 		t.env.Go(t.resumeAfterGoAway)
 	}
 	send(t.Conn)

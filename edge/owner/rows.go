@@ -114,7 +114,7 @@ func (o *Owner) expireTentativeRows() {
 	for _, key := range expired {
 		o.rooms.Update(key, func(r *room.Room) {
 			row := o.rooms.Row(key)
-			if row.Tentative && !o.Remote.IsPeer(row.Node) && r.Host == nil && !r.HasClients() && !r.Frozen() {
+			if row.Tentative && !o.Remote.IsPeer(row.Node) && r.Hosted == nil && !r.HasClients() && !r.Frozen() {
 				o.removeRow(r, row.Epoch, nil)
 			}
 		})
@@ -131,7 +131,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 		t.Disown(id, epoch)
 	case epoch > row.Epoch:
 		t.env.Stats.DroppedStaleEpoch.Add(1)
-	case t.endSave(id, epoch, (*Host).releaseForMove):
+	case t.endSave(id, epoch, (*HostedRoom).releaseForMove):
 	case row.Pending:
 		t.owner.proposeOnce(proposal{command: "release", key: t.key(id), epoch: epoch}, func(ctx context.Context) error {
 			t.releaseOnceConfirmed(ctx, id, epoch, rest)
@@ -200,7 +200,7 @@ func (t *Tunnel) untaint(id wire.RoomID, row room.Row) {
 }
 
 // RemoveRoom closes the room's clients with wire.CodeRoomNotFound, and deletes its row. The backend learns nothing of it.
-func (h *Host) RemoveRoom() {
+func (h *HostedRoom) RemoveRoom() {
 	o, r, refusal := h.owner, h.room, room.Refusal(wire.CodeRoomNotFound)
 	if h.ended.Load() || r.Frozen() {
 		return

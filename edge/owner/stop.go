@@ -36,7 +36,7 @@ func (t *Tunnel) PrepareStop(done func()) {
 		return
 	}
 	s := &backendStop{tunnel: t, requests: t.finisher()}
-	s.requests.isLastBackend = func(h *Host) bool { return s.successor(h) == 0 }
+	s.requests.isLastBackend = func(h *HostedRoom) bool { return s.successor(h) == 0 }
 	t.env.Go(func(ctx context.Context) {
 		defer done()
 		s.run(ctx)
@@ -56,7 +56,7 @@ func (s *backendStop) run(ctx context.Context) {
 		defer finished()
 		s.requests.finish(waiting, s.tunnel.stopTime())
 	})
-	tried := make(map[*Host]bool)
+	tried := make(map[*HostedRoom]bool)
 	for lastMember := s.requests.lastMember; chans.Sleep(waiting, idleMoveInterval); lastMember = s.tunnel.owner.lastMember.Load() {
 		s.moveIdleRooms(waiting, lastMember, tried)
 	}
@@ -65,13 +65,13 @@ func (s *backendStop) run(ctx context.Context) {
 
 // moveIdleRooms moves the rooms whose requests up to lastMember have finished, so that they need not wait for other rooms.
 // A room that stays leaves with the backend's exit.
-func (s *backendStop) moveIdleRooms(ctx context.Context, lastMember uint64, tried map[*Host]bool) {
+func (s *backendStop) moveIdleRooms(ctx context.Context, lastMember uint64, tried map[*HostedRoom]bool) {
 	t, o := s.tunnel, s.tunnel.owner
 	// Without a leader, a move would pause the room and then fail.
 	if o.RoomsEnd(t.backend.App) || o.env.Table.Level() < placement.TransferLevel || o.env.Placer.Barrier(ctx) != nil {
 		return
 	}
-	isSlow := func(m *Member) bool {
+	isSlow := func(m *HostedSession) bool {
 		r := openRequest{kind: s.requests.kindOf(m), isEarly: m.serial <= s.requests.lastMember}
 		return m.serial <= lastMember && r.hasWholeTime()
 	}
@@ -94,7 +94,7 @@ func (s *backendStop) moveIdleRooms(ctx context.Context, lastMember uint64, trie
 }
 
 // successor returns a backend that can take the room, or 0.
-func (s *backendStop) successor(h *Host) wire.BackendID {
+func (s *backendStop) successor(h *HostedRoom) wire.BackendID {
 	if h.owner.Targets == nil {
 		return 0
 	}

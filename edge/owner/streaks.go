@@ -62,7 +62,7 @@ func (t *Tunnel) countFailure(id wire.RoomID, epoch wire.Epoch, handler wire.Han
 	if current.failures < maxStreak {
 		return
 	}
-	t.updateUnmovedHost(id, epoch, func(h *Host) {
+	t.updateUnmovedHost(id, epoch, func(h *HostedRoom) {
 		_, getsWake := t.env.Table.Reminder(key.App, id)
 		if len(h.members) > 0 || getsWake { // nothing would load any other room on its next backend
 			h.passOnFailing(handler)
@@ -71,7 +71,7 @@ func (t *Tunnel) countFailure(id wire.RoomID, epoch wire.Epoch, handler wire.Han
 }
 
 // passOnFailing turns the release that follows a failure into a move. The backend first commits what it can.
-func (h *Host) passOnFailing(handler wire.Handler) {
+func (h *HostedRoom) passOnFailing(handler wire.Handler) {
 	t, key := h.tunnel, h.room.Key
 	h.startPass("a room's handler "+handler.String()+" keeps failing", false, func(ctx context.Context, m *move, handover Handover) error {
 		t.failures.await(ctx, key.ID)

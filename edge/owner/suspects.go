@@ -17,7 +17,7 @@ const (
 )
 
 // inFlight returns the member's unacknowledged messages. The range is empty if First exceeds Last.
-func (m *Member) inFlight() room.InFlight {
+func (m *HostedSession) inFlight() room.InFlight {
 	first, _ := m.toBackend.InFlight()
 	return room.InFlight{Sender: room.SenderOf(m.info), Epoch: m.host.epoch, First: first, Last: m.toBackend.Next() - 1}
 }
@@ -31,7 +31,7 @@ func merge(old, f room.InFlight) room.InFlight {
 }
 
 // noteDeparture keeps the unacknowledged messages of a member that closes, because its client may resend them.
-func (m *Member) noteDeparture() {
+func (m *HostedSession) noteDeparture() {
 	if _, count := m.toBackend.InFlight(); count > 0 {
 		f, departed := m.inFlight(), &m.host.backend.departed
 		departed.Add(f.Sender, merge(departed.Take(f.Sender), f), departedTTL)
@@ -78,7 +78,7 @@ type turn struct {
 
 // AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspect, and the caller must call AwaitTurn
 // again when the channel is closed. Each node isolates only its own clients, so the owner node isolates them from each other.
-func (m *Member) AwaitTurn(seq uint64) <-chan struct{} {
+func (m *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
 	if m.toBackend.Offer(seq) != delivery.Isolate || m.Downlink() == nil {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 // Tunnel is one registered connection of a backend. It implements tunnel.Sink. Only the connection's
 // reader may call their methods.
 type Tunnel struct {
-	Attachment
+	TunnelID
 	Conn       tunnel.Tunnel
 	RemoteAddr string
 	Version    string // reported by the backend
@@ -26,39 +26,39 @@ type Tunnel struct {
 	Grace   time.Duration
 	graceMu sync.Mutex
 
-	env         *env.Env
-	owner       *Owner
-	backend     *backend
-	driver      Driver
-	named       bool // the backend chose its own name, so it is recognized when it reconnects
-	maxMessage  int  // 0 if the backend did not state a limit
-	store       wire.StoreID
-	channels    room.Channels[Member]
-	creates     PendingCreates
-	alarms      alarmSet
-	stalls      room.Stalls
-	debug       *debugWait // nil without Config.WaitForDebugger
-	superseded  atomic.Bool
-	tracer      tracer
-	failures    failureReports
-	isolation   *room.Isolator
-	ended       chan struct{} // closed when the reader has returned and the rooms are paused
-	holdsLeaves atomic.Bool   // see HoldLeaves
+	env          *env.Env
+	owner        *Owner
+	backend      *backend
+	driver       Driver
+	named        bool // the backend chose its own name, so it is recognized when it reconnects
+	maxMessage   int  // 0 if the backend did not state a limit
+	store        wire.StoreID
+	channels     room.Channels[HostedSession]
+	creates      PendingCreates
+	alarms       alarmSet
+	stalls       room.Stalls
+	debug        *debugWait // nil without Config.WaitForDebugger
+	superseded   atomic.Bool
+	tracer       tracer
+	failures     failureReports
+	isolation    *room.Isolator
+	ended        chan struct{} // closed when the reader has returned and the rooms are paused
+	defersLeaves atomic.Bool   // see DeferLeaves
 
-	askedToLeave atomic.Bool // see GoAway
-	stopping     atomic.Bool // see PrepareStop
-	pauses       pauseState
-	finishTime   atomic.Int64 // see SetFinishTime
-	requestHolds atomic.Int32 // see finisher
+	askedToLeave  atomic.Bool // see GoAway
+	stopping      atomic.Bool // see PrepareStop
+	pauses        pauseState
+	finishTime    atomic.Int64 // see SetFinishTime
+	requestPauses atomic.Int32 // see finisher
 
 	// Only the goroutine that reads the tunnel uses these fields.
 	batch    room.Batch
-	health   string // see wire.HealthOf
-	lastHost *Host  // caches the last lookup, because consecutive frames usually address the same room
+	health   string      // see wire.HealthOf
+	lastHost *HostedRoom // caches the last lookup, because consecutive frames usually address the same room
 }
 
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
-func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held) {
+func (t *Tunnel) run(ctx context.Context, holds []tunnel.KeptRoom) {
 	b, reason := t.backend, tunnel.ReasonPanic
 	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.Grace)
 	defer func() { b.detach(ctx, t, reason) }()
@@ -100,8 +100,8 @@ func (t *Tunnel) IsCurrent() bool { return t.owner.Tunnel(t.Backend) == t }
 // HasStore reports whether the backend commits its rooms to a store.
 func (t *Tunnel) HasStore() bool { return t.store != 0 }
 
-// HoldLeaves starts or stops keeping the tunnel's leave notifications in Leaves.
-func (t *Tunnel) HoldLeaves(hold bool) { t.holdsLeaves.Store(hold) }
+// DeferLeaves starts or stops keeping the tunnel's leave notifications in Leaves.
+func (t *Tunnel) DeferLeaves(hold bool) { t.defersLeaves.Store(hold) }
 
 // Isolation returns the semaphore that serializes retries after a crash of the backend.
 func (t *Tunnel) Isolation() chan struct{} { return t.isolation.Turn }
@@ -130,7 +130,7 @@ func (t *Tunnel) key(id wire.RoomID) room.Key { return room.Key{App: t.backend.A
 func (t *Tunnel) row(id wire.RoomID) room.Row { return t.owner.rooms.Row(t.key(id)) }
 
 // updateMember calls change inside Room.Update, unless the channel has closed.
-func (t *Tunnel) updateMember(channel uint32, change func(m *Member)) {
+func (t *Tunnel) updateMember(channel uint32, change func(m *HostedSession)) {
 	if m := t.channels.Get(channel); m != nil {
 		m.host.room.Update(func() {
 			if t.channels.Get(channel) == m {
@@ -142,7 +142,7 @@ func (t *Tunnel) updateMember(channel uint32, change func(m *Member)) {
 
 // SessionAccepted subscribes a session to the room's broadcasts.
 func (t *Tunnel) SessionAccepted(channel uint32) {
-	t.updateMember(channel, func(m *Member) {
+	t.updateMember(channel, func(m *HostedSession) {
 		m.host.confirmRow()
 		m.client.Accepted(&t.batch)
 	})
@@ -150,23 +150,23 @@ func (t *Tunnel) SessionAccepted(channel uint32) {
 
 // Mute excludes a session from the room's broadcasts.
 func (t *Tunnel) Mute(channel uint32) {
-	t.updateMember(channel, func(m *Member) { m.client.Mute() })
+	t.updateMember(channel, func(m *HostedSession) { m.client.Mute() })
 }
 
 // Gap notifies a client that it may have missed messages.
 func (t *Tunnel) Gap(channel uint32) {
-	t.updateMember(channel, func(m *Member) { m.client.Gap() })
+	t.updateMember(channel, func(m *HostedSession) { m.client.Gap() })
 }
 
 // Sequence passes the backend's count of a session's messages to the client's node.
 func (t *Tunnel) Sequence(channel uint32, next, first uint64) {
-	t.updateMember(channel, func(m *Member) { m.client.Sequence(next, first) })
+	t.updateMember(channel, func(m *HostedSession) { m.client.Sequence(next, first) })
 }
 
 // Repeat handles a backend's request to resend messages by closing the session. A working tunnel loses no messages, so the
 // request indicates a bug.
 func (t *Tunnel) Repeat(channel uint32, _ uint64) {
-	t.updateMember(channel, func(m *Member) {
+	t.updateMember(channel, func(m *HostedSession) {
 		t.env.Stats.StreamHoles.Add(1)
 		m.Kick(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
 	})
@@ -174,7 +174,7 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 
 // CloseSession disconnects one client at the backend's request.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
-	t.updateMember(channel, func(m *Member) {
+	t.updateMember(channel, func(m *HostedSession) {
 		if !m.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			t.env.Stats.Kicks.Add(1)
 		}

@@ -37,7 +37,7 @@ func (b *backend) waitReason() wire.WaitReason {
 	return wire.NotWaiting
 }
 
-// WaitReason implements room.Route.
+// WaitReason implements room.Path.
 func (l localRoute) WaitReason() wire.WaitReason {
 	if reason := wire.WaitReason(l.host.backend.reportedWait.Load()); reason != wire.NotWaiting {
 		return reason

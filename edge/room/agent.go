@@ -102,7 +102,7 @@ func (s agentSession) AwaitAgent() bool {
 	r := s.room
 	deadline := time.Now().Add(r.env.Config.Hold)
 	for s.agent.knownMode() == 0 {
-		a := Attempt{timeout: time.Until(deadline)}
+		a := SendState{timeout: time.Until(deadline)}
 		r.Lock()
 		accepted, why := s.accepted, s.closeReason
 		s.prepareWait(&a)
@@ -125,7 +125,7 @@ func (s agentSession) AwaitAgent() bool {
 
 // PassClose implements client.ClosePasser.
 func (s agentSession) PassClose(payload []byte) bool {
-	return s.agent.knownMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(Attempt))
+	return s.agent.knownMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(SendState))
 }
 
 // leftCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the

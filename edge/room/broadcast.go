@@ -10,7 +10,7 @@ import (
 func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
 	var shared *pipe.Shared
 	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
-		shared = r.env.Memory.Share(r.memoryHolder(), payload)
+		shared = r.env.Memory.Share(r.memoryConsumer(), payload)
 		defer shared.Release()
 	}
 	for _, s := range r.sessions {
@@ -22,10 +22,10 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 	return n
 }
 
-// memoryHolder returns the holder of the room's broadcasts. It looks the app up in the table only once.
-func (r *Room) memoryHolder() ratelimit.Holder {
-	if !r.holder.Has(ratelimit.Room) {
-		r.holder = r.env.Holder(r.App).InRoom(uint64(r.ID))
+// memoryConsumer returns the consumer of the room's broadcasts. It looks the app up in the table only once.
+func (r *Room) memoryConsumer() ratelimit.Consumer {
+	if !r.consumer.Has(ratelimit.Room) {
+		r.consumer = r.env.Consumer(r.App).InRoom(uint64(r.ID))
 	}
-	return r.holder
+	return r.consumer
 }

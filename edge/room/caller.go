@@ -142,7 +142,7 @@ func (g *Registry) allowUnknownRoom(q *client.JoinRequest) bool {
 		return g.perApp.Allow(q.App, now)
 	}
 	return g.perAddr.Allow(q.Addr, now) && (q.User == "" || g.perUser.Allow(appUser{q.App, q.User}, now)) && g.perApp.Allow(q.App, now) &&
-		g.Spare.Allow(Key{q.App, q.Room}, g.env.Holder(q.App).AsUser(q.User).From(q.Addr))
+		g.Spare.Allow(Key{q.App, q.Room}, g.env.Consumer(q.App).AsUser(q.User).From(q.Addr))
 }
 
 // awaitAdmission blocks until reconcile admits c, or returns the reason why the join failed. The caller must not
@@ -195,7 +195,7 @@ func (r *Room) rejectJoins(why *client.Refusal) {
 }
 
 // prepareWait lets the events of c interrupt the wait that follows a.
-func (c *caller) prepareWait(a *Attempt) {
+func (c *caller) prepareWait(a *SendState) {
 	if c.wake == nil {
 		c.wake = make(chan struct{}, 1)
 	}

@@ -30,7 +30,7 @@ func (g *Registry) sweepLease() {
 
 // mustWaitForLease reports whether the session's next message must wait for this node's lease. It reads the clock once for all
 // messages between two flushes.
-func (s *Session) mustWaitForLease(a *Attempt) bool {
+func (s *Session) mustWaitForLease(a *SendState) bool {
 	if s.unflushed != nil {
 		return false
 	}

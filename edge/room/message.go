@@ -71,8 +71,8 @@ func (l *Downlink) tooBig(payload []byte) bool {
 	return l.MaxMessage > 0 && len(payload) > l.MaxMessage
 }
 
-// Attempt holds the retry state of one message across calls to Room.Admit.
-type Attempt struct {
+// SendState holds the retry state of one message across calls to Room.Admit.
+type SendState struct {
 	Since   time.Time       // when the message started waiting for space
 	Refusal *client.Refusal // if not nil, the caller must close the session
 	Space   <-chan struct{} // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
@@ -86,7 +86,7 @@ type Attempt struct {
 // Down forwards a client's message to the backend. It blocks while the backend is unreachable or slow, which applies
 // backpressure to the client.
 func (s *Session) Down(payload []byte) error {
-	var a Attempt
+	var a SendState
 	for !s.trySend(payload, &a) {
 		if why := a.Refusal; why != nil {
 			s.room.Update(func() { s.remove(why) })
@@ -103,7 +103,7 @@ func (s *Session) Down(payload []byte) error {
 
 // trySend locks the room and makes one attempt to send the message. If it returns false, a.Refusal tells whether the
 // message can never be sent. Otherwise a later attempt may succeed.
-func (s *Session) trySend(payload []byte, a *Attempt) bool {
+func (s *Session) trySend(payload []byte, a *SendState) bool {
 	r := s.room
 	r.Lock()
 	defer r.Unlock()
@@ -129,7 +129,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 }
 
 // send queues a message for the backend, unless the message must wait.
-func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
+func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 	r, seq := s.room, s.toBackend.Next()
 	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.acks() && a.awaitedIsolation != r.route.Isolation() {
 		a.isolation, a.timeout = r.route.Isolation(), r.env.Config.Hold
@@ -148,7 +148,7 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
 
 // Admit reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
 // a.Refusal is set, and otherwise wait and retry.
-func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
+func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
 		stats.WaitsForBackend.Add(1)
@@ -182,7 +182,7 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 // waitToRetry blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
 // the client's heartbeats. It returns false if an SDK client's connection is lost during a hold. That client resends the
 // message if it resumes. isReader tells whether the caller is the client's reader, which alone may call Out.Waiting.
-func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
+func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)

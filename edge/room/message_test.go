@@ -51,7 +51,7 @@ func TestHeldClientWaitsForItsTurn(t *testing.T) {
 				s.room.env.Slots = slots
 				var retries atomic.Bool
 				slot := slots.Take()
-				go func() { retries.Store(s.waitToRetry(&Attempt{wake: wake}, true)) }()
+				go func() { retries.Store(s.waitToRetry(&SendState{wake: wake}, true)) }()
 				time.Sleep(time.Duration(wantHeartbeats) * heartbeatInterval)
 				synctest.Wait()
 				close(wake)

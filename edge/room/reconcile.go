@@ -23,7 +23,7 @@ import (
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() bool {
 	row := r.registry.Row(r.Key)
-	staleHost := r.Host != nil && r.Host.Stale(row)
+	staleHost := r.Hosted != nil && r.Hosted.Stale(row)
 	staleRoute := r.route != nil && r.route.Stale(row)
 	ready := r.route != nil && r.route.Ready() && r.hasPermit()
 	unbound := r.route == nil && r.HasClients() && !r.frozen
@@ -37,15 +37,15 @@ func (r *Room) reconcile() bool {
 	// afterward.
 	case (staleHost || staleRoute) && !r.subscribed:
 		r.setSubscribed(true)
-	case staleHost || r.Host != nil && r.Host.Idle():
-		r.Host.End()
+	case staleHost || r.Hosted != nil && r.Hosted.Idle():
+		r.Hosted.End()
 	case staleRoute || r.route != nil && !r.HasClients() && !r.routeLingers(row):
 		r.gracefulShutdown = r.route.ShuttingDown()
 		r.route.Close()
 		r.route = nil
 
-	case r.Host != nil && r.Host.TunnelChanged():
-		r.Host.SwitchTunnel()
+	case r.Hosted != nil && r.Hosted.TunnelChanged():
+		r.Hosted.SwitchTunnel()
 
 	case r.route == nil && len(r.sessions) > 0 && r.endedWithBackend():
 		r.closeSessions(Refusal(wire.CodeRoomNotFound))
@@ -71,7 +71,7 @@ func (r *Room) reconcile() bool {
 
 	case ready && len(r.joining) > 0:
 		r.admitNext(row)
-	case !r.HasClients() && r.Host == nil && !r.placing && !r.frozen && !r.lingers:
+	case !r.HasClients() && r.Hosted == nil && !r.placing && !r.frozen && !r.lingers:
 		r.resetTimer()
 		r.registry.remove(r, row)
 	default:
@@ -285,14 +285,14 @@ func (s *Session) startResend(first uint64) {
 
 // resend sends the queued messages to the backend, with the same backpressure as Down.
 func (s *Session) resend(ctx context.Context) {
-	for a := new(Attempt); ctx.Err() == nil; {
+	for a := new(SendState); ctx.Err() == nil; {
 		conn, finished := s.resendNext(a)
 		switch {
 		case finished:
 			return
 		case conn != nil:
 			conn.Flush()
-			*a = Attempt{}
+			*a = SendState{}
 		case a.Refusal != nil:
 			s.room.Update(func() { s.close(a.Refusal) })
 		default:
@@ -302,7 +302,7 @@ func (s *Session) resend(ctx context.Context) {
 }
 
 // resendNext makes one attempt to send the first queued message. After a send, it returns the connection to flush.
-func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
+func (s *Session) resendNext(a *SendState) (conn Flusher, finished bool) {
 	s.room.Lock()
 	defer s.room.Unlock()
 	k := s.kept

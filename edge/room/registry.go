@@ -25,7 +25,7 @@ const (
 // Backends connects rooms to backends. Callers hold the room's lock.
 type Backends interface {
 	// Route returns a route to the backend in row. If it returns nil, the room retries when the app's backends change.
-	Route(r *Room, row Row) Route
+	Route(r *Room, row Row) Path
 	// RoomRemoved is called when an idle room is removed from the registry.
 	RoomRemoved(key Key, row Row)
 }

@@ -76,7 +76,7 @@ func (q *Request) reopen(row Row) {
 
 // Send implements client.Attempt.
 func (q *Request) Send(ctx context.Context, message []byte) bool {
-	var a Attempt
+	var a SendState
 	for !q.trySend(message, &a) {
 		if why := a.Refusal; why != nil {
 			// The backend has not got this message, so the refusal is not its answer to one.
@@ -102,7 +102,7 @@ func (q *Request) Send(ctx context.Context, message []byte) bool {
 	return true
 }
 
-func (q *Request) trySend(message []byte, a *Attempt) bool {
+func (q *Request) trySend(message []byte, a *SendState) bool {
 	r := q.room
 	r.Lock()
 	defer r.Unlock()

@@ -48,8 +48,8 @@ func (r Row) Assigns(id wire.BackendID, epoch wire.Epoch) bool {
 	return r.Placed() && r.Backend == id && r.Epoch == epoch
 }
 
-// A Route connects a room to its backend for one epoch. Callers hold the room's lock.
-type Route interface {
+// A Path connects a room to its backend for one epoch. Callers hold the room's lock.
+type Path interface {
 	// Ready reports whether the backend is reachable. While Ready returns false, joins wait and sessions time out after
 	// Config.Hold.
 	Ready() bool
@@ -70,8 +70,8 @@ type Route interface {
 	Close()
 }
 
-// A Host is the room's state on the owner node. It serves the sessions of all nodes. Callers hold the room's lock.
-type Host interface {
+// A HostedRoom is the room's state on the owner node. It serves the sessions of all nodes. Callers hold the room's lock.
+type HostedRoom interface {
 	// Stale reports whether the room is no longer assigned to the host's backend, or the backend has moved to another node.
 	Stale(row Row) bool
 	// Idle reports whether the host has no members, has no local route and is not loading the room.
@@ -92,26 +92,26 @@ type Room struct {
 	Key
 	sync.Mutex
 
-	// Host is nil unless this node is the room's owner node.
-	Host Host
+	// Hosted is nil unless this node is the room's owner node.
+	Hosted HostedRoom
 
 	env      *env.Env
 	permit   lease.Permit
 	registry *Registry
-	holder   ratelimit.Holder // see memoryHolder
-	name     string           // empty if clients address the room by ID
-	removed  bool             // the room has left the registry
+	consumer ratelimit.Consumer // see memoryConsumer
+	name     string             // empty if clients address the room by ID
+	removed  bool               // the room has left the registry
 
 	joining  []newcomer // oldest first
 	sessions []*Session
 	requests []*Request          // the HTTP requests that have a channel
 	users    map[string]*Session // head of each user's list of sessions
 
-	route      Route // nil while the room has no backend to send to
-	row        Row   // the row that the latest route was opened for
-	frozen     bool  // the row is being removed
-	subscribed bool  // the registry notifies the room of backend changes
-	lingers    bool  // see Linger
+	route      Path // nil while the room has no backend to send to
+	row        Row  // the row that the latest route was opened for
+	frozen     bool // the row is being removed
+	subscribed bool // the registry notifies the room of backend changes
+	lingers    bool // see Linger
 	placing    bool
 	placeTried bool // a placement has started since the last join, and since the backends last changed
 
@@ -167,8 +167,8 @@ func (r *Room) unlockAndFlush() {
 // closeAfterPanic closes all sessions after a panic, because the node and the backend may now disagree about which sessions exist.
 func (r *Room) closeAfterPanic() {
 	r.CloseAll(Refusal(wire.CodeInternal))
-	if r.Host != nil {
-		r.Host.KickAll(wire.CodeInternal, wire.CodeInternal.Reason())
+	if r.Hosted != nil {
+		r.Hosted.KickAll(wire.CodeInternal, wire.CodeInternal.Reason())
 	}
 	for r.reconcile() {
 	}

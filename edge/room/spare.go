@@ -19,8 +19,8 @@ type SpareRooms struct {
 	taken map[wire.AppID]*ratelimit.Tally
 }
 
-// Allow reports whether holder may add a room, whose ID is 0 if it has none yet. The leader enforces the limit itself.
-func (s *SpareRooms) Allow(key Key, holder ratelimit.Holder) bool {
+// Allow reports whether consumer may add a room, whose ID is 0 if it has none yet. The leader enforces the limit itself.
+func (s *SpareRooms) Allow(key Key, consumer ratelimit.Consumer) bool {
 	left, limit, counted := s.table.RoomsLeft(key.App, key.ID)
 	if counted || left <= 0 {
 		return true
@@ -37,5 +37,5 @@ func (s *SpareRooms) Allow(key Key, holder ratelimit.Holder) bool {
 	if s.taken[key.App] == nil {
 		s.taken[key.App] = new(ratelimit.Tally)
 	}
-	return s.taken[key.App].TakeSpare(holder.Within(ratelimit.Room), left)
+	return s.taken[key.App].TakeSpare(consumer.Within(ratelimit.Room), left)
 }

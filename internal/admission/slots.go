@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// stuckAfter is how long all slots may stay taken before their holders no longer count. Work in a slot only computes, and takes a few
-// milliseconds, so such a holder waits for something after all.
+// stuckAfter is how long all slots may stay taken before their consumers no longer count. Work in a slot only computes, and takes a few
+// milliseconds, so such a consumer waits for something after all.
 const stuckAfter = 100 * time.Millisecond
 
 // heldPerFresh is how many held clients may go ahead of one handshake.
@@ -20,14 +20,14 @@ type Slots struct {
 
 	mu          sync.Mutex
 	free        int
-	generation  Slot // rises when stuck holders are replaced
+	generation  Slot // rises when stuck consumers are replaced
 	held, fresh queue
 	overtaken   int    // how many held clients have gone ahead of the oldest handshake
 	handovers   uint64 // counts the slots that went to a waiter
 	watching    bool   // a timer checks that handovers rises
 }
 
-// Slot is the right to compute. It is never zero, so its holder can use zero for none.
+// Slot is the right to compute. It is never zero, so its consumer can use zero for none.
 type Slot uint32
 
 // queue has a channel for each waiter, oldest first.
@@ -111,7 +111,7 @@ func (s *Slots) handOverLocked() {
 	}
 }
 
-// watchLocked replaces the holders if none of them releases its slot within stuckAfter. It repeats that while there are waiters.
+// watchLocked replaces the consumers if none of them releases its slot within stuckAfter. It repeats that while there are waiters.
 func (s *Slots) watchLocked() {
 	s.watching = true
 	before := s.handovers

@@ -2,7 +2,7 @@ package pipe
 
 import "net"
 
-// Account returns a Conn without a socket, for memory that belongs to no connection alone. Only Charge, SetHolder and Close may be
+// Account returns a Conn without a socket, for memory that belongs to no connection alone. Only Charge, SetConsumer and Close may be
 // called. onClose runs when the account is closed or evicted.
 func (b *Budget) Account(onClose func()) *Conn {
 	return NewConn(closerConn{close: onClose}, Options{Budget: b})

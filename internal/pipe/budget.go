@@ -13,7 +13,7 @@ var ErrMemory = errors.New("pipe: connection closed because the memory budget is
 
 // Budget limits the total buffer memory of many connections and requests. Small buffers are not counted.
 //
-// All memory counts against a [ratelimit.Holder]. At the limit, the Budget evicts the connection or [Reservation] with the
+// All memory counts against a [ratelimit.Consumer]. At the limit, the Budget evicts the connection or [Reservation] with the
 // highest [ratelimit.Rank], so the app, room, user or address that holds the most loses first.
 //
 // All methods are safe for concurrent use. A nil Budget has no limit.
@@ -51,9 +51,9 @@ func (b *Budget) Used() (bytes int64, evictions uint64) {
 	return b.used, b.evictions
 }
 
-func (b *Budget) add(holder ratelimit.Holder, n int64) {
+func (b *Budget) add(consumer ratelimit.Consumer, n int64) {
 	b.used += n
-	b.held.Add(holder, n)
+	b.held.Add(consumer, n)
 }
 
 // evictToFit evicts until the Budget is within its limit, or nothing is left to evict.
@@ -73,7 +73,7 @@ func (b *Budget) evictAbove(floor ratelimit.Rank) bool {
 	r, highest := b.highestReservation(floor)
 	var victim *Conn
 	for c := range b.conns {
-		if rank := b.held.Rank(c.holder, c.reclaimableBytes()); rank.Above(highest) {
+		if rank := b.held.Rank(c.consumer, c.reclaimableBytes()); rank.Above(highest) {
 			victim, highest = c, rank
 		}
 	}
@@ -104,7 +104,7 @@ func (b *Budget) evictConn(c *Conn) {
 
 func (b *Budget) remove(c *Conn) {
 	delete(b.conns, c)
-	b.add(c.holder, -c.charged)
+	b.add(c.consumer, -c.charged)
 	c.charged = 0
 	c.budgetState.Store(budgetReleased)
 }
@@ -136,33 +136,33 @@ func (c *Conn) Charge(n int) {
 	} else {
 		b.conns[c] = struct{}{}
 	}
-	b.add(c.holder, int64(n))
+	b.add(c.consumer, int64(n))
 	if n > 0 {
 		b.evictToFit()
 	}
 }
 
-// SetHolder sets the holder that the Budget charges for the connection's memory.
-func (c *Conn) SetHolder(holder ratelimit.Holder) {
+// SetConsumer sets the consumer that the Budget charges for the connection's memory.
+func (c *Conn) SetConsumer(consumer ratelimit.Consumer) {
 	b := c.budget
 	if b == nil {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.add(c.holder, -c.charged)
-	c.holder = holder
-	b.add(holder, c.charged)
+	b.add(c.consumer, -c.charged)
+	c.consumer = consumer
+	b.add(consumer, c.charged)
 }
 
-// Holder returns the holder that the Budget charges for the connection's memory.
-func (c *Conn) Holder() ratelimit.Holder {
+// Consumer returns the consumer that the Budget charges for the connection's memory.
+func (c *Conn) Consumer() ratelimit.Consumer {
 	if c.budget == nil {
-		return ratelimit.Holder{}
+		return ratelimit.Consumer{}
 	}
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
-	return c.holder
+	return c.consumer
 }
 
 // releaseBudget returns the memory of a closed connection to its Budget.
@@ -179,28 +179,28 @@ func (c *Conn) releaseBudget() {
 
 // Shared is a reference-counted message that several Writers send from a single copy.
 type Shared struct {
-	b      []byte
-	refs   atomic.Int32
-	budget *Budget
-	holder ratelimit.Holder
+	b        []byte
+	refs     atomic.Int32
+	budget   *Budget
+	consumer ratelimit.Consumer
 }
 
 var sharedPool = sync.Pool{New: func() any { return new(Shared) }}
 
-// Share copies p into a message for [Writer.Append] and charges its memory to holder. The caller holds one reference and must
+// Share copies p into a message for [Writer.Append] and charges its memory to consumer. The caller holds one reference and must
 // call Release.
-func (b *Budget) Share(holder ratelimit.Holder, p []byte) *Shared {
-	return b.shareNoCopy(holder, append(TakeBuffer(len(p)), p...))
+func (b *Budget) Share(consumer ratelimit.Consumer, p []byte) *Shared {
+	return b.shareNoCopy(consumer, append(TakeBuffer(len(p)), p...))
 }
 
 // shareNoCopy is like Share but takes ownership of buf, which must come from TakeBuffer.
-func (b *Budget) shareNoCopy(holder ratelimit.Holder, buf []byte) *Shared {
+func (b *Budget) shareNoCopy(consumer ratelimit.Consumer, buf []byte) *Shared {
 	s := sharedPool.Get().(*Shared)
-	s.b, s.budget, s.holder = buf, b, holder
+	s.b, s.budget, s.consumer = buf, b, consumer
 	s.refs.Store(1)
 	if b != nil {
 		b.mu.Lock()
-		b.add(holder, int64(cap(s.b)))
+		b.add(consumer, int64(cap(s.b)))
 		b.evictToFit()
 		b.mu.Unlock()
 	}
@@ -217,7 +217,7 @@ func (s *Shared) Release() {
 	}
 	if b := s.budget; b != nil {
 		b.mu.Lock()
-		b.add(s.holder, -int64(cap(s.b)))
+		b.add(s.consumer, -int64(cap(s.b)))
 		b.mu.Unlock()
 	}
 	ReturnBuffer(s.b)

@@ -20,7 +20,7 @@ func memoryConn(opt Options) (*Conn, net.Conn) {
 	return NewConn(a, opt), b
 }
 
-func app(id byte) ratelimit.Holder { return ratelimit.AppHolder([32]byte{id}, true) }
+func app(id byte) ratelimit.Consumer { return ratelimit.AppConsumer([32]byte{id}, true) }
 
 func readN(t *testing.T, c net.Conn, n int) {
 	t.Helper()
@@ -159,7 +159,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	conn := func(owner byte, holds int) *Conn {
 		a, _ := net.Pipe()
 		c := NewConn(a, Options{Budget: budget})
-		c.SetHolder(app(owner))
+		c.SetConsumer(app(owner))
 		c.Charge(holds)
 		t.Cleanup(func() { _ = c.Close() })
 		return c
@@ -246,7 +246,7 @@ func TestReservationsEvictNoIdleConnections(t *testing.T) {
 	for owner := range byte(3) {
 		for range 5 {
 			c, _ := memoryConn(Options{MaxDelay: time.Minute, Budget: budget})
-			c.SetHolder(app(owner))
+			c.SetConsumer(app(owner))
 			c.Charge(1)
 			c.Charge(-1)
 			idle = append(idle, c)
@@ -260,7 +260,7 @@ func TestReservationsEvictNoIdleConnections(t *testing.T) {
 		}
 	}
 	busy, _ := memoryConn(Options{MaxDelay: time.Minute, Budget: budget})
-	busy.SetHolder(app(2))
+	busy.SetConsumer(app(2))
 	busy.Charge(32 << 10)
 	if _, cuts := budget.Used(); cuts > 0 {
 		t.Errorf("%d connections were cut", cuts)

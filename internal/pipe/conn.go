@@ -58,8 +58,8 @@ type Conn struct {
 	budgetState atomic.Int32 // budgetUnused, budgetCharged or budgetReleased
 	evicted     atomic.Bool  // the budget is closing the connection
 	// Guarded by budget.mu.
-	holder  ratelimit.Holder
-	charged int64
+	consumer ratelimit.Consumer
+	charged  int64
 
 	mu         sync.Mutex // guards the fields below, unless noted otherwise
 	pending    []byte
@@ -85,7 +85,7 @@ type Conn struct {
 // NewConn wraps nc. MaxPending defaults to 1 MiB and Stall to 10 s. If nc has no file descriptor, a background goroutine
 // does all writing.
 func NewConn(nc net.Conn, opt Options) *Conn {
-	c := &Conn{Conn: nc, rawFD: -1, peeked: -1, budget: opt.Budget, holder: ratelimit.Stranger}
+	c := &Conn{Conn: nc, rawFD: -1, peeked: -1, budget: opt.Budget, consumer: ratelimit.Stranger}
 	c.SetLimits(opt)
 	if sc, ok := nc.(syscall.Conn); ok && rawSockets {
 		if raw, err := sc.SyscallConn(); err == nil {

@@ -20,7 +20,7 @@ func TestSlowEncoderKeepsTheOrderAndBlocksNoCaller(t *testing.T) {
 		<-proceed
 		return bytes.Repeat(p, 2)
 	}
-	m := budget.Share(ratelimit.Holder{}, []byte("bc"))
+	m := budget.Share(ratelimit.Consumer{}, []byte("bc"))
 	b := w.AppendEncoded(append(w.Acquire(), 'a'), m.Bytes()[:1], m, twice)
 	w.Release(w.AppendEncoded(b, m.Bytes()[1:], m, twice))
 	m.Release()

@@ -13,7 +13,7 @@ import (
 // Reservations together get half of the Budget, so that uploads alone never close a connection.
 type Reservation struct {
 	budget   *Budget
-	holder   ratelimit.Holder
+	consumer ratelimit.Consumer
 	expected int64
 	size     int64 // guarded by budget.mu
 	evicted  atomic.Bool
@@ -26,8 +26,8 @@ type Reservation struct {
 //
 // If the Budget evicts the Reservation, it calls onEvict in a new goroutine, and the caller must then free the body promptly.
 // onEvict must not block, and is not called after Release has returned.
-func (b *Budget) Reserve(holder ratelimit.Holder, expected int64, onEvict func()) *Reservation {
-	return &Reservation{budget: b, holder: holder, expected: expected, onEvict: onEvict}
+func (b *Budget) Reserve(consumer ratelimit.Consumer, expected int64, onEvict func()) *Reservation {
+	return &Reservation{budget: b, consumer: consumer, expected: expected, onEvict: onEvict}
 }
 
 // GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting those who hold more.
@@ -44,7 +44,7 @@ func (r *Reservation) GrowTo(size int) bool {
 	}
 	r.size += more
 	b.reserved += more
-	b.add(r.holder, more)
+	b.add(r.consumer, more)
 	b.reservations[r] = struct{}{}
 	return true
 }
@@ -56,17 +56,17 @@ func (r *Reservation) GrowTo(size int) bool {
 func (r *Reservation) makeSpace(more int64) bool {
 	b := r.budget
 	claim := max(more, r.finalSize()-r.size)
-	b.held.Add(r.holder, claim)
-	defer b.held.Add(r.holder, -claim)
+	b.held.Add(r.consumer, claim)
+	defer b.held.Add(r.consumer, -claim)
 	for b.reserved+more > b.max/2 {
-		victim, _ := b.highestReservation(b.held.Rank(r.holder, r.size+claim))
+		victim, _ := b.highestReservation(b.held.Rank(r.consumer, r.size+claim))
 		if victim == nil {
 			return false
 		}
 		victim.evict()
 	}
 	for b.lacks(more) {
-		if !b.evictAbove(b.held.Rank(r.holder, r.size+claim)) {
+		if !b.evictAbove(b.held.Rank(r.consumer, r.size+claim)) {
 			return false
 		}
 	}
@@ -85,7 +85,7 @@ func (r *Reservation) finalSize() int64 {
 func (b *Budget) highestReservation(floor ratelimit.Rank) (found *Reservation, highest ratelimit.Rank) {
 	highest = floor
 	for r := range b.reservations {
-		if rank := b.held.Rank(r.holder, r.size); rank.Above(highest) {
+		if rank := b.held.Rank(r.consumer, r.size); rank.Above(highest) {
 			found, highest = r, rank
 		}
 	}
@@ -109,7 +109,7 @@ func (r *Reservation) remove() {
 	b := r.budget
 	delete(b.reservations, r)
 	b.reserved -= r.size
-	b.add(r.holder, -r.size)
+	b.add(r.consumer, -r.size)
 	r.size = 0
 }
 

@@ -12,23 +12,23 @@ import (
 
 func ipv4(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}) }
 
-func guest(of ratelimit.Holder, room, user int, addr netip.Addr) ratelimit.Holder {
+func guest(of ratelimit.Consumer, room, user int, addr netip.Addr) ratelimit.Consumer {
 	return of.InRoom(uint64(room)).AsUser(strconv.Itoa(user)).From(addr)
 }
 
-// greedyParties returns the i-th holder of one party that spreads its memory over all other kinds. i is below 200.
-var greedyParties = map[string]func(i int) ratelimit.Holder{
-	"app":     func(i int) ratelimit.Holder { return guest(app(2), i, i, ipv4(i)) },
-	"room":    func(i int) ratelimit.Holder { return guest(app(1), 0, i, ipv4(i)) },
-	"user":    func(i int) ratelimit.Holder { return guest(app(1), i, 0, ipv4(i)) },
-	"address": func(i int) ratelimit.Holder { return guest(app(byte(i)), i, i, ipv4(0)) },
-	"subnet": func(i int) ratelimit.Holder {
+// greedyParties returns the i-th consumer of one party that spreads its memory over all other kinds. i is below 200.
+var greedyParties = map[string]func(i int) ratelimit.Consumer{
+	"app":     func(i int) ratelimit.Consumer { return guest(app(2), i, i, ipv4(i)) },
+	"room":    func(i int) ratelimit.Consumer { return guest(app(1), 0, i, ipv4(i)) },
+	"user":    func(i int) ratelimit.Consumer { return guest(app(1), i, 0, ipv4(i)) },
+	"address": func(i int) ratelimit.Consumer { return guest(app(byte(i)), i, i, ipv4(0)) },
+	"subnet": func(i int) ratelimit.Consumer {
 		return guest(app(byte(i)), i, i, netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, 7: byte(i)}))
 	},
-	"unlisted apps": func(i int) ratelimit.Holder {
-		return guest(ratelimit.AppHolder([32]byte{1: byte(i)}, false), i, i, ipv4(i))
+	"unlisted apps": func(i int) ratelimit.Consumer {
+		return guest(ratelimit.AppConsumer([32]byte{1: byte(i)}, false), i, i, ipv4(i))
 	},
-	"user in the same room and NAT": func(int) ratelimit.Holder { return guest(app(1), 200, 0, ipv4(200)) },
+	"user in the same room and NAT": func(int) ratelimit.Consumer { return guest(app(1), 200, 0, ipv4(200)) },
 }
 
 var modestGuest = guest(app(1), 200, 200, ipv4(200))
@@ -65,9 +65,9 @@ func TestConnectionsOfWhoeverHoldsTheMostAreClosed(t *testing.T) {
 	for name, greedy := range greedyParties {
 		synctest.Test(t, func(t *testing.T) {
 			budget := NewBudget(1000)
-			conn := func(holder ratelimit.Holder, holds int) *Conn {
+			conn := func(consumer ratelimit.Consumer, holds int) *Conn {
 				c, _ := memoryConn(Options{Budget: budget})
-				c.SetHolder(holder)
+				c.SetConsumer(consumer)
 				c.Charge(holds)
 				return c
 			}
@@ -90,8 +90,8 @@ func TestConnectionsAndBodiesEvictEachOther(t *testing.T) {
 		body.GrowTo(500)
 		small, _ := memoryConn(Options{Budget: budget})
 		large, _ := memoryConn(Options{Budget: budget})
-		small.SetHolder(app(2))
-		large.SetHolder(app(3))
+		small.SetConsumer(app(2))
+		large.SetConsumer(app(3))
 		small.Charge(200)
 		large.Charge(400)
 		if !body.Evicted() || body.GrowTo(501) {
@@ -127,7 +127,7 @@ func TestNewUploadEvictsNoneOfItsOwnSize(t *testing.T) {
 func TestChargesAllocateNothing(t *testing.T) {
 	c, _ := memoryConn(Options{Budget: NewBudget(1000)})
 	defer c.Close()
-	c.SetHolder(modestGuest)
+	c.SetConsumer(modestGuest)
 	if allocs := testing.AllocsPerRun(100, func() { c.Charge(10); c.Charge(-10) }); allocs > 0 {
 		t.Errorf("%v allocations", allocs)
 	}

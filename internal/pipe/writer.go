@@ -84,7 +84,7 @@ func (w *Writer) pauseAndUnlock() error {
 	w.paused = true
 	l := w.ensureBacklog()
 	if n := len(w.buf); n >= pieceSize/2 {
-		l.seal(w.base.budget.shareNoCopy(w.base.Holder(), w.buf))
+		l.seal(w.base.budget.shareNoCopy(w.base.Consumer(), w.buf))
 		w.buf = nil
 		w.addBacklogged(n)
 	}

@@ -15,18 +15,18 @@ func ipv6(subnet byte, host int) netip.Addr {
 }
 
 func TestNoPartyTakesAllPlaces(t *testing.T) {
-	app := AppHolder([32]byte{1}, true)
-	for name, holder := range map[string]func(i int) Holder{
-		"room":    func(i int) Holder { return app.InRoom(0).AsUser(strconv.Itoa(i)).From(ipv4(i)) },
-		"user":    func(i int) Holder { return app.InRoom(uint64(i)).AsUser("eve").From(ipv4(i)) },
-		"address": func(i int) Holder { return app.InRoom(uint64(i)).AsUser(strconv.Itoa(i)).From(ipv4(0)) },
-		"subnet":  func(i int) Holder { return app.InRoom(uint64(i)).AsUser(strconv.Itoa(i)).From(ipv6(0, i)) },
+	app := AppConsumer([32]byte{1}, true)
+	for name, consumer := range map[string]func(i int) Consumer{
+		"room":    func(i int) Consumer { return app.InRoom(0).AsUser(strconv.Itoa(i)).From(ipv4(i)) },
+		"user":    func(i int) Consumer { return app.InRoom(uint64(i)).AsUser("eve").From(ipv4(i)) },
+		"address": func(i int) Consumer { return app.InRoom(uint64(i)).AsUser(strconv.Itoa(i)).From(ipv4(0)) },
+		"subnet":  func(i int) Consumer { return app.InRoom(uint64(i)).AsUser(strconv.Itoa(i)).From(ipv6(0, i)) },
 	} {
 		const limit = 1000
 		var places Places[string]
 		var taken []Place
 		for i := range limit {
-			taken = append(taken, places.Acquire("app", limit, holder(i).Within(App)))
+			taken = append(taken, places.Acquire("app", limit, consumer(i).Within(App)))
 		}
 		if used := places.Used("app"); used < 900 || used > 950 {
 			t.Errorf("one %s got %d of %d places", name, used, limit)
@@ -51,7 +51,7 @@ func TestPlacesHaveTheirLimit(t *testing.T) {
 	for limit, want := range map[int]int{0: 200, 1: 1, 9: 9, 100: 100} {
 		var places Places[string]
 		for range 200 {
-			places.Acquire("app", limit, Holder{})
+			places.Acquire("app", limit, Consumer{})
 		}
 		if got := places.Used("app"); got != want {
 			t.Errorf("a limit of %d gave %d places, want %d", limit, got, want)
@@ -60,8 +60,8 @@ func TestPlacesHaveTheirLimit(t *testing.T) {
 }
 
 func TestNamesOfTwoAppsAreDifferentParties(t *testing.T) {
-	one := AppHolder([32]byte{1}, true).InRoom(7).AsUser("ann")
-	two := AppHolder([32]byte{1, 31: 1}, true).InRoom(7).AsUser("ann")
+	one := AppConsumer([32]byte{1}, true).InRoom(7).AsUser("ann")
+	two := AppConsumer([32]byte{1, 31: 1}, true).InRoom(7).AsUser("ann")
 	var tally Tally
 	tally.Add(one, 5)
 	if rank := tally.Rank(two, 0); rank != (Rank{}) {
@@ -72,9 +72,9 @@ func TestNamesOfTwoAppsAreDifferentParties(t *testing.T) {
 func TestCountingAllocatesNothing(t *testing.T) {
 	var tally Tally
 	var places Places[string]
-	places.Acquire("app", 100, Holder{})
+	places.Acquire("app", 100, Consumer{})
 	allocs := testing.AllocsPerRun(100, func() {
-		h := AppHolder([32]byte{1}, false).InRoom(7).AsUser("ann").From(ipv6(1, 1))
+		h := AppConsumer([32]byte{1}, false).InRoom(7).AsUser("ann").From(ipv6(1, 1))
 		tally.Add(h, 1)
 		tally.Rank(h, 1)
 		places.Release("app", places.Acquire("app", 100, h))

@@ -2,10 +2,10 @@ package ratelimit
 
 import "sync"
 
-// Places is a [Quota] whose holders cannot take all of it, for resources that are never taken back, such as an app's sessions.
+// Places is a [Quota] whose consumers cannot take all of it, for resources that are never taken back, such as an app's sessions.
 // The zero value is ready to use.
 //
-// The last tenth of a key's places is spare. A holder gets one of those only while more are free than its parties hold of them.
+// The last tenth of a key's places is spare. A consumer gets one of those only while more are free than its parties hold of them.
 type Places[K comparable] struct {
 	mu    sync.Mutex
 	all   Quota[K]
@@ -17,18 +17,18 @@ func SpareOf(limit int) int { return limit / 10 }
 
 // Place is the result of [Places.Acquire]. The zero value stands for a refusal.
 type Place struct {
-	holder *Holder // of a spare place, or else ordinary
+	consumer *Consumer // of a spare place, or else ordinary
 }
 
-// ordinary stands for the holder of a place that is not spare, which nothing has to remember.
-var ordinary = new(Holder)
+// ordinary stands for the consumer of a place that is not spare, which nothing has to remember.
+var ordinary = new(Consumer)
 
 // Taken reports whether Acquire has succeeded.
-func (p Place) Taken() bool { return p.holder != nil }
+func (p Place) Taken() bool { return p.consumer != nil }
 
 // Acquire tries to give h one of key's limit places. A limit of 0 means unlimited. h must not name a party to which all of
-// key's holders belong; see [Holder.Within].
-func (p *Places[K]) Acquire(key K, limit int, h Holder) Place {
+// key's consumers belong; see [Consumer.Within].
+func (p *Places[K]) Acquire(key K, limit int, h Consumer) Place {
 	if p.all.Acquire(key, limit-SpareOf(limit)) {
 		return Place{ordinary}
 	}
@@ -50,10 +50,10 @@ func (p *Places[K]) Release(key K, place Place) {
 		return
 	}
 	p.all.Release(key)
-	if place.holder != ordinary {
+	if place.consumer != ordinary {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.spare.Add(*place.holder, -1)
+		p.spare.Add(*place.consumer, -1)
 	}
 }
 

@@ -17,7 +17,7 @@ func (t *Tally) counters(p party) (first, second *int64) {
 }
 
 // Add adds n, which may be negative, to each party of h.
-func (t *Tally) Add(h Holder, n int64) {
+func (t *Tally) Add(h Consumer, n int64) {
 	for _, p := range h {
 		if p != 0 {
 			first, second := t.counters(p)
@@ -37,7 +37,7 @@ func (t *Tally) amount(p party) int64 {
 
 // TakeSpare counts one more place for h if more are free than its parties hold together, and reports whether it did. No party
 // can so take the last free place after it has taken another.
-func (t *Tally) TakeSpare(h Holder, free int) bool {
+func (t *Tally) TakeSpare(h Consumer, free int) bool {
 	var held int64
 	for _, p := range h {
 		held += t.amount(p)
@@ -57,7 +57,7 @@ func (t *Tally) TakeSpare(h Holder, free int) bool {
 type Rank [kinds + 1]int64
 
 // Rank returns the rank of a thing of h that has the given size.
-func (t *Tally) Rank(h Holder, size int64) (r Rank) {
+func (t *Tally) Rank(h Consumer, size int64) (r Rank) {
 	for i, p := range h {
 		r[i] = t.amount(p)
 	}

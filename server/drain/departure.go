@@ -32,13 +32,13 @@ var errDroppedOut = errors.New("the node misses its lease renewals, and other no
 // better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the next
 // node first.
 type Departure struct {
-	standing standing
+	detector detector
 	isLate   func() bool
 	log      *slog.Logger
 }
 
-// standing has the methods of cluster.Standing.
-type standing interface {
+// detector has the methods of cluster.DropoutDetector.
+type detector interface {
 	Dropout() *cluster.Dropout
 	HearsLeader() bool
 	Run(ctx context.Context, onDropout func())
@@ -46,7 +46,7 @@ type standing interface {
 
 // NewDeparture returns the departure of a node that has joined its cluster.
 func NewDeparture(c *cluster.Node, load *admission.Monitor, log *slog.Logger) Departure {
-	return Departure{cluster.NewStanding(c), load.IsLate, log}
+	return Departure{cluster.NewDropoutDetector(c), load.IsLate, log}
 }
 
 // dropout returns nil while input waits long for a processor. The load may be the only reason for the missing renewals, and the clients would take that
@@ -55,7 +55,7 @@ func (d Departure) dropout() *cluster.Dropout {
 	if d.isLate() {
 		return nil
 	}
-	return d.standing.Dropout()
+	return d.detector.Dropout()
 }
 
 // AdmitsClient implements edge.Gate.
@@ -68,7 +68,7 @@ func (d Departure) AdmitsClient(ownerNode wire.LeaseID) bool {
 func (d Departure) AdmitsTunnel() bool { return d.dropout() == nil }
 
 // HearsLeader implements edge.Gate.
-func (d Departure) HearsLeader() bool { return d.standing.HearsLeader() }
+func (d Departure) HearsLeader() bool { return d.detector.HearsLeader() }
 
 // CheckReady fails only if another node is ready. Otherwise load balancers could be left with no node.
 func (d Departure) CheckReady() error {
@@ -84,7 +84,7 @@ func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() {
-		d.standing.Run(ctx, func() { chans.Wake(droppedOut) })
+		d.detector.Run(ctx, func() { chans.Wake(droppedOut) })
 	})
 	for chans.Wait(ctx, droppedOut) {
 		d.askToLeave(ctx, router, clients)

@@ -7,12 +7,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-type fixedStanding struct {
-	standing
+type fixedDetector struct {
+	detector
 	dropout *cluster.Dropout
 }
 
-func (s fixedStanding) Dropout() *cluster.Dropout { return s.dropout }
+func (s fixedDetector) Dropout() *cluster.Dropout { return s.dropout }
 
 func TestDepartureTurnsAwayOnlyThoseWhoLoseNothing(t *testing.T) {
 	type decision struct{ ready, tunnel, reachedOwner, otherOwner bool }
@@ -27,7 +27,7 @@ func TestDepartureTurnsAwayOnlyThoseWhoLoseNothing(t *testing.T) {
 		"a peer is renewed":   {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, false, decision{}},
 		"merely busy":         {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, true, decision{true, true, true, true}},
 	} {
-		d := Departure{standing: fixedStanding{dropout: test.dropout}, isLate: func() bool { return test.busy }}
+		d := Departure{detector: fixedDetector{dropout: test.dropout}, isLate: func() bool { return test.busy }}
 		if got := (decision{d.CheckReady() == nil, d.AdmitsTunnel(), d.AdmitsClient(1), d.AdmitsClient(2)}); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}

@@ -13,10 +13,10 @@ var diskMutants = []mutant{
 }
 
 var departureMutants = []mutant{
-	{"an election is no dropout", "cluster/standing.go", "d.PeerIsRenewed || !hasMajority", "true || !hasMajority", "cluster", "ElectionIsNoDropout"},
-	{"a renewed peer proves a dropout", "cluster/standing.go", "return hears &&", "return false && hears &&", "cluster", "HasDroppedOut"},
-	{"a slow leader proves no dropout", "cluster/standing.go", "len(peers) > 1", "false", "cluster", "SlowLeaderIsNoRenewedPeer"},
-	{"a stuck table is a dropout", "cluster/standing.go", " || s.keeper.tableStuck()", "", "cluster", "StuckTableDropsOut"},
+	{"an election is no dropout", "cluster/dropout.go", "d.PeerIsRenewed || !hasMajority", "true || !hasMajority", "cluster", "ElectionIsNoDropout"},
+	{"a renewed peer proves a dropout", "cluster/dropout.go", "return hears &&", "return false && hears &&", "cluster", "HasDroppedOut"},
+	{"a slow leader proves no dropout", "cluster/dropout.go", "len(peers) > 1", "false", "cluster", "SlowLeaderIsNoRenewedPeer"},
+	{"a stuck table is a dropout", "cluster/dropout.go", " || s.keeper.tableStuck()", "", "cluster", "StuckTableDropsOut"},
 	{"a node without a quorum stays ready", "server/drain/departure.go", "out != nil && out.PeerIsRenewed", "out != nil", "server/drain", "Departure"},
 	{"a cut-off node keeps the clients that it can serve", "server/drain/departure.go", "slices.Contains(out.Reached, ownerNode)", "slices.Contains(out.Reached, 0)", "server/drain", "Departure"},
 	{"a dropped-out node refuses clients", "edge/router.go", "!r.Admits(q.App, q.Room)", "false", "edge", "CutOffNodeTakes"},

@@ -1,8 +1,8 @@
 package mutants
 
 var giveWayMutants = []mutant{
-	{"a room is taken only after its backend has dropped it", "edge/owner/seize.go", "t.Conn.Probe(ctx) != nil", "ctx == nil", "edge", "MayStillRunIt"},
-	{"a request that a late load has seen is not repeated", "edge/owner/seize.go", " && !m.loaded", "", "edge", "ALateLoad"},
+	{"a room is taken only after its backend has dropped it", "edge/owner/force.go", "t.Conn.Probe(ctx) != nil", "ctx == nil", "edge", "MayStillRunIt"},
+	{"a request that a late load has seen is not repeated", "edge/owner/force.go", " && !m.loaded", "", "edge", "ALateLoad"},
 	{"a room tries each backend once", "edge/owner/pass.go", "handover.Tried, _ = o.handovers.tried.Get(key)", "", "edge", "TriesEachBackendOnce"},
 	{"a deliberate refusal stays", "edge/owner/pass.go", "why.code != wire.CodeInternal", "false", "edge", "DeliberateRefusal"},
 	{"a made-up room leaves no row", "edge/owner/pass.go", "why.unproven && t != nil", "false", "edge", "MadeUpRoom"},

@@ -7,7 +7,7 @@ var pauseMutants = []mutant{
 	{"a replacement must respond", "edge/owner/silence.go", "b.owner.responds(ctx, other.ID)", "other.ID != 0", "edge", "CannotRunThem"},
 	{"a backend that returns has not crashed", "edge/room/crashes.go", "l.env.LiveBackend(c.backend); live", "l.env.LiveBackend(c.backend); live && false", "edge", "IsNoCrash"},
 	{"all nodes count a message's crashes", "edge/owner/suspects.go", "t.owner.Remote.AnnounceInFlight(t.backend.App, t.Backend, report)", "", "edge", "StopsThreeAtMost"},
-	{"a closed session's messages stay in flight", "edge/owner/member.go", "m.noteDeparture()", "", "edge", "StopsThreeAtMost"},
+	{"a closed session's messages stay in flight", "edge/owner/hosted_session.go", "m.noteDeparture()", "", "edge", "StopsThreeAtMost"},
 	{"the owner node isolates the messages of all nodes", "edge/owner/suspects.go", "m.toBackend.Offer(seq) != delivery.Isolate", "m.toBackend.Offer(seq) != delivery.None", "edge", "StopsThreeAtMost"},
 	{"a draining backend is no replacement", "edge/owner/silence.go", " || c.Draining", "", "edge", "CannotRunThem"},
 	{"a replacement has the required version", "edge/owner/silence.go", "c.Version != version", "false", "edge", "RequireItsVersion"},

@@ -23,7 +23,7 @@ var storeMutants = []mutant{
 }
 
 var moveMutants = []mutant{
-	{"the target receives the handled list", "edge/owner/member.go", "h.sendHandover()", "", "edge", "HandledList"},
+	{"the target receives the handled list", "edge/owner/hosted_session.go", "h.sendHandover()", "", "edge", "HandledList"},
 	{"the target skips the handled list", "sdk/move.go", "lastHandled: h.Seq", "lastHandled: 0", "sdk", "MovedRoomSkips"},
 	{"the owner node holds messages in a move", "edge/owner/message.go", "m.host.move.saving", "false", "edge", "MoveLosesNothing"},
 	{"other nodes hold messages in a move", "edge/bridge/move.go", "rt.held = true", "", "edge", "MoveLosesNothing"},

@@ -1,7 +1,7 @@
 package mutants
 
 var stopMutants = []mutant{
-	{"a stop holds new requests at last", "edge/owner/request.go", "h.tunnel.requestHolds.Load() == 0", "true", "edge", "OverlappingRequests"},
+	{"a stop holds new requests at last", "edge/owner/request.go", "h.tunnel.requestPauses.Load() == 0", "true", "edge", "OverlappingRequests"},
 	{"a stop waits for a download", "edge/owner/finish.go", " || m.response.begun.Load()", "", "edge", "DownloadThatBeginsDuringAStop"},
 	{"a flow waits for the end of a response", "edge/bridge/route.go", "&& out.awaitsResponses():", "&& false:", "edge", "EndOfAResponse"},
 	{"a node does not restart beside its remains", "server/run.go", "stopRequested || hasRemains ||", "stopRequested || false && hasRemains ||", "server", "BesideItsRemains"},
@@ -9,7 +9,7 @@ var stopMutants = []mutant{
 	{"a signal ends a rejoining node", "server/run.go", "stopRequested || signaled", "stopRequested || false && signaled", "server", "SignalDuringARestart"},
 	{"a canceled node reports a stuck replica", "cluster/run.go", "err == nil || errors.Is(err, ErrLeaseOver)", "errors.Is(err, ErrLeaseOver)", "cluster", "ReportsAStuckReplica"},
 	{"a caller can leave a running flush", "cluster/batcher.go", "time.After(outcomeWait)", "time.After(time.Minute)", "cluster", "EveryWaitOfAProposal"},
-	{"voters without a leader are electing", "cluster/standing.go", "!s.isMajority(leaderless) &&", "len(leaderless) >= 0 &&", "cluster", "KeepsOnlyANonVoter"},
-	{"only a disk makes a stuck table an early dropout", "cluster/standing.go", " && s.roster.replica().WaitsForDisk()", "", "cluster", "ConnectionForEntries"},
+	{"voters without a leader are electing", "cluster/dropout.go", "!s.isMajority(leaderless) &&", "len(leaderless) >= 0 &&", "cluster", "KeepsOnlyANonVoter"},
+	{"only a disk makes a stuck table an early dropout", "cluster/dropout.go", " && s.roster.replica().WaitsForDisk()", "", "cluster", "ConnectionForEntries"},
 	{"a late renewal gets a new connection", "cluster/leases.go", "method.Fresh = true", "", "cluster", "OneSilentConnection"},
 }

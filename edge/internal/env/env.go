@@ -99,9 +99,9 @@ func (e *Env) BackendPermit(id wire.BackendID) lease.Permit {
 	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.BackendServesWithoutQuorum(id) }}
 }
 
-// Holder returns the holder of what an app uses apart from its clients, such as the memory of a tunnel.
-func (e *Env) Holder(app wire.AppID) ratelimit.Holder {
-	return ratelimit.AppHolder(app, e.Table.IsListed(app))
+// Consumer returns the consumer of what an app uses apart from its clients, such as the memory of a tunnel.
+func (e *Env) Consumer(app wire.AppID) ratelimit.Consumer {
+	return ratelimit.AppConsumer(app, e.Table.IsListed(app))
 }
 
 // Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.

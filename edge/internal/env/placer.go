@@ -39,8 +39,8 @@ type Placer interface {
 	ReleaseAttached(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen) error
 	// ReportFailure tells all nodes that a handler of the room has failed. It changes no row.
 	ReportFailure(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, handler wire.Handler) error
-	// HoldReminder makes the room's reminder due at once, if the row has the given epoch. It always commits.
-	HoldReminder(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	// PinReminder makes the room's reminder due at once, if the row has the given epoch. It always commits.
+	PinReminder(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	// Rest is like ReleaseAttached, and also sets the room's reminder to a time in Unix milliseconds. The time 0 removes it.
 	Rest(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, at int64) error
 	// Transfer assigns a room to another backend, after its live backend has released the room in generation gen.

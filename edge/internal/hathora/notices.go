@@ -43,7 +43,7 @@ const (
 
 type syncKey struct {
 	node wire.LeaseID
-	owner.Attachment
+	owner.TunnelID
 }
 
 // Peers carries notices to the other nodes. *bridge.Bridge implements it.
@@ -67,12 +67,12 @@ type notices struct {
 // flow to that node is being replaced it does nothing, because the router calls it again afterwards.
 func (n *notices) SendSynced(entry *placement.Backend) {
 	if !entry.Native && entry.Gen != 1 && n.peers.IsPeer(entry.Node) && n.peers.FlushFlow(entry) {
-		n.peers.Notify(entry.Node, entry.ID, appendSynced(nil, owner.Attachment{Backend: entry.ID, Gen: entry.Gen}))
+		n.peers.Notify(entry.Node, entry.ID, appendSynced(nil, owner.TunnelID{Backend: entry.ID, Gen: entry.Gen}))
 	}
 }
 
 // awaitSynced waits until all peers have reopened their sessions on a new tunnel. It returns false after syncTimeout.
-func (n *notices) awaitSynced(ctx context.Context, to owner.Attachment) bool {
+func (n *notices) awaitSynced(ctx context.Context, to owner.TunnelID) bool {
 	return n.peers.AwaitPeers(ctx, syncTimeout, func(node wire.LeaseID) bool {
 		_, synced := n.synced.Get(syncKey{node, to})
 		return !synced
@@ -121,12 +121,12 @@ func (n *notices) importLeaves(id wire.BackendID, sessions []tunnel.Session) boo
 	return known
 }
 
-func appendSynced(b []byte, to owner.Attachment) []byte {
+func appendSynced(b []byte, to owner.TunnelID) []byte {
 	b = binary.BigEndian.AppendUint64(append(b, noticeSynced), uint64(to.Backend))
 	return binary.BigEndian.AppendUint32(b, uint32(to.Gen))
 }
 
-func decodeSynced(b []byte) (to owner.Attachment, ok bool) {
+func decodeSynced(b []byte) (to owner.TunnelID, ok bool) {
 	if len(b) != syncedSize || b[0] != noticeSynced {
 		return to, false
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestNoticesHaveFixedBytes(t *testing.T) {
-	synced := fmt.Sprintf("%x", appendSynced(nil, owner.Attachment{Backend: 0x0102030405060708, Gen: 0x0a0b0c0d}))
+	synced := fmt.Sprintf("%x", appendSynced(nil, owner.TunnelID{Backend: 0x0102030405060708, Gen: 0x0a0b0c0d}))
 	if want := "0101020304050607080a0b0c0d"; synced != want {
 		t.Errorf("synced notice is %s, want %s", synced, want)
 	}
@@ -41,7 +41,7 @@ func TestNoticesHaveFixedBytes(t *testing.T) {
 }
 
 func FuzzNotice(f *testing.F) {
-	f.Add(appendSynced(nil, owner.Attachment{Backend: 5, Gen: 2}))
+	f.Add(appendSynced(nil, owner.TunnelID{Backend: 5, Gen: 2}))
 	f.Add([]byte{noticeSynced})
 	leaves, _ := appendLeaves(nil, 5, []tunnel.Session{{Room: 7, User: "ann"}, {Room: 8}})
 	f.Add(leaves)

@@ -40,7 +40,7 @@ func (l *roomLoad) finish() {
 // roomDriver implements owner.RoomDriver. The room's lock guards load and unknown.
 type roomDriver struct {
 	d        *driver
-	host     *owner.Host
+	host     *owner.HostedRoom
 	room     *room.Room
 	epoch    wire.Epoch
 	downlink tunnel.Downlink
@@ -49,7 +49,7 @@ type roomDriver struct {
 	unknown bool      // the backend may not have the room
 }
 
-func (d *driver) DriveRoom(h *owner.Host, r *room.Room, epoch wire.Epoch, downlink tunnel.Downlink) owner.RoomDriver {
+func (d *driver) DriveRoom(h *owner.HostedRoom, r *room.Room, epoch wire.Epoch, downlink tunnel.Downlink) owner.RoomDriver {
 	return &roomDriver{d: d, host: h, room: r, epoch: epoch, downlink: downlink}
 }
 
@@ -59,7 +59,7 @@ func (r *roomDriver) Start() {
 	}
 }
 
-func (r *roomDriver) Join(m *owner.Member, first bool) {
+func (r *roomDriver) Join(m *owner.HostedSession, first bool) {
 	if first {
 		r.startLoad(m)
 	} else {
@@ -93,7 +93,7 @@ func (r *roomDriver) Stop() {
 	r.downlink.End()
 }
 
-func (r *roomDriver) startLoad(first *owner.Member) {
+func (r *roomDriver) startLoad(first *owner.HostedSession) {
 	d, l := r.d, &roomLoad{takeover: first.Returns(), done: make(chan struct{})}
 	r.load, r.unknown = l, !d.knows(r.room.ID)
 	d.setLoading(r, true)

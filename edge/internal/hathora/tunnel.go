@@ -56,7 +56,7 @@ func (p *Protocol) Drive(t *owner.Tunnel, process owner.Process, moved bool) own
 	}
 	if moved && !p.peers.IsOnlyNode() { // a user who seems to have left may still have a session on a peer
 		d.sync = &p.notices
-		t.HoldLeaves(true)
+		t.DeferLeaves(true)
 	}
 	return d
 }
@@ -78,10 +78,10 @@ func (d *driver) Attached() {
 		return
 	}
 	d.env.Go(func(ctx context.Context) {
-		if !d.sync.awaitSynced(ctx, d.tunnel.Attachment) && d.tunnel.IsCurrent() {
+		if !d.sync.awaitSynced(ctx, d.tunnel.TunnelID) && d.tunnel.IsCurrent() {
 			d.env.Stats.SyncsTimedOut.Add(1)
 		}
-		d.tunnel.HoldLeaves(false)
+		d.tunnel.DeferLeaves(false)
 		d.leaves.Send(d.process, nil)
 	})
 }

@@ -38,7 +38,7 @@ func (u *users) AddSession(p owner.Process, s *tunnel.Session) {
 	u.leaves.Cancel(p, s.Room, s.User)
 }
 
-func (u *users) Leave(p owner.Process, s *tunnel.Session, sentTo owner.Attachment) (send bool) {
+func (u *users) Leave(p owner.Process, s *tunnel.Session, sentTo owner.TunnelID) (send bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	key := userKey{p, s.Room, s.User}
@@ -49,7 +49,7 @@ func (u *users) Leave(p owner.Process, s *tunnel.Session, sentTo owner.Attachmen
 	return send
 }
 
-func (u *users) QueueLeave(p owner.Process, s *tunnel.Session) { u.Leave(p, s, owner.Attachment{}) }
+func (u *users) QueueLeave(p owner.Process, s *tunnel.Session) { u.Leave(p, s, owner.TunnelID{}) }
 
 func (u *users) Forget(p owner.Process, s *tunnel.Session) {
 	u.mu.Lock()
@@ -62,11 +62,11 @@ func (u *users) importLeave(p owner.Process, s *tunnel.Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.sessions.Used(userKey{p, s.Room, s.User}) == 0 {
-		u.leaves.Add(p, s, owner.Attachment{})
+		u.leaves.Add(p, s, owner.TunnelID{})
 	}
 }
 
-func (*users) Offer(_ owner.Process, lv *owner.Leave, to owner.Attachment) (send, keep bool) {
+func (*users) Offer(_ owner.Process, lv *owner.Leave, to owner.TunnelID) (send, keep bool) {
 	if send = lv.SentTo != to; send {
 		lv.SentTo, lv.Since = to, time.Now()
 	}

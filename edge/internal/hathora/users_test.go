@@ -14,9 +14,9 @@ func TestLegacyLeaveDropsTheJoinBody(t *testing.T) {
 	e := new(env.Env)
 	o := owner.New(e, nil)
 	o.Legacy = New(e, nil, &o.Leaves, nil)
-	o.Legacy.Leave(owner.Process{}, &tunnel.Session{Room: 7, User: "ann", Join: make([]byte, 1024)}, owner.Attachment{})
+	o.Legacy.Leave(owner.Process{}, &tunnel.Session{Room: 7, User: "ann", Join: make([]byte, 1024)}, owner.TunnelID{})
 	var sent []tunnel.Session
-	o.Leaves.SendUnsent(owner.Process{}, nil, owner.Attachment{Backend: 1, Gen: 1}, func(s *tunnel.Session) { sent = append(sent, *s) })
+	o.Leaves.SendUnsent(owner.Process{}, nil, owner.TunnelID{Backend: 1, Gen: 1}, func(s *tunnel.Session) { sent = append(sent, *s) })
 	if len(sent) != 1 || sent[0].Room != 7 || sent[0].User != "ann" || sent[0].Join != nil {
 		t.Errorf("got %d leaves, want one for ann without a join body", len(sent))
 	}

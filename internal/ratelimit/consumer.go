@@ -19,8 +19,8 @@ const (
 	kinds
 )
 
-// Holder names the parties to which a resource is attributed, at most one of each [Kind]. The zero value names none.
-type Holder [kinds]party
+// Consumer names the parties to which a resource is attributed, at most one of each [Kind]. The zero value names none.
+type Consumer [kinds]party
 
 // party is the hash of a party's name, or 0 for none.
 type party uint32
@@ -33,11 +33,11 @@ func partyOf(kind Kind, scope party, nameHash uint64) party {
 	return max(1, party(maphash.Comparable(seed, [2]uint64{uint64(kind)<<32 | uint64(scope), nameHash})))
 }
 
-// Stranger is the Holder of a connection whose app is unknown.
-var Stranger = Holder{Strangers: partyOf(Strangers, 0, 0)}
+// Stranger is the Consumer of a connection whose app is unknown.
+var Stranger = Consumer{Strangers: partyOf(Strangers, 0, 0)}
 
-// AppHolder returns the Holder for an app. listed tells whether an operator has created the app.
-func AppHolder(app [32]byte, listed bool) (h Holder) {
+// AppConsumer returns the Consumer for an app. listed tells whether an operator has created the app.
+func AppConsumer(app [32]byte, listed bool) (h Consumer) {
 	if !listed {
 		h = Stranger
 	}
@@ -46,13 +46,13 @@ func AppHolder(app [32]byte, listed bool) (h Holder) {
 }
 
 // InRoom adds a room of h's app.
-func (h Holder) InRoom(room uint64) Holder {
+func (h Consumer) InRoom(room uint64) Consumer {
 	h[Room] = partyOf(Room, h[App], room)
 	return h
 }
 
 // AsUser adds a user of h's app, unless user is empty.
-func (h Holder) AsUser(user string) Holder {
+func (h Consumer) AsUser(user string) Consumer {
 	if user != "" {
 		h[User] = partyOf(User, h[App], maphash.String(seed, user))
 	}
@@ -60,7 +60,7 @@ func (h Holder) AsUser(user string) Holder {
 }
 
 // From adds an address and its subnet, unless addr is the zero Addr.
-func (h Holder) From(addr netip.Addr) Holder {
+func (h Consumer) From(addr netip.Addr) Consumer {
 	if addr.IsValid() {
 		h[Address] = partyOf(Address, 0, hashPrefix(Host(addr)))
 	}
@@ -73,10 +73,10 @@ func (h Holder) From(addr netip.Addr) Holder {
 func hashPrefix(p netip.Prefix) uint64 { return maphash.Comparable(seed, p.Addr().As16()) }
 
 // Has reports whether h names a party of a kind.
-func (h Holder) Has(kind Kind) bool { return h[kind] != 0 }
+func (h Consumer) Has(kind Kind) bool { return h[kind] != 0 }
 
 // Within returns the parties that compete inside one party of a kind, such as the users and addresses of a room.
-func (h Holder) Within(kind Kind) Holder {
+func (h Consumer) Within(kind Kind) Consumer {
 	clear(h[:kind+1])
 	return h
 }

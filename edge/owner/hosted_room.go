@@ -10,9 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Host connects one room to its backend's tunnel for one epoch. It implements room.Host. Its exported methods require the
+// HostedRoom connects one room to its backend's tunnel for one epoch. It implements room.HostedRoom. Its exported methods require the
 // room's lock.
-type Host struct {
+type HostedRoom struct {
 	owner     *Owner
 	room      *room.Room
 	backend   *backend
@@ -20,13 +20,13 @@ type Host struct {
 	tentative atomic.Bool // the backend has not confirmed the room yet
 	ended     atomic.Bool
 
-	requestHolds atomic.Int32 // see finisher
+	requestPauses atomic.Int32 // see finisher
 
 	tunnel    *Tunnel        // nil while the members are paused
 	downlink  *room.Downlink // nil while the members are paused
 	driver    RoomDriver     // nil while the members are paused
 	loading   bool           // see SetLoading
-	members   map[memberKey]*Member
+	members   map[memberKey]*HostedSession
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
 
@@ -37,14 +37,14 @@ type Host struct {
 	probation  probation
 }
 
-func hostOf(r *room.Room) *Host {
-	h, _ := r.Host.(*Host)
+func hostOf(r *room.Room) *HostedRoom {
+	h, _ := r.Hosted.(*HostedRoom)
 	return h
 }
 
 // Host returns r's host, creating it if necessary. It returns nil unless the table assigns the room to the given backend and
 // epoch on this node. The caller must hold r's lock.
-func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *Host {
+func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedRoom {
 	row := o.rooms.Row(r.Key)
 	if !row.Assigns(id, epoch) || row.Node != o.env.Node {
 		return nil
@@ -59,38 +59,38 @@ func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *Host {
 	if b == nil {
 		return nil
 	}
-	h := &Host{owner: o, room: r, backend: b, epoch: epoch, members: make(map[memberKey]*Member)}
+	h := &HostedRoom{owner: o, room: r, backend: b, epoch: epoch, members: make(map[memberKey]*HostedSession)}
 	h.tentative.Store(row.Tentative)
-	r.Host = h
+	r.Hosted = h
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.hosts[r.ID] = h
 	return h
 }
 
-// Stale implements room.Host. If the backend has moved to another node, the host becomes stale only once the old tunnel has
+// Stale implements room.HostedRoom. If the backend has moved to another node, the host becomes stale only once the old tunnel has
 // ended. Clients therefore receive the old tunnel's messages before those of the new tunnel.
-func (h *Host) Stale(row room.Row) bool {
+func (h *HostedRoom) Stale(row room.Row) bool {
 	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
 }
 
-// Idle implements room.Host.
-func (h *Host) Idle() bool {
+// Idle implements room.HostedRoom.
+func (h *HostedRoom) Idle() bool {
 	return len(h.members) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer() && !h.room.Lingers()
 }
 
-// TunnelChanged implements room.Host.
-func (h *Host) TunnelChanged() bool { return h.tunnel != h.usableTunnel() }
+// TunnelChanged implements room.HostedRoom.
+func (h *HostedRoom) TunnelChanged() bool { return h.tunnel != h.usableTunnel() }
 
-func (h *Host) usableTunnel() *Tunnel {
+func (h *HostedRoom) usableTunnel() *Tunnel {
 	if h.room.Frozen() || h.owner.Creations.waits(assignment{h.room.Key, h.epoch}) {
 		return nil
 	}
 	return h.backend.tunnel.Load()
 }
 
-// SwitchTunnel implements room.Host.
-func (h *Host) SwitchTunnel() {
+// SwitchTunnel implements room.HostedRoom.
+func (h *HostedRoom) SwitchTunnel() {
 	h.leaveTunnel()
 	t := h.usableTunnel()
 	if t == nil {
@@ -105,7 +105,7 @@ func (h *Host) SwitchTunnel() {
 	h.driver.Start()
 }
 
-func (h *Host) leaveTunnel() {
+func (h *HostedRoom) leaveTunnel() {
 	if h.tunnel == nil {
 		return
 	}
@@ -120,26 +120,26 @@ func (h *Host) leaveTunnel() {
 
 // SetLoading records whether the backend is loading the room. Meanwhile the RoomDriver is not told of new members, the
 // messages of returning members wait, and leave notifications stay queued.
-func (h *Host) SetLoading(loading bool) {
+func (h *HostedRoom) SetLoading(loading bool) {
 	h.loading = loading
 	h.owner.Leaves.setLoading(h.backend.Process, h.room.ID, loading)
 }
 
 // Members returns the room's members in the order in which they joined.
-func (h *Host) Members() []*Member {
-	return slices.SortedFunc(maps.Values(h.members), func(a, b *Member) int { return cmp.Compare(a.serial, b.serial) })
+func (h *HostedRoom) Members() []*HostedSession {
+	return slices.SortedFunc(maps.Values(h.members), func(a, b *HostedSession) int { return cmp.Compare(a.serial, b.serial) })
 }
 
-// KickAll implements room.Host.
-func (h *Host) KickAll(code wire.Code, reason string) {
+// KickAll implements room.HostedRoom.
+func (h *HostedRoom) KickAll(code wire.Code, reason string) {
 	for _, m := range h.Members() {
 		m.Kick(code, reason)
 	}
 }
 
-// End implements room.Host. The caller must still close or discard each member to report it to Departures.
-func (h *Host) End() {
-	h.room.Host = nil
+// End implements room.HostedRoom. The caller must still close or discard each member to report it to Departures.
+func (h *HostedRoom) End() {
+	h.room.Hosted = nil
 	h.ended.Store(true)
 	h.backend.mu.Lock()
 	delete(h.backend.hosts, h.room.ID)
@@ -152,15 +152,15 @@ func (h *Host) End() {
 }
 
 // AddAudience subscribes an audience to the room's broadcasts and per-user messages.
-func (h *Host) AddAudience(a Audience) { h.audiences = append(h.audiences, a) }
+func (h *HostedRoom) AddAudience(a Audience) { h.audiences = append(h.audiences, a) }
 
 // RemoveAudience stops forwarding the room's messages to an audience.
-func (h *Host) RemoveAudience(a Audience) {
+func (h *HostedRoom) RemoveAudience(a Audience) {
 	h.audiences = slices.DeleteFunc(h.audiences, func(other Audience) bool { return other == a })
 }
 
 // Route returns a route for this node's own sessions, or nil if the room's backend is not attached here.
-func (o *Owner) Route(r *room.Room, row room.Row) room.Route {
+func (o *Owner) Route(r *room.Room, row room.Row) room.Path {
 	h := o.Host(r, row.Backend, row.Epoch)
 	if h == nil {
 		return nil
@@ -169,8 +169,8 @@ func (o *Owner) Route(r *room.Room, row room.Row) room.Route {
 	return localRoute{h}
 }
 
-// localRoute implements room.Route with direct calls to the host.
-type localRoute struct{ host *Host }
+// localRoute implements room.Path with direct calls to the host.
+type localRoute struct{ host *HostedRoom }
 
 func (l localRoute) Ready() bool               { return l.host.tunnel != nil }
 func (l localRoute) Stale(room.Row) bool       { return l.host.ended.Load() }

@@ -14,9 +14,9 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// watchStanding runs the node's Standing until the test ends. found counts the surveys that have found a dropout.
-func watchStanding(t *testing.T, n *clustertest.Node) (s *cluster.Standing, found *atomic.Int32) {
-	s, found = cluster.NewStanding(n.Get()), new(atomic.Int32)
+// watchDropouts runs the node's DropoutDetector until the test ends. found counts the surveys that have found a dropout.
+func watchDropouts(t *testing.T, n *clustertest.Node) (s *cluster.DropoutDetector, found *atomic.Int32) {
+	s, found = cluster.NewDropoutDetector(n.Get()), new(atomic.Int32)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { s.Run(ctx, func() { found.Add(1) }) })
@@ -34,7 +34,7 @@ func TestFollowerNoticesThatItHasDroppedOut(t *testing.T) {
 				c := clustertest.Form(t, 3)
 				c.WaitVoters(3)
 				victim, leader := c.Follower(), c.Leader()
-				s, _ := watchStanding(t, victim)
+				s, _ := watchDropouts(t, victim)
 				c.WaitUntil("the follower hears the leader", s.HearsLeader)
 				for _, n := range c.All() {
 					if n == leader || cutFromAll && n != victim {
@@ -62,7 +62,7 @@ func TestLeaderNoticesThatItIsCutOff(t *testing.T) {
 		c := clustertest.Form(t, 3)
 		c.WaitVoters(3)
 		leader := c.Leader()
-		s, _ := watchStanding(t, leader)
+		s, _ := watchDropouts(t, leader)
 		for _, n := range c.All() {
 			c.Net.Cut(n.Name, leader.Name)
 		}
@@ -78,7 +78,7 @@ func TestNodeWithAStuckTableDropsOutWhileItIsRenewed(t *testing.T) {
 		c := clustertest.Form(t, 3)
 		c.WaitVoters(3)
 		victim := c.Follower()
-		s, _ := watchStanding(t, victim)
+		s, _ := watchDropouts(t, victim)
 		victim.Disk.Hang()
 		defer victim.Disk.Heal()
 		c.WaitUntil("the node drops out", func() bool { return s.Dropout() != nil })
@@ -97,7 +97,7 @@ func TestElectionIsNoDropout(t *testing.T) {
 				leader, counts := c.Leader(), map[string]*atomic.Int32{}
 				for _, n := range c.All() {
 					if n != leader {
-						_, counts[n.Name] = watchStanding(t, n)
+						_, counts[n.Name] = watchDropouts(t, n)
 					}
 				}
 				fault(leader)
@@ -128,7 +128,7 @@ func TestLeaderThatKeepsOnlyANonVoterCausesNoDropout(t *testing.T) {
 		leader, counts := c.Leader(), map[string]*atomic.Int32{}
 		for _, n := range c.All() {
 			if n != leader {
-				_, counts[n.Name] = watchStanding(t, n)
+				_, counts[n.Name] = watchDropouts(t, n)
 			}
 		}
 		time.Sleep(delay)
@@ -190,7 +190,7 @@ func TestOneSilentConnectionCausesNoDropout(t *testing.T) {
 		victim := c.Add("n3", "eu").Start()
 		victim.WaitJoined()
 		c.WaitVoters(3)
-		_, found := watchStanding(t, victim)
+		_, found := watchDropouts(t, victim)
 		network.stalls.Add(1)
 		for range 100 {
 			time.Sleep(100 * time.Millisecond)
@@ -213,8 +213,8 @@ func TestSilentConnectionForEntriesCausesNoDropout(t *testing.T) {
 		leader := c.Add("n1", "eu").Start().WaitJoined()
 		followers := []*clustertest.Node{c.Add("n2", "eu").Start(), c.Add("n3", "eu").Start()}
 		c.WaitVoters(3)
-		_, foundAt2 := watchStanding(t, followers[0])
-		_, foundAt3 := watchStanding(t, followers[1])
+		_, foundAt2 := watchDropouts(t, followers[0])
+		_, foundAt3 := watchDropouts(t, followers[1])
 		time.Sleep(delay)
 		network.stallsLargeWrite.Store(true)
 		if err := leader.PutRecord(t.Context(), "large", make([]byte, 8<<10)); err != nil {

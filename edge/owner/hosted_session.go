@@ -45,20 +45,20 @@ const (
 	memberClosed
 )
 
-// Member holds the owner node's state for one session. It implements room.Channel. All methods require the room's lock.
-type Member struct {
+// HostedSession holds the owner node's state for one session. It implements room.Channel. All methods require the room's lock.
+type HostedSession struct {
 	info   *tunnel.Session
 	client Client
-	host   *Host
+	host   *HostedRoom
 	filter Filter // may be nil
 	serial uint64 // orders members by creation
 
-	state     memberState
-	announced bool          // the member was open on this or an earlier tunnel
-	holdsBody bool          // see HoldEmptyBody
-	roundTrip atomic.Uint32 // see KeepRoundTrip
-	response  responseProgress
-	toBackend delivery.ToBackend
+	state       memberState
+	announced   bool          // the member was open on this or an earlier tunnel
+	bodyPending bool          // see AwaitBody
+	roundTrip   atomic.Uint32 // see KeepRoundTrip
+	response    responseProgress
+	toBackend   delivery.ToBackend
 
 	onProbation bool  // the session is open, but its messages wait; see probation
 	turn        *turn // nil until a suspect message has waited on the current tunnel
@@ -72,19 +72,19 @@ type memberKey struct {
 	client wire.ClientID
 }
 
-func (m *Member) key() memberKey { return memberKey{m.info.Conn, m.info.Client} }
+func (m *HostedSession) key() memberKey { return memberKey{m.info.Conn, m.info.Client} }
 
 // NewMember returns a member to pass to Host.Add. The member retains info and updates it each time the session opens on a
 // tunnel.
-func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
-	m := &Member{info: info, client: c, serial: o.lastMember.Add(1)}
+func (o *Owner) NewMember(info *tunnel.Session, c Client) *HostedSession {
+	m := &HostedSession{info: info, client: c, serial: o.lastMember.Add(1)}
 	m.toBackend.Start(info.Next)
 	return m
 }
 
 // Add adds m to the room, and announces m to the backend as soon as possible. If a node has opened the same session twice,
 // the newer member replaces the older one.
-func (h *Host) Add(m *Member) {
+func (h *HostedRoom) Add(m *HostedSession) {
 	m.host, m.filter = h, h.backend.protocol.NewFilter(h.backend.id, m.info)
 	h.backend.protocol.AddSession(h.backend.Process, m.info)
 	first, duplicate := len(h.members) == 0, h.members[m.key()]
@@ -105,7 +105,7 @@ func (h *Host) Add(m *Member) {
 
 // closeSuperseded removes m after a newer member has replaced it. It queues no leave notification, because the session
 // continues with the newer member.
-func (m *Member) closeSuperseded() {
+func (m *HostedSession) closeSuperseded() {
 	if m.state != memberOpen {
 		m.Discard()
 	} else if m.host.backend.Sessions && m.host.move != nil { // the newer member has no channel until the move has failed
@@ -115,23 +115,23 @@ func (m *Member) closeSuperseded() {
 }
 
 // User returns the session's user.
-func (m *Member) User() string { return m.info.User }
+func (m *HostedSession) User() string { return m.info.User }
 
 // Returns reports whether the session, or an earlier one of its client, has been open before.
-func (m *Member) Returns() bool { return m.info.Resumed || m.announced }
+func (m *HostedSession) Returns() bool { return m.info.Resumed || m.announced }
 
 // IsWaiting reports whether the member has yet to be opened on the host's tunnel.
-func (m *Member) IsWaiting() bool { return m.state == memberWaiting }
+func (m *HostedSession) IsWaiting() bool { return m.state == memberWaiting }
 
 // Loaded forwards the messages of a member that has waited for its room to load.
-func (m *Member) Loaded() {
+func (m *HostedSession) Loaded() {
 	if m.state == memberLoading {
 		m.resume()
 	}
 }
 
 // Open opens the member's session on the host's tunnel. If sendFrame is false, the backend is not told.
-func (m *Member) Open(sendFrame bool) {
+func (m *HostedSession) Open(sendFrame bool) {
 	h := m.host
 	if m.info.Kind != tunnel.Player && !m.mayOpenExchange() {
 		return
@@ -167,10 +167,10 @@ func (m *Member) Open(sendFrame bool) {
 		h.driver.Sending()
 		h.downlink.Open(m.info)
 		h.downlink.RoundTrip(m.info, m.roundTrip.Load())
-		if m.holdsBody {
+		if m.bodyPending {
 			m.Send(1, nil, false)
 		}
-		if !m.info.Kind.IsRequest() || m.holdsBody { // a request shares a write with its body
+		if !m.info.Kind.IsRequest() || m.bodyPending { // a request shares a write with its body
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	}
@@ -178,7 +178,7 @@ func (m *Member) Open(sendFrame bool) {
 
 // reportLosses handles messages that the previous tunnel may have lost. Without acknowledgements, the client is notified of a
 // gap. Otherwise the backend reports gaps, so the client is only asked to resend unacknowledged messages.
-func (m *Member) reportLosses() {
+func (m *HostedSession) reportLosses() {
 	if !m.host.backend.Acks {
 		m.client.Gap()
 	} else if d := m.toBackend.Retry(); d.Action == delivery.Resend {
@@ -186,14 +186,14 @@ func (m *Member) reportLosses() {
 	}
 }
 
-func (m *Member) resume() {
+func (m *HostedSession) resume() {
 	m.state = memberOpen
 	if !m.onProbation {
 		m.client.Resume()
 	}
 }
 
-func (m *Member) pause() {
+func (m *HostedSession) pause() {
 	h := m.host
 	if m.info.Kind.IsRequest() && m.state == memberOpen {
 		m.endRequest()
@@ -211,22 +211,22 @@ func (m *Member) pause() {
 }
 
 // Kick closes the member and disconnects its client.
-func (m *Member) Kick(code wire.Code, reason string) {
+func (m *HostedSession) Kick(code wire.Code, reason string) {
 	m.Close(code)
 	m.client.Kick(code, reason)
 }
 
 // Close implements room.Channel.
-func (m *Member) Close(code wire.Code) {
+func (m *HostedSession) Close(code wire.Code) {
 	h, wasOpen := m.host, m.state == memberOpen
 	defer h.owner.env.Recover(nil) // a panic here must not close the room's other members
 	switch b := h.backend; {
 	case !m.remove():
 	case b.Sessions && !m.Returns(): // the backend never saw the session
 	case !wasOpen && code == wire.CodeAbnormal: // the backend ends the session if the client does not resume it
-	case !wasOpen || h.loading || h.tunnel.holdsLeaves.Load():
+	case !wasOpen || h.loading || h.tunnel.defersLeaves.Load():
 		h.owner.Leaves.Later(h.room, b.Process, m.info)
-	case b.protocol.Leave(b.Process, m.info, h.tunnel.Attachment):
+	case b.protocol.Leave(b.Process, m.info, h.tunnel.TunnelID):
 		h.driver.Sending()
 		h.downlink.Close(m.info, m.toBackend.Next(), code)
 		h.room.FlushLater(h.downlink.Conn)
@@ -234,14 +234,14 @@ func (m *Member) Close(code wire.Code) {
 }
 
 // Discard implements room.Channel.
-func (m *Member) Discard() {
+func (m *HostedSession) Discard() {
 	if m.remove() {
 		m.host.backend.protocol.Forget(m.host.backend.Process, m.info)
 	}
 }
 
 // remove takes the member out of its host. It returns false if the member was already closed.
-func (m *Member) remove() bool {
+func (m *HostedSession) remove() bool {
 	h := m.host
 	if m.state == memberClosed {
 		return false

@@ -21,7 +21,7 @@ const (
 func (m *move) noteSaveFailure() { chans.Wake(m.saveFailed) }
 
 // awaitOrSeize waits for the backend to save and release the room, and takes the room if it does not.
-func (h *Host) awaitOrSeize(ctx context.Context, m *move) {
+func (h *HostedRoom) awaitOrSeize(ctx context.Context, m *move) {
 	select {
 	case <-m.decided:
 		return
@@ -35,7 +35,7 @@ func (h *Host) awaitOrSeize(ctx context.Context, m *move) {
 
 // seize makes the backend drop the room, and decides m. A backend reads its frames in order, so once it has answered a heartbeat,
 // it starts no further handler of the room.
-func (h *Host) seize(ctx context.Context, m *move) {
+func (h *HostedRoom) seize(ctx context.Context, m *move) {
 	if chans.IsClosed(m.decided) {
 		return
 	}

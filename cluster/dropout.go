@@ -16,9 +16,9 @@ import (
 // sampledNonVoters is how many non-voters a node asks, besides the voters, when it looks for the leader.
 const sampledNonVoters = 3
 
-// Standing finds out why a node misses its renewals: the whole cluster is electing, or the node has dropped out of it. Its
+// DropoutDetector finds out why a node misses its renewals: the whole cluster is electing, or the node has dropped out of it. Its
 // results are hints for sending clients and backends elsewhere. Only the leases decide who may run a room.
-type Standing struct {
+type DropoutDetector struct {
 	table  *placement.Table
 	roster *roster
 	keeper *leaseKeeper
@@ -38,28 +38,28 @@ type Dropout struct {
 	Reached []wire.LeaseID
 }
 
-// NewStanding returns the Standing of a node. The caller must call Run after the node has joined.
-func NewStanding(n *Node) *Standing {
-	return &Standing{table: n.table, roster: n.roster, keeper: n.keeper, ask: n.statusOfAll, now: n.cfg.Now}
+// NewDropoutDetector returns the DropoutDetector of a node. The caller must call Run after the node has joined.
+func NewDropoutDetector(n *Node) *DropoutDetector {
+	return &DropoutDetector{table: n.table, roster: n.roster, keeper: n.keeper, ask: n.statusOfAll, now: n.cfg.Now}
 }
 
-// standingTimes follow from Raft's heartbeat timeout. The leader sends a heartbeat at least five times in that time.
-type standingTimes struct {
+// dropoutTimes follow from Raft's heartbeat timeout. The leader sends a heartbeat at least five times in that time.
+type dropoutTimes struct {
 	heard  time.Duration // a node hears the leader if its last contact is more recent
 	silent time.Duration // exceeds heard by more than a heartbeat interval, so no peer still hears a leader that has died
 	survey time.Duration // how long the peers have to answer
 }
 
-func (s *Standing) times() standingTimes {
+func (s *DropoutDetector) times() dropoutTimes {
 	timeout := raftTiming(s.roster.state.get().Cluster.Profile).Heartbeat
 	if r := s.roster.replica(); r != nil {
 		timeout = r.Timing().Heartbeat // differs after a change of the profile
 	}
-	return standingTimes{heard: timeout * 40 / 100, silent: timeout * 75 / 100, survey: timeout * 65 / 100}
+	return dropoutTimes{heard: timeout * 40 / 100, silent: timeout * 75 / 100, survey: timeout * 65 / 100}
 }
 
 // Dropout returns nil while the node is renewed, or the whole cluster is electing.
-func (s *Standing) Dropout() *Dropout {
+func (s *DropoutDetector) Dropout() *Dropout {
 	if d := s.dropout.Load(); d != nil && s.missesRenewals() {
 		return d
 	}
@@ -67,16 +67,18 @@ func (s *Standing) Dropout() *Dropout {
 }
 
 // HearsLeader reports whether a proposal of this node is likely to commit at once.
-func (s *Standing) HearsLeader() bool { return s.silence() < s.times().heard && !s.missesRenewals() }
+func (s *DropoutDetector) HearsLeader() bool {
+	return s.silence() < s.times().heard && !s.missesRenewals()
+}
 
 // missesRenewals also counts a stuck table, because the node is about to give up its lease.
-func (s *Standing) missesRenewals() bool {
+func (s *DropoutDetector) missesRenewals() bool {
 	t := s.roster.state.times()
 	return s.keeper.sinceRenewal() > t.Renew+t.RoundTrip+t.Tick || s.keeper.tableStuck()
 }
 
 // silence returns the time since the node last heard from a leader.
-func (s *Standing) silence() time.Duration {
+func (s *DropoutDetector) silence() time.Duration {
 	if r := s.roster.replica(); r != nil {
 		if _, known := r.Leader(); known {
 			return s.now().Sub(r.LastContact())
@@ -87,7 +89,7 @@ func (s *Standing) silence() time.Duration {
 
 // Run asks the peers for their status while the leader is silent or renewals are missing, and tries a new connection to the leader
 // each time. It calls onDropout after each survey that finds a Dropout, and returns when ctx is canceled.
-func (s *Standing) Run(ctx context.Context, onDropout func()) {
+func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
 	t := s.times()
@@ -125,7 +127,7 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 
 // sample splits the leases into those of this node, the voters and the next few non-voters, and the rest. In an election all nodes
 // survey at once, and a connection between each pair of them would starve the voters.
-func (s *Standing) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
+func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
 	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.keeper.holder.leaseID() }))
 	others := 0
 	for _, l := range slices.Concat(leases[own:], leases[:own]) {
@@ -143,7 +145,7 @@ func (s *Standing) sample(leases []placement.Lease, roles map[string]string) (as
 
 // survey asks all peers, or a sample. hasMajority reports whether a majority of the voters has answered.
 // A survey always takes its whole time, in which a leader that the peers have just elected reaches this node too.
-func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajority bool) {
+func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajority bool) {
 	t := s.times()
 	ctx, cancel := context.WithTimeout(ctx, t.survey)
 	defer cancel()
@@ -174,7 +176,7 @@ func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajo
 }
 
 // isMajority reports whether nodes has more than half of the voters.
-func (s *Standing) isMajority(nodes []string) bool {
+func (s *DropoutDetector) isMajority(nodes []string) bool {
 	lead := 0
 	for node, role := range s.roster.roles() {
 		if role == "voter" && slices.Contains(nodes, node) {
