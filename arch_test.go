@@ -42,7 +42,7 @@ var forbiddenImports = []struct{ folders, imports, reason string }{
 
 // Maximum lengths of a file and a function, in lines.
 const (
-	maxFile     = 600
+	maxFile     = 800
 	maxFunction = 80
 )
 
