@@ -168,7 +168,7 @@ func TestStaleRowGetsNoRoute(t *testing.T) {
 		w[0].placer.apply(&placement.Create{App: app, Room: 7, Backend: ins[1].ID, Mode: placement.FirmRow})
 		synctest.Wait()
 		w[0].r.rooms.Update(room7, func(rm *room.Room) {
-			if w[0].r.owner.Route(rm, room.Row(row)) != nil {
+			if w[0].r.owner.Path(rm, room.Row(row)) != nil {
 				t.Error("got a route for a stale row")
 			}
 		})

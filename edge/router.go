@@ -127,7 +127,7 @@ type routeSelector struct{ *Router }
 
 func (b routeSelector) Route(rm *room.Room, row room.Row) room.Path {
 	if row.Node == b.env.Node {
-		return b.owner.Route(rm, row)
+		return b.owner.Path(rm, row)
 	}
 	return b.bridge.Route(rm, row)
 }

@@ -149,7 +149,7 @@ func (in *Inbound) Open(info tunnel.Session) {
 	}
 	info.Conn.Node = in.node // prevents the peer from impersonating another node
 	s := &remoteSession{parent: rr, channel: info.Channel, info: info}
-	s.member = in.bridge.owner.NewMember(&s.info, s)
+	s.member = in.bridge.owner.NewSession(&s.info, s)
 	in.mu.Lock()
 	in.sessions[s.channel], rr.sessions[s.channel] = s, s
 	in.mu.Unlock()
@@ -234,7 +234,7 @@ func (s *remoteSession) join(key room.Key) (hosted bool) {
 	rr, b := s.parent, s.parent.in.bridge
 	b.rooms.Update(key, func(r *room.Room) {
 		s.room.Store(r) // store before reading rr.closed, so that a concurrent close finds the session
-		host := b.owner.Host(r, rr.in.target.Backend, rr.epoch)
+		host := b.owner.HostedRoom(r, rr.in.target.Backend, rr.epoch)
 		if host == nil || rr.closed.Load() {
 			return
 		}

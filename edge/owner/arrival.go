@@ -80,7 +80,7 @@ func (t *Tunnel) isUnproven(id wire.RoomID) bool {
 // noteLoaded records that the backend has loaded a room.
 func (t *Tunnel) noteLoaded(id wire.RoomID, epoch wire.Epoch) {
 	t.decideArrival(id, epoch, errArrived)
-	if h := t.backend.host(id); h != nil && h.epoch == epoch {
+	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
 		h.room.Lock()
 		defer h.room.Unlock()
 		if h.move != nil {
@@ -135,7 +135,7 @@ func (o *Owner) AwaitArrival(ctx context.Context, q MoveRequest) error {
 // requestLoad makes the backend load a room that may have no sessions. Any Handled frame does that, even one without a client.
 func (t *Tunnel) requestLoad(key room.Key, epoch wire.Epoch) {
 	t.owner.rooms.Update(key, func(r *room.Room) { // the room's lock puts the list before the first Open
-		if h := hostOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.row(key.ID).Assigns(t.Backend, epoch) {
+		if h := hostedRoomOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.row(key.ID).Assigns(t.Backend, epoch) {
 			return
 		}
 		if !t.tracer.admit(key.ID, epoch, nil).allowsFrame() { // a suspected or quarantined room moves without being loaded

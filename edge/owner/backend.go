@@ -38,17 +38,17 @@ type backend struct {
 	departed env.Expiring[room.Sender, room.InFlight] // see noteDeparture
 
 	mu    sync.Mutex
-	hosts map[wire.RoomID]*HostedRoom
+	rooms map[wire.RoomID]*HostedRoom
 }
 
-func (b *backend) allHosts() []*HostedRoom {
+func (b *backend) allRooms() []*HostedRoom {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.Collect(maps.Values(b.hosts))
+	return slices.Collect(maps.Values(b.rooms))
 }
 
 func (b *backend) updateRooms() {
-	for _, h := range b.allHosts() {
+	for _, h := range b.allRooms() {
 		h.room.Update(nil)
 	}
 }
@@ -237,7 +237,7 @@ func (o *Owner) remove(b *backend) {
 	if t := b.tunnel.Load(); t != nil {
 		t.Conn.Close(wire.CodeGoingAway.String())
 	}
-	o.LogGone(b.Process, b.id, len(b.allHosts()))
+	o.LogGone(b.Process, b.id, len(b.allRooms()))
 }
 
 // LogGone logs that a backend is gone, and whether its rooms can move. The rooms argument counts the backend's rooms in use

@@ -48,7 +48,7 @@ func (c *Creations) begin(t *Tunnel, a assignment) bool {
 	isLeaving := false
 	if r := c.owner.rooms.Find(a.Key); r != nil {
 		r.Update(func() {
-			h := hostOf(r)
+			h := hostedRoomOf(r)
 			isLeaving = r.Frozen() || h != nil && h.move != nil
 		})
 	}

@@ -32,18 +32,18 @@ func (p *responseProgress) observe(message []byte) {
 
 // finisher waits for the requests of one room, or of all rooms of a tunnel.
 type finisher struct {
-	hosts         func() []*HostedRoom
-	holds         *atomic.Int32          // the hosts open no request while it is above 0
-	lastMember    uint64                 // the serial of the newest member when the stop began
+	rooms         func() []*HostedRoom
+	holds         *atomic.Int32          // the hosted rooms open no request while it is above 0
+	lastSerial    uint64                 // the serial of the newest session when the stop began
 	isLastBackend func(*HostedRoom) bool // reports whether no backend could repeat a request; nil unless the backend stops
 }
 
 func (h *HostedRoom) finisher() finisher {
-	return finisher{hosts: func() []*HostedRoom { return []*HostedRoom{h} }, holds: &h.requestPauses, lastMember: h.owner.lastMember.Load()}
+	return finisher{rooms: func() []*HostedRoom { return []*HostedRoom{h} }, holds: &h.requestPauses, lastSerial: h.owner.lastSerial.Load()}
 }
 
 func (t *Tunnel) finisher() finisher {
-	return finisher{hosts: t.backend.allHosts, holds: &t.requestPauses, lastMember: t.owner.lastMember.Load()}
+	return finisher{rooms: t.backend.allRooms, holds: &t.requestPauses, lastSerial: t.owner.lastSerial.Load()}
 }
 
 // finish follows StopTime.step until it says to stop, or until ctx ends. New requests then wait for resume.
@@ -79,10 +79,10 @@ func (f finisher) awaitChange(ctx context.Context, stop StopTime, seen map[*Host
 
 // findRequests notes when it has first seen each open request.
 func (f finisher) findRequests(seen map[*HostedSession]time.Time) {
-	for _, h := range f.hosts() {
-		for _, m := range h.openRequests() {
-			if _, known := seen[m]; !known {
-				seen[m] = time.Now()
+	for _, h := range f.rooms() {
+		for _, s := range h.openRequests() {
+			if _, known := seen[s]; !known {
+				seen[s] = time.Now()
 			}
 		}
 	}
@@ -90,26 +90,26 @@ func (f finisher) findRequests(seen map[*HostedSession]time.Time) {
 
 // stillOpen describes the requests in seen, and deletes those that have ended.
 func (f finisher) stillOpen(seen map[*HostedSession]time.Time) (open []openRequest) {
-	for m, at := range seen {
-		m.host.room.Lock()
-		isOpen := m.isFiniteRequest()
-		m.host.room.Unlock()
+	for s, at := range seen {
+		s.hosted.room.Lock()
+		isOpen := s.isFiniteRequest()
+		s.hosted.room.Unlock()
 		if isOpen {
-			open = append(open, openRequest{kind: f.kindOf(m), isEarly: m.serial <= f.lastMember, seen: at})
+			open = append(open, openRequest{kind: f.kindOf(s), isEarly: s.serial <= f.lastSerial, seen: at})
 		} else {
-			delete(seen, m)
+			delete(seen, s)
 		}
 	}
 	return open
 }
 
-func (f finisher) kindOf(m *HostedSession) requestKind {
+func (f finisher) kindOf(s *HostedSession) requestKind {
 	switch {
-	case m.info.Kind != tunnel.SafeRequest || m.response.begun.Load():
+	case s.info.Kind != tunnel.SafeRequest || s.response.begun.Load():
 		return unrepeatable
-	case isLongPoll(m.info.Join):
+	case isLongPoll(s.info.Join):
 		return longPoll
-	case f.isLastBackend != nil && f.isLastBackend(m.host):
+	case f.isLastBackend != nil && f.isLastBackend(s.hosted):
 		return lastBackendGet
 	}
 	return repeatableGet
@@ -118,11 +118,11 @@ func (f finisher) kindOf(m *HostedSession) requestKind {
 // resume ends one hold, and opens the requests that have waited.
 func (f finisher) resume() {
 	f.holds.Add(-1)
-	for _, h := range f.hosts() {
+	for _, h := range f.rooms() {
 		h.room.Update(func() {
-			for _, m := range h.Members() {
-				if h.tunnel != nil && h.move == nil && m.info.Kind.IsRequest() && m.state == memberWaiting {
-					m.Open(true)
+			for _, s := range h.Sessions() {
+				if h.tunnel != nil && h.move == nil && s.info.Kind.IsRequest() && s.state == sessionWaiting {
+					s.Open(true)
 				}
 			}
 		})
@@ -139,23 +139,23 @@ func isLongPoll(join []byte) bool {
 func (h *HostedRoom) openRequests() (open []*HostedSession) {
 	h.room.Lock()
 	defer h.room.Unlock()
-	for _, m := range h.members {
-		if m.isFiniteRequest() {
-			open = append(open, m)
+	for _, s := range h.sessions {
+		if s.isFiniteRequest() {
+			open = append(open, s)
 		}
 	}
 	return open
 }
 
-func (m *HostedSession) isFiniteRequest() bool {
-	isEndless := m.info.Kind == tunnel.SafeRequest && m.response.endless.Load()
-	return m.state == memberOpen && m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake && !isEndless
+func (s *HostedSession) isFiniteRequest() bool {
+	isEndless := s.info.Kind == tunnel.SafeRequest && s.response.endless.Load()
+	return s.state == sessionOpen && s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake && !isEndless
 }
 
 // finishBeforeMove lets a room's requests finish while its sessions go on. New requests then wait for resume.
 // If another move, such as a failover, begins meanwhile, finishBeforeMove waits for its end too.
 func (t *Tunnel) finishBeforeMove(ctx context.Context, id wire.RoomID) (resume func()) {
-	h := t.backend.host(id)
+	h := t.backend.hostedRoom(id)
 	if h == nil {
 		return func() {}
 	}

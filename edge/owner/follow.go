@@ -62,7 +62,7 @@ func (o *Owner) roomsToFollow(backends []*backend) map[*HostedRoom]string {
 		entry, _ := o.env.LiveBackend(b.id)
 		t := b.tunnel.Load()
 		canMove := t != nil && tunnel.SavesRooms(t.Conn)
-		for _, h := range b.allHosts() {
+		for _, h := range b.allRooms() {
 			isNamed := o.env.Table.Home(b.App, h.room.ID).Source == placement.HomeNamed
 			h.room.Lock()
 			region, now := h.majorityRegion(), time.Now()

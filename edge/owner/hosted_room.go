@@ -22,13 +22,13 @@ type HostedRoom struct {
 
 	requestPauses atomic.Int32 // see finisher
 
-	tunnel    *Tunnel        // nil while the members are paused
-	downlink  *room.Downlink // nil while the members are paused
-	driver    RoomDriver     // nil while the members are paused
+	tunnel    *Tunnel        // nil while the sessions are paused
+	downlink  *room.Downlink // nil while the sessions are paused
+	driver    RoomDriver     // nil while the sessions are paused
 	loading   bool           // see SetLoading
-	members   map[memberKey]*HostedSession
-	audiences []Audience // one per peer that has members in the room
-	local     bool       // this node's own sessions are routed through the host
+	sessions  map[sessionKey]*HostedSession
+	audiences []Audience // one per peer that has sessions in the room
+	local     bool       // this node's own sessions have a path through the hosted room
 
 	move       *move   // not nil while the room moves on command
 	saveSentOn *Tunnel // the tunnel that carried an unanswered SaveRoom
@@ -37,19 +37,19 @@ type HostedRoom struct {
 	probation  probation
 }
 
-func hostOf(r *room.Room) *HostedRoom {
+func hostedRoomOf(r *room.Room) *HostedRoom {
 	h, _ := r.Hosted.(*HostedRoom)
 	return h
 }
 
-// Host returns r's host, creating it if necessary. It returns nil unless the table assigns the room to the given backend and
+// HostedRoom returns r's hosted room, creating it if necessary. It returns nil unless the table assigns the room to the given backend and
 // epoch on this node. The caller must hold r's lock.
-func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedRoom {
+func (o *Owner) HostedRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedRoom {
 	row := o.rooms.Row(r.Key)
 	if !row.Assigns(id, epoch) || row.Node != o.env.Node {
 		return nil
 	}
-	if h := hostOf(r); h != nil {
+	if h := hostedRoomOf(r); h != nil {
 		if !h.Stale(row) {
 			return h
 		}
@@ -59,16 +59,16 @@ func (o *Owner) Host(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedR
 	if b == nil {
 		return nil
 	}
-	h := &HostedRoom{owner: o, room: r, backend: b, epoch: epoch, members: make(map[memberKey]*HostedSession)}
+	h := &HostedRoom{owner: o, room: r, backend: b, epoch: epoch, sessions: make(map[sessionKey]*HostedSession)}
 	h.tentative.Store(row.Tentative)
 	r.Hosted = h
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.hosts[r.ID] = h
+	b.rooms[r.ID] = h
 	return h
 }
 
-// Stale implements room.HostedRoom. If the backend has moved to another node, the host becomes stale only once the old tunnel has
+// Stale implements room.HostedRoom. If the backend has moved to another node, the hosted room becomes stale only once the old tunnel has
 // ended. Clients therefore receive the old tunnel's messages before those of the new tunnel.
 func (h *HostedRoom) Stale(row room.Row) bool {
 	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
@@ -76,7 +76,7 @@ func (h *HostedRoom) Stale(row room.Row) bool {
 
 // Idle implements room.HostedRoom.
 func (h *HostedRoom) Idle() bool {
-	return len(h.members) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer() && !h.room.Lingers()
+	return len(h.sessions) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer() && !h.room.Lingers()
 }
 
 // TunnelChanged implements room.HostedRoom.
@@ -109,8 +109,8 @@ func (h *HostedRoom) leaveTunnel() {
 	if h.tunnel == nil {
 		return
 	}
-	for _, m := range h.members {
-		m.pause()
+	for _, s := range h.sessions {
+		s.pause()
 	}
 	h.driver.Stop()
 	h.probation.stop()
@@ -118,34 +118,34 @@ func (h *HostedRoom) leaveTunnel() {
 	h.cancelMove(errDetached)
 }
 
-// SetLoading records whether the backend is loading the room. Meanwhile the RoomDriver is not told of new members, the
-// messages of returning members wait, and leave notifications stay queued.
+// SetLoading records whether the backend is loading the room. Meanwhile the RoomDriver is not told of new sessions, the
+// messages of returning sessions wait, and leave notifications stay queued.
 func (h *HostedRoom) SetLoading(loading bool) {
 	h.loading = loading
 	h.owner.Leaves.setLoading(h.backend.Process, h.room.ID, loading)
 }
 
-// Members returns the room's members in the order in which they joined.
-func (h *HostedRoom) Members() []*HostedSession {
-	return slices.SortedFunc(maps.Values(h.members), func(a, b *HostedSession) int { return cmp.Compare(a.serial, b.serial) })
+// Sessions returns the room's sessions in the order in which they joined.
+func (h *HostedRoom) Sessions() []*HostedSession {
+	return slices.SortedFunc(maps.Values(h.sessions), func(a, b *HostedSession) int { return cmp.Compare(a.serial, b.serial) })
 }
 
 // KickAll implements room.HostedRoom.
 func (h *HostedRoom) KickAll(code wire.Code, reason string) {
-	for _, m := range h.Members() {
-		m.Kick(code, reason)
+	for _, s := range h.Sessions() {
+		s.Kick(code, reason)
 	}
 }
 
-// End implements room.HostedRoom. The caller must still close or discard each member to report it to Departures.
+// End implements room.HostedRoom. The caller must still close or discard each session to report it to Departures.
 func (h *HostedRoom) End() {
 	h.room.Hosted = nil
 	h.ended.Store(true)
 	h.backend.mu.Lock()
-	delete(h.backend.hosts, h.room.ID)
+	delete(h.backend.rooms, h.room.ID)
 	h.backend.mu.Unlock()
 	h.leaveTunnel()
-	h.members = nil
+	h.sessions = nil
 	for _, a := range slices.Clone(h.audiences) {
 		a.Evict()
 	}
@@ -159,32 +159,32 @@ func (h *HostedRoom) RemoveAudience(a Audience) {
 	h.audiences = slices.DeleteFunc(h.audiences, func(other Audience) bool { return other == a })
 }
 
-// Route returns a route for this node's own sessions, or nil if the room's backend is not attached here.
-func (o *Owner) Route(r *room.Room, row room.Row) room.Path {
-	h := o.Host(r, row.Backend, row.Epoch)
+// Path returns a path for this node's own sessions, or nil if the room's backend is not attached here.
+func (o *Owner) Path(r *room.Room, row room.Row) room.Path {
+	h := o.HostedRoom(r, row.Backend, row.Epoch)
 	if h == nil {
 		return nil
 	}
 	h.local = true
-	return localRoute{h}
+	return localPath{h}
 }
 
-// localRoute implements room.Path with direct calls to the host.
-type localRoute struct{ host *HostedRoom }
+// localPath implements room.Path with direct calls to the hosted room.
+type localPath struct{ hosted *HostedRoom }
 
-func (l localRoute) Ready() bool               { return l.host.tunnel != nil }
-func (l localRoute) Stale(room.Row) bool       { return l.host.ended.Load() }
-func (l localRoute) Isolation() *room.Isolator { return l.host.tunnel.isolation }
-func (l localRoute) ShuttingDown() bool        { return l.host.backend.shuttingDown.Load() }
-func (l localRoute) StreamsBodies() bool       { return true }
-func (l localRoute) Close()                    { l.host.local = false }
+func (l localPath) Ready() bool               { return l.hosted.tunnel != nil }
+func (l localPath) Stale(room.Row) bool       { return l.hosted.ended.Load() }
+func (l localPath) Isolation() *room.Isolator { return l.hosted.tunnel.isolation }
+func (l localPath) ShuttingDown() bool        { return l.hosted.backend.shuttingDown.Load() }
+func (l localPath) StreamsBodies() bool       { return true }
+func (l localPath) Close()                    { l.hosted.local = false }
 
-func (l localRoute) Open(e room.Endpoint, _ room.Channel) room.Channel {
+func (l localPath) Open(e room.Endpoint, _ room.Channel) room.Channel {
 	c, isSession := e.(Client)
 	if !isSession {
 		c = requestClient{e}
 	}
-	m := l.host.owner.NewMember(e.Description(), c)
-	l.host.Add(m)
-	return m
+	s := l.hosted.owner.NewSession(e.Description(), c)
+	l.hosted.Add(s)
+	return s
 }

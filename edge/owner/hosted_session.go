@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A Client is the client's side of a Member: a room.Session, or a proxy for a session on another node. Callers hold the room's
+// A Client is the client's side of a HostedSession: a room.Session, or a proxy for a session on another node. Callers hold the room's
 // lock, except for Deliver and Acked.
 type Client interface {
 	// Deliver queues a message for the client.
@@ -24,7 +24,7 @@ type Client interface {
 	Mute()
 	// Pause is called when the backend has lost its tunnel.
 	Pause()
-	// Resume is called when the member is ready to forward the client's messages.
+	// Resume is called when the session is ready to forward the client's messages.
 	Resume()
 	// ResendToBackend asks the client to resend its messages, starting at sequence number first.
 	ResendToBackend(first uint64)
@@ -36,25 +36,25 @@ type Client interface {
 	Kick(code wire.Code, reason string)
 }
 
-type memberState uint8
+type sessionState uint8
 
 const (
-	memberWaiting memberState = iota // the session has not been opened on the current tunnel
-	memberLoading                    // the session is open, but its messages wait until the backend has loaded the room
-	memberOpen                       // the session's messages are forwarded to the backend
-	memberClosed
+	sessionWaiting sessionState = iota // the session has not been opened on the current tunnel
+	sessionLoading                     // the session is open, but its messages wait until the backend has loaded the room
+	sessionOpen                        // the session's messages are forwarded to the backend
+	sessionClosed
 )
 
 // HostedSession holds the owner node's state for one session. It implements room.Channel. All methods require the room's lock.
 type HostedSession struct {
 	info   *tunnel.Session
 	client Client
-	host   *HostedRoom
+	hosted *HostedRoom
 	filter Filter // may be nil
-	serial uint64 // orders members by creation
+	serial uint64 // orders sessions by creation
 
-	state       memberState
-	announced   bool          // the member was open on this or an earlier tunnel
+	state       sessionState
+	announced   bool          // the session was open on this or an earlier tunnel
 	bodyPending bool          // see AwaitBody
 	roundTrip   atomic.Uint32 // see KeepRoundTrip
 	response    responseProgress
@@ -67,110 +67,110 @@ type HostedSession struct {
 
 // memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
 // node's session. The relayed ConnID then carries the peer's lease ID and can collide with one of the peer's own sessions.
-type memberKey struct {
+type sessionKey struct {
 	conn   wire.ConnID
 	client wire.ClientID
 }
 
-func (m *HostedSession) key() memberKey { return memberKey{m.info.Conn, m.info.Client} }
+func (s *HostedSession) key() sessionKey { return sessionKey{s.info.Conn, s.info.Client} }
 
-// NewMember returns a member to pass to Host.Add. The member retains info and updates it each time the session opens on a
+// NewSession returns a session to pass to HostedRoom.Add. The session retains info and updates it each time the session opens on a
 // tunnel.
-func (o *Owner) NewMember(info *tunnel.Session, c Client) *HostedSession {
-	m := &HostedSession{info: info, client: c, serial: o.lastMember.Add(1)}
-	m.toBackend.Start(info.Next)
-	return m
+func (o *Owner) NewSession(info *tunnel.Session, c Client) *HostedSession {
+	s := &HostedSession{info: info, client: c, serial: o.lastSerial.Add(1)}
+	s.toBackend.Start(info.Next)
+	return s
 }
 
-// Add adds m to the room, and announces m to the backend as soon as possible. If a node has opened the same session twice,
-// the newer member replaces the older one.
-func (h *HostedRoom) Add(m *HostedSession) {
-	m.host, m.filter = h, h.backend.protocol.NewFilter(h.backend.id, m.info)
-	h.backend.protocol.AddSession(h.backend.Process, m.info)
-	first, duplicate := len(h.members) == 0, h.members[m.key()]
-	if duplicate != nil && duplicate.serial > m.serial {
-		m.closeSuperseded()
+// Add adds s to the room, and announces s to the backend as soon as possible. If a node has opened the same session twice,
+// the newer session replaces the older one.
+func (h *HostedRoom) Add(s *HostedSession) {
+	s.hosted, s.filter = h, h.backend.protocol.NewFilter(h.backend.id, s.info)
+	h.backend.protocol.AddSession(h.backend.Process, s.info)
+	first, duplicate := len(h.sessions) == 0, h.sessions[s.key()]
+	if duplicate != nil && duplicate.serial > s.serial {
+		s.closeSuperseded()
 		return
 	}
-	if h.members[m.key()] = m; m.info.Kind.IsRequest() {
+	if h.sessions[s.key()] = s; s.info.Kind.IsRequest() {
 		h.room.Linger()
 	}
 	if h.tunnel != nil && !h.loading && h.move == nil {
-		h.driver.Join(m, first)
+		h.driver.Join(s, first)
 	}
 	if duplicate != nil {
 		duplicate.closeSuperseded()
 	}
 }
 
-// closeSuperseded removes m after a newer member has replaced it. It queues no leave notification, because the session
-// continues with the newer member.
-func (m *HostedSession) closeSuperseded() {
-	if m.state != memberOpen {
-		m.Discard()
-	} else if m.host.backend.Sessions && m.host.move != nil { // the newer member has no channel until the move has failed
-		m.Close(wire.CodeAbnormal)
+// closeSuperseded removes s after a newer session has replaced it. It queues no leave notification, because the session
+// continues with the newer session.
+func (s *HostedSession) closeSuperseded() {
+	if s.state != sessionOpen {
+		s.Discard()
+	} else if s.hosted.backend.Sessions && s.hosted.move != nil { // the newer session has no channel until the move has failed
+		s.Close(wire.CodeAbnormal)
 	}
-	m.Kick(wire.CodeGoingAway, wire.CodeGoingAway.Reason())
+	s.Kick(wire.CodeGoingAway, wire.CodeGoingAway.Reason())
 }
 
 // User returns the session's user.
-func (m *HostedSession) User() string { return m.info.User }
+func (s *HostedSession) User() string { return s.info.User }
 
 // Returns reports whether the session, or an earlier one of its client, has been open before.
-func (m *HostedSession) Returns() bool { return m.info.Resumed || m.announced }
+func (s *HostedSession) Returns() bool { return s.info.Resumed || s.announced }
 
-// IsWaiting reports whether the member has yet to be opened on the host's tunnel.
-func (m *HostedSession) IsWaiting() bool { return m.state == memberWaiting }
+// IsWaiting reports whether the session has yet to be opened on the hosted room's tunnel.
+func (s *HostedSession) IsWaiting() bool { return s.state == sessionWaiting }
 
-// Loaded forwards the messages of a member that has waited for its room to load.
-func (m *HostedSession) Loaded() {
-	if m.state == memberLoading {
-		m.resume()
+// Loaded forwards the messages of a session that has waited for its room to load.
+func (s *HostedSession) Loaded() {
+	if s.state == sessionLoading {
+		s.resume()
 	}
 }
 
-// Open opens the member's session on the host's tunnel. If sendFrame is false, the backend is not told.
-func (m *HostedSession) Open(sendFrame bool) {
-	h := m.host
-	if m.info.Kind != tunnel.Player && !m.mayOpenExchange() {
+// Open opens the session's session on the hosted room's tunnel. If sendFrame is false, the backend is not told.
+func (s *HostedSession) Open(sendFrame bool) {
+	h := s.hosted
+	if s.info.Kind != tunnel.Player && !s.mayOpenExchange() {
 		return
 	}
-	if !m.passCrashCheck() {
+	if !s.passCrashCheck() {
 		return
 	}
-	if m.announced {
-		m.info.Resumed = true
-		m.reportLosses()
-		if m.state == memberClosed { // the client could not resend its lost messages and was disconnected
+	if s.announced {
+		s.info.Resumed = true
+		s.reportLosses()
+		if s.state == sessionClosed { // the client could not resend its lost messages and was disconnected
 			return
 		}
 	}
-	m.announced, m.state = true, memberLoading
-	m.info.Gen, m.info.Next = h.tunnel.Gen, m.toBackend.Next()
+	s.announced, s.state = true, sessionLoading
+	s.info.Gen, s.info.Next = h.tunnel.Gen, s.toBackend.Next()
 	if h.backend.Sessions {
-		m.info.Channel = h.tunnel.channels.Add(m)
-		if m.info.Resumed {
-			m.toBackend.Suspect(h.owner.rooms.InFlight.LastSuspect(h.room.App, m.info))
-			m.turn = nil
+		s.info.Channel = h.tunnel.channels.Add(s)
+		if s.info.Resumed {
+			s.toBackend.Suspect(h.owner.rooms.InFlight.LastSuspect(h.room.App, s.info))
+			s.turn = nil
 		}
 	}
-	if !h.loading || !m.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
-		m.resume()
+	if !h.loading || !s.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
+		s.resume()
 	}
 	if sendFrame {
-		if lease, ok := h.tunnel.env.Table.Lease(m.info.Conn.Node); ok {
-			m.info.Region = lease.Region
+		if lease, ok := h.tunnel.env.Table.Lease(s.info.Conn.Node); ok {
+			s.info.Region = lease.Region
 		}
-		h.notePlayer(m)
+		h.notePlayer(s)
 		h.sendHandover()
 		h.driver.Sending()
-		h.downlink.Open(m.info)
-		h.downlink.RoundTrip(m.info, m.roundTrip.Load())
-		if m.bodyPending {
-			m.Send(1, nil, false)
+		h.downlink.Open(s.info)
+		h.downlink.RoundTrip(s.info, s.roundTrip.Load())
+		if s.bodyPending {
+			s.Send(1, nil, false)
 		}
-		if !m.info.Kind.IsRequest() || m.bodyPending { // a request shares a write with its body
+		if !s.info.Kind.IsRequest() || s.bodyPending { // a request shares a write with its body
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	}
@@ -178,85 +178,85 @@ func (m *HostedSession) Open(sendFrame bool) {
 
 // reportLosses handles messages that the previous tunnel may have lost. Without acknowledgements, the client is notified of a
 // gap. Otherwise the backend reports gaps, so the client is only asked to resend unacknowledged messages.
-func (m *HostedSession) reportLosses() {
-	if !m.host.backend.Acks {
-		m.client.Gap()
-	} else if d := m.toBackend.Retry(); d.Action == delivery.Resend {
-		m.client.ResendToBackend(d.From)
+func (s *HostedSession) reportLosses() {
+	if !s.hosted.backend.Acks {
+		s.client.Gap()
+	} else if d := s.toBackend.Retry(); d.Action == delivery.Resend {
+		s.client.ResendToBackend(d.From)
 	}
 }
 
-func (m *HostedSession) resume() {
-	m.state = memberOpen
-	if !m.onProbation {
-		m.client.Resume()
+func (s *HostedSession) resume() {
+	s.state = sessionOpen
+	if !s.onProbation {
+		s.client.Resume()
 	}
 }
 
-func (m *HostedSession) pause() {
-	h := m.host
-	if m.info.Kind.IsRequest() && m.state == memberOpen {
-		m.endRequest()
+func (s *HostedSession) pause() {
+	h := s.hosted
+	if s.info.Kind.IsRequest() && s.state == sessionOpen {
+		s.endRequest()
 		return
 	}
-	if h.backend.Sessions && m.state == memberOpen {
-		h.tunnel.channels.Remove(m.info.Channel)
-		if m.info.Conn.Node == h.owner.env.Node { // each node counts its own clients
-			_, count := m.toBackend.InFlight()
+	if h.backend.Sessions && s.state == sessionOpen {
+		h.tunnel.channels.Remove(s.info.Channel)
+		if s.info.Conn.Node == h.owner.env.Node { // each node counts its own clients
+			_, count := s.toBackend.InFlight()
 			h.owner.env.Stats.Unacked.Add(count)
 		}
 	}
-	m.state = memberWaiting
-	m.client.Pause()
+	s.state = sessionWaiting
+	s.client.Pause()
 }
 
-// Kick closes the member and disconnects its client.
-func (m *HostedSession) Kick(code wire.Code, reason string) {
-	m.Close(code)
-	m.client.Kick(code, reason)
+// Kick closes the session and disconnects its client.
+func (s *HostedSession) Kick(code wire.Code, reason string) {
+	s.Close(code)
+	s.client.Kick(code, reason)
 }
 
 // Close implements room.Channel.
-func (m *HostedSession) Close(code wire.Code) {
-	h, wasOpen := m.host, m.state == memberOpen
-	defer h.owner.env.Recover(nil) // a panic here must not close the room's other members
+func (s *HostedSession) Close(code wire.Code) {
+	h, wasOpen := s.hosted, s.state == sessionOpen
+	defer h.owner.env.Recover(nil) // a panic here must not close the room's other sessions
 	switch b := h.backend; {
-	case !m.remove():
-	case b.Sessions && !m.Returns(): // the backend never saw the session
+	case !s.remove():
+	case b.Sessions && !s.Returns(): // the backend never saw the session
 	case !wasOpen && code == wire.CodeAbnormal: // the backend ends the session if the client does not resume it
 	case !wasOpen || h.loading || h.tunnel.defersLeaves.Load():
-		h.owner.Leaves.Later(h.room, b.Process, m.info)
-	case b.protocol.Leave(b.Process, m.info, h.tunnel.TunnelID):
+		h.owner.Leaves.Later(h.room, b.Process, s.info)
+	case b.protocol.Leave(b.Process, s.info, h.tunnel.TunnelID):
 		h.driver.Sending()
-		h.downlink.Close(m.info, m.toBackend.Next(), code)
+		h.downlink.Close(s.info, s.toBackend.Next(), code)
 		h.room.FlushLater(h.downlink.Conn)
 	}
 }
 
 // Discard implements room.Channel.
-func (m *HostedSession) Discard() {
-	if m.remove() {
-		m.host.backend.protocol.Forget(m.host.backend.Process, m.info)
+func (s *HostedSession) Discard() {
+	if s.remove() {
+		s.hosted.backend.protocol.Forget(s.hosted.backend.Process, s.info)
 	}
 }
 
-// remove takes the member out of its host. It returns false if the member was already closed.
-func (m *HostedSession) remove() bool {
-	h := m.host
-	if m.state == memberClosed {
+// remove takes the session out of its hosted room. It returns false if the session was already closed.
+func (s *HostedSession) remove() bool {
+	h := s.hosted
+	if s.state == sessionClosed {
 		return false
 	}
-	if h.backend.Sessions && m.state == memberOpen {
-		h.tunnel.channels.Remove(m.info.Channel)
-		m.noteDeparture()
+	if h.backend.Sessions && s.state == sessionOpen {
+		h.tunnel.channels.Remove(s.info.Channel)
+		s.noteDeparture()
 	}
-	if h.members[m.key()] == m {
-		delete(h.members, m.key())
-		h.notePlayer(m)
+	if h.sessions[s.key()] == s {
+		delete(h.sessions, s.key())
+		h.notePlayer(s)
 	}
-	if m.filter != nil {
-		m.filter.Release()
+	if s.filter != nil {
+		s.filter.Release()
 	}
-	m.state = memberClosed
+	s.state = sessionClosed
 	return true
 }

@@ -30,7 +30,7 @@ var (
 	errNoSave       = errors.New("the room's backend has no save handler, so the room would lose its state; add the handler, or use --discard-state")
 	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
 	errPanicked     = errors.New("the node has run into a bug; see its log, and retry")
-	errHoldTimeout  = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline members' and retry", holdTimeout)
+	errHoldTimeout  = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline sessions' and retry", holdTimeout)
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
 )
 
@@ -52,7 +52,7 @@ type MoveRequest struct {
 	CutsNothing bool `json:",omitempty"`
 }
 
-// move is the state of a Host while its room moves. New members wait during the whole move. The room's lock guards the fields.
+// move is the state of a Host while its room moves. New sessions wait during the whole move. The room's lock guards the fields.
 type move struct {
 	tunnel    *Tunnel
 	audiences []Audience // the peers that hold their clients' messages
@@ -98,7 +98,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 			}
 			return ErrOvertaken
 		}
-		if q.CutsNothing && len(source.backend.host(q.ID).requestsThatMovesCut()) > 0 {
+		if q.CutsNothing && len(source.backend.hostedRoom(q.ID).requestsThatMovesCut()) > 0 {
 			return ErrRequestsOpen
 		}
 		err := ctx.Err()
@@ -217,12 +217,12 @@ func (h *HostedRoom) reassign(ctx context.Context, m *move, handover Handover, h
 	return nil
 }
 
-// startMove stops admitting members, and asks the room's peers to hold their messages. Each channel in held is closed when one
+// startMove stops admitting sessions, and asks the room's peers to hold their messages. Each channel in held is closed when one
 // peer's last message has been forwarded.
 func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom, m *move, held []<-chan struct{}, err error) {
 	err = errRowChanged
 	o.rooms.Update(q.Key, func(r *room.Room) {
-		if h = o.Host(r, o.rooms.Row(q.Key).Backend, q.Epoch); h == nil {
+		if h = o.HostedRoom(r, o.rooms.Row(q.Key).Backend, q.Epoch); h == nil {
 			return
 		}
 		if h.TunnelChanged() {
@@ -301,11 +301,11 @@ func (h *HostedRoom) endMove() {
 	if h.tunnel == nil {
 		return
 	}
-	for _, m := range h.Members() {
+	for _, m := range h.Sessions() {
 		switch m.state {
-		case memberWaiting:
+		case sessionWaiting:
 			m.Open(true)
-		case memberOpen:
+		case sessionOpen:
 			m.client.Resume()
 		}
 	}
@@ -321,7 +321,7 @@ func (h *HostedRoom) isSavingOn(t *Tunnel) bool {
 
 // endSave handles the backend's response to SaveRoom. It calls decide inside Room.Update, and reports whether a move was waiting.
 func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *HostedRoom)) (waiting bool) {
-	if h := t.backend.host(id); h != nil && h.epoch == epoch {
+	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {
 			if h.saveSentOn == t {
 				h.saveSentOn = nil
@@ -336,7 +336,7 @@ func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Hosted
 
 // SaveFailed ends a move's wait, because the backend could not save the room. A backend may also report that without a move.
 func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
-	h, asked := t.backend.host(id), false
+	h, asked := t.backend.hostedRoom(id), false
 	if h != nil {
 		h.room.Update(func() { asked = h.saveSentOn == t }) // that move may have timed out
 	}
@@ -354,7 +354,7 @@ func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
 
 // RoomHandled records a client's last handled message for the room's next backend.
 func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Handled) {
-	if h := t.backend.host(id); h != nil && h.epoch == epoch {
+	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {
 			if h.isSavingOn(t) {
 				h.move.handled.add(handled)

@@ -71,12 +71,12 @@ func (n nativeTunnel) Ended(string) bool {
 type nativeRoom struct{ h *HostedRoom }
 
 func (n nativeRoom) Start() {
-	for _, m := range n.h.Members() {
-		m.Open(true)
+	for _, s := range n.h.Sessions() {
+		s.Open(true)
 	}
 }
 
-func (nativeRoom) Join(m *HostedSession, _ bool) { m.Open(true) }
+func (nativeRoom) Join(s *HostedSession, _ bool) { s.Open(true) }
 func (nativeRoom) Sending()                      {}
 func (nativeRoom) Heard(bool)                    {}
 func (nativeRoom) Answered()                     {}

@@ -37,7 +37,7 @@ func (t *Tunnel) warnOfOtherStore() {
 	}
 }
 
-// reserveVersion precedes the release of a room that has members, as after an exception. They may require the backend's version,
+// reserveVersion precedes the release of a room that has sessions, as after an exception. They may require the backend's version,
 // and the node that places the room next may not be theirs. After a failure, that version is only a preference.
 func (t *Tunnel) reserveVersion(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	if t.Version == "" || t.env.Table.Level() < placement.MemosLevel {

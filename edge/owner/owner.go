@@ -11,7 +11,7 @@
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].
 //
-// The lock of a room.Room guards its Host and members. Code may take the package's other locks while holding a room's lock, but
+// The lock of a room.Room guards its Host and sessions. Code may take the package's other locks while holding a room's lock, but
 // never the reverse.
 //
 // Each tunnel has one goroutine. Other goroutines wait for grace periods to expire and proposals to commit. The router's Env
@@ -100,7 +100,7 @@ type Owner struct {
 
 	env            *env.Env
 	rooms          *room.Registry
-	lastMember     atomic.Uint64
+	lastSerial     atomic.Uint64
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
 
 	handovers *handovers
@@ -178,10 +178,10 @@ func (o *Owner) Tunnel(id wire.BackendID) *Tunnel {
 	return nil
 }
 
-// Rooms returns the rooms that this node hosts for a backend.
+// Rooms returns the rooms that this node hosted rooms for a backend.
 func (o *Owner) Rooms(id wire.BackendID) (rooms []*room.Room) {
 	if b := o.find(id); b != nil {
-		for _, h := range b.allHosts() {
+		for _, h := range b.allRooms() {
 			rooms = append(rooms, h.room)
 		}
 	}
@@ -225,7 +225,7 @@ func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	if o.backends[id] == nil {
 		if entry, ok := o.env.LiveBackend(id); ok {
 			p := ProcessOf(&entry)
-			b := &backend{Process: p, protocol: o.ProtocolOf(p), owner: o, id: id, hosts: make(map[wire.RoomID]*HostedRoom)}
+			b := &backend{Process: p, protocol: o.ProtocolOf(p), owner: o, id: id, rooms: make(map[wire.RoomID]*HostedRoom)}
 			b.Traits, b.departed.Limit, o.backends[id] = b.protocol.Traits(), maxDeparted, b
 		}
 	}

@@ -75,13 +75,13 @@ func (h *HostedRoom) refuse(why *refusal) {
 
 // passOnUnsaved handles a backend's report that its store keeps rejecting the commits of one room.
 func (t *Tunnel) passOnUnsaved(id wire.RoomID, epoch wire.Epoch) {
-	t.updateUnmovedHost(id, epoch, func(h *HostedRoom) { h.passOn(false, true) })
+	t.updateUnmovedRoom(id, epoch, func(h *HostedRoom) { h.passOn(false, true) })
 }
 
-// updateUnmovedHost calls change inside Room.Update, if the room runs on t in the given epoch and has no move.
-func (t *Tunnel) updateUnmovedHost(id wire.RoomID, epoch wire.Epoch, change func(*HostedRoom)) {
+// updateUnmovedRoom calls change inside Room.Update, if the room runs on t in the given epoch and has no move.
+func (t *Tunnel) updateUnmovedRoom(id wire.RoomID, epoch wire.Epoch, change func(*HostedRoom)) {
 	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
-		h := t.owner.Host(r, t.Backend, epoch)
+		h := t.owner.HostedRoom(r, t.Backend, epoch)
 		if h == nil {
 			return
 		}
@@ -104,7 +104,7 @@ func (h *HostedRoom) passOn(unproven, isLoaded bool) {
 	})
 }
 
-// startPass starts a move, if a backend is left to try. The host must have a tunnel and no move. fault is for the log.
+// startPass starts a move, if a backend is left to try. The hosted room must have a tunnel and no move. fault is for the log.
 func (h *HostedRoom) startPass(fault string, unproven bool, steps func(context.Context, *move, Handover) error) {
 	o, key := h.owner, h.room.Key
 	canCommit := o.env.Table.Level() >= placement.TransferLevel && o.env.Lease.Held()

@@ -67,19 +67,19 @@ func (t *Tunnel) pause(ctx context.Context) bool {
 // awaitOpenRequests reports whether the requests that are open now end within pauseWait. Endless streams count too.
 func (t *Tunnel) awaitOpenRequests(ctx context.Context) bool {
 	var open []*HostedSession
-	for _, h := range t.backend.allHosts() {
+	for _, h := range t.backend.allRooms() {
 		h.room.Lock()
-		for _, m := range h.members {
-			if m.info.Kind.IsRequest() {
-				open = append(open, m)
+		for _, s := range h.sessions {
+			if s.info.Kind.IsRequest() {
+				open = append(open, s)
 			}
 		}
 		h.room.Unlock()
 	}
 	ctx, cancel := context.WithTimeout(ctx, pauseWait)
 	defer cancel()
-	for _, m := range open {
-		for m.isOpenOnTunnel() {
+	for _, s := range open {
+		for s.isOpenOnTunnel() {
 			if !chans.Sleep(ctx, finishPoll) {
 				return false
 			}
@@ -89,8 +89,8 @@ func (t *Tunnel) awaitOpenRequests(ctx context.Context) bool {
 }
 
 // isOpenOnTunnel locks the room.
-func (m *HostedSession) isOpenOnTunnel() bool {
-	m.host.room.Lock()
-	defer m.host.room.Unlock()
-	return m.state == memberOpen
+func (s *HostedSession) isOpenOnTunnel() bool {
+	s.hosted.room.Lock()
+	defer s.hosted.room.Unlock()
+	return s.state == sessionOpen
 }

@@ -17,12 +17,12 @@ type playerRegions struct {
 	proposing atomic.Bool
 
 	mu      sync.Mutex
-	changed map[*HostedRoom]struct{} // the hosts whose players have come or gone since they were counted
+	changed map[*HostedRoom]struct{} // the hosted rooms whose players have come or gone since they were counted
 }
 
-// notePlayer is called when a member has come or gone.
-func (h *HostedRoom) notePlayer(m *HostedSession) {
-	if !m.info.Kind.IsRequest() {
+// notePlayer is called when a session has come or gone.
+func (h *HostedRoom) notePlayer(s *HostedSession) {
+	if !s.info.Kind.IsRequest() {
 		h.owner.players.noteChange(h)
 	}
 }
@@ -50,7 +50,7 @@ func (p *playerRegions) sweep() {
 	if p.proposing.Load() {
 		return
 	}
-	hosts, changes := p.count()
+	rooms, changes := p.count()
 	if len(changes) == 0 {
 		return
 	}
@@ -62,7 +62,7 @@ func (p *playerRegions) sweep() {
 			return
 		}
 		o.env.LogFailedProposal("set home", changes[0].App, changes[0].Room, err)
-		for _, h := range hosts {
+		for _, h := range rooms {
 			p.noteChange(h)
 		}
 	})
@@ -70,14 +70,14 @@ func (p *playerRegions) sweep() {
 
 func (p *playerRegions) noteAll() {
 	for _, b := range p.owner.allBackends() {
-		for _, h := range b.allHosts() {
+		for _, h := range b.allRooms() {
 			p.noteChange(h)
 		}
 	}
 }
 
 // count returns the rooms in which another region has more players than the recorded one.
-func (p *playerRegions) count() (hosts []*HostedRoom, changes []placement.SetHome) {
+func (p *playerRegions) count() (rooms []*HostedRoom, changes []placement.SetHome) {
 	p.mu.Lock()
 	changed := p.changed
 	p.changed = nil
@@ -91,11 +91,11 @@ func (p *playerRegions) count() (hosts []*HostedRoom, changes []placement.SetHom
 		counts, _ := h.usersByRegion()
 		h.room.Unlock()
 		if most := regionWithMost(counts); counts[most] > counts[home.Region] && most != "" {
-			hosts = append(hosts, h)
+			rooms = append(rooms, h)
 			changes = append(changes, placement.SetHome{App: h.room.App, Room: h.room.ID, Epoch: h.epoch, Home: placement.Home{Region: most}})
 		}
 	}
-	return hosts, changes
+	return rooms, changes
 }
 
 // regionWithMost breaks a tie by the alphabet.
@@ -115,19 +115,19 @@ func (h *HostedRoom) usersByRegion() (counts map[string]int, total int) {
 		user   string
 		serial uint64
 	}
-	newest := make(map[player]*HostedSession, len(h.members))
-	for _, m := range h.members {
-		p := player{user: m.info.User}
+	newest := make(map[player]*HostedSession, len(h.sessions))
+	for _, s := range h.sessions {
+		p := player{user: s.info.User}
 		if p.user == "" {
-			p.serial = m.serial
+			p.serial = s.serial
 		}
-		if other := newest[p]; !m.info.Kind.IsRequest() && (other == nil || other.serial < m.serial) {
-			newest[p] = m
+		if other := newest[p]; !s.info.Kind.IsRequest() && (other == nil || other.serial < s.serial) {
+			newest[p] = s
 		}
 	}
 	counts = map[string]int{}
-	for _, m := range newest {
-		counts[m.info.Region]++
+	for _, s := range newest {
+		counts[s.info.Region]++
 	}
 	return counts, len(newest)
 }

@@ -9,10 +9,10 @@ import (
 
 // A probation is the wait of a room's suspect for its try on one tunnel. The room's lock guards it. Package crashes has the rules.
 type probation struct {
-	timer *time.Timer // nil unless a member waits
+	timer *time.Timer // nil unless a session waits
 }
 
-// start makes the host's members go on at the given time.
+// start makes the hosted room's sessions go on at the given time.
 func (p *probation) start(h *HostedRoom, tryAt time.Time) {
 	if p.timer != nil {
 		return
@@ -32,21 +32,21 @@ func (p *probation) start(h *HostedRoom, tryAt time.Time) {
 	p.timer = timer
 }
 
-// end opens the members that have waited, and lets the messages of the others pass. During a move, they stay closed until it ends.
+// end opens the sessions that have waited, and lets the messages of the others pass. During a move, they stay closed until it ends.
 func (p *probation) end(h *HostedRoom) {
 	p.timer = nil
-	for _, m := range h.Members() {
+	for _, s := range h.Sessions() {
 		switch {
-		case m.state == memberWaiting && h.move == nil:
-			m.Open(true)
-		case m.state == memberOpen && m.onProbation && m.passCrashCheck():
-			m.resume()
+		case s.state == sessionWaiting && h.move == nil:
+			s.Open(true)
+		case s.state == sessionOpen && s.onProbation && s.passCrashCheck():
+			s.resume()
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	}
 }
 
-// stop must be called when the host leaves its tunnel.
+// stop must be called when the hosted room leaves its tunnel.
 func (p *probation) stop() {
 	if p.timer != nil {
 		p.timer.Stop()
@@ -54,14 +54,14 @@ func (p *probation) stop() {
 	}
 }
 
-// passCrashCheck reports whether the member may be open on its host's tunnel. If not, it waits or has been closed.
-func (m *HostedSession) passCrashCheck() bool {
-	h := m.host
-	c := h.tunnel.tracer.admit(h.room.ID, h.epoch, m.info)
-	m.onProbation = c.onlyMessages
+// passCrashCheck reports whether the session may be open on its hosted room's tunnel. If not, it waits or has been closed.
+func (s *HostedSession) passCrashCheck() bool {
+	h := s.hosted
+	c := h.tunnel.tracer.admit(h.room.ID, h.epoch, s.info)
+	s.onProbation = c.onlyMessages
 	if c.refusal != "" {
-		m.Discard()
-		m.Kick(wire.CodeTryLater, c.refusal)
+		s.Discard()
+		s.Kick(wire.CodeTryLater, c.refusal)
 	} else if !c.tryAt.IsZero() {
 		h.probation.start(h, c.tryAt)
 	}

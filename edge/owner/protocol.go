@@ -20,7 +20,7 @@ type Protocol interface {
 	RefusesTakeover(ctx context.Context, p Process, isAlive func() bool) bool
 	// Drive returns the driver of a tunnel that has registered. moved reports whether the backend comes from another node.
 	Drive(t *Tunnel, p Process, moved bool) Driver
-	// NewFilter returns the filter for a new member's messages, or nil if the backend detects duplicates itself.
+	// NewFilter returns the filter for a new session's messages, or nil if the backend detects duplicates itself.
 	NewFilter(backend wire.BackendID, s *tunnel.Session) Filter
 }
 
@@ -73,27 +73,27 @@ type Driver interface {
 	Ended(reason string) (lostRooms bool)
 }
 
-// A RoomDriver opens the members of one room on one tunnel. Callers hold the room's lock.
+// A RoomDriver opens the sessions of one room on one tunnel. Callers hold the room's lock.
 type RoomDriver interface {
-	// Start opens the members that have waited for a tunnel.
+	// Start opens the sessions that have waited for a tunnel.
 	Start()
-	// Join opens a new member. first reports whether it is the room's only one.
-	Join(m *HostedSession, first bool)
-	// Sending is called before each frame of a member.
+	// Join opens a new session. first reports whether it is the room's only one.
+	Join(s *HostedSession, first bool)
+	// Sending is called before each frame of a session.
 	Sending()
 	// Heard is called for each message of the backend to a user. found reports whether the user has a session.
 	Heard(found bool)
 	// Answered is called when the backend closes a user.
 	Answered()
-	// Stop is called when the room stops using the tunnel, after its members are paused.
+	// Stop is called when the room stops using the tunnel, after its sessions are paused.
 	Stop()
 }
 
-// A Filter drops the messages of one member that its backend already has. Callers hold the room's lock.
+// A Filter drops the messages of one session that its backend already has. Callers hold the room's lock.
 type Filter interface {
 	// IsDuplicate records message seq, and reports whether it was forwarded before.
 	IsDuplicate(seq uint64) bool
-	// Release is called once, when the member closes.
+	// Release is called once, when the session closes.
 	Release()
 }
 

@@ -23,9 +23,9 @@ func (o *Owner) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	if t == nil {
 		return errDetached
 	}
-	h := t.backend.host(key.ID)
+	h := t.backend.hostedRoom(key.ID)
 	early := h.requestsThatMovesCut()
-	isEarly := func(m *HostedSession) bool { return slices.Contains(early, m) }
+	isEarly := func(s *HostedSession) bool { return slices.Contains(early, s) }
 	for end := time.Now().Add(quickRequests); slices.ContainsFunc(h.requestsThatMovesCut(), isEarly); {
 		if slices.ContainsFunc(early, (*HostedSession).isEndless) || time.Now().After(end) || !chans.Sleep(ctx, finishPoll) {
 			return ErrRequestsOpen
@@ -41,14 +41,14 @@ func (h *HostedRoom) requestsThatMovesCut() (open []*HostedSession) {
 	}
 	h.room.Lock()
 	defer h.room.Unlock()
-	for _, m := range h.members {
-		isRequest := m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake
-		isRepeatable := m.info.Kind == tunnel.SafeRequest && !m.response.begun.Load()
-		if m.state == memberOpen && isRequest && !isRepeatable {
-			open = append(open, m)
+	for _, s := range h.sessions {
+		isRequest := s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake
+		isRepeatable := s.info.Kind == tunnel.SafeRequest && !s.response.begun.Load()
+		if s.state == sessionOpen && isRequest && !isRepeatable {
+			open = append(open, s)
 		}
 	}
 	return open
 }
 
-func (m *HostedSession) isEndless() bool { return m.response.endless.Load() }
+func (s *HostedSession) isEndless() bool { return s.response.endless.Load() }

@@ -89,7 +89,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 	}
 	defer o.appTunnels.Release(app)
 
-	// A single host can register any number of unlisted apps, so also limit their tunnels per address.
+	// A single machine can register any number of unlisted apps, so also limit their tunnels per address.
 	entry, _ := o.env.Table.App(app)
 	if addr := ratelimit.Addr(remote); !entry.Listed && addr.IsValid() && !(cfg.ExemptLoopback && addr.IsLoopback()) {
 		if !o.addrTunnels.Acquire(ratelimit.Host(addr), cfg.TunnelsPerAddr) {

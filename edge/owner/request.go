@@ -28,46 +28,46 @@ func (requestClient) ResendToBackend(uint64)   {}
 func (requestClient) Gap()                     {}
 func (requestClient) Sequence(_, _ uint64)     {}
 
-// mayOpenExchange reports whether a member with a RequestHead can be opened on its host's tunnel. If not, the member waits or
+// mayOpenExchange reports whether a session with a RequestHead can be opened on its hosted room's tunnel. If not, the session waits or
 // has been closed.
-func (m *HostedSession) mayOpenExchange() bool {
-	h := m.host
-	if m.info.Kind == tunnel.Wake && !tunnel.SupportsAlarms(h.tunnel.Conn) {
-		m.Kick(wire.CodeNoRequests, room.NoAlarmsReason)
+func (s *HostedSession) mayOpenExchange() bool {
+	h := s.hosted
+	if s.info.Kind == tunnel.Wake && !tunnel.SupportsAlarms(h.tunnel.Conn) {
+		s.Kick(wire.CodeNoRequests, room.NoAlarmsReason)
 		return false
 	}
 	if !tunnel.SupportsRequests(h.tunnel.Conn) {
-		m.Kick(wire.CodeNoRequests, room.NoRequestsReason)
+		s.Kick(wire.CodeNoRequests, room.NoRequestsReason)
 		return false
 	}
-	if m.info.Kind == tunnel.StreamedRequest && h.tunnel.Conn.Features()&wire.FeatureProxy == 0 {
-		m.Kick(wire.CodeNoProxy, "")
+	if s.info.Kind == tunnel.StreamedRequest && h.tunnel.Conn.Features()&wire.FeatureProxy == 0 {
+		s.Kick(wire.CodeNoProxy, "")
 		return false
 	}
-	return !m.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && h.tunnel.requestPauses.Load() == 0 && h.requestPauses.Load() == 0
+	return !s.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && h.tunnel.requestPauses.Load() == 0 && h.requestPauses.Load() == 0
 }
 
-// AwaitBody reports whether m is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
+// AwaitBody reports whether s is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
 // the room's backlog, where it would delay a move.
-func (m *HostedSession) AwaitBody() bool {
-	m.bodyPending = m.info.Kind.IsRequest() && m.state == memberWaiting
-	return m.bodyPending
+func (s *HostedSession) AwaitBody() bool {
+	s.bodyPending = s.info.Kind.IsRequest() && s.state == sessionWaiting
+	return s.bodyPending
 }
 
 // endRequest closes an open request whose tunnel has ended or has lost the room.
-func (m *HostedSession) endRequest() {
+func (s *HostedSession) endRequest() {
 	code := wire.CodeUndelivered
-	if m.toBackend.Next() == 1 { // the body has not passed
+	if s.toBackend.Next() == 1 { // the body has not passed
 		code = wire.CodeUnhandled
 	}
-	m.Kick(code, "")
+	s.Kick(code, "")
 }
 
 // returnRequests closes the open requests of a room that its backend has released on t. The backend has closed all that it has begun.
 func (h *HostedRoom) returnRequests(t *Tunnel) {
-	for _, m := range h.members {
-		if h.tunnel == t && m.info.Kind.IsRequest() && m.state == memberOpen {
-			m.Kick(wire.CodeUnhandled, "")
+	for _, s := range h.sessions {
+		if h.tunnel == t && s.info.Kind.IsRequest() && s.state == sessionOpen {
+			s.Kick(wire.CodeUnhandled, "")
 		}
 	}
 }

@@ -79,10 +79,10 @@ func (o *Owner) removeRow(r *room.Room, epoch wire.Epoch, refusal *client.Refusa
 	})
 }
 
-// removeUnknownRoom removes the tentative row of a room that its backend did not find, unless the room still has members.
+// removeUnknownRoom removes the tentative row of a room that its backend did not find, unless the room still has sessions.
 func (o *Owner) removeUnknownRoom(key room.Key, epoch wire.Epoch) {
 	o.rooms.Update(key, func(r *room.Room) {
-		if h := hostOf(r); r.Frozen() || o.rooms.Row(key).Epoch != epoch || h != nil && len(h.members) > 0 {
+		if h := hostedRoomOf(r); r.Frozen() || o.rooms.Row(key).Epoch != epoch || h != nil && len(h.sessions) > 0 {
 			return
 		}
 		o.rooms.Deny(key)
@@ -166,9 +166,9 @@ func (t *Tunnel) releaseOnceConfirmed(ctx context.Context, id wire.RoomID, epoch
 
 // startRelease requires r's lock. rest is the time of the AlarmRest before the release, or nil.
 func (t *Tunnel) startRelease(r *room.Room, epoch wire.Epoch, rest *int64) {
-	hasMembers := false
-	if h := hostOf(r); h != nil && h.epoch == epoch {
-		hasMembers = len(h.members) > 0
+	hasSessions := false
+	if h := hostedRoomOf(r); h != nil && h.epoch == epoch {
+		hasSessions = len(h.sessions) > 0
 		h.returnRequests(t)
 	}
 	if r.Frozen() {
@@ -180,7 +180,7 @@ func (t *Tunnel) startRelease(r *room.Room, epoch wire.Epoch, rest *int64) {
 	}
 	t.owner.freezeWhile(r, nil, func(ctx context.Context) {
 		t.failures.await(ctx, r.ID)
-		if hasMembers {
+		if hasSessions {
 			t.reserveVersion(ctx, r.ID, epoch)
 		}
 		t.forgetHomeIfDeleted(ctx, r.ID, epoch)
@@ -206,9 +206,9 @@ func (h *HostedRoom) RemoveRoom() {
 		return
 	}
 	o.rooms.Deny(r.Key)
-	for _, m := range h.members {
-		m.Discard()
-		m.Kick(refusal.Code, refusal.Reason)
+	for _, s := range h.sessions {
+		s.Discard()
+		s.Kick(refusal.Code, refusal.Reason)
 	}
 	o.freezeWhile(r, refusal, func(ctx context.Context) {
 		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {

@@ -90,7 +90,7 @@ func (b *backend) replacements() []placement.Candidate {
 
 // requiredVersion returns the backend's version if all its rooms in use require it, and otherwise "".
 func (b *backend) requiredVersion() (version string) {
-	for _, h := range b.allHosts() {
+	for _, h := range b.allRooms() {
 		row := b.owner.rooms.Row(h.room.Key)
 		if !row.VersionRequired {
 			return ""

@@ -15,7 +15,7 @@ func (t *Tunnel) Stalled(id wire.RoomID, epoch wire.Epoch, reason wire.WaitReaso
 		return
 	}
 	changed := t.stalls.Set(id, room.Stall{Epoch: epoch, Reason: reason, Detail: detail, At: time.Now()})
-	if h := t.backend.host(id); changed && h != nil {
+	if h := t.backend.hostedRoom(id); changed && h != nil {
 		h.room.Update(nil)
 	}
 }

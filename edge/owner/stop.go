@@ -57,27 +57,27 @@ func (s *backendStop) run(ctx context.Context) {
 		s.requests.finish(waiting, s.tunnel.stopTime())
 	})
 	tried := make(map[*HostedRoom]bool)
-	for lastMember := s.requests.lastMember; chans.Sleep(waiting, idleMoveInterval); lastMember = s.tunnel.owner.lastMember.Load() {
-		s.moveIdleRooms(waiting, lastMember, tried)
+	for lastSerial := s.requests.lastSerial; chans.Sleep(waiting, idleMoveInterval); lastSerial = s.tunnel.owner.lastSerial.Load() {
+		s.moveIdleRooms(waiting, lastSerial, tried)
 	}
 	s.tunnel.awaitTails(ctx)
 }
 
-// moveIdleRooms moves the rooms whose requests up to lastMember have finished, so that they need not wait for other rooms.
+// moveIdleRooms moves the rooms whose requests up to lastSerial have finished, so that they need not wait for other rooms.
 // A room that stays leaves with the backend's exit.
-func (s *backendStop) moveIdleRooms(ctx context.Context, lastMember uint64, tried map[*HostedRoom]bool) {
+func (s *backendStop) moveIdleRooms(ctx context.Context, lastSerial uint64, tried map[*HostedRoom]bool) {
 	t, o := s.tunnel, s.tunnel.owner
 	// Without a leader, a move would pause the room and then fail.
 	if o.RoomsEnd(t.backend.App) || o.env.Table.Level() < placement.TransferLevel || o.env.Placer.Barrier(ctx) != nil {
 		return
 	}
 	isSlow := func(m *HostedSession) bool {
-		r := openRequest{kind: s.requests.kindOf(m), isEarly: m.serial <= s.requests.lastMember}
-		return m.serial <= lastMember && r.hasWholeTime()
+		r := openRequest{kind: s.requests.kindOf(m), isEarly: m.serial <= s.requests.lastSerial}
+		return m.serial <= lastSerial && r.hasWholeTime()
 	}
 	var moves errgroup.Group
 	moves.SetLimit(idleMoves)
-	for _, h := range t.backend.allHosts() {
+	for _, h := range t.backend.allRooms() {
 		row := t.row(h.room.ID)
 		if ctx.Err() != nil || tried[h] || row.Pending || row.Tentative || slices.ContainsFunc(h.openRequests(), isSlow) {
 			continue

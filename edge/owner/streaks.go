@@ -62,9 +62,9 @@ func (t *Tunnel) countFailure(id wire.RoomID, epoch wire.Epoch, handler wire.Han
 	if current.failures < maxStreak {
 		return
 	}
-	t.updateUnmovedHost(id, epoch, func(h *HostedRoom) {
+	t.updateUnmovedRoom(id, epoch, func(h *HostedRoom) {
 		_, getsWake := t.env.Table.Reminder(key.App, id)
-		if len(h.members) > 0 || getsWake { // nothing would load any other room on its next backend
+		if len(h.sessions) > 0 || getsWake { // nothing would load any other room on its next backend
 			h.passOnFailing(handler)
 		}
 	})

@@ -16,10 +16,10 @@ const (
 	maxDeparted = 10_000
 )
 
-// inFlight returns the member's unacknowledged messages. The range is empty if First exceeds Last.
-func (m *HostedSession) inFlight() room.InFlight {
-	first, _ := m.toBackend.InFlight()
-	return room.InFlight{Sender: room.SenderOf(m.info), Epoch: m.host.epoch, First: first, Last: m.toBackend.Next() - 1}
+// inFlight returns the session's unacknowledged messages. The range is empty if First exceeds Last.
+func (s *HostedSession) inFlight() room.InFlight {
+	first, _ := s.toBackend.InFlight()
+	return room.InFlight{Sender: room.SenderOf(s.info), Epoch: s.hosted.epoch, First: first, Last: s.toBackend.Next() - 1}
 }
 
 // merge combines the ranges of two sessions of one client. An old that is zero or from another epoch has no effect.
@@ -30,10 +30,10 @@ func merge(old, f room.InFlight) room.InFlight {
 	return f
 }
 
-// noteDeparture keeps the unacknowledged messages of a member that closes, because its client may resend them.
-func (m *HostedSession) noteDeparture() {
-	if _, count := m.toBackend.InFlight(); count > 0 {
-		f, departed := m.inFlight(), &m.host.backend.departed
+// noteDeparture keeps the unacknowledged messages of a session that closes, because its client may resend them.
+func (s *HostedSession) noteDeparture() {
+	if _, count := s.toBackend.InFlight(); count > 0 {
+		f, departed := s.inFlight(), &s.hosted.backend.departed
 		departed.Add(f.Sender, merge(departed.Take(f.Sender), f), departedTTL)
 	}
 }
@@ -52,11 +52,11 @@ func (t *Tunnel) reportInFlight() {
 func (t *Tunnel) unacknowledged() (report []room.InFlight) {
 	b := t.backend
 	all := b.departed.TakeAll()
-	for _, h := range b.allHosts() {
+	for _, h := range b.allRooms() {
 		h.room.Lock()
-		for _, m := range h.members {
-			if h.tunnel == t && m.state == memberOpen {
-				f := m.inFlight()
+		for _, s := range h.sessions {
+			if h.tunnel == t && s.state == sessionOpen {
+				f := s.inFlight()
 				all[f.Sender] = merge(all[f.Sender], f)
 			}
 		}
@@ -78,18 +78,18 @@ type turn struct {
 
 // AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspect, and the caller must call AwaitTurn
 // again when the channel is closed. Each node isolates only its own clients, so the owner node isolates them from each other.
-func (m *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
-	if m.toBackend.Offer(seq) != delivery.Isolate || m.Downlink() == nil {
+func (s *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
+	if s.toBackend.Offer(seq) != delivery.Isolate || s.Downlink() == nil {
 		return nil
 	}
-	if m.turn == nil || m.turn.seq != seq {
-		m.turn = &turn{seq, make(chan struct{})}
-		t, ready := m.host.tunnel, m.turn.ready
+	if s.turn == nil || s.turn.seq != seq {
+		s.turn = &turn{seq, make(chan struct{})}
+		t, ready := s.hosted.tunnel, s.turn.ready
 		t.env.Go(func(ctx context.Context) {
 			defer close(ready)
 			select {
 			case t.isolation.Turn <- struct{}{}:
-				m.isolation.Begin(t.isolation)
+				s.isolation.Begin(t.isolation)
 			case <-time.After(t.env.Config.Hold):
 			case <-t.ended:
 			case <-ctx.Done():
@@ -97,9 +97,9 @@ func (m *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
 		})
 	}
 	select {
-	case <-m.turn.ready:
+	case <-s.turn.ready:
 		return nil
 	default:
-		return m.turn.ready
+		return s.turn.ready
 	}
 }

@@ -130,8 +130,8 @@ func (x *tracer) callIn(f tunnel.Trace) crashes.Call {
 	case c.Handler == wire.HandlerMessage && f.Index != 0:
 		c.Index, c.Source = f.Index, room.SenderOf(&tunnel.Session{Room: f.Room, Client: f.Client, User: f.User})
 	case c.Handler == wire.HandlerRequest:
-		if m := x.tunnel.channels.Get(uint32(f.Index)); m != nil && m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake {
-			return callOf(m.info)
+		if s := x.tunnel.channels.Get(uint32(f.Index)); s != nil && s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake {
+			return callOf(s.info)
 		}
 	}
 	return c

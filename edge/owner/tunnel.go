@@ -54,7 +54,7 @@ type Tunnel struct {
 	// Only the goroutine that reads the tunnel uses these fields.
 	batch    room.Batch
 	health   string      // see wire.HealthOf
-	lastHost *HostedRoom // caches the last lookup, because consecutive frames usually address the same room
+	lastRoom *HostedRoom // caches the last lookup, because consecutive frames usually address the same room
 }
 
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
@@ -129,12 +129,12 @@ func (t *Tunnel) key(id wire.RoomID) room.Key { return room.Key{App: t.backend.A
 
 func (t *Tunnel) row(id wire.RoomID) room.Row { return t.owner.rooms.Row(t.key(id)) }
 
-// updateMember calls change inside Room.Update, unless the channel has closed.
-func (t *Tunnel) updateMember(channel uint32, change func(m *HostedSession)) {
-	if m := t.channels.Get(channel); m != nil {
-		m.host.room.Update(func() {
-			if t.channels.Get(channel) == m {
-				change(m)
+// updateSession calls change inside Room.Update, unless the channel has closed.
+func (t *Tunnel) updateSession(channel uint32, change func(s *HostedSession)) {
+	if s := t.channels.Get(channel); s != nil {
+		s.hosted.room.Update(func() {
+			if t.channels.Get(channel) == s {
+				change(s)
 			}
 		})
 	}
@@ -142,50 +142,50 @@ func (t *Tunnel) updateMember(channel uint32, change func(m *HostedSession)) {
 
 // SessionAccepted subscribes a session to the room's broadcasts.
 func (t *Tunnel) SessionAccepted(channel uint32) {
-	t.updateMember(channel, func(m *HostedSession) {
-		m.host.confirmRow()
-		m.client.Accepted(&t.batch)
+	t.updateSession(channel, func(s *HostedSession) {
+		s.hosted.confirmRow()
+		s.client.Accepted(&t.batch)
 	})
 }
 
 // Mute excludes a session from the room's broadcasts.
 func (t *Tunnel) Mute(channel uint32) {
-	t.updateMember(channel, func(m *HostedSession) { m.client.Mute() })
+	t.updateSession(channel, func(s *HostedSession) { s.client.Mute() })
 }
 
 // Gap notifies a client that it may have missed messages.
 func (t *Tunnel) Gap(channel uint32) {
-	t.updateMember(channel, func(m *HostedSession) { m.client.Gap() })
+	t.updateSession(channel, func(s *HostedSession) { s.client.Gap() })
 }
 
 // Sequence passes the backend's count of a session's messages to the client's node.
 func (t *Tunnel) Sequence(channel uint32, next, first uint64) {
-	t.updateMember(channel, func(m *HostedSession) { m.client.Sequence(next, first) })
+	t.updateSession(channel, func(s *HostedSession) { s.client.Sequence(next, first) })
 }
 
 // Repeat handles a backend's request to resend messages by closing the session. A working tunnel loses no messages, so the
 // request indicates a bug.
 func (t *Tunnel) Repeat(channel uint32, _ uint64) {
-	t.updateMember(channel, func(m *HostedSession) {
+	t.updateSession(channel, func(s *HostedSession) {
 		t.env.Stats.StreamHoles.Add(1)
-		m.Kick(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		s.Kick(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
 	})
 }
 
 // CloseSession disconnects one client at the backend's request.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
-	t.updateMember(channel, func(m *HostedSession) {
-		if !m.info.Kind.IsRequest() && code != wire.CodeCloseReply {
+	t.updateSession(channel, func(s *HostedSession) {
+		if !s.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			t.env.Stats.Kicks.Add(1)
 		}
-		m.Kick(code, string(reason))
+		s.Kick(code, string(reason))
 	})
 }
 
 // CloseUser disconnects all sessions of a user. If the room's row is still tentative, the call means that the backend did not
 // find the room.
 func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
-	h := t.backend.host(id)
+	h := t.backend.hostedRoom(id)
 	if h == nil {
 		t.env.Stats.DroppedNoSession.Add(1)
 		return
@@ -196,14 +196,14 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 		if h.driver != nil {
 			h.driver.Answered()
 		}
-		for _, m := range h.members {
-			if m.info.User != string(user) {
+		for _, s := range h.sessions {
+			if s.info.User != string(user) {
 				continue
 			}
 			if notFound {
-				m.Discard()
+				s.Discard()
 			}
-			m.Kick(wire.CodeRoomNotFound, wire.CodeRoomNotFound.Reason())
+			s.Kick(wire.CodeRoomNotFound, wire.CodeRoomNotFound.Reason())
 		}
 	})
 	if notFound {
@@ -221,7 +221,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	t.decideArrival(id, epoch, loadFailure(code, reason))
 	notFound := false
 	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
-		if h := hostOf(r); h != nil && h.tunnel == t && h.epoch == epoch && !h.deferRefusal(why) {
+		if h := hostedRoomOf(r); h != nil && h.tunnel == t && h.epoch == epoch && !h.deferRefusal(why) {
 			notFound = h.tentative.Load() && code.Reconnect() == wire.ReconnectNever // a code that allows reconnecting indicates a temporary failure
 			h.refuse(why)
 		}

@@ -38,12 +38,12 @@ func (b *backend) waitReason() wire.WaitReason {
 }
 
 // WaitReason implements room.Path.
-func (l localRoute) WaitReason() wire.WaitReason {
-	if reason := wire.WaitReason(l.host.backend.reportedWait.Load()); reason != wire.NotWaiting {
+func (l localPath) WaitReason() wire.WaitReason {
+	if reason := wire.WaitReason(l.hosted.backend.reportedWait.Load()); reason != wire.NotWaiting {
 		return reason
 	}
-	if l.host.move != nil {
+	if l.hosted.move != nil {
 		return wire.WaitMoving
 	}
-	return l.host.backend.stall(l.host.room.ID, l.host.epoch).Reason
+	return l.hosted.backend.stall(l.hosted.room.ID, l.hosted.epoch).Reason
 }

@@ -125,6 +125,6 @@ func (d *driver) recordCrash() {
 	// blame that room for the crash.
 	for _, r := range fatal {
 		d.env.Log.Warn("removing a room: several backends died while loading it", "app", r.room.App.String(), "room", r.room.ID.String())
-		r.room.Update(r.host.RemoveRoom)
+		r.room.Update(r.hosted.RemoveRoom)
 	}
 }

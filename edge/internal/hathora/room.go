@@ -40,7 +40,7 @@ func (l *roomLoad) finish() {
 // roomDriver implements owner.RoomDriver. The room's lock guards load and unknown.
 type roomDriver struct {
 	d        *driver
-	host     *owner.HostedRoom
+	hosted   *owner.HostedRoom
 	room     *room.Room
 	epoch    wire.Epoch
 	downlink tunnel.Downlink
@@ -50,20 +50,20 @@ type roomDriver struct {
 }
 
 func (d *driver) DriveRoom(h *owner.HostedRoom, r *room.Room, epoch wire.Epoch, downlink tunnel.Downlink) owner.RoomDriver {
-	return &roomDriver{d: d, host: h, room: r, epoch: epoch, downlink: downlink}
+	return &roomDriver{d: d, hosted: h, room: r, epoch: epoch, downlink: downlink}
 }
 
 func (r *roomDriver) Start() {
-	if members := r.host.Members(); len(members) > 0 {
-		r.startLoad(members[0])
+	if sessions := r.hosted.Sessions(); len(sessions) > 0 {
+		r.startLoad(sessions[0])
 	}
 }
 
-func (r *roomDriver) Join(m *owner.HostedSession, first bool) {
+func (r *roomDriver) Join(s *owner.HostedSession, first bool) {
 	if first {
-		r.startLoad(m)
+		r.startLoad(s)
 	} else {
-		m.Open(true)
+		s.Open(true)
 	}
 }
 
@@ -98,10 +98,10 @@ func (r *roomDriver) startLoad(first *owner.HostedSession) {
 	r.load, r.unknown = l, !d.knows(r.room.ID)
 	d.setLoading(r, true)
 	if d.hasEnded(r.room.ID, r.epoch) {
-		d.env.Go(func(context.Context) { // the caller is still adding a member
+		d.env.Go(func(context.Context) { // the caller is still adding a session
 			r.room.Update(func() {
 				if r.load == l {
-					r.host.RemoveRoom()
+					r.hosted.RemoveRoom()
 				}
 			})
 		})
@@ -137,11 +137,11 @@ func (r *roomDriver) announceFirstUser(l *roomLoad) {
 	if r.load != l {
 		return
 	}
-	members := r.host.Members()
-	for i, m := range members {
-		if m.User() == members[0].User() {
+	sessions := r.hosted.Sessions()
+	for i, s := range sessions {
+		if s.User() == sessions[0].User() {
 			l.started = true
-			m.Open(i == 0)
+			s.Open(i == 0)
 		}
 	}
 }
@@ -155,12 +155,12 @@ func (r *roomDriver) announceOtherUsers(l *roomLoad) {
 	defer r.endLoad() // leave notifications stay queued until all users have been announced
 	r.d.crashes.rooms.Take(r.room.Key)
 	subscribed := make(map[string]bool)
-	for _, m := range r.host.Members() {
-		if m.IsWaiting() {
-			m.Open(!subscribed[m.User()])
-			subscribed[m.User()] = true
+	for _, s := range r.hosted.Sessions() {
+		if s.IsWaiting() {
+			s.Open(!subscribed[s.User()])
+			subscribed[s.User()] = true
 		}
-		m.Loaded()
+		s.Loaded()
 	}
 	r.room.AfterUnlock(func() { r.d.leaves.Send(r.d.process, &r.room.ID) })
 }

@@ -151,7 +151,7 @@ func (d *driver) hasEnded(id wire.RoomID, epoch wire.Epoch) bool {
 }
 
 func (d *driver) setLoading(r *roomDriver, loading bool) {
-	r.host.SetLoading(loading)
+	r.hosted.SetLoading(loading)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if loading {
