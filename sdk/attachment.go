@@ -274,7 +274,7 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 
 // GoAway makes Backend.awaitReplacement look for another node.
 func (att *attachment) GoAway() {
-	att.b.nodes.avoid(att.remote)
+	att.b.nodes.Avoid(att.remote)
 	chans.Wake(att.goAway)
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 )
 
 const (
@@ -43,7 +44,7 @@ func (c *Client) findFirstNode(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, firstMeasureTimeout)
 	defer cancel()
 	for addrs := c.cfg.Addrs; len(addrs) > 0 && ctx.Err() == nil; addrs = addrs[1:] {
-		if addr, ok := staggered(ctx, addrs, c.nearestFrom, func(string) {}); ok {
+		if addr, ok := dial.Staggered(ctx, addrs, c.nearestFrom, func(string) {}); ok {
 			return addr
 		}
 	}
@@ -118,7 +119,7 @@ func (r *regionList) list() []string {
 
 // fetchRegions queries the node at u and returns the address of one node in each region.
 func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, err error) {
-	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: c.tlsConfigFor(u)}}
+	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: c.dialer.TLSFor(u)}}
 	defer client.CloseIdleConnections() // also cancels an unfinished dial
 	var list []struct {
 		Host string

@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -41,7 +42,7 @@ func (a nodeAddr) String() string {
 
 // probed is a connection to a node that is ready.
 type probed struct {
-	dialed[net.Conn]
+	dial.Result[net.Conn]
 	roundTrip time.Duration
 }
 
@@ -53,7 +54,7 @@ type seeker struct {
 
 	survey      homing.Survey[nodeAddr]
 	wait        time.Duration // for which a node must have been ready
-	lists       int           // see nodeDialer.learned
+	lists       int           // see dial.Nodes.Learned
 	hadRequests bool          // between the last two rounds
 	moved       bool
 	postponed   loglimit.Limiter
@@ -61,7 +62,7 @@ type seeker struct {
 
 func newSeeker(b *Backend, old *attachment) *seeker {
 	return &seeker{
-		b: b, old: old, timer: time.NewTimer(homing.FirstDelay()), wait: b.patience.Wait(),
+		b: b, old: old, timer: time.NewTimer(homing.FirstDelay()), wait: b.homeBackoff.Wait(),
 		postponed: loglimit.Limiter{Interval: postponedLogInterval},
 	}
 }
@@ -71,9 +72,9 @@ func (s *seeker) stop() {
 	s.timer.Stop()
 	s.b.region.release(s.old.tun)
 	if s.moved {
-		s.b.patience.Returned(time.Now())
+		s.b.homeBackoff.Returned(time.Now())
 	} else {
-		s.b.patience.Lost(time.Now())
+		s.b.homeBackoff.Lost(time.Now())
 	}
 }
 
@@ -105,7 +106,7 @@ func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	if b.cfg.StayAtNode || own <= homing.Near {
 		return nil, 0
 	}
-	origin, learned, lists := b.nodes.learned()
+	origin, learned, lists := b.nodes.Learned()
 	if lists != s.lists {
 		s.lists = lists
 		s.survey.Changed()
@@ -134,13 +135,13 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 		return node, false
 	}
 	node = s.probe(ctx, addr)
-	if node.err != nil {
+	if node.Err != nil {
 		return node, false
 	}
-	_, learned, _ := s.b.nodes.learned()
-	isSameNode := slices.Contains(learned, node.remote) // any other address may be a load balancer's
+	_, learned, _ := s.b.nodes.Learned()
+	isSameNode := slices.Contains(learned, node.Remote) // any other address may be a load balancer's
 	if !isSameNode && !homing.Nearer(node.roundTrip, limit) || !s.pauseRequests(ctx, addr) {
-		node.discard()
+		node.Discard()
 		return node, false
 	}
 	node.roundTrip = min(node.roundTrip, leastRoundTrip)
@@ -176,12 +177,12 @@ func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Dura
 	for i, addr := range due {
 		probes.Go(func() {
 			results[i] = s.probe(ctx, addr)
-			results[i].discard()
+			results[i].Discard()
 		})
 	}
 	probes.Wait()
 	for i, result := range results {
-		s.survey.Record(now, due[i], result.err == nil, result.roundTrip)
+		s.survey.Record(now, due[i], result.Err == nil, result.roundTrip)
 	}
 }
 
@@ -189,14 +190,14 @@ func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Dura
 func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
 	defer cancel()
-	d := s.b.nodes.dialOne(ctx, addr.origin, addr.learned)
-	if d.err != nil {
-		return probed{dialed: d}
+	d := s.b.nodes.DialOne(ctx, addr.origin, addr.learned)
+	if d.Err != nil {
+		return probed{Result: d}
 	}
 	chans.Sleep(ctx, probeDelay)
 	began := time.Now()
-	if d.err = tunnel.ProbeNode(ctx, d.conn); d.err != nil {
-		d.conn.Close()
+	if d.Err = tunnel.ProbeNode(ctx, d.Conn); d.Err != nil {
+		d.Conn.Close()
 	}
 	return probed{d, time.Since(began)}
 }
@@ -221,17 +222,17 @@ func (s *seeker) move(ctx context.Context, node probed, retry *backoff) (next *r
 	attempt, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
 	s.old.prepareReplacement(retry.timeout / 3)
-	next, err := s.b.registerAt(attempt, node.dialed, node.roundTrip, retry)
+	next, err := s.b.registerAt(attempt, node.Result, node.roundTrip, retry)
 	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
 		s.moved = err == nil
 		return next, next == nil
 	}
-	s.b.patience.Failed()
-	s.survey, s.wait = homing.Survey[nodeAddr]{}, s.b.patience.Wait()
+	s.b.homeBackoff.Failed()
+	s.survey, s.wait = homing.Survey[nodeAddr]{}, s.b.homeBackoff.Wait()
 	if keepOld = hadNoEffect(err) || isPermanentRejection(err); keepOld {
 		s.old.cancelReplacement()
 	}
-	err = s.b.refusedBy(node.dialed, err)
-	s.b.cfg.Log.Warn("cannot move to the nearer node "+addrOf(node.dialed).String(), "err", err, "retry_after", s.wait.Round(time.Second))
+	err = s.b.refusedBy(node.Result, err)
+	s.b.cfg.Log.Warn("cannot move to the nearer node "+addrOf(node.Result).String(), "err", err, "retry_after", s.wait.Round(time.Second))
 	return nil, keepOld
 }

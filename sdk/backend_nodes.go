@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -26,32 +27,32 @@ func (b *Backend) dial(ctx context.Context, addr string, at netip.AddrPort) (net
 }
 
 // acceptedBy records the node that has accepted the backend, and asks it for the addresses of the cluster.
-func (b *Backend) acceptedBy(d dialed[net.Conn], a *tunnel.Attachment) *registered {
-	b.nodes.accepted()
+func (b *Backend) acceptedBy(d dial.Result[net.Conn], a *tunnel.Attachment) *registered {
+	b.nodes.Accepted()
 	if !b.cfg.FixedAddrs {
-		a.WatchNodes(d.remote, func(addrs []netip.AddrPort) { b.nodes.learn(d.origin, addrs) })
+		a.WatchNodes(d.Remote, func(addrs []netip.AddrPort) { b.nodes.Learn(d.Origin, addrs) })
 	}
-	return &registered{a, addrOf(d), d.remote}
+	return &registered{a, addrOf(d), d.Remote}
 }
 
-func addrOf(d dialed[net.Conn]) nodeAddr {
-	if d.learned {
-		return nodeAddr{d.origin, d.remote}
+func addrOf(d dial.Result[net.Conn]) nodeAddr {
+	if d.Learned {
+		return nodeAddr{d.Origin, d.Remote}
 	}
-	return nodeAddr{origin: d.origin}
+	return nodeAddr{origin: d.Origin}
 }
 
 // refusedBy records a failed registration, and returns its error.
-func (b *Backend) refusedBy(d dialed[net.Conn], err error) error {
+func (b *Backend) refusedBy(d dial.Result[net.Conn], err error) error {
 	if !errors.Is(err, tunnel.ErrNoProbes) {
-		b.nodes.avoid(d.remote)
+		b.nodes.Avoid(d.Remote)
 	}
 	switch {
-	case !d.learned:
+	case !d.Learned:
 		return err
 	case isPermanentRejection(err): // another cluster may have the address by now, and must not stop the backend
-		b.nodes.forget(d.remote)
+		b.nodes.Forget(d.Remote)
 		err = errors.New(err.Error())
 	}
-	return fmt.Errorf("attach to the learned node %s: %w", d.remote, err)
+	return fmt.Errorf("attach to the learned node %s: %w", d.Remote, err)
 }

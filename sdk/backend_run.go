@@ -23,6 +23,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -48,9 +49,9 @@ type Backend struct {
 	tunnelConfig tunnel.Config
 	reg          tunnel.Registration
 	secret       secretSearch
-	nodes        nodeDialer[net.Conn]
+	nodes        dial.Nodes[net.Conn]
 	region       backendRegion
-	patience     homing.Patience
+	homeBackoff  homing.Backoff
 	addrs        map[string]tunnel.Address // cfg.Addrs, parsed
 	dialer       *tunnel.Dialer
 	store        *storeMonitor // nil without BackendConfig.Store
@@ -135,7 +136,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	}
 	b.region = backendRegion{configured: cfg.Region != "", name: cfg.Region}
 	b.warnings = loglimit.New(cfg.Log, loglimit.Interval)
-	b.handoff, b.nodes.connect = make(chan *Room), b.dial
+	b.handoff, b.nodes.Connect = make(chan *Room), b.dial
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Version: cfg.Version,
@@ -146,7 +147,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	}
 	rand.Read(b.reg.Incarnation[:])
 	b.reg.BackendName = cmp.Or(b.reg.BackendName, hex.EncodeToString(b.reg.Incarnation[:]))
-	b.addrs, b.dialer = addrs, tunnel.NewDialer(tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), cfg.Plain, writeTimeout, b.tunnelConfig)
+	b.addrs, b.dialer = addrs, tunnel.NewDialer(dial.TLSOrDefault(cfg.TLS, cfg.RootCAs), cfg.Plain, writeTimeout, b.tunnelConfig)
 	return b, nil
 }
 
@@ -174,7 +175,7 @@ func (b *Backend) run(ctx context.Context) error {
 	defer b.wg.Wait()
 	defer b.evictAll()
 	defer close(b.stopped)
-	defer b.nodes.stop()
+	defer b.nodes.Stop()
 	if b.cfg.Load != nil {
 		b.wg.Go(b.sampleLoad)
 	}
@@ -219,12 +220,12 @@ func isPermanentRejection(err error) bool {
 // addConfigHint adds a hint to a connection error that is probably caused by the configuration.
 func (b *Backend) addConfigHint(addr string, err error) error {
 	var code *tunnel.CodeError
-	var dial *net.OpError
+	var failed *net.OpError
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &code) && code.Code == wire.CodeUnknownApp:
 		return fmt.Errorf("no app has this secret: %w; check BackendConfig.Secret, or create an app with 'trunkline apps create'", err)
-	case errors.As(err, &code) && code.Code != wire.CodeProtocol, errors.As(err, &dial) && dial.Op == "dial",
+	case errors.As(err, &code) && code.Code != wire.CodeProtocol, errors.As(err, &failed) && failed.Op == "dial",
 		errors.Is(err, context.DeadlineExceeded):
 	case b.addrs[addr].WebSocket != nil:
 		if errors.As(err, &record) {
@@ -235,7 +236,7 @@ func (b *Backend) addConfigHint(addr string, err error) error {
 	case b.cfg.Plain:
 		return fmt.Errorf("open tunnel without TLS: %w; check the port (default 7147), or unset Plain if the node uses TLS", err)
 	}
-	return addCertHint(err)
+	return dial.AddCertHint(err)
 }
 
 // attach dials addr and serves the tunnel and its replacements until the last one ends. attached reports whether the node
@@ -253,13 +254,13 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
 	connectCtx, connected := context.WithTimeout(dialCtx, retry.timeout)
-	d := b.nodes.dial(connectCtx, addr)
+	d := b.nodes.Dial(connectCtx, addr)
 	connected()
-	retry.recordDial(d.err)
-	if d.err != nil {
-		return nil, d.err
+	retry.recordDial(d.Err)
+	if d.Err != nil {
+		return nil, d.Err
 	}
-	nc := d.conn
+	nc := d.Conn
 	if err := onConnected(nc); err != nil {
 		nc.Close()
 		return nil, b.refusedBy(d, err)
@@ -272,21 +273,21 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 }
 
 // registerAt registers the backend over a connection. roundTrip is the distance to its node, or 0 if that is unknown.
-func (b *Backend) registerAt(ctx context.Context, d dialed[net.Conn], roundTrip time.Duration, retry *backoff) (*registered, error) {
+func (b *Backend) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *backoff) (*registered, error) {
 	b.reg.Attempt++
 	reg := b.reg
 	reg.KeptRooms = b.heldRooms()
 	reg.Grace = b.nextGrace()
 	b.secret.apply(&reg)
-	b.region.apply(&reg, d.remote, roundTrip)
-	a, err := tunnel.Attach(ctx, d.conn, &reg, b.loadReport, b.tunnelConfig)
+	b.region.apply(&reg, d.Remote, roundTrip)
+	a, err := tunnel.Attach(ctx, d.Conn, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {
 		return nil, err
 	}
 	if reg.TakesNodeRegion {
-		b.region.take(a, d.remote)
+		b.region.take(a, d.Remote)
 	}
-	retry.adaptTimeout(d.took)
+	retry.adaptTimeout(d.Took)
 	b.secret.settle(b.cfg.Log)
 	return b.acceptedBy(d, a), nil
 }
@@ -311,7 +312,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	replacement := make(chan *registered)
 	go func() { replacement <- b.awaitReplacement(ctx, att, retry) }()
 	if err = att.serve(ctx); tunnel.ReasonOf(err) == tunnel.ReasonIdle {
-		b.nodes.avoid(a.remote)
+		b.nodes.Avoid(a.remote)
 	}
 	b.suspendRooms()
 	if b.cfg.OnDetached != nil {

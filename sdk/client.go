@@ -15,9 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/quic-go/quic-go"
-
 	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -143,9 +142,8 @@ type Client struct {
 	cfg        ClientConfig
 	app        wire.AppID
 	id         wire.ClientID
-	tlsConfig  *tls.Config
-	quicTokens quic.TokenStore // QUIC address validation tokens
-	nodes      nodeDialer[transport]
+	dialer     dial.Dialer
+	nodes      dial.Nodes[dial.Transport]
 	hasOwnDial bool
 	regions    regionList
 
@@ -236,8 +234,12 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if !hasOwnDial {
 		cfg.Dial = new(net.Dialer).DialContext
 	}
-	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), quicTokens: quic.NewLRUTokenStore(8, 2)}
-	c.flushed.L, c.nodes.connect, c.hasOwnDial = &c.mu, c.dial, hasOwnDial
+	c := &Client{cfg: cfg, app: app, hasOwnDial: hasOwnDial}
+	c.dialer = dial.Dialer{
+		App: cfg.App, TLS: dial.TLSOrDefault(cfg.TLS, cfg.RootCAs), TCP: cfg.Dial, QUICTokens: dial.NewTokenStore(), CloseError: newCloseError,
+	}
+	c.nodes.Connect = c.dialer.Connect
+	c.flushed.L = &c.mu
 	rand.Read(c.id[:])
 	return c, nil
 }

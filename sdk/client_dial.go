@@ -3,12 +3,16 @@ package sdk
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/redial"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -40,7 +44,7 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 			return nil, err
 		}
 		if s.logged.Allow("connect", addr) {
-			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", addCertHint(err))
+			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", dial.AddCertHint(err))
 		}
 	}
 }
@@ -77,7 +81,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 	stopHoming := home.start(ctx, conn)
 	err := c.serve(ctx, conn, sync.OnceFunc(func() {
 		stopMeasuring()
-		c.nodes.avoid(conn.remote)
+		c.nodes.Avoid(conn.remote)
 		search.retry.Reset()
 		searching.Go(func() {
 			if stopHoming() != nil {
@@ -129,4 +133,35 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 	}
 	c.cfg.Log.Warn("disconnected from "+conn.addr+", reconnecting", "err", err)
 	return nil, nil
+}
+
+// dialStaggered connects to addr, or to another configured address while addr is silent. A node that opens a connection only to
+// refuse it must not keep overtaking a slower one, so it is dialed only in its turn.
+func (c *Client) dialStaggered(ctx context.Context, addr string) dial.Result[dial.Transport] {
+	others := slices.DeleteFunc(slices.Clone(c.cfg.Addrs), func(a string) bool { return a == addr || slices.Contains(c.refusing, a) })
+	if !c.cfg.InOrder {
+		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	}
+	d := c.nodes.DialStaggered(ctx, addr, others)
+	if d.Err == nil && !slices.Contains(c.refusing, d.Origin) {
+		c.refusing = append(c.refusing, d.Origin)
+	}
+	return d
+}
+
+// addPortHint adds a hint to a connection error that is probably caused by a wrong port.
+func addPortHint(addr string, err error) error {
+	isWrongPort := dial.SuggestsWrongPort(err)
+	if closed, ok := errors.AsType[*CloseError](err); ok {
+		// Code 1006 means that the WebSocket upgrade was rejected by an HTTP server other than a node.
+		isWrongPort = closed.Code == wire.CodeProtocol || closed.Code == 1006
+	}
+	if !isWrongPort {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, dial.PortHint(addr))
+}
+
+func newCloseError(code wire.Code, reason string) error {
+	return &CloseError{Code: code, Reason: reason}
 }

@@ -111,7 +111,7 @@ func newNodeGauge(c *Client, target nodeTarget) *nodeGauge {
 		}
 		return dial(ctx, network, addr)
 	}
-	g.http = &http.Transport{DialContext: g.dial, TLSClientConfig: c.tlsConfigFor(u), IdleConnTimeout: 2 * homing.Interval}
+	g.http = &http.Transport{DialContext: g.dial, TLSClientConfig: c.dialer.TLSFor(u), IdleConnTimeout: 2 * homing.Interval}
 	return g
 }
 

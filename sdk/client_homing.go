@@ -34,9 +34,9 @@ type nodeTarget struct {
 
 // homeFinder takes a client to the nearest of its nodes. One goroutine uses it at a time.
 type homeFinder struct {
-	c        *Client
-	patience homing.Patience
-	home     formerNode
+	c       *Client
+	backoff homing.Backoff
+	home    formerNode
 }
 
 // formerNode describes the nearest of a client's earlier connections.
@@ -72,7 +72,7 @@ func (h *homeFinder) start(ctx context.Context, conn *connection) (stop func() *
 			h.home = formerNode{conn.target, conn.remote, conn.leastRTT}
 		}
 		if next == nil {
-			h.patience.Lost(time.Now())
+			h.backoff.Lost(time.Now())
 		}
 		return next
 	})
@@ -95,11 +95,11 @@ func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
 		}
 		next, err := h.c.tryMove(ctx, conn, target)
 		if err == nil {
-			h.patience.Returned(time.Now())
+			h.backoff.Returned(time.Now())
 			return next
 		}
 		h.c.cfg.Log.Debug("staying at "+conn.addr+", although another node is nearer", "err", err)
-		h.patience.Failed()
+		h.backoff.Failed()
 		survey.Record(time.Now(), target, false, 0)
 		wait = h.drawWait()
 	}
@@ -118,7 +118,7 @@ func (h *homeFinder) isMissed(conn *connection, target nodeTarget) bool {
 }
 
 func (h *homeFinder) drawWait() time.Duration {
-	return h.patience.Wait() + clientPatience + rand.N(clientSpread)
+	return h.backoff.Wait() + clientPatience + rand.N(clientSpread)
 }
 
 // candidates returns the other nodes that the client knows.
@@ -132,8 +132,10 @@ func (h *homeFinder) candidates(conn *connection) (targets []nodeTarget) {
 		add(nodeTarget{origin: addr})
 	}
 	if learned := conn.learned.Load(); learned != nil {
-		for _, at := range without(*learned, conn.remote) {
-			add(nodeTarget{conn.origin, at})
+		for _, at := range *learned {
+			if at != conn.remote {
+				add(nodeTarget{conn.origin, at})
+			}
 		}
 	}
 	return targets

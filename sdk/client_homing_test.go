@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -259,8 +260,8 @@ func TestSilentFirstNodeDelaysAClientBriefly(t *testing.T) {
 		first.silent = true
 		events, at := watchClient(t, ClientConfig{}, time.Minute, first, second)
 		wantEvents(t, events, second.url())
-		if at != staggerDelay {
-			t.Errorf("connected after %v, want %v", at, staggerDelay)
+		if at != dial.StaggerDelay {
+			t.Errorf("connected after %v, want %v", at, dial.StaggerDelay)
 		}
 	})
 }
@@ -297,7 +298,7 @@ func TestAutoJoinsAtTheNearestRegionFirst(t *testing.T) {
 	dialed := make(chan string, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c.cfg.Dial = func(_ context.Context, _, addr string) (net.Conn, error) {
+	c.dialer.TCP = func(_ context.Context, _, addr string) (net.Conn, error) {
 		if ctx.Err() == nil {
 			dialed <- addr
 		}

@@ -9,13 +9,17 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
+
+// writeBatch is the target size of a write in bytes. Messages are not split across batches, so a batch can be larger.
+const writeBatch = 64 << 10
 
 // outbox queues and writes the outgoing frames of one connection.
 type outbox struct {
 	c     *Client
-	t     transport
+	t     dial.Transport
 	ready chan struct{}
 	// renewing is true during a token renewal, so that renewals never overlap.
 	renewing atomic.Bool
@@ -60,7 +64,7 @@ func (o *outbox) sendUnreliable(data []byte) {
 	defer o.mu.Unlock()
 	o.seq++
 	f := wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: o.seq, Payload: data}
-	if d, ok := o.t.(datagramTransport); ok && d.sendDatagram(&f) {
+	if d := o.t.Datagrams(); d != nil && d.SendDatagram(&f) {
 		return
 	}
 	if len(o.unreliableFrames)+len(data) > maxUnreliableBytes {
@@ -97,7 +101,7 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 			beat.Reset(heartbeatInterval) // a lone message tests the connection as well
 		}
 		if len(b) > 0 {
-			if o.t.write(b) != nil {
+			if o.t.Send(b) != nil {
 				o.t.Close()
 				<-ended
 				return
@@ -109,7 +113,7 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 		case <-beat.C:
 			o.watch.probe()
 		case <-ctx.Done():
-			_ = o.t.write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Code: wire.CodeNormal}))
+			_ = o.t.Send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Code: wire.CodeNormal}))
 			o.t.Close()
 			<-ended
 			return
@@ -158,7 +162,7 @@ func appendMessage(b []byte, m *pendingMessage) []byte {
 
 // frameReader splits a transport's byte stream into frames.
 type frameReader struct {
-	t     transport
+	t     dial.Transport
 	buf   []byte
 	used  int
 	watch *silenceWatch // nil during the handshake

@@ -6,16 +6,17 @@ import (
 	"net/url"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // nodeURL returns the URL of the node that a dial has reached.
-func nodeURL(d dialed[transport]) string {
-	u, err := url.Parse(d.origin)
-	if err != nil || !d.learned {
-		return d.origin
+func nodeURL(d dial.Result[dial.Transport]) string {
+	u, err := url.Parse(d.Origin)
+	if err != nil || !d.Learned {
+		return d.Origin
 	}
-	u.Host = d.remote.String()
+	u.Host = d.Remote.String()
 	return u.String()
 }
 
@@ -35,9 +36,9 @@ func (c *Client) mayBeAnotherCluster(err error) bool {
 
 // watchNodes asks the node for the addresses of the cluster.
 func (c *Client) watchNodes(conn *connection, out *outbox) {
-	c.nodes.accepted()
+	c.nodes.Accepted()
 	if conn.features&wire.FeatureNodes == 0 {
-		c.nodes.learn("", nil)
+		c.nodes.Learn("", nil)
 		return
 	}
 	out.sendControl(&wire.Frame{Type: wire.Nodes, Payload: nodelist.Append(nil, conn.remote)})
@@ -51,7 +52,7 @@ func (c *Client) handleNodes(conn *connection, f *wire.Frame) error {
 	if err != nil {
 		return fmt.Errorf("read from node: %w", err)
 	}
-	c.nodes.learn(conn.origin, addrs)
+	c.nodes.Learn(conn.origin, addrs)
 	conn.learned.Store(&addrs)
 	return nil
 }

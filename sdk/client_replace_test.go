@@ -62,7 +62,7 @@ func TestClientStaysIfTheNextNodeRejectsItForGood(t *testing.T) {
 	old.send(goAwayFrame)
 	next := b.nextClient(t)
 	next.reject(wire.CodeVersion, "")
-	_, _ = next.in.t.read(nil) // returns when the client has closed the connection
+	_, _ = next.in.t.Receive(nil) // returns when the client has closed the connection
 	old.send(dataFrame(1, "one"))
 	j.expect(t, "connected 5 resumed false", "message one")
 }

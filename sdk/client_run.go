@@ -12,14 +12,13 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/redial"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
 	// heartbeatInterval lets a quiet client notice a silent node, and reconnect, within a backend's default RejoinWait.
 	heartbeatInterval = 6 * time.Second
-	// readTimeout is the longest time that the client waits for any data. A silenceWatch usually gives up sooner.
-	readTimeout = 40 * time.Second
 )
 
 var errGoAway = &CloseError{Code: wire.CodeGoingAway, Reason: "node is going away"}
@@ -33,7 +32,7 @@ var errCannotResend = errors.New("node requested a message that is no longer in 
 // Call Run only once. Call [Client.Flush] before canceling ctx. Run gives up the unacknowledged messages with a warning.
 func (c *Client) Run(ctx context.Context) error {
 	defer c.stop()
-	defer c.nodes.stop()
+	defer c.nodes.Stop()
 	search := nodeSearch{c: c, retry: redial.New(c.cfg.Addrs, c.cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
 	home := homeFinder{c: c}
 	if c.cfg.Auto && c.nearest == "" {
@@ -67,7 +66,7 @@ func (c *Client) stop() {
 
 // connection is a transport that a node has accepted.
 type connection struct {
-	t     transport
+	t     dial.Transport
 	in    *frameReader
 	addr  string
 	seen  uint64 // the last received message when the client sent Connect
@@ -100,23 +99,23 @@ func (c *Client) connect(ctx context.Context, addr string) (*connection, error) 
 	return c.connectWith(ctx, addr, token, c.dialStaggered)
 }
 
-// connectWith joins the room on the connection that dial opens for addr.
+// connectWith joins the room on the connection that open returns for addr.
 func (c *Client) connectWith(
-	ctx context.Context, addr, token string, dial func(context.Context, string) dialed[transport],
+	ctx context.Context, addr, token string, open func(context.Context, string) dial.Result[dial.Transport],
 ) (*connection, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	d := dial(dialCtx, addr)
-	if d.err != nil {
-		return nil, addPortHint(addr, d.err)
+	d := open(dialCtx, addr)
+	if d.Err != nil {
+		return nil, addPortHint(addr, d.Err)
 	}
-	t := d.conn
+	t := d.Conn
 	conn := &connection{
-		t: t, in: &frameReader{t: t}, addr: nodeURL(d), seen: c.lastReceived.Load(), origin: d.origin, remote: d.remote, dialTime: d.took,
-		target: nodeTarget{origin: d.origin}, answers: make(chan movableAnswer, 1), leastRTT: d.took,
+		t: t, in: &frameReader{t: t}, addr: nodeURL(d), seen: c.lastReceived.Load(), origin: d.Origin, remote: d.Remote, dialTime: d.Took,
+		target: nodeTarget{origin: d.Origin}, answers: make(chan movableAnswer, 1), leastRTT: d.Took,
 	}
-	if d.learned {
-		conn.target.at = d.remote
+	if d.Learned {
+		conn.target.at = d.Remote
 	}
 	stop := context.AfterFunc(dialCtx, func() { t.Close() })
 	var err error
@@ -130,19 +129,19 @@ func (c *Client) connectWith(
 	t.Close()
 	c.withdrawNext()
 	if blamesNode(err) {
-		c.nodes.avoid(d.remote)
+		c.nodes.Avoid(d.Remote)
 	}
-	if d.learned {
+	if d.Learned {
 		if c.mayBeAnotherCluster(err) {
-			c.nodes.forget(d.remote)
+			c.nodes.Forget(d.Remote)
 			err = errors.New(err.Error()) // hide the close code, which would stop the client
 		}
-		return nil, fmt.Errorf("connect to the learned node %s: %w", d.remote, err)
+		return nil, fmt.Errorf("connect to the learned node %s: %w", d.Remote, err)
 	}
-	if strings.HasPrefix(d.origin, "ws") { // the upgrade has succeeded, so the port is correct
+	if strings.HasPrefix(d.Origin, "ws") { // the upgrade has succeeded, so the port is correct
 		return nil, err
 	}
-	return nil, addPortHint(d.origin, err)
+	return nil, addPortHint(d.Origin, err)
 }
 
 // handshake sends the hello and the Connect frame, and reads the node's response.
@@ -167,7 +166,7 @@ func (c *Client) handshake(conn *connection, token string) (*wire.ConnectedBody,
 	if !c.cfg.FixedAddrs {
 		ours.Features |= wire.FeatureNodes
 	}
-	if err := t.write(wire.AppendFrame(wire.AppendHello(nil, ours), &f)); err != nil {
+	if err := t.Send(wire.AppendFrame(wire.AppendHello(nil, ours), &f)); err != nil {
 		return nil, err
 	}
 	theirs, err := in.readHello()
@@ -198,7 +197,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	c.everConnected, c.tokenRejected = true, false
 	out := &outbox{c: c, t: t, ready: make(chan struct{}, 1)}
 	out.watch.ping = func() time.Duration { return conn.dialTime + out.sendHeartbeat() }
-	if _, isQUIC := t.(*quicTransport); !isQUIC { // its monitor sees single packets, and so tells loss from silence
+	if !t.DetectsSilence() {
 		out.watch.onSilent = func() { t.Close() }
 	}
 	conn.in.watch = &out.watch
@@ -226,15 +225,15 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	ended := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() { out.writeLoop(ctx, ended) })
-	if d, ok := t.(datagramTransport); ok {
+	if d := t.Datagrams(); d != nil {
 		wg.Go(func() { c.readDatagrams(d) })
 	}
 	err := c.readLoop(ctx, conn, out, &wg, onGoAway)
-	if out.watch.stop() || errors.Is(err, errUnresponsive) {
-		err = errUnresponsive
+	if out.watch.stop() || errors.Is(err, dial.ErrUnresponsive) {
+		err = dial.ErrUnresponsive
 	}
-	if closed, ok := errors.AsType[*CloseError](err); err == errUnresponsive || ok && closed.Code == wire.CodeRestart {
-		c.nodes.avoid(conn.remote)
+	if closed, ok := errors.AsType[*CloseError](err); err == dial.ErrUnresponsive || ok && closed.Code == wire.CodeRestart {
+		c.nodes.Avoid(conn.remote)
 	}
 	close(ended)
 	t.Close()
@@ -298,7 +297,7 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 			out.sendControl(conn.heartbeatAck(f.Seq))
 			// The node stops reading while the room has no backend. The heartbeat shows that the node is alive, so a blocked
 			// write may keep waiting.
-			_ = out.t.extendWriteDeadline()
+			_ = out.t.ExtendWriteDeadline()
 			c.setWaiting(wire.WaitReason(f.Size))
 		case wire.HeartbeatAck:
 			conn.passAnswer(&f)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -76,8 +77,8 @@ func (c *Client) askMovable(ctx context.Context, conn *connection) bool {
 // tryMove returns a connection to target that is nearer than current, and can replace it without loss.
 func (c *Client) tryMove(ctx context.Context, current *connection, target nodeTarget) (*connection, error) {
 	current.delaysAcks.Store(true) // the backend must keep what the new node asks for
-	next, err := c.connectWith(ctx, target.origin, c.currentToken(), func(ctx context.Context, origin string) dialed[transport] {
-		return c.nodes.dialOne(ctx, origin, target.at)
+	next, err := c.connectWith(ctx, target.origin, c.currentToken(), func(ctx context.Context, origin string) dial.Result[dial.Transport] {
+		return c.nodes.DialOne(ctx, origin, target.at)
 	})
 	if err == nil {
 		err = c.runTrial(ctx, next, current.leastRTT)
@@ -140,7 +141,7 @@ func (t *trial) run(ctx context.Context, currentRTT time.Duration) error {
 // ask is like Client.askMovable for a connection that has no reader yet.
 func (t *trial) ask() (movable bool, err error) {
 	began := time.Now()
-	if err := t.conn.t.write(wire.AppendFrame(nil, t.conn.nextQuestion())); err != nil {
+	if err := t.conn.t.Send(wire.AppendFrame(nil, t.conn.nextQuestion())); err != nil {
 		return false, err
 	}
 	for len(t.held) < maxHeld {

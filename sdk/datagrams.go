@@ -1,19 +1,14 @@
 package sdk
 
-import "github.com/trunkline-edge/trunkline/wire"
-
-// datagramTransport is implemented by transports that can also send frames as datagrams.
-type datagramTransport interface {
-	// sendDatagram queues a frame without blocking. It returns false if the frame is too large.
-	sendDatagram(f *wire.Frame) bool
-	// receiveDatagram blocks until a datagram arrives or the connection closes.
-	receiveDatagram() ([]byte, error)
-}
+import (
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/wire"
+)
 
 // readDatagrams delivers incoming datagrams until the connection closes.
-func (c *Client) readDatagrams(t datagramTransport) {
+func (c *Client) readDatagrams(t dial.Datagrams) {
 	for {
-		b, err := t.receiveDatagram()
+		b, err := t.ReceiveDatagram()
 		if err != nil {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -26,9 +27,8 @@ func (c *tunnelNode) announce(others ...*tunnelNode) {
 func awaitLearned(t *testing.T, b *Backend, n *tunnelNode, want bool) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		b.nodes.mu.Lock()
-		has := slices.Contains(b.nodes.addrs, netip.MustParseAddrPort(n.addr()))
-		b.nodes.mu.Unlock()
+		_, learned, _ := b.nodes.Learned()
+		has := slices.Contains(learned, netip.MustParseAddrPort(n.addr()))
 		if has == want {
 			return
 		}
@@ -134,7 +134,7 @@ func TestTLSVerifiesTheConfiguredNameAtALearnedAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		nc, err := b.dial(t.Context(), name, stream)
-		if (dialed[net.Conn]{conn: nc, err: err}).discard(); valid != (err == nil) {
+		if (dial.Result[net.Conn]{Conn: nc, Err: err}).Discard(); valid != (err == nil) {
 			t.Errorf("a backend of %s: %v", name, err)
 		}
 		for url, at := range map[string]netip.AddrPort{"tls://" + name: stream, "wss://" + name: web} {
@@ -142,8 +142,8 @@ func TestTLSVerifiesTheConfiguredNameAtALearnedAddress(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			conn, err := c.dial(t.Context(), url, at)
-			if (dialed[transport]{conn: conn, err: err}).discard(); valid != (err == nil) {
+			conn, err := c.dialer.Connect(t.Context(), url, at)
+			if (dial.Result[dial.Transport]{Conn: conn, Err: err}).Discard(); valid != (err == nil) {
 				t.Errorf("a client of %s: %v", url, err)
 			}
 		}

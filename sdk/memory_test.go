@@ -1,9 +1,6 @@
 package sdk
 
 import (
-	"bytes"
-	"net"
-	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -57,23 +54,5 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-// One process may run thousands of clients, so a read buffer is large only if the input has been.
-func TestClientReadBufferGrowsWithItsInput(t *testing.T) {
-	nc, peer := net.Pipe()
-	defer nc.Close()
-	defer peer.Close()
-	b, err := readSome(strings.NewReader("small"), nc, nil)
-	if err != nil || cap(b) > 1<<10 {
-		t.Errorf("a small message has a buffer of %d bytes (error: %v)", cap(b), err)
-	}
-	flood := bytes.NewReader(make([]byte, 1<<20))
-	for range 16 {
-		b, err = readSome(flood, nc, b[:0])
-	}
-	if err != nil || len(b) < 32<<10 || len(b) > 64<<10 {
-		t.Errorf("a read of a flood returns %d bytes (error: %v)", len(b), err)
 	}
 }

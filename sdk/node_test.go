@@ -9,6 +9,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -87,16 +88,16 @@ func (n *fakeNode) nextClient(t testing.TB) *nodeClient {
 }
 
 func (peer *nodeClient) readHandshake() error {
-	peer.in.t = &tcpTransport{peer.nc}
+	peer.in.t = dial.OverConn(peer.nc)
 	if peer.web {
 		up := ws.Upgrader{
-			Protocol:  func(p []byte) bool { return string(p) == subprotocol },
+			Protocol:  func(p []byte) bool { return string(p) == "trunkline.v1" },
 			OnRequest: func(uri []byte) error { peer.path = string(uri); return nil },
 		}
 		if _, err := up.Upgrade(peer.nc); err != nil {
 			return err
 		}
-		peer.in.t = &wsServerTransport{nc: peer.nc}
+		peer.in.t = &wsServerTransport{peer.in.t, peer.nc}
 	}
 	if _, err := peer.in.readHello(); err != nil {
 		return err
@@ -110,19 +111,17 @@ func (peer *nodeClient) readHandshake() error {
 	return peer.body.Decode(payload)
 }
 
-type wsServerTransport struct{ nc net.Conn }
+type wsServerTransport struct {
+	dial.Transport
+	nc net.Conn
+}
 
-func (w *wsServerTransport) read(b []byte) ([]byte, error) {
+func (w *wsServerTransport) Receive(b []byte) ([]byte, error) {
 	data, _, err := wsutil.ReadClientData(w.nc)
 	return append(b, data...), err
 }
 
-func (w *wsServerTransport) write(b []byte) error       { return wsutil.WriteServerBinary(w.nc, b) }
-func (w *wsServerTransport) extendWriteDeadline() error { return nil }
-
-func (w *wsServerTransport) RemoteAddr() net.Addr { return w.nc.RemoteAddr() }
-
-func (w *wsServerTransport) Close() error { return w.nc.Close() }
+func (w *wsServerTransport) Send(b []byte) error { return wsutil.WriteServerBinary(w.nc, b) }
 
 // accept completes the handshake. The client's sequence numbers start at next, and the node's sequence numbers start at
 // down.
@@ -139,7 +138,7 @@ func (peer *nodeClient) reject(code wire.Code, reason string) {
 	peer.write(wire.AppendFrame(b, &wire.Frame{Type: wire.Close, Code: code, Payload: []byte(reason)}))
 }
 
-func (peer *nodeClient) write(b []byte) { _ = peer.in.t.write(b) }
+func (peer *nodeClient) write(b []byte) { _ = peer.in.t.Send(b) }
 
 func (peer *nodeClient) send(all ...wire.Frame) {
 	var b []byte

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -74,7 +74,7 @@ func (s *faultySocket) WriteTo(b []byte, to net.Addr) (int, error) {
 func newQUICNode(t *testing.T) *quicNode {
 	t.Helper()
 	server, _ := testnet.TLS()
-	server.NextProtos = []string{quicProtocol}
+	server.NextProtos = []string{"trunkline/1"}
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -95,14 +95,6 @@ func newQUICNode(t *testing.T) *quicNode {
 	return n
 }
 
-func (n *quicNode) read(b []byte) ([]byte, error) { return readSome(n.stream, n.stream, b) }
-func (n *quicNode) write(b []byte) error          { return writeAll(n.stream, b) }
-func (n *quicNode) extendWriteDeadline() error    { return nil }
-
-func (n *quicNode) RemoteAddr() net.Addr { return nil }
-
-func (n *quicNode) Close() error { return nil }
-
 // accept completes the handshake with the next client.
 func (n *quicNode) accept(ctx context.Context) {
 	n.t.Helper()
@@ -113,7 +105,7 @@ func (n *quicNode) accept(ctx context.Context) {
 	if n.stream, err = n.conn.AcceptStream(ctx); err != nil {
 		n.t.Fatal(err)
 	}
-	n.in = frameReader{t: n}
+	n.in = frameReader{t: dial.OverConn(quicConn{n.stream, n.conn})}
 	if _, err := n.in.readHello(); err != nil {
 		n.t.Fatal(err)
 	}
@@ -122,7 +114,7 @@ func (n *quicNode) accept(ctx context.Context) {
 	}
 	hello, _ := wire.OurHello().Negotiate(wire.OurHello())
 	body := wire.ConnectedBody{Room: 5, Next: 1, Down: 1}
-	_ = n.write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)}))
+	_ = n.in.t.Send(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)}))
 }
 
 func (n *quicNode) readFrame() (f wire.Frame) {
@@ -181,7 +173,7 @@ func TestQUICClientStaysWhileItsNodeDoesNotRead(t *testing.T) {
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{"quic://" + n.ln.Addr().String()}, TLS: &tls.Config{InsecureSkipVerify: true}})
 	n.accept(ctx)
 	j.expect(t, "connected 5 resumed false")
-	for begun := time.Now(); time.Since(begun) < quicAckTimeout+migrationTimeout+500*time.Millisecond; time.Sleep(20 * time.Millisecond) {
+	for begun := time.Now(); time.Since(begun) < dial.QUICSilenceTimeout+500*time.Millisecond; time.Sleep(20 * time.Millisecond) {
 		if err := c.Send(make([]byte, 1000)); err != nil {
 			t.Fatal(err)
 		}
@@ -221,39 +213,6 @@ func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
 	}
 }
 
-// Each migration attempt takes one of the few connection IDs that the node has issued. A failed attempt must release its ID.
-func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
-	n := newQUICNode(t)
-	u := &url.URL{Scheme: "quic", Host: n.ln.Addr().String()}
-	dialled, err := new(Client).dialQUIC(ctx, u, &tls.Config{InsecureSkipVerify: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dialled.Close()
-	if n.conn, err = n.ln.Accept(ctx); err != nil {
-		t.Fatal(err)
-	}
-	client := dialled.(*quicTransport)
-	for range 3 {
-		n.socket.down.Store(true)
-		if client.migrate() == nil {
-			t.Fatal("migration succeeded although the node is down")
-		}
-		n.socket.down.Store(false)
-		for before := client.packetsReceived(); client.packetsReceived() == before; time.Sleep(10 * time.Millisecond) { // wait until the node responds again
-			if err := client.conn.SendDatagram(nil); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if err := client.migrate(); err != nil {
-		t.Errorf("the client cannot move: %v", err)
-	}
-}
-
 // The client must not mistake packet loss for an address change, because the number of migrations is limited.
 func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 	t.Parallel()
@@ -282,84 +241,5 @@ func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 	talk(2)
 	if after := n.conn.RemoteAddr().String(); after != before {
 		t.Errorf("the client has moved from %s to %s", before, after)
-	}
-}
-
-// The client must detect a dead node even if it sends only datagrams, or nothing at all.
-func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
-	t.Parallel()
-	position := func(flags wire.Flags) []byte {
-		return wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: flags, Seq: 1})
-	}
-	for name, use := range map[string]func(*quicTransport){
-		"sends datagrams": func(c *quicTransport) {
-			c.sendDatagram(&wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: 1})
-		},
-		"gets datagrams": func(c *quicTransport) { _, _ = c.receiveDatagram() },
-		"gets messages":  func(c *quicTransport) { _, _ = c.read(nil) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-			defer cancel()
-			n := newQUICNode(t)
-			dialled, err := new(Client).dialQUIC(ctx, &url.URL{Host: n.ln.Addr().String()}, &tls.Config{InsecureSkipVerify: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer dialled.Close()
-			c := dialled.(*quicTransport)
-			_, _ = c.stream.Write([]byte{0}) // opens the stream without triggering the liveness check
-			if n.conn, err = n.ln.Accept(ctx); err != nil {
-				t.Fatal(err)
-			}
-			if n.stream, err = n.conn.AcceptStream(ctx); err != nil {
-				t.Fatal(err)
-			}
-			_ = n.conn.SendDatagram(position(wire.Unreliable))
-			_ = n.write(position(0))
-			if _, err := c.stream.Peek(make([]byte, 1)); err != nil {
-				t.Fatal(err)
-			}
-			_ = n.socket.Close()
-			use(c)
-			select {
-			case <-c.conn.Context().Done():
-			case <-ctx.Done():
-				t.Error("client did not disconnect")
-			}
-		})
-	}
-}
-
-// Each short outage triggers a migration attempt, which opens a socket. A client that has reached maxSockets must still wait
-// for the full timeout before it disconnects.
-func TestQUICClientWithoutFurtherSocketsStillWaitsForItsNode(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
-	n := newQUICNode(t)
-	dialled, err := new(Client).dialQUIC(ctx, &url.URL{Host: n.ln.Addr().String()}, &tls.Config{InsecureSkipVerify: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dialled.Close()
-	if n.conn, err = n.ln.Accept(ctx); err != nil {
-		t.Fatal(err)
-	}
-	c := dialled.(*quicTransport)
-	for err == nil {
-		_, err = c.openSocket()
-	}
-	_ = n.socket.Close()
-	start := time.Now()
-	c.requestPing()
-	select {
-	case <-c.conn.Context().Done():
-	case <-ctx.Done():
-		t.Fatal("client did not disconnect")
-	}
-	if took := time.Since(start); took < quicAckTimeout+migrationTimeout {
-		t.Errorf("the client left after %v", took)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -157,7 +158,7 @@ func (m *model) attach() {
 	body := wire.RegisteredBody{Backend: 1, Gen: 1, Credit: 1 << 20}
 	_, _ = ours.Write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Registered, Payload: body.Append(nil)}))
 	go func() {
-		in := frameReader{t: &tcpTransport{ours}}
+		in := frameReader{t: dial.OverConn(ours)}
 		for f := (wire.Frame{}); in.readFrame(&f) == nil; f = (wire.Frame{}) {
 			f.Payload = slices.Clone(f.Payload)
 			m.toNode = append(m.toNode, f)

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 )
 
 const (
@@ -45,12 +47,12 @@ type silenceWatch struct {
 }
 
 // read reads from t, and records that the node has been heard. w may be nil.
-func (w *silenceWatch) read(t transport, b []byte) ([]byte, error) {
+func (w *silenceWatch) read(t dial.Transport, b []byte) ([]byte, error) {
 	if w == nil {
-		return t.read(b)
+		return t.Receive(b)
 	}
 	w.reading.Store(true)
-	b, err := t.read(b)
+	b, err := t.Receive(b)
 	w.heard.Store(true)
 	w.reading.Store(false)
 	return b, err

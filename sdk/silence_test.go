@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -27,13 +28,13 @@ func runWatchedClient(t *testing.T, onMessage func([]byte)) *watchedClient {
 		t.Fatal(err)
 	}
 	ours, theirs := net.Pipe()
-	w, transport := &watchedClient{Client: c, node: theirs, ended: make(chan error, 1)}, &tcpTransport{ours}
+	w, transport := &watchedClient{Client: c, node: theirs, ended: make(chan error, 1)}, dial.OverConn(ours)
 	t.Cleanup(func() { theirs.Close() })
 	go func() {
 		w.ended <- c.serve(t.Context(), &connection{t: transport, in: &frameReader{t: transport}, reply: &wire.ConnectedBody{Next: 1, Down: 1}}, nil)
 	}()
 	go func() {
-		in := frameReader{t: &tcpTransport{theirs}}
+		in := frameReader{t: dial.OverConn(theirs)}
 		for f := new(wire.Frame); in.readFrame(f) == nil; {
 			if f.Type == wire.Heartbeat && w.heartbeats.Add(1) > 0 && !w.muted.Load() {
 				w.deliver(wire.Frame{Type: wire.HeartbeatAck})
@@ -100,8 +101,8 @@ func TestClientLeavesASilentNode(t *testing.T) {
 				if c.after != nil {
 					c.after(w)
 				}
-				if err := <-w.ended; !errors.Is(err, errUnresponsive) || time.Since(start) > c.limit {
-					t.Errorf("got %v after %v, want %v within %v", err, time.Since(start), errUnresponsive, c.limit)
+				if err := <-w.ended; !errors.Is(err, dial.ErrUnresponsive) || time.Since(start) > c.limit {
+					t.Errorf("got %v after %v, want %v within %v", err, time.Since(start), dial.ErrUnresponsive, c.limit)
 				}
 			})
 		})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -109,7 +110,7 @@ func TestClientSendsAndGetsUnreliableMessages(t *testing.T) {
 
 // When the queue of unreliable messages is full, the client drops the old messages and keeps the newest.
 func TestNewestUnreliableMessageOfAClientWins(t *testing.T) {
-	o := &outbox{c: &Client{}, ready: make(chan struct{}, 1)}
+	o := &outbox{c: &Client{}, t: dial.OverConn(nil), ready: make(chan struct{}, 1)}
 	for i := range 200 {
 		o.sendUnreliable(append(make([]byte, 1000), byte(i)))
 	}

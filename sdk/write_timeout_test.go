@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,7 +26,7 @@ func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
 		defer node.Close()
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		transport := &tcpTransport{ours}
+		transport := dial.OverConn(ours)
 		go func() {
 			ended <- c.serve(ctx, &connection{t: transport, in: &frameReader{t: transport}, reply: &wire.ConnectedBody{Next: 1, Down: 1}}, nil)
 		}()
@@ -44,24 +45,6 @@ func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
 		_ = beat()
 		if <-ended; time.Since(start) > time.Second {
 			t.Errorf("the client ends %v after its context", time.Since(start))
-		}
-	})
-}
-
-// A write that keeps making progress must succeed, even if it takes longer than writeTimeout in total.
-func TestLargeMessageIsWrittenOnASlowPath(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ours, node := net.Pipe()
-		go func() {
-			defer ours.Close()
-			if err := (&tcpTransport{ours}).write(make([]byte, 1<<20)); err != nil {
-				t.Error(err)
-			}
-		}()
-		for b := make([]byte, 64<<10); ; time.Sleep(time.Second) {
-			if _, err := node.Read(b); err != nil {
-				return
-			}
 		}
 	})
 }

@@ -29,29 +29,29 @@ func Nearer(a, b time.Duration) bool { return b-a > max(Near, b/5) }
 // FirstDelay returns the time from a connection's start to its first round. It is random, because SDKs lose a node together.
 func FirstDelay() time.Duration { return Interval/2 + rand.N(Interval) }
 
-// Patience keeps an SDK from following a node that flaps. It outlives the SDK's connections. The zero value is ready for use.
-type Patience struct {
+// Backoff keeps an SDK from following a node that flaps. It outlives the SDK's connections. The zero value is ready for use.
+type Backoff struct {
 	doublings  int
 	returnedAt time.Time // zero unless the current connection is the result of a return
 }
 
 // Wait draws the time for which a node must have been ready before the next return.
-func (p *Patience) Wait() time.Duration { return steadyTime<<p.doublings + rand.N(spread) }
+func (b *Backoff) Wait() time.Duration { return steadyTime<<b.doublings + rand.N(spread) }
 
 // Returned records a successful return.
-func (p *Patience) Returned(now time.Time) { p.returnedAt = now }
+func (b *Backoff) Returned(now time.Time) { b.returnedAt = now }
 
 // Failed records a return that the node has refused.
-func (p *Patience) Failed() { p.doublings = min(p.doublings+1, maxDoublings) }
+func (b *Backoff) Failed() { b.doublings = min(b.doublings+1, maxDoublings) }
 
 // Lost records that the connection has ended for another reason than a return.
-func (p *Patience) Lost(now time.Time) {
+func (b *Backoff) Lost(now time.Time) {
 	switch {
-	case p.returnedAt.IsZero():
-	case now.Sub(p.returnedAt) < lastingTime:
-		p.Failed()
+	case b.returnedAt.IsZero():
+	case now.Sub(b.returnedAt) < lastingTime:
+		b.Failed()
 	default:
-		p.doublings = 0
+		b.doublings = 0
 	}
-	p.returnedAt = time.Time{}
+	b.returnedAt = time.Time{}
 }

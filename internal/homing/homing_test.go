@@ -30,7 +30,7 @@ func (n network) survey(own time.Duration) (choice string, at time.Duration, pro
 	for addr := range n {
 		addrs = append(addrs, addr)
 	}
-	wait := new(Patience).Wait()
+	wait := new(Backoff).Wait()
 	for at = FirstDelay(); at < time.Hour; at += Interval {
 		now := time.Unix(0, 0).Add(at)
 		for _, addr := range s.Due(now, addrs, own) {
@@ -101,7 +101,7 @@ func TestChangeOfTheClusterEndsThePauseOfANodeThatWasDown(t *testing.T) {
 }
 
 func TestEachReturnThatDoesNotLastDoublesTheWait(t *testing.T) {
-	var p Patience
+	var p Backoff
 	now := time.Now()
 	expect := func(seconds time.Duration) {
 		t.Helper()

@@ -1,4 +1,4 @@
-// Connects to a configured address, or else to a node whose address the cluster has announced. sdk/nodes.go has the same rules.
+// Connects to a configured address, or else to a node whose address the cluster has announced. sdk/internal/dial has the same rules.
 
 import net from "node:net";
 import { Dialer, parseAddress } from "./dial.js";

@@ -1,4 +1,4 @@
-package sdk
+package dial
 
 import (
 	"context"
@@ -22,48 +22,52 @@ const (
 	// the client tries to reach the node from a new socket for up to migrationTimeout.
 	quicAckTimeout   = 400 * time.Millisecond
 	migrationTimeout = 1100 * time.Millisecond
+	// QUICSilenceTimeout is the shortest silence after which a QUIC transport gives up.
+	QUICSilenceTimeout = quicAckTimeout + migrationTimeout
 	// quicHandshakeTimeout is the idle timeout during the handshake.
 	quicHandshakeTimeout = 2 * time.Second
-	// maxSockets is the maximum number of UDP sockets per connection. Each migration attempt opens a new socket.
+	// maxSockets is the maximum number of UDP sockets per connection. Each try to migrate opens a new socket.
 	maxSockets         = 16
 	maxQueuedDatagrams = 64
 )
 
-var errUnresponsive = errors.New("node is not responding")
+// ErrUnresponsive ends a connection whose node has fallen silent.
+var ErrUnresponsive = errors.New("node is not responding")
 
 // quicTransport is one QUIC connection with one stream.
 type quicTransport struct {
-	conn         *quic.Conn
+	conn         *quic.Conn // nil only if the dial has failed
 	stream       *quic.Stream
-	lastWrite    chan checkpoint
+	lastWrite    chan mark     // has the latest write that the monitor has yet to check
 	pingRequests chan struct{} // asks the monitor goroutine to ping the node
 	datagrams    chan []byte   // send queue
 
-	goroutines sync.WaitGroup
+	goroutines sync.WaitGroup // monitor and sendDatagrams
 	closeOnce  sync.Once
-	sockets    []*quic.Transport // owned by monitor until it returns
+	sockets    []*quic.Transport // all that were opened, at most maxSockets; owned by monitor until it returns
 }
 
-// checkpoint records the time of a write or ping, and the connection's count of received packets at that time.
-type checkpoint struct {
+// mark records the time of a write or ping, and the connection's count of received packets at that time.
+type mark struct {
 	at      time.Time
 	packets uint64
 }
 
-func (c *Client) dialQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config) (transport, error) {
+func (d *Dialer) connectQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config) (Transport, error) {
 	// Dialing UDP sends no packets. It only selects a routable address of the host.
-	route, err := new(net.Dialer).DialContext(ctx, "udp", u.Host)
+	unused, err := new(net.Dialer).DialContext(ctx, "udp", u.Host)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
-	_ = route.Close()
+	_ = unused.Close()
 	tlsConfig = tlsConfig.Clone()
-	tlsConfig.MinVersion, tlsConfig.NextProtos = tls.VersionTLS13, []string{quicProtocol}
-	t := &quicTransport{lastWrite: make(chan checkpoint, 1), pingRequests: make(chan struct{}, 1), datagrams: make(chan []byte, maxQueuedDatagrams)}
-	socket, err := t.openSocket()
+	tlsConfig.MinVersion = tls.VersionTLS13
+	tlsConfig.NextProtos = []string{quicProtocol}
+	t := &quicTransport{lastWrite: make(chan mark, 1), pingRequests: make(chan struct{}, 1), datagrams: make(chan []byte, maxQueuedDatagrams)}
+	udp, err := t.openSocket()
 	if err == nil {
-		t.conn, err = socket.Dial(ctx, route.RemoteAddr(), tlsConfig, &quic.Config{
-			HandshakeIdleTimeout: quicHandshakeTimeout, MaxIdleTimeout: readTimeout, TokenStore: c.quicTokens,
+		t.conn, err = udp.Dial(ctx, unused.RemoteAddr(), tlsConfig, &quic.Config{
+			HandshakeIdleTimeout: quicHandshakeTimeout, MaxIdleTimeout: readTimeout, TokenStore: d.QUICTokens,
 			MaxIncomingStreams: -1, MaxIncomingUniStreams: -1, EnableDatagrams: true,
 		})
 	}
@@ -87,33 +91,38 @@ func (t *quicTransport) openSocket() (*quic.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	socket := &quic.Transport{Conn: nc, ConnectionIDLength: 4} // migration requires a connection ID
-	t.sockets = append(t.sockets, socket)
-	return socket, nil
+	udp := &quic.Transport{Conn: nc, ConnectionIDLength: 4} // migration requires a connection ID
+	t.sockets = append(t.sockets, udp)
+	return udp, nil
 }
 
-func (t *quicTransport) read(b []byte) ([]byte, error) {
+func (t *quicTransport) Receive(b []byte) ([]byte, error) {
 	b, err := readSome(t.stream, t.stream, b)
 	t.requestPing()
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.ErrorMessage != "" {
 		err = fmt.Errorf("QUIC connection closed: %s", closed.ErrorMessage)
 		if !closed.Remote { // only the monitor gives a reason
-			err = fmt.Errorf("QUIC connection closed: %w", errUnresponsive)
+			err = fmt.Errorf("QUIC connection closed: %w", ErrUnresponsive)
 		}
 	}
 	return b, err
 }
 
-func (t *quicTransport) write(b []byte) error {
+func (t *quicTransport) Send(b []byte) error {
 	select {
 	case <-t.lastWrite: // monitor only needs the latest write
 	default:
 	}
-	t.lastWrite <- t.newCheckpoint() // cannot block, because there is only one writer
+	t.lastWrite <- t.newMark() // cannot block, because there is only one writer
 	return writeAll(t.stream, b)
 }
 
-func (t *quicTransport) extendWriteDeadline() error { return extendWriteDeadline(t.stream) }
+func (t *quicTransport) ExtendWriteDeadline() error { return extendWriteDeadline(t.stream) }
+
+func (t *quicTransport) Datagrams() Datagrams { return t }
+
+// DetectsSilence is true because the monitor sees single packets, and so tells loss from silence.
+func (t *quicTransport) DetectsSilence() bool { return true }
 
 func (t *quicTransport) RemoteAddr() net.Addr { return t.conn.RemoteAddr() }
 
@@ -123,16 +132,16 @@ func (t *quicTransport) Close() error {
 			_ = t.conn.CloseWithError(0, "")
 		}
 		t.goroutines.Wait()
-		for _, socket := range t.sockets {
-			_ = socket.Close()
-			_ = socket.Conn.Close()
+		for _, udp := range t.sockets {
+			_ = udp.Close()
+			_ = udp.Conn.Close()
 		}
 	})
 	return nil
 }
 
-func (t *quicTransport) newCheckpoint() checkpoint {
-	return checkpoint{time.Now(), t.packetsReceived()}
+func (t *quicTransport) newMark() mark {
+	return mark{time.Now(), t.packetsReceived()}
 }
 
 func (t *quicTransport) packetsReceived() uint64 { return t.conn.ConnectionStats().PacketsReceived }
@@ -147,7 +156,7 @@ func (t *quicTransport) requestPing() {
 // peer dies.
 func (t *quicTransport) monitor() {
 	for {
-		var m checkpoint
+		var m mark
 		select {
 		case m = <-t.lastWrite:
 		case <-t.pingRequests:
@@ -155,35 +164,44 @@ func (t *quicTransport) monitor() {
 		case <-t.conn.Context().Done():
 			return
 		}
-		// A packet that arrives after the checkpoint may have left the node just before a crash. Confirm with a ping, unless
+		silent := t.detectTimeout(m)
+		// A packet that arrives after the mark may have left the node just before a crash. Confirm with a ping, unless
 		// a newer write will trigger another check anyway.
-		if t.detectTimeout(m) || len(t.lastWrite) == 0 && t.detectTimeout(t.ping()) {
-			_ = t.conn.CloseWithError(0, errUnresponsive.Error())
+		if !silent && len(t.lastWrite) == 0 {
+			m = t.ping()
+			silent = t.detectTimeout(m)
+		}
+		if silent {
+			_ = t.conn.CloseWithError(0, ErrUnresponsive.Error())
 			return
 		}
 	}
 }
 
-// detectTimeout waits a few round trips and reports whether the node has been silent since checkpoint m. Before giving up, it
+// detectTimeout waits a few round trips and reports whether the node has been silent since mark m. Before giving up, it
 // tries a new socket, because the client's address may have changed.
-func (t *quicTransport) detectTimeout(m checkpoint) bool {
-	path := t.conn.ConnectionStats()
-	timeout := max(quicAckTimeout, 4*path.SmoothedRTT+12*path.MeanDeviation+quicAckTimeout/4) // allows two retransmissions
+func (t *quicTransport) detectTimeout(m mark) bool {
+	stats := t.conn.ConnectionStats()
+	timeout := max(quicAckTimeout, 4*stats.SmoothedRTT+12*stats.MeanDeviation+quicAckTimeout/4) // allows two retransmissions
 	select {
 	case <-time.After(time.Until(m.at.Add(timeout))):
 	case <-t.conn.Context().Done():
 		return false
 	}
-	return t.packetsReceived() == m.packets && t.migrate() != nil && t.packetsReceived() == m.packets
+	if t.packetsReceived() != m.packets {
+		return false
+	}
+	err := t.migrate()
+	return err != nil && t.packetsReceived() == m.packets
 }
 
-// ping queues an empty datagram, which the node acknowledges and drops. It returns a checkpoint for detectTimeout.
-func (t *quicTransport) ping() checkpoint {
+// ping queues an empty datagram, which the node acknowledges and drops. It returns a mark for detectTimeout.
+func (t *quicTransport) ping() mark {
 	select {
 	case <-t.pingRequests:
 	default:
 	}
-	m := t.newCheckpoint()
+	m := t.newMark()
 	chans.TrySend(t.datagrams, nil) // if the queue is full, its datagrams serve as pings
 	return m
 }
@@ -192,13 +210,13 @@ func (t *quicTransport) ping() checkpoint {
 func (t *quicTransport) migrate() error {
 	ctx, cancel := context.WithTimeout(t.conn.Context(), migrationTimeout)
 	defer cancel()
-	socket, err := t.openSocket()
+	udp, err := t.openSocket()
 	if err != nil { // migration is impossible, so wait for a response on the current socket instead
 		t.ping()
 		<-ctx.Done()
 		return err
 	}
-	path, err := t.conn.AddPath(socket)
+	path, err := t.conn.AddPath(udp)
 	if err != nil {
 		return err
 	}
@@ -209,7 +227,7 @@ func (t *quicTransport) migrate() error {
 	return path.Switch()
 }
 
-func (t *quicTransport) sendDatagram(f *wire.Frame) bool {
+func (t *quicTransport) SendDatagram(f *wire.Frame) bool {
 	b := wire.AppendFrame(nil, f)
 	if len(b) > wire.MaxDatagram {
 		return false
@@ -230,7 +248,7 @@ func (t *quicTransport) sendDatagrams() {
 	}
 }
 
-func (t *quicTransport) receiveDatagram() ([]byte, error) {
+func (t *quicTransport) ReceiveDatagram() ([]byte, error) {
 	defer t.requestPing()
 	return t.conn.ReceiveDatagram(t.conn.Context())
 }

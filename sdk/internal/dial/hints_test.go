@@ -1,4 +1,4 @@
-package sdk
+package dial
 
 import (
 	"crypto/x509"
@@ -10,12 +10,12 @@ import (
 
 func TestOnlyTheDevCALeadsToTrunklineDev(t *testing.T) {
 	for issuer, advisesDev := range map[string]bool{"Trunkline dev": true, "Example Inc": false} {
-		got := addCertHint(x509.UnknownAuthorityError{Cert: &x509.Certificate{Issuer: pkix.Name{CommonName: issuer}}}).Error()
+		got := AddCertHint(x509.UnknownAuthorityError{Cert: &x509.Certificate{Issuer: pkix.Name{CommonName: issuer}}}).Error()
 		if !strings.Contains(got, "RootCAs") || strings.Contains(got, "trunkline dev") != advisesDev {
 			t.Errorf("%s: %s", issuer, got)
 		}
 	}
-	if got := addPortHint("wss://edge.example.com", io.EOF).Error(); !strings.Contains(got, "check the port") || strings.Contains(got, "trunkline dev") {
+	if got := PortHint("wss://edge.example.com"); !SuggestsWrongPort(io.EOF) || !strings.Contains(got, "check the port") || strings.Contains(got, "trunkline dev") {
 		t.Error(got)
 	}
 }

@@ -1,4 +1,4 @@
-package sdk
+package dial
 
 import (
 	"context"
@@ -39,9 +39,9 @@ func (e fakeEndpoint) Close() error {
 }
 
 // newFakeDialer returns a dialer that has learned three nodes. The configured address leads to nodeA.
-func newFakeDialer(t *testing.T, network map[netip.AddrPort]time.Duration) *nodeDialer[fakeEndpoint] {
+func newFakeDialer(t *testing.T, network map[netip.AddrPort]time.Duration) *Nodes[fakeEndpoint] {
 	open := new(atomic.Int64)
-	n := &nodeDialer[fakeEndpoint]{connect: func(ctx context.Context, _ string, at netip.AddrPort) (fakeEndpoint, error) {
+	n := &Nodes[fakeEndpoint]{Connect: func(ctx context.Context, _ string, at netip.AddrPort) (fakeEndpoint, error) {
 		if !at.IsValid() {
 			at = nodeA
 		}
@@ -51,9 +51,9 @@ func newFakeDialer(t *testing.T, network map[netip.AddrPort]time.Duration) *node
 		open.Add(1)
 		return fakeEndpoint{at, open}, nil
 	}}
-	n.learn("name", []netip.AddrPort{nodeB, nodeC, nodeA})
+	n.Learn("name", []netip.AddrPort{nodeB, nodeC, nodeA})
 	t.Cleanup(func() {
-		if n.stop(); open.Load() != 0 {
+		if n.Stop(); open.Load() != 0 {
 			t.Errorf("%d connections stay open", open.Load())
 		}
 	})
@@ -84,15 +84,15 @@ func TestDialerChoosesANode(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, start := newFakeDialer(t, map[netip.AddrPort]time.Duration{nodeA: c.a, nodeB: c.b, nodeC: c.c}), time.Now()
 				for _, addr := range c.avoid {
-					n.avoid(addr)
+					n.Avoid(addr)
 				}
-				d := n.dial(t.Context(), "name")
-				for d.err != nil && c.pause > 0 && time.Since(start) < time.Minute {
+				d := n.Dial(t.Context(), "name")
+				for d.Err != nil && c.pause > 0 && time.Since(start) < time.Minute {
 					time.Sleep(c.pause)
-					d = n.dial(t.Context(), "name")
+					d = n.Dial(t.Context(), "name")
 				}
-				if d.discard(); d.remote != c.want || time.Since(start) > c.within {
-					t.Errorf("reached %v after %v (%v), want %v within %v", d.remote, time.Since(start), d.err, c.want, c.within)
+				if d.Discard(); d.Remote != c.want || time.Since(start) > c.within {
+					t.Errorf("reached %v after %v (%v), want %v within %v", d.Remote, time.Since(start), d.Err, c.want, c.within)
 				}
 			})
 		})
@@ -103,8 +103,8 @@ func TestUnreachableNodesDoNotDelayAConfiguredAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, start := newFakeDialer(t, map[netip.AddrPort]time.Duration{nodeA: refuses, nodeB: dropsPackets, nodeC: dropsPackets}), time.Now()
 		for range 3 {
-			if d := n.dial(t.Context(), "name"); d.err == nil || time.Since(start) > 0 {
-				t.Fatalf("got %v after %v, want an error at once", d.err, time.Since(start))
+			if d := n.Dial(t.Context(), "name"); d.Err == nil || time.Since(start) > 0 {
+				t.Fatalf("got %v after %v, want an error at once", d.Err, time.Since(start))
 			}
 		}
 	})

@@ -1,4 +1,4 @@
-package sdk
+package dial
 
 import (
 	"net/http"
@@ -28,7 +28,7 @@ func TestWebSocketAddressKeepsItsPrefix(t *testing.T) {
 			}
 		}))
 		u, _ := url.Parse(strings.Replace(server.URL, "http", "ws", 1) + path)
-		if conn, err := dialWebSocket(t.Context(), u, "app", websocket.Options{}); err != nil {
+		if conn, err := (&Dialer{App: "app"}).connectWebSocket(t.Context(), u, websocket.Options{}); err != nil {
 			t.Errorf("the address with the path %q did not reach %s: %v", path, want, err)
 		} else {
 			conn.Close()

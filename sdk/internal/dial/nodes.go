@@ -1,0 +1,318 @@
+package dial
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+// sdk/js/backend/nodes.js has the same rules.
+const (
+	// headStart is how long a configured address is dialed alone.
+	headStart = 250 * time.Millisecond
+	// avoidWait is how long a connection to an avoided node waits for a better one.
+	avoidWait = 500 * time.Millisecond
+	// searchStagger is the time after which a search also dials its next address.
+	searchStagger = 150 * time.Millisecond
+	// avoidedStagger is that time before the first avoided address.
+	avoidedStagger = time.Second
+	searchTimeout  = 3 * time.Second
+	// unclaimedTimeout is how long a search keeps its connection. A node closes a silent connection after 5 seconds.
+	unclaimedTimeout = 2 * time.Second
+)
+
+// Endpoint is a connection that has carried no secret yet.
+type Endpoint interface {
+	RemoteAddr() net.Addr
+	Close() error
+}
+
+// Result is the result of a dial.
+type Result[T Endpoint] struct {
+	Conn T // open if Err is nil
+	Err  error
+	// Origin is the configured address whose scheme and TLS name the connection has.
+	Origin  string
+	Learned bool           // an announced address was dialed in place of Origin's host
+	Remote  netip.AddrPort // the address that has answered; zero after a failure
+	Took    time.Duration  // zero after a failure
+}
+
+// Discard closes the connection, if there is one.
+func (d Result[T]) Discard() {
+	if d.Err == nil {
+		_ = d.Conn.Close()
+	}
+}
+
+// Nodes connects to a configured address, or else to a node whose address the cluster has announced. It dials those nodes
+// in the background, so that unreachable ones do not delay the configured addresses. It is safe for concurrent use.
+type Nodes[T Endpoint] struct {
+	// Connect dials origin. If at is valid, it dials that address instead, and still verifies the name in origin. It must be set
+	// before the first dial.
+	Connect func(ctx context.Context, origin string, at netip.AddrPort) (T, error)
+
+	searches sync.WaitGroup // the goroutines of all searches, including canceled ones
+
+	mu      sync.Mutex       // guards the fields below
+	origin  string           // the configured address that has led to addrs
+	addrs   []netip.AddrPort // the learned addresses; replaced, but never changed in place
+	lists   int              // number of calls to Learn
+	avoided []netip.AddrPort // those of addrs that have failed or sent the SDK away since Accepted, the most recent last
+	search  *search[T]       // nil if none is running
+	missed  bool             // the last search succeeded, but no dial took its connection
+}
+
+// search is one try to connect to any learned address.
+type search[T Endpoint] struct {
+	found   chan Result[T] // closed when the search has ended
+	cancel  context.CancelFunc
+	awaited bool // a dial has already waited for it; guarded by Nodes.mu
+}
+
+// Learn replaces the learned addresses.
+func (n *Nodes[T]) Learn(origin string, addrs []netip.AddrPort) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.origin = origin
+	n.addrs = addrs
+	n.lists++
+	n.avoided = slices.DeleteFunc(n.avoided, func(a netip.AddrPort) bool { return !slices.Contains(addrs, a) })
+}
+
+// Learned returns the arguments of the last call to Learn, without the forgotten addresses, and the number of such calls.
+func (n *Nodes[T]) Learned() (origin string, addrs []netip.AddrPort, lists int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.origin, n.addrs, n.lists
+}
+
+// Forget drops a learned address.
+func (n *Nodes[T]) Forget(addr netip.AddrPort) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.addrs = without(n.addrs, addr)
+	n.avoided = without(n.avoided, addr)
+}
+
+// Avoid makes later dials prefer other nodes.
+func (n *Nodes[T]) Avoid(addr netip.AddrPort) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if slices.Contains(n.addrs, addr) {
+		n.avoided = append(without(n.avoided, addr), addr)
+	}
+}
+
+// Accepted records that a node has accepted the SDK.
+func (n *Nodes[T]) Accepted() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.avoided = nil
+	n.missed = false
+	if n.search != nil {
+		n.search.cancel()
+		n.search = nil
+	}
+}
+
+// Stop ends the search and waits for its goroutines.
+func (n *Nodes[T]) Stop() {
+	n.Accepted()
+	n.searches.Wait()
+}
+
+func without(addrs []netip.AddrPort, drop ...netip.AddrPort) []netip.AddrPort {
+	return slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return slices.Contains(drop, a) })
+}
+
+// Dial connects to addr. It returns a connection to a learned node instead if addr fails, is slow, or leads to an avoided node.
+func (n *Nodes[T]) Dial(ctx context.Context, addr string) Result[T] {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	result := make(chan Result[T], 1)
+	go func() { result <- n.DialOne(ctx, addr, netip.AddrPort{}) }()
+	var own Result[T]
+	select {
+	case own = <-result:
+	case <-time.After(headStart):
+		searched := n.startSearch()
+		select {
+		case own = <-result:
+		case found, ok := <-searched:
+			if ok {
+				cancel()
+				(<-result).Discard()
+				return found
+			}
+			own = <-result
+		}
+	}
+	if own.Err == nil && !n.avoids(own.Remote) {
+		return own
+	}
+	found, ok := n.awaitSearch(ctx, own.Err == nil)
+	if !ok {
+		return own
+	}
+	own.Discard()
+	return found
+}
+
+// DialStaggered is like Dial, but also tries the other configured addresses, one after another, while addr is silent.
+func (n *Nodes[T]) DialStaggered(ctx context.Context, addr string, others []string) Result[T] {
+	try := func(ctx context.Context, a string) (d Result[T], ok bool) {
+		if a == addr {
+			d = n.Dial(ctx, a)
+		} else {
+			d = n.DialOne(ctx, a, netip.AddrPort{})
+		}
+		return d, d.Err == nil
+	}
+	d, _ := Staggered(ctx, append([]string{addr}, others...), try, Result[T].Discard)
+	return d
+}
+
+// DialOne calls Connect once, and tries no other node.
+func (n *Nodes[T]) DialOne(ctx context.Context, origin string, at netip.AddrPort) Result[T] {
+	d := Result[T]{Origin: origin, Learned: at.IsValid()}
+	start := time.Now()
+	d.Conn, d.Err = n.Connect(ctx, origin, at)
+	if d.Err != nil {
+		return d
+	}
+	remote, _ := netip.ParseAddrPort(d.Conn.RemoteAddr().String())
+	d.Remote = netip.AddrPortFrom(remote.Addr().WithZone(""), remote.Port())
+	d.Took = time.Since(start)
+	return d
+}
+
+func (n *Nodes[T]) avoids(addr netip.AddrPort) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Contains(n.avoided, addr)
+}
+
+// awaitSearch returns the connection of the search. A search that takes longer continues, and the next dial gets its result.
+func (n *Nodes[T]) awaitSearch(ctx context.Context, reachedAvoided bool) (d Result[T], ok bool) {
+	found := n.startSearch()
+	select {
+	case d, ok = <-found:
+		return d, ok
+	default:
+	}
+	wait := n.beginWait(reachedAvoided)
+	select {
+	case d, ok = <-found:
+	case <-time.After(wait):
+	case <-ctx.Done():
+	}
+	return d, ok
+}
+
+// beginWait returns how long a dial waits for the search. Only one dial waits for each search, and none does after a connection
+// has merely broken.
+func (n *Nodes[T]) beginWait(reachedAvoided bool) (wait time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.search == nil || n.search.awaited:
+		return 0
+	case n.missed:
+		wait = searchTimeout
+	case reachedAvoided:
+		wait = avoidWait
+	case len(n.avoided) > 0:
+		wait = headStart
+	}
+	n.search.awaited = wait > 0
+	n.missed = false
+	return wait
+}
+
+// startSearch returns the channel of the running search, and starts one if necessary.
+func (n *Nodes[T]) startSearch() <-chan Result[T] {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.search != nil {
+		return n.search.found
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &search[T]{found: make(chan Result[T]), cancel: cancel}
+	origin := n.origin
+	preferred := without(n.addrs, n.avoided...)
+	addrs := slices.Concat(preferred, n.avoided)
+	n.search = s
+	n.searches.Go(func() {
+		defer close(s.found)
+		defer cancel()
+		d, ok := n.dialAny(ctx, origin, addrs, len(preferred))
+		missed := false
+		if ok {
+			missed = !s.offer(ctx, d)
+		}
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if n.search == s {
+			n.search = nil
+			n.missed = missed
+		}
+	})
+	return s.found
+}
+
+// offer passes d to a dial. If none takes it in time, offer closes the connection and returns false.
+func (s *search[T]) offer(ctx context.Context, d Result[T]) bool {
+	select {
+	case s.found <- d:
+		return true
+	case <-time.After(unclaimedTimeout):
+	case <-ctx.Done():
+	}
+	d.Discard()
+	return false
+}
+
+// dialAny returns the first connection to one of addrs. Those from the index avoided on are a last resort.
+func (n *Nodes[T]) dialAny(ctx context.Context, origin string, addrs []netip.AddrPort, avoided int) (d Result[T], ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	results := make(chan Result[T])
+	var next, pending int
+	for next < len(addrs) || pending > 0 {
+		if next < len(addrs) && (next != avoided || pending == 0) {
+			at := addrs[next]
+			next++
+			pending++
+			n.searches.Go(func() {
+				d := n.DialOne(ctx, origin, at)
+				select {
+				case results <- d:
+				case <-ctx.Done():
+					d.Discard()
+				}
+			})
+		}
+		stagger := searchStagger
+		if next == avoided {
+			stagger = avoidedStagger
+		}
+		select {
+		case d = <-results:
+			if d.Err == nil {
+				return d, true
+			}
+			pending--
+		case <-time.After(stagger):
+			if next == avoided {
+				avoided = -1
+			}
+		case <-ctx.Done():
+			return d, false
+		}
+	}
+	return d, false
+}

@@ -1,0 +1,58 @@
+package dial
+
+import (
+	"context"
+	"time"
+)
+
+// StaggerDelay is how long a node has to answer before a client tries the next one too.
+const StaggerDelay = 500 * time.Millisecond
+
+// Staggered calls try for the first address, and for one more after each StaggerDelay. It returns the first success, and
+// passes later ones to discard. Once all calls so far have failed, it returns the result of the first address.
+func Staggered[T any](ctx context.Context, addrs []string, try func(context.Context, string) (T, bool), discard func(T)) (_ T, ok bool) {
+	type outcome struct {
+		value       T
+		ok, isFirst bool
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	outcomes := make(chan outcome)
+	var started, pending int
+	var due <-chan time.Time // nil if no further call will start
+	start := func() {
+		addr := addrs[started]
+		isFirst := started == 0
+		started++
+		pending++
+		due = nil
+		if started < len(addrs) {
+			due = time.After(StaggerDelay)
+		}
+		go func() {
+			value, ok := try(ctx, addr)
+			outcomes <- outcome{value, ok, isFirst}
+		}()
+	}
+	var result outcome
+	start()
+	for pending > 0 {
+		select {
+		case <-due:
+			start()
+		case o := <-outcomes:
+			pending--
+			switch {
+			case o.ok && result.ok:
+				discard(o.value)
+			case o.ok:
+				result = o
+				due = nil
+				cancel()
+			case o.isFirst && !result.ok:
+				result = o
+			}
+		}
+	}
+	return result.value, result.ok
+}

@@ -1,0 +1,175 @@
+package dial
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// readTimeout is the longest time that a transport waits for any data. The client's watch for silence usually gives up sooner.
+	readTimeout = 40 * time.Second
+	// writeTimeout is the time after which a blocked write fails.
+	writeTimeout = 10 * time.Second
+	// A read buffer has at least minRead free bytes before each read. While reads fill it, it doubles up to busyReadBuffer.
+	minRead        = 512
+	busyReadBuffer = 32 << 10
+	// maxWrite is the maximum size of one write to a socket, and of an outgoing WebSocket message, in bytes.
+	maxWrite = 4 * wire.MaxFrame
+)
+
+// Transport is a byte stream that carries a client's native frames. One goroutine may receive while another one sends.
+type Transport interface {
+	// Receive appends received bytes to b. It fails if no data arrives within readTimeout.
+	Receive(b []byte) ([]byte, error)
+	// Send writes whole frames.
+	Send(b []byte) error
+	// ExtendWriteDeadline restarts the timeout of a blocked Send.
+	ExtendWriteDeadline() error
+	// Datagrams returns nil if the transport has none.
+	Datagrams() Datagrams
+	// DetectsSilence reports whether the transport closes itself when its node stops responding.
+	DetectsSilence() bool
+	Endpoint
+}
+
+// Datagrams carries single frames beside a transport's stream.
+type Datagrams interface {
+	// SendDatagram queues a frame without blocking. It returns false if the frame is too large.
+	SendDatagram(f *wire.Frame) bool
+	// ReceiveDatagram blocks until a datagram arrives or the connection closes.
+	ReceiveDatagram() ([]byte, error)
+}
+
+// Dialer opens the transports of one client. Its fields do not change after the first dial.
+type Dialer struct {
+	App        string      // the app's ID, for the path of a WebSocket
+	TLS        *tls.Config // never nil; each connection uses a copy
+	TCP        func(ctx context.Context, network, addr string) (net.Conn, error)
+	QUICTokens quic.TokenStore // address validation tokens; may be nil
+	// CloseError builds the SDK's public error for a WebSocket that was refused or closed with a code.
+	CloseError func(code wire.Code, reason string) error
+}
+
+// NewTokenStore returns a value for Dialer.QUICTokens.
+func NewTokenStore() quic.TokenStore { return quic.NewLRUTokenStore(8, 2) }
+
+// TLSOrDefault returns given, or if that is nil, a configuration that trusts roots.
+func TLSOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {
+	if given != nil {
+		return given
+	}
+	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+}
+
+// TLSFor returns the configuration for the node at u.
+func (d *Dialer) TLSFor(u *url.URL) *tls.Config {
+	tlsConfig := d.TLS.Clone()
+	tlsConfig.ServerName = cmp.Or(tlsConfig.ServerName, u.Hostname())
+	return tlsConfig
+}
+
+// Connect connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
+func (d *Dialer) Connect(ctx context.Context, addr string, at netip.AddrPort) (Transport, error) {
+	u, err := url.Parse(addr)
+	if err != nil {
+		return nil, fmt.Errorf("invalid address %q: %w", addr, err)
+	}
+	tlsConfig := d.TLSFor(u)
+	learned := ""
+	if at.IsValid() {
+		learned = at.String()
+	}
+	host := cmp.Or(learned, u.Host)
+	switch u.Scheme {
+	case "quic":
+		return d.connectQUIC(ctx, &url.URL{Scheme: u.Scheme, Host: host}, tlsConfig)
+	case "ws", "wss":
+		return d.connectWebSocket(ctx, u, websocket.Options{TLS: tlsConfig, Addr: learned, Dial: d.TCP})
+	}
+	nc, err := d.TCP(ctx, "tcp", host)
+	if err == nil && u.Scheme == "tls" {
+		nc, err = handshakeTLS(ctx, nc, tlsConfig)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", addr, err)
+	}
+	return OverConn(nc), nil
+}
+
+// handshakeTLS closes nc if it fails.
+func handshakeTLS(ctx context.Context, nc net.Conn, tlsConfig *tls.Config) (net.Conn, error) {
+	secure := tls.Client(nc, tlsConfig)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return secure, nil
+}
+
+// tcpTransport is a TCP connection, with or without TLS.
+type tcpTransport struct{ net.Conn }
+
+// OverConn returns the transport that writes its frames to nc as they are.
+func OverConn(nc net.Conn) Transport { return &tcpTransport{nc} }
+
+func (t *tcpTransport) Receive(b []byte) ([]byte, error) { return readSome(t.Conn, t.Conn, b) }
+func (t *tcpTransport) Send(b []byte) error              { return writeAll(t.Conn, b) }
+func (t *tcpTransport) ExtendWriteDeadline() error       { return extendWriteDeadline(t.Conn) }
+func (t *tcpTransport) Datagrams() Datagrams             { return nil }
+func (t *tcpTransport) DetectsSilence() bool             { return false }
+
+// socket is a net.Conn or a QUIC stream.
+type socket interface {
+	io.ReadWriter
+	SetReadDeadline(t time.Time) error
+	SetWriteDeadline(t time.Time) error
+}
+
+func readSome(r io.Reader, s socket, b []byte) ([]byte, error) {
+	if err := s.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
+		return b, err
+	}
+	if cap(b)-len(b) < max(minRead, cap(b)/2) {
+		b = append(make([]byte, 0, 2*max(cap(b), minRead)), b...)
+	}
+	n, err := r.Read(b[len(b):cap(b)])
+	if n > 0 {
+		err = nil
+	}
+	b = b[:len(b)+n]
+	if len(b) == cap(b) && cap(b) < busyReadBuffer {
+		b = append(make([]byte, 0, 2*cap(b)), b...)
+	}
+	return b, err
+}
+
+func extendWriteDeadline(s socket) error {
+	return s.SetWriteDeadline(time.Now().Add(writeTimeout))
+}
+
+// writeAll writes b in chunks. Each chunk gets a new deadline, so that a large message does not time out on a slow network.
+func writeAll(s socket, b []byte) error {
+	for part := range slices.Chunk(b, maxWrite) {
+		if err := extendWriteDeadline(s); err != nil {
+			return err
+		}
+		if _, err := s.Write(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
