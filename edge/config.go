@@ -8,7 +8,7 @@ import (
 )
 
 type (
-	// Config holds the timeouts and limits of a Router.
+	// Config has the timeouts and limits of a Router.
 	Config = env.Config
 	// UnknownRate limits the rate of joins to rooms that are not in the table.
 	UnknownRate = env.UnknownRate

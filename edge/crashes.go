@@ -12,7 +12,7 @@ func (r *Router) CrashCase(app wire.AppID, id wire.RoomID) crashes.Case {
 	return r.rooms.Crashes.Lookup(app, id, time.Now())
 }
 
-// GuiltyRooms returns the records of the rooms that have recently crashed backends, by app.
-func (r *Router) GuiltyRooms() map[wire.AppID][]crashes.Record {
+// CrashingRooms returns the records of the rooms that have recently crashed backends, by app.
+func (r *Router) CrashingRooms() map[wire.AppID][]crashes.Record {
 	return r.rooms.Crashes.Guilty(time.Now())
 }

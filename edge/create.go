@@ -209,7 +209,7 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	}
 }
 
-// removeNewRoom removes a row together with the reminder that the backend may hold by now. The row may be confirmed, because a
+// removeNewRoom removes a row together with the reminder that the backend may have pinned by now. The row may be confirmed, because a
 // proposal can commit even if it returns an error. Unlike Remove, Rest and Release also delete confirmed rows.
 func (r *Router) removeNewRoom(ctx context.Context, app wire.AppID, placed placement.Placed) error {
 	if r.env.Table.Level() >= placement.FinalCreateLevel {

@@ -14,7 +14,7 @@ func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
 	return r.lobbies.listPublic(app, region, limit)
 }
 
-// lobbyStore holds the lobbies created on this node, oldest first. It removes the lobbies of ended rooms lazily, when the
+// lobbyStore keeps the lobbies created on this node, oldest first. It removes the lobbies of ended rooms lazily, when the
 // app's lobbies are listed or the store is full.
 type lobbyStore struct {
 	maxWeight  int

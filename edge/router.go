@@ -1,4 +1,4 @@
-// Package edge routes messages between clients and backends.
+// Package edge paths messages between clients and backends.
 //
 // A [Router] assembles four parts:
 //
@@ -44,7 +44,7 @@ var (
 	refusalDraining = &client.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
 )
 
-// Deps holds the dependencies of a Router. Placer, Log and Tunnel are required.
+// Deps has the dependencies of a Router. Placer, Log and Tunnel are required.
 type Deps struct {
 	Placer Placer
 	Log    *slog.Logger
@@ -109,7 +109,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 		_, ok := e.Table.Lookup(app, id)
 		return ok
 	})
-	r.rooms = room.NewRegistry(e, routeSelector{r})
+	r.rooms = room.NewRegistry(e, pathSelector{r})
 	r.rooms.OnHold = deps.OnHold
 	r.owner = owner.New(e, r.rooms)
 
@@ -121,18 +121,18 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	return r, nil
 }
 
-// routeSelector implements room.Backends. It chooses a local or a remote route, which hides the backend's location from
+// pathSelector implements room.Backends. It chooses a local or a remote path, which hides the backend's location from
 // package room.
-type routeSelector struct{ *Router }
+type pathSelector struct{ *Router }
 
-func (b routeSelector) Route(rm *room.Room, row room.Row) room.Path {
+func (b pathSelector) Path(rm *room.Room, row room.Row) room.Path {
 	if row.Node == b.env.Node {
 		return b.owner.Path(rm, row)
 	}
-	return b.bridge.Route(rm, row)
+	return b.bridge.Path(rm, row)
 }
 
-func (b routeSelector) RoomRemoved(key room.Key, row room.Row) { b.owner.ExpireIfTentative(key, row) }
+func (b pathSelector) RoomRemoved(key room.Key, row room.Row) { b.owner.ExpireIfTentative(key, row) }
 
 // Owner returns the part that serves this node's backends, and moves their rooms.
 func (r *Router) Owner() *owner.Owner { return r.owner }

@@ -15,7 +15,7 @@ const maxCrashingRooms = 10
 
 // collectCrashingRooms emits the rooms of each app that have crashed a backend last.
 func collectCrashingRooms(emit admin.Emit, router *edge.Router) {
-	for app, records := range router.GuiltyRooms() {
+	for app, records := range router.CrashingRooms() {
 		records = slices.DeleteFunc(records, func(r crashes.Record) bool { return r.Lifted })
 		slices.SortFunc(records, func(a, b crashes.Record) int { return cmp.Compare(b.At, a.At) })
 		for _, r := range records[:min(len(records), maxCrashingRooms)] {

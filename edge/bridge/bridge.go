@@ -8,7 +8,7 @@
 // The bridge never trusts a peer's view of the table. If the owner node's table lags behind the peer's, the peer's request
 // waits. If the table contradicts the request, the owner node replies NOT_OWNER and the room retries with backoff.
 //
-// The lock of a room.Room guards the room's routes, channels and remote sessions. Code may take the package's other locks while
+// The lock of a room.Room guards the room's paths, channels and remote sessions. Code may take the package's other locks while
 // holding a room's lock, but never the reverse.
 //
 // Link readers call rooms and tunnels directly. Background goroutines drain backlogs, clean up ended flows, run deferred
@@ -50,7 +50,7 @@ type Deps struct {
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 }
 
-// Bridge holds the flows of a node. It implements owner.Remote and is safe for concurrent use.
+// Bridge has the flows of a node. It implements owner.Remote and is safe for concurrent use.
 type Bridge struct {
 	reopenings reopenings
 

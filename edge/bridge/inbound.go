@@ -97,17 +97,17 @@ func (s *remoteSession) forward(seq uint64, payload []byte, a *room.SendState, f
 func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.SendState, f *pendingFlush) bool {
 	r.Lock()
 	defer r.Unlock()
-	if !s.joined || s.member.ShouldDrop(seq) || len(payload) == 0 && s.member.AwaitBody() {
+	if !s.joined || s.hosted.ShouldDrop(seq) || len(payload) == 0 && s.hosted.AwaitBody() {
 		return true
 	}
-	if a.Space = s.member.AwaitTurn(seq); a.Space != nil {
+	if a.Space = s.hosted.AwaitTurn(seq); a.Space != nil {
 		return false
 	}
-	downlink := s.member.Downlink()
+	downlink := s.hosted.Downlink()
 	if !r.Admit(downlink, payload, a) {
 		return false
 	}
-	s.member.Send(seq, payload, false)
+	s.hosted.Send(seq, payload, false)
 	f.addTunnel(downlink.Conn)
 	if downlink.NoAcks {
 		f.addAck(s, seq)
@@ -123,27 +123,27 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 	}
 	r.Lock()
 	defer r.Unlock()
-	if conn := r.SendUnreliable(s.member, payload); conn != nil {
+	if conn := r.SendUnreliable(s.hosted, payload); conn != nil {
 		in.unflushed.addTunnel(conn)
 	}
 }
 
 // Acked forwards a client's acknowledgement to the backend.
 func (in *Inbound) Acked(channel uint32, seq uint64) {
-	in.updateMember(channel, func(m *owner.HostedSession) { m.Ack(seq) })
+	in.updateHosted(channel, func(s *owner.HostedSession) { s.Ack(seq) })
 }
 
 // Repeat asks the backend to resend its messages to a session.
 func (in *Inbound) Repeat(channel uint32, first uint64) {
-	in.updateMember(channel, func(m *owner.HostedSession) { m.Repeat(first) })
+	in.updateHosted(channel, func(s *owner.HostedSession) { s.Repeat(first) })
 }
 
-// updateMember calls change inside Room.Update, if the session's backend takes acknowledgements.
-func (in *Inbound) updateMember(channel uint32, change func(m *owner.HostedSession)) {
+// updateHosted calls change inside Room.Update, if the session's backend takes acknowledgements.
+func (in *Inbound) updateHosted(channel uint32, change func(s *owner.HostedSession)) {
 	if s := in.session(channel); s != nil && s.room.Load() != nil {
 		s.room.Load().Update(func() {
 			if s.numbered || s.info.Kind.IsRequest() {
-				change(s.member)
+				change(s.hosted)
 			}
 		})
 	}

@@ -86,7 +86,7 @@ func (f *gatedFlow) fail(err error) {
 	f.flowReceiver.Ended(err)
 }
 
-// postponed holds the events of all links that wait for this node's lease. One goroutine runs them in order.
+// postponed keeps the events of all links that wait for this node's lease. One goroutine runs them in order.
 type postponed struct {
 	env    *env.Env
 	active atomic.Bool // the goroutine is running

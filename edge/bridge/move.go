@@ -48,26 +48,26 @@ func (rr *remoteRoom) confirmDrains() {
 
 // DrainRoom makes the messages of a room's clients wait, and confirms that after the last forwarded message.
 func (out *Outbound) DrainRoom(id wire.RoomID, epoch wire.Epoch) {
-	out.updateRoute(id, epoch, func(rt *route) {
-		rt.held = true
+	out.updatePath(id, epoch, func(p *path) {
+		p.draining = true
 		out.near.RoomDrained(id, epoch)
 	})
 }
 
 // ResumeRoom forwards the clients' messages again after a canceled move.
 func (out *Outbound) ResumeRoom(id wire.RoomID, epoch wire.Epoch) {
-	out.updateRoute(id, epoch, func(rt *route) {
-		rt.held = false
-		rt.room.WakeReaders()
+	out.updatePath(id, epoch, func(p *path) {
+		p.draining = false
+		p.room.WakeReaders()
 	})
 }
 
-// updateRoute calls change inside Room.Update, if the room has an open route at this epoch.
-func (out *Outbound) updateRoute(id wire.RoomID, epoch wire.Epoch, change func(rt *route)) {
-	if rt := out.route(id); rt != nil && rt.row.Epoch == epoch {
-		rt.room.Update(func() {
-			if !rt.closed.Load() {
-				change(rt)
+// updatePath calls change inside Room.Update, if the room has an open path at this epoch.
+func (out *Outbound) updatePath(id wire.RoomID, epoch wire.Epoch, change func(p *path)) {
+	if p := out.path(id); p != nil && p.row.Epoch == epoch {
+		p.room.Update(func() {
+			if !p.closed.Load() {
+				change(p)
 			}
 		})
 	}

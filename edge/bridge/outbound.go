@@ -49,17 +49,17 @@ type Outbound struct {
 	lastUsed time.Time // guarded by Bridge.mu
 
 	mu              sync.Mutex
-	routes          map[wire.RoomID]*route
-	pendingReleases map[wire.RoomID]wire.Epoch // rooms with no route, to be released once their queued frames are sent
+	paths           map[wire.RoomID]*path
+	pendingReleases map[wire.RoomID]wire.Epoch // rooms with no path, to be released once their queued frames are sent
 
 	// Only the link's reader uses these fields.
-	batch     room.Batch
-	lastRoute *route
+	batch    room.Batch
+	lastPath *path
 }
 
 // channel is one session or request on an Outbound flow. It implements room.Channel.
 type channel struct {
-	route  *route
+	path   *path
 	client room.Endpoint
 	info   *tunnel.Session
 	number uint32
@@ -71,12 +71,12 @@ type channel struct {
 // Downlink implements room.Channel. It returns nil while the link is disconnected, so that messages are not queued for a
 // peer that may be dead.
 func (c *channel) Downlink() *room.Downlink {
-	out := c.route.out
-	isHeld := c.route.held && !c.info.Kind.ContinuesUpload(c.next)
-	if !c.ready.Load() || isHeld || !out.flow.Connected() && out.awaitLink() {
+	out := c.path.out
+	isDraining := c.path.draining && !c.info.Kind.ContinuesUpload(c.next)
+	if !c.ready.Load() || isDraining || !out.flow.Connected() && out.awaitLink() {
 		return nil
 	}
-	return &c.route.downlink
+	return &c.path.downlink
 }
 
 // Send implements room.Channel.
@@ -84,21 +84,21 @@ func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		c.next = seq + 1
 	}
-	c.route.downlink.Data(c.info, seq, payload, unreliable)
+	c.path.downlink.Data(c.info, seq, payload, unreliable)
 }
 
 // Ack implements room.Channel.
 func (c *channel) Ack(seq uint64) {
-	if rt := c.route; !rt.closed.Load() {
-		rt.downlink.Ack(c.info, seq)
-		rt.room.FlushLater(rt.downlink.Conn)
+	if p := c.path; !p.closed.Load() {
+		p.downlink.Ack(c.info, seq)
+		p.room.FlushLater(p.downlink.Conn)
 	}
 }
 
 // Repeat implements room.Channel.
 func (c *channel) Repeat(first uint64) {
-	c.route.downlink.Repeat(c.info, first)
-	c.route.room.FlushLater(c.route.downlink.Conn)
+	c.path.downlink.Repeat(c.info, first)
+	c.path.room.FlushLater(c.path.downlink.Conn)
 }
 
 // Receive handles a batch of frames from the owner node.
@@ -174,33 +174,33 @@ func (out *Outbound) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payl
 	}
 }
 
-// lockRoom locks and returns a room on this flow. If the room has no open route at this epoch, it counts a dropped frame and
+// lockRoom locks and returns a room on this flow. If the room has no open path at this epoch, it counts a dropped frame and
 // returns nil.
 func (out *Outbound) lockRoom(id wire.RoomID, epoch wire.Epoch) *room.Room {
-	rt := out.lastRoute
-	if rt == nil || rt.room.ID != id || rt.closed.Load() {
-		rt = out.route(id)
-		out.lastRoute = rt
+	p := out.lastPath
+	if p == nil || p.room.ID != id || p.closed.Load() {
+		p = out.path(id)
+		out.lastPath = p
 	}
-	if rt != nil && rt.row.Epoch != epoch {
+	if p != nil && p.row.Epoch != epoch {
 		out.env.Stats.DroppedStaleEpoch.Add(1)
 		return nil
 	}
-	if rt != nil {
-		rt.room.Lock()
-		if !rt.closed.Load() {
-			return rt.room
+	if p != nil {
+		p.room.Lock()
+		if !p.closed.Load() {
+			return p.room
 		}
-		rt.room.Unlock()
+		p.room.Unlock()
 	}
 	out.env.Stats.DroppedNoSession.Add(1)
 	return nil
 }
 
-func (out *Outbound) route(id wire.RoomID) *route {
+func (out *Outbound) path(id wire.RoomID) *path {
 	out.mu.Lock()
 	defer out.mu.Unlock()
-	return out.routes[id]
+	return out.paths[id]
 }
 
 // Acked forwards an acknowledgement to the client. It also resumes a paused channel.
@@ -230,7 +230,7 @@ func (c *channel) resume() {
 // updateChannel calls change inside Room.Update, unless the channel has closed.
 func (out *Outbound) updateChannel(number uint32, change func(c *channel)) {
 	if c := out.channels.Get(number); c != nil {
-		c.route.room.Update(func() {
+		c.path.room.Update(func() {
 			if out.channels.Get(number) == c {
 				change(c)
 			}
@@ -247,7 +247,7 @@ func (out *Outbound) updateSession(number uint32, change func(s *room.Session)) 
 	})
 }
 
-// Pause holds a client's messages on this node until Resume or the next acknowledgement.
+// Pause keeps a client's messages on this node until Resume or the next acknowledgement.
 func (out *Outbound) Pause(number uint32) {
 	out.updateChannel(number, func(c *channel) {
 		c.ready.Store(false)
@@ -286,12 +286,12 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		if !c.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			out.env.Stats.Kicks.Add(1)
 		}
-		rt, rooms := c.route, out.bridge.rooms
-		// Fall back to the route's copy of the row, because the owner node may have removed the row already.
+		p, rooms := c.path, out.bridge.rooms
+		// Fall back to the path's copy of the row, because the owner node may have removed the row already.
 		s, isSession := c.client.(*room.Session)
 		knowsRoom := out.protocol.Traits().Acks && isSession && s.EverAccepted() // the row's confirmation may still be on its way
-		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(rt.room.Key), rt.row).Tentative {
-			rooms.Deny(rt.room.Key)
+		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(p.room.Key), p.row).Tentative {
+			rooms.Deny(p.room.Key)
 		}
 		c.sendClose(code)
 		c.Discard() // the owner node notifies the backend
@@ -303,11 +303,11 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 // backoff.
 func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	out.creates.Finish(id, epoch, wire.CodeTryLater)
-	if rt := out.route(id); rt != nil && rt.row.Epoch == epoch {
+	if p := out.path(id); p != nil && p.row.Epoch == epoch {
 		out.env.Stats.NotOwnerReceived.Add(1)
-		rt.room.Update(func() {
-			rt.rejected = true
-			rt.room.BackOff()
+		p.room.Update(func() {
+			p.rejected = true
+			p.room.BackOff()
 		})
 	}
 	out.bridge.owner.Leaves.MarkUnsent(out.Process, &id) // the peer has dropped the room's CLOSE frames

@@ -22,7 +22,7 @@ import (
 // within that time, the backend does not see the users leave.
 const reopenTimeout = 2 * time.Second
 
-// remoteRoom holds a peer's sessions in one room, for one epoch. It implements owner.Audience.
+// remoteRoom has a peer's sessions in one room, for one epoch. It implements owner.Audience.
 type remoteRoom struct {
 	in       *Inbound
 	id       wire.RoomID
@@ -34,7 +34,7 @@ type remoteRoom struct {
 
 	// The room's lock guards these fields.
 	room     *room.Room
-	host     *owner.HostedRoom
+	hosted   *owner.HostedRoom
 	users    map[string]int // joined sessions per user
 	accepted int            // sessions that receive broadcasts
 	handover bool           // the peer will reopen the sessions on the backend's new node
@@ -44,7 +44,7 @@ type remoteRoom struct {
 type remoteSession struct {
 	parent         *remoteRoom
 	channel        uint32 // the session's channel number on the flow
-	member         *owner.HostedSession
+	hosted         *owner.HostedSession
 	room           atomic.Pointer[room.Room] // nil until the session's OPEN has passed checkTable
 	backlog        atomic.Int32              // number of this session's requests in the room's backlog
 	pauseRequested bool                      // the peer was asked to pause the client; guarded by backlog.mu
@@ -149,7 +149,7 @@ func (in *Inbound) Open(info tunnel.Session) {
 	}
 	info.Conn.Node = in.node // prevents the peer from impersonating another node
 	s := &remoteSession{parent: rr, channel: info.Channel, info: info}
-	s.member = in.bridge.owner.NewSession(&s.info, s)
+	s.hosted = in.bridge.owner.NewSession(&s.info, s)
 	in.mu.Lock()
 	in.sessions[s.channel], rr.sessions[s.channel] = s, s
 	in.mu.Unlock()
@@ -229,29 +229,29 @@ func (s *remoteSession) lostCode() wire.Code {
 	return wire.CodeGoingAway
 }
 
-// join adds the session to the host of its room. It returns false if this node does not host the room.
-func (s *remoteSession) join(key room.Key) (hosted bool) {
+// join adds the session to its hosted room. It returns false if this node is not the room's owner node.
+func (s *remoteSession) join(key room.Key) (joined bool) {
 	rr, b := s.parent, s.parent.in.bridge
 	b.rooms.Update(key, func(r *room.Room) {
 		s.room.Store(r) // store before reading rr.closed, so that a concurrent close finds the session
-		host := b.owner.HostedRoom(r, rr.in.target.Backend, rr.epoch)
-		if host == nil || rr.closed.Load() {
+		hosted := b.owner.HostedRoom(r, rr.in.target.Backend, rr.epoch)
+		if hosted == nil || rr.closed.Load() {
 			return
 		}
 		if len(rr.users) == 0 {
-			rr.room, rr.host = r, host
-			host.AddAudience(rr)
+			rr.room, rr.hosted = r, hosted
+			hosted.AddAudience(rr)
 		}
-		hosted, s.joined = true, true
+		joined, s.joined = true, true
 		rr.users[s.info.User]++
 		s.countSession(1)
 		r.SetNameFromJoin(s.info.Join)
-		host.Add(s.member)
+		hosted.Add(s.hosted)
 	})
-	return hosted
+	return joined
 }
 
-// leave removes the session from its room's host. The caller holds the room's lock.
+// leave removes the session from its hosted room. The caller holds the room's lock.
 func (s *remoteSession) leave(code wire.Code) {
 	if !s.joined {
 		return
@@ -263,14 +263,14 @@ func (s *remoteSession) leave(code wire.Code) {
 		delete(rr.users, s.info.User)
 	}
 	if len(rr.users) == 0 {
-		rr.host.RemoveAudience(rr)
+		rr.hosted.RemoveAudience(rr)
 	}
 	s.countSession(-1)
 	chans.Wake(rr.wake)
 	if rr.handover {
-		s.member.Discard()
+		s.hosted.Discard()
 	} else {
-		s.member.Close(code)
+		s.hosted.Close(code)
 	}
 }
 

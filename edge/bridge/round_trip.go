@@ -2,9 +2,9 @@ package bridge
 
 // RoundTrip implements room.Channel.
 func (c *channel) RoundTrip(micros uint32) {
-	if rt := c.route; !rt.closed.Load() {
-		rt.downlink.RoundTrip(c.info, micros)
-		rt.room.FlushLater(rt.downlink.Conn)
+	if p := c.path; !p.closed.Load() {
+		p.downlink.RoundTrip(c.info, micros)
+		p.room.FlushLater(p.downlink.Conn)
 	}
 }
 
@@ -14,17 +14,17 @@ func (in *Inbound) RoundTrip(channel, micros uint32) {
 	if s == nil {
 		return
 	}
-	s.member.KeepRoundTrip(micros) // the session's Open may still wait in the backlog
+	s.hosted.KeepRoundTrip(micros) // the session's Open may still wait in the backlog
 	if r := s.room.Load(); r != nil {
-		r.Update(func() { s.member.RoundTrip(micros) })
+		r.Update(func() { s.hosted.RoundTrip(micros) })
 	}
 }
 
 // AckNow implements room.Channel.
 func (c *channel) AckNow(seq uint64) {
-	if rt := c.route; !rt.closed.Load() {
-		rt.downlink.AckNow(c.info, seq)
-		rt.room.FlushLater(rt.downlink.Conn)
+	if p := c.path; !p.closed.Load() {
+		p.downlink.AckNow(c.info, seq)
+		p.room.FlushLater(p.downlink.Conn)
 	}
 }
 
@@ -35,6 +35,6 @@ func (in *Inbound) AckNow(channel uint32, seq uint64) {
 		return
 	}
 	if r := s.room.Load(); r != nil {
-		r.Update(func() { s.member.AckNow(seq) })
+		r.Update(func() { s.hosted.AckNow(seq) })
 	}
 }

@@ -90,8 +90,8 @@ func (out *Outbound) expireStalls() {
 }
 
 func (out *Outbound) updateRoom(id wire.RoomID) {
-	if rt := out.route(id); rt != nil {
-		rt.room.Update(nil)
+	if p := out.path(id); p != nil {
+		p.room.Update(nil)
 	}
 }
 

@@ -58,16 +58,16 @@ func (out *Outbound) expireWait() {
 }
 
 // WaitReason implements room.Path.
-func (rt *route) WaitReason() wire.WaitReason {
-	switch w := rt.out.wait.Load(); {
-	case !rt.out.flow.Connected() && rt.out.awaitLink():
+func (p *path) WaitReason() wire.WaitReason {
+	switch w := p.out.wait.Load(); {
+	case !p.out.flow.Connected() && p.out.awaitLink():
 		return wire.WaitNoLink
 	case w != nil && w.reason != wire.NotWaiting:
 		return w.reason
-	case rt.held:
+	case p.draining:
 		return wire.WaitMoving
 	}
-	return rt.out.stalls.Get(rt.room.ID, rt.row.Epoch).Reason
+	return p.out.stalls.Get(p.room.ID, p.row.Epoch).Reason
 }
 
 // awaitLink makes Resumed update the flow's rooms. It reports whether the link is still disconnected.

@@ -18,7 +18,7 @@ import (
 
 // An Endpoint is the client's end of a Channel: a [Session] or a [Request]. Callers hold the room's lock, except for Deliver and Acked.
 type Endpoint interface {
-	// Description returns what the backend learns. The route sets its Channel and Gen.
+	// Description returns what the backend learns. The path sets its Channel and Gen.
 	Description() *tunnel.Session
 	// Deliver queues a message for the client.
 	Deliver(b *Batch, payload []byte, unreliable bool)
@@ -26,10 +26,10 @@ type Endpoint interface {
 	Acked(b *Batch, seq uint64)
 	// ChannelReady is called when a channel to a peer starts to carry messages.
 	ChannelReady()
-	// Interrupted is called when the peer asks to hold the client's messages.
+	// Interrupted is called when the peer asks to pause the client's messages.
 	Interrupted()
-	// RouteLost is called when the route to a peer has ended.
-	RouteLost(how delivery.Loss)
+	// PathLost is called when the path to a peer has ended.
+	PathLost(how delivery.Loss)
 	// Kick ends the channel on behalf of the backend or its node.
 	Kick(code wire.Code, reason string)
 }
@@ -49,7 +49,7 @@ type caller struct {
 	index       int             // position in Room.sessions or Room.requests
 }
 
-// newcomer is a caller that waits for a ready route.
+// newcomer is a caller that waits for a ready path.
 type newcomer struct {
 	*caller
 	home  string // the region that the client has named
@@ -126,7 +126,7 @@ func (g *Registry) admit(ctx context.Context, c newcomer, q *client.JoinRequest)
 			return
 		}
 		r.joining = append(r.joining, c)
-		r.placeTried = false // this client may need another version, or the leader no longer holds free rooms after a recovery
+		r.placeTried = false // this client may need another version, or the leader no longer keeps free rooms after a recovery
 	})
 	return c.awaitAdmission(ctx, q)
 }
@@ -204,7 +204,7 @@ func (c *caller) prepareWait(a *SendState) {
 
 // admitNext admits the oldest newcomer, or rejects it if the backend cannot serve it.
 func (r *Room) admitNext(row Row) {
-	if row.Backend != r.row.Backend { // a route to a peer can outlive its row
+	if row.Backend != r.row.Backend { // a path to a peer can outlive its row
 		row = r.row
 	}
 	c := r.joining[0]
@@ -228,16 +228,16 @@ func (c *caller) checkBackend(row Row) *client.Refusal {
 	switch {
 	case c.Info.Kind != tunnel.Player && !row.Native:
 		return refusalLegacyBackend
-	case c.Info.Kind == tunnel.StreamedRequest && !c.room.route.StreamsBodies():
+	case c.Info.Kind == tunnel.StreamedRequest && !c.room.path.StreamsBodies():
 		return &client.Refusal{Code: wire.CodeNoProxy}
 	}
 	return c.checkVersion(row)
 }
 
-// openChannel opens e, which has c embedded, on the room's route. next is the number of its next message.
+// openChannel opens e, which has c embedded, on the room's path. next is the number of its next message.
 func (c *caller) openChannel(e Endpoint, next uint64, previous Channel) {
 	c.Info.Epoch, c.Info.Next = c.room.row.Epoch, next
-	c.channel = c.room.route.Open(e, previous)
+	c.channel = c.room.path.Open(e, previous)
 	c.settleVersion()
 	chans.Wake(c.wake)
 }

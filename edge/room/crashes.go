@@ -60,7 +60,7 @@ func withCrash(crashes []crash, c crash) []crash {
 	return crashes[max(0, len(crashes)-maxCrashes):]
 }
 
-// InFlightLog holds the reports of all owner nodes. It is safe for concurrent use.
+// InFlightLog has the reports of all owner nodes. It is safe for concurrent use.
 type InFlightLog struct {
 	env *env.Env
 

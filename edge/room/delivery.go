@@ -2,7 +2,7 @@ package room
 
 import "github.com/trunkline-edge/trunkline/internal/delivery"
 
-// This file passes the events of routes and clients to a session's two state machines.
+// This file passes the events of paths and clients to a session's two state machines.
 
 func (s *Session) clientKind() delivery.Client {
 	if s.usesSDK {
@@ -24,8 +24,8 @@ func (r Row) backendKind() delivery.Backend {
 // ResendToBackend resends the client's messages, starting at sequence number first.
 func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.Rewind(first)) }
 
-// RouteLost records that the session's route to a peer has ended.
-func (s *Session) RouteLost(how delivery.Loss) {
+// PathLost records that the session's path to a peer has ended.
+func (s *Session) PathLost(how delivery.Loss) {
 	if !s.agent.isUpgrading() {
 		_, count := s.toBackend.InFlight()
 		s.room.env.Stats.Unacked.Add(count)

@@ -7,18 +7,18 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the room's two timeouts: how long its sessions wait for a backend, and when it tries a rejected route again.
+// This file has the room's two timeouts: how long its sessions wait for a backend, and when it tries a rejected path again.
 
 const (
 	minBackoff = 20 * time.Millisecond
 	maxBackoff = time.Second
 )
 
-// holdStart returns the start of a new hold. A route to a peer stays ready while its backend is detached, so the sessions may
+// holdStart returns the start of a new hold. A path to a peer stays ready while its backend is detached, so the sessions may
 // have waited long before that backend is gone. They still get one grace period, in which the room can be placed again.
 // The table may report the backend's end after the link has, so the start of a running hold can move back.
 func (r *Room) holdStart() time.Time {
-	if r.route == nil && r.pause.held && r.backendEnded() {
+	if r.path == nil && r.pause.held && r.backendEnded() {
 		if earliest := time.Now().Add(-max(r.env.Config.Hold-r.env.Config.Grace, 0)); earliest.After(r.pause.since) {
 			return earliest
 		}
@@ -50,7 +50,7 @@ func (r *Room) endHold() {
 	r.heldSince = time.Time{}
 }
 
-// BackOff delays the next attempt to open a route, with exponential backoff. A change of the room's row cancels the delay.
+// BackOff delays the next attempt to open a path, with exponential backoff. A change of the room's row cancels the delay.
 func (r *Room) BackOff() {
 	if time.Since(r.retryAt) > maxBackoff {
 		r.backoff = minBackoff

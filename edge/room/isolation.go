@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// suspectTimeout is the longest time that a suspect message holds a backend's Isolator. It outlasts the tunnel of a backend
+	// suspectTimeout is the longest time that a suspect message occupies a backend's Isolator. It outlasts the tunnel of a backend
 	// that the message blocks. Otherwise other messages would follow, and be dropped with it.
 	suspectTimeout = tunnel.SilentBackendTimeout + 2500*time.Millisecond
 	// maxIsolation limits the total time of the turns, because each lasts until its message is committed.

@@ -19,7 +19,7 @@ const (
 	lengthSize    = 4
 )
 
-// keptMessages holds consecutive messages until the backend acknowledges them. It is safe for concurrent use.
+// keptMessages keeps consecutive messages until the backend acknowledges them. It is safe for concurrent use.
 type keptMessages struct {
 	out client.Out // charged for the buffer
 

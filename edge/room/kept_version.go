@@ -28,7 +28,7 @@ func (k KeptVersion) Reason() string {
 	return fmt.Sprintf("The room is waiting for a backend with version %q; try again later", k.Version)
 }
 
-// Versions decides for how long the version that a room has required still holds. The table has no clock, so each node
+// Versions decides for how long the version that a room has required still applies. The table has no clock, so each node
 // counts from when it saw a backend leave. It is safe for concurrent use.
 type Versions struct {
 	env     *env.Env

@@ -2,10 +2,10 @@ package room
 
 import "time"
 
-// lingerTime is how long a room keeps its route and host after a request has begun, so that the next request finds them.
+// lingerTime is how long a room keeps its path and its hosted room after a request has begun, so that the next request finds them.
 const lingerTime = time.Second
 
-// Linger keeps the room, its route and its host for lingerTime, or until the next Sweep after that.
+// Linger keeps the room, its path and its hosted room for lingerTime, or until the next Sweep after that.
 func (r *Room) Linger() {
 	if !r.lingers {
 		r.lingers = true
@@ -16,8 +16,8 @@ func (r *Room) Linger() {
 // Lingers reports whether a request has used the room recently.
 func (r *Room) Lingers() bool { return r.lingers }
 
-// routeLingers reports whether a route without clients stays open. A peer does not report that such a route is stale.
-func (r *Room) routeLingers(row Row) bool {
+// pathLingers reports whether a path without clients stays open. A peer does not report that such a path is stale.
+func (r *Room) pathLingers(row Row) bool {
 	return r.lingers && row.Assigns(r.row.Backend, r.row.Epoch) && row.Node == r.row.Node
 }
 

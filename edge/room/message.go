@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file forwards messages between sessions and routes without allocating per message.
+// This file forwards messages between sessions and paths without allocating per message.
 
 const (
 	// StuckReason is the close reason sent to a client when the backend has accepted none of the room's messages for
@@ -71,7 +71,7 @@ func (l *Downlink) tooBig(payload []byte) bool {
 	return l.MaxMessage > 0 && len(payload) > l.MaxMessage
 }
 
-// SendState holds the retry state of one message across calls to Room.Admit.
+// SendState is the retry state of one message across calls to Room.Admit.
 type SendState struct {
 	Since   time.Time       // when the message started waiting for space
 	Refusal *client.Refusal // if not nil, the caller must close the session
@@ -131,8 +131,8 @@ func (s *Session) trySend(payload []byte, a *SendState) bool {
 // send queues a message for the backend, unless the message must wait.
 func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 	r, seq := s.room, s.toBackend.Next()
-	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.acks() && a.awaitedIsolation != r.route.Isolation() {
-		a.isolation, a.timeout = r.route.Isolation(), r.env.Config.Hold
+	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.acks() && a.awaitedIsolation != r.path.Isolation() {
+		a.isolation, a.timeout = r.path.Isolation(), r.env.Config.Hold
 		return false
 	}
 	if !r.Admit(downlink, payload, a) {

@@ -15,7 +15,7 @@ import (
 )
 
 // This file keeps a room's sessions connected to a backend. Its functions stand in the order of a failover: the room drops its
-// route, is placed again, opens a new route, reopens each session and resends the messages in flight.
+// path, is placed again, opens a new path, reopens each session and resends the messages in flight.
 
 // reconcile takes one step toward making the room match the table and the backend's tunnel. Callers repeat it until it
 // returns false.
@@ -23,33 +23,33 @@ import (
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() bool {
 	row := r.registry.Row(r.Key)
-	staleHost := r.Hosted != nil && r.Hosted.Stale(row)
-	staleRoute := r.route != nil && r.route.Stale(row)
-	ready := r.route != nil && r.route.Ready() && r.hasPermit()
-	unbound := r.route == nil && r.HasClients() && !r.frozen
+	staleHosted := r.Hosted != nil && r.Hosted.Stale(row)
+	stalePath := r.path != nil && r.path.Stale(row)
+	ready := r.path != nil && r.path.Ready() && r.hasPermit()
+	unbound := r.path == nil && r.HasClients() && !r.frozen
 	held := len(r.sessions)+len(r.requests) > 0 && !ready
 
 	switch {
 	case r.removed:
 		return false
 
-	// Drop the route or host if it is stale or unused. Subscribe first, so that the room still sees backend changes
+	// Drop the path or the hosted room if it is stale or unused. Subscribe first, so that the room still sees backend changes
 	// afterward.
-	case (staleHost || staleRoute) && !r.subscribed:
+	case (staleHosted || stalePath) && !r.subscribed:
 		r.setSubscribed(true)
-	case staleHost || r.Hosted != nil && r.Hosted.Idle():
+	case staleHosted || r.Hosted != nil && r.Hosted.Idle():
 		r.Hosted.End()
-	case staleRoute || r.route != nil && !r.HasClients() && !r.routeLingers(row):
-		r.gracefulShutdown = r.route.ShuttingDown()
-		r.route.Close()
-		r.route = nil
+	case stalePath || r.path != nil && !r.HasClients() && !r.pathLingers(row):
+		r.gracefulShutdown = r.path.ShuttingDown()
+		r.path.Close()
+		r.path = nil
 
 	case r.Hosted != nil && r.Hosted.TunnelChanged():
 		r.Hosted.SwitchTunnel()
 
-	case r.route == nil && len(r.sessions) > 0 && r.endedWithBackend():
+	case r.path == nil && len(r.sessions) > 0 && r.endedWithBackend():
 		r.closeSessions(Refusal(wire.CodeRoomNotFound))
-	case r.route == nil && len(r.sessions) > 0 && r.backendEnded() && r.closeReconnectingClients():
+	case r.path == nil && len(r.sessions) > 0 && r.backendEnded() && r.closeReconnectingClients():
 
 	// Limit how long sessions wait for a backend.
 	case held && (r.heldSince.IsZero() || r.holdStart().Before(r.heldSince)):
@@ -59,9 +59,9 @@ func (r *Room) reconcile() bool {
 	case !held && !r.heldSince.IsZero():
 		r.endHold()
 
-	// Find a backend. tryOpenRoute runs again after the room subscribes, in case a backend attached just before the
+	// Find a backend. tryOpenPath runs again after the room subscribes, in case a backend attached just before the
 	// subscription.
-	case unbound && r.tryOpenRoute(row):
+	case unbound && r.tryOpenPath(row):
 	case unbound != r.subscribed:
 		r.setSubscribed(unbound)
 	case unbound && !row.Placed() && r.hasOnlyNeedlessWakes():
@@ -87,7 +87,7 @@ func (r *Room) endedWithBackend() bool {
 	return app.Settings.RoomsEndWithBackend && r.backendEnded()
 }
 
-// backendEnded reports whether the backend of the room's last route is gone for good.
+// backendEnded reports whether the backend of the room's last path is gone for good.
 func (r *Room) backendEnded() bool {
 	_, live := r.env.LiveBackend(r.row.Backend)
 	return !live || r.gracefulShutdown
@@ -118,7 +118,7 @@ func (r *Room) startPlacement(q placement.PlaceRequest) {
 			if again {
 				r.placeTried = false
 			}
-			if refusal != nil && r.route == nil {
+			if refusal != nil && r.path == nil {
 				r.CloseAll(refusal)
 			}
 		})
@@ -155,13 +155,13 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 	return false, Refusal(wire.CodeInternal)
 }
 
-// tryOpenRoute opens a route to the backend in row and moves the sessions to it. It returns false if no route is available yet.
-func (r *Room) tryOpenRoute(row Row) bool {
+// tryOpenPath opens a path to the backend in row and moves the sessions to it. It returns false if no path is available yet.
+func (r *Room) tryOpenPath(row Row) bool {
 	r.backingOff = row == r.row && time.Now().Before(r.retryAt)
 	if !row.Placed() || row.Pending || r.backingOff {
 		return false
 	}
-	if r.route = r.registry.backends.Route(r, row); r.route == nil {
+	if r.path = r.registry.backends.Path(r, row); r.path == nil {
 		return false
 	}
 	previous := r.row
@@ -190,7 +190,7 @@ func (s *Session) reopenUpgrade() {
 	}
 }
 
-// reopen moves the session to the room's new route. previous is the table row for which the old route was opened.
+// reopen moves the session to the room's new path. previous is the table row for which the old path was opened.
 func (s *Session) reopen(previous Row) {
 	r, fate := s.room, delivery.Repeatable
 	moved := previous.Epoch != r.row.Epoch

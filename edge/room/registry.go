@@ -24,8 +24,8 @@ const (
 
 // Backends connects rooms to backends. Callers hold the room's lock.
 type Backends interface {
-	// Route returns a route to the backend in row. If it returns nil, the room retries when the app's backends change.
-	Route(r *Room, row Row) Path
+	// Path returns a path to the backend in row. If it returns nil, the room retries when the app's backends change.
+	Path(r *Room, row Row) Path
 	// RoomRemoved is called when an idle room is removed from the registry.
 	RoomRemoved(key Key, row Row)
 }
@@ -36,7 +36,7 @@ type Subscriber interface {
 	BackendsChanged()
 }
 
-// Registry holds the rooms of a node. It is safe for concurrent use.
+// Registry has the rooms of a node. It is safe for concurrent use.
 type Registry struct {
 	// OnHold receives each wait for a backend, as edge.Deps.OnHold describes. It may be nil.
 	OnHold   func(Hold)

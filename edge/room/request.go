@@ -62,7 +62,7 @@ func (q *Request) enter() {
 	q.openChannel(q, 1, nil)
 }
 
-// reopen moves the request to the room's new route, if it may still wait.
+// reopen moves the request to the room's new path, if it may still wait.
 func (q *Request) reopen(row Row) {
 	q.Interrupted()
 	if refusal := q.checkBackend(row); refusal != nil {
@@ -177,8 +177,8 @@ func (q *Request) Interrupted() {
 	}
 }
 
-// RouteLost implements Endpoint.
-func (q *Request) RouteLost(delivery.Loss) { q.Interrupted() }
+// PathLost implements Endpoint.
+func (q *Request) PathLost(delivery.Loss) { q.Interrupted() }
 
 // Kick implements Endpoint.
 func (q *Request) Kick(code wire.Code, reason string) {
@@ -201,7 +201,7 @@ func (q *Request) remove(why *client.Refusal) {
 		r.env.Stats.OpenRequests.Add(-1)
 	}
 	chans.Wake(q.wake)
-	if q.channel != nil { // the owner node may refuse a request inside Route.Open
+	if q.channel != nil { // the owner node may refuse a request inside Path.Open
 		q.channel.Close(why.Code)
 	}
 }

@@ -1,11 +1,11 @@
 // Package room keeps the sessions and the HTTP requests of this node's clients, grouped by room.
 //
-// A [Room] reaches its backend through a [Route], and each [Session] and [Request] has a [Channel] on that route. The package
-// does not know whether a route leads to a tunnel on this node or to another node. While a channel is not ready, the
+// A [Room] reaches its backend through a [Path], and each [Session] and [Request] has a [Channel] on that path. The package
+// does not know whether a path leads to a tunnel on this node or to another node. While a channel is not ready, the
 // client's reader blocks in [Session.Down]. The package buffers only the unacknowledged messages of clients without an SDK.
 //
 // Every event goes through [Room.Update], which applies the change and then calls reconcile. Only reconcile opens and closes
-// routes, requests placements and removes rooms.
+// paths, requests placements and removes rooms.
 //
 // # Locking
 //
@@ -53,28 +53,28 @@ type Path interface {
 	// Ready reports whether the backend is reachable. While Ready returns false, joins wait and sessions time out after
 	// Config.Hold.
 	Ready() bool
-	// Stale reports whether the room must replace the route.
+	// Stale reports whether the room must replace the path.
 	Stale(row Row) bool
 	// Open announces a session or a request to the backend. previous is a session's last channel in the same epoch, or nil.
 	Open(e Endpoint, previous Channel) Channel
 	// StreamsBodies reports whether the owner node knows wire.RequestStreamed.
 	StreamsBodies() bool
 	// Isolation returns what serializes the resending of messages that may have crashed a previous backend.
-	// The route must be ready.
+	// The path must be ready.
 	Isolation() *Isolator
 	// ShuttingDown reports whether the backend has announced a graceful shutdown.
 	ShuttingDown() bool
-	// WaitReason returns why the backend handles no messages, if the route knows.
+	// WaitReason returns why the backend handles no messages, if the path knows.
 	WaitReason() wire.WaitReason
-	// Close ends the route. Its channels stop carrying messages, but each still needs its own Close or Discard.
+	// Close ends the path. Its channels stop carrying messages, but each still needs its own Close or Discard.
 	Close()
 }
 
 // A HostedRoom is the room's state on the owner node. It serves the sessions of all nodes. Callers hold the room's lock.
 type HostedRoom interface {
-	// Stale reports whether the room is no longer assigned to the host's backend, or the backend has moved to another node.
+	// Stale reports whether the room is no longer assigned to its backend, or the backend has moved to another node.
 	Stale(row Row) bool
-	// Idle reports whether the host has no members, has no local route and is not loading the room.
+	// Idle reports whether the hosted room has no hosted sessions and no local path, and is not being loaded.
 	Idle() bool
 	// TunnelChanged reports whether SwitchTunnel must be called, because the backend's tunnel has changed or the room was
 	// frozen or unfrozen.
@@ -83,11 +83,11 @@ type HostedRoom interface {
 	SwitchTunnel()
 	// KickAll disconnects all of the room's clients, including clients on other nodes.
 	KickAll(code wire.Code, reason string)
-	// End evicts the remaining sessions and frees the host.
+	// End evicts the remaining sessions and frees the hosted room.
 	End()
 }
 
-// Room holds this node's state for one room. It exists while the room has sessions, joins, a host or a pending row change.
+// Room is this node's state for one room. It exists while the room has sessions, joins, a hosted room or a pending row change.
 type Room struct {
 	Key
 	sync.Mutex
@@ -107,8 +107,8 @@ type Room struct {
 	requests []*Request          // the HTTP requests that have a channel
 	users    map[string]*Session // head of each user's list of sessions
 
-	route      Path // nil while the room has no backend to send to
-	row        Row  // the row that the latest route was opened for
+	path       Path // nil while the room has no backend to send to
+	row        Row  // the row that the latest path was opened for
 	frozen     bool // the row is being removed
 	subscribed bool // the registry notifies the room of backend changes
 	lingers    bool // see Linger
@@ -117,14 +117,14 @@ type Room struct {
 
 	versionRecordedFor wire.Epoch // latest epoch for which recordRequiredVersion has started a proposal
 
-	gracefulShutdown bool // the previous route's backend announced its shutdown
+	gracefulShutdown bool // the previous path's backend announced its shutdown
 
 	timer      *time.Timer
 	heldSince  time.Time // when the sessions lost their backend
 	stuckSince time.Time // when the backend stopped accepting messages
 	retryAt    time.Time // end of the backoff
 	backoff    time.Duration
-	backingOff bool // the room waits for retryAt before it opens a route
+	backingOff bool // the room waits for retryAt before it opens a path
 
 	pause  pause
 	notice waitNotice

@@ -14,7 +14,7 @@ func (s *Session) tellRoundTrip() {
 	}
 }
 
-// AckNow passes on a client's wish for a prompt acknowledgement. It is only a hint, so a session without a backend drops it.
+// AckNow passes on a client's request for a prompt acknowledgement. It is only a hint, so a session without a backend drops it.
 func (s *Session) AckNow(seq uint64) {
 	s.room.Update(func() {
 		if s.closeReason == nil {

@@ -111,7 +111,7 @@ func (s *Session) isUntouched() bool {
 	return first == 1 && s.toClient.Delivered() == 0
 }
 
-// Pause is called when the session loses its tunnel or route.
+// Pause is called when the session loses its tunnel or path.
 func (s *Session) Pause() {
 	s.Mute()
 	s.Interrupted()
@@ -207,7 +207,7 @@ func (s *Session) remove(why *client.Refusal) {
 	if s.canResume() && !why.ByBackend && code.Reconnect() != wire.ReconnectNever { // the backend takes any other code as final
 		code = wire.CodeAbnormal
 	}
-	if s.channel != nil { // the channel is nil if Route.Open panicked during the join
+	if s.channel != nil { // the channel is nil if Path.Open panicked during the join
 		s.channel.Close(code)
 	}
 }

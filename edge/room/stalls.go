@@ -16,7 +16,7 @@ type Stall struct {
 	At     time.Time // when this node last got the report
 }
 
-// Stalls holds the stalls of one backend's rooms: on the owner node for a tunnel, and on other nodes for a flow. It is safe for
+// Stalls has the stalls of one backend's rooms: on the owner node for a tunnel, and on other nodes for a flow. It is safe for
 // concurrent use, also under a room's lock.
 type Stalls struct {
 	mu    sync.Mutex

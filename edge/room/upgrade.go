@@ -27,7 +27,7 @@ func (p *agentPeer) noteOpened() {
 	}
 }
 
-// losesUpgrade reports whether the loss of its tunnel or route ends the session.
+// losesUpgrade reports whether the loss of its tunnel or path ends the session.
 func (p *agentPeer) losesUpgrade() bool {
 	fate := p.pendingUpgrade()
 	return fate != nil && fate.Interrupted() == delivery.End

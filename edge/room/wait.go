@@ -68,8 +68,8 @@ func (r *Room) waitReason() wire.WaitReason {
 	if !r.hasPermit() {
 		return wire.WaitNoQuorum
 	}
-	if r.route != nil {
-		if reason := r.route.WaitReason(); reason != wire.NotWaiting {
+	if r.path != nil {
+		if reason := r.path.WaitReason(); reason != wire.NotWaiting {
 			return reason
 		}
 	}
@@ -81,7 +81,7 @@ func (r *Room) waitReason() wire.WaitReason {
 		return wire.WaitNoBackend
 	case r.pause.epoch != 0 && row.Epoch != r.pause.epoch:
 		return wire.WaitMoving
-	case r.route == nil && row.Node != r.env.Node:
+	case r.path == nil && row.Node != r.env.Node:
 		return wire.WaitNoLink
 	case s.accepted: // the owner node slows this one session down
 		return wire.NotWaiting

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// Config holds the timeouts and limits of a router.
+// Config has the timeouts and limits of a router.
 type Config struct {
 	// Region is this node's region. Placement prefers backends in this region for new rooms.
 	Region string

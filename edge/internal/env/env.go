@@ -1,4 +1,4 @@
-// Package env holds the dependencies that package edge and its subpackages share: configuration, table, log and counters.
+// Package env has the dependencies that package edge and its subpackages share: configuration, table, log and counters.
 //
 // It contains no routing logic. It owns the router's goroutines: [Env.Go] starts them and [Env.Wait] waits for them.
 package env
@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Env holds the dependencies and goroutines that the parts of one router share.
+// Env has the dependencies and goroutines that the parts of one router share.
 type Env struct {
 	Config Config
 	Tunnel tunnel.Config

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file opens and closes outbound flows, and the routes and channels on them.
+// This file opens and closes outbound flows, and the paths and channels on them.
 
 const (
 	// lastFramesWait is how long a flow stays open after its backend is gone, or at most after it has changed its node.
@@ -58,7 +58,7 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out := &Outbound{
 		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.NewBatch(b.env, entry.App),
 		opened: make(chan struct{}), done: make(chan struct{}), isolation: room.NewIsolator(),
-		routes: make(map[wire.RoomID]*route), pendingReleases: make(map[wire.RoomID]wire.Epoch),
+		paths: make(map[wire.RoomID]*path), pendingReleases: make(map[wire.RoomID]wire.Epoch),
 	}
 	defer close(out.opened)
 	out.protocol = b.owner.ProtocolOf(out.Process)
@@ -148,16 +148,16 @@ func (out *Outbound) closeAfterResponses(ctx context.Context) {
 // awaitsResponses reports whether the flow carries a request, and can still deliver its response.
 func (out *Outbound) awaitsResponses() bool {
 	out.mu.Lock()
-	routes := slices.Collect(maps.Values(out.routes))
+	paths := slices.Collect(maps.Values(out.paths))
 	out.mu.Unlock()
-	return out.flow.Connected() && slices.ContainsFunc(routes, (*route).hasRequest)
+	return out.flow.Connected() && slices.ContainsFunc(paths, (*path).hasRequest)
 }
 
 // hasRequest locks the room.
-func (rt *route) hasRequest() bool {
-	rt.room.Lock()
-	defer rt.room.Unlock()
-	for c := range rt.channels {
+func (p *path) hasRequest() bool {
+	p.room.Lock()
+	defer p.room.Unlock()
+	for c := range p.channels {
 		if c.info.Kind.IsRequest() {
 			return true
 		}
@@ -196,7 +196,7 @@ func (out *Outbound) Ended(err error) {
 	})
 }
 
-// shutDown closes the flow. It closes the rooms' routes first, so that no client sends into a closed flow.
+// shutDown closes the flow. It closes the rooms' paths first, so that no client sends into a closed flow.
 func (out *Outbound) shutDown(err error) {
 	out.updateRooms()
 	out.near.FlushNow()
@@ -220,8 +220,8 @@ func (out *Outbound) unregister() {
 func (out *Outbound) Rooms() (rooms []*room.Room) {
 	out.mu.Lock()
 	defer out.mu.Unlock()
-	for _, rt := range out.routes {
-		rooms = append(rooms, rt.room)
+	for _, p := range out.paths {
+		rooms = append(rooms, p.room)
 	}
 	return rooms
 }
@@ -233,13 +233,13 @@ func (out *Outbound) updateRooms() {
 }
 
 // sweep records whether the peer is reachable, releases unused rooms, and closes the flow if it is idle.
-func (out *Outbound) sweep(stalled bool) {
+func (out *Outbound) sweep(unreachable bool) {
 	out.expireWait()
-	if out.peerUnreachable.Swap(stalled) != stalled {
+	if out.peerUnreachable.Swap(unreachable) != unreachable {
 		out.updateRooms()
 	}
 	out.mu.Lock()
-	leaving, used := maps.Clone(out.pendingReleases), len(out.routes) > 0
+	leaving, used := maps.Clone(out.pendingReleases), len(out.paths) > 0
 	out.mu.Unlock()
 	for id, epoch := range leaving {
 		out.leaveIfUnused(id, epoch)
@@ -261,41 +261,41 @@ func (out *Outbound) sweep(stalled bool) {
 	}
 }
 
-// leaveIfUnused tells the owner node to release a room that no longer has a route on this flow. If the room still has queued
+// leaveIfUnused tells the owner node to release a room that no longer has a path on this flow. If the room still has queued
 // frames, the next sweep tries again.
 func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
 	out.mu.Lock()
 	defer out.mu.Unlock()
-	if out.routes[id] != nil || out.state.Load() != flowOpen || out.near.Leave(id, epoch) {
+	if out.paths[id] != nil || out.state.Load() != flowOpen || out.near.Leave(id, epoch) {
 		delete(out.pendingReleases, id)
 	} else {
 		out.pendingReleases[id] = epoch
 	}
 }
 
-// route is one room on an Outbound flow. It implements room.Path.
-type route struct {
+// path is one room on an Outbound flow. It implements room.Path.
+type path struct {
 	out      *Outbound
 	room     *room.Room
 	row      room.Row
 	downlink room.Downlink
 	channels map[*channel]struct{}
 	rejected bool // the peer has replied NOT_OWNER
-	held     bool // the clients' messages wait, because the room is moving
+	draining bool // the clients' messages wait, because the room is moving
 	closed   atomic.Bool
 }
 
-// Route returns a route from r to its backend on a peer, or nil if no flow is available. The caller must hold r's lock.
-func (b *Bridge) Route(r *room.Room, row room.Row) room.Path {
+// Path returns a path from r to its backend on a peer, or nil if no flow is available. The caller must hold r's lock.
+func (b *Bridge) Path(r *room.Room, row room.Row) room.Path {
 	out := b.Connect(row.Backend)
 	if out == nil {
 		return nil
 	}
 	out.mu.Lock()
 	defer out.mu.Unlock()
-	rt := &route{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
-	rt.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
-	out.routes[r.ID] = rt
+	p := &path{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
+	p.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
+	out.paths[r.ID] = p
 	// Send pending leave notifications first. Each one briefly reopens an old session, which would otherwise displace the
 	// same client's new session.
 	if out.protocol.Traits().Sessions {
@@ -304,48 +304,48 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Path {
 			r.FlushLater(out.near)
 		})
 	}
-	return rt
+	return p
 }
 
-func (rt *route) Ready() bool { return !rt.out.peerUnreachable.Load() }
+func (p *path) Ready() bool { return !p.out.peerUnreachable.Load() }
 
-func (rt *route) Isolation() *room.Isolator { return rt.out.isolation }
+func (p *path) Isolation() *room.Isolator { return p.out.isolation }
 
-func (rt *route) StreamsBodies() bool { return rt.out.level >= placement.UploadsLevel }
+func (p *path) StreamsBodies() bool { return p.out.level >= placement.UploadsLevel }
 
-func (rt *route) ShuttingDown() bool { return rt.out.shuttingDown.Load() }
+func (p *path) ShuttingDown() bool { return p.out.shuttingDown.Load() }
 
-// Stale implements room.Path. If the room's row changes, the route stays valid while the owner node is reachable, so that
-// the backend's last messages arrive. The owner node then ends the route with NOT_OWNER.
-func (rt *route) Stale(row room.Row) bool {
-	return rt.rejected || rt.out.state.Load() != flowOpen || !rt.Ready() && !row.Assigns(rt.row.Backend, rt.row.Epoch)
+// Stale implements room.Path. If the room's row changes, the path stays valid while the owner node is reachable, so that
+// the backend's last messages arrive. The owner node then ends the path with NOT_OWNER.
+func (p *path) Stale(row room.Row) bool {
+	return p.rejected || p.out.state.Load() != flowOpen || !p.Ready() && !row.Assigns(p.row.Backend, p.row.Epoch)
 }
 
-func (rt *route) Open(e room.Endpoint, previous room.Channel) room.Channel {
-	out, info := rt.out, e.Description()
-	c := &channel{route: rt, client: e, info: info, next: info.Next}
+func (p *path) Open(e room.Endpoint, previous room.Channel) room.Channel {
+	out, info := p.out, e.Description()
+	c := &channel{path: p, client: e, info: info, next: info.Next}
 	s, isSession := e.(*room.Session)
-	if old, ok := previous.(*channel); isSession && (!ok || old.route.out.node != out.node) {
+	if old, ok := previous.(*channel); isSession && (!ok || old.path.out.node != out.node) {
 		s.OwnerChanged()
 	}
-	c.number = out.addChannel(rt.room.ID, c)
-	rt.channels[c] = struct{}{}
+	c.number = out.addChannel(p.room.ID, c)
+	p.channels[c] = struct{}{}
 	info.Channel, info.Gen = c.number, wire.Gen(out.gen.Load())
 	out.protocol.AddSession(out.Process, info)
-	rt.downlink.Open(info)
+	p.downlink.Open(info)
 	if info.Kind.SendsEarly() {
 		c.ready.Store(true)
 	} else {
-		rt.room.FlushLater(out.near)
+		p.room.FlushLater(out.near)
 	}
 	return c
 }
 
-func (rt *route) Close() {
-	out := rt.out
-	rt.closed.Store(true)
-	inUse := len(rt.channels) > 0 // a request closes its channel below
-	for c := range rt.channels {
+func (p *path) Close() {
+	out := p.out
+	p.closed.Store(true)
+	inUse := len(p.channels) > 0 // a request closes its channel below
+	for c := range p.channels {
 		out.channels.Remove(c.number)
 		var loss delivery.Loss
 		if c.ready.Swap(false) || out.state.Load() == flowBroken { // a broken flow may also have lost messages to a paused session
@@ -354,26 +354,26 @@ func (rt *route) Close() {
 		if out.peerUnreachable.Load() { // the backend reports only recent losses, and such a peer may have lost older messages
 			loss |= delivery.Unreachable
 		}
-		c.client.RouteLost(loss)
+		c.client.PathLost(loss)
 	}
-	if rt.rejected || inUse {
-		rt.downlink.End()
+	if p.rejected || inUse {
+		p.downlink.End()
 	}
 	out.mu.Lock()
-	delete(out.routes, rt.room.ID)
+	delete(out.paths, p.room.ID)
 	out.mu.Unlock()
-	out.leaveIfUnused(rt.room.ID, rt.row.Epoch)
-	rt.room.FlushLater(out.near)
+	out.leaveIfUnused(p.room.ID, p.row.Epoch)
+	p.room.FlushLater(out.near)
 }
 
 // Close implements room.Channel.
 func (c *channel) Close(code wire.Code) {
-	out := c.route.out
+	out := c.path.out
 	switch {
 	case !c.remove():
-	case c.route.closed.Load() || out.state.Load() != flowOpen:
+	case c.path.closed.Load() || out.state.Load() != flowOpen:
 		if code != wire.CodeAbnormal { // otherwise the backend ends the session if the client does not resume it
-			out.bridge.owner.Leaves.Later(c.route.room, out.Process, c.info)
+			out.bridge.owner.Leaves.Later(c.path.room, out.Process, c.info)
 		}
 	default: // the owner node needs a CLOSE for every session, even if the user has other sessions
 		out.protocol.Leave(out.Process, c.info, owner.TunnelID{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
@@ -382,26 +382,26 @@ func (c *channel) Close(code wire.Code) {
 }
 
 func (c *channel) sendClose(code wire.Code) {
-	c.route.downlink.Close(c.info, c.next, code)
-	c.route.room.FlushLater(c.route.downlink.Conn)
+	c.path.downlink.Close(c.info, c.next, code)
+	c.path.room.FlushLater(c.path.downlink.Conn)
 }
 
 // Discard implements room.Channel.
 func (c *channel) Discard() {
-	if out := c.route.out; c.remove() {
+	if out := c.path.out; c.remove() {
 		out.protocol.Forget(out.Process, c.info)
 	}
 }
 
-// remove takes the channel off its route. It returns false if the channel was already closed.
+// remove takes the channel off its path. It returns false if the channel was already closed.
 func (c *channel) remove() bool {
 	if c.closed {
 		return false
 	}
 	c.closed = true
 	c.ready.Store(false)
-	delete(c.route.channels, c)
-	c.route.out.channels.Remove(c.number)
+	delete(c.path.channels, c)
+	c.path.out.channels.Remove(c.number)
 	return true
 }
 
