@@ -159,12 +159,10 @@ func (f *alarmFixture) handlers() Handlers {
 			return nil
 		},
 		Message: func(r *Room, _ *Session, data []byte) { f.obey(r, string(data)) },
-		Request: func(r *Room, w http.ResponseWriter, req *http.Request, _ Caller) {
+		Request: func(r *Room, _ http.ResponseWriter, req *http.Request, _ Caller) {
 			body, _ := io.ReadAll(req.Body)
 			if req.URL.Path == "/detach" {
 				detachFunc(req, func(http.ResponseWriter, *http.Request) { f.obey(r, string(body)) })
-			} else if req.URL.Path == "/reject" {
-				w.WriteHeader(http.StatusNotFound)
 			} else {
 				f.obey(r, string(body))
 			}

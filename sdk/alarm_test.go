@@ -128,17 +128,6 @@ func TestAlarmCanBeSetInLoadAndInSave(t *testing.T) {
 	})
 }
 
-func TestAlarmWaitsForTheLease(t *testing.T) {
-	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
-		f.started("2s")
-		f.onSave = func(*Room) { f.backend.lease.End() } // during the commit that precedes the handler
-		testenv.Check(t, f.room.Load().SetAlarm(f.start))
-		f.until(3*sec, `commit "" 0s`)
-		f.backend.lease.Extend(time.Now(), time.Hour)
-		f.until(4*sec, "alarm at 3s, retries 0, unset true", `commit "!" none`)
-	})
-}
-
 func TestFailingAlarmRunsSevenTimesWithoutAChange(t *testing.T) {
 	for _, how := range []string{"error", "panic", "panic in Save"} {
 		alarmTest(t, BackendConfig{ReleaseAfter: 5 * time.Minute}, func(f *alarmFixture) {
@@ -186,17 +175,6 @@ func TestRoomDoesNotRestAfterAnUnknownCommit(t *testing.T) {
 	})
 }
 
-func TestMovedRoomDoesNotRest(t *testing.T) {
-	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
-		f.started("2h")
-		f.onSave = func(r *Room) { _ = r.SetAlarm(f.start.Add(time.Hour)) }
-		testenv.Check(t, f.room.Load().Do(func() {}))
-		f.tun.Downlink(2, 1).SaveRoom()
-		f.tun.Flush()
-		f.until(2*sec, `commit "" 1h0m0s`, "handled 2 u 1", "released")
-	})
-}
-
 func TestWakeLoadsARoomUntilItsAlarmHasRun(t *testing.T) {
 	alarmTest(t, BackendConfig{ReleaseAfter: 100 * msec}, func(f *alarmFixture) {
 		f.started("a 10s release")
@@ -230,16 +208,6 @@ func TestLoadCanPutOffAnOverdueAlarmUntilClientsHaveReturned(t *testing.T) {
 		f.until(15*sec, `load ""`, "0 present, overdue true", "hold", `commit "" 20s`)
 		f.join()
 		f.until(21*sec, "alarm at 20s, retries 0, unset true", "1 present", `commit "!" none`)
-	})
-}
-
-func TestWakeOfAnUnknownRoomFencesItsEarlierBackend(t *testing.T) {
-	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
-		f.wake().expect("204 .")
-		f.until(sec, "rest none", "released")
-		if _, _, err := store.Open(t.Context(), f, 2, 1); !errors.Is(err, store.ErrFenced) {
-			t.Errorf("got %v", err)
-		}
 	})
 }
 

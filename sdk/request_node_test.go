@@ -33,7 +33,6 @@ func startRequests(t testing.TB, bucket store.Bucket, epoch wire.Epoch, handler 
 	f.backend, f.stop = runBackend(t, cfg, Handlers{
 		Load:    func(r *Room) error { r.Data = string(r.Saved()); return nil },
 		Save:    func(r *Room) ([]byte, error) { return []byte(r.Data.(string)), nil },
-		Join:    func(*Room, *Session) error { return &CloseError{Code: 4600} },
 		Request: handler,
 	})
 	f.tun = f.nextTunnel(t)

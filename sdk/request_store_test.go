@@ -3,7 +3,6 @@ package sdk
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -34,26 +33,22 @@ func keyed(key string, req testRequest) testRequest {
 	return req
 }
 
-func TestResponseLeavesOnlyAfterItsCommit(t *testing.T) {
+func TestDetachedResponseWaitsForTheCommitOfEarlierChanges(t *testing.T) {
 	dir := &watchedDir{Dir: store.Dir(t.TempDir())}
 	f := startRequests(t, dir, 1, appendBody)
 	f.send(post("/", "")).expect("200 .")
 	writing, proceed := make(chan struct{}), make(chan struct{})
 	pause := func() { dir.onCreate.Store(nil); close(writing); <-proceed }
 	dir.onCreate.Store(&pause)
-	write, duplicate := f.queue(keyed("k", post("/", "a"))), f.queue(keyed("k", post("/", "a")))
-	read, detached := f.queue(testRequest{line: "GET /"}), f.send(post("/deny-later", ""))
+	f.queue(post("/", "a"))
+	detached := f.send(post("/deny-later", ""))
 	<-writing
-	if f.sync(); len(write.messages)+len(duplicate.messages)+len(read.messages)+len(detached.messages) > 0 {
-		t.Error("a response has left before the commit")
+	f.sync()
+	if len(detached.messages) > 0 {
+		t.Error("the response has left before the commit")
 	}
 	close(proceed)
-	write.expect("200 a.")
-	duplicate.expect("200 a.")
-	read.expect("200 a.")
 	detached.expect("404")
-	expectStored(t, string(dir.Dir), 2, "a")
-	f.send(post("/", "b")).expect(closedWith(wire.CodeUndelivered)) // expectStored has fenced the backend
 }
 
 func TestWaitingRequestsShareACommitAndReadsNeedNone(t *testing.T) {
@@ -80,50 +75,13 @@ func TestWaitingRequestsShareACommitAndReadsNeedNone(t *testing.T) {
 	}
 }
 
-func TestDuplicateKeyRunsNoHandler(t *testing.T) {
+func TestDuplicateOfADetachedRequestGets202FromTheNextBackend(t *testing.T) {
 	dir := store.Dir(t.TempDir())
-	f := startRequests(t, dir, 1, appendBody)
-	add := keyed("k", post("/deny", "a"))
-	first := f.send(add).expect("403 a.")
-	f.send(keyed("later", post("/deny-later", "b"))).expect("404")
-
-	f = startRequests(t, dir, 2, appendBody)
-	add.flags = wire.RequestRepeated
-	again := f.send(add).expect("403 a.")
-	if want := string(first.head.Headers) + "Idempotent-Replayed: true\r\n"; string(again.head.Headers) != want {
-		t.Errorf("the duplicate has the headers %q, want %q", again.head.Headers, want)
-	}
-	f.send(keyed("later", post("/deny-later", "b"))).expect("202 .")
-	f.send(keyed("k", post("/deny", "x"))).expect("422")
-	f.send(keyed("k", post("/", "a"))).expect("422")
-	add.flags = wire.RequestServer
-	f.send(add).expect("403 aba.")
-	add.user = "bob"
-	f.send(add).expect("403 abaa.")
-	large := keyed("large", post("/", strings.Repeat("x", maxKeptResponse)))
-	f.send(large).expect("200 abaax")
-	f.send(large).expect("200 .")
-}
-
-func TestPanicDropsTheUncommittedRequests(t *testing.T) {
-	dir := store.Dir(t.TempDir())
-	handler, blocked, proceed := blocking(t)
-	f := startRequests(t, dir, 1, handler)
-	first := f.send(post("/block", "a"))
-	<-blocked
-	withKey, before := f.send(keyed("k", post("/", "b"))), f.send(post("/", "x"))
-	failing, after := f.send(post("/panic", "!")), f.send(post("/", "c"))
-	f.sync()
-	close(proceed)
-	first.expect("200 a.")
-	withKey.expect("200 ab.")
-	failing.expect("500")
-	after.expect(closedWith(wire.CodeUnhandled))
-	before.expect(closedWith(wire.CodeUndelivered))
-	f.awaitLine(t, "released 2 1")
-	f.epoch = 2
-	f.send(keyed("k", post("/", "b"))).expect("200 ab.")
-	expectStored(t, string(dir), 3, "ab")
+	req := keyed("k", post("/deny-later", "a"))
+	startRequests(t, dir, 1, appendBody).send(req).expect("404")
+	f := startRequests(t, dir, 2, appendBody)
+	f.send(req).expect("202 .")
+	f.send(testRequest{line: "GET /"}).expect("200 a.")
 }
 
 func TestKeysHaveTheDocumentedHashes(t *testing.T) {
@@ -155,13 +113,4 @@ func TestKeysAndTheirResponsesAreBounded(t *testing.T) {
 		st.findKey(key(oldestKept-1)).Response != nil || st.findKey(key(oldestKept)).Response == nil {
 		t.Error("the wrong keys or responses were dropped")
 	}
-}
-
-func TestFencedBackendConfirmsNoWriteThatItsCopyAlreadyHas(t *testing.T) {
-	dir := store.Dir(t.TempDir())
-	set := func(r *Room, _ http.ResponseWriter, req *http.Request, _ Caller) { r.Data = req.URL.Path }
-	old := startRequests(t, dir, 1, set)
-	old.send(post("/on", "")).expect("200")
-	startRequests(t, dir, 2, set).send(post("/off", "")).expect("200")
-	old.send(post("/on", "")).expect(closedWith(wire.CodeUndelivered))
 }

@@ -4,31 +4,22 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// appendBody adds the body to the room's content, and answers with the content. The path selects what else happens.
+// appendBody adds the body to the room's content, and answers with the content. For the path /deny-later, a detached
+// handler answers 404 instead.
 func appendBody(r *Room, w http.ResponseWriter, req *http.Request, _ Caller) {
 	body, _ := io.ReadAll(req.Body)
 	r.Data = r.Data.(string) + string(body)
-	switch req.URL.Path {
-	case "/panic":
-		panic("bad request")
-	case "/deny":
-		w.WriteHeader(http.StatusForbidden)
-	case "/deny-later":
+	if req.URL.Path == "/deny-later" {
 		Detach(req, http.NotFoundHandler())
 		return
-	case "/release":
-		_ = r.Release()
 	}
 	fmt.Fprint(w, r.Data)
 }
@@ -52,14 +43,10 @@ func post(path, body string) testRequest {
 	return testRequest{line: "POST " + path, user: "ann", body: body}
 }
 
-func TestBackendAnswersWhatItCannotHandle(t *testing.T) {
+func TestRoomIsReleasedAfterARequestWithoutAHandler(t *testing.T) {
 	f := startRequests(t, nil, 1, nil)
 	f.send(post("/", "")).expect("501")
 	f.awaitLine(t, "released 2 1")
-	f = startRequests(t, nil, 1, appendBody)
-	f.send(testRequest{line: "POST /", flags: wire.RequestRepeated, body: "a"}).expect("502")
-	f.send(post("/panic", "b")).expect("500")
-	f.send(post("/", "c")).expect("200 bc.")
 }
 
 func TestHungRoomKeepsFewRequestsAndSkipsAbandonedOnes(t *testing.T) {
@@ -90,21 +77,6 @@ func TestHungRoomKeepsFewRequestsAndSkipsAbandonedOnes(t *testing.T) {
 	for _, resp := range waiting {
 		resp.expect("200 .")
 	}
-}
-
-func TestReleaseInAHandlerFollowsItsResponse(t *testing.T) {
-	handler, _, proceed := blocking(t)
-	f := startRequests(t, nil, 1, handler)
-	f.send(post("/block", ""))
-	first, second := f.send(post("/release", "a")), f.send(post("/", "b"))
-	f.sync()
-	close(proceed)
-	f.awaitLine(t, "released 2 1")
-	if len(first.messages) == 0 {
-		t.Error("the release has overtaken the response")
-	}
-	first.expect("200 a.")
-	second.expect(closedWith(wire.CodeUnhandled))
 }
 
 func TestPlannedEndFinishesWritesAndEndsStreams(t *testing.T) {
@@ -154,28 +126,6 @@ func TestShutdownReturnsTheRequestsThatHaveNotBegun(t *testing.T) {
 	waiting.expect(closedWith(wire.CodeUnhandled))
 }
 
-func TestBrokenTunnelCancelsRequests(t *testing.T) {
-	handler, blocked, _ := blocking(t)
-	f := startRequests(t, nil, 1, handler)
-	f.send(post("/block", ""))
-	req := <-blocked
-	f.tun.resetConn()
-	testenv.Receive(t, req.Context().Done(), "the context has not ended")
-}
-
-func TestRequestWaitsForTheLease(t *testing.T) {
-	handler, blocked, _ := blocking(t)
-	f := startRequests(t, nil, 1, handler)
-	f.send(post("/", "a")).expect("200 a.")
-	f.backend.lease.End() // the fake node grants no new one
-	f.send(post("/block", ""))
-	if f.sync(); len(blocked) > 0 {
-		t.Error("a handler ran without a lease")
-	}
-	f.backend.lease.Extend(lease.Now(), lease.Forever)
-	<-blocked
-}
-
 func TestDetachedHandlerCanFail(t *testing.T) {
 	f := startRequests(t, store.Dir(t.TempDir()), 1, func(_ *Room, _ http.ResponseWriter, req *http.Request, _ Caller) {
 		detachFunc(req, func(w http.ResponseWriter, req *http.Request) {
@@ -194,31 +144,10 @@ func TestDetachedHandlerCanFail(t *testing.T) {
 	f.send(post("/unhandled?flush", "")).expect(closedWith(wire.CodeInternal))
 }
 
-func TestRoomThatRejectsStrangersIsReleasedAndNotStored(t *testing.T) {
-	stranger := func(path string) testRequest {
-		return testRequest{line: "POST " + path, flags: wire.RequestAnonymous, headers: "Idempotency-Key: k\r\n", body: "a"}
-	}
-	dir := t.TempDir()
-	f := startRequests(t, store.Dir(dir), 1, appendBody)
-	f.send(stranger("/deny")).expect("403")
+func TestRoomWhoseDetachedHandlerRejectsAStrangerIsReleased(t *testing.T) {
+	f := startRequests(t, nil, 1, appendBody)
+	f.send(keyed("k", testRequest{line: "POST /deny-later", flags: wire.RequestAnonymous, body: "a"})).expect("404")
 	f.awaitLine(t, "released 2 1")
-	f.epoch = 2
-	join := wire.JoinBody{Transport: []byte(wire.AgentTransport), Request: stranger("/").head().Append(nil)}
-	f.tun.Downlink(2, 2).Open(&tunnel.Session{Channel: 100, Next: 1, Join: join.Append(nil)})
-	f.tun.Flush()
-	f.awaitLine(t, "released 2 2")
-	testenv.Check(t, f.stop())
-	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 || files[0].Name() != "store" {
-		t.Errorf("the store has %v (error %v)", files, err)
-	}
-
-	f = startRequests(t, nil, 1, appendBody)
-	f.send(stranger("/deny-later")).expect("404")
-	f.awaitLine(t, "released 2 1")
-	f.epoch = 2
-	f.send(stranger("/")).expect("200 a.")
-	f.send(stranger("/deny")).expect("403 aa.")
-	f.send(stranger("/")).expect("200 aaa.")
 }
 
 func TestIdleRoomIsReleasedOnlyWithAStore(t *testing.T) {

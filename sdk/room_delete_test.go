@@ -1,43 +1,13 @@
 package sdk
 
 import (
-	"net/http"
 	"testing"
-	"time"
-
-	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestDeletedRoomClosesItsSessionsAndStartsEmpty(t *testing.T) {
+func TestSetAlarmFailsAfterDelete(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
-		f.started("a 1h")("b delete 2h")
-		f.until(2*sec, "2h: "+ErrGone.Error(), "deleted", "acked 1 2", "close 1 4000 Room deleted", "rest none", "released")
-		f.epoch++
-		f.send(post("/", "c")).expect("200")
-		f.until(3*sec, `load ""`, `commit "" none`, `commit "c" none`)
-	})
-}
-
-func TestStrangerCannotBringADeletedRoomBack(t *testing.T) {
-	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
-		f.started("a 1h")("delete")
-		f.until(2*sec, "deleted", "acked 1 2", "close 1 4000 Room deleted", "rest none", "released")
-		f.epoch++
-		f.send(testRequest{line: "GET /reject", flags: wire.RequestAnonymous}).expect("404")
-		f.until(3*sec, `load ""`, "released")
-	})
-}
-
-func TestEmptyRoomThatAStrangerHasLoadedCommitsItsAlarms(t *testing.T) {
-	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
-		f.onAlarm = func(r *Room) error { r.Data = ""; return r.SetAlarm(time.Now().Add(sec)) }
-		f.started("a 10s")("release")
-		f.until(11*sec, "acked 1 2", "rest 10s", "released")
-		f.epoch++
-		f.send(testRequest{line: "GET /reject", flags: wire.RequestAnonymous})
-		f.until(12*sec+sec/2, `load "a"`, "alarm at 11s, retries 0, unset true", "hold", `commit "" 12s`,
-			"alarm at 12s, retries 0, unset true", `commit "" 13s`)
+		f.started("a 1h")("delete 2h")
+		f.awaitLine(t, "2h: "+ErrGone.Error())
 	})
 }
 
@@ -58,12 +28,7 @@ func TestResponseLeavesAfterTheDeletion(t *testing.T) {
 	}
 }
 
-func TestAlarmAndLoadCanDeleteTheirRoom(t *testing.T) {
-	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
-		f.onAlarm = (*Room).Delete
-		f.started("5s")
-		f.until(6*sec, "alarm at 5s, retries 0, unset true", "deleted", "close 1 4000 Room deleted", "rest none", "released")
-	})
+func TestLoadCanDeleteItsRoom(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.started("a release")
 		f.onLoad = func(r *Room) { f.obey(r, "delete") }
@@ -71,10 +36,4 @@ func TestAlarmAndLoadCanDeleteTheirRoom(t *testing.T) {
 		f.join()
 		f.until(2*sec, `load "a"`, "deleted", "refused 2 2 4000 Room deleted")
 	})
-}
-
-func TestDeleteWithoutAStoreClosesTheRoom(t *testing.T) {
-	f := startRequests(t, nil, 1, func(r *Room, _ http.ResponseWriter, _ *http.Request, _ Caller) { testenv.Check(t, r.Delete()) })
-	f.send(post("/", "")).expect("200")
-	f.awaitLine(t, "released 2 1")
 }

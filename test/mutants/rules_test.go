@@ -13,13 +13,13 @@ var storeMutants = []mutant{
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
 	{"an acknowledgement waits for the commit", "sdk/room_acks.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
 	{"a backend skips committed messages", "sdk/room_handled.go", "seq <= h.last[client].seq", "false", "sdk", "SkipsCommitted"},
-	{"a response leaves after the commit", "sdk/room_commits.go", "c == nil || !c.st.uncommitted()", "true", "sdk", "ResponseLeavesOnlyAfter"},
-	{"a failed commit gives no response", "sdk/request_set.go", "if saved {", "if true {", "sdk", "ResponseLeavesOnlyAfter"},
-	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "sdk", "DuplicateKey"},
-	{"a key is committed with its effect", "sdk/room_store.go", "c.state.Requests = st.keys", "", "sdk", "DuplicateKey"},
+	{"a response leaves after the commit", "sdk/room_commits.go", "c == nil || !c.st.uncommitted()", "true", "test/scripts", "TestScripts/requests/.*wait_for_the_commit_of/go"},
+	{"a failed commit gives no response", "sdk/request_set.go", "if saved {", "if true {", "test/scripts", "TestScripts/requests/a_fenced/go"},
+	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
+	{"a key is committed with its effect", "sdk/room_store.go", "c.state.Requests = st.keys", "", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
 	{"no commit of an alarm before its hold", "sdk/room_commits.go", "c.st.room.alarm.reminder.await()", "error(nil)", "sdk", "OnlyAfterItsHold"},
 	{"no rest after an unknown commit", "sdk/room_store.go", "!st.uncommitted() && st.writer.opened()", "st.writer.opened()", "sdk", "AfterAnUnknownCommit"},
-	{"a wake fences a room that has no state", "sdk/room_events.go", "r.commits.delete()", "error(nil)", "sdk", "WakeOfAnUnknownRoom"},
+	{"a wake fences a room that has no state", "sdk/room_events.go", "r.commits.delete()", "error(nil)", "test/scripts", "TestScripts/alarms/.*fences_its_earlier/go"},
 }
 
 var moveMutants = []mutant{

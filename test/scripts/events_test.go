@@ -10,22 +10,33 @@ import (
 
 const stepTimeout = 15 * time.Second
 
-// events holds what the backend has done, and the script has not checked yet. Only events of one subject have an order.
+type event struct {
+	text   string
+	number int // counts the events of all subjects from 1
+}
+
+func (e event) String() string { return e.text }
+
+// events has what the backend has done, and the script has not checked yet. A script takes the events of one subject in their order.
 type events struct {
 	mu      sync.Mutex
-	pending map[string][]string
+	pending map[string][]event
+	count   int
 	changed chans.Signal
 }
+
+func newEvents() *events { return &events{pending: map[string][]event{}} }
 
 func (e *events) add(subject, text string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.pending[subject] = append(e.pending[subject], text)
+	e.count++
+	e.pending[subject] = append(e.pending[subject], event{text, e.count})
 	e.changed.Broadcast()
 }
 
 // next waits for the oldest event of a subject.
-func (e *events) next(subject string) string {
+func (e *events) next(subject string) event {
 	for timeout := time.After(stepTimeout); ; {
 		e.mu.Lock()
 		list, changed := e.pending[subject], e.changed.Next()
@@ -41,7 +52,7 @@ func (e *events) next(subject string) string {
 		select {
 		case <-changed:
 		case <-timeout:
-			return "(nothing)"
+			return event{text: "(nothing)"}
 		}
 	}
 }

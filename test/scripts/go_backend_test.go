@@ -96,6 +96,9 @@ func (ask asker) withOptional(h sdk.Handlers, names []string) sdk.Handlers {
 			_, _ = ask.must(r, name)
 		}
 	}
+	if slices.Contains(names, "requestless") {
+		h.Request = nil
+	}
 	if slices.Contains(names, "rejoined") {
 		h.Rejoined = func(r *sdk.Room) { _, _ = ask.must(r, "rejoined") }
 	}
@@ -130,7 +133,11 @@ func (ask asker) handlers() sdk.Handlers {
 			return err
 		},
 		Alarm: func(r *sdk.Room, info sdk.AlarmInfo) error {
-			_, err := ask.obey(r, fmt.Sprint("alarm ", info.Retries))
+			name := fmt.Sprint("alarm ", info.Retries)
+			if !r.Alarm().IsZero() {
+				name += " still set"
+			}
+			_, err := ask.obey(r, name)
 			return err
 		},
 		Save: func(r *sdk.Room) ([]byte, error) {
@@ -144,10 +151,15 @@ func (ask asker) handlers() sdk.Handlers {
 			case strings.Contains(content, "*"):
 				return make([]byte, 65<<20), nil
 			}
-			return []byte(content), err
+			return append([]byte(nil), content...), err // nil for an empty room
 		},
 		Request: func(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.Caller) {
 			o, _ := must(r, "request "+req.Header.Get("Name"))
+			if o.lingers {
+				<-req.Context().Done()
+				_, _ = must(r, "canceled "+req.Header.Get("Name"))
+			}
+			w.Header().Set("Answers", req.Header.Get("Name"))
 			w.WriteHeader(o.status)
 			fmt.Fprint(w, r.Data, strings.Repeat(" ", o.padding))
 		},
@@ -161,6 +173,7 @@ type outcome struct {
 	status, padding int
 	recovery        sdk.Recovery
 	stops           bool // a tick is the last one
+	lingers         bool // a request waits until it is canceled
 }
 
 // obey reports the start of a handler, and carries out the script's actions.
@@ -173,6 +186,10 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		case "":
 		case "add":
 			r.Data = r.Data.(string) + argument
+		case "clear":
+			r.Data = ""
+		case "linger":
+			o.lingers = true
 		case "alarm":
 			err = r.SetAlarm(time.Now().Add(milliseconds(number)))
 		case "release":

@@ -19,6 +19,8 @@ var roomFrames = map[string]wire.Frame{
 	"evict":    {Type: wire.NotOwner},
 }
 
+var requestFlags = map[string]wire.RequestFlags{"repeated": wire.RequestRepeated, "server": wire.RequestServer}
+
 func (s *scenario) runNode(words []string) {
 	words = append(words, "", "")
 	verb, name, n := words[0], words[1], s.tunnel
@@ -58,6 +60,10 @@ func (s *scenario) runNode(words []string) {
 	case "post", "get", "wake":
 		n.send(s.request(verb, name, options(words))...)
 		s.roundTrip()
+	case "upgrade":
+		s.clients[name] = n.addChannel(&channel{name: name})
+		head := wire.RequestHead{Flags: wire.RequestAnonymous, Method: []byte("GET"), Target: []byte("/")}
+		n.send(s.open(s.clients[name], "", 1, wire.JoinBody{Transport: []byte(wire.AgentTransport), Request: head.Append(nil)}))
 	case "flood":
 		s.flood(name, words[2], options(words))
 	case "lease":
@@ -67,7 +73,7 @@ func (s *scenario) runNode(words []string) {
 		}
 	case "drop":
 		n.close()
-		s.tunnel = acceptTunnel(s.t, s.listener, s.events, n.noLease)
+		s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, n.noLease)
 	default:
 		s.fail("unknown step; see README.md")
 	}
@@ -82,7 +88,7 @@ func (s *scenario) closeClient(name string, code wire.Code) {
 // roundTrip returns when the backend has read all frames so far.
 func (s *scenario) roundTrip() {
 	s.tunnel.send(wire.Frame{Type: wire.Heartbeat})
-	s.compare(s.events.next("heartbeat"), "ack")
+	s.compare(s.events.next("heartbeat").text, "ack")
 }
 
 func options(words []string) map[string]string {
@@ -108,7 +114,8 @@ func (s *scenario) open(channel uint32, user string, next uint64, join wire.Join
 }
 
 func (s *scenario) request(verb, name string, opts map[string]string) []wire.Frame {
-	head := wire.RequestHead{Method: []byte(strings.ToUpper(verb)), Target: []byte("/"), Headers: wire.AppendHeader(nil, "Name", name)}
+	head := wire.RequestHead{Method: []byte(strings.ToUpper(verb)), Target: []byte(cmp.Or(opts["path"], "/"))}
+	head.Headers = wire.AppendHeader(nil, "Name", name)
 	user := cmp.Or(opts["user"], "ann")
 	if verb == "wake" {
 		head.Method, head.Flags = []byte("GET"), wire.RequestWake
@@ -119,6 +126,7 @@ func (s *scenario) request(verb, name string, opts map[string]string) []wire.Fra
 	if cookie := opts["cookie"]; cookie != "" {
 		user, head.Flags, head.Headers = "", wire.RequestAnonymous, wire.AppendHeader(head.Headers, "Cookie", cookie)
 	}
+	head.Flags |= requestFlags[opts["flag"]]
 	id := s.tunnel.addChannel(&channel{name: name, isRequest: true})
 	join := wire.JoinBody{Addr: []byte("192.0.2.1"), Transport: []byte(wire.HTTPTransport), Request: head.Append(nil)}
 	return []wire.Frame{s.open(id, user, 1, join), {Type: wire.Data, Channel: id, Seq: 1, Payload: []byte(opts["body"])}}
@@ -139,7 +147,7 @@ func (s *scenario) flood(count, status string, opts map[string]string) {
 		}
 		s.tunnel.send(frames...)
 		for range min(left, floodBatch) {
-			got, _, _ := strings.Cut(s.events.next("flood"), " ")
+			got, _, _ := strings.Cut(s.events.next("flood").text, " ")
 			s.compare(got, status)
 		}
 	}

@@ -34,9 +34,10 @@ type channel struct {
 
 // fakeTunnel is the node's end of one tunnel. It grants leases, and turns the backend's other frames into lines of text.
 type fakeTunnel struct {
-	conn   net.Conn
-	events *events
-	done   chan struct{}
+	conn    net.Conn
+	events  *events
+	headers *sync.Map // scenario.headers
+	done    chan struct{}
 
 	mu          sync.Mutex
 	channels    map[uint32]*channel
@@ -53,8 +54,10 @@ func accept(t *testing.T, ln net.Listener) net.Conn {
 	return conn
 }
 
-func acceptTunnel(t *testing.T, ln net.Listener, e *events, noLease bool) *fakeTunnel {
-	n := &fakeTunnel{conn: accept(t, ln), events: e, done: make(chan struct{}), channels: map[uint32]*channel{}, noLease: noLease}
+func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, noLease bool) *fakeTunnel {
+	n := &fakeTunnel{
+		conn: accept(t, ln), events: e, headers: headers, done: make(chan struct{}), channels: map[uint32]*channel{}, noLease: noLease,
+	}
 	offer := make([]byte, wire.HelloSize)
 	_, err := io.ReadFull(n.conn, offer)
 	testenv.Check(t, err)
@@ -186,7 +189,7 @@ func (n *fakeTunnel) handleChannel(c *channel, f *wire.Frame) {
 		delete(n.channels, f.Channel)
 		if !c.closed {
 			n.send(wire.Frame{Type: wire.Close, Channel: f.Channel, Code: wire.CodeNormal})
-			n.events.add(c.name, c.ending(f.Code))
+			n.events.add(c.name, n.ending(c, f))
 		}
 	default:
 		n.events.add(c.name, f.Type.String())
@@ -194,12 +197,16 @@ func (n *fakeTunnel) handleChannel(c *channel, f *wire.Frame) {
 }
 
 // ending describes a complete response, or else the close code.
-func (c *channel) ending(code wire.Code) string {
+func (n *fakeTunnel) ending(c *channel, closing *wire.Frame) string {
+	if closing.Code == wire.CodeRoomNotFound {
+		return fmt.Sprintf("close %d %s", closing.Code, closing.Payload)
+	}
 	var head wire.ResponseHead
 	body, err := head.Cut(c.response)
-	if !c.isRequest || code != wire.CodeNormal || err != nil {
-		return fmt.Sprintf("close %d", code)
+	if !c.isRequest || closing.Code != wire.CodeNormal || err != nil {
+		return fmt.Sprintf("close %d", closing.Code)
 	}
+	n.headers.Store(c.name, lowerNames(head.Headers))
 	text := fmt.Sprint(head.Status)
 	if !strings.HasSuffix(string(body), "\n") { // the SDKs word their own errors differently
 		text += fmt.Sprintf(" %q", strings.TrimRight(string(body), " "))
@@ -208,4 +215,13 @@ func (c *channel) ending(code wire.Code) string {
 		text += " replayed"
 	}
 	return text
+}
+
+// lowerNames hides that only JavaScript writes the names of headers in lowercase.
+func lowerNames(headers wire.Headers) (lowered string) {
+	for line := range strings.Lines(string(headers)) {
+		name, value, _ := strings.Cut(line, ":")
+		lowered += strings.ToLower(name) + ":" + value
+	}
+	return lowered
 }

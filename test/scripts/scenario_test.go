@@ -1,10 +1,12 @@
 package scripts
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -36,6 +38,8 @@ type scenario struct {
 	crash     func()
 	shutDown  func()
 	storeless bool
+	lastFrame int      // the number of the event that the last step "frame" or "then" has taken
+	headers   sync.Map // of the last complete response to each request, by its name
 
 	actions      chan string // for the handler that has started
 	watchesSave  atomic.Bool
@@ -44,8 +48,7 @@ type scenario struct {
 
 func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
 	s := &scenario{
-		t: t, launchers: launchers, events: &events{pending: map[string][]string{}}, store: newFakeStore(),
-		log:     &events{pending: map[string][]string{}},
+		t: t, launchers: launchers, events: newEvents(), log: newEvents(), store: newFakeStore(),
 		clients: map[string]uint32{}, actions: make(chan string), crash: func() {},
 	}
 	defer func() { s.crash() }()
@@ -66,6 +69,14 @@ func (s *scenario) compare(got, want string) {
 	}
 }
 
+// await is compare for a value that may still change.
+func (s *scenario) await(get func() string, want string) {
+	for end := time.Now().Add(stepTimeout); get() != want && time.Now().Before(end); {
+		time.Sleep(5 * time.Millisecond)
+	}
+	s.compare(get(), want)
+}
+
 func (s *scenario) replaceBackend(with setup) {
 	s.crash()
 	s.crash = func() {}
@@ -82,7 +93,7 @@ func (s *scenario) replaceBackend(with setup) {
 		}
 		stop()
 	}
-	s.tunnel = acceptTunnel(s.t, s.listener, s.events, false)
+	s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, false)
 }
 
 // answer runs on the backend's goroutines.
@@ -125,7 +136,7 @@ func (s *scenario) run(text string) {
 		s.run("start " + handler)
 		s.run("return " + actions)
 	case "start":
-		s.compare(s.events.next("handler"), rest)
+		s.compare(s.events.next("handler").text, rest)
 	case "return":
 		select {
 		case s.actions <- rest:
@@ -134,6 +145,14 @@ func (s *scenario) run(text string) {
 		}
 	case "frame":
 		s.expectFrame(rest)
+	case "then":
+		previous := s.lastFrame
+		s.expectFrame(rest)
+		if s.lastFrame < previous {
+			s.fail("the frame has overtaken the previous one")
+		}
+	case "replayed":
+		s.expectReplayedHeaders(rest)
 	case "reported":
 		s.compare(s.tunnel.failedHandlers(), rest)
 	case "logged":
@@ -152,10 +171,11 @@ func (s *scenario) run(text string) {
 }
 
 func (s *scenario) runBackend(words []string) {
-	if words[0] == "stop" {
+	if slices.Contains(words, "stop") {
 		s.shutDown()
 		return
-	} else if words[0] == "other" {
+	}
+	if slices.Contains(words, "other") {
 		s.launchers[0], s.launchers[1] = s.launchers[1], s.launchers[0]
 	}
 	number := func(option string) int {
@@ -171,15 +191,23 @@ func (s *scenario) runBackend(words []string) {
 func (s *scenario) expectFrame(text string) {
 	subject, want, _ := strings.Cut(text, " ")
 	got := s.events.next(subject)
-	for got != want && strings.HasPrefix(got, "ack ") && strings.HasPrefix(want, "ack ") {
+	for got.text != want && strings.HasPrefix(got.text, "ack ") && strings.HasPrefix(want, "ack ") {
 		got = s.events.next(subject)
 	}
-	s.compare(got, want)
+	s.compare(got.text, want)
+	s.lastFrame = got.number
+}
+
+func (s *scenario) expectReplayedHeaders(names string) {
+	original, replay, _ := strings.Cut(names, " ")
+	want, _ := s.headers.Load(original)
+	got, _ := s.headers.Load(replay)
+	s.compare(fmt.Sprint(got), fmt.Sprint(want, "idempotent-replayed: true\r\n"))
 }
 
 func (s *scenario) expectLog(text string) {
 	for line := ""; !strings.Contains(line, text); {
-		line = s.log.next("line")
+		line = s.log.next("line").text
 		if line == "(nothing)" {
 			s.fail("no such line")
 		}
@@ -197,16 +225,19 @@ func (s *scenario) runStore(text string) {
 			s.fail("no call is held")
 		}
 	case verb == "becomes":
-		for end := time.Now().Add(stepTimeout); s.store.describe(s.t) != kind && time.Now().Before(end); {
-			time.Sleep(5 * time.Millisecond)
-		}
-		s.run("stored " + kind)
+		s.await(func() string { return s.store.describe(s.t) }, kind)
 	case verb == "settles":
 		if !s.storeless {
 			testenv.Receive(s.t, s.store.settled, "%s: no commit has ended", s.step.position)
 		}
 	case verb == "has":
 		s.compare(strconv.Itoa(len(s.store.apply(call{Op: "list", Folder: "room-" + roomID.String()}).Names)), kind)
+	case verb == "due":
+		s.await(func() string { return s.store.timeToAlarm(s.t).String() }, kind)
+	case verb == "refuses":
+		if !s.store.refuses(s.t, s.epoch-1) {
+			s.fail("the previous epoch can open the room")
+		}
 	case verb == "fence":
 		s.store.fence(s.t)
 	case (verb == "hold" || verb == "fail" || verb == "lose") && (kind == "open" || kind == "commit" || kind == "delete"):

@@ -2,15 +2,18 @@ package scripts
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // fakeStore holds files in memory, and injects a script's faults into the calls for its room.
@@ -112,12 +115,28 @@ func (s *fakeStore) fence(t *testing.T) store.State {
 	return state
 }
 
+// clone lets a step open the room without fencing its backend.
+func (s *fakeStore) clone() *fakeStore {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &fakeStore{files: maps.Clone(s.files), settled: make(chan struct{})}
+}
+
+// refuses reports whether a backend of this epoch is fenced.
+func (s *fakeStore) refuses(t *testing.T, epoch wire.Epoch) bool {
+	_, _, err := store.Open(t.Context(), asker(s.clone().apply), roomID, epoch)
+	return errors.Is(err, store.ErrFenced)
+}
+
+// timeToAlarm is rounded to minutes.
+func (s *fakeStore) timeToAlarm(t *testing.T) time.Duration {
+	return time.Until(time.UnixMilli(s.clone().fence(t).Alarm.Time)).Round(time.Minute)
+}
+
 // describe returns what the room's next backend would find.
 func (s *fakeStore) describe(t *testing.T) string {
-	s.mu.Lock()
-	copied := &fakeStore{files: maps.Clone(s.files)}
-	s.mu.Unlock()
-	state, text := copied.fence(t), "nothing"
+	state := s.clone().fence(t)
+	text := "nothing"
 	if state.Content != nil {
 		text = fmt.Sprintf("%q", state.Content)
 	}

@@ -22,7 +22,6 @@ const counter = {
   load: (room) => room.data = Number(room.saved ?? 0),
   request(room, { method, url }) {
     if (method === "POST") room.data++;
-    if (url.endsWith("throw")) throw new Error("bad request");
     return new Response(url.endsWith("large") ? "x".repeat(20_000) : String(room.data), { status: url.endsWith("deny") ? 401 : 201 });
   },
   save: (room) => String(room.data),
@@ -126,22 +125,6 @@ test("a crowd of guests with several keys each does not push out a user's only k
   list.add(identity("ann", 0), new Reply(204));
   for (let n = 0; n < 16_384; n++) list.add(identity(`guest${n >> 4}`, n), new Reply(403));
   assert.deepEqual([list.replay(identity("ann", 0))?.status, list.replay(identity("guest0", 0))], [204, undefined]);
-});
-
-test("an exception drops the uncommitted changes, and confirms none of them", async () => {
-  const bucket = memoryBucket(), { ask, send, frames } = startRequests(counter, bucket);
-  await ask("POST", "/");
-  const responses = ["/", "/throw", "/"].map((target) => send("POST", target));
-  await released(frames);
-  assert.deepEqual(responses.map(({ now }) => now.status ?? now.code), [4409, 500, 998]);
-  assert.equal((await startRequests(counter, bucket).ask("POST", "/", key(0, { flags: REPEATED }))).body, "2");
-});
-
-test("a fenced backend confirms no write that its copy already has", async () => {
-  const bucket = memoryBucket(), { ask } = startRequests(counter, bucket);
-  await ask("PUT", "/");
-  await openStore(bucket, "2", 2n);
-  assert.deepEqual(await ask("PUT", "/"), { code: 4409 });
 });
 
 test("a room that has only rejected anonymous callers is released, and leaves nothing in the store", async () => {

@@ -8,7 +8,7 @@ import { gzipSync } from "node:zlib";
 import { CloseError } from "../backend/backend.js";
 import { ROOM_STORE } from "../backend/bodies.js";
 import { ACCEPT, ACK, CLOSE, CREDIT, DATA, NOT_OWNER, RESUMED, ROOM_RELEASE } from "../codec.js";
-import { ANONYMOUS, OWN_HOST, REPEATED, SERVER, startRequests } from "./http.js";
+import { ANONYMOUS, OWN_HOST, SERVER, startRequests } from "./http.js";
 import { until } from "./node.js";
 import { open as openSession } from "./router.js";
 
@@ -101,7 +101,6 @@ test("a failed handler gives its status, and a room without a store goes on", as
 test("some requests never reach a handler", async () => {
   const { ask } = startRequests({ request: assert.fail });
   assert.equal((await ask("TRACE", "/")).status, 501);
-  assert.equal((await ask("POST", "/", { flags: REPEATED, headers: ["Idempotency-Key: a"] })).status, 502);
   assert.match((await answer(undefined)).body, /add the handler request/);
 });
 

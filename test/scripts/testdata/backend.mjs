@@ -1,5 +1,6 @@
 // Starts a backend for each address on the standard input. The test at that address decides what its handlers and its store do.
 
+import { once } from "node:events";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { CloseError, serve } from "../../../sdk/js/backend/backend.js";
@@ -23,16 +24,17 @@ function handlersOf(ask, optional) {
     const stop = room.every(ms, async () => (await obey(room, "tick")).stop && stop());
   }
   async function obey(room, Name) {
-    const response = { status: 200, padding: 0, stop: false, continue: false };
+    const response = { status: 200, padding: 0, stop: false, continue: false, linger: false };
     for (const action of (await ask({ Op: "handler", Name })).Text.split(", ")) {
       const [verb, argument] = action.split(" ");
       if (verb === "add") room.data += argument;
+      else if (verb === "clear") room.data = "";
       else if (verb === "alarm") room.setAlarm(Date.now() + Number(argument));
       else if (verb === "release") room.release();
       else if (verb === "delete") room.delete();
       else if (verb === "status" || verb === "padding") response[verb] = Number(argument);
       else if (verb === "every") startTicks(room, Number(argument));
-      else if (verb === "stop" || verb === "continue") response[verb] = true;
+      else if (verb === "stop" || verb === "continue" || verb === "linger") response[verb] = true;
       else if (verb === "close") room.sessions.find(({ user }) => user === argument).close(4600);
       else if (verb === "broadcast") room.broadcast(Buffer.alloc(Number(argument)));
       else if (verb === "refuse") throw new CloseError(Number(argument));
@@ -44,13 +46,21 @@ function handlersOf(ask, optional) {
     room.data = String(room.saved ?? "");
     return obey(room, name);
   }
+  async function request(room, { headers, signal }) {
+    const name = headers.get("name"), { status, padding, linger } = await obey(room, `request ${name}`);
+    if (linger) {
+      if (!signal.aborted) await once(signal, "abort");
+      await obey(room, `canceled ${name}`);
+    }
+    return new Response(room.data + " ".repeat(padding), { status, headers: { answers: name } });
+  }
   return {
     create: (room) => start(room, "create"),
     load: (room) => start(room, `load "${room.saved ?? ""}"`),
     join: (room, { user }) => obey(room, `join ${user}`),
     leave: (room, { user }) => obey(room, `leave ${user}`),
     message: (room, { user }, data) => obey(room, `message ${user} ${data}`),
-    alarm: (room, { retries }) => obey(room, `alarm ${retries}`),
+    alarm: (room, { retries }) => obey(room, `alarm ${retries}${room.alarm ? " still set" : ""}`),
     async save(room) {
       await obey(room, "save");
       if (room.data.includes("!")) throw new Error("the content cannot be saved");
@@ -68,10 +78,7 @@ function handlersOf(ask, optional) {
         return answer.continue ? "continue" : "reload";
       },
     },
-    async request(room, request) {
-      const { status, padding } = await obey(room, `request ${request.headers.get("name")}`);
-      return new Response(room.data + " ".repeat(padding), { status });
-    },
+    ...!optional.includes("requestless") && { request },
   };
 }
 
