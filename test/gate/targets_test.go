@@ -53,17 +53,23 @@ func TestNightlyWorkflowRunsTheTargetsOfTheMakefile(t *testing.T) {
 }
 
 var (
-	makeRule   = regexp.MustCompile(`(?m)^([a-z-]+):([^#\n]*).*((?:\n\t.*)*)`)
-	subMake    = regexp.MustCompile(`(?:steps\.sh|\$\(MAKE\)) .*`)
-	targetName = regexp.MustCompile(`[a-z][a-z-]*`)
-	goTest     = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
-	testName   = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+	makeInclude = regexp.MustCompile(`(?m)^include (.+)`)
+	makeRule    = regexp.MustCompile(`(?m)^([a-z-]+):([^#\n]*).*((?:\n\t.*)*)`)
+	subMake     = regexp.MustCompile(`(?:steps\.sh|\$\(MAKE\)) .*`)
+	targetName  = regexp.MustCompile(`[a-z][a-z-]*`)
+	goTest      = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
+	testName    = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 )
 
-// parseMakefile returns each target's rule: a line with its prerequisites, and then its recipe.
+// parseMakefile returns the rule of each target in the Makefile and its included files: a line with the prerequisites, and then
+// the recipe.
 func parseMakefile(t *testing.T) map[string]string {
+	text := readFile(t, "Makefile")
+	for file := range strings.FieldsSeq(makeInclude.FindStringSubmatch(text)[1]) {
+		text += readFile(t, file)
+	}
 	rules := map[string]string{}
-	for _, rule := range makeRule.FindAllStringSubmatch(strings.ReplaceAll(readFile(t, "Makefile"), "\\\n", ""), -1) {
+	for _, rule := range makeRule.FindAllStringSubmatch(strings.ReplaceAll(text, "\\\n", ""), -1) {
 		rules[rule[1]] = rule[2] + rule[3]
 	}
 	return rules

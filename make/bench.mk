@@ -1,0 +1,35 @@
+# The benchmarks beside `make bench`.
+
+build-bench: build ## build the load generator, bin/trunkline-bench
+	go build -ldflags "-s -w" -o $(BIN)/ ./cmd/trunkline-bench
+
+bench-js: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare the JavaScript backend with ws and Socket.IO
+	node $(JS)/bench/echo.js 1 1
+	node $(JS)/bench/echo.js 100 8
+
+bench-docs: build-bench ## run further benchmarks of docs/reference/performance.md, beside bench-peers; needs an idle machine
+	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
+	-bin/trunkline-bench crowd --conns 10000
+	-bin/trunkline-bench crowd --conns 40000
+	-bin/trunkline-bench crowd --conns 100000
+	bin/trunkline-bench transports --duration 700ms --warmup 200ms
+	bin/trunkline-bench requests --rounds 5 --duration 1s
+	bin/trunkline-bench uploads --rounds 3
+	bin/trunkline-bench isolation --rounds 3
+	bin/trunkline-bench storm --rounds 5
+
+APT_INSTALL = $(if $(filter 0,$(shell id -u)),,sudo) apt-get install -y --no-install-recommends
+
+bench-peers: build-bench $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare with HAProxy, nginx, NATS and Socket.IO (installs them): make bench-peers PEERS="--only game"
+	@missing=; for peer in haproxy nginx:nginx-light nats-server; do \
+	  PATH="$$PATH:/usr/sbin" command -v $${peer%:*} >/dev/null || missing="$$missing $${peer#*:}"; \
+	done; \
+	if [ -n "$$missing" ]; then $(APT_INSTALL) $$missing; fi
+	bin/trunkline-bench $(if $(filter file,$(origin BENCH)),peers $(PEERS),$(BENCH) --peers)
+
+bench-realtime: build-bench test/postgres/node_modules/.package-lock.json ## measure an action game with each backend SDK and store (installs PostgreSQL): make bench-realtime REALTIME="--sdk go"
+	@command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || $(APT_INSTALL) postgresql
+	bin/trunkline-bench realtime $(REALTIME)
+
+bench-world: build-bench ## measure three distant regions beside direct connections (needs root): make bench-world WORLD="--sdk go --only ticks"
+	bin/trunkline-bench world $(WORLD)

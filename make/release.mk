@@ -1,0 +1,32 @@
+# Releases, and the tests of their packages and deployments.
+
+PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64
+release: build $(NFPM) ## build archives, Linux and npm packages, and checksums in dist
+	deploy/package/release.sh "$$(cat VERSION)" $(NFPM) $(PLATFORMS)
+
+packages: $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## build the packages, and install them as docs/operations/install.md says (needs root)
+	$(MAKE) release PLATFORMS=$(HOST)
+	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/packages
+
+TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
+terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) $(AWS) $(GOOGLE) $(AZURE) ## check formatting, validate and run `tofu test` in deploy/terraform (needs micromamba)
+	@$(LOGGED) $(TERRAFORM) go test -tags nightly -count=1 -v -run TestModules ./test/terraform
+
+terraform-test: terraform-modules terraform-openstack terraform-aws ## also deploy to a fake OpenStack and a fake AWS (needs root, Debian, systemd, bird2, nftables, curl and jq)
+
+# Each deployment has a network namespace of its own, with no route outward.
+DEPLOY = $(LOGGED) $(TERRAFORM) TRUNKLINE_DIST=$(CURDIR)/dist TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline TRUNKLINE_LOGS=$(BUILD)/logs/terraform \
+  TRUNKLINE_MOTO=$(MOTO) TRUNKLINE_OLD_PACKAGE=$(OLD_PACKAGE) go test -tags nightly -count=1 -timeout 40m -v -exec 'unshare --net' ./test/terraform
+
+terraform-package:
+	@for tool in apt-get systemctl bird nft curl jq ip; do command -v $$tool >/dev/null || { echo "$$tool is missing: install it"; exit 1; }; done
+	$(MAKE) release PLATFORMS=$(HOST)
+
+terraform-openstack: $(TOFU) $(OPENSTACK) terraform-package
+	@$(DEPLOY) -skip 'TestModules|TestAWS'
+
+terraform-aws: $(TOFU) $(AWS) $(MOTO) $(OLD_PACKAGE) terraform-package
+	@$(DEPLOY) -run TestAWS
+
+helm-test: build $(KUBERNETES) ## install and upgrade the chart in a real control plane, and start its nodes (needs root and micromamba)
+	@$(LOGGED) env PATH="$(KUBERNETES):$$PATH" $(WITH_BINARY) go test -tags nightly -count=1 -timeout 20m -v ./test/kubernetes

@@ -1,0 +1,103 @@
+# The pinned tools, the npm packages and the C# build, on which other targets depend.
+
+GOFUMPT     := $(TOOLS)/gofumpt-v0.12.0
+STATICCHECK := $(TOOLS)/staticcheck-v0.8.2
+GOVULNCHECK := $(TOOLS)/govulncheck-v1.11.0
+NFPM        := $(TOOLS)/nfpm-v2.48.0
+TOFU        := $(or $(shell command -v tofu),$(TOOLS)/opentofu-1.11.5/bin/tofu)
+PROVIDERS   := $(TOOLS)/providers
+HOST        := linux_$(shell go env GOHOSTARCH)
+OPENSTACK   := $(PROVIDERS)/registry.opentofu.org/terraform-provider-openstack/openstack/3.4.0/$(HOST)/terraform-provider-openstack
+HCLOUD      := $(PROVIDERS)/registry.opentofu.org/hetznercloud/hcloud/1.62.0/$(HOST)/terraform-provider-hcloud
+AWS         := $(PROVIDERS)/registry.opentofu.org/hashicorp/aws/6.46.0
+GOOGLE      := $(PROVIDERS)/registry.opentofu.org/hashicorp/google/7.33.0
+AZURE       := $(PROVIDERS)/registry.opentofu.org/hashicorp/azurerm/4.74.0
+MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
+KUBERNETES  := $(TOOLS)/kubernetes-1.34.3/bin
+MINIO       := $(TOOLS)/minio-2025.01.20.14.49.07/bin
+JUPYTER     := $(TOOLS)/jupyter-2.21.1/bin
+RUNTIMES    := $(TOOLS)/bun-1.3.11-deno-2.8.0-node-24.13.0/bin
+DOTNET      := $(TOOLS)/dotnet-8.0.408/lib/dotnet
+OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
+JS_TOOLS    := $(JS)/node_modules/.package-lock.json
+
+tools: $(GOFUMPT) $(STATICCHECK) $(GOVULNCHECK) $(NFPM) ## install the pinned tools in .tools
+
+$(GOFUMPT):
+	GOBIN=$(TOOLS) go install mvdan.cc/gofumpt@v0.12.0
+	mv $(TOOLS)/gofumpt $@
+
+$(STATICCHECK):
+	GOBIN=$(TOOLS) go install honnef.co/go/tools/cmd/staticcheck@v0.8.2
+	mv $(TOOLS)/staticcheck $@
+
+$(GOVULNCHECK):
+	GOBIN=$(TOOLS) go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
+	mv $(TOOLS)/govulncheck $@
+
+$(NFPM):
+	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+	mv $(TOOLS)/nfpm $@
+
+$(TOOLS)/opentofu-%/bin/tofu:
+	@command -v micromamba >/dev/null || { echo "tofu is missing: see https://opentofu.org/docs/intro/install/"; exit 1; }
+	micromamba create -qy -p $(TOOLS)/opentofu-$* -c conda-forge opentofu=$*
+
+$(TOOLS)/kubernetes-%/bin:
+	micromamba create -qy -p $(@D) -c conda-forge kubernetes-server=$* etcd kubernetes-helm=4.2
+
+$(TOOLS)/dotnet-%/lib/dotnet:
+	@command -v micromamba >/dev/null || { echo "micromamba is missing: it installs the .NET SDK"; exit 1; }
+	micromamba create -qy -p $(TOOLS)/dotnet-$* -c conda-forge dotnet-sdk=$*
+
+$(RUNTIMES):
+	micromamba create -qy -p $(@D) -c conda-forge bun=1.3.11 deno=2.8.0 nodejs=24.13.0
+
+$(TOOLS)/jupyter-%/bin:
+	micromamba create -qy -p $(@D) -c conda-forge jupyter_server=$* ipykernel=7.4.0 python=3.13
+
+$(TOOLS)/minio-%/bin:
+	micromamba create -qy -p $(@D) -c conda-forge minio-server=$*
+
+$(TOOLS)/moto-%/bin/moto_server:
+	micromamba create -qy -p $(TOOLS)/moto-$* -c conda-forge moto=$*
+
+# The stem is NAME/VERSION.
+$(PROVIDERS)/registry.opentofu.org/hashicorp/%:
+	micromamba create -qy -p $(TOOLS)/$(*D)-$(*F) -c conda-forge terraform-provider-$(*D)=$(*F)
+	mkdir -p $(@D)
+	mv $(TOOLS)/$(*D)-$(*F)/plugins/*/hashicorp/$* $@
+	rm -r $(TOOLS)/$(*D)-$(*F)
+
+# The Debian package of an earlier commit.
+$(TOOLS)/trunkline-%.deb: | $(NFPM)
+	mkdir -p $(BUILD)/$*
+	$(GIT) archive $* | tar -x -C $(BUILD)/$*
+	$(MAKE) -C $(BUILD)/$* release PLATFORMS=$(HOST) TOOLS=$(TOOLS) STAMPS='-s -w -X main.revision=$*'
+	mv $(BUILD)/$*/dist/*.deb $@
+	rm -r $(BUILD)/$*
+
+$(OPENSTACK):
+	GOBIN=$(@D) go install github.com/terraform-provider-openstack/terraform-provider-openstack/v3@v3.4.0
+
+$(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
+	go build -C test/terraform/testdata/hcloud -o $@ .
+
+npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgres examples/socketio examples/ws examples/yjs) ## install the locked npm packages
+
+%/node_modules/.package-lock.json: %/package-lock.json
+	cd $* && npm ci --no-audit --no-fund --ignore-scripts
+	touch $@
+
+# The compiler and its analyzers are the linter of all C#. The projects need no packages, so their only source is an empty folder.
+CSHARP      := $(BUILD)/csharp
+WITH_DOTNET := env PATH="$(DOTNET):$$PATH" DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_EnableDiagnostics=0
+DOTNET_CLI  := $(WITH_DOTNET) DOTNET_CLI_HOME=$(CSHARP) DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_GENERATE_ASPNET_CERTIFICATE=false \
+  DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1 DOTNET_SKIP_WORKLOAD_INTEGRITY_CHECK=1 DOTNET_TC_CallCounting=0 DOTNET_gcServer=0 dotnet
+csharp: $(CSHARP)/built ## build and lint the C# client, its tests and its example (needs Mono and micromamba)
+
+$(CSHARP)/built: $(wildcard $(foreach d,sdk/csharp sdk/csharp/Runtime examples/unity test/transports/testdata/csharp,$(d)/*.cs $(d)/*.csproj)) | $(DOTNET)
+	@mkdir -p $(CSHARP)/packages
+	$(DOTNET_CLI) build test/transports/testdata/csharp --artifacts-path $(CSHARP) --source $(CSHARP)/packages --disable-build-servers \
+	  -c Release -v quiet -warnaserror -p:AnalysisLevel=8.0-recommended -p:NuGetAudit=false -p:UseAppHost=false
+	@touch $@
