@@ -27,9 +27,9 @@ LOGGED   = test/logged.sh $@
 # tools.mk comes first, because the others name its tools as prerequisites.
 include make/tools.mk make/suites.mk make/nightly.mk make/bench.mk make/release.mk
 
-.PHONY: $(shell sed -nE 's/^([a-z-]+):.*/\1/p' $(MAKEFILE_LIST))
+.PHONY: $(shell sed -nE 's/^([a-z0-9-]+):.*/\1/p' $(MAKEFILE_LIST))
 
-LIST_TARGETS := sed -nE 's/^([a-z-]+):.*\#\# /\1\t/p'
+LIST_TARGETS := sed -nE 's/^([a-z0-9-]+):.*\#\# /\1\t/p'
 
 help: ## list the targets for daily work
 	@$(LIST_TARGETS) Makefile | expand -t 18

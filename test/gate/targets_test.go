@@ -54,9 +54,9 @@ func TestNightlyWorkflowRunsTheTargetsOfTheMakefile(t *testing.T) {
 
 var (
 	makeInclude = regexp.MustCompile(`(?m)^include (.+)`)
-	makeRule    = regexp.MustCompile(`(?m)^([a-z-]+):([^#\n]*).*((?:\n\t.*)*)`)
+	makeRule    = regexp.MustCompile(`(?m)^([a-z0-9-]+):([^#\n]*).*((?:\n\t.*)*)`)
 	subMake     = regexp.MustCompile(`(?:steps\.sh|\$\(MAKE\)) .*`)
-	targetName  = regexp.MustCompile(`[a-z][a-z-]*`)
+	targetName  = regexp.MustCompile(`[a-z][a-z0-9-]*`)
 	goTest      = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
 	testName    = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 )
