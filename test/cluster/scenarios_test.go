@@ -24,11 +24,12 @@ type faultScenario struct {
 	once            bool // the fault cannot be repeated
 	timed           bool // the runs continue for TRUNKLINE_SOAK_TIME
 
-	keepsEpochs bool // no room may move
-	mayGap      bool // a client may be away for so long that its backend ends the session
-	mayDrop     bool // see checker.mayDrop
-	mayAsk      bool // see checker.mayAsk
-	cloned      bool // see checker.cloned
+	keepsEpochs   bool // no room may move
+	mayGap        bool // a client may be away for so long that its backend ends the session
+	mayDrop       bool // see checker.mayDrop
+	mayAsk        bool // see checker.mayAsk
+	mayDisconnect bool // see checker.mayDisconnect
+	cloned        bool // see checker.cloned
 
 	nonVoter                               bool // the cluster has a fourth node
 	oneAddress                             bool // each backend and client is configured with one node
