@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,7 +39,7 @@ func TestBrokenTunnelsLoseNothing(t *testing.T) {
 			d := startDelivery(t, all, tunnels, nil)
 			random := rand.New(rand.NewPCG(testenv.Seed(t), 1))
 			for range 10 {
-				dropAndReset(random, proxies)
+				d.dropAndReset(t, random, proxies)
 				harness.WaitNext(t, "a new tunnel", &d.backend.Attached)
 			}
 			d.verify(t)
@@ -57,7 +58,7 @@ func TestClientsResumeAnywhereWithoutLoss(t *testing.T) {
 	d := startDelivery(t, all, all.TunnelAddrs(), []string{"ws://" + proxies[0].Addr, "tcp://" + proxies[1].Addr})
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 1))
 	for range 4 {
-		dropAndReset(random, proxies)
+		d.dropAndReset(t, random, proxies)
 		for _, s := range d.senders {
 			if s.client != nil {
 				harness.WaitNext(t, "a new connection", &s.client.Connects)
@@ -79,15 +80,17 @@ func TestPlannedStopLosesNothing(t *testing.T) {
 	d.verify(t)
 }
 
-// dropAndReset makes the proxies drop data in one or both directions for a moment, and then breaks their connections.
-func dropAndReset(random *rand.Rand, proxies []*faultnet.TCPProxy) {
-	time.Sleep(time.Duration(50+random.IntN(150)) * time.Millisecond)
+// dropAndReset lets some messages pass. Then it makes the proxies drop data in one or both directions for a moment, and breaks
+// their connections.
+func (d *deliveryFixture) dropAndReset(t *testing.T, random *rand.Rand, proxies []*faultnet.TCPProxy) {
+	t.Helper()
+	d.waitForNewMessages(t, 10+random.IntN(40))
 	directions := 1 + random.IntN(3)
 	for _, p := range proxies {
 		p.Down.SetCut(directions&1 != 0)
 		p.Up.SetCut(directions&2 != 0)
 	}
-	time.Sleep(time.Duration(20+random.IntN(100)) * time.Millisecond)
+	time.Sleep(time.Duration(20+random.IntN(100)) * time.Millisecond) // the length of the fault
 	for _, p := range proxies {
 		p.Reset()
 		p.Down.SetCut(false)
@@ -113,7 +116,7 @@ type deliveryFixture struct {
 type sender struct {
 	client   *harness.Client // nil for a client without an SDK
 	stop     func()
-	sent     int
+	sent     atomic.Int64
 	handled  eventlog.Log[int]    // messages that the backend has handled
 	expected eventlog.Log[string] // messages that the backend has sent to the client
 	received eventlog.Log[string]
@@ -148,8 +151,8 @@ func startDelivery(t *testing.T, nodes harness.Cluster, tunnels, addrs []string)
 			send = s.client.Send
 		}
 		s.stop = harness.RunEvery(t, 4*time.Millisecond, func(int) {
-			if send(fmt.Append(nil, s.sent+1)) == nil {
-				s.sent++
+			if send(fmt.Append(nil, s.sent.Load()+1)) == nil {
+				s.sent.Add(1)
 			}
 		})
 		harness.WaitNext(t, "a first message", &s.received)
@@ -197,16 +200,37 @@ func (d *deliveryFixture) handle(room *sdk.Room, from *sdk.Session, data []byte)
 	d.senders[from.User()].handled.Add(n)
 }
 
+// waitForNewMessages waits until each client has sent count more messages, and the backend has handled them.
+func (d *deliveryFixture) waitForNewMessages(t *testing.T, count int) {
+	t.Helper()
+	awaited := map[string]int{}
+	for user, s := range d.senders {
+		awaited[user] = int(s.sent.Load()) + count
+	}
+	for user, s := range d.senders {
+		waitHandled(t, &s.handled, awaited[user])
+	}
+}
+
+// waitHandled waits until a backend has handled message n or a later one.
+func waitHandled(t *testing.T, handled *eventlog.Log[int], n int) {
+	t.Helper()
+	if _, _, err := handled.Wait(harness.Context(t), 0, func(got int) bool { return got >= n }); err != nil {
+		t.Fatalf("wait for message %d: %v", n, err)
+	}
+}
+
 // verify stops the senders and checks that every message arrived once and in order, in both directions and without a gap.
 func (d *deliveryFixture) verify(t *testing.T) {
 	t.Helper()
-	time.Sleep(100 * time.Millisecond) // let some messages flow after the last fault
+	d.waitForNewMessages(t, 25)
 	for _, s := range d.senders {
 		s.stop()
 	}
 	for user, s := range d.senders {
-		harness.WaitFor(t, "the last message of "+user, func() bool { return slices.Contains(s.handled.All(), s.sent) })
-		checkSequence(t, user, s.handled.All(), 1, s.sent)
+		sent := int(s.sent.Load())
+		harness.WaitFor(t, "the last message of "+user, func() bool { return slices.Contains(s.handled.All(), sent) })
+		checkSequence(t, user, s.handled.All(), 1, sent)
 	}
 	for user, s := range d.senders {
 		want := s.expected.All()

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,19 +55,20 @@ func (r *recorder) join(t *testing.T, c *harness.Node, addrs ...string) *harness
 // order.
 func (r *recorder) sendDuringFault(t *testing.T, client *harness.Client, fault func()) {
 	t.Helper()
-	sent := len(r.handled.All())
+	var sent atomic.Int64
+	sent.Store(int64(len(r.handled.All())))
 	stop := harness.RunEvery(t, 5*time.Millisecond, func(int) {
-		sent++
-		if err := client.Send(fmt.Append(nil, sent)); err != nil {
+		n := sent.Add(1)
+		if err := client.Send(fmt.Append(nil, n)); err != nil {
 			t.Error(err)
 		}
 	})
-	time.Sleep(200 * time.Millisecond)
+	waitHandled(t, &r.handled, int(sent.Load())+40)
 	fault()
-	time.Sleep(100 * time.Millisecond)
+	waitHandled(t, &r.handled, int(sent.Load())+20)
 	stop()
 	harness.Check(t, client.Flush(harness.Context(t)))
-	checkSequence(t, "ann", r.handled.All(), 1, sent)
+	checkSequence(t, "ann", r.handled.All(), 1, int(sent.Load()))
 }
 
 // Unlike TCP, UDP sends no reset when a node dies, so the client must detect the failure itself.

@@ -28,15 +28,18 @@ type logBackend struct{ Tunnel, Secret, Dir string }
 type crashingDir struct{ store.Dir }
 
 func (d crashingDir) Create(ctx context.Context, folder, name string, data []byte) error {
-	crashAt := func(point string, wait time.Duration) {
-		if os.Remove(filepath.Join(string(d.Dir), point)) == nil {
-			harness.Emit(harness.Event{Op: "kill"})
-			time.Sleep(wait)
+	crashAt := func(point string) {
+		if err := os.Remove(filepath.Join(string(d.Dir), point)); err != nil {
+			return
+		}
+		harness.Emit(harness.Event{Op: "kill"})
+		if point != "anywhere" {
+			select {} // until the kill
 		}
 	}
-	crashAt("anywhere", 0)
-	crashAt("before", time.Hour)
-	defer crashAt("after", time.Hour)
+	crashAt("anywhere")
+	crashAt("before")
+	defer crashAt("after")
 	return d.Dir.Create(ctx, folder, name, data)
 }
 
@@ -71,8 +74,8 @@ func TestKilledBackendsStoreEveryMessageOnce(t *testing.T) {
 	for i := range clients {
 		clients[i] = a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + c.Client}, Room: "5", Token: a.IssueToken(t, c, userName(i))})
 		senders[i].stop = harness.RunEvery(t, 10*time.Millisecond, func(int) {
-			if clients[i].Send(fmt.Append(nil, senders[i].sent+1)) == nil {
-				senders[i].sent++
+			if clients[i].Send(fmt.Append(nil, senders[i].sent.Load()+1)) == nil {
+				senders[i].sent.Add(1)
 			}
 		})
 		harness.WaitNext(t, "the client to connect", &clients[i].Connects)
@@ -102,7 +105,7 @@ func TestKilledBackendsStoreEveryMessageOnce(t *testing.T) {
 		stored[user] = append(stored[user], n)
 	}
 	for i := range senders {
-		checkSequence(t, userName(i), stored[userName(i)], 1, senders[i].sent)
+		checkSequence(t, userName(i), stored[userName(i)], 1, int(senders[i].sent.Load()))
 	}
-	t.Logf("each client sent about %d messages", senders[0].sent)
+	t.Logf("each client sent about %d messages", senders[0].sent.Load())
 }

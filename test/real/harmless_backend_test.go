@@ -85,7 +85,7 @@ func (b *harmlessBackend) tick(app int) {
 func (b *harmlessBackend) slowCall(handler string) {
 	harness.Emit(harness.Event{Op: "began", Text: handler})
 	if b.Mode == "slow" {
-		time.Sleep(time.Hour)
+		select {} // until the process ends
 	}
 }
 
