@@ -49,6 +49,7 @@ func (a *testNode) expectPostStatus(t *testing.T, path string, want int) {
 // pollAdmin calls get until its result satisfies done, and returns that result.
 func pollAdmin[T any](t *testing.T, what string, get func(context.Context) (T, error), done func(T) bool) T {
 	t.Helper()
+	// The admin API has no events, so this polls.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		if got, err := get(t.Context()); err == nil && done(got) {
 			return got

@@ -32,6 +32,7 @@ func TestTwoHundredSessionsLoseNothingWhenANodeDies(t *testing.T) {
 			if (player.room.buffered < 12) player.room.send(i + " " + ++player.sent); // a few messages, so that a busy machine keeps up
 		}), 250);
 		globalThis.untilAll = async (condition) => {
+			// The conditions include buffered, which has no event, so this polls.
 			while (!players.every(condition)) await new Promise((resolve) => setTimeout(resolve, 10));
 		};
 		await untilAll((player) => player.heard);`, nil)

@@ -86,7 +86,7 @@ func TestClientsReturnToTheNearNodeUnnoticed(t *testing.T) {
 	stopClient := harness.Go(t, func(ctx context.Context) { _ = client.Run(ctx) })
 	defer stopClient() // before the end of the test closes its path
 	harness.Go(t, func(ctx context.Context) {
-		for n := 1; chans.Sleep(ctx, 20*time.Millisecond); n++ {
+		for n := 1; chans.Sleep(ctx, 20*time.Millisecond); n++ { // the client's rate of messages
 			_ = client.Send([]byte(strconv.Itoa(n)))
 		}
 	})
@@ -100,7 +100,7 @@ func TestClientsReturnToTheNearNodeUnnoticed(t *testing.T) {
 
 	var others []string
 	w.Run(`
-		const late = new Promise((resolve) => setTimeout(resolve, 50_000));
+		const late = new Promise((resolve) => setTimeout(resolve, 50_000)); // the time limit of the next wait
 		if (!await Promise.race([player.waitFor((event) => event === "moved"), late])) {
 			const probes = performance.getEntriesByType("resource").map(({ name, duration }) => name + " " + Math.round(duration));
 			throw new Error("the page stays at " + player.room.node + " with " + player.room.rtt + " ms, after " + probes.join(", "));

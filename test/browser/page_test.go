@@ -31,6 +31,7 @@ func (w *fixture) openExample(name string) {
 			};
 		}
 		globalThis.untilBoth = async (condition) => {
+			// The conditions read the pages, which have no events for them, so this polls.
 			while (![ann, bob].every(condition)) await new Promise((resolve) => setTimeout(resolve, 10));
 		};`, nil)
 }

@@ -23,6 +23,7 @@ func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 		await room.ready;
 		addEventListener("pagehide", () => room.send("goodbye"));
 		room.send(room.transport);
+		// The script must return before its page is gone.
 		setTimeout(() => location = "about:blank");`, nil)
 	for _, want := range []string{"webtransport", "goodbye", "left"} {
 		select {

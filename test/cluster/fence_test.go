@@ -28,7 +28,7 @@ func TestMinorityStopsBeforeItsRoomsMove(t *testing.T) {
 			cutAt := time.Now()
 			w.net.Cut(alone.Host, w.net.Hosts...)
 			l.waitForTakeover(room.Room, room.BackendName, cutAt)
-			time.Sleep(testenv.Scale(time.Second, 30*time.Second))
+			time.Sleep(testenv.Scale(time.Second, 30*time.Second)) // the cut lasts, so that the former backend has time to misbehave
 			l.checkFormerBackendIsSilent(room.Room, room.BackendName, cutAt, 0)
 			w.heal()
 			w.waitRejoined(alone, lease)
@@ -45,7 +45,7 @@ func TestPausedBackendDoesNotResumeItsLostRooms(t *testing.T) {
 	room := before[l.players["user-1"].Room]
 	paused := l.backends[room.BackendName[len("backend-")]-'1']
 	paused.Signal(syscall.SIGSTOP)
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // the length of the short pause
 	paused.Signal(syscall.SIGCONT)
 	l.waitForReplies()
 	l.checkNoMove(w.nodes[0], before)
@@ -53,7 +53,7 @@ func TestPausedBackendDoesNotResumeItsLostRooms(t *testing.T) {
 	pausedAt := time.Now()
 	paused.Signal(syscall.SIGSTOP)
 	l.waitForTakeover(room.Room, room.BackendName, pausedAt)
-	time.Sleep(testenv.Scale(0, 20*time.Second))
+	time.Sleep(testenv.Scale(0, 20*time.Second)) // in a soak, the pause goes on long after the takeover
 	paused.Signal(syscall.SIGCONT)
 	harness.WaitFor(t, "the backend to drop the room", func() bool {
 		return slices.ContainsFunc(l.events("gone"), func(e event) bool { return e.Room == room.Room })

@@ -109,6 +109,6 @@ func (g *playerGroup) runLegacy(p player) {
 			}
 		}
 		p.emit(event{Op: "disconnected", Text: err.Error()})
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond) // the player's backoff
 	}
 }

@@ -18,8 +18,8 @@ func (r *rig) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(r.random.Int64N(int64(most-least)))
 }
 
-// hold keeps the fault until d after the start of the run. It returns immediately in a short run.
-func (r *rig) hold(d time.Duration) { time.Sleep(testenv.Scale(0, time.Until(r.began.Add(d)))) }
+// keepFault sleeps until d after the start of the run. It returns immediately in a short run.
+func (r *rig) keepFault(d time.Duration) { time.Sleep(testenv.Scale(0, time.Until(r.began.Add(d)))) }
 
 // waitEffect waits for proof that the fault has had an effect. Every run must call it.
 func (r *rig) waitEffect(what string, happened func() bool) {
@@ -231,9 +231,9 @@ func (r *rig) alternate(on, off time.Duration, fault func() (repair func())) (st
 	return harness.Go(r.t, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			repair := fault()
-			time.Sleep(on)
+			time.Sleep(on) // the length of the fault
 			repair()
-			time.Sleep(off)
+			time.Sleep(off) // the time between two faults
 		}
 	})
 }

@@ -67,22 +67,25 @@ type slowBucket struct {
 	delay  time.Duration
 }
 
+// wait stands for the latency of a distant store.
+func (s slowBucket) wait() { time.Sleep(s.delay) }
+
 func (s slowBucket) Create(ctx context.Context, folder, name string, data []byte) error {
-	time.Sleep(s.delay)
+	s.wait()
 	return s.bucket.Create(ctx, folder, name, data)
 }
 
 func (s slowBucket) Read(ctx context.Context, folder, name string) ([]byte, error) {
-	time.Sleep(s.delay)
+	s.wait()
 	return s.bucket.Read(ctx, folder, name)
 }
 
 func (s slowBucket) List(ctx context.Context, folder string) ([]string, error) {
-	time.Sleep(s.delay)
+	s.wait()
 	return s.bucket.List(ctx, folder)
 }
 
 func (s slowBucket) Delete(ctx context.Context, folder, name string) error {
-	time.Sleep(s.delay)
+	s.wait()
 	return s.bucket.Delete(ctx, folder, name)
 }

@@ -36,7 +36,7 @@ func hangLeadersDisk(r *rig) {
 	r.affectNode(leader, atSilentNode)
 	repair := r.disturbSyncs(leader, "delay_enter=10s")
 	r.timed("new leader", 6*time.Second, func() { r.waitNewLeader(leader) })
-	r.hold(10 * time.Second)
+	r.keepFault(10 * time.Second)
 	repair()
 	r.restartIfExited(leader)
 }
@@ -58,7 +58,7 @@ func slowLeadersDisk(r *rig) {
 	leader := r.nodes.WaitLeader()
 	repair := r.disturbSyncs(leader, "delay_enter=300ms")
 	r.control.waitCreate(leader)
-	r.hold(30 * time.Second)
+	r.keepFault(30 * time.Second)
 	repair()
 }
 

@@ -44,7 +44,7 @@ func (r *rig) partition(n *harness.Node) {
 	if n.Ready() {
 		r.t.Error("the isolated node is still ready")
 	}
-	r.hold(30 * time.Second)
+	r.keepFault(30 * time.Second)
 	heal()
 	r.timed("rejoin", 10*time.Second, n.WaitReady)
 }
@@ -75,7 +75,7 @@ func cutLeaderFromVoters(r *rig) {
 	r.waitNewLeader(leader)
 	r.waitGone(leader)
 	r.waitAnswers()
-	r.hold(20 * time.Second)
+	r.keepFault(20 * time.Second)
 	r.net.Heal()
 }
 
@@ -84,7 +84,7 @@ func cutAllLinks(r *rig) {
 		r.isolate(n)
 	}
 	r.waitEffect("all health checks fail", func() bool { return !slices.ContainsFunc(r.nodes, (*harness.Node).Ready) })
-	r.hold(90 * time.Second)
+	r.keepFault(90 * time.Second)
 	r.net.Heal()
 	r.timed("rejoin", 30*time.Second, r.waitHealthy)
 }
@@ -103,7 +103,7 @@ func cutOneWay(towardsLeader bool) func(*rig) {
 		}
 		r.waitGone(victim)
 		r.waitAnswers()
-		r.hold(30 * time.Second)
+		r.keepFault(30 * time.Second)
 		r.net.Heal()
 		r.timed("rejoin", 10*time.Second, victim.WaitReady)
 	}
@@ -121,7 +121,7 @@ func flapLinks(r *rig) {
 	}
 	stop := r.alternate(300*time.Millisecond, 300*time.Millisecond, func() func() { return r.isolate(victim) })
 	waitDrops()
-	r.hold(time.Minute)
+	r.keepFault(time.Minute)
 	stop()
 	r.waitRecovered()
 	if moves := r.mostMoves(); moves > 2 {
@@ -140,7 +140,7 @@ func losePackets(r *rig) {
 	r.affectAll()
 	repair := r.degradeNetwork()
 	waitDrops()
-	r.hold(5 * time.Minute)
+	r.keepFault(5 * time.Minute)
 	r.waitAnswers()
 	repair()
 }
@@ -160,7 +160,7 @@ func removeIsolatedVoter(r *rig) {
 	r.waitGone(victim)
 	runCLI(r.t, leader, "force-remove", "--yes", victim.Name)
 	r.waitAnswers()
-	r.hold(20 * time.Second)
+	r.keepFault(20 * time.Second)
 	heal()
 	r.waitEffect("a new server ID", func() bool { return !slices.Contains([]string{"", before}, serverID(leader, victim)) })
 	r.waitHealthy()
@@ -178,7 +178,7 @@ func outdateNonVoter(r *rig) {
 	r.waitMoved(backend)
 	restart()
 	r.waitEffect("an outdated table", func() bool { return victim.Status().TableIndex < r.nodes[0].Status().TableIndex })
-	r.hold(25 * time.Second)
+	r.keepFault(25 * time.Second)
 	heal()
 }
 
@@ -230,7 +230,7 @@ func dropLargePackets(r *rig) {
 	r.net.LimitPacketSize(pair[0].Host, pair[1].Host, 1200)
 	waitDrops()
 	r.waitAnswers()
-	r.hold(30 * time.Second)
+	r.keepFault(30 * time.Second)
 	r.waitAnswers()
 	r.net.Heal()
 }

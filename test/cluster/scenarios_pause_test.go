@@ -30,8 +30,8 @@ func pauseOnlyBackend(r *rig) {
 	r.nodes.WaitAll("one backend", func(n *harness.Node) bool { return len(n.Backends(r.app)) == 1 })
 	r.endPreparation()
 	waitDetached, resume := r.expectEvent("detached"), r.pauseBackend(only)
-	time.Sleep(blockTime)
-	r.hold(30 * time.Second)
+	time.Sleep(blockTime) // the least length of the pause, also in a short run
+	r.keepFault(30 * time.Second)
 	resume()
 	r.timed("answers after the pause", reconnectLimit, r.waitAnswers)
 	if waitDetached(); r.mostMoves() > 0 {

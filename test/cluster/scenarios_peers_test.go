@@ -29,7 +29,7 @@ func leaveNamedNode(r *rig) {
 	r.waitAnswers()
 	harness.Check(r.t, victim.Wait())
 	victim.Launch()
-	r.hold(6 * time.Second) // clients back off if their connections last less than 5 s
+	r.keepFault(6 * time.Second) // clients back off if their connections last less than 5 s
 }
 
 func killNamedNode(r *rig) {
@@ -39,7 +39,7 @@ func killNamedNode(r *rig) {
 	waitAttached()
 	r.waitAnswers()
 	restart()
-	r.hold(6 * time.Second)
+	r.keepFault(6 * time.Second)
 }
 
 // enableTLS spreads the Go clients over all their transports.
@@ -64,5 +64,5 @@ func pauseClientNode(r *rig) {
 	waitConnected()
 	r.waitAnswers()
 	resume()
-	r.hold(9 * time.Second)
+	r.keepFault(9 * time.Second)
 }

@@ -18,7 +18,7 @@ func killBackend(r *rig) {
 
 func pauseBackendBriefly(r *rig) {
 	resume := r.pauseBackend(r.busiestBackend())
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // the length of the pause
 	resume()
 	r.waitDelayed(500 * time.Millisecond)
 }
@@ -27,7 +27,7 @@ func pauseBackendForLong(r *rig) {
 	victim, waitDropped := r.busiestBackend(), r.expectEvent("gone")
 	resume := r.pauseBackend(victim)
 	r.waitMoved(victim)
-	r.hold(20 * time.Second)
+	r.keepFault(20 * time.Second)
 	resume()
 	waitDropped()
 }
@@ -49,7 +49,7 @@ func cloneBackend(r *rig) {
 	r.affectBackend(victim)
 	clone := harness.StartRole(r.t, r.net.Host("spare"), "clone", r.backends[victim].role, r.record)
 	waitDetached()
-	r.hold(10 * time.Second)
+	r.keepFault(10 * time.Second)
 	clone.Kill()
 	r.killBackend(victim)()
 }
@@ -83,7 +83,7 @@ func killClientNode(r *rig) {
 	waitConnected()
 	r.waitAnswers()
 	restart()
-	r.hold(6 * time.Second) // clients back off if their connections last less than 5 s
+	r.keepFault(6 * time.Second) // clients back off if their connections last less than 5 s
 }
 
 func killLeader(r *rig) {
@@ -139,7 +139,7 @@ func pauseOwnerBriefly(r *rig) {
 	victim := r.busiestOwner()
 	defer r.keepLeases(victim)()
 	resume := r.pauseNode(victim)
-	time.Sleep(3 * time.Second)
+	time.Sleep(3 * time.Second) // the length of the pause, which the lease must outlast
 	resume()
 	r.waitDelayed(2 * time.Second)
 }
@@ -149,7 +149,7 @@ func pauseOwnerForLong(r *rig) {
 	resume := r.pauseNode(victim)
 	r.waitAnswers()
 	r.waitGone(victim)
-	r.hold(20 * time.Second)
+	r.keepFault(20 * time.Second)
 	resume()
 }
 
@@ -160,7 +160,7 @@ func starveNodes(r *rig) {
 	for i, n := range []*harness.Node{r.nodes.WaitLeader(), r.busiestOwner()} {
 		stop := r.alternate(90*time.Millisecond, 10*time.Millisecond, func() func() { return pause(n.Process) })
 		r.waitDelayed(80 * time.Millisecond)
-		r.hold(time.Duration(i+1) * 20 * time.Second)
+		r.keepFault(time.Duration(i+1) * 20 * time.Second)
 		r.waitAnswers()
 		stop()
 	}

@@ -49,7 +49,7 @@ func loseQuorum(r *rig) {
 	r.waitEffect("both leases expire", func() bool { return !slices.ContainsFunc(survivors, (*harness.Node).Ready) })
 	r.waitAnswers()
 	replies := len(r.control.events("reply"))
-	r.hold(45 * time.Second) // longer than --hold
+	r.keepFault(45 * time.Second) // longer than --hold
 	for range 5 {
 		r.waitAnswers()
 	}
@@ -80,7 +80,7 @@ func splitRoom(r *rig) {
 	heal := r.isolate(n, before.backend)
 	r.waitMoved(before.backend)
 	waitFenced() // the older copy was still handling messages
-	r.hold(25 * time.Second)
+	r.keepFault(25 * time.Second)
 	heal()
 	r.waitRecovered()
 	if after := r.clientSummaries()[user]; after.epoch <= before.epoch || after.gaps == before.gaps {

@@ -29,7 +29,7 @@ func slowAllDisks(r *rig) {
 	}
 	r.control.waitCreate(r.nodes[0])
 	r.waitRenewals(4, r.nodes...)
-	r.hold(30 * time.Second)
+	r.keepFault(30 * time.Second)
 	r.waitAnswers()
 }
 
@@ -39,7 +39,7 @@ func stallOnlyDisk(r *rig) {
 	defer r.keepLeases(r.nodes...)()
 	defer r.disturbSyncs(r.nodes[0], "delay_enter=15s")()
 	r.waitRenewals(4, r.nodes...)
-	r.hold(15 * time.Second)
+	r.keepFault(15 * time.Second)
 	r.waitAnswers()
 }
 
@@ -50,7 +50,7 @@ func stallLeadersDisk(r *rig) {
 	r.waitEffect("a sync takes 3 s", func() bool {
 		return leader.Metric("trunkline_raft_sync_waiting_seconds") > 2.5 || leader.Metric("trunkline_raft_sync_longest_seconds") >= 3
 	})
-	r.hold(3500 * time.Millisecond)
+	r.keepFault(3500 * time.Millisecond)
 	repair()
 	r.control.waitCreate(leader)
 }
@@ -65,7 +65,7 @@ func starveLeader(r *rig) {
 	stop := r.alternate(off, off/19, func() func() { return pause(leader.Process) })
 	r.waitDelayed(off / 2)
 	r.waitRenewals(4, others...)
-	r.hold(20 * time.Second)
+	r.keepFault(20 * time.Second)
 	stop()
 	if !leader.Running() {
 		r.t.Error("the starved node has exited")
@@ -78,7 +78,7 @@ func restoreQuorum(r *rig) {
 		r.isolate(n)
 	}
 	r.waitEffect("all leases expire", func() bool { return !slices.ContainsFunc(r.nodes, (*harness.Node).Ready) })
-	r.hold(r.between(18*time.Second, 22*time.Second))
+	r.keepFault(r.between(18*time.Second, 22*time.Second))
 	r.net.Heal()
 	harness.WaitFor(r.t, "an election", func() bool {
 		return slices.ContainsFunc(r.nodes, func(n *harness.Node) bool { return n.Metric("trunkline_raft_leading") == 1 })

@@ -68,7 +68,7 @@ func TestKeyCommandsBreakNoConnection(t *testing.T) {
 		step("key", "use", added.ID)
 		step("key", "drop", "--yes", keys.Keys[0].ID)
 	}
-	time.Sleep(2 * time.Second) // let the nodes gossip with the new secret
+	time.Sleep(2 * time.Second) // nothing may break while the nodes gossip with the new secret
 	if now := linkBreaks(late); now != breaks {
 		t.Errorf("%d links broke", now-breaks)
 	}
@@ -135,7 +135,7 @@ func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 		return areClosed(before) && others.All(func(n *harness.Node) bool { return n.Members()[revoked.Name].Status == "revoked" })
 	})
 	harness.WaitWithin(t, 10*time.Second, "the node to fail its health check", func() bool { return !revoked.Ready() })
-	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
+	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second)) // the revoked node has this long to get a lasting connection
 	later := sockets()
 	harness.WaitWithin(t, 5*time.Second, "the node's new connections to be rejected", func() bool { return areClosed(later) })
 	revoked.Kill()

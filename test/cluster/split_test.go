@@ -41,7 +41,7 @@ func TestSessionsSurviveACutLink(t *testing.T) {
 		}
 		return false
 	})
-	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
+	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second)) // the cut lasts, and the other players must not pause meanwhile
 	l.checkNoPause(began, unaffected)
 	w.heal()
 	harness.WaitWithin(t, 30*time.Second, "status to clear the pair", func() bool { return len(leader.ClusterStatus().Unreachable) == 0 })

@@ -101,7 +101,7 @@ func (l *tallies) call(ctx context.Context, room *tallyRoom) {
 		case 0:
 			l.post(room, "throw", "")
 		case 1, 2:
-			time.Sleep(3 * releaseAfter)
+			time.Sleep(3 * releaseAfter) // the room gets no request for so long that it rests
 		}
 	})
 }

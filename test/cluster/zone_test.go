@@ -108,6 +108,7 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 			const { auto } = await import(zone + "/auto.js");
 			for (const lists = []; !lists.some((nodes) => nodes.includes(zone.replace("//", "//syd.")));) {
 				lists.push(auto(zone));
+				// Each list measures the regions in the background, and has no event for its end.
 				await new Promise((resolve) => setTimeout(resolve, 1000));
 			}
 			globalThis.ask = async ({ room, waitFor }, text) => {

@@ -117,7 +117,7 @@ func (n *Network) forward(from *Host) {
 		if passed, ok := link.admit(int64(size)); ok {
 			arrival := passed.Add(time.Duration(link.delay.Load()))
 			link.Send(func() {
-				time.Sleep(time.Until(arrival))
+				time.Sleep(time.Until(arrival)) // the delay of the line
 				_, _ = to.tun.Write(packet)
 			})
 		}

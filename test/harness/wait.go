@@ -33,7 +33,7 @@ func Context(t testing.TB) context.Context {
 
 // Poll calls done repeatedly and reports whether done returned true before the timeout.
 func Poll(timeout time.Duration, done func() bool) bool {
-	for deadline := time.Now().Add(timeout); !done(); time.Sleep(25 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); !done(); time.Sleep(25 * time.Millisecond) { // the interval of polling
 		if time.Now().After(deadline) {
 			return false
 		}

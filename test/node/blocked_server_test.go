@@ -38,7 +38,7 @@ func (s *oneThreadServer) run(command string) string {
 	defer s.thread.Unlock()
 	switch command {
 	case "block":
-		chans.Sleep(s.t.Context(), blockTime)
+		chans.Sleep(s.t.Context(), blockTime) // the length of the block
 	case "hang":
 		<-s.t.Context().Done()
 	case "count":

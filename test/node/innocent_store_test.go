@@ -212,7 +212,7 @@ func TestTickingRoomsStayOnASlowStore(t *testing.T) {
 					connection <- struct{}{}
 					defer func() { <-connection }()
 					if isSlow.Load() {
-						time.Sleep(latency)
+						time.Sleep(latency) // the slow database keeps its only connection for this long
 					}
 					if isSlow.Load() && call == "create" && folder != "store" {
 						commits.Add(1)

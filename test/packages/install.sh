@@ -38,7 +38,7 @@ $service $(unit ExecStart) &
 node=$!
 until trunkline health; do
 	kill -0 $node
-	sleep 0.2
+	sleep 0.2 # the interval of polling
 done
 trunkline status
 trunkline invite >/dev/null

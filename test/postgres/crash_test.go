@@ -118,7 +118,7 @@ func (g *game) call(method, key string) (c counts, ok bool) {
 // increment repeats one keyed request until it has an answer.
 func (g *game) increment(ctx context.Context) {
 	n := g.requests.Add(1)
-	for chans.Sleep(ctx, 20*time.Millisecond) {
+	for chans.Sleep(ctx, 20*time.Millisecond) { // the caller's rate of requests and retries
 		c, ok := g.call(http.MethodPost, fmt.Sprint("key-", n))
 		if !ok {
 			continue
@@ -153,7 +153,7 @@ func (g *game) startLoad() (finish func()) {
 		if err := client.Send(strconv.AppendInt(nil, g.messages.Add(1), 10)); err != nil && ctx.Err() == nil {
 			g.t.Errorf("send a message: %v", err)
 		}
-		chans.Sleep(ctx, 20*time.Millisecond)
+		chans.Sleep(ctx, 20*time.Millisecond) // the client's rate of messages
 	})
 	return func() {
 		finishing.Store(true)

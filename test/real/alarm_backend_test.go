@@ -150,7 +150,7 @@ func (a *alarmApp) setAlarm(room wire.RoomID, at time.Time) time.Time {
 
 // rooms returns the status of each room that has a row or a reminder.
 func (a *alarmApp) rooms() map[string]string {
-	time.Sleep(75 * time.Millisecond) // many tests poll this at once
+	time.Sleep(75 * time.Millisecond) // slows the polling, because many tests do it at once
 	all := map[string]string{}
 	for _, filter := range []string{"", "&status=resting", ""} { // a room may change lists meanwhile
 		var list admin.RoomList

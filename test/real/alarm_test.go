@@ -105,7 +105,7 @@ func (a *alarmApp) fireMany(n int) (lateness, responses []time.Duration) {
 	perRoom := max(time.Since(start)/time.Duration(sample), 2*time.Millisecond) // a node admits 500 new rooms a second
 	first := time.Now().Add(perRoom*time.Duration(n)*3/2 + 5*time.Second)
 	setAlarms(n, first)
-	time.Sleep(time.Until(first) - 2*time.Second)
+	time.Sleep(time.Until(first) - 2*time.Second) // the measurement begins just before the alarms are due
 	running := wire.RoomID(n + 1)
 	a.post(running, "")
 	stop := harness.RunEvery(a.t, 20*time.Millisecond, func(int) {

@@ -179,7 +179,7 @@ func (c *counters) incrementDuringKills(t *testing.T) {
 							t.Errorf("request %d: %d %s", n, status, body)
 							return
 						}
-						time.Sleep(20 * time.Millisecond)
+						time.Sleep(20 * time.Millisecond) // the caller's backoff
 					}
 				}
 			})

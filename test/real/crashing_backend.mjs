@@ -24,7 +24,7 @@ await serve({ nodes: nodes.split(","), secret, plain: true, store: directoryBuck
     const text = String(data);
     stopIf(text === "message", room, "message");
     if (text === "alarm") room.setAlarm(Date.now());
-    if (text === "slow") await sleep(20);
+    if (text === "slow") await sleep(20); // the length of a slow handler
     room.data += text + ";";
   },
   request(room, request) {

@@ -79,7 +79,7 @@ func (b *crashingBackend) message(r *sdk.Room, _ *sdk.Session, data []byte) {
 	case "alarm":
 		_ = r.SetAlarm(time.Now())
 	case "slow":
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(20 * time.Millisecond) // the length of a slow handler
 	}
 	r.Data = r.Data.(string) + text + ";"
 }

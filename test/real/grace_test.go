@@ -76,7 +76,7 @@ func TestShortGraceMovesARoomAfterAKillButNotAfterAPause(t *testing.T) {
 
 			first.Signal(syscall.SIGSTOP)
 			ann.SendText(t, "shot")
-			time.Sleep(900 * time.Millisecond)
+			time.Sleep(900 * time.Millisecond) // the length of the pause, just below the second that must move no room
 			first.Signal(syscall.SIGCONT)
 			ann.Expect(t, "first 2")
 

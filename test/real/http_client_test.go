@@ -180,6 +180,6 @@ func (p probe) body() io.Reader {
 type slowReader struct{ io.Reader }
 
 func (r slowReader) Read(p []byte) (int, error) {
-	time.Sleep(20 * time.Millisecond)
+	time.Sleep(20 * time.Millisecond) // limits the upload's rate
 	return r.Reader.Read(p[:min(len(p), 8<<10)])
 }

@@ -10,6 +10,7 @@
  * @param {(reply: string) => void} report receives each reply
  */
 export async function play(Socket, node, app, room, report) {
+  // The pause is the client's backoff.
   for (let connections = 0; ; await new Promise((resolve) => setTimeout(resolve, 200))) {
     try {
       const login = await fetch(`${node}/${app}/login/anonymous`, { method: "POST", body: "{}" });

@@ -19,7 +19,7 @@ def fetch(path, body=None):
 async def send(socket, number):
     while socket.open:
         await socket.send(str(number))
-        await asyncio.sleep(0.1)
+        await asyncio.sleep(0.1)  # the client's rate of messages
 
 
 async def receive(socket):
@@ -39,7 +39,7 @@ async def play():
                 await asyncio.gather(send(socket, connections), receive(socket))
         except (OSError, IndexError, websockets.WebSocketException) as error:
             print(type(error).__name__, file=sys.stderr)
-        await asyncio.sleep(0.2)
+        await asyncio.sleep(0.2)  # the client's backoff
 
 
 asyncio.run(play())

@@ -29,7 +29,7 @@ assert.equal(await nextText(room), large);
 room.send("position", { unreliable: true });
 assert.equal(await nextText(room), "position");
 
-while (room.buffered) await sleep(5);
+while (room.buffered) await sleep(5); // an acknowledgement has no event, so this polls
 sockets.at(-1).terminate();
 room.send("after a break");
 assert.equal(await nextText(room), "after a break");
@@ -38,7 +38,7 @@ room.send("kick");
 assert.deepEqual(await next(room, "status"), ["closed", { code: 4600, reason: "adiós", final: true }]);
 
 const regions = auto(node.replace("127.0.0.1", "127.1")); // another spelling, so that the measured region is a new entry
-while (regions.length < 2) await sleep(5);
+while (regions.length < 2) await sleep(5); // the list grows without an event, so this polls
 assert.equal(regions[1], node);
 
 process.exit(); // the timeouts of finished requests are still pending

@@ -49,7 +49,7 @@ for await (awaited of createInterface({ input: process.stdin })) {
   for (const { name } of clients) missing.add(name);
   while (!at) {
     for (const { name, edit } of clients) edit(`${name} ${awaited}`);
-    await sleep(100);
+    await sleep(100); // the interval at which the edits are repeated until they arrive
   }
   const backoff = Math.round(Math.max(...clients.map((client) => client.backoff.milliseconds)));
   for (const client of clients) client.backoff.milliseconds = 0;

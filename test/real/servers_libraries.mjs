@@ -90,7 +90,7 @@ export const libraries = {
     let socket;
     const connect = () => {
       socket = new Socket(withToken(`${url}/doc`, token), ["edits.v1", "edits.v2"]);
-      socket.on("message", (data) => onEdit(String(data))).on("close", () => setTimeout(connect, 100));
+      socket.on("message", (data) => onEdit(String(data))).on("close", () => setTimeout(connect, 100)); // the client's backoff
     };
     connect();
     return { edit: (text) => socket.readyState === WebSocket.OPEN && socket.send(text), check: () => assert.equal(socket.protocol, "edits.v2") };

@@ -199,7 +199,7 @@ const pastLastWait = 3500 * time.Millisecond
 
 // checkStillServed sends new requests to the busy rooms until pastLastWait is over.
 func checkStillServed(sites ...*slowSite) {
-	for start := time.Now(); time.Since(start) < pastLastWait; time.Sleep(100 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < pastLastWait; time.Sleep(100 * time.Millisecond) { // the rate of requests
 		for _, s := range sites {
 			s.expect("a new request", s.ask("POST", "busy/"), "old")
 		}

@@ -89,7 +89,7 @@ func releaseWithSlowRequests(s *slowSite) {
 	s.attach("old", time.Hour)
 	finish := s.beginSlowRequests()
 	s.expect("the release", s.ask("POST", "busy/release"), "old")
-	time.Sleep(pastLastWait)
+	time.Sleep(pastLastWait) // the release must wait this long for the requests
 	finish()
 	s.expect("a later request", s.ask("POST", "busy/"), "old")
 }
@@ -134,7 +134,7 @@ func stopListening(s *slowSite) {
 	harness.Check(s.t, s.servers[0].Listener.Close())
 	refused := make(chan string, 1)
 	go func() { refused <- s.ask("POST", "busy/") }()
-	time.Sleep(pastLastWait)
+	time.Sleep(pastLastWait) // the agent must keep its rooms this long for the requests
 	finish()
 	s.expect("a new request", <-refused, "new")
 }
@@ -210,7 +210,7 @@ func finishOnClientsNode(t *testing.T, stop func(*harness.Node) (wait func())) {
 	s.attach("old", time.Hour)
 	post, checkUpload := s.begin("POST", "busy/slow"), s.beginUpload()
 	wait := stop(s.entry)
-	time.Sleep(pastLastWait)
+	time.Sleep(pastLastWait) // the node must wait this long for the requests
 	close(s.proceed)
 	s.expect("the POST", <-post, "old")
 	checkUpload()
@@ -225,7 +225,7 @@ func TestForcedDrainWaitsForADownload(t *testing.T) {
 	s.attach("old", time.Hour)
 	download := s.begin("GET", "busy/download")
 	wait := runCommand(t, s.entry, "drain", s.entry.Name, "--force")
-	time.Sleep(8 * time.Second) // exceeds the command's patience with other clients
+	time.Sleep(8 * time.Second) // exceeds the command's wait for other clients
 	close(s.proceed)
 	s.expect("the download", <-download, "old"+downloadEnd)
 	wait()

@@ -14,7 +14,7 @@ const timeout = 20 * time.Second
 // WaitFor polls done every millisecond until it returns true. It fails the test after the timeout.
 func WaitFor(t testing.TB, what string, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(timeout); !done(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(timeout); !done(); time.Sleep(time.Millisecond) { // the interval of polling
 		if time.Now().After(end) {
 			t.Fatalf("timed out waiting for: %s", what)
 		}

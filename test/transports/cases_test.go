@@ -102,7 +102,7 @@ func checkSharedRoom(ctx context.Context, p *player) error {
 	present := len(p.backend.players)
 	last := fmt.Sprintf(" %d ", count) // a client sends this final number once it has received an unreliable message from every client
 	for i, finished := 0, false; countSenders(p.broadcasts, last) < present; i++ {
-		<-time.After(time.Duration(i) * sendInterval) // back off, so that a busy machine can catch up
+		time.Sleep(time.Duration(i) * sendInterval) // back off, so that a busy machine can catch up
 		if err := p.sendUnreliable(fmt.Appendf(nil, "~*%s %d", p.user, i)); err != nil {
 			return err
 		}

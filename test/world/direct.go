@@ -63,7 +63,7 @@ func (s *DirectServer) serve(w http.ResponseWriter, req *http.Request) {
 }
 
 func sendTicks(ctx context.Context, send func([]byte) error) {
-	for next := time.Now(); chans.Sleep(ctx, time.Until(next)); next = next.Add(TickInterval) {
+	for next := time.Now(); chans.Sleep(ctx, time.Until(next)); next = next.Add(TickInterval) { // the rate of ticks
 		if send(tickMessage()) != nil {
 			return
 		}

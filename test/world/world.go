@@ -205,7 +205,7 @@ func WaitFor(ctx context.Context, what string, check func() error) error {
 		if err == nil {
 			return nil
 		}
-		if !chans.Sleep(ctx, 100*time.Millisecond) {
+		if !chans.Sleep(ctx, 100*time.Millisecond) { // the interval of polling
 			return fmt.Errorf("wait for %s: %w", what, errors.Join(ctx.Err(), err))
 		}
 	}

@@ -24,7 +24,7 @@ function apply(content, user, n) {
 /** The twin of slowBucket. @param {ReturnType<typeof directoryBucket>} bucket @param {number} ms */
 function slow(bucket, ms) {
   const delayed = (/** @type {Function} */ call) => async (/** @type {unknown[]} */ ...args) => {
-    await sleep(ms);
+    await sleep(ms); // the latency of a distant store
     return call(...args);
   };
   if (ms === 0) return bucket;
@@ -160,11 +160,11 @@ async function runClients({ App, Secret, Rooms, Hosts, Pace }) {
       report({ Op: "answer", N: Number(n), Epoch, Backend });
     });
     let sent = 0;
-    for (; sending; await sleep(Pace / 1e6)) {
+    for (; sending; await sleep(Pace / 1e6)) { // the client's rate of messages
       report({ Op: "sent", N: ++sent });
       client.send(String(sent));
     }
-    while (client.buffered) await sleep(10);
+    while (client.buffered) await sleep(10); // an acknowledgement has no event, so this polls
     report({ Op: "acknowledged", N: sent });
     await client.close();
   }));

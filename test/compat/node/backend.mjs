@@ -25,7 +25,7 @@ if (LOOKUP !== undefined) {
   dns.lookup = (host, options, callback) => {
     if (host !== name) return original(host, options, callback);
     const answer = options?.all ? [[{ address, family: 4 }]] : [address, 4];
-    setTimeout(() => callback(null, ...answer), Number(LOOKUP_MS ?? 15));
+    setTimeout(() => callback(null, ...answer), Number(LOOKUP_MS ?? 15)); // the latency of a name server
   };
 }
 
