@@ -236,7 +236,7 @@ type Flow interface {
 // meteredFlow is a tunnel.Carrier that counts its queued bytes against an app's memory budget.
 type meteredFlow struct {
 	Flow
-	memory *pipe.Conn
+	memory *pipe.StandaloneAccount
 }
 
 // newMeteredFlow registers a flow with the memory budget. The budget calls cut if it must close the flow to free memory.

@@ -19,7 +19,7 @@ var refusalBadResponse = &Refusal{Code: wire.CodeProtocol, Reason: "The backend'
 // inbox is the Responder of one attempt. It takes the backend's messages from the reader of a tunnel or a link, which must never
 // wait for a client, to the request's handler.
 type inbox struct {
-	conn       *pipe.Conn // pays for large buffers
+	conn       pipe.Charger // pays for large buffers
 	changed    chan struct{}
 	acked      atomic.Uint64 // the last message of the request's body that the backend has read
 	ackArrived chan struct{}
@@ -49,7 +49,7 @@ func (q messageQueue) chargedSize() int {
 	return cap(q)
 }
 
-func newInbox(conn *pipe.Conn) *inbox {
+func newInbox(conn pipe.Charger) *inbox {
 	return &inbox{conn: conn, changed: make(chan struct{}, 1), ackArrived: make(chan struct{}, 1)}
 }
 

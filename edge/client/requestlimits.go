@@ -125,13 +125,13 @@ func (r *request) acquire() (p *gateway.Problem) {
 
 // responseAccount returns what pays for a response that the client does not read. A stream of HTTP/2 has its own account, because
 // its connection may carry the requests of other users.
-func (r *request) responseAccount() (account *pipe.Conn, closeAccount func()) {
+func (r *request) responseAccount() (_ pipe.Charger, closeAccount func()) {
 	if r.http.ProtoMajor == 1 {
 		r.hs.pc.SetConsumer(r.consumer)
 		return r.hs.pc, func() {}
 	}
 	var ended sync.Once // an eviction must not use the ResponseWriter of a handler that has returned
-	account = r.srv.deps.Memory.Account(func() {
+	account := r.srv.deps.Memory.Account(func() {
 		ended.Do(func() {
 			r.cancel()
 			_ = http.NewResponseController(r.w).SetWriteDeadline(time.Unix(1, 0))

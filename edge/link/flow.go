@@ -129,7 +129,7 @@ type link struct {
 	s          *stream // the main lane
 	knowsLanes bool
 	lanes      lanes
-	memory     memory
+	memory     ringMemory
 	hasFlows   atomic.Bool // mirrors len(flows) > 0
 
 	mu         sync.Mutex

@@ -3,6 +3,8 @@ package pipe
 import (
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 const (
@@ -30,7 +32,7 @@ type backlog struct {
 	released  int // number of inserts already released
 	remaining int // bytes still to be written
 
-	charged  int // bytes charged to the Budget for this backlog
+	charged  int // bytes charged to the budget for this backlog
 	bytesDue int // bytes that the peer must read before the deadline
 	deadline time.Time
 }
@@ -39,7 +41,7 @@ type backlog struct {
 type insert struct {
 	offset int
 	p      []byte
-	msg    *Shared
+	msg    *memory.Shared
 	encode Encoder // nil if p is written as it is
 }
 
@@ -57,14 +59,14 @@ func (l *backlog) startBatch(buf []byte) {
 
 // seal moves the Writer's buffer into l.nextInserts, so that the Writer can start a new buffer. m must wrap the old buffer.
 // Sealing avoids copying a slow peer's bytes into ever larger buffers.
-func (l *backlog) seal(m *Shared) {
+func (l *backlog) seal(m *memory.Shared) {
 	inner := append([]insert(nil), l.nextInserts[l.sealed:]...)
 	l.nextInserts = l.nextInserts[:l.sealed]
 	from := 0
 	own := func(to int) {
 		if to > from {
-			m.refs.Add(1)
-			l.nextInserts = append(l.nextInserts, insert{p: m.b[from:to], msg: m})
+			m.Retain()
+			l.nextInserts = append(l.nextInserts, insert{p: m.Bytes()[from:to], msg: m})
 			from = to
 		}
 	}
@@ -73,14 +75,14 @@ func (l *backlog) seal(m *Shared) {
 		in.offset = 0
 		l.nextInserts = append(l.nextInserts, in)
 	}
-	own(len(m.b))
+	own(len(m.Bytes()))
 	l.sealed = len(l.nextInserts)
 	m.Release()
 }
 
 func (l *backlog) releaseBatch() {
 	releaseInserts(l.inserts[l.released:])
-	ReturnBuffer(l.buf)
+	memory.ReturnBuffer(l.buf)
 	l.buf, l.inserts, l.offset, l.next, l.released, l.remaining = nil, l.inserts[:0], 0, 0, 0, 0
 }
 
@@ -125,7 +127,7 @@ func (l *backlog) takePiece() (p []byte, copied bool) {
 		l.advance(len(p))
 		return p, false
 	}
-	p = TakeBuffer(min(l.remaining, pieceSize))
+	p = memory.TakeBuffer(min(l.remaining, pieceSize))
 	for l.remaining > 0 && len(p) < pieceSize && l.nextEncoder() == nil {
 		s := l.peekSpan()
 		n := min(len(s), pieceSize-len(p))
@@ -146,7 +148,7 @@ func (l *backlog) checkOverdue(pending int, allowed time.Duration) bool {
 	large := 0
 	for _, list := range [][]insert{l.inserts[l.next:], l.nextInserts} {
 		for i := range list {
-			if len(list[i].msg.b) > largeMessage {
+			if len(list[i].msg.Bytes()) > largeMessage {
 				large += len(list[i].p)
 			}
 		}

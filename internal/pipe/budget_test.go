@@ -9,7 +9,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unsafe"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -31,7 +33,7 @@ func readN(t *testing.T, c net.Conn, n int) {
 
 // Slow peers share one copy of a message. The copy is freed after the last peer has read it.
 func TestSharedMessageIsKeptOnce(t *testing.T) {
-	budget := NewBudget(1 << 30)
+	budget := memory.NewBudget(1 << 30)
 	message := pattern(256 << 10)
 	m := budget.Share(app(1), message)
 	var got []<-chan []byte
@@ -67,7 +69,9 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, peer := readerPair(t, secure)
 			base := Base(c)
-			base.maxDelay, base.budget = int32(time.Minute.Milliseconds()), NewBudget(1<<30)
+			base.maxDelay = int32(time.Minute.Milliseconds())
+			budget := memory.NewBudget(1 << 30)
+			base.account.Open(budget)
 			w := NewWriter(c)
 			random := rand.New(rand.NewPCG(1, 2))
 			var want []byte
@@ -80,7 +84,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 						b = w.Append(b, p, nil)
 						continue
 					}
-					m := base.budget.Share(app(0), p)
+					m := budget.Share(app(0), p)
 					b = w.Append(b, m.Bytes(), m)
 					m.Release()
 				}
@@ -96,7 +100,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 			}
 			// Over TLS, the peer can read the end of the stream before the last write has returned.
 			testenv.WaitFor(t, "the memory is free", func() bool {
-				used, _ := base.budget.Used()
+				used, _ := budget.Used()
 				return used == 0 && w.Queued() == 0 && w.backlog == nil
 			})
 		})
@@ -110,7 +114,7 @@ func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 		w := NewWriter(c)
 		start := time.Now()
 		for c.Err() == nil {
-			w.Release(append(Grow(w.Acquire(), 2000), make([]byte, 2000)...))
+			w.Release(append(memory.Grow(w.Acquire(), 2000), make([]byte, 2000)...))
 			_ = w.Flush()
 			_, _ = io.ReadFull(peer, make([]byte, 1000))
 			time.Sleep(100 * time.Millisecond)
@@ -134,7 +138,7 @@ func TestLargeMessageMayTakeLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer := memoryConn(Options{Stall: 10 * time.Second, MaxDelay: 30 * time.Second})
 		w := NewWriter(c)
-		m := (*Budget)(nil).Share(app(0), make([]byte, 4<<20))
+		m := (*memory.Budget)(nil).Share(app(0), make([]byte, 4<<20))
 		w.Release(w.Append(w.Acquire(), m.Bytes(), m))
 		m.Release()
 		_ = w.Flush()
@@ -153,52 +157,9 @@ func TestLargeMessageMayTakeLonger(t *testing.T) {
 	})
 }
 
-// An exhausted budget picks the owner that uses the most memory, and closes that owner's largest connection.
-func TestBudgetClosesTheLargestUser(t *testing.T) {
-	budget := NewBudget(1000)
-	conn := func(owner byte, holds int) *Conn {
-		a, _ := net.Pipe()
-		c := NewConn(a, Options{Budget: budget})
-		c.SetConsumer(app(owner))
-		c.Charge(holds)
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
-	modest := conn(1, 400)
-	small, large := conn(2, 250), conn(2, 300)
-	late := conn(3, 100)
-	testenv.WaitFor(t, "one is cut", func() bool { return errors.Is(large.Err(), ErrMemory) })
-	for _, c := range []*Conn{modest, small, late} {
-		if c.Err() != nil {
-			t.Errorf("a connection with %d bytes was closed as well", c.charged)
-		}
-	}
-	if used, cuts := budget.Used(); used != 750 || cuts != 1 {
-		t.Errorf("%d bytes are used after %d cuts", used, cuts)
-	}
-	late.Charge(100)
-	body := budget.Reserve(app(4), -1, nil)
-	if !body.GrowTo(250) { // evicts the connection that uses 400 bytes
-		t.Error("Reserve failed although another owner uses more memory")
-	}
-	testenv.WaitFor(t, "another is cut", func() bool { return errors.Is(modest.Err(), ErrMemory) })
-	last := conn(6, 200)
-	if budget.Reserve(app(5), -1, nil).GrowTo(350) {
-		t.Error("Reserve succeeded although no other owner uses more memory")
-	}
-	body.Release()
-	small.Charge(-250)
-	for _, c := range []*Conn{late, small, last} {
-		_ = c.Close()
-	}
-	if used, _ := budget.Used(); used != 0 || budget.held != (ratelimit.Tally{}) || len(budget.conns) != 0 {
-		t.Errorf("the budget still counts %d bytes and %d connections, or a party", used, len(budget.conns))
-	}
-}
-
 // A peer that never finishes its message is disconnected once the Reader's buffer exhausts the budget.
 func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
-	budget := NewBudget(1 << 20)
+	budget := memory.NewBudget(1 << 20)
 	a, peer := net.Pipe()
 	c := NewConn(a, Options{Budget: budget})
 	go func() { _, _ = peer.Write(make([]byte, 2<<20)) }()
@@ -217,7 +178,7 @@ func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
 func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 	for name, size := range map[string]int{"small": 100, "large": 100 << 10} {
 		t.Run(name, func(t *testing.T) {
-			budget := NewBudget(4 << 20)
+			budget := memory.NewBudget(4 << 20)
 			c, _ := memoryConn(Options{Stall: time.Minute, MaxDelay: time.Minute, Budget: budget})
 			w := NewWriter(c)
 			message := make([]byte, size)
@@ -239,48 +200,30 @@ func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 	}
 }
 
-// Reservations must not evict idle connections, because that would free no memory.
-func TestReservationsEvictNoIdleConnections(t *testing.T) {
-	budget := NewBudget(1 << 20)
-	var idle []*Conn
-	for owner := range byte(3) {
-		for range 5 {
-			c, _ := memoryConn(Options{MaxDelay: time.Minute, Budget: budget})
-			c.SetConsumer(app(owner))
-			c.Charge(1)
-			c.Charge(-1)
-			idle = append(idle, c)
-		}
-	}
-	for owner := range byte(2) {
-		for range 4 {
-			if !budget.Reserve(app(owner), -1, nil).GrowTo(64 << 10) {
-				t.Fatal("a reservation within half of the budget was refused")
-			}
-		}
-	}
-	busy, _ := memoryConn(Options{MaxDelay: time.Minute, Budget: budget})
-	busy.SetConsumer(app(2))
-	busy.Charge(32 << 10)
-	if _, cuts := budget.Used(); cuts > 0 {
-		t.Errorf("%d connections were cut", cuts)
-	}
-	for _, c := range append(idle, busy) {
-		_ = c.Close()
+func TestChargesAllocateNothing(t *testing.T) {
+	c, _ := memoryConn(Options{Budget: memory.NewBudget(1000)})
+	defer c.Close()
+	c.SetConsumer(app(1))
+	if allocs := testing.AllocsPerRun(100, func() { c.Charge(10); c.Charge(-10) }); allocs > 0 {
+		t.Errorf("%v allocations", allocs)
 	}
 }
 
 // The budget ignores charges to a closed connection, because nothing would ever release them.
-func TestBudgetCountsNothingForEndedConnections(t *testing.T) {
-	budget := NewBudget(1 << 20)
-	for _, before := range []int{0, 100} {
-		c, _ := memoryConn(Options{Budget: budget})
-		c.Charge(before)
-		_ = c.Close()
-		c.Charge(1000)
-		if used, _ := budget.Used(); used != 0 || len(budget.conns) != 0 {
-			t.Errorf("%d bytes of %d connections are counted, after %d before the end", used, len(budget.conns), before)
-		}
-		_ = c.Close()
+func TestClosedConnReturnsItsMemory(t *testing.T) {
+	budget := memory.NewBudget(1 << 20)
+	c, _ := memoryConn(Options{Budget: budget})
+	c.Charge(100)
+	_ = c.Close()
+	c.Charge(1000)
+	if used, _ := budget.Used(); used != 0 {
+		t.Errorf("%d bytes are counted", used)
+	}
+}
+
+// Each idle client has a Conn, and the allocator's next size is 288 bytes.
+func TestConnFitsItsSizeClass(t *testing.T) {
+	if size := unsafe.Sizeof(Conn{}); size > 256 {
+		t.Errorf("a Conn has %d bytes, want at most 256", size)
 	}
 }

@@ -12,12 +12,16 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 // ErrSlow means that the peer read too slowly and exceeded a limit in [Options].
 var ErrSlow = errors.New("pipe: peer is reading too slowly")
+
+// ErrMemory means that the connection was closed to free memory, because its budget was exhausted.
+var ErrMemory = errors.New("pipe: connection closed because the memory budget is exhausted")
 
 // Options limits the data that a Conn buffers for a slow peer.
 type Options struct {
@@ -31,7 +35,7 @@ type Options struct {
 	// Large messages extend the timeout. With MaxDelay set, a Writer holds back new bytes until the Conn has drained.
 	MaxDelay time.Duration
 	// Budget limits the memory of all connections that share it. Nil means unlimited.
-	Budget *Budget
+	Budget *memory.Budget
 }
 
 const (
@@ -54,12 +58,7 @@ type Conn struct {
 	queued     atomic.Int64 // bytes waiting in the Conn
 	backlogged atomic.Int64 // bytes waiting in the Writer's backlog
 
-	budget      *Budget
-	budgetState atomic.Int32 // budgetUnused, budgetCharged or budgetReleased
-	evicted     atomic.Bool  // the budget is closing the connection
-	// Guarded by budget.mu.
-	consumer ratelimit.Consumer
-	charged  int64
+	account memory.Account // pays for the large buffers of the Conn, its Reader and its Writer; closed with the Conn
 
 	mu         sync.Mutex // guards the fields below, unless noted otherwise
 	pending    []byte
@@ -85,7 +84,8 @@ type Conn struct {
 // NewConn wraps nc. MaxPending defaults to 1 MiB and Stall to 10 s. If nc has no file descriptor, a background goroutine
 // does all writing.
 func NewConn(nc net.Conn, opt Options) *Conn {
-	c := &Conn{Conn: nc, rawFD: -1, peeked: -1, budget: opt.Budget, consumer: ratelimit.Stranger}
+	c := &Conn{Conn: nc, rawFD: -1, peeked: -1}
+	c.account.Open(opt.Budget)
 	c.SetLimits(opt)
 	if sc, ok := nc.(syscall.Conn); ok && rawSockets {
 		if raw, err := sc.SyscallConn(); err == nil {
@@ -145,16 +145,16 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 	c.queued.Add(int64(len(p)))
 	before := chargedSize(c.pending)
 	if c.writing {
-		c.pending = append(Grow(c.pending, len(p)), p...)
+		c.pending = append(memory.Grow(c.pending, len(p)), p...)
 		c.Charge(chargedSize(c.pending) - before)
 		c.mu.Unlock()
 		return total, nil
 	}
 	// Bytes that other goroutines queued during the system call must follow p.
 	if len(p) > 0 {
-		joined := append(TakeBuffer(len(p)+len(c.pending)), p...)
+		joined := append(memory.TakeBuffer(len(p)+len(c.pending)), p...)
 		joined = append(joined, c.pending...)
-		ReturnBuffer(c.pending)
+		memory.ReturnBuffer(c.pending)
 		c.pending = joined
 		c.Charge(chargedSize(c.pending) - before)
 	}
@@ -164,7 +164,26 @@ func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 	return total, nil
 }
 
-// chargedSize returns how many bytes b counts against the Budget. Small buffers count as zero.
+// Charge counts n more bytes against the connection's budget. A negative n releases bytes. If the charge exhausts the budget, this
+// connection or another may be closed.
+func (c *Conn) Charge(n int) { c.account.Charge((*accountOwner)(c), n) }
+
+// SetConsumer sets the consumer against whom the connection's memory counts.
+func (c *Conn) SetConsumer(consumer ratelimit.Consumer) { c.account.SetConsumer(consumer) }
+
+// Consumer returns the consumer against whom the connection's memory counts.
+func (c *Conn) Consumer() ratelimit.Consumer { return c.account.Consumer() }
+
+// accountOwner is a Conn as the memory.Owner of its account. Only the budget may call these methods.
+type accountOwner Conn
+
+func (c *accountOwner) Backlog() int64 { return c.backlogged.Load() }
+func (c *accountOwner) Evict()         { _ = (*Conn)(c).fail(ErrMemory) }
+
+// maxUncharged is the capacity of the largest buffer that does not count against the budget.
+const maxUncharged = 64 << 10
+
+// chargedSize returns how many bytes b counts against the budget. Small buffers count as zero.
 func chargedSize(b []byte) int {
 	if cap(b) <= maxUncharged {
 		return 0
@@ -194,7 +213,7 @@ func (c *Conn) drain() {
 		c.mu.Unlock()
 		err := c.writeAll(out, stall, simulated)
 		c.Charge(-chargedSize(out))
-		ReturnBuffer(out)
+		memory.ReturnBuffer(out)
 		if err != nil {
 			c.fail(err)
 			return
@@ -279,7 +298,7 @@ func (c *Conn) fail(cause error) error {
 	nc, linger, drained := c.Stream(), c.linger, c.onDrained
 	c.linger = nil
 	c.queued.Add(-int64(len(c.pending)))
-	ReturnBuffer(c.pending)
+	memory.ReturnBuffer(c.pending)
 	c.pending = nil
 	c.mu.Unlock()
 	if linger != nil {
@@ -289,7 +308,7 @@ func (c *Conn) fail(cause error) error {
 	if drained != nil {
 		drained() // lets a paused Writer see the error
 	}
-	c.releaseBudget()
+	c.account.Close()
 	return err
 }
 

@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 func TestSlowEncoderKeepsTheOrderAndBlocksNoCaller(t *testing.T) {
 	near, far := net.Pipe()
 	defer far.Close()
-	budget := NewBudget(1 << 20)
+	budget := memory.NewBudget(1 << 20)
 	w := NewWriter(NewConn(near, Options{Budget: budget}))
 	proceed := make(chan struct{})
 	twice := func(p []byte) []byte {

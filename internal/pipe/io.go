@@ -4,17 +4,16 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"math/bits"
 	"net"
 	"os"
 	"runtime"
-	"sync"
 	"syscall"
 	"time"
-	"unsafe"
+
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
-// This file holds the fast path: reading a socket, writing a batch that the kernel accepts at once, and the buffer pool.
+// This file has the fast path: reading a socket, and writing a batch that the kernel accepts at once.
 
 // Fill reads until at least n bytes are buffered, and returns all buffered bytes. The slice is valid until the next Fill,
 // Discard, Unread or Close. The buffer grows to hold n bytes, so the caller must bound n.
@@ -56,7 +55,7 @@ func (rd *Reader) Discard(n int) {
 
 // Close discards the unread bytes and recycles the buffer. The connection stays open.
 func (rd *Reader) Close() {
-	ReturnBuffer(rd.buf)
+	memory.ReturnBuffer(rd.buf)
 	rd.buf, rd.r, rd.w = nil, 0, 0
 	if rd.charged > 0 {
 		rd.conn.Charge(-rd.charged)
@@ -69,15 +68,15 @@ func (rd *Reader) Close() {
 func (rd *Reader) makeSpace() {
 	switch {
 	case rd.buf == nil:
-		b := TakeBuffer(rd.size)
+		b := memory.TakeBuffer(rd.size)
 		rd.buf, rd.r, rd.w = b[:cap(b)], 0, 0
 	case rd.w < len(rd.buf) && rd.r < len(rd.buf)/2:
 	case rd.r > 0:
 		rd.w = copy(rd.buf, rd.buf[rd.r:rd.w])
 		rd.r = 0
 	case rd.w == len(rd.buf):
-		b := append(TakeBuffer(min(4*len(rd.buf), max(2*len(rd.buf), rd.need))), rd.buf...)
-		ReturnBuffer(rd.buf)
+		b := append(memory.TakeBuffer(min(4*len(rd.buf), max(2*len(rd.buf), rd.need))), rd.buf...)
+		memory.ReturnBuffer(rd.buf)
 		rd.buf = b[:cap(b)]
 		if rd.conn != nil {
 			rd.conn.Charge(cap(b) - rd.charged)
@@ -186,9 +185,9 @@ func (wouldBlock) Temporary() bool { return true }
 func (w *Writer) Acquire() []byte {
 	w.mu.Lock()
 	if w.buf == nil {
-		w.buf = TakeBuffer(minBuffer)
+		w.buf = memory.TakeBuffer(memory.MinBuffer)
 	} else if cap(w.buf)-len(w.buf) < cap(w.buf)/4 {
-		w.buf = Grow(w.buf, cap(w.buf)/2)
+		w.buf = memory.Grow(w.buf, cap(w.buf)/2)
 	}
 	return w.buf
 }
@@ -197,7 +196,7 @@ func (w *Writer) Acquire() []byte {
 // connection has failed, Release discards b.
 func (w *Writer) Release(b []byte) {
 	if w.err != nil || len(b) == 0 {
-		ReturnBuffer(b)
+		memory.ReturnBuffer(b)
 		b = nil
 	}
 	w.buf = b
@@ -310,7 +309,7 @@ func (w *Writer) writeAndUnlock() error {
 	}
 	w.flushing = false
 	if w.err != nil {
-		ReturnBuffer(w.buf)
+		memory.ReturnBuffer(w.buf)
 		w.buf = nil
 	}
 	if w.backlog != nil {
@@ -329,7 +328,7 @@ func (w *Writer) writeAndUnlock() error {
 func (w *Writer) sendAndLock(out []byte, pooled bool) {
 	err := w.send(out)
 	if pooled {
-		ReturnBuffer(out)
+		memory.ReturnBuffer(out)
 	}
 	w.mu.Lock()
 	w.inFlight = 0
@@ -402,7 +401,7 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	if _, writeErr := c.writeNow(out); err == nil {
 		err = writeErr
 	}
-	ReturnBuffer(out)
+	memory.ReturnBuffer(out)
 	return n, err
 }
 
@@ -481,57 +480,3 @@ func (c *Conn) pauseIfPending(w *Writer) bool {
 
 // Pending returns the number of bytes that the kernel has not accepted yet, including the backlog of the Conn's Writer.
 func (c *Conn) Pending() int { return int(c.queued.Load() + c.backlogged.Load()) }
-
-const (
-	minBuffer    = 1 << 10
-	maxUncharged = 64 << 10
-)
-
-// pools holds buffers of 1, 4, 16, 64, 256 and 1,024 KiB. It stores pointers, because storing a slice would allocate.
-var pools [6]sync.Pool
-
-// sizeClass returns the index and buffer size of the smallest pool that fits n bytes. If no pool is large enough, index is
-// at least len(pools).
-func sizeClass(n int) (index, size int) {
-	index = (bits.Len(uint(max(n, 1)-1)/minBuffer) + 1) / 2
-	return index, minBuffer << (2 * index)
-}
-
-// TakeBuffer returns an empty buffer with a capacity of at least n bytes. Buffers up to 1 MiB are pooled and not zeroed.
-func TakeBuffer(n int) []byte {
-	index, size := sizeClass(n)
-	if index >= len(pools) {
-		return make([]byte, 0, n)
-	}
-	if first, ok := pools[index].Get().(*byte); ok {
-		return unsafe.Slice(first, size)[:0]
-	}
-	return make([]byte, 0, size)
-}
-
-// ReturnBuffer recycles b if its capacity matches a pool's buffer size. b must start at the beginning of its underlying
-// array, and the caller must not use it afterwards.
-func ReturnBuffer(b []byte) {
-	if index, size := sizeClass(cap(b)); index < len(pools) && size == cap(b) {
-		if raceEnabled {
-			spoil(b[:size])
-		}
-		pools[index].Put(unsafe.SliceData(b))
-	}
-}
-
-// spoil makes a later read of a recycled buffer return zeros. The race detector reports such a read only if another goroutine
-// happens to reuse the buffer in time. These writes are hidden from it, because tracking them would be slow.
-//
-//go:norace
-func spoil(b []byte) { clear(b) }
-
-// Grow returns b with space for n more bytes. If b is too small, Grow copies it to a larger pooled buffer and recycles b.
-func Grow(b []byte, n int) []byte {
-	if cap(b)-len(b) >= n {
-		return b
-	}
-	moved := append(TakeBuffer(max(len(b)+n, 2*cap(b))), b...)
-	ReturnBuffer(b)
-	return moved
-}

@@ -22,7 +22,7 @@ const (
 )
 
 // limitUnsent caps the unsent data in the kernel's send buffer at maxNotSent bytes. By default the kernel keeps up to 4 MiB
-// for a peer that does not read. That memory is invisible to the Budget, and unreliable messages queued there can no longer
+// for a peer that does not read. That memory is invisible to the budget, and unreliable messages queued there can no longer
 // be dropped.
 func (c *Conn) limitUnsent() {
 	if c.raw != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -46,7 +47,7 @@ func TestParkedReaderResumes(t *testing.T) {
 		for _, when := range []string{"before", "while", "after"} {
 			t.Run(name+" "+when+" it parks", func(t *testing.T) {
 				c, peer := loopPair(t, newGroup(t), false)
-				rd, resumed := NewReader(c, minBuffer), make(chan struct{})
+				rd, resumed := NewReader(c, memory.MinBuffer), make(chan struct{})
 				if _, err := rd.TryFill(1); !errors.Is(err, ErrWouldBlock) {
 					t.Fatalf("TryFill without input gives %v", err)
 				}
@@ -79,7 +80,7 @@ func TestParkingLosesNoInput(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprint("tls=", secure), func(t *testing.T) {
 			c, peer := loopPair(t, newGroup(t), secure)
-			rd, chunks := NewReader(c, minBuffer), make(chan []byte, 100)
+			rd, chunks := NewReader(c, memory.MinBuffer), make(chan []byte, 100)
 			var read func()
 			read = func() {
 				b, err := rd.TryFill(1)
@@ -109,7 +110,7 @@ func TestParkingLosesNoInput(t *testing.T) {
 
 func TestInputBetweenTwoParkingsResumesTheReader(t *testing.T) {
 	c, peer := loopPair(t, newGroup(t), false)
-	rd, resumed := NewReader(c, minBuffer), make(chan struct{})
+	rd, resumed := NewReader(c, memory.MinBuffer), make(chan struct{})
 	if _, err := rd.TryFill(1); !errors.Is(err, ErrWouldBlock) {
 		t.Fatalf("TryFill without input gives %v", err)
 	}
@@ -129,7 +130,7 @@ func TestReaderSeesTheEndBehindAPartialTLSRecord(t *testing.T) {
 	_, _ = socket.Write([]byte{0x17, 3, 3, 0, 100, 1})
 	_ = socket.(*net.TCPConn).CloseWrite()
 	testenv.WaitFor(t, "the end has arrived", Base(c).PeerHasLeft)
-	if _, err := NewReader(c, minBuffer).Fill(1); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, err := NewReader(c, memory.MinBuffer).Fill(1); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -154,7 +155,7 @@ func TestConnectionStaysUsableIfItsGroupIsClosed(t *testing.T) {
 		t.Error("the connection has entered the loop")
 	}
 	_, _ = peer.Write([]byte("a"))
-	if b, err := NewReader(c, minBuffer).Fill(1); string(b) != "a" {
+	if b, err := NewReader(c, memory.MinBuffer).Fill(1); string(b) != "a" {
 		t.Errorf("read %q, %v", b, err)
 	}
 }

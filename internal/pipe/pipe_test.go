@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
@@ -213,7 +214,7 @@ func TestWriterCombines(t *testing.T) {
 		wg.Go(func() {
 			for n := range 300 {
 				record := bytes.Repeat([]byte{byte(i)}, 1+n*7)
-				buf := Grow(w.Acquire(), 2+len(record))
+				buf := memory.Grow(w.Acquire(), 2+len(record))
 				buf = append(buf, byte(len(record)>>8), byte(len(record)))
 				w.Release(append(buf, record...))
 				if err := w.Flush(); err != nil {
@@ -405,31 +406,13 @@ func TestTLSNeverBlocks(t *testing.T) {
 	c, client := readerPair(t, true)
 	w := NewWriter(c)
 	want := pattern(3 << 20)
-	w.Release(append(Grow(w.Acquire(), len(want)), want...))
+	w.Release(append(memory.Grow(w.Acquire(), len(want)), want...))
 	if err := w.Flush(); err != nil || w.Queued() == 0 {
 		t.Fatalf("%v, %d queued", err, w.Queued())
 	}
 	w.CloseAfterFlush(testTimeout)
 	if got := <-readAllAsync(client); !bytes.Equal(got, want) {
 		t.Errorf("%d bytes arrived", len(got))
-	}
-}
-
-func TestBuffers(t *testing.T) {
-	for _, n := range []int{0, 1, 1 << 10, 1<<10 + 1, 4<<10 + 1, 16<<10 + 1, 64<<10 + 1, 256<<10 + 1, 1 << 20, 1<<20 + 1} {
-		b := TakeBuffer(n)
-		if len(b) != 0 || cap(b) < n {
-			t.Errorf("TakeBuffer(%d): len %d cap %d", n, len(b), cap(b))
-		}
-		ReturnBuffer(b)
-	}
-	ReturnBuffer(nil)
-	ReturnBuffer(make([]byte, 5))
-	b := append(TakeBuffer(10), "0123456789"...)
-	for n := 1; n < 3<<20; n *= 3 {
-		if b = Grow(b, n); cap(b)-len(b) < n || string(b) != "0123456789" {
-			t.Fatalf("Grow(%d): %q, cap %d", n, b, cap(b))
-		}
 	}
 }
 
@@ -498,7 +481,7 @@ func BenchmarkWriterContended(b *testing.B) {
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			w.Release(append(Grow(w.Acquire(), len(record)), record...))
+			w.Release(append(memory.Grow(w.Acquire(), len(record)), record...))
 			if err := w.Flush(); err != nil {
 				b.Error(err)
 				return

@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"syscall"
+
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 // Reader reads from a connection into a pooled buffer, and returns the buffer to the pool once all bytes are consumed. A
@@ -22,7 +24,7 @@ type Reader struct {
 	r, w     int
 	size     int
 	need     int // number of bytes that Fill is waiting for
-	charged  int // buffer bytes that currently count against the Budget
+	charged  int // buffer bytes that currently count against the budget
 	err      error
 	noWait   bool // Fill runs for TryFill
 }
@@ -47,8 +49,8 @@ func (rd *Reader) Unread(p []byte) {
 		return
 	}
 	old := rd.Buffered()
-	b := append(append(TakeBuffer(max(rd.size, len(p)+len(old))), p...), old...)
-	ReturnBuffer(rd.buf)
+	b := append(append(memory.TakeBuffer(max(rd.size, len(p)+len(old))), p...), old...)
+	memory.ReturnBuffer(rd.buf)
 	rd.r, rd.w = 0, len(b)
 	rd.buf = b[:cap(b)]
 }

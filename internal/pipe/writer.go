@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 // Writer batches the writes of many goroutines to one connection. The first goroutine that calls Flush writes until the
@@ -39,15 +41,15 @@ func NewWriter(c io.WriteCloser) *Writer {
 
 // Append appends p to the buffer b that Acquire returned. If m is nil, Append copies p. Otherwise p must be a slice of
 // m.Bytes(), and the Writer keeps a reference to m instead of copying.
-func (w *Writer) Append(b, p []byte, m *Shared) []byte {
+func (w *Writer) Append(b, p []byte, m *memory.Shared) []byte {
 	if m == nil {
-		return append(Grow(b, len(p)), p...)
+		return append(memory.Grow(b, len(p)), p...)
 	}
 	if w.err != nil || len(p) == 0 {
 		return b
 	}
 	l := w.ensureBacklog()
-	m.refs.Add(1)
+	m.Retain()
 	l.nextInserts = append(l.nextInserts, insert{offset: len(b), p: p, msg: m})
 	w.addBacklogged(len(p))
 	return b
@@ -84,12 +86,12 @@ func (w *Writer) pauseAndUnlock() error {
 	w.paused = true
 	l := w.ensureBacklog()
 	if n := len(w.buf); n >= pieceSize/2 {
-		l.seal(w.base.budget.shareNoCopy(w.base.Consumer(), w.buf))
+		l.seal(w.base.account.Budget().ShareNoCopy(w.base.Consumer(), w.buf))
 		w.buf = nil
 		w.addBacklogged(n)
 	}
 	pending := len(w.buf) + int(w.base.backlogged.Load())
-	// Charge even an empty backlog, because the Budget can evict only connections with a nonzero charge.
+	// Charge even an empty backlog, because the budget can evict only connections with a nonzero charge.
 	if held := backlogOverhead + cap(w.buf) + cap(l.buf); held != l.charged {
 		w.base.Charge(held - l.charged)
 		l.charged = held
@@ -97,7 +99,7 @@ func (w *Writer) pauseAndUnlock() error {
 	before := w.err
 	switch {
 	case before != nil:
-	case w.base.evicted.Load():
+	case w.base.account.Evicted():
 		w.err = ErrMemory
 	case pending > int(w.base.maxPending) || l.checkOverdue(pending, time.Duration(w.base.maxDelay)*time.Millisecond):
 		w.err = ErrSlow

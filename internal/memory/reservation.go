@@ -1,4 +1,4 @@
-package pipe
+package memory
 
 import (
 	"sync"
@@ -12,14 +12,14 @@ import (
 //
 // Reservations together get half of the Budget, so that uploads alone never close a connection.
 type Reservation struct {
-	budget   *Budget
-	consumer ratelimit.Consumer
-	expected int64
-	size     int64 // guarded by budget.mu
-	evicted  atomic.Bool
+	budget   *Budget            // constant, like the next two; nil means unlimited
+	consumer ratelimit.Consumer // against whom size counts
+	expected int64              // the body's announced length, or negative
+	size     int64              // bytes that count against the Budget; 0 after an eviction or Release; guarded by budget.mu
+	evicted  atomic.Bool        // the Budget has taken the memory back, so GrowTo fails
 
-	mu      sync.Mutex
-	onEvict func() // nil after Release
+	mu      sync.Mutex // guards onEvict, also while it runs
+	onEvict func()     // nil after Release
 }
 
 // Reserve returns an empty Reservation for a body whose announced length is expected, which is negative if it is unknown.
@@ -30,7 +30,7 @@ func (b *Budget) Reserve(consumer ratelimit.Consumer, expected int64, onEvict fu
 	return &Reservation{budget: b, consumer: consumer, expected: expected, onEvict: onEvict}
 }
 
-// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting those who hold more.
+// GrowTo raises the Reservation to size bytes, and reports whether it succeeded. It makes space by evicting those who use more.
 func (r *Reservation) GrowTo(size int) bool {
 	b := r.budget
 	if b == nil {
@@ -38,8 +38,12 @@ func (r *Reservation) GrowTo(size int) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if r.Evicted() {
+		return false
+	}
 	more := int64(size) - r.size
-	if r.Evicted() || !r.makeSpace(more) {
+	fits := r.makeSpace(more)
+	if !fits {
 		return false
 	}
 	r.size += more
@@ -56,17 +60,18 @@ func (r *Reservation) GrowTo(size int) bool {
 func (r *Reservation) makeSpace(more int64) bool {
 	b := r.budget
 	claim := max(more, r.finalSize()-r.size)
-	b.held.Add(r.consumer, claim)
-	defer b.held.Add(r.consumer, -claim)
+	b.byConsumer.Add(r.consumer, claim)
+	defer b.byConsumer.Add(r.consumer, -claim)
 	for b.reserved+more > b.max/2 {
-		victim, _ := b.highestReservation(b.held.Rank(r.consumer, r.size+claim))
+		victim, _ := b.highestReservation(b.byConsumer.Rank(r.consumer, r.size+claim))
 		if victim == nil {
 			return false
 		}
 		victim.evict()
 	}
 	for b.lacks(more) {
-		if !b.evictAbove(b.held.Rank(r.consumer, r.size+claim)) {
+		evicted := b.evictAbove(b.byConsumer.Rank(r.consumer, r.size+claim))
+		if !evicted {
 			return false
 		}
 	}
@@ -75,21 +80,10 @@ func (r *Reservation) makeSpace(more int64) bool {
 
 // finalSize returns the size that a buffer for the expected length reaches if it doubles, or comes from a pool.
 func (r *Reservation) finalSize() int64 {
-	if index, size := sizeClass(int(r.expected)); r.expected > minBuffer && index < len(pools) {
+	if index, size := sizeClass(int(r.expected)); r.expected > MinBuffer && index < len(pools) {
 		return max(2*r.expected, int64(size))
 	}
 	return 2 * r.expected
-}
-
-// highestReservation returns the reservation with the highest rank, or nil and floor if none is above floor.
-func (b *Budget) highestReservation(floor ratelimit.Rank) (found *Reservation, highest ratelimit.Rank) {
-	highest = floor
-	for r := range b.reservations {
-		if rank := b.held.Rank(r.consumer, r.size); rank.Above(highest) {
-			found, highest = r, rank
-		}
-	}
-	return found, highest
 }
 
 func (r *Reservation) evict() {

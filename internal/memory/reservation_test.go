@@ -1,7 +1,6 @@
-package pipe
+package memory
 
 import (
-	"errors"
 	"net/netip"
 	"strconv"
 	"testing"
@@ -33,8 +32,8 @@ var greedyParties = map[string]func(i int) ratelimit.Consumer{
 
 var modestGuest = guest(app(1), 200, 200, ipv4(200))
 
-// The modest guest has the largest body of all, but its parties hold less.
-func TestBodiesOfWhoeverHoldsTheMostAreEvicted(t *testing.T) {
+// The modest guest has the largest body of all, but its parties use less.
+func TestBodiesOfWhoeverUsesTheMostAreEvicted(t *testing.T) {
 	for name, greedy := range greedyParties {
 		synctest.Test(t, func(t *testing.T) {
 			budget, told := NewBudget(2000), make(chan struct{}, 200)
@@ -61,14 +60,14 @@ func TestBodiesOfWhoeverHoldsTheMostAreEvicted(t *testing.T) {
 }
 
 // The modest guest and its app's tunnel have the largest connections of all.
-func TestConnectionsOfWhoeverHoldsTheMostAreClosed(t *testing.T) {
+func TestConnectionsOfWhoeverUsesTheMostAreClosed(t *testing.T) {
 	for name, greedy := range greedyParties {
 		synctest.Test(t, func(t *testing.T) {
 			budget := NewBudget(1000)
-			conn := func(consumer ratelimit.Consumer, holds int) *Conn {
-				c, _ := memoryConn(Options{Budget: budget})
+			conn := func(consumer ratelimit.Consumer, size int) *fakeConn {
+				c := newFakeConn(budget)
 				c.SetConsumer(consumer)
-				c.Charge(holds)
+				c.Charge(size)
 				return c
 			}
 			tunnel, modest := conn(app(1), 200), conn(modestGuest, 100)
@@ -76,8 +75,8 @@ func TestConnectionsOfWhoeverHoldsTheMostAreClosed(t *testing.T) {
 				conn(greedy(i), 10)
 			}
 			synctest.Wait()
-			if used, _ := budget.Used(); used != 1000 || tunnel.Err() != nil || modest.Err() != nil {
-				t.Errorf("%s: %d bytes are used; the tunnel has %v, the modest guest %v", name, used, tunnel.Err(), modest.Err())
+			if used, _ := budget.Used(); used != 1000 || tunnel.cut.Load() || modest.cut.Load() {
+				t.Errorf("%s: %d bytes are used; the tunnel is cut: %v, the modest guest: %v", name, used, tunnel.cut.Load(), modest.cut.Load())
 			}
 		})
 	}
@@ -88,23 +87,23 @@ func TestConnectionsAndBodiesEvictEachOther(t *testing.T) {
 		budget := NewBudget(1000)
 		body := budget.Reserve(app(1), -1, nil)
 		body.GrowTo(500)
-		small, _ := memoryConn(Options{Budget: budget})
-		large, _ := memoryConn(Options{Budget: budget})
+		small := newFakeConn(budget)
+		large := newFakeConn(budget)
 		small.SetConsumer(app(2))
 		large.SetConsumer(app(3))
 		small.Charge(200)
 		large.Charge(400)
 		if !body.Evicted() || body.GrowTo(501) {
-			t.Error("the body that holds the most is still there")
+			t.Error("the body that uses the most is still there")
 		}
 		body.Release()
 		large.Charge(400)
 		if !budget.Reserve(app(1), -1, nil).GrowTo(100) {
-			t.Error("a body was refused although a connection holds more")
+			t.Error("a body was refused although a connection uses more")
 		}
 		synctest.Wait()
-		if used, _ := budget.Used(); used != 300 || small.Err() != nil || !errors.Is(large.Err(), ErrMemory) {
-			t.Errorf("%d bytes are used; the small connection has %v, the large one %v", used, small.Err(), large.Err())
+		if used, _ := budget.Used(); used != 300 || small.cut.Load() || !large.cut.Load() {
+			t.Errorf("%d bytes are used; the small connection is cut: %v, the large one: %v", used, small.cut.Load(), large.cut.Load())
 		}
 	})
 }
@@ -121,14 +120,5 @@ func TestNewUploadEvictsNoneOfItsOwnSize(t *testing.T) {
 		if !budget.Reserve(modestGuest, 20_000, nil).GrowTo(64 << 10) {
 			t.Error("a small upload was refused")
 		}
-	}
-}
-
-func TestChargesAllocateNothing(t *testing.T) {
-	c, _ := memoryConn(Options{Budget: NewBudget(1000)})
-	defer c.Close()
-	c.SetConsumer(modestGuest)
-	if allocs := testing.AllocsPerRun(100, func() { c.Charge(10); c.Charge(-10) }); allocs > 0 {
-		t.Errorf("%v allocations", allocs)
 	}
 }
