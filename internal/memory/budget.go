@@ -100,7 +100,8 @@ func (b *Budget) highestReservation(floor ratelimit.Rank) (found *Reservation, h
 	highest = floor
 	for r := range b.reservations {
 		if rank := b.byConsumer.Rank(r.consumer, r.size); rank.Above(highest) {
-			found, highest = r, rank
+			found = r
+			highest = rank
 		}
 	}
 	return found, highest

@@ -27,7 +27,9 @@ func (b *Budget) Share(consumer ratelimit.Consumer, p []byte) *Shared {
 // ShareNoCopy is like Share but takes ownership of buf, which must come from TakeBuffer.
 func (b *Budget) ShareNoCopy(consumer ratelimit.Consumer, buf []byte) *Shared {
 	s := sharedPool.Get().(*Shared)
-	s.b, s.budget, s.consumer = buf, b, consumer
+	s.b = buf
+	s.budget = b
+	s.consumer = consumer
 	s.refs.Store(1)
 	if b != nil {
 		b.mu.Lock()
@@ -56,6 +58,7 @@ func (s *Shared) Release() {
 		b.mu.Unlock()
 	}
 	ReturnBuffer(s.b)
-	s.b, s.budget = nil, nil
+	s.b = nil
+	s.budget = nil
 	sharedPool.Put(s)
 }

@@ -18,31 +18,31 @@ const (
 	minReadRate = 16 << 10
 )
 
-// backlog holds a Writer's unsent bytes and its references to shared messages. Each batch consists of a buffer of copied
-// bytes, and a list of shared pieces to insert at given offsets in that buffer.
+// backlog keeps a Writer's unsent bytes and its references to shared messages. Each batch consists of a buffer of copied
+// bytes, and a list of shared pieces to insert at given offsets in that buffer. The Writer's lock guards it.
 type backlog struct {
 	nextInserts []insert // shared pieces for the next batch; their offsets refer to Writer.buf
 	sealed      int      // nextInserts[:sealed] precede all bytes of Writer.buf
 
 	// These fields describe the batch that is being written.
-	buf       []byte
-	offset    int // offset of the first unwritten byte in buf
-	inserts   []insert
-	next      int // index of the next insert to write
-	released  int // number of inserts already released
-	remaining int // bytes still to be written
+	buf       []byte   // its copied bytes, in a pooled buffer, or nil
+	offset    int      // offset of the first unwritten byte in buf
+	inserts   []insert // its shared pieces, ordered by offset
+	next      int      // index of the next insert to write
+	released  int      // number of inserts already released
+	remaining int      // bytes still to be written
 
-	charged  int // bytes charged to the budget for this backlog
-	bytesDue int // bytes that the peer must read before the deadline
-	deadline time.Time
+	charged  int       // bytes charged to the budget for this backlog
+	bytesDue int       // bytes that the peer must read before the deadline
+	deadline time.Time // counts only while bytesDue is positive
 }
 
 // insert is a piece of a shared message, together with its position in the batch's buffer.
 type insert struct {
-	offset int
-	p      []byte
-	msg    *memory.Shared
-	encode Encoder // nil if p is written as it is
+	offset int            // the piece precedes this byte of the buffer
+	p      []byte         // the unwritten part of the piece
+	msg    *memory.Shared // contains p; the insert has one reference
+	encode Encoder        // nil if p is written as it is
 }
 
 var backlogPool = sync.Pool{New: func() any { return new(backlog) }}
@@ -50,8 +50,10 @@ var backlogPool = sync.Pool{New: func() any { return new(backlog) }}
 // startBatch replaces the current batch with buf and the shared pieces in l.nextInserts.
 func (l *backlog) startBatch(buf []byte) {
 	l.releaseBatch()
-	l.buf, l.remaining = buf, len(buf)
-	l.inserts, l.nextInserts, l.sealed = l.nextInserts, l.inserts, 0
+	l.buf = buf
+	l.remaining = len(buf)
+	l.inserts, l.nextInserts = l.nextInserts, l.inserts
+	l.sealed = 0
 	for i := range l.inserts {
 		l.remaining += len(l.inserts[i].p)
 	}
@@ -83,7 +85,12 @@ func (l *backlog) seal(m *memory.Shared) {
 func (l *backlog) releaseBatch() {
 	releaseInserts(l.inserts[l.released:])
 	memory.ReturnBuffer(l.buf)
-	l.buf, l.inserts, l.offset, l.next, l.released, l.remaining = nil, l.inserts[:0], 0, 0, 0, 0
+	l.buf = nil
+	l.inserts = l.inserts[:0]
+	l.offset = 0
+	l.next = 0
+	l.released = 0
+	l.remaining = 0
 }
 
 func releaseInserts(ins []insert) {
@@ -112,7 +119,8 @@ func (l *backlog) advance(n int) {
 		return
 	}
 	in := &l.inserts[l.next]
-	if in.p = in.p[n:]; len(in.p) == 0 {
+	in.p = in.p[n:]
+	if len(in.p) == 0 {
 		l.next++
 	}
 }

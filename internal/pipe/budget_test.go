@@ -174,7 +174,7 @@ func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
 	}
 }
 
-// A stalled peer is disconnected when its queued messages exhaust the budget.
+// A peer that reads nothing is disconnected when its queued messages exhaust the budget.
 func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 	for name, size := range map[string]int{"small": 100, "large": 100 << 10} {
 		t.Run(name, func(t *testing.T) {

@@ -32,7 +32,7 @@ type Options struct {
 	// Stall is the timeout for a write that makes no progress. Exceeding it closes the Conn with ErrSlow.
 	Stall time.Duration
 	// MaxDelay, if positive, is the timeout for a peer to read a Writer's backlog. A peer that takes longer is disconnected.
-	// Large messages extend the timeout. With MaxDelay set, a Writer holds back new bytes until the Conn has drained.
+	// Large messages extend the timeout. With MaxDelay set, a Writer delays new bytes until the Conn has drained.
 	MaxDelay time.Duration
 	// Budget limits the memory of all connections that share it. Nil means unlimited.
 	Budget *memory.Budget
@@ -46,10 +46,10 @@ const (
 // Conn is a net.Conn with a non-blocking Write. It is safe for concurrent use, and concurrent writes are never interleaved.
 type Conn struct {
 	net.Conn
-	raw       syscall.RawConn // nil if the underlying connection has no file descriptor
-	writeFunc func(fd uintptr) bool
-	socket    *loop.Socket // the underlying connection after EnterLoop, or nil
-	simulated *netsim.Conn // nil without Simulate
+	raw       syscall.RawConn       // nil if the underlying connection has no file descriptor
+	writeFunc func(fd uintptr) bool // writeSocket, bound once so that a write allocates nothing; nil if raw is
+	socket    *loop.Socket          // the underlying connection after EnterLoop, or nil
+	simulated *netsim.Conn          // nil without Simulate
 
 	// out and outErr are the argument and result of writeSocket. They are owned by the goroutine that set c.writing.
 	out    []byte
@@ -60,21 +60,21 @@ type Conn struct {
 
 	account memory.Account // pays for the large buffers of the Conn, its Reader and its Writer; closed with the Conn
 
-	mu         sync.Mutex // guards the fields below, unless noted otherwise
-	pending    []byte
-	onDrained  func()
-	err        error
-	linger     *time.Timer
-	maxPending int32
-	stall      int32 // Stall in milliseconds
-	maxDelay   int32 // MaxDelay in milliseconds; constant while a Writer is in use
+	mu           sync.Mutex  // guards the fields below, unless noted otherwise
+	pending      []byte      // bytes that no goroutine has begun to write; nil unless writing is set
+	onDrained    func()      // the callback of OnDrained or of a paused Writer, or nil
+	err          error       // why the Conn has closed; nil while it is open
+	linger       *time.Timer // closes the Conn after CloseAfterFlush; nil before that and after the close
+	maxPending   int32       // MaxPending, which is the limit of queued
+	writeTimeout int32       // Stall in milliseconds
+	maxDelay     int32       // MaxDelay in milliseconds; constant while a Writer is in use
 
 	// The reading goroutine owns the next five fields.
-	slots     *admission.Slots
-	slot      admission.Slot // 0 unless it holds one of slots
-	rawFD     int32          // descriptor for non-blocking reads during a Reader's callback, or -1
-	peeked    int16          // the byte that PeekByte consumed, or -1
-	shortRead bool           // the last non-blocking read emptied the socket
+	slots     *admission.Slots // the argument of the last TakeSlot, or nil
+	slot      admission.Slot   // 0 unless it has one of slots
+	rawFD     int32            // descriptor for non-blocking reads during a Reader's callback, or -1
+	peeked    int16            // the byte that PeekByte consumed, or -1
+	shortRead bool             // the last non-blocking read emptied the socket
 
 	waitWritable bool // makes writeSocket wait for space; owned by the writing goroutine
 	writing      bool // a goroutine is writing to the socket
@@ -89,7 +89,8 @@ func NewConn(nc net.Conn, opt Options) *Conn {
 	c.SetLimits(opt)
 	if sc, ok := nc.(syscall.Conn); ok && rawSockets {
 		if raw, err := sc.SyscallConn(); err == nil {
-			c.raw, c.writeFunc = raw, c.writeSocket
+			c.raw = raw
+			c.writeFunc = c.writeSocket
 		}
 	}
 	if c.maxDelay > 0 {
@@ -110,7 +111,7 @@ func (c *Conn) SetLimits(opt Options) {
 	defer c.mu.Unlock()
 	c.maxDelay = int32(min(opt.MaxDelay.Milliseconds(), math.MaxInt32))
 	c.maxPending = int32(min(opt.MaxPending, math.MaxInt32))
-	c.stall = int32(min(max(opt.Stall, time.Millisecond).Milliseconds(), math.MaxInt32))
+	c.writeTimeout = int32(min(max(opt.Stall, time.Millisecond).Milliseconds(), math.MaxInt32))
 }
 
 // Base returns the Conn underneath c, or nil if there is none. It unwraps every layer with a NetConn method, such as
@@ -197,7 +198,8 @@ func (c *Conn) drain() {
 		c.mu.Lock()
 		if c.err != nil || len(c.pending) == 0 {
 			c.writing = false
-			finish, drained := c.err == nil && c.closing, c.onDrained
+			finish := c.err == nil && c.closing
+			drained := c.onDrained
 			c.mu.Unlock()
 			if finish {
 				c.closeWrite()
@@ -207,11 +209,12 @@ func (c *Conn) drain() {
 			}
 			return
 		}
-		out, stall := c.pending, time.Duration(c.stall)*time.Millisecond
+		out := c.pending
+		timeout := time.Duration(c.writeTimeout) * time.Millisecond
 		simulated := c.simulated
 		c.pending = nil
 		c.mu.Unlock()
-		err := c.writeAll(out, stall, simulated)
+		err := c.writeAll(out, timeout, simulated)
 		c.Charge(-chargedSize(out))
 		memory.ReturnBuffer(out)
 		if err != nil {
@@ -221,18 +224,20 @@ func (c *Conn) drain() {
 	}
 }
 
-// writeAll writes all of p. It returns ErrSlow if the peer reads nothing for stall.
-func (c *Conn) writeAll(p []byte, stall time.Duration, simulated *netsim.Conn) error {
-	to, isSocket := c.Conn, c.raw != nil
+// writeAll writes all of p. It returns ErrSlow if the peer reads nothing for timeout.
+func (c *Conn) writeAll(p []byte, timeout time.Duration, simulated *netsim.Conn) error {
+	to := c.Conn
+	isSocket := c.raw != nil
 	if simulated.IsActive() {
-		to, isSocket = simulated, false
+		to = simulated
+		isSocket = false
 	}
 	defer func() {
 		_ = to.SetWriteDeadline(time.Time{})
 		c.queued.Add(-int64(len(p))) // p is empty unless the write failed
 	}()
 	for len(p) > 0 {
-		if err := to.SetWriteDeadline(time.Now().Add(stall)); err != nil {
+		if err := to.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 			return err
 		}
 		var n int
@@ -295,7 +300,9 @@ func (c *Conn) fail(cause error) error {
 	if c.err == nil {
 		c.err = cause
 	}
-	nc, linger, drained := c.Stream(), c.linger, c.onDrained
+	nc := c.Stream()
+	linger := c.linger
+	drained := c.onDrained
 	c.linger = nil
 	c.queued.Add(-int64(len(c.pending)))
 	memory.ReturnBuffer(c.pending)
@@ -341,11 +348,12 @@ func (c *Conn) startLingerTimerLocked(linger time.Duration, lastUndelivered int,
 		if c.raw == nil {
 			left++ // delivery cannot be confirmed without a socket
 		}
-		if idle += linger; left < lastUndelivered {
+		idle += linger
+		if left < lastUndelivered {
 			idle = 0
 		}
 		c.mu.Lock()
-		if c.err == nil && left > 0 && idle < time.Duration(c.stall)*time.Millisecond {
+		if c.err == nil && left > 0 && idle < time.Duration(c.writeTimeout)*time.Millisecond {
 			c.startLingerTimerLocked(linger, left, idle)
 			c.mu.Unlock()
 			return

@@ -16,12 +16,15 @@ import (
 // This file has the fast path: reading a socket, and writing a batch that the kernel accepts at once.
 
 // Fill reads until at least n bytes are buffered, and returns all buffered bytes. The slice is valid until the next Fill,
-// Discard, Unread or Close. The buffer grows to hold n bytes, so the caller must bound n.
+// Discard, Unread or Close. The buffer grows to fit n bytes, so the caller must bound n.
 //
 // If the stream ends early, Fill returns the remaining bytes with io.ErrUnexpectedEOF, or io.EOF if there are none.
 func (rd *Reader) Fill(n int) (_ []byte, failed error) {
-	if c := rd.conn; c != nil && rd.w-rd.r < n && c.ReleaseSlot() {
-		defer c.retakeSlot(&failed)
+	if c := rd.conn; c != nil && rd.w-rd.r < n {
+		hadSlot := c.ReleaseSlot()
+		if hadSlot {
+			defer c.retakeSlot(&failed)
+		}
 	}
 	rd.need = n
 	for rd.w-rd.r < n {
@@ -56,22 +59,23 @@ func (rd *Reader) Discard(n int) {
 // Close discards the unread bytes and recycles the buffer. The connection stays open.
 func (rd *Reader) Close() {
 	memory.ReturnBuffer(rd.buf)
-	rd.buf, rd.r, rd.w = nil, 0, 0
+	rd.buf = nil
+	rd.r, rd.w = 0, 0
 	if rd.charged > 0 {
 		rd.conn.Charge(-rd.charged)
 		rd.charged = 0
 	}
 }
 
-// makeSpace ensures that the buffer can hold at least one more byte. It grows the buffer only when full, so a peer cannot
+// makeSpace ensures that the buffer has space for at least one more byte. It grows the buffer only when full, so a peer cannot
 // force a large allocation just by announcing a large message.
 func (rd *Reader) makeSpace() {
 	switch {
 	case rd.buf == nil:
 		b := memory.TakeBuffer(rd.size)
-		rd.buf, rd.r, rd.w = b[:cap(b)], 0, 0
-	case rd.w < len(rd.buf) && rd.r < len(rd.buf)/2:
-	case rd.r > 0:
+		rd.buf = b[:cap(b)]
+		rd.r, rd.w = 0, 0
+	case rd.r > 0 && (rd.w == len(rd.buf) || rd.r >= len(rd.buf)/2):
 		rd.w = copy(rd.buf, rd.buf[rd.r:rd.w])
 		rd.r = 0
 	case rd.w == len(rd.buf):
@@ -102,15 +106,19 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 		return true // Fill reads again
 	}
 	rd.makeSpace()
-	rd.base.rawFD, rd.base.shortRead = int32(fd), false
+	rd.base.rawFD = int32(fd)
+	rd.base.shortRead = false
 	got := 0
 	var err error
 	for err == nil && rd.w < len(rd.buf) {
 		var n int
 		n, err = rd.c.Read(rd.buf[rd.w:])
 		rd.w += n
-		if got += n; got == 0 && rd.base.shortRead && errors.Is(err, ErrWouldBlock) {
-			rd.base.shortRead, err = false, nil // the end of the stream may have come with these bytes, and is no new event
+		got += n
+		if got == 0 && rd.base.shortRead && errors.Is(err, ErrWouldBlock) {
+			// The end of the stream may have come with these bytes, and is no new event.
+			rd.base.shortRead = false
+			err = nil
 		}
 	}
 	rd.base.rawFD = -1
@@ -137,10 +145,12 @@ func (rd *Reader) finishRead(n int, err error) bool {
 func (c *Conn) Read(p []byte) (n int, err error) {
 	if c.rawFD < 0 {
 		if c.peeked >= 0 && len(p) > 0 {
-			p[0], c.peeked = byte(c.peeked), -1
+			p[0] = byte(c.peeked)
+			c.peeked = -1
 			return 1, nil
 		}
-		if c.ReleaseSlot() {
+		hadSlot := c.ReleaseSlot()
+		if hadSlot {
 			defer c.retakeSlot(&err)
 		}
 		return c.Stream().Read(p)
@@ -160,6 +170,7 @@ func readSocket(fd int, p []byte) (int, error) {
 		case n > 0:
 			return n, nil
 		case err == syscall.EINTR:
+			continue
 		case err == syscall.EAGAIN:
 			return 0, ErrWouldBlock
 		case err != nil:
@@ -227,10 +238,12 @@ func (w *Writer) FlushShared() error {
 	w.mu.Lock()
 	switch {
 	case w.flushing || w.isEmptyLocked() || len(w.buf) >= fullBatch:
+		return w.flushAndUnlock()
 	case w.yielding:
 		return w.skipAndUnlock()
 	case w.yieldSkips > 0:
 		w.yieldSkips--
+		return w.flushAndUnlock()
 	case w.slowYields:
 		w.yielding = true
 		go w.yieldAndFlush(len(w.buf))
@@ -241,7 +254,6 @@ func (w *Writer) FlushShared() error {
 		w.mu.Unlock()
 		return w.yieldAndFlush(own)
 	}
-	return w.flushAndUnlock()
 }
 
 // yieldAndFlush lets other goroutines run, and then writes the batch, which had own bytes. The caller has set w.yielding.
@@ -249,7 +261,8 @@ func (w *Writer) yieldAndFlush(own int) error {
 	start := time.Now()
 	runtime.Gosched()
 	w.mu.Lock()
-	w.yielding, w.slowYields = false, time.Since(start) > slowYield
+	w.yielding = false
+	w.slowYields = time.Since(start) > slowYield
 	w.yieldBackoff = min(2*w.yieldBackoff+1, maxYieldSkips)
 	if len(w.buf) != own {
 		w.yieldBackoff = 0
@@ -295,7 +308,8 @@ func (w *Writer) writeAndUnlock() error {
 			}()
 			return nil
 		}
-		if w.base != nil && w.base.pauseIfPending(w) {
+		mustPause := w.base != nil && w.base.pauseIfPending(w)
+		if mustPause {
 			return w.pauseAndUnlock()
 		}
 		out, pooled, encode := w.takeNextWrite()
@@ -315,11 +329,12 @@ func (w *Writer) writeAndUnlock() error {
 	if w.backlog != nil {
 		w.releaseBacklog()
 	}
-	err, last := w.err, w.linger
+	err := w.err
+	linger := w.linger
 	w.linger = 0
 	w.mu.Unlock()
-	if last > 0 {
-		w.closeConn(last)
+	if linger > 0 {
+		w.closeConn(linger)
 	}
 	return err
 }
@@ -342,7 +357,8 @@ func (w *Writer) sendAndLock(out []byte, pooled bool) {
 // writing. If encode is not nil, out is its input.
 func (w *Writer) takeNextWrite() (out []byte, pooled bool, encode Encoder) {
 	if w.backlog == nil && (len(w.buf) <= pieceSize || w.base == nil || w.base.maxDelay == 0) {
-		out, w.buf = w.buf, nil
+		out = w.buf
+		w.buf = nil
 		return out, true, nil
 	}
 	return w.nextFromBacklog()
@@ -398,7 +414,8 @@ func (c *Conn) WriteLayered(upper net.Conn, p []byte) (int, error) {
 	c.queued.Add(-int64(len(out)))
 	c.Charge(-chargedSize(out))
 	c.mu.Unlock()
-	if _, writeErr := c.writeNow(out); err == nil {
+	_, writeErr := c.writeNow(out)
+	if err == nil {
 		err = writeErr
 	}
 	memory.ReturnBuffer(out)
@@ -425,7 +442,9 @@ func (c *Conn) writeNow(p []byte) (int, error) {
 
 // tryWrite writes to the socket once and returns the unwritten bytes. If wait is set, it waits until the socket is writable.
 func (c *Conn) tryWrite(p []byte, wait bool) ([]byte, error) {
-	c.out, c.outErr, c.waitWritable = p, 0, wait
+	c.out = p
+	c.outErr = 0
+	c.waitWritable = wait
 	err := c.raw.Write(c.writeFunc)
 	rest := c.out
 	c.out = nil
@@ -443,11 +462,13 @@ func (c *Conn) writeSocket(fd uintptr) bool {
 		switch {
 		case n > 0:
 			short := n < len(c.out)
-			c.out, progress = c.out[n:], true
+			c.out = c.out[n:]
+			progress = true
 			if short {
 				return true
 			}
 		case err == syscall.EINTR:
+			continue
 		case err == syscall.EAGAIN:
 			return progress || !c.waitWritable
 		default:

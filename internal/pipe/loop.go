@@ -19,7 +19,8 @@ func (c *Conn) EnterLoop(g *loop.Group) bool {
 	if socket == nil {
 		return false
 	}
-	c.Conn, c.socket = socket, socket
+	c.Conn = socket
+	c.socket = socket
 	c.simulated = c.simulated.Rewrap(socket)
 	c.raw, _ = socket.SyscallConn() // it cannot fail
 	return true

@@ -238,7 +238,7 @@ func TestWriterCombines(t *testing.T) {
 		t.Errorf("%d records", records)
 	}
 	if w.buf != nil || w.Queued() != 0 {
-		t.Errorf("an idle writer holds %d bytes", cap(w.buf))
+		t.Errorf("an idle writer keeps %d bytes", cap(w.buf))
 	}
 }
 
@@ -289,7 +289,7 @@ func TestReaderGrowsAsBytesArrive(t *testing.T) {
 			}
 			rd.Discard(6 + len(want))
 			if len(rd.Buffered()) > 0 || rd.buf != nil {
-				t.Error("a drained reader holds a buffer")
+				t.Error("a drained reader keeps a buffer")
 			}
 			if _, err := rd.Fill(1); !errors.Is(err, io.EOF) {
 				t.Errorf("at the end %v", err)
@@ -306,7 +306,7 @@ func TestReaderWaitsWithoutABuffer(t *testing.T) {
 			rd := NewReader(c, 16<<10)
 			_ = c.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
 			if _, err := rd.Fill(1); !errors.Is(err, os.ErrDeadlineExceeded) || rd.buf != nil {
-				t.Fatalf("%v, and holds %d bytes", err, cap(rd.buf))
+				t.Fatalf("%v, and keeps %d bytes", err, cap(rd.buf))
 			}
 			_ = c.SetReadDeadline(time.Time{})
 			go func() { _, _ = b.Write([]byte("on")) }()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
@@ -16,17 +17,17 @@ import (
 // Waiting without a buffer requires a [Conn] over a socket, or over a connection with an Await() error method. On other
 // connections the Reader keeps its buffer while it waits.
 type Reader struct {
-	c        net.Conn
-	base     *Conn // nil if the connection has no file descriptor
-	conn     *Conn // the Conn underneath c, or nil; it has the slot, and is charged when the buffer grows
-	readFunc func(fd uintptr) bool
-	buf      []byte // unread bytes are buf[r:w]
-	r, w     int
-	size     int
-	need     int // number of bytes that Fill is waiting for
-	charged  int // buffer bytes that currently count against the budget
-	err      error
-	noWait   bool // Fill runs for TryFill
+	c        net.Conn              // a Conn, a layer over one, or any other connection; constant
+	base     *Conn                 // nil if the connection has no file descriptor
+	conn     *Conn                 // the Conn underneath c, or nil; it has the slot, and is charged when the buffer grows
+	readFunc func(fd uintptr) bool // readPlain or readTLS; nil if base is
+	buf      []byte                // pooled; nil while the Reader is idle
+	r, w     int                   // the unread bytes are buf[r:w]
+	size     int                   // the least capacity of a new buffer
+	need     int                   // number of bytes that Fill is waiting for
+	charged  int                   // buffer bytes that currently count against the budget
+	err      error                 // what the last call of readFunc has failed with, or nil
+	noWait   bool                  // Fill runs for TryFill
 }
 
 // NewReader returns a Reader on c with buffers of at least size bytes.
@@ -64,7 +65,8 @@ func (rd *Reader) Append(p []byte) {
 	for len(p) > 0 {
 		rd.makeSpace()
 		n := copy(rd.buf[rd.w:], p)
-		rd.w, p = rd.w+n, p[n:]
+		rd.w = rd.w + n
+		p = p[n:]
 	}
 }
 
@@ -85,7 +87,8 @@ func (rd *Reader) readBlocking() error {
 	}
 	rd.makeSpace()
 	n, err := rd.c.Read(rd.buf[rd.w:])
-	if rd.w += n; n > 0 {
+	rd.w += n
+	if n > 0 {
 		return nil
 	}
 	return err
@@ -106,7 +109,8 @@ func (c *Conn) PeekByte() (_ byte, failed error) {
 	if c.peeked >= 0 {
 		return byte(c.peeked), nil
 	}
-	if c.ReleaseSlot() {
+	hadSlot := c.ReleaseSlot()
+	if hadSlot {
 		defer c.retakeSlot(&failed)
 	}
 	var b [1]byte
@@ -140,3 +144,27 @@ func (c *Conn) PeekByte() (_ byte, failed error) {
 
 // IsTLS reports whether a connection that starts with the given byte uses TLS.
 func IsTLS(first byte) bool { return first == 0x16 }
+
+// TakeSlot waits for one of the slots, on behalf of the goroutine that reads the connection. That goroutine gives the slot up during
+// each read, so a client that sends nothing uses none.
+func (c *Conn) TakeSlot(slots *admission.Slots) {
+	c.slots = slots
+	c.slot = slots.Take()
+}
+
+// ReleaseSlot ends TakeSlot, and reports whether the connection had a slot. Only the goroutine that reads the connection may call it.
+func (c *Conn) ReleaseSlot() (hadSlot bool) {
+	if c.slot == 0 {
+		return false
+	}
+	c.slots.Release(c.slot)
+	c.slot = 0
+	return true
+}
+
+// retakeSlot follows a read for which the slot was released. After a failed one, the connection only has to close.
+func (c *Conn) retakeSlot(readErr *error) {
+	if *readErr == nil {
+		c.TakeSlot(c.slots)
+	}
+}

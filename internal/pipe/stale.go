@@ -5,13 +5,13 @@ import "time"
 const (
 	// maxWait is how long an unreliable message may wait to be sent, once a connection has proved too slow.
 	maxWait = 100 * time.Millisecond
-	// minPatience is how long a near connection may take to catch up after a burst. A far one gets two and a half round trips,
+	// minCatchUp is how long a near connection may take to catch up after a burst. A far one gets two and a half round trips,
 	// in which TCP's slow start catches up with a new load.
-	minPatience = 250 * time.Millisecond
-	// strictTime is how long a connection gets no patience after a drop.
+	minCatchUp = 250 * time.Millisecond
+	// strictTime is how long a connection gets no time to catch up after a drop.
 	strictTime = 5 * time.Second
-	// verdictTime is how long a verdict holds, so that the messages of one tick pass or are dropped together.
-	verdictTime = 20 * time.Millisecond
+	// decisionTime is how long a decision stands, so that the messages of one tick pass or are dropped together.
+	decisionTime = 20 * time.Millisecond
 	// uncheckedBytes is how much passes between two system calls while the connection keeps up.
 	uncheckedBytes = 8 << 10
 )
@@ -31,14 +31,17 @@ func (q sendQueue) takesLongerThan(d time.Duration) bool {
 // StaleFilter decides whether an unreliable message would be stale by the time that a connection sends it. What the kernel has
 // accepted cannot be taken back, so the decision precedes the write. The zero value is ready, but not safe for concurrent use.
 // It needs TCP on Linux, and otherwise drops nothing.
+//
+// The filter estimates the wait from the kernel's queue and TCP's rate, and lets a connection catch up after a burst. A link between
+// nodes has another rule, in edge/link/stale.go, because its bytes also wait in a ring and in relays, where the kernel does not see them.
 type StaleFilter struct {
 	// Times since processStart.
-	nextCheck   time.Duration
+	nextCheck   time.Duration // until then, drops stands
 	behindSince time.Duration // 0 if the last check has found no queue
 	strictUntil time.Duration // 0 unless a message was dropped lately
 
 	unchecked int32 // bytes since the last check
-	drops     bool
+	drops     bool  // the decision of the last check
 }
 
 var processStart = time.Now()
@@ -63,12 +66,14 @@ func (f *StaleFilter) Drops(c *Conn, size int) bool {
 func (f *StaleFilter) IsStrict() bool { return f.strictUntil != 0 }
 
 func (f *StaleFilter) check(now time.Duration, q sendQueue) {
-	f.nextCheck, f.unchecked = now+verdictTime, 0
+	f.nextCheck = now + decisionTime
+	f.unchecked = 0
 	if now >= f.strictUntil {
 		f.strictUntil = 0
 	}
 	if q.unsent == 0 {
-		f.behindSince, f.drops = 0, false
+		f.behindSince = 0
+		f.drops = false
 		return
 	}
 	if f.behindSince == 0 {
@@ -77,8 +82,8 @@ func (f *StaleFilter) check(now time.Duration, q sendQueue) {
 	if f.IsStrict() {
 		f.drops = q.takesLongerThan(maxWait)
 	} else {
-		patience := max(minPatience, q.roundTrip*5/2)
-		f.drops = now-f.behindSince >= patience && q.takesLongerThan(max(maxWait, q.roundTrip))
+		catchUp := max(minCatchUp, q.roundTrip*5/2)
+		f.drops = now-f.behindSince >= catchUp && q.takesLongerThan(max(maxWait, q.roundTrip))
 	}
 	if f.drops {
 		f.strictUntil = now + strictTime

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Stats holds the totals that the kernel or a transport keeps for a connection. An unknown value is 0.
+// Stats has the totals that the kernel or a transport keeps for a connection. An unknown value is 0.
 type Stats struct {
 	RTT                     time.Duration // round-trip time; for TCP, the lowest of the last five minutes
 	BytesIn, BytesOut       uint64
 	PacketsOut, PacketsLost uint64
 }
 
-// TCPInfo holds the kernel's statistics for a TCP connection.
+// TCPInfo has the kernel's statistics for a TCP connection.
 type TCPInfo struct {
 	Stats
 	LastDataSent time.Duration // time since this end last sent data, or else since the kernel established the connection

@@ -8,8 +8,8 @@ import (
 
 const ioctlUnsent = 0x894B // SIOCOUTQNSD of include/uapi/linux/sockios.h
 
-// LimitUnsent makes the kernel refuse writes to c while it holds n bytes that it has not sent, and report c as writable below half of
-// that. Bytes in flight do not count. The kernel checks the limit only when it starts a segment, so it may hold up to 64 KiB more.
+// LimitUnsent makes the kernel refuse writes to c while it has n bytes that it has not sent, and report c as writable below half of
+// that. Bytes in flight do not count. The kernel checks the limit only when it starts a segment, so it may take up to 64 KiB more.
 // c may be a layer over a Conn. LimitUnsent does nothing unless that is a TCP connection.
 func LimitUnsent(c net.Conn, n int) {
 	if base := Base(c); base != nil && base.raw != nil {

@@ -26,6 +26,6 @@ func TestLimitUnsentKeepsTheQueueOutOfTheKernel(t *testing.T) {
 		}
 	}
 	if n := c.Unsent(); n > limit+segment {
-		t.Errorf("the kernel holds %d unsent bytes, want at most %d", n, limit+segment)
+		t.Errorf("the kernel has %d unsent bytes, want at most %d", n, limit+segment)
 	}
 }

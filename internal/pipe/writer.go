@@ -10,23 +10,23 @@ import (
 )
 
 // Writer batches the writes of many goroutines to one connection. The first goroutine that calls Flush writes until the
-// batch is empty. The connection's Write must not block. An idle Writer holds no buffer.
+// batch is empty. The connection's Write must not block. An idle Writer keeps no buffer.
 type Writer struct {
-	c    io.WriteCloser
-	base *Conn // the Conn underneath c, or nil
+	c    io.WriteCloser // the destination; constant
+	base *Conn          // the Conn underneath c, or nil
 
-	mu           sync.Mutex
-	flushing     bool   // a flush is running or paused
-	yielding     bool   // a call of FlushShared is waiting for the batch to grow, and will flush afterwards
-	slowYields   bool   // the last such wait took longer than slowYield
-	writes       uint32 // counts the finished writes
-	inFlight     int    // size of the write in progress
-	yieldBackoff int    // starting value of yieldSkips; increases when a yield adds no data to the batch
-	yieldSkips   int    // number of upcoming FlushShared calls that will not yield
-	paused       bool   // flushing is suspended until the Conn calls resume
-	buf          []byte
-	backlog      *backlog // nil if all unsent bytes are in buf
-	err          error
+	mu           sync.Mutex    // guards the fields below; the caller of Acquire holds it until Release
+	flushing     bool          // a flush is running or paused
+	yielding     bool          // a call of FlushShared is waiting for the batch to grow, and will flush afterwards
+	slowYields   bool          // the last such wait took longer than slowYield
+	writes       uint32        // counts the finished writes
+	inFlight     int           // size of the write in progress, or 0
+	yieldBackoff int           // starting value of yieldSkips; increases when a yield adds no data to the batch
+	yieldSkips   int           // number of upcoming FlushShared calls that will not yield
+	paused       bool          // flushing is suspended until the Conn calls resume
+	buf          []byte        // the next batch, in a pooled buffer; nil if it is empty
+	backlog      *backlog      // nil if all unsent bytes are in buf
+	err          error         // the first failure, after which all bytes are discarded
 	linger       time.Duration // if positive, the Writer closes the connection after the last write
 }
 
@@ -92,17 +92,13 @@ func (w *Writer) pauseAndUnlock() error {
 	}
 	pending := len(w.buf) + int(w.base.backlogged.Load())
 	// Charge even an empty backlog, because the budget can evict only connections with a nonzero charge.
-	if held := backlogOverhead + cap(w.buf) + cap(l.buf); held != l.charged {
-		w.base.Charge(held - l.charged)
-		l.charged = held
+	if size := backlogOverhead + cap(w.buf) + cap(l.buf); size != l.charged {
+		w.base.Charge(size - l.charged)
+		l.charged = size
 	}
 	before := w.err
-	switch {
-	case before != nil:
-	case w.base.account.Evicted():
-		w.err = ErrMemory
-	case pending > int(w.base.maxPending) || l.checkOverdue(pending, time.Duration(w.base.maxDelay)*time.Millisecond):
-		w.err = ErrSlow
+	if before == nil {
+		w.err = w.checkLimits(pending)
 	}
 	err := w.err
 	w.mu.Unlock()
@@ -110,6 +106,21 @@ func (w *Writer) pauseAndUnlock() error {
 		_ = w.base.fail(err) // fail calls w.resume
 	}
 	return err
+}
+
+// checkLimits returns the reason to disconnect the peer of a paused Writer, or nil.
+func (w *Writer) checkLimits(pending int) error {
+	if w.base.account.Evicted() {
+		return ErrMemory
+	}
+	if pending > int(w.base.maxPending) {
+		return ErrSlow
+	}
+	overdue := w.backlog.checkOverdue(pending, time.Duration(w.base.maxDelay)*time.Millisecond)
+	if overdue {
+		return ErrSlow
+	}
+	return nil
 }
 
 func (w *Writer) resume() {

@@ -148,7 +148,7 @@ func TestFlushSharedBatchesRunnableGoroutines(t *testing.T) {
 }
 
 // The caller stands for the reader of a link, which flushes once for each join that it passes.
-func TestFlushSharedDoesNotHoldItsCallerInALongRunQueue(t *testing.T) {
+func TestFlushSharedDoesNotDelayItsCallerInALongRunQueue(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		c := &countingConn{}
