@@ -113,7 +113,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 	reg.ExistingApp = hello.Features&wire.FeatureExistingApp != 0
 	reg.TakesNodeRegion = hello.Features&wire.FeatureNodeRegion != 0
 	t := newNative(c, hello, credit)
-	t.graceLimit = leaseLimit(reg.Grace)
+	t.granter.setGrace(reg.Grace)
 	return reg, t, nil
 }
 

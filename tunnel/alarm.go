@@ -7,9 +7,6 @@ import "github.com/trunkline-edge/trunkline/wire"
 // latestAlarm is the end of the year 9999. JSON cannot show a later time, and a reminder may always be earlier than its alarm.
 const latestAlarm = 253402300799999
 
-// SupportsAlarms reports whether the node supports wire.FeatureAlarms. Without it, the Uplink methods for alarms end the tunnel.
-func (a *Attachment) SupportsAlarms() bool { return a.features&wire.FeatureAlarms != 0 }
-
 // SupportsAlarms reports whether a tunnel's backend understands wire.RequestWake.
 func SupportsAlarms(t Tunnel) bool { return t.Features()&wire.FeatureAlarms != 0 }
 

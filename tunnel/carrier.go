@@ -131,6 +131,9 @@ func NewNear(c Carrier, cfg Config) *Near {
 // AllowRoomRules lets Open pass wire.JoinBody.RoomRules to the peer. Call it before any other method.
 func (n *Near) AllowRoomRules() { n.sendsRules = true }
 
+// AllowRoundTrips lets Downlink.RoundTrip and Downlink.AckNow send their frames to the peer. Call it before the first Open.
+func (n *Near) AllowRoundTrips() { n.sendsRoundTrips = true }
+
 // FlushNow writes a batch that Flush has left to another goroutine. Call it before closing the Carrier.
 func (n *Near) FlushNow() { _ = n.w.Flush() }
 
@@ -168,7 +171,7 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 		case f.Seq == 0:
 			sink.Resume(f.Channel)
 		default:
-			n.recordAck(f)
+			n.chans.recordAck(f)
 			sink.Acked(f.Channel, f.Seq)
 		}
 	case wire.RoomStore:

@@ -136,7 +136,7 @@ func TestFarReportsNotOwner(t *testing.T) {
 	far.Uplink(5, 8).ToSession(1, 1, []byte("late"), false)
 	far.Flush()
 	expectLines(t, p.sink, "all 5 9 but 0 before false", "not owner 5 9")
-	if n := len(far.chans.m); n != 0 {
+	if n := len(far.chans.byID); n != 0 {
 		t.Errorf("%d channels of it are left", n)
 	}
 	l.End()

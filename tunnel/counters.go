@@ -29,3 +29,18 @@ func (c *Counters) Collect(emit metrics.Emit) {
 		metrics.Collect(emit, &c.byKind[k], "kind", k.String())
 	}
 }
+
+// CountStale counts an unreliable message that a Carrier has dropped, because it was congested.
+func (c *Counters) CountStale() { c.total().DroppedUnreliable.Add(1) }
+
+func (c *Counters) countSent(k Kind) {
+	if c != nil {
+		c.byKind[k].FramesOut.Add(1)
+	}
+}
+
+func (c *Counters) countReceived(k Kind, n int) {
+	if c != nil {
+		c.byKind[k].FramesIn.Add(uint64(n))
+	}
+}

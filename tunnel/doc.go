@@ -8,6 +8,21 @@
 // Some frames have several meanings. Each meaning has its own method at the sender and at the receiver, so no other package
 // needs to know which frame carries it. sink.go and handler.go list the receivers' methods.
 //
+// # Parts
+//
+// Both ends of a native tunnel are a connMux (heartbeat.go), which joins a mux (mux.go) to a conn (conn.go). The mux has a muxRoom
+// for each room (room.go) and a channelTable for the sessions (channels.go). A Near and a Far are a mux without a conn (carrier.go).
+//
+// The node's end is a native (native.go), or a legacy (legacy.go), and the backend's end is an [Attachment] (attachment.go). Their
+// handshakes are in accept.go and attach.go. Each further concern has one file for both ends:
+//
+//   - lease.go: the node's leaseGranter and the backend's leaseRenewer.
+//   - grace.go: the grace period within which a lease ends. The graceFitter chooses it (grace_fitter.go).
+//   - finish.go: the backend's requestWait, before it stops or changes its tunnel.
+//   - find_rooms.go: the node's roomSearch in the backend's store.
+//   - nodes.go and probe.go: how a backend chooses its node.
+//   - alarm.go, move.go, request.go and trace.go: the frames of those features.
+//
 // # Ordering and flow control
 //
 // The frames of a room arrive in order. They go straight into the next batch while the connection keeps up. Otherwise each

@@ -2,12 +2,15 @@ package tunnel
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has both ends of wire.FeatureFinish.
+// This file has both ends of a backend's wait for its open requests: before it stops (wire.FeatureFinish), and before it changes
+// its tunnel (wire.FeaturePause).
 
 const (
 	// DefaultFinishTime applies to a backend that has stated no time.
@@ -15,6 +18,9 @@ const (
 	// MaxFinishTime is the longest time for which a node waits for requests.
 	MaxFinishTime = time.Hour
 )
+
+// ErrBusy means that the end of the tunnel would cut a request.
+var ErrBusy = errors.New("requests or streams are open")
 
 func (t *native) handleFinish(f *wire.Frame, sink StopSink) {
 	switch f.Index {
@@ -32,6 +38,42 @@ func (t *native) sendFinishDone() {
 	t.Flush()
 }
 
+func (t *native) answerPause(paused bool) {
+	f := wire.Frame{Type: wire.Finish, Index: wire.FinishBusy}
+	if paused {
+		f.Index = wire.FinishPaused
+	}
+	t.sendControl(&f)
+	t.Flush()
+}
+
+// requestWait passes the node's Finish frames to the backend's calls that wait for them. The zero value is ready, and safe for
+// concurrent use.
+type requestWait struct {
+	finished    atomic.Bool               // the node has sent wire.FinishDone; it stays set
+	pauseAnswer atomic.Pointer[chan bool] // receives whether requests are paused; nil unless the node owes that answer
+}
+
+// beginPause returns the channel for the answer to a new wire.FinishPause. It fails while the node owes an earlier answer, even to
+// an abandoned call, because that must not count for this one.
+func (w *requestWait) beginPause() (paused <-chan bool, began bool) {
+	answer := make(chan bool, 1)
+	began = w.pauseAnswer.CompareAndSwap(nil, &answer)
+	return answer, began
+}
+
+// handleAnswer takes the index of a Finish frame. It ignores an answer for which nobody has asked.
+func (w *requestWait) handleAnswer(index uint64) {
+	if index == wire.FinishDone {
+		w.finished.Store(true)
+		return
+	}
+	answer := w.pauseAnswer.Swap(nil)
+	if answer != nil {
+		*answer <- index == wire.FinishPaused
+	}
+}
+
 // SetFinishTime tells the node how long requests may take before a move or a stop. It does nothing if the node is too old.
 func (a *Attachment) SetFinishTime(d time.Duration) {
 	if a.features&wire.FeatureFinish != 0 {
@@ -47,5 +89,27 @@ func (a *Attachment) PrepareStop(ctx context.Context) {
 	a.queueHeartbeat() // its load keeps new rooms away
 	a.sendControl(&wire.Frame{Type: wire.Finish, Index: wire.FinishAsk})
 	a.Flush()
-	_ = a.c.poll(ctx, probePoll/5, a.finished.Load) // the backend stops in any case
+	_ = a.c.poll(ctx, probePoll/5, a.requests.finished.Load) // the backend stops in any case
+}
+
+// CanPause reports whether the node supports PauseRequests.
+func (a *Attachment) CanPause() bool { return a.features&wire.FeaturePause != 0 }
+
+// PauseRequests returns nil once no request is open and the node lets new ones wait. It returns ErrBusy if one does not end soon.
+func (a *Attachment) PauseRequests(ctx context.Context) error {
+	answer, began := a.requests.beginPause()
+	if !began {
+		return ErrBusy
+	}
+	a.sendControl(&wire.Frame{Type: wire.Finish, Index: wire.FinishPause})
+	a.Flush()
+	select {
+	case paused := <-answer:
+		if !paused {
+			return ErrBusy
+		}
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

@@ -37,13 +37,11 @@ func leaseLimit(grace time.Duration) time.Duration {
 	return LeaseWithin(grace.Truncate(time.Millisecond))
 }
 
-// SupportsGrace reports whether the node supports wire.FeatureGrace.
-func (a *Attachment) SupportsGrace() bool { return a.features&wire.FeatureGrace != 0 }
-
-func (t *native) handleGrace(f *wire.Frame, sink Sink) {
+// handleGrace tells sink of the backend's new grace period, before any grant follows it.
+func (g *leaseGranter) handleGrace(f *wire.Frame, sink Sink) {
 	grace := graceOf(f.Size)
 	sink.GraceAsked(grace)
-	t.graceLimit = leaseLimit(grace)
+	g.setGrace(grace)
 }
 
 // GraceChange describes what a backend has made of the round trip to its node.
@@ -60,30 +58,16 @@ type GraceChange struct {
 // node's period stays. Call FitGrace before Renew. Run calls changed, which must not block. A registration that replaces this
 // tunnel must ask for the last GraceChange.To, and read it after IgnoreGrants.
 func (a *Attachment) FitGrace(least time.Duration, changed func(GraceChange)) {
-	a.longestLease = min(a.longestLease, leaseLimit(least))
-	a.fitter = &graceFitter{least: least, asked: a.grace}
+	a.renewer.fitGrace(least)
 	a.onGrace = changed
 }
 
-// fitGrace applies the fitter's decision. The lease is cut before anyone can learn of a shorter period.
-func (a *Attachment) fitGrace(r renewal) {
-	if a.fitter == nil {
-		return
-	}
-	change, ok := a.fitter.observe(r)
-	if !ok {
-		return
-	}
-	if change.To < change.From {
-		a.deadline.Shorten(a.c.start.Add(r.sent), leaseLimit(change.To))
-	}
-	a.grace = change.To
-	switch {
-	case change.To == change.From:
-	case a.features&wire.FeatureGraceChanges != 0:
-		a.sendControl(&wire.Frame{Type: wire.Grace, Size: graceMs(change.To)})
-	default:
+// announceGrace tells the node of a new grace period, if it can take one, and the caller of FitGrace of any change.
+func (a *Attachment) announceGrace(change GraceChange) {
+	if a.features&wire.FeatureGraceChanges == 0 {
 		change.NeedsRegistration = change.To > change.From && a.SupportsGrace()
+	} else if change.To != change.From {
+		a.sendControl(&wire.Frame{Type: wire.Grace, Size: graceMs(change.To)})
 	}
 	a.onGrace(change)
 }

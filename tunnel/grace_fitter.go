@@ -14,24 +14,21 @@ const (
 	graceStep = 100 * time.Millisecond
 )
 
-// renewal is an answered heartbeat of a backend. Its times are ages of the connection.
-type renewal struct{ sent, answered, granted time.Duration }
-
 // graceFitter decides which grace period a backend asks for. It has no clock and no I/O.
 type graceFitter struct {
 	least, asked time.Duration // both are 0 if the node's period applies
-	changedAt    time.Duration
-	longestGrant time.Duration
-	gaveUp       bool // it has reported that the node's period is too short
+	changedAt    time.Duration // the connection's age at the last change of asked, or 0
+	longestGrant time.Duration // among all renewals that have counted
+	gaveUp       bool          // it has reported that the node's period is too short
 
 	// These describe the current measurement.
-	renewals  int
-	startedAt time.Duration
-	roundTrip time.Duration
+	renewals  int           // 0 between two measurements, when the next two mean nothing
+	startedAt time.Duration // when the first was answered
+	roundTrip time.Duration // the shortest among them
 
 	// These describe the last measurements that allow a shorter period.
-	shortOnes    int
-	slowestShort time.Duration
+	shortOnes    int           // their number in a row
+	slowestShort time.Duration // their longest round trip, or 0
 }
 
 // observe records a renewal, and reports whether there is something to do or to log.

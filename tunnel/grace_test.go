@@ -34,7 +34,8 @@ func TestLeaseShrinksWithTheGraceAndNeverLapses(t *testing.T) {
 func TestNodeGrantsLeasesWithinTheGrace(t *testing.T) {
 	for grace, want := range map[time.Duration]uint32{0: 900, time.Millisecond: 180, 300 * time.Millisecond: 270, 1 << 62: 900} {
 		withGracePair(t, time.Hour, grace, nil, func(t *testing.T, p *leasedPair) {
-			if got := p.tunnel.(*native).grant(); got != want {
+			node := p.tunnel.(*native)
+			if got := uint32(node.granter.grant(node.cfg.NodeLease).Milliseconds()); got != want {
 				t.Errorf("with a grace of %v, the node grants %d ms, want %d", grace, got, want)
 			}
 		})

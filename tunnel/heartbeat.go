@@ -12,17 +12,17 @@ import (
 // connMux is a mux with its own connection. It adds the read loop and heartbeats.
 type connMux struct {
 	*mux
-	c              *conn
+	c              *conn        // the mux's transport, whose core it shares
 	lastHeartbeat  atomic.Int64 // the connection's age when it sent the last heartbeat, or 0
-	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat
-	rtt            atomic.Int64
-	load           func() Load // supplies the load report for heartbeats; nil at the node's end
+	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat, or 0
+	rtt            atomic.Int64 // the round trip of that heartbeat, or 0
+	granter        leaseGranter // inactive at the backend's end, and for a backend without wire.FeatureLease
 
+	// These are constant once Run has begun.
+	load         func() Load   // supplies the load report for heartbeats; nil at the node's end
 	tick         time.Duration // interval between the checks for silence, which also send the heartbeats
-	idleTimeout  time.Duration
-	grantsLeases bool
-	graceLimit   time.Duration // the longest lease that fits the grace period for which the backend asks; set at the node's end
-	keepIfSilent func() bool   // may be nil
+	idleTimeout  time.Duration // the peer's silence after which the tunnel ends
+	keepIfSilent func() bool   // can postpone that end; may be nil
 }
 
 func newConnMux(c *conn, peerWindow int) *connMux {
@@ -59,7 +59,9 @@ func (m *connMux) runTimers() {
 			// Count ticks instead of elapsed time, so that a pause of this process does not look like a silent peer.
 			now := m.c.lastRead.Load()
 			heard := now != lastRead
-			if silent, lastRead = silent+m.tick, now; heard || m.grantsLeases && m.c.handling.Load() {
+			silent += m.tick
+			lastRead = now
+			if heard || m.granter.isActive() && m.c.handling.Load() {
 				silent = 0
 			}
 			if silent >= m.idleTimeout && (m.keepIfSilent == nil || !m.keepIfSilent()) {
@@ -106,6 +108,33 @@ func (m *connMux) handleHeartbeat(f *wire.Frame) {
 	if f.Type == wire.HeartbeatAck {
 		m.recordRTT(f.Seq)
 	} else {
-		m.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq, Size: m.grant()})
+		granted := m.granter.grant(m.cfg.NodeLease)
+		m.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq, Size: uint32(granted.Milliseconds())})
 	}
+}
+
+// heartbeatDue reports whether a tick sends a heartbeat. heard reports whether the peer has sent anything since the last tick.
+func (m *connMux) heartbeatDue(heard bool) bool {
+	if !m.granter.isActive() {
+		return true
+	}
+	// The grants show the backend that the node is alive, so the node adds heartbeats only while its reader is busy, and to
+	// measure the round trip. A node without a lease stays silent, so that the backend tries another node.
+	return m.cfg.NodeLease.Held() && (!heard || m.c.age()-time.Duration(m.lastHeartbeat.Load()) >= m.cfg.Heartbeat)
+}
+
+// quietAfter exceeds the longest time between two renewals of a backend.
+const quietAfter = leaseTick + leaseTick/2
+
+// IsQuiet is false while the reader is busy, because the peer's frames may be waiting.
+func (m *connMux) IsQuiet() bool {
+	return m.granter.isActive() && !m.c.handling.Load() && m.c.age()-time.Duration(m.c.lastRead.Load()) > quietAfter
+}
+
+// blockedAfter is how long the node's reader must have worked on one read to count as blocked.
+const blockedAfter = time.Second
+
+// IsBlocked implements [Tunnel].
+func (m *connMux) IsBlocked() bool {
+	return m.c.handling.Load() && m.c.age()-time.Duration(m.c.lastRead.Load()) > blockedAfter
 }

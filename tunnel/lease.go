@@ -1,13 +1,14 @@
 package tunnel
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file implements backend leases. A backend asks for a renewal with each heartbeat, and the node grants it in the
+// This file has both ends of a backend's lease. The backend asks for a renewal with each heartbeat, and the node grants it in the
 // acknowledgement. docs/internals/design/leases.md explains the times.
 
 const (
@@ -19,66 +20,107 @@ const (
 	SilentBackendTimeout = 3500 * time.Millisecond
 )
 
-// grantLeases makes the node's end grant leases.
-func (m *connMux) grantLeases() {
-	m.grantsLeases, m.tick, m.idleTimeout = true, leaseTick, SilentBackendTimeout
-}
-
-// grant returns the lease for a heartbeat that has just arrived, in milliseconds. It ends no later than the node's own lease.
-func (m *connMux) grant() uint32 {
-	if !m.grantsLeases {
-		return 0
-	}
-	return uint32(m.cfg.NodeLease.Grant(m.longestGrant()).Milliseconds())
-}
-
-func (m *connMux) longestGrant() time.Duration { return min(m.cfg.BackendLease, m.graceLimit) }
-
 // RenewInterval returns the time between two renewals of a backend, given the longest lease that its node grants.
 func RenewInterval(longest time.Duration) time.Duration { return min(longest/4, leaseTick) }
+
+// leaseGranter decides at the node's end how long a lease is. The zero value grants none.
+type leaseGranter struct {
+	nodeLimit  time.Duration // Config.BackendLease, or 0 if this end grants no leases; constant once the tunnel runs
+	graceLimit time.Duration // the longest lease that fits the grace period for which the backend asks; owned by the reader
+}
+
+func (g *leaseGranter) isActive() bool { return g.nodeLimit > 0 }
+
+// setGrace makes all later grants end within the grace period for which the backend asks. 0 leaves that to the node.
+func (g *leaseGranter) setGrace(grace time.Duration) { g.graceLimit = leaseLimit(grace) }
+
+// longest returns the lease that the backend gets while the node's own lease lasts long enough.
+func (g *leaseGranter) longest() time.Duration { return min(g.nodeLimit, g.graceLimit) }
+
+// grant returns the lease for a heartbeat that has just arrived. It ends no later than the node's own lease.
+func (g *leaseGranter) grant(nodeLease lease.Permit) time.Duration {
+	if !g.isActive() {
+		return 0
+	}
+	return nodeLease.Grant(g.longest())
+}
+
+// leaseRenewer applies the node's grants to the backend's lease. It has no I/O. It is set up before Attachment.Run, whose reader then
+// owns all fields except ignoresGrants.
+type leaseRenewer struct {
+	deadline      *lease.Deadline // the backend's lease; nil without Attachment.Renew
+	longest       time.Duration   // within the shortest grace period that the tunnel may have; 0 if the node grants no leases
+	grace         time.Duration   // the period for which the backend asks, or 0; no grant counts for more than fits it
+	fitter        *graceFitter    // changes grace; nil without Attachment.FitGrace
+	ignoresGrants atomic.Bool     // the backend is registering elsewhere, so the lease runs out
+}
+
+// renewal is an answered heartbeat of a backend. sent and answered are ages of the connection.
+type renewal struct{ sent, answered, granted time.Duration }
+
+// setGrace records the grace period for which the registration has asked.
+func (l *leaseRenewer) setGrace(grace time.Duration) {
+	l.longest = min(l.longest, leaseLimit(grace))
+	l.grace = grace
+}
+
+// fitGrace lets the grace period follow the round trip, down to least.
+func (l *leaseRenewer) fitGrace(least time.Duration) {
+	l.longest = min(l.longest, leaseLimit(least))
+	l.fitter = &graceFitter{least: least, asked: l.grace}
+}
+
+// extend applies a grant on a connection that began at start. It reports whether there is a change of the grace period to
+// announce. The lease is cut before anyone can learn of a shorter period.
+func (l *leaseRenewer) extend(start time.Time, r renewal) (change GraceChange, changed bool) {
+	takesGrants := l.deadline != nil && l.longest > 0 && !l.ignoresGrants.Load()
+	if !takesGrants || r.sent < 0 || r.sent > r.answered {
+		return GraceChange{}, false
+	}
+	sentAt := start.Add(r.sent)
+	l.deadline.Extend(sentAt, min(r.granted, leaseLimit(l.grace)))
+	if l.fitter == nil {
+		return GraceChange{}, false
+	}
+	change, changed = l.fitter.observe(r)
+	if !changed {
+		return GraceChange{}, false
+	}
+	if change.To < change.From {
+		l.deadline.Shorten(sentAt, leaseLimit(change.To))
+	}
+	l.grace = change.To
+	return change, true
+}
+
+// end ends the lease with its tunnel.
+func (l *leaseRenewer) end() {
+	if l.deadline != nil {
+		l.deadline.End()
+	}
+}
 
 // Renew makes Run keep the backend's lease valid, and end it when the tunnel ends. Call it before Run. If the node grants no
 // leases, the lease lasts as long as the tunnel.
 func (a *Attachment) Renew(deadline *lease.Deadline) {
-	a.deadline = deadline
-	if a.longestLease == 0 {
+	a.renewer.deadline = deadline
+	if a.renewer.longest == 0 {
 		deadline.Extend(a.cfg.Now(), lease.Forever)
 		return
 	}
-	a.tick, a.idleTimeout = RenewInterval(a.longestLease), SilentNodeTimeout
+	a.tick, a.idleTimeout = RenewInterval(a.renewer.longest), SilentNodeTimeout
 	a.queueHeartbeat()
 	a.Flush()
 }
 
 // IgnoreGrants stops or resumes extending the lease. The lease that was already granted stays valid.
-func (a *Attachment) IgnoreGrants(ignore bool) { a.ignoreGrants.Store(ignore) }
+func (a *Attachment) IgnoreGrants(ignore bool) { a.renewer.ignoresGrants.Store(ignore) }
 
-// extendLease applies the grant in a HeartbeatAck. The frame's seq is the time at which the backend sent the heartbeat.
-func (a *Attachment) extendLease(f *wire.Frame) {
-	sent, now := time.Duration(f.Seq), a.c.age()
-	takesGrants := a.deadline != nil && a.longestLease > 0 && !a.ignoreGrants.Load()
-	if !takesGrants || sent < 0 || sent > now {
-		return
+// handleGrant applies the grant in a HeartbeatAck. The frame's seq is the time at which the backend sent the heartbeat.
+func (a *Attachment) handleGrant(f *wire.Frame) {
+	r := renewal{sent: time.Duration(f.Seq), answered: a.c.age(), granted: time.Duration(f.Size) * time.Millisecond}
+	change, changed := a.renewer.extend(a.c.start, r)
+	if changed {
+		a.announceGrace(change)
 	}
-	granted := time.Duration(f.Size) * time.Millisecond
-	a.deadline.Extend(a.c.start.Add(sent), min(granted, leaseLimit(a.grace)))
-	a.fitGrace(renewal{sent: sent, answered: now, granted: granted})
-}
-
-// heartbeatDue reports whether a tick sends a heartbeat. heard reports whether the peer has sent anything since the last tick.
-func (m *connMux) heartbeatDue(heard bool) bool {
-	if !m.grantsLeases {
-		return true
-	}
-	// The grants show the backend that the node is alive, so the node adds heartbeats only while its reader is busy, and to
-	// measure the round trip. A node without a lease stays silent, so that the backend tries another node.
-	return m.cfg.NodeLease.Held() && (!heard || m.c.age()-time.Duration(m.lastHeartbeat.Load()) >= m.cfg.Heartbeat)
-}
-
-// quietAfter exceeds the longest time between two renewals of a backend.
-const quietAfter = leaseTick + leaseTick/2
-
-// IsQuiet is false while the reader is busy, because the peer's frames may be waiting.
-func (m *connMux) IsQuiet() bool {
-	return m.grantsLeases && !m.c.handling.Load() && m.c.age()-time.Duration(m.c.lastRead.Load()) > quietAfter
 }

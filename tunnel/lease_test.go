@@ -166,3 +166,44 @@ func TestBusyReaderKeepsTheTunnel(t *testing.T) {
 		}
 	})
 }
+
+func TestRenewerCountsAGrantFromItsHeartbeat(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		grace   time.Duration
+		ignores bool
+		renewal renewal
+		left    time.Duration
+	}{
+		"a plain grant":           {renewal: renewal{sent: 100 * ms, answered: 300 * ms, granted: 2000 * ms}, left: 1800 * ms},
+		"beyond the grace period": {grace: 1000 * ms, renewal: renewal{sent: 100 * ms, answered: 300 * ms, granted: 2000 * ms}, left: 700 * ms},
+		"ignored":                 {ignores: true, renewal: renewal{sent: 100 * ms, answered: 300 * ms, granted: 2000 * ms}},
+		"from the future":         {renewal: renewal{sent: 400 * ms, answered: 300 * ms, granted: 2000 * ms}},
+		"from before the tunnel":  {renewal: renewal{sent: -ms, answered: 300 * ms, granted: 2000 * ms}},
+	} {
+		start := time.Unix(1000, 0)
+		deadline := &lease.Deadline{Clock: func() time.Time { return start.Add(test.renewal.answered) }}
+		l := leaseRenewer{deadline: deadline, longest: time.Minute}
+		l.setGrace(test.grace)
+		l.ignoresGrants.Store(test.ignores)
+		l.extend(start, test.renewal)
+		if got := deadline.Left(); got != test.left {
+			t.Errorf("%s: %v are left, want %v", name, got, test.left)
+		}
+	}
+}
+
+func TestGranterTakesTheShorterLimit(t *testing.T) {
+	for _, test := range []struct{ nodeLimit, grace, want time.Duration }{
+		{0, time.Second, 0},
+		{3 * time.Second, 0, 3 * time.Second},
+		{3 * time.Second, time.Second, 900 * time.Millisecond},
+		{3 * time.Second, time.Minute, 3 * time.Second},
+	} {
+		g := leaseGranter{nodeLimit: test.nodeLimit}
+		g.setGrace(test.grace)
+		if got := g.grant(lease.Permit{}); got != test.want {
+			t.Errorf("%+v: granted %v", test, got)
+		}
+	}
+}

@@ -313,6 +313,10 @@ func (r *legacyRoom) Ack(*Session, uint64) {}
 
 func (r *legacyRoom) Repeat(*Session, uint64) {}
 
+func (r *legacyRoom) RoundTrip(*Session, uint32) {}
+
+func (r *legacyRoom) AckNow(*Session, uint64) {}
+
 func (r *legacyRoom) SaveRoom() {}
 
 func (r *legacyRoom) Handled(Handled) {}

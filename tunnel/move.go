@@ -18,8 +18,6 @@ func SupportsMoves(t Tunnel) bool { return t.Features()&wire.FeatureMoves != 0 }
 // SavesRooms reports whether a room keeps its content when it moves away from a tunnel's backend.
 func SavesRooms(t Tunnel) bool { return SupportsMoves(t) && t.Features()&wire.FeatureSave != 0 }
 
-func (t *native) Features() wire.Features { return t.hello.Features }
-
 func (r *muxRoom) SaveRoom() { r.sendRoomStore() }
 
 func (r *muxRoom) sendRoomStore() {

@@ -1,7 +1,6 @@
 package tunnel
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -14,37 +13,35 @@ const maxFrameHeader = 128
 // messages.
 type mux struct {
 	*core
-	transport       transport
-	sendsRegion     bool // the peer supports wire.FeatureRegion
-	sendsRules      bool // the peer can decode wire.JoinBody.RoomRules
-	sendsRoundTrips bool // the peer knows the frames of wire.FeatureRoundTrips
-	growsLarge      bool // the peer takes a largeMessage beyond its credit
-	isBackend       bool // the sender counts its reliable messages, so the queues must keep all of them
+
+	// These are constant once the first frame has been sent.
+	transport       transport // what core.w writes to
+	sendsRegion     bool      // the peer supports wire.FeatureRegion
+	sendsRules      bool      // the peer can decode wire.JoinBody.RoomRules
+	sendsRoundTrips bool      // the peer knows the frames of wire.FeatureRoundTrips
+	growsLarge      bool      // the peer takes a largeMessage beyond its credit
+	isBackend       bool      // the sender counts its reliable messages, so the queues must keep all of them
 
 	// Guarded by w.Acquire.
-	rooms      map[wire.RoomID]*muxRoom
-	peerWindow int        // the initial credit of each room
-	ready      *muxRoom   // tail of the circular list of rooms that can send
-	queued     int        // bytes in the queues of all rooms
-	waiting    []*muxRoom // rooms with a sender blocked by Admit
+	rooms      map[wire.RoomID]*muxRoom // the latest epoch of each room, until it is removed
+	peerWindow int                      // the initial credit of each room
+	ready      *muxRoom                 // tail of the circular list of rooms that can send, or nil
+	queued     int                      // bytes in the queues of all rooms
+	waiting    []*muxRoom               // rooms with a sender blocked by Admit
 
-	lateReplies []byte // see closeRequest
+	lateReplies []byte // encoded Close frames that end requests, and wait for the next Open or control frame
 
 	unfinishedBytes int        // total size of the messages that are partly sent
-	largeWaiters    []*muxRoom // rooms waiting to start a fragmented message
+	largeWaiters    []*muxRoom // rooms waiting to start a fragmented message, oldest first
 
 	needsSchedule atomic.Bool // set if a room has frames to send or a blocked sender, so that Flush calls schedule
 	urgent        atomic.Bool // set if FlushUrgent must write the batch immediately
 
-	chans struct {
-		sync.Mutex
-		m          map[uint32]*channel
-		halfClosed int // number of channels that only this end has closed
-	}
+	chans channelTable // the sessions of all rooms; it has its own lock
 
 	// Accessed only by the reading goroutine.
 	frame        wire.Frame // reused to avoid allocations
-	partialBytes int        // total size of the partly received messages
+	partialBytes int        // total size of the partly received messages; at most Config.MaxAssembly
 	partial      []*muxRoom // rooms with a partly received message
 }
 
@@ -61,23 +58,9 @@ type transport interface {
 	Charge(n int)
 }
 
-// channel is one open session of the tunnel.
-type channel struct {
-	room                      *muxRoom
-	unreliableSeq             uint64 // sequence number of the last unreliable message sent
-	closedLocal, closedRemote bool
-	responds                  bool // the peer has opened the channel for an HTTP request
-	isRequest                 bool
-	transfer                  transfer
-}
-
-// maxHalfClosed limits the number of channels that wait for the peer's CLOSE. Above the limit, closing a channel removes it
-// immediately.
-const maxHalfClosed = 1 << 16
-
 func newMux(c *core, b transport, peerWindow int) *mux {
 	m := &mux{core: c, transport: b, rooms: make(map[wire.RoomID]*muxRoom), peerWindow: peerWindow, growsLarge: true}
-	m.chans.m = make(map[uint32]*channel)
+	m.chans.byID = make(map[uint32]*channel)
 	return m
 }
 
@@ -134,89 +117,11 @@ func (m *mux) endRooms() {
 	}
 }
 
-func (m *mux) openChannel(id uint32, ch *channel) {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	m.chans.m[id] = ch
-	r := ch.room
-	if r.chans == nil {
-		r.chans = make(map[uint32]struct{})
-	}
-	r.chans[id] = struct{}{}
-}
-
-// nextUnreliable returns the sequence number for a channel's next unreliable message.
-func (m *mux) nextUnreliable(id uint32) uint64 {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	ch := m.chans.m[id]
-	if ch == nil { // the peer closed the channel concurrently
-		return 1
-	}
-	ch.unreliableSeq++
-	return ch.unreliableSeq
-}
-
-// closeLocal marks a channel as closed by this end. It returns false if the channel is unknown or already marked.
-func (m *mux) closeLocal(id uint32) (first bool) {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	ch := m.chans.m[id]
-	if ch == nil || ch.closedLocal {
-		return false
-	}
-	ch.closedLocal = true
-	if ch.closedRemote || m.chans.halfClosed >= maxHalfClosed {
-		m.removeChannel(id, ch)
-	} else {
-		m.chans.halfClosed++
-	}
-	return true
-}
-
-// closeRemote marks a channel as closed by the peer. first is false if the channel is unknown or already marked. isReply
-// reports whether this end had already closed the channel.
-func (m *mux) closeRemote(id uint32) (first, isReply bool) {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	ch := m.chans.m[id]
-	if ch == nil || ch.closedRemote {
-		return false, false
-	}
-	ch.closedRemote = true
-	if ch.closedLocal {
-		m.chans.halfClosed--
-		m.removeChannel(id, ch)
-		return true, true
-	}
-	return true, false
-}
-
-func (m *mux) removeChannel(id uint32, ch *channel) {
-	delete(m.chans.m, id)
-	delete(ch.room.chans, id)
-	ch.room.overdraft.Add(-int64(ch.transfer.overdraft()))
-}
-
-func (m *mux) removeChannels(r *muxRoom) {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	for id := range r.chans {
-		if ch := m.chans.m[id]; ch != nil && ch.room == r {
-			if ch.closedLocal {
-				m.chans.halfClosed--
-			}
-			delete(m.chans.m, id)
-		}
-	}
-	r.chans = nil
-}
-
 // CloseChannel closes a session in reply to Handler.Closed. Use it instead of Uplink.CloseSession if the session's room has
 // ended.
 func (m *mux) CloseChannel(channel uint32) {
 	b := m.w.Acquire()
-	first := m.closeLocal(channel)
+	first := m.chans.closeLocal(channel)
 	m.w.Release(b)
 	if first {
 		m.sendControl(&wire.Frame{Type: wire.Close, Channel: channel, Code: wire.CodeNormal})

@@ -1,8 +1,6 @@
 package tunnel
 
 import (
-	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -10,23 +8,24 @@ import (
 // native is the node's end of a native tunnel.
 type native struct {
 	*connMux
-	hello     wire.Hello // the reply to the backend's hello
-	nodes     nodelist.Subscription
-	found     chan []KeptRoom // see FindRooms
-	helloSent bool            // guarded by the lock of w
-
-	storeAnswered chans.Signal // see ProbeStore
+	hello     wire.Hello            // the reply to the backend's hello, with the features that both have offered; constant
+	helloSent bool                  // hello is in the batch or has left, so other frames may follow; guarded by the lock of w
+	nodes     nodelist.Subscription // the addresses that the backend was last told; inactive until it asks
+	search    roomSearch            // receives the answers to FindRooms and ProbeStore
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
-	t := &native{connMux: newConnMux(c, peerWindow), hello: hello, found: make(chan []KeptRoom, 1)}
-	t.graceLimit = lease.Forever
+	t := &native{connMux: newConnMux(c, peerWindow), hello: hello}
+	t.search.init(hello.Features)
+	t.granter.setGrace(0)
 	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
 	t.sendsRules = hello.Features&wire.FeatureRoomRules != 0
 	t.growsLarge = hello.Features&wire.FeatureWindows != 0
 	t.sendsRoundTrips = hello.Features&wire.FeatureRoundTrips != 0
 	if hello.Features&wire.FeatureLease != 0 && c.cfg.BackendLease > 0 {
-		t.grantLeases()
+		t.granter.nodeLimit = c.cfg.BackendLease
+		t.tick = leaseTick
+		t.idleTimeout = SilentBackendTimeout
 	}
 	c.onClose = func(err *Error) {
 		if err.Reason != ReasonPeer {
@@ -40,8 +39,8 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 	body := wire.RegisteredBody{
 		Backend: backend, Gen: gen, HeartbeatMs: uint32(t.cfg.Heartbeat.Milliseconds()), Credit: window,
 	}
-	if t.grantsLeases {
-		body.LeaseMs = uint32(t.longestGrant().Milliseconds())
+	if t.granter.isActive() {
+		body.LeaseMs = uint32(t.granter.longest().Milliseconds())
 	}
 	if t.hello.Features&wire.FeatureNodeRegion != 0 {
 		body.Region = t.cfg.Region
@@ -96,8 +95,11 @@ func closeCodeFor(reason string) wire.Code {
 
 func (t *native) SendConnected(string) {}
 
-func (t *native) GoAway() {
-	t.announceNodes()
-	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
-	t.Flush()
+func (t *native) Features() wire.Features { return t.hello.Features }
+
+func (t *native) CancelCreate(room wire.RoomID, epoch wire.Epoch) {
+	if t.Features()&wire.FeatureOutcomes != 0 {
+		t.sendControl(&wire.Frame{Type: wire.RoomRefuse, Room: room, Epoch: epoch, Code: wire.CodeTryLater})
+		t.Flush()
+	}
 }

@@ -91,8 +91,8 @@ func nativeConversation(t *testing.T, p *pair) {
 	}
 	expectLines(t, p.handler, data...)
 	m := p.nearMux
-	if m.chans.halfClosed != 0 || len(m.chans.m) != 0 {
-		t.Errorf("%d channels are left, %d half open", len(m.chans.m), m.chans.halfClosed)
+	if m.chans.halfClosed != 0 || len(m.chans.byID) != 0 {
+		t.Errorf("%d channels are left, %d half open", len(m.chans.byID), m.chans.halfClosed)
 	}
 	if p.node == nil {
 		return

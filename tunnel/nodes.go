@@ -2,12 +2,14 @@ package tunnel
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file carries the addresses of the cluster's nodes to a backend.
+// This file has what a backend learns through its tunnel in order to choose a node: the addresses of the others, how near its own
+// one is, and when to leave that.
 
 // WatchNodes asks the node for the addresses of the cluster. reached is the address that the backend has connected to. Run calls
 // learn with each list. If the node lacks wire.FeatureNodes, the list is empty. Call WatchNodes before Run.
@@ -46,8 +48,42 @@ func (t *native) handleNodes(f *wire.Frame) error {
 
 // announceNodes sends the list if it has changed.
 func (t *native) announceNodes() {
-	if f := t.nodes.Update(t.cfg.Nodes); f != nil {
+	f := t.nodes.Update(t.cfg.Nodes)
+	if f != nil {
 		t.sendControl(f)
 		t.Flush()
 	}
 }
+
+// NodeRegion returns the region that Registration.TakesNodeRegion has asked for. It is empty if the node is too old to tell.
+func (a *Attachment) NodeRegion() string { return a.nodeRegion }
+
+// LeastRTT returns the shortest round trip of a heartbeat, or 0 if there is none yet. Unlike RTT, it does not rise with the load.
+func (a *Attachment) LeastRTT() time.Duration { return time.Duration(a.leastRTT.Load()) }
+
+func (a *Attachment) recordLeastRTT() {
+	if least := a.LeastRTT(); least == 0 || a.RTT() < least {
+		a.leastRTT.Store(int64(a.RTT()))
+	}
+}
+
+func (t *native) GoAway() {
+	t.announceNodes()
+	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+	t.Flush()
+}
+
+// Probes reports whether a tunnel's backend probes the next node after AskToLeave.
+func Probes(t Tunnel) bool { return t.Features()&wire.FeatureLeave != 0 }
+
+func (t *native) AskToLeave() {
+	if !Probes(t) {
+		t.GoAway()
+		return
+	}
+	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeTryLater})
+	t.Flush()
+}
+
+// MustProbe reports whether the node's last GoAway came from AskToLeave.
+func (a *Attachment) MustProbe() bool { return a.mustProbe.Load() }

@@ -84,7 +84,7 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	case wire.Finish:
 		t.handleFinish(f, sink)
 	case wire.Hold:
-		return t.handleFoundRooms(f)
+		return t.search.handleAnswer(f)
 	case wire.Nodes:
 		return t.handleNodes(f)
 	case wire.Heartbeat:
@@ -108,7 +108,7 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	case wire.Stall:
 		sink.Stalled(f.Room, f.Epoch, wire.WaitReason(f.Size), string(f.Payload))
 	case wire.Grace:
-		t.handleGrace(f, sink)
+		t.granter.handleGrace(f, sink)
 	case wire.Handled:
 		sink.RoomHandled(f.Room, f.Epoch, handledOf(f))
 	default:
@@ -128,7 +128,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 		if f.Channel == 0 {
 			return newError(ReasonPeer, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 		}
-		if first, isReply := m.closeRemote(f.Channel); first && !isReply {
+		if first, isReply := m.chans.closeRemote(f.Channel); first && !isReply {
 			sink.CloseSession(f.Channel, f.Code, f.Payload)
 		}
 	case wire.Accept, wire.Ack, wire.Repeat, wire.Gap, wire.Sequence, wire.Lost:
@@ -142,7 +142,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 }
 
 func (m *mux) handleBackendData(f *wire.Frame, sink SessionSink) error {
-	r, live := m.channelRoom(f.Channel)
+	r, live := m.chans.roomOf(f.Channel)
 	if r == nil {
 		m.cfg.Counters.total().DroppedChannel.Add(1)
 		return nil
@@ -201,7 +201,7 @@ func (m *mux) handleSessionFrame(f *wire.Frame, sink SessionSink) {
 	case wire.Accept:
 		sink.SessionAccepted(f.Channel)
 	case wire.Ack:
-		m.recordAck(f)
+		m.chans.recordAck(f)
 		sink.Acked(f.Channel, f.Seq)
 	case wire.Lost:
 		handleLost(f, sink)
@@ -218,6 +218,14 @@ func (m *mux) handleSessionFrame(f *wire.Frame, sink SessionSink) {
 	}
 }
 
+func handleLost(f *wire.Frame, sink SessionSink) {
+	if f.Index == 0 { // between nodes, an acknowledgement of 0 has another meaning
+		return
+	}
+	sink.Lost(f.Channel, f.Index)
+	sink.Acked(f.Channel, f.Index)
+}
+
 // handleNodeFrame passes a node's session or room frame to h. It rejects unknown frame types.
 func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 	switch f.Type {
@@ -229,7 +237,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		if f.Channel == 0 {
 			return newError(ReasonFrame, errors.New("open session: channel 0 is reserved"))
 		}
-		if r, _ := m.channelRoom(f.Channel); r != nil {
+		if r, _ := m.chans.roomOf(f.Channel); r != nil {
 			return newError(ReasonFrame, fmt.Errorf("open session: channel %d is already open", f.Channel))
 		}
 		var join wire.JoinBody
@@ -242,13 +250,13 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		}
 		s.Kind = KindOf(&join)
 		isRequest := s.Kind.IsRequest()
-		m.openChannel(f.Channel, &channel{room: m.findOrCreateRoom(f.Room, f.Epoch), responds: isRequest, isRequest: isRequest})
+		m.chans.open(f.Channel, &channel{room: m.findOrCreateRoom(f.Room, f.Epoch), responds: isRequest, isRequest: isRequest})
 		h.Open(s)
 	case wire.Close:
 		if f.Channel == 0 {
 			return newError(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 		}
-		if first, _ := m.closeRemote(f.Channel); first {
+		if first, _ := m.chans.closeRemote(f.Channel); first {
 			h.Closed(f.Channel, f.Seq, f.Code, f.Payload)
 		}
 	case wire.RoomReleased:
@@ -257,7 +265,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
 	case wire.Ack:
-		m.recordAck(f)
+		m.chans.recordAck(f)
 		h.Acked(f.Channel, f.Seq)
 	case wire.Repeat:
 		h.Repeat(f.Channel, f.Seq)
@@ -272,7 +280,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 }
 
 func (m *mux) handleNodeData(f *wire.Frame, h commonHandler) error {
-	r, live := m.channelRoom(f.Channel)
+	r, live := m.chans.roomOf(f.Channel)
 	if r == nil {
 		m.cfg.Counters.total().DroppedChannel.Add(1)
 		return nil
@@ -300,21 +308,9 @@ func (m *mux) handleNewRoom(f *wire.Frame, h commonHandler) error {
 	return nil
 }
 
-// channelRoom returns the room that a channel belongs to, or nil if the channel is unknown. live reports whether the channel
-// is still open at this end.
-func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	ch := m.chans.m[id]
-	if ch == nil {
-		return nil, false
-	}
-	return ch.room, !ch.closedLocal
-}
-
 // checkChannel reports whether the channel of an incoming frame is open. If not, the frame is counted as dropped.
 func (m *mux) checkChannel(channel uint32) bool {
-	_, live := m.channelRoom(channel)
+	_, live := m.chans.roomOf(channel)
 	if !live {
 		m.cfg.Counters.total().DroppedChannel.Add(1)
 	}
@@ -367,10 +363,4 @@ func (m *mux) handleCredit(f *wire.Frame) error {
 		r.markReady()
 	}
 	return nil
-}
-
-func (c *Counters) countReceived(k Kind, n int) {
-	if c != nil {
-		c.byKind[k].FramesIn.Add(uint64(n))
-	}
 }

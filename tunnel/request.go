@@ -7,18 +7,13 @@ import "github.com/trunkline-edge/trunkline/wire"
 // SupportsRequests reports whether a tunnel's backend takes sessions that have a wire.RequestHead.
 func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests != 0 }
 
-// AllowsGrownWindows reports whether the node takes a response whose window has grown.
-func (a *Attachment) AllowsGrownWindows() bool {
-	return a.features&(wire.FeatureProxy|wire.FeatureWindows) != 0
-}
-
 // closeRequest ends a request at the end that has opened it. A reply to the peer's Close only frees the channel number, so it
 // waits for the next Open or control frame. That saves a write for each request.
 func (r *muxRoom) closeRequest(f *wire.Frame) {
 	m := r.m
 	b := m.w.Acquire()
-	if m.closeLocal(f.Channel) && r.isOpen() {
-		if unanswered, _ := m.channelRoom(f.Channel); unanswered == nil && r.head == len(r.queue) {
+	if m.chans.closeLocal(f.Channel) && r.isOpen() {
+		if unanswered, _ := m.chans.roomOf(f.Channel); unanswered == nil && r.head == len(r.queue) {
 			m.lateReplies = wire.AppendFrame(m.lateReplies, f)
 			m.cfg.Counters.countSent(Native)
 		} else {
@@ -35,13 +30,4 @@ func (m *mux) appendLateReplies(b []byte) []byte {
 		m.lateReplies = m.lateReplies[:0]
 	}
 	return b
-}
-
-// hasEndedResponse reports whether this end has answered a request on the channel, and has closed it. The queued messages must then
-// outlive their room, or the Close would declare a truncated response complete.
-func (m *mux) hasEndedResponse(id uint32) bool {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	ch := m.chans.m[id]
-	return ch != nil && ch.responds && ch.closedLocal
 }

@@ -87,8 +87,8 @@ func TestReplyToAResponsesCloseSharesTheNextWrite(t *testing.T) {
 		p.near.Downlink(5, 9).Close(first, 1, wire.CodeNormal)
 		p.near.Flush()
 		second := p.open(2)
-		if p.down.sends != 2 || len(p.far.chans.m) != 1 {
-			t.Errorf("two requests took %d writes, and left %d channels", p.down.sends, len(p.far.chans.m))
+		if p.down.sends != 2 || len(p.far.chans.byID) != 1 {
+			t.Errorf("two requests took %d writes, and left %d channels", p.down.sends, len(p.far.chans.byID))
 		}
 		p.near.Downlink(5, 9).Close(second, 1, wire.CodeGoingAway)
 		if p.near.Flush(); p.down.sends != 3 {

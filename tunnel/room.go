@@ -50,7 +50,7 @@ func (r *muxRoom) sendFrame(f *wire.Frame) {
 // sendClose sends a channel's CLOSE frame after its queued messages. Only the first call for a channel has an effect.
 func (r *muxRoom) sendClose(f *wire.Frame) {
 	b := r.m.w.Acquire()
-	if r.m.closeLocal(f.Channel) && r.isOpen() {
+	if r.m.chans.closeLocal(f.Channel) && r.isOpen() {
 		b = r.appendOrQueue(b, f, 0)
 	}
 	r.m.w.Release(b)
@@ -113,14 +113,14 @@ func (r *muxRoom) End() {
 	for rest := r.queue[r.head:]; len(rest) > 0; {
 		frame := rest[recordHeader:]
 		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
-		if t := wire.Type(frame[4]); t == wire.Close || t == wire.Data && r.m.hasEndedResponse(binary.BigEndian.Uint32(frame[6:])) {
+		if t := wire.Type(frame[4]); t == wire.Close || t == wire.Data && r.m.chans.hasEndedResponse(binary.BigEndian.Uint32(frame[6:])) {
 			b = append(pipe.Grow(b, len(frame)), frame...)
 		}
 		rest = rest[recordHeader+len(frame):]
 	}
 	r.removeLocked()
 	r.m.w.Release(b)
-	r.m.removeChannels(r)
+	r.m.chans.removeRoom(r)
 }
 
 // endIfIdle removes the room if its queue is empty. The room's channels remain until both ends have closed them.
@@ -150,7 +150,7 @@ func (r *muxRoom) Open(s *Session) {
 		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
-	r.m.openChannel(s.Channel, &channel{room: r, isRequest: s.Kind.IsRequest()})
+	r.m.chans.open(s.Channel, &channel{room: r, isRequest: s.Kind.IsRequest()})
 	f := wire.Frame{
 		Type: wire.Open, Channel: s.Channel, Seq: s.Next, Room: r.id, Epoch: r.epoch, Gen: s.Gen,
 		Conn: s.Conn, Client: s.Client, User: []byte(s.User), Payload: s.Join,
@@ -200,6 +200,19 @@ func (r *muxRoom) Ack(s *Session, seq uint64) {
 
 func (r *muxRoom) Repeat(s *Session, seq uint64) {
 	r.m.sendControl(&wire.Frame{Type: wire.Repeat, Channel: s.Channel, Seq: seq})
+}
+
+// RoundTrip uses the room's queue, so that the frame cannot overtake the session's Open.
+func (r *muxRoom) RoundTrip(s *Session, micros uint32) {
+	if r.m.sendsRoundTrips && micros != 0 {
+		r.sendFrame(&wire.Frame{Type: wire.RoundTrip, Channel: s.Channel, Size: micros})
+	}
+}
+
+func (r *muxRoom) AckNow(s *Session, seq uint64) {
+	if r.m.sendsRoundTrips {
+		r.sendFrame(&wire.Frame{Type: wire.AckNow, Channel: s.Channel, Seq: seq})
+	}
 }
 
 func (r *muxRoom) Released() { r.endAndNotify(wire.RoomReleased) }

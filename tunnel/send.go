@@ -55,6 +55,9 @@ func (r *muxRoom) canStart(n int) bool {
 	return r.credit >= min(n+messageOverhead, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinishedBytes+n <= m.cfg.MaxAssembly/2
 }
 
+// spendable returns the credit for a frame that does not begin a fragmented message.
+func (r *muxRoom) spendable() int { return max(r.credit+int(r.overdraft.Load()), 0) }
+
 func (r *muxRoom) exceedsQueueLimits(room, tunnel int) bool {
 	return len(r.queue)-r.head > room || r.m.queued > tunnel
 }
@@ -78,7 +81,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	if !r.isOpen() {
 		return
 	}
-	if f.Type == wire.Data && !r.m.recordData(f) {
+	if f.Type == wire.Data && !r.m.chans.recordData(f) {
 		r.m.cfg.Counters.total().DroppedChannel.Add(1)
 		return
 	}
@@ -184,7 +187,7 @@ func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 		return b
 	}
 	if f.Type == wire.Data {
-		f.Seq = r.m.nextUnreliable(f.Channel)
+		f.Seq = r.m.chans.nextUnreliable(f.Channel)
 	}
 	r.m.cfg.Counters.countSent(Native)
 	r.m.markUrgent()
@@ -313,10 +316,4 @@ func (r *muxRoom) dequeue(b []byte) []byte {
 		r.dropQueue()
 	}
 	return b
-}
-
-func (c *Counters) countSent(k Kind) {
-	if c != nil {
-		c.byKind[k].FramesOut.Add(1)
-	}
 }

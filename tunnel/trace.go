@@ -17,9 +17,6 @@ type Trace struct {
 	User   string
 }
 
-// SupportsTraces reports whether the node supports wire.FeatureTrace.
-func (a *Attachment) SupportsTraces() bool { return a.features&wire.FeatureTrace != 0 }
-
 // SendTrace queues a Trace frame. It ends the tunnel unless both ends have wire.FeatureTrace.
 func (m *connMux) SendTrace(t Trace) {
 	m.sendControl(&wire.Frame{
@@ -27,10 +24,6 @@ func (m *connMux) SendTrace(t Trace) {
 		Code: wire.Code(t.Code), Index: t.Index, Client: t.Client, User: []byte(t.User),
 	})
 }
-
-// FlushNow writes the queued frames before it returns, so that they survive a crash of the process. It does not wait for a
-// congested tunnel.
-func (a *Attachment) FlushNow() { _ = a.w.FlushAndWait() }
 
 func traceOf(f *wire.Frame) Trace {
 	return Trace{

@@ -31,33 +31,3 @@ func (t *transfer) ack(seq uint64) {
 		t.sizes = t.sizes[1:]
 	}
 }
-
-// spendable returns the credit for a frame that does not begin a fragmented message.
-func (r *muxRoom) spendable() int { return max(r.credit+int(r.overdraft.Load()), 0) }
-
-// recordData counts a Data message, or returns false if this end may not send on its channel. The caller holds the write lock,
-// so no frame can follow the channel's CLOSE.
-func (m *mux) recordData(f *wire.Frame) (isOpen bool) {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	ch := m.chans.m[f.Channel]
-	if ch == nil || ch.closedLocal {
-		return false
-	}
-	if ch.isRequest && f.Flags&wire.Unreliable == 0 {
-		before := ch.transfer.overdraft()
-		ch.transfer.add(len(f.Payload))
-		ch.room.overdraft.Add(int64(ch.transfer.overdraft() - before))
-	}
-	return true
-}
-
-func (m *mux) recordAck(f *wire.Frame) {
-	m.chans.Lock()
-	defer m.chans.Unlock()
-	if ch := m.chans.m[f.Channel]; ch != nil && ch.isRequest {
-		before := ch.transfer.overdraft()
-		ch.transfer.ack(f.Seq)
-		ch.room.overdraft.Add(int64(ch.transfer.overdraft() - before))
-	}
-}

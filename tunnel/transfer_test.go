@@ -61,7 +61,7 @@ func TestClosedTransferLeavesNoOverdraft(t *testing.T) {
 		p := newRequestPair(t)
 		p.open(1)
 		passWithoutCredit(p.far.mux, p.up, 1, 2<<20)
-		p.far.closeRemote(1)
+		p.far.chans.closeRemote(1)
 		p.far.CloseChannel(1)
 		if n := p.far.findRoom(5).spendable(); n != 0 {
 			t.Errorf("the room may send %d bytes", n)

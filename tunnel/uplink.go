@@ -68,6 +68,11 @@ func (u Uplink) Ack(channel uint32, seq uint64) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Ack, Channel: channel, Seq: seq})
 }
 
+// Lost is like Ack, and also tells the sender that message seq has had no effect.
+func (u Uplink) Lost(channel uint32, seq uint64) {
+	u.room.m.sendControl(&wire.Frame{Type: wire.Lost, Channel: channel, Index: seq, Seq: seq + 1})
+}
+
 // AckSoon is like Ack, but FlushUrgent may postpone the acknowledgement until the next Flush.
 func (u Uplink) AckSoon(channel uint32, seq uint64) {
 	u.room.m.appendControl(&wire.Frame{Type: wire.Ack, Channel: channel, Seq: seq}, false)

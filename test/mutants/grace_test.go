@@ -1,20 +1,20 @@
 package mutants
 
 var graceMutants = []mutant{
-	{"a node's grants end within a short grace", "tunnel/lease.go", "min(m.cfg.BackendLease, m.graceLimit)", "m.cfg.BackendLease", "tunnel", "WithinTheGrace"},
-	{"a backend cannot lengthen its lease", "tunnel/lease.go", "min(m.cfg.BackendLease, m.graceLimit)", "m.graceLimit", "tunnel", "WithinTheGrace"},
+	{"a node's grants end within a short grace", "tunnel/lease.go", "min(g.nodeLimit, g.graceLimit)", "g.nodeLimit", "tunnel", "WithinTheGrace"},
+	{"a backend cannot lengthen its lease", "tunnel/lease.go", "min(g.nodeLimit, g.graceLimit)", "g.graceLimit", "tunnel", "WithinTheGrace"},
 	{"a grace has a minimum", "tunnel/grace.go", ", MinGrace)", ", 0)", "tunnel", "WithinTheGrace"},
-	{"a backend shortens an older node's grants", "tunnel/lease.go", "min(granted, leaseLimit(a.grace))", "granted", "tunnel", "ShrinksWithTheGrace"},
-	{"a backend knows its lease at an older node", "tunnel/attach.go", "a.longestLease = min(a.longestLease, leaseLimit(reg.Grace))", "", "tunnel", "ShrinksWithTheGrace"},
+	{"a backend shortens an older node's grants", "tunnel/lease.go", "min(r.granted, leaseLimit(l.grace))", "r.granted", "tunnel", "ShrinksWithTheGrace"},
+	{"a backend knows its lease at an older node", "tunnel/lease.go", "l.longest = min(l.longest, leaseLimit(grace))", "", "tunnel", "ShrinksWithTheGrace"},
 	{"a backend cannot lengthen its grace", "edge/owner/backend.go", "min(reg.Grace, b.Grace)", "reg.Grace", "edge", "OnlyShorten"},
 	{"a backend that asks for nothing has the node's grace", "edge/owner/backend.go", "reg.Grace == 0", "false", "edge", "OnlyShorten"},
 	{"a short grace runs to its end", "edge/owner/backend.go", "b.startGrace(t.Gen, t.Grace)", "b.startGrace(t.Gen, t.Grace*9/10)", "edge", "OnlyShorten"},
-	{"a shorter grace cuts the lease", "tunnel/grace.go", "change.To < change.From", "false", "tunnel", "GraceFollows"},
+	{"a shorter grace cuts the lease", "tunnel/lease.go", "change.To < change.From", "false", "tunnel", "GraceFollows"},
 	{"a node's grace follows its grants", "edge/owner/grace.go", "t.Grace = t.backend", "_ = t.backend", "edge", "ChangedGrace"},
 	{"JS: a backend shortens an older node's grants", "sdk/js/backend/tunnel.js", "Math.min(size, lease.longest)", "size", "grace", "older node"},
 	{"JS: a short lease ends before the grace", "sdk/js/backend/lease.js", "grace * 0.9", "grace", "grace", "older node"},
 
-	{"an older peer gets no round trips", "tunnel/round_trip.go", "r.m.sendsRoundTrips && ", "", "tunnel", "RoundTrip"},
+	{"an older peer gets no round trips", "tunnel/room.go", "r.m.sendsRoundTrips && ", "", "tunnel", "RoundTrip"},
 	{"a backend must offer round trips", "tunnel/native.go", "hello.Features&wire.FeatureRoundTrips != 0", "true", "tunnel", "RoundTrip"},
 	{"an older node gets no round trips", "edge/bridge/path.go", "peer.Level >= placement.RoundTripsLevel", "true", "edge", "RoundTrip"},
 	{"pings for round trips are bounded", "edge/client/roundtrip.go", " && len(due) < limit", "", "edge/client", "ProbesAreBounded"},

@@ -7,5 +7,5 @@ var requestMutants = []mutant{
 	{"only a proxy gets a streamed request", "edge/owner/request.go", "Features()&wire.FeatureProxy == 0", "Features() == 0", "edge", "OnlyAProxy"},
 	{"a body that was dropped is not repeated", "edge/client/request.go", "r.fate.BodyDropped()", "", "edge/client", "RepeatedOnlyIfNoServer/HTTP2"},
 	{"the node allows no credentials where cookies pass", "edge/gateway/cors.go", "s.Route != nil || ", "", "edge/client", "AllowsCredentialsOnly"},
-	{"a finished response outlives its room", "tunnel/request.go", "ch.responds && ", "false && ", "tunnel", "OutlivesItsRoom"},
+	{"a finished response outlives its room", "tunnel/channels.go", "ch.responds && ", "false && ", "tunnel", "OutlivesItsRoom"},
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file implements wire.FeatureLeave. A backend ignores the grants of its old node from the moment it registers at another, so a
+// This file has the probes of wire.FeatureLeave. A backend ignores the grants of its old node from the moment it registers at another, so a
 // registration that hangs pauses its rooms. If the other nodes may have no leader, the backend therefore probes them first. A probe
 // is a hello and a Heartbeat before the usual handshake, and has no effect.
 
@@ -22,27 +22,13 @@ const ReasonProbeOnly = "probe_only"
 // ErrNoProbes means that a node is running, but is too old to answer a probe.
 var ErrNoProbes = errors.New("the node does not support probes")
 
-// Probes reports whether a tunnel's backend probes the next node after AskToLeave.
-func Probes(t Tunnel) bool { return t.Features()&wire.FeatureLeave != 0 }
-
-func (t *native) AskToLeave() {
-	if !Probes(t) {
-		t.GoAway()
-		return
-	}
-	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeTryLater})
-	t.Flush()
-}
-
-// MustProbe reports whether the node's last GoAway came from AskToLeave.
-func (a *Attachment) MustProbe() bool { return a.mustProbe.Load() }
-
 // ProbeNode returns nil if the node on nc can register a backend at once. The caller then passes nc to Attach, or else closes it.
 func ProbeNode(ctx context.Context, nc net.Conn) error {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	f, err := exchangeProbe(nc)
+	inTime := stop()
 	switch {
-	case !stop():
+	case !inTime:
 		return fmt.Errorf("probe the node: %w", context.Cause(ctx))
 	case err != nil:
 		return fmt.Errorf("probe the node: %w", err)
@@ -67,7 +53,8 @@ func exchangeProbe(nc net.Conn) (f wire.Frame, err error) {
 		_, _, err = wire.ParseHello(b[:have])
 	}
 	for size := 0; err == nil; {
-		if size, err = f.DecodeFirst(b[wire.HelloSize:have]); size > 0 || err != nil {
+		size, err = f.DecodeFirst(b[wire.HelloSize:have])
+		if size > 0 || err != nil {
 			break
 		}
 		size, err = io.ReadAtLeast(nc, b[have:], 1)

@@ -1,0 +1,116 @@
+package tunnel
+
+import (
+	"context"
+	"net/netip"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Attachment is the backend's end of one native tunnel.
+// All methods except Run are safe for concurrent use.
+type Attachment struct {
+	*connMux
+
+	// The node's reply to the registration has set these, and they never change.
+	backend    wire.BackendID
+	gen        wire.Gen
+	features   wire.Features // those that both ends have offered
+	nodeRegion string        // empty without wire.FeatureNodeRegion
+
+	// These are set before Run, which calls them in its reader.
+	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
+	findRooms  func([]KeptRoom)       // nil without OnFindRooms
+	onGrace    func(GraceChange)      // nil without FitGrace
+
+	renewer   leaseRenewer // keeps the backend's lease, and chooses its grace period
+	requests  requestWait  // receives the answers to PrepareStop and PauseRequests
+	leastRTT  atomic.Int64 // the shortest round trip of a heartbeat, or 0; only the reader writes it
+	mustProbe atomic.Bool  // the node's last GoAway came from AskToLeave
+}
+
+// Backend returns the backend's ID. A restarted process gets a new ID.
+func (a *Attachment) Backend() wire.BackendID { return a.backend }
+
+// Gen returns the backend's generation, which increases each time the backend attaches.
+func (a *Attachment) Gen() wire.Gen { return a.gen }
+
+// Resumes reports whether the node supports wire.FeatureResume.
+func (a *Attachment) Resumes() bool { return a.features&wire.FeatureResume != 0 }
+
+// SupportsAlarms reports whether the node supports wire.FeatureAlarms. Without it, the Uplink methods for alarms end the tunnel.
+func (a *Attachment) SupportsAlarms() bool { return a.features&wire.FeatureAlarms != 0 }
+
+// SupportsGrace reports whether the node supports wire.FeatureGrace.
+func (a *Attachment) SupportsGrace() bool { return a.features&wire.FeatureGrace != 0 }
+
+// SupportsOutcomes reports whether the node supports wire.FeatureOutcomes. Without it, Uplink.Lost ends the tunnel.
+func (a *Attachment) SupportsOutcomes() bool { return a.features&wire.FeatureOutcomes != 0 }
+
+// SupportsTraces reports whether the node supports wire.FeatureTrace.
+func (a *Attachment) SupportsTraces() bool { return a.features&wire.FeatureTrace != 0 }
+
+// AllowsGrownWindows reports whether the node takes a response whose window has grown.
+func (a *Attachment) AllowsGrownWindows() bool {
+	return a.features&(wire.FeatureProxy|wire.FeatureWindows) != 0
+}
+
+// Run passes incoming frames to h until the tunnel ends. It always returns an *[Error].
+func (a *Attachment) Run(ctx context.Context, h Handler) error {
+	return a.c.run(ctx, func() error {
+		defer a.renewer.end()
+		return a.readLoop(func(f *wire.Frame) error { return a.handleFrame(f, h) }, h.Flush)
+	}, a.runTimers)
+}
+
+func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
+	switch f.Type {
+	case wire.GoAway:
+		a.mustProbe.Store(f.Code == wire.CodeTryLater)
+		h.GoAway()
+	case wire.Finish:
+		a.requests.handleAnswer(f.Index)
+	case wire.Hold:
+		return a.handleFindRooms(f)
+	case wire.Nodes:
+		return a.handleNodes(f)
+	case wire.HeartbeatAck:
+		a.handleGrant(f)
+		a.handleHeartbeat(f)
+		a.recordLeastRTT()
+	case wire.Heartbeat:
+		a.handleHeartbeat(f)
+	case wire.RoomStore:
+		h.SaveRoom(f.Room, f.Epoch)
+	case wire.Alarm:
+		handleNodeAlarm(f, h)
+	case wire.Trace:
+		h.Traced(traceOf(f))
+	case wire.RoomRefuse:
+		h.CreateCanceled(f.Room, f.Epoch)
+	case wire.Handled:
+		h.RoomHandled(f.Room, f.Epoch, handledOf(f))
+	default:
+		return a.handleNodeFrame(f, h)
+	}
+	return nil
+}
+
+// AnnounceShutdown notifies the node that the backend is shutting down, so that the backend's rooms can move immediately.
+func (a *Attachment) AnnounceShutdown() {
+	a.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+	a.Flush()
+}
+
+// ReportStall queues a Stall frame. It does nothing if the node does not know the frame. The frame bypasses the rooms'
+// queues, which may be the cause of the stall.
+func (a *Attachment) ReportStall(room wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string) {
+	if a.features&wire.FeatureStalls != 0 {
+		a.sendControl(&wire.Frame{Type: wire.Stall, Room: room, Epoch: epoch, Size: uint32(reason), Payload: []byte(detail)})
+	}
+}
+
+// FlushNow writes the queued frames before it returns, so that they survive a crash of the process. It does not wait for a
+// congested tunnel.
+func (a *Attachment) FlushNow() { _ = a.w.FlushAndWait() }
