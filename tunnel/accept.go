@@ -27,7 +27,8 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	_ = nc.SetReadDeadline(time.Now().Add(cfg.RegisterTimeout))
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	reg, t, err := readRegistration(nc, r, cfg)
-	if !stop() && err == nil {
+	inTime := stop()
+	if !inTime && err == nil {
 		err = ctx.Err()
 	}
 	if err != nil {

@@ -52,7 +52,8 @@ func parseLegacyRegistration(text []byte) (*Registration, error) {
 		Region: parsed.StoreRegion, Login: parsed.AuthInfo,
 	}
 	if parsed.AppID != "" {
-		if reg.AppID, err = wire.ParseAppID(parsed.AppID); err != nil {
+		reg.AppID, err = wire.ParseAppID(parsed.AppID)
+		if err != nil {
 			return nil, newError(ReasonRegistration, err)
 		}
 	}
@@ -75,7 +76,8 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 		if b[0] != 0 {
 			return nil
 		}
-		if b, err = r.Fill(5); err != nil {
+		b, err = r.Fill(5)
+		if err != nil {
 			return err
 		}
 		size, err := hathora.FrameSize(b)
@@ -85,7 +87,8 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 		if size < 5 || b[4] > hathora.Ping {
 			return newError(ReasonOldFraming, errors.New("read registration: unsupported frame format; upgrade the backend's Hathora SDK"))
 		}
-		if skipped += size; skipped > cfg.MaxSkip {
+		skipped += size
+		if skipped > cfg.MaxSkip {
 			return newError(ReasonSkipped, fmt.Errorf("read registration: backend sent more than %d bytes of frames before registering", cfg.MaxSkip))
 		}
 		cfg.Counters.total().Skipped.Add(1)

@@ -14,7 +14,7 @@ import (
 const (
 	// window is the flow control window of each room, in bytes.
 	window = 1 << 20
-	// minWindow is the smallest flow control window that a peer may advertise, in bytes. A quarter of the window must hold a
+	// minWindow is the smallest flow control window that a peer may advertise, in bytes. A quarter of the window must fit a
 	// full fragment.
 	minWindow = 8 * wire.MaxFragment
 )
@@ -84,7 +84,8 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 	c := newConn(Native, nc, r, cfg)
-	if theirs, err = answerProbe(c, r, theirs); err != nil {
+	theirs, err = answerProbe(c, r, theirs)
+	if err != nil {
 		return nil, nil, err
 	}
 	ours := nodeHello()
@@ -158,24 +159,27 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 		MaxMessage: int(body.MaxMessage), Version: string(body.Version),
 	}
 	reg.Login = append(reg.Login, body.Login...)
-	credit, held := int(min(body.Credit, 64<<20)), int(body.Held)
+	credit := int(min(body.Credit, 64<<20))
+	listed := int(body.Held)
 	done()
-	if held > maxExtras && cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
+	if listed > maxExtras && cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
 		reg.RoomsUnread = true
 		return reg, credit, nil
 	}
-	holds, err := readHolds(r, held)
-	holds, extras := wire.CutExtras(holds)
-	reg.KeptRooms, reg.Store, reg.Attempt = holds, extras.Store, extras.Attempt
+	rooms, err := readKeptRooms(r, listed)
+	rooms, extras := wire.CutExtras(rooms)
+	reg.KeptRooms = rooms
+	reg.Store = extras.Store
+	reg.Attempt = extras.Attempt
 	reg.Grace = graceOf(extras.GraceMs)
 	return reg, credit, err
 }
 
-// readHolds reads the list of n rooms that a reconnecting backend still hosts.
-func readHolds(r *pipe.Reader, n int) ([]KeptRoom, error) {
-	var holds []KeptRoom
-	var batch []wire.Held
-	for len(holds) < n {
+// readKeptRooms reads the list of n rooms that a reconnecting backend still has.
+func readKeptRooms(r *pipe.Reader, n int) ([]KeptRoom, error) {
+	var rooms []KeptRoom
+	var batch []KeptRoom
+	for len(rooms) < n {
 		var f wire.Frame
 		done, err := readFrame(r, &f)
 		if err != nil {
@@ -184,11 +188,12 @@ func readHolds(r *pipe.Reader, n int) ([]KeptRoom, error) {
 		if f.Type != wire.Hold {
 			return nil, newError(ReasonType, fmt.Errorf("read room list: got %v frame, want %v", f.Type, wire.Hold))
 		}
-		if batch, err = wire.DecodeHolds(batch[:0], f.Payload, n-len(holds)); err != nil {
+		batch, err = wire.DecodeHolds(batch[:0], f.Payload, n-len(rooms))
+		if err != nil {
 			return nil, newError(ReasonRegistration, err)
 		}
-		holds = append(holds, batch...)
+		rooms = append(rooms, batch...)
 		done()
 	}
-	return holds, nil
+	return rooms, nil
 }

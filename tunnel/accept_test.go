@@ -113,10 +113,10 @@ func TestRefusedRegistrations(t *testing.T) {
 		{"cut body", hello + "\x00\x00\x00\x03\x14\x00\x01", ReasonRegistration},
 		{"tiny window", register(func(b *wire.RegisterBody) { b.Credit = 1000 }), ReasonRegistration},
 		{"login is not JSON", register(func(b *wire.RegisterBody) { b.Login = []byte("{") }), ReasonRegistration},
-		{"too many holds", register(func(b *wire.RegisterBody) { b.Held = 1 << 20 }), ReasonRegistration},
-		{"a hold too much", register(func(b *wire.RegisterBody) { b.Held = 1 }) +
+		{"too many rooms", register(func(b *wire.RegisterBody) { b.Held = 1 << 20 }), ReasonRegistration},
+		{"a room too many", register(func(b *wire.RegisterBody) { b.Held = 1 }) +
 			string(wire.AppendHolds(nil, make([]wire.Held, 2))), ReasonRegistration},
-		{"heartbeat for a hold", register(func(b *wire.RegisterBody) { b.Held = 1 }) +
+		{"heartbeat for a room list", register(func(b *wire.RegisterBody) { b.Held = 1 }) +
 			string(wire.AppendFrame(nil, &wire.Frame{Type: wire.Heartbeat})), ReasonType},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -156,19 +156,19 @@ func TestAcceptEndsWithItsContext(t *testing.T) {
 }
 
 func TestNativeRegistration(t *testing.T) {
-	holds := make([]KeptRoom, 5000)
-	for i := range holds {
-		holds[i] = KeptRoom{Room: wire.RoomID(i), Epoch: wire.MakeEpoch(1, uint64(i))}
+	rooms := make([]KeptRoom, 5000)
+	for i := range rooms {
+		rooms[i] = KeptRoom{Room: wire.RoomID(i), Epoch: wire.MakeEpoch(1, uint64(i))}
 	}
 	reg := Registration{
 		Secret: "s3cr3t", BackendName: "store-9", Incarnation: [16]byte{1, 2}, Region: "eu", Capacity: 50,
-		Login: []byte(`{"nickname":{}}`), KeptRooms: holds,
+		Login: []byte(`{"nickname":{}}`), KeptRooms: rooms,
 	}
 	p := nativePair(t, testConfig(), reg)
 	got := p.registration
 	if got.Kind != Native || got.Secret != "s3cr3t" || got.BackendName != "store-9" || !got.Named ||
 		got.Incarnation != reg.Incarnation || got.Region != "eu" || got.Capacity != 50 || got.MaxMessage != testConfig().MaxMessage ||
-		string(got.Login) != string(reg.Login) || len(got.KeptRooms) != 5000 || got.KeptRooms[4999] != holds[4999] {
+		string(got.Login) != string(reg.Login) || len(got.KeptRooms) != 5000 || got.KeptRooms[4999] != rooms[4999] {
 		t.Fatalf("registration %+v", got)
 	}
 	if p.backend.Backend() != 11 || p.backend.Gen() != 3 {
@@ -241,7 +241,7 @@ func TestSecretsDoNotPrint(t *testing.T) {
 
 // Accept must skip the room list if the app is unknown. Otherwise an unauthenticated peer could make the node allocate 16
 // MiB.
-func TestHoldsOfAnUnknownAppAreNotRead(t *testing.T) {
+func TestKeptRoomsOfAnUnknownAppAreNotRead(t *testing.T) {
 	cfg := testConfig()
 	cfg.IsKnownApp = func(r *Registration) bool { return r.Secret == "known" }
 	for secret, want := range map[string]string{"unknown": "", "known": ReasonPeer} {

@@ -34,7 +34,8 @@ func (u Uplink) ReportDeletion() {
 func (t *native) AnswerPin(room wire.RoomID, epoch wire.Epoch, refusal string) {
 	f := alarmFrame(room, epoch, wire.AlarmHold, 0)
 	if refusal != "" {
-		f.Size, f.Payload = uint32(wire.AlarmRefused), []byte(refusal)
+		f.Size = uint32(wire.AlarmRefused)
+		f.Payload = []byte(refusal)
 	}
 	t.sendControl(f)
 }

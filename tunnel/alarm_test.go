@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func (n *recorder) PinReminder(s wire.RoomID, e wire.Epoch)    { n.record("hold %v %d", s, e) }
-func (n *recorder) ReminderPinned(s wire.RoomID, e wire.Epoch) { n.record("held %v %d", s, e) }
+func (n *recorder) PinReminder(s wire.RoomID, e wire.Epoch)    { n.record("pin %v %d", s, e) }
+func (n *recorder) ReminderPinned(s wire.RoomID, e wire.Epoch) { n.record("pinned %v %d", s, e) }
 
 func (n *recorder) AlarmReport(s wire.RoomID, e wire.Epoch, at int64) {
 	n.record("report %v %d %d", s, e, at)
@@ -19,7 +19,7 @@ func (n *recorder) AlarmRest(s wire.RoomID, e wire.Epoch, at int64) {
 }
 
 func (n *recorder) AlarmRefused(s wire.RoomID, e wire.Epoch, reason string) {
-	n.record("hold refused %v %d %s", s, e, reason)
+	n.record("pin refused %v %d %s", s, e, reason)
 }
 
 func TestAlarmFramesReachBothEnds(t *testing.T) {
@@ -34,14 +34,14 @@ func TestAlarmFramesReachBothEnds(t *testing.T) {
 	up.AlarmRest(5000)
 	up.Release()
 	p.backend.Flush()
-	want := []string{"hold 7 2", "report 7 2 253402300799999", "rest 7 2 5000", "released 7 2"}
+	want := []string{"pin 7 2", "report 7 2 253402300799999", "rest 7 2 5000", "released 7 2"}
 	if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
 		t.Errorf("the node got %q, want %q", got, want)
 	}
 	p.node.AnswerPin(7, 2, "")
 	p.node.AnswerPin(7, 2, "no")
 	p.node.Flush()
-	want = []string{"held 7 2", "hold refused 7 2 no"}
+	want = []string{"pinned 7 2", "pin refused 7 2 no"}
 	if got := p.handler.await(t, len(want)); !slices.Equal(got, want) {
 		t.Errorf("the backend got %q, want %q", got, want)
 	}

@@ -112,7 +112,8 @@ func newAttachment(c *conn, features wire.Features, f *wire.Frame) (*Attachment,
 	}
 	if beat := time.Duration(body.HeartbeatMs) * time.Millisecond; beat > 0 {
 		beats := (c.cfg.NativeIdle + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
-		c.cfg.Heartbeat, c.cfg.NativeIdle = beat, beats*beat
+		c.cfg.Heartbeat = beat
+		c.cfg.NativeIdle = beats * beat
 	}
 	m := newConnMux(c, int(min(body.Credit, 64<<20)))
 	m.isBackend = true

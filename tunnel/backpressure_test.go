@@ -91,10 +91,10 @@ func TestRoomBesideStuckRoomsWaitsForTheConnectionOnly(t *testing.T) {
 }
 
 func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
-	var got, stalls atomic.Int64
+	var got, pauses atomic.Int64
 	reads := make(chan struct{})
 	p.handler.onData = func(uint32, []byte) {
-		if got.Add(1); stalls.Load() > 0 {
+		if got.Add(1); pauses.Load() > 0 {
 			<-reads
 		}
 	}
@@ -113,7 +113,7 @@ func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
 	for got.Load() < window/int64(len(chunk)+messageOverhead) {
 		time.Sleep(time.Millisecond)
 	}
-	stalls.Store(1)
+	pauses.Store(1)
 	var wait <-chan struct{}
 	for room := wire.RoomID(2); wait == nil; room++ {
 		l, s := open(room)
@@ -132,7 +132,7 @@ func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
 	}
 }
 
-// Many backends share a stalled link. Their frames must wait in their own queues instead of overflowing the link.
+// Many backends share a blocked link. Their frames must wait in their own queues instead of overflowing the link.
 func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 	withInlineFlushes(t, func(t *testing.T) {
 		down, chunk := newMemoryCarrier(), make([]byte, 30<<10)
@@ -157,14 +157,14 @@ func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 
 // Many rooms fill their queues because their handlers hang. Another room on the same tunnel must still be able to exchange
 // messages.
-func TestManyStuckRoomsDoNotHoldAnother(t *testing.T) {
+func TestManyStuckRoomsDoNotDelayAnother(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = 4 * cfg.RoomMark
-	t.Run("connection", func(t *testing.T) { manyStuckRoomsDoNotHoldAnother(t, nativePair(t, cfg, Registration{})) })
-	t.Run("carried", func(t *testing.T) { manyStuckRoomsDoNotHoldAnother(t, carrierPair(t, cfg)) })
+	t.Run("connection", func(t *testing.T) { manyStuckRoomsDoNotDelayAnother(t, nativePair(t, cfg, Registration{})) })
+	t.Run("carried", func(t *testing.T) { manyStuckRoomsDoNotDelayAnother(t, carrierPair(t, cfg)) })
 }
 
-func manyStuckRoomsDoNotHoldAnother(t *testing.T, p *pair) {
+func manyStuckRoomsDoNotDelayAnother(t *testing.T, p *pair) {
 	const rooms = 6
 	got := make(chan int, 1)
 	p.handler.onData = func(ch uint32, b []byte) {

@@ -106,7 +106,8 @@ func (c *carrierMux) Fail(err error) {
 	if !errors.As(err, &e) {
 		e = newError(ReasonPeer, err)
 	}
-	if c.markClosed(e) {
+	first := c.markClosed(e)
+	if first {
 		c.endRooms()
 	}
 }
@@ -162,18 +163,11 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 	case wire.Pause:
 		if f.Channel == 0 {
 			sink.Leaving()
-		} else if n.checkChannel(f.Channel) {
-			sink.Pause(f.Channel)
+		} else {
+			n.handlePacing(f, sink)
 		}
 	case wire.Ack:
-		switch {
-		case !n.checkChannel(f.Channel):
-		case f.Seq == 0:
-			sink.Resume(f.Channel)
-		default:
-			n.chans.recordAck(f)
-			sink.Acked(f.Channel, f.Seq)
-		}
+		n.handlePacing(f, sink)
 	case wire.RoomStore:
 		sink.DrainRoom(f.Room, f.Epoch)
 	case wire.RoomAccept:
@@ -181,14 +175,32 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 		sink.RoomAccepted(f.Room, f.Epoch)
 	case wire.RoomRefuse:
 		sink.RoomRefused(f.Room, f.Epoch, f.Code, f.Payload)
-	case wire.RoomRelease, wire.Handled: // these concern only the backend's node
+	case wire.RoomRelease, wire.Handled:
+		return nil // these concern only the backend's node
 	default:
 		return n.handleBackendFrame(f, sink)
 	}
 	return nil
 }
 
-// Far is the peer of a [Near], on the node that holds the backend's tunnel. It acts like the backend's end of a native
+// handlePacing passes a session's Pause or Ack to sink.
+func (n *Near) handlePacing(f *wire.Frame, sink NearSink) {
+	live := n.checkChannel(f.Channel)
+	if !live {
+		return
+	}
+	switch {
+	case f.Type == wire.Pause:
+		sink.Pause(f.Channel)
+	case f.Seq == 0:
+		sink.Resume(f.Channel)
+	default:
+		n.chans.recordAck(f)
+		sink.Acked(f.Channel, f.Seq)
+	}
+}
+
+// Far is the peer of a [Near], on the node that has the backend's tunnel. It acts like the backend's end of a native
 // tunnel. All methods except Receive are safe for concurrent use.
 type Far struct{ carrierMux }
 
@@ -213,7 +225,8 @@ func (a *Far) handleFrame(f *wire.Frame, h FarHandler) error {
 	switch f.Type {
 	case wire.RoomStore:
 		h.RoomDrained(f.Room, f.Epoch)
-	case wire.Handled: // the list of a move travels in a call between the backends' nodes
+	case wire.Handled:
+		return nil // the list of a move travels in a call between the backends' nodes
 	default:
 		return a.handleNodeFrame(f, h)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 )
 
-// Config holds the limits and timeouts for either end of a tunnel.
+// Config has the limits and timeouts for either end of a tunnel.
 type Config struct {
 	// Log records panics in handlers.
 	Log *slog.Logger
@@ -33,14 +33,14 @@ type Config struct {
 	MaxMessage int
 	// MaxAssembly limits the total size of the fragmented messages that a tunnel reassembles at once, in bytes.
 	MaxAssembly int
-	// MaxKeptRooms is the maximum number of rooms in Registration.Holds. Accept rejects a registration that lists more.
+	// MaxKeptRooms is the maximum number of rooms in Registration.KeptRooms. Accept rejects a registration that lists more.
 	MaxKeptRooms int
 	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read a list of more than three rooms, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
 	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
 	AllowResume func() bool
-	// Traces makes Accept offer wire.FeatureTrace. The Sink must then be a TraceReceiver.
+	// Traces makes Accept offer wire.FeatureTrace.
 	Traces bool
 	// CanRegister, if set, answers the probes of backends. It reports whether a registration is likely to succeed at once.
 	CanRegister func() bool

@@ -29,16 +29,16 @@ func (c *Config) PipeOptions(writeTimeout time.Duration) pipe.Options {
 	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, Stall: writeTimeout}
 }
 
-// core holds the state that is common to tunnels over a connection and tunnels over a Carrier.
+// core has the state that is common to tunnels over a connection and tunnels over a Carrier.
 type core struct {
-	kind   Kind
-	cfg    Config
-	w      *pipe.Writer
+	kind   Kind          // constant
+	cfg    Config        // constant after the registration
+	w      *pipe.Writer  // the batch; its lock is the tunnel's write lock
 	done   chan struct{} // closed when the tunnel ends
 	closed atomic.Bool   // true once done is closed
 
-	mu    sync.Mutex
-	cause *Error
+	mu    sync.Mutex // guards cause, and orders changes of the read deadline with the tunnel's end
+	cause *Error     // why the tunnel has ended; nil until then, and set only once
 }
 
 func newCore(kind Kind, w *pipe.Writer, cfg Config) core {
@@ -67,19 +67,20 @@ func (c *core) markClosed(err *Error) bool {
 // conn is the network connection of a legacy or native tunnel.
 type conn struct {
 	core
-	nc   net.Conn
-	base *pipe.Conn // the pipe.Conn underneath nc, or nil
-	r    *pipe.Reader
+	nc   net.Conn     // what core.w and r use; constant
+	base *pipe.Conn   // the pipe.Conn underneath nc, or nil
+	r    *pipe.Reader // owned by the reading goroutine
 
-	start     time.Time
+	start     time.Time     // when the connection was wrapped, by Config.Now; ages count from it
 	lastRead  atomic.Int64  // time of the last read, in nanoseconds since start
 	handling  atomic.Bool   // the reader is busy with its last input, so it cannot hear the peer
 	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
+	// stale decides on unreliable messages, under its own lock.
 	stale struct {
 		sync.Mutex
 		pipe.StaleFilter
-		logged time.Time
+		logged time.Time // when the last warning of drops was logged, or zero
 	}
 
 	// onClose, if set, is called when the tunnel ends, and may send a final frame to the peer.
@@ -106,7 +107,8 @@ func (c *conn) flushWhenWritable() bool {
 
 // closeWithError flushes the queued bytes, closes the connection and interrupts the reader. Only the first call has an effect.
 func (c *conn) closeWithError(err *Error) {
-	if !c.markClosed(err) {
+	first := c.markClosed(err)
+	if !first {
 		return
 	}
 	if c.onClose != nil {
@@ -218,7 +220,8 @@ func (c *conn) setKeepAlive(idle, interval time.Duration, count int) {
 // only for data. Probe also succeeds if the peer has stopped reading, because the peer's kernel still acknowledges window
 // probes.
 func (c *conn) Probe(ctx context.Context) error {
-	began, input := time.Now(), c.lastRead.Load()
+	began := time.Now()
+	input := c.lastRead.Load()
 	c.setKeepAlive(probeIdle, probeIdle, 2*keepAliveCount)
 	defer c.setDefaultKeepAlive()
 	return c.poll(ctx, probePoll, func() bool {

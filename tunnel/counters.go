@@ -6,10 +6,10 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
-// Counters holds the metrics of all tunnels in a process. The zero value is ready to use. A nil *Counters counts nothing.
+// Counters has the metrics of all tunnels in a process. The zero value is ready to use. A nil *Counters counts nothing.
 type Counters struct {
-	all    metrics.Tunnels
-	byKind [Native + 1]metrics.TunnelsOfKind
+	all    metrics.Tunnels                   // the metrics without the label kind
+	byKind [Native + 1]metrics.TunnelsOfKind // indexed by Kind
 }
 
 // uncounted takes the rare events of tunnels without Counters. Their frames skip it, because they would contend for it.

@@ -38,16 +38,16 @@ func (r *muxRoom) wakeNextLargeWaiter() {
 
 // partialMessage is a message that is being reassembled. Each room reassembles one message at a time.
 type partialMessage struct {
-	typ     wire.Type
+	typ     wire.Type  // with channel and seq, what each further fragment must repeat
 	flags   wire.Flags // flags of the first fragment, without More
 	channel uint32
 	seq     uint64
-	size    int
-	user    string
-	buf     []byte
+	size    int    // as announced; the sum over all rooms is mux.partialBytes
+	user    string // of the first fragment
+	buf     []byte // the fragments so far; nil unless a message is being reassembled
 }
 
-// addFragment adds f to the room's partial message and reports whether the message is complete. If so, f.Payload holds the
+// addFragment adds f to the room's partial message and reports whether the message is complete. If so, f.Payload has the
 // whole message. Fragments of abandoned messages are dropped.
 func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	p := &r.part
@@ -70,13 +70,16 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 		p.buf = append(make([]byte, 0, min(max(2*before, have), p.size)), p.buf...)
 		m.transport.Charge(cap(p.buf) - before)
 	}
-	if p.buf = append(p.buf, f.Payload...); have > withheldCredit(p.size) {
+	p.buf = append(p.buf, f.Payload...)
+	if have > withheldCredit(p.size) {
 		r.returnCredit(min(len(f.Payload), have-withheldCredit(p.size)))
 	}
 	if !last {
 		return false, nil
 	}
-	f.Flags, f.Payload, f.User = p.flags, p.buf, []byte(p.user)
+	f.Flags = p.flags
+	f.Payload = p.buf
+	f.User = []byte(p.user)
 	m.endReassembly(r)
 	return true, nil
 }

@@ -70,12 +70,12 @@ func FuzzNativeReader(f *testing.F) {
 		if reason := ReasonOf(err); reason == ReasonPanic {
 			t.Fatal(err)
 		}
-		held := 0
+		buffered := 0
 		for _, l := range tun.partial {
-			held += cap(l.part.buf)
+			buffered += cap(l.part.buf)
 		}
-		if held > 2*len(data)+64<<10 || tun.partialBytes > cfg.MaxAssembly {
-			t.Fatalf("buffered %d bytes and reserved %d for %d bytes of input", held, tun.partialBytes, len(data))
+		if buffered > 2*len(data)+64<<10 || tun.partialBytes > cfg.MaxAssembly {
+			t.Fatalf("buffered %d bytes and reserved %d for %d bytes of input", buffered, tun.partialBytes, len(data))
 		}
 	})
 }

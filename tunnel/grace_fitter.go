@@ -38,7 +38,8 @@ func (g *graceFitter) observe(r renewal) (GraceChange, bool) {
 	}
 	g.longestGrant = max(g.longestGrant, r.granted)
 	if g.renewals == 0 {
-		g.startedAt, g.roundTrip = r.answered, r.answered-r.sent
+		g.startedAt = r.answered
+		g.roundTrip = r.answered - r.sent
 	}
 	g.renewals++
 	g.roundTrip = min(g.roundTrip, r.answered-r.sent)
@@ -78,7 +79,8 @@ func (g *graceFitter) needed(roundTrip time.Duration) time.Duration {
 
 func (g *graceFitter) change(roundTrip, now time.Duration) GraceChange {
 	change := GraceChange{RoundTrip: roundTrip, From: g.asked, To: g.needed(roundTrip)}
-	g.asked, g.changedAt = change.To, now
+	g.asked = change.To
+	g.changedAt = now
 	g.shortOnes, g.slowestShort = 0, 0
 	return change
 }

@@ -45,7 +45,8 @@ func (m *connMux) runTimers() {
 	defer beat.Stop()
 	drain := time.NewTimer(time.Hour)
 	defer drain.Stop()
-	silent, lastRead := time.Duration(0), m.c.lastRead.Load()
+	silent := time.Duration(0)
+	lastRead := m.c.lastRead.Load()
 	for {
 		select {
 		case <-m.done:
@@ -82,7 +83,8 @@ func (m *connMux) queueHeartbeat() {
 	f := wire.Frame{Type: wire.Heartbeat, Seq: uint64(m.c.age())}
 	if m.load != nil {
 		load := m.load()
-		f.Size, f.Index = load.Permille, load.Sessions
+		f.Size = load.Permille
+		f.Index = load.Sessions
 	}
 	m.lastHeartbeat.Store(int64(f.Seq))
 	m.sendControl(&f)

@@ -6,12 +6,12 @@ import (
 )
 
 // largeMessage is the window of a fragmented message that is being sent. Credit alone would limit the message to half a room's
-// window in each round trip. The receiver has to hold all of it anyway, and returns the credit for its later fragments as they
+// window in each round trip. The receiver has to keep all of it anyway, and returns the credit for its later fragments as they
 // arrive. That credit acknowledges them, and fragments within the window may overdraw the room's credit.
 type largeMessage struct {
-	window   inflight.Window
-	withheld int // bytes still to be sent whose credit returns only with the whole message
-	credited int // credit that has returned for the other bytes; negative while earlier messages have some outstanding
+	window   inflight.Window // counts the fragments after the withheld ones
+	withheld int             // bytes still to be sent whose credit returns only with the whole message
+	credited int             // credit that has returned for the other bytes; negative while earlier messages have some outstanding
 }
 
 // newLargeMessage returns nil for a message that needs no more credit than a room has. owed is the room's outstanding credit.
@@ -31,11 +31,12 @@ func (l *largeMessage) mayOverdraw() bool {
 }
 
 func (l *largeMessage) sent(cost int) {
-	switch {
-	case l == nil:
-	case l.withheld > 0:
+	if l == nil {
+		return
+	}
+	if l.withheld > 0 {
 		l.withheld -= cost
-	default:
+	} else {
 		l.window.Sent(cost)
 	}
 }

@@ -108,7 +108,8 @@ func (a *Attachment) Renew(deadline *lease.Deadline) {
 		deadline.Extend(a.cfg.Now(), lease.Forever)
 		return
 	}
-	a.tick, a.idleTimeout = RenewInterval(a.renewer.longest), SilentNodeTimeout
+	a.tick = RenewInterval(a.renewer.longest)
+	a.idleTimeout = SilentNodeTimeout
 	a.queueHeartbeat()
 	a.Flush()
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -16,9 +16,9 @@ type legacy struct {
 	*conn
 
 	// Guarded by w.Acquire.
-	rooms    map[wire.RoomID]*legacyRoom
-	appended uint64 // total bytes appended to w
-	waiting  []*legacyRoom
+	rooms    map[wire.RoomID]*legacyRoom // the last Downlink of each room, until its End
+	appended uint64                      // total bytes appended to w
+	waiting  []*legacyRoom               // exactly the rooms whose wait is not nil
 }
 
 func newLegacy(c *conn) *legacy {
@@ -70,14 +70,17 @@ func (t *legacy) Run(ctx context.Context, sink Sink) error {
 
 // readLoop passes every frame to sink. The idle timeout starts with the first PING.
 func (t *legacy) readLoop(sink Sink) error {
-	need, pinged, first := 1, false, true
+	need := 1
+	pinged := false
+	first := true
 	armed := time.Duration(0)
 	for {
 		b, err := t.fill(need)
 		if err != nil {
 			return err
 		}
-		used, frames := 0, 0
+		used := 0
+		frames := 0
 		for {
 			body, n, err := hathora.SplitFrame(b[used:], hathora.MaxFrame)
 			if err != nil {
@@ -156,7 +159,8 @@ func (t *legacy) runTimers() {
 		case <-t.pollDrain:
 			drain.Reset(drainPoll)
 		case <-drain.C:
-			if t.wakeDrained() {
+			stillBlocked := t.wakeDrained()
+			if stillBlocked {
 				drain.Reset(drainPoll)
 			}
 		}
@@ -206,10 +210,10 @@ type legacyRoom struct {
 	epoch wire.Epoch
 
 	// Guarded by the lock of t.w.
-	total       uint64 // total bytes sent for this room
-	checkpoints [maxCheckpoints]queueCheckpoint
-	next        int // next index to overwrite in checkpoints
-	wait        chan struct{}
+	total       uint64                          // total bytes sent for this room
+	checkpoints [maxCheckpoints]queueCheckpoint // a ring of the latest ones
+	next        int                             // next index to overwrite in checkpoints
+	wait        chan struct{}                   // closed when blocked senders may retry; nil if there are none
 }
 
 // queueCheckpoint maps a position in the tunnel's output (offset) to the number of bytes that a room had sent before that
@@ -237,7 +241,7 @@ func (r *legacyRoom) sendFrame(n int, frame func([]byte) []byte) {
 		r.next = (r.next + 1) % maxCheckpoints
 	}
 	before := r.t.appended
-	b = r.t.appendFrame(pipe.Grow(b, n+legacyOverhead), frame)
+	b = r.t.appendFrame(memory.Grow(b, n+legacyOverhead), frame)
 	r.total += r.t.appended - before
 	r.t.w.Release(b)
 }
@@ -268,7 +272,8 @@ func (r *legacyRoom) Open(s *Session) {
 }
 
 func (r *legacyRoom) Data(s *Session, _ uint64, payload []byte, unreliable bool) {
-	if unreliable && (r.t.Pending() > r.t.cfg.RoomMark || r.t.wouldBeStale(len(payload))) {
+	drops := unreliable && (r.t.Pending() > r.t.cfg.RoomMark || r.t.wouldBeStale(len(payload)))
+	if drops {
 		r.t.cfg.Counters.total().DroppedUnreliable.Add(1)
 		return
 	}

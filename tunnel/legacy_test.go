@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -226,7 +227,7 @@ func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 	ours, theirs := testnet.Pair(t)
 	io.WriteString(theirs, registration)
 	opt := cfg.PipeOptions(testTimeout)
-	opt.Budget = pipe.NewBudget(1 << 10)
+	opt.Budget = memory.NewBudget(1 << 10)
 	nc := pipe.NewConn(ours, opt)
 	_, tun, err := Accept(context.Background(), nc, cfg)
 	if err != nil {

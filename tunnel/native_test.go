@@ -179,14 +179,14 @@ func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 }
 
 // A room with a blocked handler must not block other rooms.
-func TestCreditHoldsOneRoomOnly(t *testing.T) { forEachTransport(t, creditHoldsOneRoomOnly) }
+func TestCreditBlocksOneRoomOnly(t *testing.T) { forEachTransport(t, creditBlocksOneRoomOnly) }
 
-func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
-	var held int
+func creditBlocksOneRoomOnly(t *testing.T, p *pair) {
+	var kept int
 	got := make(chan int, 100)
 	p.handler.onData = func(ch uint32, b []byte) {
 		if ch == 1 {
-			held += len(b)
+			kept += len(b)
 			return
 		}
 		got <- len(b)

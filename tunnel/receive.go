@@ -128,11 +128,13 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 		if f.Channel == 0 {
 			return newError(ReasonPeer, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 		}
-		if first, isReply := m.chans.closeRemote(f.Channel); first && !isReply {
+		first, isReply := m.chans.closeRemote(f.Channel)
+		if first && !isReply {
 			sink.CloseSession(f.Channel, f.Code, f.Payload)
 		}
 	case wire.Accept, wire.Ack, wire.Repeat, wire.Gap, wire.Sequence, wire.Lost:
-		if m.checkChannel(f.Channel) {
+		live := m.checkChannel(f.Channel)
+		if live {
 			m.handleSessionFrame(f, sink)
 		}
 	default:
@@ -256,12 +258,14 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		if f.Channel == 0 {
 			return newError(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 		}
-		if first, _ := m.chans.closeRemote(f.Channel); first {
+		first, _ := m.chans.closeRemote(f.Channel)
+		if first {
 			h.Closed(f.Channel, f.Seq, f.Code, f.Payload)
 		}
 	case wire.RoomReleased:
 		h.Released(f.Room, f.Epoch)
-	case wire.RoomRefuse: // only a backend takes it, and a flow ignores it
+	case wire.RoomRefuse:
+		return nil // only a backend takes it, and a flow ignores it
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
 	case wire.Ack:
@@ -317,7 +321,7 @@ func (m *mux) checkChannel(channel uint32) bool {
 	return live
 }
 
-// assemble reports whether f completes a message. If so, f.Payload holds the whole message until the next frame arrives.
+// assemble reports whether f completes a message. If so, f.Payload has the whole message until the next frame arrives.
 func (m *mux) assemble(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	if f.Flags&(wire.More|wire.Cont) == 0 {
 		return true, nil
@@ -335,11 +339,16 @@ func (r *muxRoom) creditMessage(f *wire.Frame) {
 // returnCredit adds n bytes to the credit that is owed to the peer. It sends a Credit frame once the total reaches an eighth
 // of the window. It is safe for concurrent use.
 func (r *muxRoom) returnCredit(n int) {
-	if n <= 0 || r.uncredited.Add(int32(n)) < window/8 {
+	if n <= 0 {
 		return
 	}
-	if n := r.uncredited.Swap(0); n > 0 {
-		r.m.sendControl(&wire.Frame{Type: wire.Credit, Room: r.id, Size: uint32(n)})
+	owed := r.uncredited.Add(int32(n))
+	if owed < window/8 {
+		return
+	}
+	owed = r.uncredited.Swap(0)
+	if owed > 0 {
+		r.m.sendControl(&wire.Frame{Type: wire.Credit, Room: r.id, Size: uint32(owed)})
 	}
 }
 

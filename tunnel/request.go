@@ -12,7 +12,8 @@ func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests 
 func (r *muxRoom) closeRequest(f *wire.Frame) {
 	m := r.m
 	b := m.w.Acquire()
-	if m.chans.closeLocal(f.Channel) && r.isOpen() {
+	first := m.chans.closeLocal(f.Channel)
+	if first && r.isOpen() {
 		if unanswered, _ := m.chans.roomOf(f.Channel); unanswered == nil && r.head == len(r.queue) {
 			m.lateReplies = wire.AppendFrame(m.lateReplies, f)
 			m.cfg.Counters.countSent(Native)

@@ -5,30 +5,30 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// muxRoom holds a room's send queue, credit and partly received message on a native tunnel. It implements [Downlink].
+// muxRoom has a room's send queue, credit and partly received message on a native tunnel. It implements [Downlink].
 type muxRoom struct {
 	m     *mux
 	id    wire.RoomID
 	epoch wire.Epoch
 
 	// Guarded by the lock of m.w.
-	queue         []byte // queued frames, each with a prefix of recordHeader bytes; queue[head:] is unsent
-	head          int
-	credit        int
+	queue         []byte        // queued frames, each with a prefix of recordHeader bytes; nil if there are none
+	head          int           // queue[head:] is unsent
+	credit        int           // bytes that the peer still takes; at most m.peerWindow, and negative while overdrawn
 	sendingSize   int           // size of the message that is partly sent, or 0
 	large         *largeMessage // its window, or nil
 	waitsForLarge bool          // whether the room is in m.largeWaiters
 	seq           uint64        // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
-	next          *muxRoom      // next room in the m.ready list
-	wait          chan struct{}
-	minBlocked    int         // size of the smallest message that Admit has blocked
-	ended         atomic.Bool // written only while m.w is locked
+	next          *muxRoom      // next room in the m.ready list; nil unless the room is in it
+	wait          chan struct{} // closed when blocked senders may retry; nil unless the room is in m.waiting
+	minBlocked    int           // size of the smallest message that Admit has blocked
+	ended         atomic.Bool   // the room sends no more; it stays set, and may be read without the lock
 
-	chans      map[uint32]struct{} // guarded by m.chans
+	chans      map[uint32]struct{} // the IDs of the room's channels; guarded by the lock of m.chans
 	overdraft  atomic.Int64        // sum over the transfers of chans
 	uncredited atomic.Int32        // consumed bytes that have not been credited to the peer
 	part       partialMessage      // accessed only by the reading goroutine
@@ -50,7 +50,8 @@ func (r *muxRoom) sendFrame(f *wire.Frame) {
 // sendClose sends a channel's CLOSE frame after its queued messages. Only the first call for a channel has an effect.
 func (r *muxRoom) sendClose(f *wire.Frame) {
 	b := r.m.w.Acquire()
-	if r.m.chans.closeLocal(f.Channel) && r.isOpen() {
+	first := r.m.chans.closeLocal(f.Channel)
+	if first && r.isOpen() {
 		b = r.appendOrQueue(b, f, 0)
 	}
 	r.m.w.Release(b)
@@ -59,19 +60,23 @@ func (r *muxRoom) sendClose(f *wire.Frame) {
 // reserve ensures space for n more bytes in the queue. It compacts the queue if that leaves half of the buffer free, and
 // otherwise moves the queue to a new buffer.
 func (r *muxRoom) reserve(n int) {
-	switch unsent := r.queue[r.head:]; {
-	case r.queue == nil:
-		r.queue = pipe.TakeBuffer(n)
-	case cap(r.queue)-len(r.queue) >= n:
-	case len(unsent)+n <= cap(r.queue)/2:
-		r.queue = r.queue[:copy(r.queue, unsent)]
-		r.head = 0
-	default:
-		moved := append(pipe.TakeBuffer(2*(len(unsent)+n)), unsent...)
-		r.m.transport.Charge(chargedSize(moved) - chargedSize(r.queue))
-		pipe.ReturnBuffer(r.queue)
-		r.queue, r.head = moved, 0
+	if r.queue == nil {
+		r.queue = memory.TakeBuffer(n)
+		return
 	}
+	if cap(r.queue)-len(r.queue) >= n {
+		return
+	}
+	unsent := r.queue[r.head:]
+	if len(unsent)+n <= cap(r.queue)/2 {
+		r.queue = r.queue[:copy(r.queue, unsent)]
+	} else {
+		moved := append(memory.TakeBuffer(2*(len(unsent)+n)), unsent...)
+		r.m.transport.Charge(chargedSize(moved) - chargedSize(r.queue))
+		memory.ReturnBuffer(r.queue)
+		r.queue = moved
+	}
+	r.head = 0
 }
 
 // chargedSize returns how many bytes a queue counts against the memory budget. Small queues count as zero.
@@ -85,8 +90,9 @@ func chargedSize(queue []byte) int {
 func (r *muxRoom) dropQueue() {
 	r.m.queued -= len(r.queue) - r.head
 	r.m.transport.Charge(-chargedSize(r.queue))
-	pipe.ReturnBuffer(r.queue)
-	r.queue, r.head = nil, 0
+	memory.ReturnBuffer(r.queue)
+	r.queue = nil
+	r.head = 0
 }
 
 // shutdown marks the room as ended, drops its queue and wakes its blocked senders. The room may stay in the ready list with
@@ -114,7 +120,7 @@ func (r *muxRoom) End() {
 		frame := rest[recordHeader:]
 		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
 		if t := wire.Type(frame[4]); t == wire.Close || t == wire.Data && r.m.chans.hasEndedResponse(binary.BigEndian.Uint32(frame[6:])) {
-			b = append(pipe.Grow(b, len(frame)), frame...)
+			b = append(memory.Grow(b, len(frame)), frame...)
 		}
 		rest = rest[recordHeader+len(frame):]
 	}
@@ -162,9 +168,11 @@ func (r *muxRoom) Open(s *Session) {
 		f.Payload = new(wire.JoinBody).Append(nil)
 	}
 	var body wire.JoinBody
-	if body.Decode(f.Payload) == nil && r.m.adaptJoin(&body, s.Region) {
-		f.Payload = body.Append(pipe.TakeBuffer(len(f.Payload) + 2 + len(s.Region)))
-		defer pipe.ReturnBuffer(f.Payload)
+	err := body.Decode(f.Payload)
+	changed := err == nil && r.m.adaptJoin(&body, s.Region)
+	if changed {
+		f.Payload = body.Append(memory.TakeBuffer(len(f.Payload) + 2 + len(s.Region)))
+		defer memory.ReturnBuffer(f.Payload)
 	}
 	r.sendFrame(&f)
 }
@@ -185,7 +193,8 @@ func (m *mux) adaptJoin(body *wire.JoinBody, region string) (changed bool) {
 func (r *muxRoom) Close(s *Session, seq uint64, code wire.Code) {
 	f := wire.Frame{Type: wire.Close, Channel: s.Channel, Seq: seq, Code: code}
 	if s.Ending != nil {
-		f.Code, f.Payload = s.Ending.Code, []byte(s.Ending.Reason)
+		f.Code = s.Ending.Code
+		f.Payload = []byte(s.Ending.Reason)
 	}
 	if s.Kind.IsRequest() {
 		r.closeRequest(&f)

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -13,7 +13,11 @@ import (
 // Admit implements [Downlink].
 func (r *muxRoom) Admit(n int) <-chan struct{} {
 	wait := r.tryAdmit(n)
-	if wait != nil && !r.m.transport.flushWhenWritable() { // the transport has drained in the meantime
+	if wait == nil {
+		return nil
+	}
+	willFlush := r.m.transport.flushWhenWritable()
+	if !willFlush { // the transport has drained in the meantime
 		return r.tryAdmit(n)
 	}
 	return wait
@@ -25,14 +29,16 @@ func (r *muxRoom) tryAdmit(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
 	// Count a message as at most half of each limit, so that even the largest message is eventually admitted.
-	room, tunnel := r.m.cfg.RoomMark, r.m.cfg.TunnelMark
+	room := r.m.cfg.RoomMark
+	tunnel := r.m.cfg.TunnelMark
 	if !r.isOpen() || r.canSendNow(len(b), n) || !r.exceedsQueueLimits(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
 		return nil
 	}
 	if r.wait != nil {
 		r.minBlocked = min(r.minBlocked, n)
 	} else {
-		r.wait, r.minBlocked = make(chan struct{}), n
+		r.wait = make(chan struct{})
+		r.minBlocked = n
 		r.m.waiting = append(r.m.waiting, r)
 		r.m.needsSchedule.Store(true)
 	}
@@ -81,7 +87,8 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	if !r.isOpen() {
 		return
 	}
-	if f.Type == wire.Data && !r.m.chans.recordData(f) {
+	maySend := f.Type != wire.Data || r.m.chans.recordData(f)
+	if !maySend {
 		r.m.cfg.Counters.total().DroppedChannel.Add(1)
 		return
 	}
@@ -108,7 +115,8 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	f.Flags |= wire.More
 	f.Size = uint32(len(payload))
 	for extra := messageOverhead; len(payload) > wire.MaxFragment; extra = 0 {
-		f.Payload, payload = payload[:wire.MaxFragment], payload[wire.MaxFragment:]
+		f.Payload = payload[:wire.MaxFragment]
+		payload = payload[wire.MaxFragment:]
 		b = r.appendOrQueue(b, f, len(f.Payload)+extra)
 		f.Flags |= wire.Cont
 	}
@@ -120,15 +128,17 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 // appendOrQueue appends f to the batch if f can be sent now, and to the room's queue otherwise. cost is the credit that f
 // consumes. The caller holds the write lock.
 func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
-	size, total := maxFrameHeader+len(f.User)+len(f.Payload), 0
+	size := maxFrameHeader + len(f.User) + len(f.Payload)
+	total := 0
 	if f.Flags&(wire.More|wire.Cont) == wire.More {
 		total = int(f.Size)
 	}
 	r.m.cfg.Counters.countSent(Native)
-	if r.head == len(r.queue) && r.m.hasSpace(len(b)) && r.canSendFrame(cost, total) {
+	sendsNow := r.head == len(r.queue) && r.m.hasSpace(len(b)) && r.requestSend(cost, total)
+	if sendsNow {
 		r.recordSent(cost, total, f.Flags)
 		r.m.markUrgent()
-		return wire.AppendFrame(pipe.Grow(b, size), f)
+		return wire.AppendFrame(memory.Grow(b, size), f)
 	}
 	r.reserve(recordHeader + size)
 	before := len(r.queue)
@@ -140,9 +150,9 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	return b
 }
 
-// canSendFrame reports whether a frame may be sent now. total is the message size for a first fragment, and 0 otherwise. If
-// the fragmented messages of other rooms must finish first, canSendFrame adds r to largeWaiters. The caller holds the write lock.
-func (r *muxRoom) canSendFrame(cost, total int) bool {
+// requestSend reports whether a frame may be sent now. total is the message size for a first fragment, and 0 otherwise. If
+// the fragmented messages of other rooms must finish first, requestSend adds r to largeWaiters. The caller holds the write lock.
+func (r *muxRoom) requestSend(cost, total int) bool {
 	m := r.m
 	if total == 0 {
 		return cost <= r.spendable() || r.large.mayOverdraw()
@@ -182,7 +192,8 @@ func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 // 2*highWater or would make it stale. Reliable messages start to queue at highWater, so unreliable messages can overtake them.
 // The caller holds the write lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
-	if !r.m.hasSpace(len(b)-highWater) || r.m.transport.wouldBeStale(len(f.Payload)) {
+	drops := !r.m.hasSpace(len(b)-highWater) || r.m.transport.wouldBeStale(len(f.Payload))
+	if drops {
 		r.m.cfg.Counters.total().DroppedUnreliable.Add(1)
 		return b
 	}
@@ -191,7 +202,7 @@ func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	}
 	r.m.cfg.Counters.countSent(Native)
 	r.m.markUrgent()
-	return wire.AppendFrame(pipe.Grow(b, maxFrameHeader+len(f.User)+len(f.Payload)), f)
+	return wire.AppendFrame(memory.Grow(b, maxFrameHeader+len(f.User)+len(f.Payload)), f)
 }
 
 // sendControl appends a frame to the batch, ahead of the room queues.
@@ -201,7 +212,7 @@ func (m *mux) sendControl(f *wire.Frame) { m.appendControl(f, true) }
 func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	b := m.w.Acquire()
 	if !m.closed.Load() {
-		b = wire.AppendFrame(pipe.Grow(m.appendLateReplies(b), maxFrameHeader+len(f.Payload)), f)
+		b = wire.AppendFrame(memory.Grow(m.appendLateReplies(b), maxFrameHeader+len(f.Payload)), f)
 		m.cfg.Counters.countSent(Native)
 		if urgent {
 			m.markUrgent()
@@ -235,13 +246,21 @@ func (m *mux) Flush() {
 		b := m.w.Acquire()
 		before := len(b)
 		b = m.schedule(b)
-		progress, ready := len(b) > before, m.ready != nil || len(m.waiting) > 0 && !m.hasSpace(len(b))
+		progress := len(b) > before
+		ready := m.ready != nil || len(m.waiting) > 0 && !m.hasSpace(len(b))
 		m.needsSchedule.Store(ready || len(m.waiting) > 0)
 		m.w.Release(b)
-		if m.w.Flush() != nil {
+		if err := m.w.Flush(); err != nil {
 			return
 		}
-		if !progress && (!ready || m.transport.flushWhenWritable()) {
+		if progress {
+			continue
+		}
+		if !ready {
+			return
+		}
+		willFlush := m.transport.flushWhenWritable()
+		if willFlush {
 			return
 		}
 	}
@@ -274,11 +293,16 @@ func (m *mux) schedule(b []byte) []byte {
 
 // markReady adds the room to the round-robin schedule if its first queued frame may be sent.
 func (r *muxRoom) markReady() {
-	if r.next != nil || !r.canSendQueuedFrame() {
+	if r.next != nil {
+		return
+	}
+	maySend := r.requestSendQueued()
+	if !maySend {
 		return
 	}
 	if last := r.m.ready; last != nil {
-		r.next, last.next = last.next, r
+		r.next = last.next
+		last.next = r
 	} else {
 		r.next = r
 	}
@@ -286,8 +310,9 @@ func (r *muxRoom) markReady() {
 	r.m.needsSchedule.Store(true)
 }
 
-func (r *muxRoom) canSendQueuedFrame() bool {
-	return r.head < len(r.queue) && r.canSendFrame(r.peekRecord())
+// requestSendQueued is like requestSend for the first queued frame. It returns false if there is none.
+func (r *muxRoom) requestSendQueued() bool {
+	return r.head < len(r.queue) && r.requestSend(r.peekRecord())
 }
 
 // peekRecord returns the credit cost of the first queued frame. total is the message size for a first fragment, and 0
@@ -299,14 +324,18 @@ func (r *muxRoom) peekRecord() (cost, total int) {
 
 // dequeue moves up to wire.MaxFragment bytes of queued frames to the batch. The first frame may exceed that limit.
 func (r *muxRoom) dequeue(b []byte) []byte {
-	for moved := 0; r.canSendQueuedFrame(); {
+	for moved := 0; ; {
+		maySend := r.requestSendQueued()
+		if !maySend {
+			break
+		}
 		cost, total := r.peekRecord()
 		frame := r.queue[r.head+recordHeader:]
 		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
 		if moved > 0 && moved+len(frame) > wire.MaxFragment {
 			break
 		}
-		b = append(pipe.Grow(b, len(frame)), frame...)
+		b = append(memory.Grow(b, len(frame)), frame...)
 		moved += len(frame)
 		r.recordSent(cost, total, wire.Flags(frame[5]))
 		r.head += recordHeader + len(frame)

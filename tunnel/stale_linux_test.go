@@ -11,7 +11,7 @@ import (
 )
 
 // Both ends of a tunnel send through a connMux.
-func TestUnreliableMessagesAreDroppedWhileTheKernelHoldsAQueue(t *testing.T) {
+func TestUnreliableMessagesAreDroppedWhileTheKernelHasAQueue(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testenv.Check(t, err)
 	defer l.Close()

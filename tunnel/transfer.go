@@ -19,7 +19,8 @@ func (t *transfer) overdraft() int { return max(t.unacked-plainTransfer, 0) }
 
 // add ignores the first message, which is the only one of most requests and may be a whole body.
 func (t *transfer) add(size int) {
-	if t.sent++; t.sent > 1 {
+	t.sent++
+	if t.sent > 1 {
 		t.sizes = append(t.sizes, int32(size))
 		t.unacked += size
 	}

@@ -33,7 +33,7 @@ func (k Kind) String() string {
 // KeptRoom identifies a room that a native backend kept from an earlier tunnel.
 type KeptRoom = wire.Held
 
-// Registration holds the identity and settings that a backend sends when it connects.
+// Registration has the identity and settings that a backend sends when it connects.
 type Registration struct {
 	Kind Kind
 	// AppID is zero if the backend omitted it.
@@ -48,7 +48,7 @@ type Registration struct {
 	Incarnation [16]byte
 	// Attempt counts the registrations of a native backend process, starting at 1. It is 0 if the backend does not count them.
 	Attempt wire.Gen
-	// RoomsUnread is true if the backend lists rooms, but its app is unknown. Holds, Store, Attempt and Grace are then unset.
+	// RoomsUnread is true if the backend lists rooms, but its app is unknown. KeptRooms, Store, Attempt and Grace are then unset.
 	RoomsUnread bool
 	// Region is the region that the backend reported, if any.
 	Region string
@@ -125,7 +125,7 @@ type nativeCalls interface {
 	// then runs out, and its Stall frames do not arrive.
 	IsBlocked() bool
 
-	// AnswerPin queues the echo of an PinReminder, or AlarmRefused if refusal is not empty.
+	// AnswerPin queues the echo of a PinReminder, or AlarmRefused if refusal is not empty.
 	AnswerPin(room wire.RoomID, epoch wire.Epoch, refusal string)
 	// CancelCreate tells the backend, if it understands that, to delete what it has stored of a new room.
 	CancelCreate(room wire.RoomID, epoch wire.Epoch)
@@ -166,7 +166,7 @@ type Downlink interface {
 	Admit(n int) (wait <-chan struct{})
 	// SaveRoom asks the backend to save and release the room, after its queued messages. It requires [SupportsMoves].
 	SaveRoom()
-	// Handled passes on what the room's previous backend has handled. It requires [SupportsMoves], and precedes the first Open.
+	// Handled reports what the room's previous backend has handled. It requires [SupportsMoves], and precedes the first Open.
 	Handled(h Handled)
 	// Released confirms to a native backend that the room was released, and removes the room from the tunnel.
 	Released()
@@ -176,7 +176,7 @@ type Downlink interface {
 	End()
 }
 
-// Session describes one client's membership of a room.
+// Session describes one client's place in a room.
 type Session struct {
 	// Channel identifies an open session on this tunnel. It is never 0.
 	Channel uint32
