@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// dialLoop keeps an outgoing stream connected, and retries failed attempts with exponential backoff. A connection that
-// delivers no record counts as a failed attempt.
+// dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. A connection that
+// delivers no record counts as a failed dial.
 func (s *stream) dialLoop(ctx context.Context) {
 	backoff := s.links.cfg.Redial
 	for s.endError() == nil && !s.retired.Load() {
@@ -29,12 +29,15 @@ func (s *stream) dialLoop(ctx context.Context) {
 				backoff = s.links.cfg.Redial
 				continue
 			}
-		} else if err := s.connect(ctx); err == nil {
-			continue
-		} else if errors.Is(err, ErrLost) || errors.Is(err, ErrWrongLease) {
-			s.fail(err)
-			return
 		} else {
+			err := s.connect(ctx)
+			if err == nil {
+				continue
+			}
+			if errors.Is(err, ErrLost) || errors.Is(err, ErrWrongLease) {
+				s.fail(err)
+				return
+			}
 			s.links.stats.DialFailed.Add(1)
 		}
 		select {
@@ -99,7 +102,8 @@ func (s *stream) handshake(nc net.Conn) error {
 	ever := s.everConnected
 	s.mu.Unlock()
 	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.deps.Self, to: s.peer, received: s.received.Load()}
-	h.knowsLanes, h.extra = s.link.knowsLanes, s.lane != mainLane
+	h.knowsLanes = s.link.knowsLanes
+	h.extra = s.lane != mainLane
 	began := time.Now()
 	if _, err := nc.Write(h.encode()); err != nil {
 		return err
@@ -197,7 +201,8 @@ func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 	if old != nil {
 		old.fail(io.EOF)
 	}
-	if !l.spawn(s.writeLoop) || !l.startReader(s) {
+	started := l.spawn(s.writeLoop) && l.startReader(s)
+	if !started {
 		s.fail(net.ErrClosed)
 		return nil, false
 	}

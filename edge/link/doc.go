@@ -8,6 +8,10 @@
 // them in order. Sending never blocks, so senders must check [Flow.Pending] and pause while the backlog is large. The code
 // that runs for every message is in send.go and receive.go.
 //
+// [Links] has all links of a node (links.go). A link (flow.go) has one or more streams (stream.go), each with a ring (ring.go) and at
+// most one connection (connect.go). Its lanes choose the stream for each strand (lanes.go, strand.go, stripe.go), and open and
+// retire streams (pool.go). stale.go drops unreliable frames, quiet.go slows the heartbeats, and memory.go counts the rings.
+//
 // # Lanes
 //
 // On a long line, a link has further streams beside its main one. Each stream is a lane. The sender gives each active strand,

@@ -46,24 +46,25 @@ type Receiver interface {
 // are safe for concurrent use.
 type Flow struct {
 	link    *link
-	id      uint32
-	backend wire.BackendID
+	id      uint32         // unique within the link
+	backend wire.BackendID // constant, like link and id
 
 	// The lock of the link's lanes guards these fields.
-	strands map[uint32]*strand
-	floor   uint64 // the offset on the main lane that the flow's next frames must follow
+	strands map[uint32]*strand // by number; only those that have sent while the link was spreading
+	floor   uint64             // the offset on the main lane that the flow's next frames must follow
 
-	receiver Receiver // guarded by link.mu
-	toFlush  Receiver // the receiver that needs a flush, or nil; guarded by link.handling
-	paused   bool     // the flow is in stream.pausedFlows; guarded by stream.mu
-	closed   atomic.Bool
+	receiver Receiver    // nil during Deps.Accept and once the flow is removed; guarded by link.mu
+	toFlush  Receiver    // the receiver that needs a flush, or nil; guarded by link.handling
+	paused   bool        // the flow is in stream.pausedFlows; guarded by stream.mu
+	closed   atomic.Bool // the flow has ended, so Send fails; it stays set
 }
 
 // Flow opens a flow to a backend on another node. The link buffers frames until that node is reachable. If the flow ends,
 // the caller should back off before opening another.
 func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
-	for { // an ended link is no longer registered, so the next attempt gets a new one
-		if f := l.outgoingStream(to, l.linkIndex(backend)).link.openFlow(backend, gen, receiver); f != nil {
+	for { // an ended link is no longer registered, so the next pass gets a new one
+		f := l.outgoingStream(to, l.linkIndex(backend)).link.openFlow(backend, gen, receiver)
+		if f != nil {
 			return f
 		}
 	}
@@ -87,7 +88,8 @@ func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) err
 // Close ends the flow. Frames that are already queued are still sent. Close does not wait for a running Receiver.Receive
 // call, and Receiver.Flush is still called afterwards.
 func (f *Flow) Close() {
-	if f.closed.Swap(true) {
+	wasClosed := f.closed.Swap(true)
+	if wasClosed {
 		return
 	}
 	f.link.remove(f)
@@ -126,16 +128,16 @@ const (
 
 // link multiplexes flows on one or more streams. Only the node that dialed them may open flows.
 type link struct {
-	s          *stream // the main lane
-	knowsLanes bool
-	lanes      lanes
-	memory     ringMemory
+	s          *stream     // the main lane
+	knowsLanes bool        // both ends know extra lanes and quiet links; constant once the link is registered
+	lanes      lanes       // chooses the stream for what this end sends
+	memory     ringMemory  // counts the rings of all its streams
 	hasFlows   atomic.Bool // mirrors len(flows) > 0
 
-	mu         sync.Mutex
-	flows      map[uint32]*Flow
-	lastFlowID uint32
-	ended      bool
+	mu         sync.Mutex       // guards the next three fields, and Flow.receiver
+	flows      map[uint32]*Flow // the open flows, by ID
+	lastFlowID uint32           // of the last flow that this end has opened, or 0
+	ended      bool             // endFlows has run, so openFlow fails
 
 	handling  turn    // held by the reader that calls the receivers
 	unflushed []*Flow // flows that need a flush; guarded by handling
@@ -252,7 +254,8 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 	}
 	f := l.newFlow(id, backend)
 	l.mu.Lock()
-	duplicate, full := l.flows[id] != nil, len(l.flows) >= maxFlows
+	duplicate := l.flows[id] != nil
+	full := len(l.flows) >= maxFlows
 	if !duplicate && !full {
 		l.flows[id] = f
 		l.hasFlows.Store(true)
@@ -268,7 +271,8 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 	receiver := l.s.links.deps.Accept(l.s.peer, backend, gen, f)
 	if receiver == nil {
 		f.closed.Store(true)
-		if l.remove(f) {
+		removed := l.remove(f)
+		if removed {
 			f.sendClosed(closedRefused)
 		}
 		return nil
@@ -278,7 +282,8 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 		f.receiver = receiver
 	}
 	l.mu.Unlock()
-	if f.Pending() < pauseThreshold {
+	pending := f.Pending() // this registers the flow for a wakeup if the link is congested
+	if pending < pauseThreshold {
 		receiver.Writable() // the flow may have paused during Accept and missed its wakeup
 	}
 	return nil
@@ -286,7 +291,8 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 
 func (l *link) handleClosed(id uint32, reason byte) {
 	f, receiver := l.findFlow(id)
-	if f == nil || !l.remove(f) {
+	removed := f != nil && l.remove(f)
+	if !removed {
 		return // both ends closed the flow concurrently
 	}
 	f.closed.Store(true)

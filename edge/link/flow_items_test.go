@@ -25,7 +25,7 @@ func unstartedLink(t testing.TB, accept func(wire.LeaseID, wire.BackendID, wire.
 
 func refuseAll(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return nil }
 
-// golden holds, in hex, the bytes that a link writes to open a flow, send two frames and a notice, and close the flow.
+// golden has, in hex, the bytes that a link writes to open a flow, send two frames and a notice, and close the flow.
 const golden = "01" + "00000c" + "00000001" + "0000000000000007" + "00000003" + // open
 	"02" + "000029" + "00000001" + // frames
 	"00000010" + "0200" + "00000001" + "0000000000000001" + "6869" +

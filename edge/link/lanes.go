@@ -1,7 +1,6 @@
 package link
 
 import (
-	"encoding/binary"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,15 +28,15 @@ type lanes struct {
 	// several is set while frames are spread over more than one lane.
 	several atomic.Bool
 
-	mu        sync.Mutex
-	list      []*lane // starts with the main lane
-	spreading bool    // the line is long, and the peer knows lanes
-	floor     uint64  // the offset on the main lane at which spreading began
-	active    []*strand
+	mu        sync.Mutex    // guards the fields below, and all lanes and strands
+	list      []*lane       // starts with the main lane
+	spreading bool          // the line is long, and the peer knows lanes
+	floor     uint64        // the offset on the main lane at which spreading began
+	active    []*strand     // exactly the strands that have a lane; empty unless spreading is set
 	roundTrip time.Duration // the shortest since the main lane connected, or 0 if it is unknown
 	err       error         // the peer has ended a lane, so later frames would follow a hole
 	dropped   int           // stale frames of the current item
-	pool      pool
+	pool      pool          // decides the length of list
 }
 
 // queueFrames queues complete frames that fit in one item. It adds the streams that need a flush to touched.
@@ -96,17 +95,6 @@ func (ls *lanes) gather(f *Flow) {
 	}
 }
 
-// queueAfter makes the peer handle the stream's next items only after it has handled p.
-func (s *stream) queueAfter(p position) {
-	if p.lane == s.lane || p.offset == 0 {
-		return
-	}
-	var body [afterSize]byte
-	binary.BigEndian.PutUint64(body[:], uint64(p.lane))
-	binary.BigEndian.PutUint64(body[8:], p.offset)
-	_ = s.queueItem(itemAfter, 0, body[:]) // the next item fails too
-}
-
 // use returns a strand of f with a lane, and counts a write of n bytes.
 func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	st := f.strands[number]
@@ -132,7 +120,7 @@ func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	return st
 }
 
-// activate gives a strand the least used lane. It keeps its former lane if it would otherwise hold up the new one.
+// activate gives a strand the least used lane. It keeps its former lane if it would otherwise delay the new one.
 func (ls *lanes) activate(st *strand) {
 	to := ls.leastUsed()
 	for _, former := range ls.list {
@@ -182,8 +170,11 @@ func (ls *lanes) setSpreading(on bool) {
 	for _, st := range ls.active {
 		st.moveTo(nil)
 	}
-	ls.pool.busy, ls.pool.stripes = false, 0
-	ls.active, ls.spreading, ls.floor = nil, on, ls.link.s.end().offset
+	ls.pool.busy = false
+	ls.pool.stripes = 0
+	ls.active = nil
+	ls.spreading = on
+	ls.floor = ls.link.s.end().offset
 	ls.lanesChanged()
 }
 

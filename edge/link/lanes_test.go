@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -24,9 +24,9 @@ import (
 type line struct {
 	t      *testing.T
 	oneWay time.Duration
-	budget *pipe.Budget
+	budget *memory.Budget
 	oldEnd bool          // node 2 does not know lanes
-	perKiB time.Duration // how long a connection takes to pass on 1 KiB
+	perKiB time.Duration // how long a connection takes to carry 1 KiB
 
 	nodes  [2]*Links
 	stops  [2]context.CancelFunc
@@ -43,7 +43,7 @@ type line struct {
 // wirePair is one connection, whose bytes take line.oneWay in each direction.
 type wirePair struct {
 	ends    [2]net.Conn
-	stalled atomic.Bool
+	blocked atomic.Bool
 }
 
 const longWay = 140 * time.Millisecond
@@ -134,7 +134,7 @@ func (w *line) carry(p *wirePair, from, to net.Conn) {
 	for next := range packets {
 		time.Sleep(time.Until(next.due))
 		time.Sleep(w.perKiB * time.Duration(len(next.data)) >> 10)
-		for p.stalled.Load() {
+		for p.blocked.Load() {
 			time.Sleep(10 * time.Millisecond)
 		}
 		_, _ = to.Write(next.data)
@@ -148,7 +148,7 @@ func (w *line) allWires() []*wirePair {
 }
 
 func (p *wirePair) cut() {
-	p.stalled.Store(false)
+	p.blocked.Store(false)
 	p.ends[0].Close()
 	p.ends[1].Close()
 }
@@ -159,9 +159,9 @@ func (w *line) breakAll() {
 	}
 }
 
-func (w *line) stallAll(stalled bool) {
+func (w *line) blockAll(blocked bool) {
 	for _, p := range w.allWires() {
-		p.stalled.Store(stalled)
+		p.blocked.Store(blocked)
 	}
 }
 
@@ -225,7 +225,7 @@ func (w *line) lateRooms(at, rooms, want int) (late int) {
 	return late
 }
 
-func TestAStalledConnectionDelaysOneRoom(t *testing.T) {
+func TestABlockedConnectionDelaysOneRoom(t *testing.T) {
 	for from := range 2 {
 		w := &line{t: t, oneWay: longWay}
 		w.run(func() {
@@ -237,13 +237,13 @@ func TestAStalledConnectionDelaysOneRoom(t *testing.T) {
 			w.tick(from, 12, 2, 15)
 			w.checkStreams(12 + spareLanes)
 			for i, p := range w.allWires() {
-				p.stalled.Store(true)
+				p.blocked.Store(true)
 				w.tick(from, 12, 15+i, 16+i)
 				time.Sleep(longWay)
 				if late := w.lateRooms(1-from, 12, 16+i); late > 1 {
 					w.t.Errorf("connection %d delays %d rooms", i, late)
 				}
-				p.stalled.Store(false)
+				p.blocked.Store(false)
 			}
 		})
 	}
@@ -308,7 +308,7 @@ func TestALineThatBecomesLongGetsLanes(t *testing.T) {
 	})
 }
 
-func TestRoomsKeepTheirOrderThroughStallsAndBreaks(t *testing.T) {
+func TestRoomsKeepTheirOrderThroughDelaysAndBreaks(t *testing.T) {
 	w := &line{t: t, oneWay: longWay}
 	w.run(func() {
 		w.openFlow()
@@ -328,13 +328,13 @@ func TestRoomsKeepTheirOrderThroughStallsAndBreaks(t *testing.T) {
 			case 0:
 				p.cut()
 			case 1:
-				w.stallAll(false)
+				w.blockAll(false)
 			default:
-				p.stalled.Store(true)
+				p.blocked.Store(true)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
-		w.stallAll(false)
+		w.blockAll(false)
 		time.Sleep(10 * time.Second)
 		for from := range 2 {
 			if got := w.received(1 - from); fmt.Sprint(got) != fmt.Sprint(sent[from]) {
@@ -356,11 +356,11 @@ func TestWhatConcernsAWholeFlowKeepsItsPlace(t *testing.T) {
 			w.run(func() {
 				w.openFlow()
 				w.tick(0, 8, 0, 10)
-				w.allWires()[slow].stalled.Store(true)
+				w.allWires()[slow].blocked.Store(true)
 				w.tick(0, 8, 10, 11)
 				act(w)
 				w.tick(0, 8, 11, 20)
-				w.stallAll(false)
+				w.blockAll(false)
 				if at := slices.Index(w.in[1].awaitMessages(w.t, 8*20+1), "all"); at != 8*11 {
 					w.t.Errorf("the %s follows %d messages, want %d", name, at, 8*11)
 				}
@@ -378,11 +378,11 @@ func TestAnEndFollowsTheFramesOfAllLanes(t *testing.T) {
 		w.run(func() {
 			w.openFlow()
 			w.tick(1, 8, 0, 15)
-			w.allWires()[3].stalled.Store(true)
+			w.allWires()[3].blocked.Store(true)
 			w.tick(1, 8, 15, 16)
 			end(w)
 			time.Sleep(time.Second)
-			w.stallAll(false)
+			w.blockAll(false)
 			if err, late := w.in[0].awaitEnd(w.t), w.lateRooms(0, 8, 16); !errors.Is(err, io.EOF) || late > 0 {
 				w.t.Errorf("after the end of the %s: %v, and %d rooms lack messages", name, err, late)
 			}
@@ -448,12 +448,12 @@ func TestUnreliableFramesAreDroppedOnlyWhileTheyWouldWait(t *testing.T) {
 					return w.stale.Swap(0)
 				}
 				before := tick(30)
-				w.stallAll(true)
+				w.blockAll(true)
 				during := tick(30)
-				w.stallAll(false)
+				w.blockAll(false)
 				tick(10)
 				if after := tick(30); before > 0 || during < 15 || after > 0 {
-					w.t.Errorf("dropped %d before a stall, %d of 30 during it and %d after it", before, during, after)
+					w.t.Errorf("dropped %d before a delay, %d of 30 during it and %d after it", before, during, after)
 				}
 				time.Sleep(time.Second)
 				if n := w.received(1 - from)[1]; n != 2*next {
@@ -503,18 +503,18 @@ func TestUnreliableFramesDoNotQueueBehindUnsentBytes(t *testing.T) {
 }
 
 func TestRingsCountAgainstTheBudget(t *testing.T) {
-	w := &line{t: t, oneWay: longWay, budget: pipe.NewBudget(8 << 20)}
+	w := &line{t: t, oneWay: longWay, budget: memory.NewBudget(8 << 20)}
 	w.run(func() {
 		w.openFlow()
 		w.tick(1, 8, 0, 15)
-		w.stallAll(true)
+		w.blockAll(true)
 		for n := 0; w.flow(1).Pending() < pauseThreshold; n++ {
 			w.send(1, wire.RoomID(100+n%4), n/4, 30<<10, 0)
 		}
 		if used, evictions := w.budget.Used(); used < 4<<20 || evictions > 0 {
 			w.t.Errorf("the sender pauses with %d bytes in use, after %d evictions", used, evictions)
 		}
-		w.stallAll(false)
+		w.blockAll(false)
 		time.Sleep(10 * time.Second)
 		if used, _ := w.budget.Used(); used > 0 || w.flow(1).Pending() > 0 {
 			w.t.Errorf("an idle link uses %d bytes, and has a backlog of %d", used, w.flow(1).Pending())
@@ -534,7 +534,7 @@ func TestALinkWithoutFlowsIsQuiet(t *testing.T) {
 		if writes, dials := w.writes.Load(), len(w.allWires()); writes > 20 || dials != 1 {
 			w.t.Errorf("%d writes in four minutes, and %d dials", writes, dials)
 		}
-		w.stallAll(true)
+		w.blockAll(true)
 		w.openFlow()
 		time.Sleep(Default().Silence + time.Second)
 		if len(w.allWires()) != 2 || !w.flow(0).Connected() {

@@ -11,23 +11,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
 	ackBytes         = 256 << 10        // unacknowledged input for which the reader does not wait for Config.AckDelay
-	handshakeTimeout = 10 * time.Second // for one connection attempt
+	handshakeTimeout = 10 * time.Second // for one dial and its handshake
 	maxLaneDials     = 48               // concurrent dials of extra lanes to one peer, whose port allows 64 handshakes per address
 )
 
-// Config holds the limits and timeouts of links.
+// Config has the limits and timeouts of links.
 type Config struct {
 	// Links is how many links this node opens to each other node, at most 255.
 	Links int
 	// Ring is the maximum number of unacknowledged bytes per stream. A stream that exceeds Ring ends its link with
-	// ErrOverflow. It must hold the largest record.
+	// ErrOverflow. It must fit the largest record.
 	Ring int
 	// AckDelay is the longest time that a link waits before it acknowledges input.
 	AckDelay time.Duration
@@ -54,7 +54,7 @@ func Default() Config {
 	}
 }
 
-// Deps holds the dependencies of Links. Self, Dial and Accept are required.
+// Deps has the dependencies of Links. Self, Dial and Accept are required.
 type Deps struct {
 	// Self is this node's lease.
 	Self wire.LeaseID
@@ -72,7 +72,7 @@ type Deps struct {
 	// OnStale, if set, is called for each unreliable frame that a link drops. It must not block.
 	OnStale func()
 	// Memory is the budget for the rings. A link that it evicts ends with ErrOverflow. A nil budget is unlimited.
-	Memory *pipe.Budget
+	Memory *memory.Budget
 	// Log, if set, records errors and broken connections.
 	Log *slog.Logger
 }
@@ -82,21 +82,21 @@ type Links struct {
 	cfg  Config
 	deps Deps
 
-	stats metrics.Links
+	stats metrics.Links // safe for concurrent use
 
 	// startReader starts the goroutine that reads a stream. It is a field so that tests can read streams directly.
 	startReader func(s *stream) bool
 
-	ctx  context.Context // canceled when Run shuts down
-	stop context.CancelFunc
-	wg   sync.WaitGroup
+	ctx  context.Context    // canceled when Run shuts down
+	stop context.CancelFunc // cancels ctx
+	wg   sync.WaitGroup     // the goroutines of all streams
 
-	mu          sync.Mutex
-	closed      bool
-	opened      map[streamKey]*stream
-	accepted    map[streamKey]*stream
-	counts      map[wire.LeaseID]*peerCounters
-	endedTotals metrics.LinkTotals // accumulated traffic of the peers that End has removed
+	mu          sync.Mutex                     // guards the fields below
+	closed      bool                           // Run is shutting down, so spawn starts nothing
+	opened      map[streamKey]*stream          // the streams that this node dials, until they end
+	accepted    map[streamKey]*stream          // the streams that peers dial, until they end or are replaced
+	counts      map[wire.LeaseID]*peerCounters // each peer that has had a stream, until End
+	endedTotals metrics.LinkTotals             // accumulated traffic of the peers that End has removed
 }
 
 type streamKey struct {
@@ -104,8 +104,6 @@ type streamKey struct {
 	link int
 	lane laneID
 }
-
-func (s *stream) key() streamKey { return streamKey{s.peer, s.number, s.lane} }
 
 // New returns a Links. It starts no goroutines.
 func New(cfg Config, deps Deps) *Links {
@@ -156,7 +154,8 @@ func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	var id streamID
 	_, _ = rand.Read(id[:]) // never fails
 	s = l.newStream(id, link, to)
-	s.outgoing, s.link.knowsLanes = true, knowsLanes
+	s.outgoing = true
+	s.link.knowsLanes = knowsLanes
 	l.opened[key] = s
 	l.mu.Unlock()
 	l.startOutgoing(s)
@@ -164,7 +163,8 @@ func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 }
 
 func (l *Links) startOutgoing(s *stream) {
-	if !l.spawn(s.writeLoop) || !l.spawn(s.dialLoop) || !l.startReader(s) {
+	started := l.spawn(s.writeLoop) && l.spawn(s.dialLoop) && l.startReader(s)
+	if !started {
 		s.fail(net.ErrClosed)
 	}
 }

@@ -22,7 +22,7 @@ const (
 	maxUnsent = 128 << 10
 )
 
-// pool holds what decides the number of a link's lanes. The lock of the lanes guards it.
+// pool has what decides the number of a link's lanes. The lock of the lanes guards it.
 type pool struct {
 	busy      bool        // an active strand writes more than occasionally
 	stripes   int         // the lanes that strands want beside their own

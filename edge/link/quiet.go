@@ -40,7 +40,8 @@ func (s *stream) silence() time.Duration {
 
 // extendDeadline restarts the read timeout. To save work, it does nothing if it has recently set the same timeout.
 func (s *stream) extendDeadline(c *connection) {
-	d, now := &c.deadline, time.Now()
+	d := &c.deadline
+	now := time.Now()
 	if now.Sub(d.extended) < min(time.Second, s.links.cfg.Heartbeat) && d.silence.Load() == int64(s.silence()) {
 		return
 	}

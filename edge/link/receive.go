@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -28,10 +28,10 @@ func (s *stream) readLoop(context.Context) {
 	}
 }
 
-// readItems returns the error that ends the stream. It holds a buffer only while it has a part of an item.
+// readItems returns the error that ends the stream. It keeps a buffer only while it has a part of an item.
 func (s *stream) readItems() (err error) {
 	var buf []byte
-	defer func() { pipe.ReturnBuffer(buf) }()
+	defer func() { memory.ReturnBuffer(buf) }()
 	for {
 		buf, err = s.read(buf)
 		if err != nil {
@@ -43,7 +43,7 @@ func (s *stream) readItems() (err error) {
 		}
 		buf = buf[:copy(buf, buf[used:])]
 		if len(buf) == 0 {
-			pipe.ReturnBuffer(buf)
+			memory.ReturnBuffer(buf)
 			buf = nil
 		}
 	}
@@ -65,7 +65,8 @@ func (s *stream) handleInOrder(b []byte) (used int, err error) {
 		if after == (position{}) {
 			return used, nil
 		}
-		if !s.await(after) {
+		reached := s.await(after)
+		if !reached {
 			return used, s.endError()
 		}
 	}
@@ -124,7 +125,7 @@ func (s *stream) read(buf []byte) ([]byte, error) {
 // takeData moves as much of data to buf as fits.
 func (s *stream) takeData(c *connection, buf, data []byte) []byte {
 	if buf == nil {
-		buf = pipe.TakeBuffer(itemBufferSize)
+		buf = memory.TakeBuffer(itemBufferSize)
 	}
 	n := min(len(data), cap(buf)-len(buf))
 	buf = append(buf, data[:n]...)
@@ -139,7 +140,9 @@ func (s *stream) takeData(c *connection, buf, data []byte) []byte {
 func (s *stream) beginRead() (*connection, error) {
 	for {
 		s.mu.Lock()
-		c, changed, err := s.conn, s.connChanged.Next(), s.err
+		c := s.conn
+		changed := s.connChanged.Next()
+		err := s.err
 		if err == nil && c != nil {
 			s.reading = c
 		}
@@ -213,7 +216,8 @@ func (s *stream) awaitData(c *connection) ([]byte, error) {
 
 // parseRecordHeader validates a record header and returns its kind and payload length.
 func parseRecordHeader(b []byte) (kind byte, n int, err error) {
-	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
+	kind = b[0]
+	n = int(b[1])<<16 | int(b[2])<<8 | int(b[3])
 	switch {
 	case kind == kindData && n > 0 && n <= maxRecord, kind == kindAck && n == 8, (kind == kindPing || kind == kindEnd) && n == 0:
 		return kind, n, nil
@@ -237,7 +241,8 @@ func (s *stream) fill(c *connection, n int) ([]byte, error) {
 
 // recordReceived counts n received bytes and schedules their acknowledgement.
 func (s *stream) recordReceived(n int) {
-	if received := s.received.Add(uint64(n)); received-s.ackSent.Load() == uint64(n) { // the first unacknowledged bytes
+	received := s.received.Add(uint64(n))
+	if received-s.ackSent.Load() == uint64(n) { // the first unacknowledged bytes
 		s.ackTimer.Reset(s.links.cfg.AckDelay)
 	}
 }
@@ -287,7 +292,8 @@ func (s *stream) handleItems(b []byte) (used int, after position, err error) {
 
 // parseItemHeader validates an item header and returns its kind and payload length.
 func parseItemHeader(b []byte) (kind byte, n int, err error) {
-	kind, n = b[0], int(b[1])<<16|int(b[2])<<8|int(b[3])
+	kind = b[0]
+	n = int(b[1])<<16 | int(b[2])<<8 | int(b[3])
 	switch {
 	case kind == itemOpen && n == openSize, kind == itemFrames && n > 0 && n <= maxBatchSize,
 		kind == itemClosed && n == 1, kind == itemNotice && n <= MaxNotice, kind == itemAfter && n == afterSize,
@@ -354,7 +360,11 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 	if n == len(batch) {
 		err = l.deliver(receiver, batch)
 	}
-	if err == nil || !l.remove(f) {
+	if err == nil {
+		return
+	}
+	removed := l.remove(f)
+	if !removed {
 		return
 	}
 	l.s.links.stats.Faults.Add(1)
@@ -402,7 +412,8 @@ func (l *link) flushReceiversLocked() {
 	}()
 	for last := len(l.unflushed) - 1; last >= 0; last-- {
 		f := l.unflushed[last]
-		l.unflushed[last], l.unflushed = nil, l.unflushed[:last]
+		l.unflushed[last] = nil
+		l.unflushed = l.unflushed[:last]
 		receiver := f.toFlush
 		f.toFlush = nil
 		receiver.Flush()

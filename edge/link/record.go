@@ -98,7 +98,9 @@ func readHello(r io.Reader) (h hello, err error) {
 	case b[7] != 0:
 		return h, fmt.Errorf("read hello: %w: reserved byte is %#x, want 0", errProtocol, b[7])
 	}
-	h.fresh, h.knowsLanes, h.extra = b[5]&flagFresh != 0, b[5]&flagKnowsLanes != 0, b[5]&flagExtra != 0
+	h.fresh = b[5]&flagFresh != 0
+	h.knowsLanes = b[5]&flagKnowsLanes != 0
+	h.extra = b[5]&flagExtra != 0
 	h.link = b[6]
 	copy(h.id[:], b[8:])
 	h.from = wire.LeaseID(binary.BigEndian.Uint64(b[24:]))

@@ -9,22 +9,22 @@ import (
 
 // ring is a circular buffer of unacknowledged bytes. Positions are offsets from the start of the stream.
 type ring struct {
-	buf   []byte
+	buf   []byte // nil while the stream is idle, and otherwise at least minRingSize bytes
 	head  int    // index of the oldest byte in buf
 	acked uint64 // position of the oldest byte
 	end   uint64 // position after the newest byte
 	peak  int    // the highest length since the last call of shrink
 
 	// These fields sample the latency from a write to its acknowledgement.
-	latency      *metrics.Histogram
-	writes       uint64
-	sampleStart  time.Time     // start of the current sample; zero if there is none
-	lastSample   time.Time     // start of the latest sample
-	sampleEnd    uint64        // the sample ends when the peer acknowledges this position
-	pinged       bool          // a ping was sent for the current sample
-	fastest      time.Duration // the shortest sample since fastestSince, or 0
-	samples      int           // their number
-	fastestSince time.Time
+	latency      *metrics.Histogram // gets the samples; if it is nil, none are taken
+	writes       uint64             // all so far
+	sampleStart  time.Time          // start of the current sample; zero if there is none
+	lastSample   time.Time          // start of the latest sample
+	sampleEnd    uint64             // the sample ends when the peer acknowledges this position
+	pinged       bool               // a ping was sent for the current sample
+	fastest      time.Duration      // the shortest sample since fastestSince, or 0
+	samples      int                // their number
+	fastestSince time.Time          // the last call of forgetSamples
 }
 
 const (
@@ -54,9 +54,12 @@ func (r *ring) write(p []byte) {
 	n := copy(r.buf[at:], p)
 	copy(r.buf, p[n:])
 	r.end += uint64(len(p))
-	if r.writes++; r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() && time.Since(r.lastSample) >= sampleInterval {
+	r.writes++
+	if r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() && time.Since(r.lastSample) >= sampleInterval {
 		r.lastSample = time.Now()
-		r.sampleStart, r.sampleEnd, r.pinged = r.lastSample, r.end, false
+		r.sampleStart = r.lastSample
+		r.sampleEnd = r.end
+		r.pinged = false
 	}
 }
 
@@ -70,7 +73,11 @@ func (r *ring) needsPing(sent uint64) bool {
 	return true
 }
 
-func (r *ring) forgetSamples() { r.fastest, r.samples, r.fastestSince = 0, 0, time.Now() }
+func (r *ring) forgetSamples() {
+	r.fastest = 0
+	r.samples = 0
+	r.fastestSince = time.Now()
+}
 
 // takeFastest returns the shortest sample and starts anew, once there are enough to outlast a busy spell. Until then it returns 0.
 func (r *ring) takeFastest() time.Duration {
@@ -88,7 +95,8 @@ func (r *ring) resize(need int) {
 	}
 	buf := make([]byte, size)
 	r.read(buf[:r.len()], r.acked)
-	r.buf, r.head = buf, 0
+	r.buf = buf
+	r.head = 0
 }
 
 // read fills p with the bytes that start at the given position. The whole range must be in the ring.
@@ -123,7 +131,8 @@ func (r *ring) ack(to uint64) {
 func (r *ring) shrink(idle bool) {
 	switch {
 	case r.len() == 0 && idle:
-		r.buf, r.head = nil, 0
+		r.buf = nil
+		r.head = 0
 	case len(r.buf) > maxKeptRing && r.peak < len(r.buf)/8:
 		r.resize(2 * r.peak)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 // This file implements the sending side of a link. Flows copy their frames into a ring buffer, and flush writes the buffer
@@ -18,7 +18,8 @@ import (
 // Send sends a batch of complete frames, and does not retain the slice. The link buffers any bytes that it cannot write
 // immediately.
 func (f *Flow) Send(batch []byte) error {
-	s, n := f.link.s, int64(len(batch))
+	s := f.link.s
+	n := int64(len(batch))
 	s.reserved.Add(n) // makes the bytes visible to Pending before they are queued
 	touched, err := f.queue(batch, make([]*stream, 0, 8))
 	s.reserved.Add(-n)
@@ -84,6 +85,17 @@ func (s *stream) queueItem(kind byte, flow uint32, body []byte) error {
 	var head [itemHeaderSize]byte
 	putItemHeader(&head, kind, len(body), flow)
 	return s.queue(head[:], body)
+}
+
+// queueAfter makes the peer handle the stream's next items only after it has handled p.
+func (s *stream) queueAfter(p position) {
+	if p.lane == s.lane || p.offset == 0 {
+		return
+	}
+	var body [afterSize]byte
+	binary.BigEndian.PutUint64(body[:], uint64(p.lane))
+	binary.BigEndian.PutUint64(body[8:], p.offset)
+	_ = s.queueItem(itemAfter, 0, body[:]) // the next item fails too
 }
 
 func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
@@ -220,10 +232,11 @@ func (s *stream) flush(ping bool) {
 		if len(b) == 0 {
 			break
 		}
-		ping, s.idle = false, false
+		ping = false
+		s.idle = false
 		s.mu.Unlock()
 		s.writeRecords(c, b)
-		pipe.ReturnBuffer(b)
+		memory.ReturnBuffer(b)
 		s.mu.Lock()
 	}
 	s.writing = false
@@ -242,11 +255,12 @@ func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
 		return nil, nil
 	}
 	received := s.received.Load()
-	ackDue, n := received != s.ackSent.Load(), int(min(s.out.end-s.sent, maxWrite))
+	ackDue := received != s.ackSent.Load()
+	n := int(min(s.out.end-s.sent, maxWrite))
 	if n == 0 && !ackDue && !ping && !s.shuttingDown {
 		return nil, nil
 	}
-	b := pipe.TakeBuffer(n + 64)
+	b := memory.TakeBuffer(n + 64)
 	if ackDue {
 		s.ackSent.Store(received)
 		b = appendAck(b, received)

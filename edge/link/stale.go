@@ -7,6 +7,10 @@ import (
 )
 
 // This file drops unreliable frames that would have to wait. Once queued, a frame is part of the stream and must arrive.
+//
+// A tunnel and a client use pipe.StaleFilter, which estimates the wait from the kernel's queue, and lets a connection catch up after
+// a burst. A link's bytes also wait in its ring, in relays and for a new connection. So a link measures how long earlier bytes have
+// really waited, drops as soon as that is too long, and drops all unreliable frames while it is disconnected.
 
 const (
 	// maxSendWait is how long bytes may wait in the ring or the kernel before the stream takes no more unreliable frames.
@@ -41,7 +45,8 @@ func isUnreliable(frame []byte) bool {
 // queueFrames queues complete frames that fit in one item. If some may be unreliable and the stream lags, it leaves those out. The
 // caller holds the lock of the link's lanes.
 func (s *stream) queueFrames(flow uint32, frames []byte, unreliable bool) error {
-	if !unreliable || !s.lags() {
+	drops := unreliable && s.checkLag()
+	if !drops {
 		return s.queueItem(itemFrames, flow, frames)
 	}
 	for len(frames) > 0 {
@@ -67,17 +72,23 @@ func (s *stream) countStale() {
 	}
 }
 
-// lags reports whether a frame would be stale by the time it arrives.
-func (s *stream) lags() bool {
+// checkLag reports whether a frame would be stale by the time it arrives. It advances the landmarks that the stream has passed.
+func (s *stream) checkLag() bool {
 	s.mu.Lock()
-	c, end, sent, acked := s.conn, s.out.end, s.sent, s.out.acked
+	c := s.conn
+	end := s.out.end
+	sent := s.sent
+	acked := s.out.acked
 	s.mu.Unlock()
 	if c == nil || end-sent >= maxBacklog {
 		return true
 	}
-	now, lag, received := time.Now(), &s.lag, s.received.Load()
+	now := time.Now()
+	lag := &s.lag
+	received := s.received.Load()
 	if acked >= lag.toAck.offset || received-lag.received >= ackExcuse {
-		lag.toAck, lag.received = landmark{end, now}, received
+		lag.toAck = landmark{end, now}
+		lag.received = received
 	} else if now.Sub(lag.toAck.at) > s.link.lanes.roundTrip+s.links.cfg.AckDelay+maxAckWait {
 		return true
 	}

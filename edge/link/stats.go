@@ -62,34 +62,6 @@ func (l *Links) Peers() []Peer {
 	return slices.DeleteFunc(out, func(p Peer) bool { return p == Peer{Lease: p.Lease} }) // a link is still being opened ahead
 }
 
-// isSpare reports whether the stream says nothing about its peer: it was opened ahead and has yet to connect, it is retired, or it is an
-// extra lane that has been without a connection only briefly.
-func (s *stream) isSpare() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	isConnecting := s.lane != mainLane && s.conn == nil && time.Since(s.disconnectedAt) < s.links.cfg.Silence
-	return s.retired.Load() || isConnecting || !s.everConnected && s.out.end == 0 && (s.outgoing || s.lane != mainLane)
-}
-
-func (s *stream) addStatsTo(p *Peer) {
-	if s.isSpare() {
-		return
-	}
-	p.Links++
-	if s.lane == mainLane {
-		p.Flows += s.link.flowCount()
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p.Unacked += s.out.len()
-	switch {
-	case s.conn != nil:
-		p.Connected++
-	case p.Since.IsZero() || s.disconnectedAt.Before(p.Since):
-		p.Since = s.disconnectedAt
-	}
-}
-
 // Unreachable returns the peers that this node has failed to reach for at least d. It ignores accepted links, because only
 // the peer can reconnect them, and extra lanes, whose failure ends their link in time.
 func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {

@@ -37,7 +37,8 @@ func leadingStrand(frames []byte) (number uint32, n int) {
 
 func strandOf(body []byte) uint32 {
 	var f wire.Frame
-	switch err := f.Decode(body); {
+	err := f.Decode(body)
+	switch {
 	case err != nil:
 		return wholeFlow
 	case f.Room != 0, f.Epoch != 0, f.Type == wire.Credit: // 0 is a room too

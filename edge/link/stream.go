@@ -33,12 +33,13 @@ var errPeerClosed = errors.New("peer closed the stream")
 // stream is one end of a reliable byte stream that outlives its connections. Writing never blocks. One goroutine must keep
 // calling read, which also processes acknowledgements.
 type stream struct {
+	// These are constant once the stream is registered.
 	links     *Links
-	id        streamID
-	number    int // index among the links to this peer
-	lane      laneID
-	link      *link
-	peer      wire.LeaseID
+	id        streamID      // the same at both ends
+	number    int           // index among the links to this peer
+	lane      laneID        // mainLane, or the end of id
+	link      *link         // shared by all its lanes
+	peer      wire.LeaseID  // the other node
 	outgoing  bool          // this node opened the stream
 	wake      chan struct{} // wakes writeLoop
 	attachSem chan struct{} // held while attaching a connection
@@ -51,39 +52,39 @@ type stream struct {
 	handled  atomic.Uint64 // bytes of the items that the reader has handled
 	progress chans.Signal  // at each change of handled
 	retired  atomic.Bool   // the peer has sent its last item on this extra lane
-	lag      lag           // guarded by the lock of the link's lanes
+	lag      lag           // decides on unreliable frames; guarded by the lock of the link's lanes
 	reserved atomic.Int64  // bytes that Flow.Send is about to queue
 	hasConn  atomic.Bool   // mirrors conn != nil, for use without mu
-	counts   *peerCounters
-	ackTimer *time.Timer
+	counts   *peerCounters // shared by all streams of the peer
+	ackTimer *time.Timer   // wakes writeLoop when an acknowledgement has waited for Config.AckDelay
 
-	mu             sync.Mutex
-	out            ring
-	charged        int    // bytes of the ring that count against the memory budget
-	sent           uint64 // position of the next byte to send
-	writing        bool   // a goroutine is in flush
-	idle           bool   // no writes since the last heartbeat tick
-	shuttingDown   bool   // the node is shutting down, so kindEnd follows the queued bytes
-	conn           *connection
-	connChanged    chans.Signal
+	mu             sync.Mutex   // guards the fields below
+	out            ring         // the bytes that the peer has not acknowledged
+	charged        int          // bytes of the ring that count against the memory budget
+	sent           uint64       // position of the next byte to send
+	writing        bool         // a goroutine is in flush
+	idle           bool         // no writes since the last heartbeat tick
+	shuttingDown   bool         // the node is shutting down, so kindEnd follows the queued bytes
+	conn           *connection  // nil while the stream is disconnected
+	connChanged    chans.Signal // at each change of conn
 	reading        *connection  // the connection that read is using, or nil
 	readDone       chans.Signal // lets detach wait for read
-	err            error
-	pausedFlows    []*Flow // oldest first
-	connectedAt    time.Time
-	disconnectedAt time.Time
-	everConnected  bool
+	err            error        // why the stream has ended; nil until then, and set only once
+	pausedFlows    []*Flow      // those that wait for Receiver.Writable, oldest first; only on the main lane
+	connectedAt    time.Time    // when it got its last connection, or zero
+	disconnectedAt time.Time    // when it lost one; before the first, when it was created or first had bytes to send
+	everConnected  bool         // it has had a connection, so the peer must know it
 }
 
-// connection holds the state of a stream's current network connection.
+// connection has the state of a stream's current network connection.
 type connection struct {
 	nc            net.Conn
-	base          *pipe.Conn // the pipe.Conn underneath nc
-	r             *pipe.Reader
-	endSent       bool // the end of the stream was written; guarded by the stream's lock
-	dataRemaining int  // unread bytes of the current data record; owned by the reader
-	deadline      readDeadline
-	gotRecord     atomic.Bool
+	base          *pipe.Conn    // the pipe.Conn underneath nc
+	r             *pipe.Reader  // owned by the reader
+	endSent       bool          // the end of the stream was written; guarded by the stream's lock
+	dataRemaining int           // unread bytes of the current data record; owned by the reader
+	deadline      readDeadline  // how long the peer may be silent
+	gotRecord     atomic.Bool   // the peer has sent a valid record, so the dial has succeeded
 	dropped       chan struct{} // closed when the stream drops the connection
 }
 
@@ -91,7 +92,8 @@ type connection struct {
 func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	s := l.newBareStream(id, number, peer, l.peerCountersLocked(peer))
 	s.link = &link{s: s, handling: make(turn, 1), flows: make(map[uint32]*Flow)}
-	s.link.lanes.link, s.link.lanes.list = s.link, []*lane{{s: s}}
+	s.link.lanes.link = s.link
+	s.link.lanes.list = []*lane{{s: s}}
 	s.link.memory.open(l.deps.Memory, l.cfg.Ring, func() { s.fail(ErrOverflow) })
 	return s
 }
@@ -99,7 +101,9 @@ func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 // newLane returns an extra lane for the link.
 func (l *link) newLane(id streamID) *stream {
 	s := l.s.links.newBareStream(id, l.s.number, l.s.peer, l.s.counts)
-	s.link, s.lane, s.outgoing = l, id.lane(), l.s.outgoing
+	s.link = l
+	s.lane = id.lane()
+	s.outgoing = l.s.outgoing
 	return s
 }
 
@@ -138,7 +142,8 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 	s.sent = peerReceived
 	s.ringChangedLocked()
 	s.conn = &connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dropped: make(chan struct{})}
-	s.everConnected, s.connectedAt = true, time.Now()
+	s.everConnected = true
+	s.connectedAt = time.Now()
 	s.hasConn.Store(true)
 	s.ackSent.Store(s.received.Load()) // the handshake carried this count
 	s.mu.Unlock()
@@ -156,7 +161,8 @@ func (s *stream) dropConn(c *connection, cause error) {
 	s.mu.Lock()
 	current := s.conn == c
 	if current {
-		s.conn, s.disconnectedAt = nil, time.Now()
+		s.conn = nil
+		s.disconnectedAt = time.Now()
 		s.hasConn.Store(false)
 		close(c.dropped)
 		s.connChanged.Broadcast()
@@ -257,16 +263,20 @@ func (s *stream) shutdown() {
 	s.mu.Unlock()
 	timeout := time.NewTimer(s.links.cfg.Silence)
 	defer timeout.Stop()
-	for s.flush(false); !s.finishedSending(); s.flush(false) {
+	defer s.fail(net.ErrClosed)
+	for {
+		s.flush(false)
+		if s.finishedSending() {
+			return
+		}
 		select {
 		case <-s.wake:
-			continue
 		case <-timeout.C:
+			return
 		case <-s.done:
+			return
 		}
-		break
 	}
-	s.fail(net.ErrClosed)
 }
 
 // finishedSending reports whether shutdown can stop waiting, because the end record has reached the socket or the connection
@@ -288,11 +298,60 @@ func (s *stream) expireOrphan() {
 
 // isStranded reports whether an extra lane fails to reconnect although the main lane works, as at a relay's limit of connections.
 func (s *stream) isStranded(since time.Time) bool {
-	main, limit := s.link.s, 5*s.links.cfg.Silence
+	main := s.link.s
+	limit := 5 * s.links.cfg.Silence
 	if s == main || s.isSpare() || time.Since(since) < limit {
 		return false
 	}
 	main.mu.Lock()
 	defer main.mu.Unlock()
 	return main.conn != nil && time.Since(main.connectedAt) >= limit
+}
+
+func (s *stream) key() streamKey { return streamKey{s.peer, s.number, s.lane} }
+
+// ringChangedLocked publishes the state of the stream's ring. As elsewhere, the smallest buffer is free.
+func (s *stream) ringChangedLocked() {
+	m := &s.link.memory
+	unacked := int64(s.out.len())
+	size := max(len(s.out.buf)-minRingSize, 0)
+	if s.err != nil {
+		unacked, size = 0, 0
+	}
+	s.pending.Store(int64(s.out.end - max(s.sent, s.out.acked)))
+	before := s.unacked.Swap(unacked)
+	m.unacked.Add(unacked - before)
+	if size != s.charged {
+		m.account.Charge(size - s.charged)
+		s.charged = size
+		m.review()
+	}
+}
+
+// isSpare reports whether the stream says nothing about its peer: it was opened ahead and has yet to connect, it is retired, or it is an
+// extra lane that has been without a connection only briefly.
+func (s *stream) isSpare() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isConnecting := s.lane != mainLane && s.conn == nil && time.Since(s.disconnectedAt) < s.links.cfg.Silence
+	return s.retired.Load() || isConnecting || !s.everConnected && s.out.end == 0 && (s.outgoing || s.lane != mainLane)
+}
+
+func (s *stream) addStatsTo(p *Peer) {
+	if s.isSpare() {
+		return
+	}
+	p.Links++
+	if s.lane == mainLane {
+		p.Flows += s.link.flowCount()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.Unacked += s.out.len()
+	switch {
+	case s.conn != nil:
+		p.Connected++
+	case p.Since.IsZero() || s.disconnectedAt.Before(p.Since):
+		p.Since = s.disconnectedAt
+	}
 }

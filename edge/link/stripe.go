@@ -23,8 +23,8 @@ const (
 
 // stripes is the state of a strand's lanes beyond its own. Each has the load of a heavy strand, so that other strands stay away.
 type stripes struct {
-	lanes  []*lane
-	wanted int
+	lanes  []*lane  // at most wanted
+	wanted int      // as the last review has decided; below maxStripes
 	turn   int      // the index in lanes for the next frames, or len(lanes) for the strand's own lane
 	sent   int      // bytes in this turn
 	bulk   position // the end of the latest frames of a bulk transfer
@@ -40,14 +40,17 @@ func (st *strand) laneFor(frames []byte) *lane {
 	if st.weight < heavyWeight {
 		return st.lane
 	}
-	sp, own := &st.stripes, st.lane.s
+	sp := &st.stripes
+	own := st.lane.s
 	hasLarge := sp.count(frames)
 	inBulk := sp.bulk.lane == own.lane && !own.isAcked(sp.bulk.offset)
 	if hasLarge && (inBulk || sp.large >= heavyBytes) {
-		sp.bulk, inBulk = position{own.lane, own.end().offset + uint64(len(frames))}, true
+		sp.bulk = position{own.lane, own.end().offset + uint64(len(frames))}
+		inBulk = true
 	}
 	if sp.sent >= turnBytes {
-		sp.turn, sp.sent = (sp.turn+1)%(len(sp.lanes)+1), 0
+		sp.turn = (sp.turn + 1) % (len(sp.lanes) + 1)
+		sp.sent = 0
 	}
 	sp.sent += len(frames)
 	if inBulk || sp.turn >= len(sp.lanes) || !sp.lanes[sp.turn].s.hasConn.Load() {
@@ -63,7 +66,7 @@ func (sp *stripes) count(frames []byte) (hasLarge bool) {
 		if size >= largeFrame {
 			sp.large += size
 			hasLarge = true
-		} else if f.Decode(frames[4:size]) == nil && f.Channel != 0 {
+		} else if err := f.Decode(frames[4:size]); err == nil && f.Channel != 0 {
 			sp.small += size
 			sp.channels |= 1 << (f.Channel >> StrandBits % 64)
 		}
@@ -94,7 +97,9 @@ func (ls *lanes) reviewStripes() {
 	for _, st := range ls.active {
 		sp := &st.stripes
 		sp.want(max(0, min(sp.small/stripeBytes, bits.OnesCount64(sp.channels)-1, maxStripes-1, free-ls.pool.stripes)))
-		sp.small, sp.large, sp.channels = 0, 0, 0
+		sp.small = 0
+		sp.large = 0
+		sp.channels = 0
 		ls.pool.stripes += sp.wanted
 	}
 }

@@ -76,7 +76,7 @@ func TestARoomUsesNoMoreLanesThanItsPlayersWould(t *testing.T) {
 				w.send(1, 1, sent, 30<<10, 0)
 				sent++
 			}
-			w.stallAll(true)
+			w.blockAll(true)
 			if n := w.lanesUsed(1, func() { w.play(1, c.players, c.size, sent, 1) }); n != 1 {
 				w.t.Errorf("%+v: the room uses %d lanes behind a bulk transfer", c, n)
 			}
