@@ -67,7 +67,9 @@ func (l *Log[T]) Filter(match func(T) bool) (found []T) {
 func (l *Log[T]) Wait(ctx context.Context, from int, match func(T) bool) (event T, next int, err error) {
 	for {
 		l.mu.Lock()
-		events, err, changed := l.events, l.err, l.changed.Next()
+		events := l.events
+		err := l.err
+		changed := l.changed.Next()
 		l.mu.Unlock()
 		for ; from < len(events); from++ {
 			if match(events[from]) {

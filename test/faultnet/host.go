@@ -36,7 +36,8 @@ func (h *Host) create() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("create a network namespace (needs root): %w", err)
 		}
-		if h.namespace, err = os.Open("/proc/thread-self/ns/net"); err != nil {
+		h.namespace, err = os.Open("/proc/thread-self/ns/net")
+		if err != nil {
 			return err
 		}
 		if err := h.openTUN(); err != nil {

@@ -39,7 +39,8 @@ const maxBacklog = 100 * time.Millisecond
 
 // admit applies the link's limits to a packet. It returns the time at which the packet has passed, or false to drop it.
 func (l *link) admit(size int64) (passed time.Time, ok bool) {
-	limit, rate := l.maxPacket.Load(), l.bytesPerSecond.Load()
+	limit := l.maxPacket.Load()
+	rate := l.bytesPerSecond.Load()
 	if limit > 0 && size > limit || time.Until(l.busyUntil) > maxBacklog {
 		l.overLimit.Add(1)
 		return passed, false
@@ -107,7 +108,8 @@ func (n *Network) forward(from *Host) {
 		if to == nil {
 			continue
 		}
-		packet, link := bytes.Clone(buf[:size]), n.links[[2]*Host{from, to}]
+		packet := bytes.Clone(buf[:size])
+		link := n.links[[2]*Host{from, to}]
 		if link.reset.Load() && isResettableTCP(packet) {
 			toSender, toReceiver := resetPackets(packet)
 			_, _ = from.tun.Write(toSender)

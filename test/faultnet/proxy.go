@@ -21,7 +21,9 @@ type proxy struct {
 // start creates the links and runs serve in a goroutine. When the test ends, it closes socket and waits for the proxy's
 // goroutines.
 func (p *proxy) start(t *testing.T, addr net.Addr, socket io.Closer, serve func()) {
-	p.Addr, p.Up, p.Down = addr.String(), netsim.NewLink(1), netsim.NewLink(2)
+	p.Addr = addr.String()
+	p.Up = netsim.NewLink(1)
+	p.Down = netsim.NewLink(2)
 	p.wg.Go(serve)
 	t.Cleanup(func() {
 		socket.Close()
@@ -125,7 +127,8 @@ func (p *UDPProxy) forwardUp(in *net.UDPConn, target string) {
 		p.mu.Lock()
 		out, known := p.mappings[client]
 		if !known {
-			if out, err = net.Dial("udp", target); err == nil {
+			out, err = net.Dial("udp", target)
+			if err == nil {
 				p.mappings[client] = out
 				p.wg.Go(func() { p.forwardDown(out, in, client) })
 			}
@@ -169,7 +172,8 @@ func (p *UDPProxy) closeMappings(block bool) {
 			continue
 		}
 		out.Close()
-		if p.mappings[client] = nil; !block {
+		p.mappings[client] = nil
+		if !block {
 			delete(p.mappings, client)
 		}
 	}

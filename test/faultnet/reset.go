@@ -19,7 +19,9 @@ func isResettableTCP(packet []byte) bool {
 // reset carries the next expected sequence number. The sender expects packet's acknowledgment number, and the receiver
 // expects packet's sequence number. A dial is refused only by a reset that acknowledges its SYN.
 func resetPackets(packet []byte) (toSender, toReceiver []byte) {
-	src, dst, segment := packet[12:16], packet[16:20], packet[ipHeader:]
+	src := packet[12:16]
+	dst := packet[16:20]
+	segment := packet[ipHeader:]
 	seq, ack := binary.BigEndian.Uint32(segment[4:]), binary.BigEndian.Uint32(segment[8:])
 	srcPort, dstPort := segment[0:2], segment[2:4]
 	return buildResetPacket(dst, src, dstPort, srcPort, ack, seq+1), buildResetPacket(src, dst, srcPort, dstPort, seq, ack)
@@ -30,7 +32,8 @@ func buildResetPacket(src, dst, srcPort, dstPort []byte, seq, ack uint32) []byte
 	p := make([]byte, ipHeader+tcpHeader)
 	p[0] = 0x45
 	binary.BigEndian.PutUint16(p[2:], uint16(len(p)))
-	p[8], p[9] = 64, 6
+	p[8] = 64 // time to live
+	p[9] = 6  // TCP
 	copy(p[12:], src)
 	copy(p[16:], dst)
 	binary.BigEndian.PutUint16(p[10:], checksum(p[:ipHeader], 0))
@@ -40,7 +43,8 @@ func buildResetPacket(src, dst, srcPort, dstPort []byte, seq, ack uint32) []byte
 	copy(segment[2:], dstPort)
 	binary.BigEndian.PutUint32(segment[4:], seq)
 	binary.BigEndian.PutUint32(segment[8:], ack)
-	segment[12], segment[13] = tcpHeader/4<<4, flagRST|flagACK
+	segment[12] = tcpHeader / 4 << 4
+	segment[13] = flagRST | flagACK
 	// The checksum covers a pseudo header too: both addresses, the protocol and the length.
 	binary.BigEndian.PutUint16(segment[16:], checksum(p[12:], 6+tcpHeader))
 	return p

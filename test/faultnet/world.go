@@ -41,7 +41,8 @@ func (w World) RoundTrip(a, b string) time.Duration {
 
 // Path returns the delay and loss from one host to another. Pass it to [Network.SetPaths].
 func (w World) Path(from, to *Host) netsim.Path {
-	delay, arriving := w.RoundTrip(from.Region, to.Region)/2, 1.0
+	delay := w.RoundTrip(from.Region, to.Region) / 2
+	arriving := 1.0
 	if delay > 0 {
 		arriving *= 1 - w.LongLoss
 	}

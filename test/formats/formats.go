@@ -67,7 +67,8 @@ func Unpack(t testing.TB, commit string) *Files {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(f.Path("facts.json"))
-	if err = errors.Join(err, json.Unmarshal(text, f)); err != nil {
+	err = errors.Join(err, json.Unmarshal(text, f))
+	if err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -84,7 +85,8 @@ func (f *Files) extract(name string) error {
 	}
 	for archive := tar.NewReader(unpacked); err == nil; {
 		var h *tar.Header
-		switch h, err = archive.Next(); {
+		h, err = archive.Next()
+		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:

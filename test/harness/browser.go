@@ -174,7 +174,8 @@ func (tab *Tab) WaitUntil(expression string) string {
 			}
 		}
 		err := tab.call("Runtime.evaluate", Params{"expression": script, "returnByValue": true, "includeCommandLineAPI": true}, &response)
-		if value = response.Result.Value.Value; err == nil && value == "" {
+		value = response.Result.Value.Value
+		if err == nil && value == "" {
 			return fmt.Errorf("timed out waiting for %s; the page shows:\n%s", expression, response.Result.Value.Failure)
 		}
 		return err

@@ -27,7 +27,8 @@ func NewCluster(t testing.TB, size int, newNode func(testing.TB, ...string) *Nod
 // after the first joins the cluster through n1.
 func (c *Cluster) Add(n *Node) {
 	n.t.Helper()
-	n.Name, n.KeyFile = fmt.Sprint("n", len(*c)+1), filepath.Join(n.t.TempDir(), "cluster.key")
+	n.Name = fmt.Sprint("n", len(*c)+1)
+	n.KeyFile = filepath.Join(n.t.TempDir(), "cluster.key")
 	n.Args = append(n.Args, "--node-id", n.Name, "--key-file", n.KeyFile)
 	if len(*c) == 0 {
 		n.GenerateKey()

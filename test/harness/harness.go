@@ -51,7 +51,8 @@ var (
 func Main(m *testing.M, roles ...Role) {
 	runRole(append(roles, new(Backend)))
 	var err error
-	if WorkDir, err = os.MkdirTemp("", "trunkline-test-"); err != nil {
+	WorkDir, err = os.MkdirTemp("", "trunkline-test-")
+	if err != nil {
 		panic(err)
 	}
 	defer os.RemoveAll(WorkDir)
@@ -100,7 +101,8 @@ func BuildC(t testing.TB, compiler, file string) string {
 // the command.
 func build(t testing.TB, name, command string) string {
 	t.Helper()
-	path, args := filepath.Join(WorkDir, filepath.Base(name)+".bin"), strings.Fields(command)
+	path := filepath.Join(WorkDir, filepath.Base(name)+".bin")
+	args := strings.Fields(command)
 	args[slices.Index(args, "OUT")] = path
 	once, _ := builds.LoadOrStore(name, sync.OnceValues(exec.Command(args[0], args[1:]...).CombinedOutput))
 	if out, err := once.(func() ([]byte, error))(); err != nil {

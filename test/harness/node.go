@@ -67,7 +67,8 @@ func (n *Node) SetIP(ip string) {
 
 // NewDev configures `trunkline dev` with the default ports on its own loopback address.
 func NewDev(t testing.TB, flags ...string) *Node {
-	ip, file := NewIP(), filepath.Join(t.TempDir(), "ports.json")
+	ip := NewIP()
+	file := filepath.Join(t.TempDir(), "ports.json")
 	n := &Node{t: t, Name: "node", portsFile: file}
 	n.Args = append([]string{"dev", "--bind-addr", ip, "--admin-addr", ip + ":7180", "--ports-file", file, "--log-level=info"}, flags...)
 	n.SetIP(ip)
@@ -245,7 +246,8 @@ func (n *Node) Rooms(app App) map[string]admin.Room {
 		for _, r := range page.Rooms {
 			rooms[r.Room] = r
 		}
-		if after = page.Next; after == "" {
+		after = page.Next
+		if after == "" {
 			return rooms
 		}
 	}

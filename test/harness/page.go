@@ -100,7 +100,8 @@ func (p *Page) ServeHTML(path, html string) {
 // Eval runs code as the body of an async function, and decodes the result into value unless value is nil. It is safe for
 // concurrent use.
 func (p *Page) Eval(ctx context.Context, code string, value any) error {
-	id, from := p.lastID.Add(1), len(p.results.All())
+	id := p.lastID.Add(1)
+	from := len(p.results.All())
 	p.scripts.Add(script{id, code})
 	result, _, err := p.results.Wait(ctx, from, func(r scriptResult) bool { return r.ID == id })
 	switch {

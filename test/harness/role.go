@@ -76,7 +76,8 @@ func runRole(roles []Role) {
 	err := errors.New("unknown role; pass it to harness.Main in TestMain")
 	for _, role := range roles {
 		if fmt.Sprintf("%T", role) == name {
-			if err = json.Unmarshal([]byte(fields), role); err == nil {
+			err = json.Unmarshal([]byte(fields), role)
+			if err == nil {
 				err = role.Run()
 			}
 		}

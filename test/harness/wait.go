@@ -93,7 +93,8 @@ func Go(t testing.TB, f func(context.Context)) (stop func()) {
 
 // Repeat calls f once per interval until ctx is canceled. The argument n counts the calls, starting at 1.
 func Repeat(ctx context.Context, interval time.Duration, f func(n int)) {
-	for n, tick := 1, time.Tick(interval); ctx.Err() == nil; n++ {
+	tick := time.Tick(interval)
+	for n := 1; ctx.Err() == nil; n++ {
 		select {
 		case <-tick:
 			f(n)

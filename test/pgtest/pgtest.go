@@ -48,7 +48,8 @@ func Start(ctx context.Context) (*Server, error) {
 }
 
 func (s *Server) create(ctx context.Context) (err error) {
-	if s.host, s.port, err = freeAddress(); err != nil {
+	s.host, s.port, err = freeAddress()
+	if err != nil {
 		return err
 	}
 	s.URL = s.url(s.host, s.port)

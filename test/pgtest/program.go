@@ -19,13 +19,15 @@ type program struct {
 // start runs a command, and waits for a line of its log that contains readyText.
 func start(ctx context.Context, cmd *exec.Cmd, readyText string) (*program, error) {
 	var log strings.Builder // what the program has written until it was ready
-	ready, isReady := make(chan struct{}), false
+	ready := make(chan struct{})
+	isReady := false
 	cmd.Stderr = process.LineWriter(func(line string) {
 		if isReady {
 			return
 		}
 		fmt.Fprintln(&log, line)
-		if isReady = strings.Contains(line, readyText); isReady {
+		isReady = strings.Contains(line, readyText)
+		if isReady {
 			close(ready)
 		}
 	})

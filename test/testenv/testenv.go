@@ -34,7 +34,8 @@ func Seed(t testing.TB) uint64 {
 	seed := uint64(Scale(crc32.ChecksumIEEE([]byte(t.Name())), rand.Uint32()))
 	if text := os.Getenv("TRUNKLINE_SEED"); text != "" {
 		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+		seed, err = strconv.ParseUint(text, 10, 64)
+		if err != nil {
 			t.Fatalf("invalid TRUNKLINE_SEED: %v", err)
 		}
 	}

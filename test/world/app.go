@@ -71,7 +71,8 @@ func (a *App) StartBackend(ctx context.Context, r *Region, sdk string) (Backend,
 		c.Env = append(c.Env, "NODE_EXTRA_CA_CERTS="+a.world.certFile)
 	} else {
 		c.Args = []string{BackendCommand}
-		if c.Path, err = os.Executable(); err != nil {
+		c.Path, err = os.Executable()
+		if err != nil {
 			return Backend{}, err
 		}
 	}

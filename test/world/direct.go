@@ -51,7 +51,8 @@ func (s *DirectServer) serve(w http.ResponseWriter, req *http.Request) {
 	send := frameSender(conn, false)
 	for err = send([]byte("hello " + s.name)); err == nil; {
 		var message []byte
-		if message, err = wsutil.ReadClientBinary(conn); err != nil {
+		message, err = wsutil.ReadClientBinary(conn)
+		if err != nil {
 			return
 		}
 		if string(message) == "tick" {

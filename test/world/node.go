@@ -28,7 +28,8 @@ func (n *Node) URL() string { return "https://" + n.host.Addr.String() }
 func (n *Node) webSocketURL() string { return "wss://" + n.host.Addr.String() }
 
 func (n *Node) configure(clusterKey string) (err error) {
-	w, name := n.world, n.host.Region
+	w := n.world
+	name := n.host.Region
 	socket := "unix:" + filepath.Join(w.dir, name+".sock")
 	n.args = []string{
 		"serve", "--node-id", name, "--region", name, "--profile", "multi-region", "--data-dir", filepath.Join(w.dir, name),

@@ -108,7 +108,8 @@ func (p *Player) Leave() { p.end(errLeft) }
 
 // Ping returns the time until the room answers a message.
 func (p *Player) Ping(ctx context.Context) (time.Duration, error) {
-	began, first := time.Now(), p.asked+1
+	began := time.Now()
+	first := p.asked + 1
 	for ctx.Err() == nil && time.Since(began) < timeout {
 		p.asked++
 		if err := p.send([]byte(strconv.Itoa(p.asked))); err != nil {

@@ -71,16 +71,20 @@ func (v *Visitor) Login(ctx context.Context) (err error) {
 // Join waits for the first message of a room. If room is empty, it creates one first.
 func (v *Visitor) Join(ctx context.Context, room string) (_ *Player, err error) {
 	if room == "" {
-		if room, err = v.API.Create(ctx, v.Client.Token, nil); err != nil {
+		room, err = v.API.Create(ctx, v.Client.Token, nil)
+		if err != nil {
 			return nil, err
 		}
 	}
-	p, config := v.world.newPlayer(), v.Client
-	config.Room, config.OnMessage = room, p.receive
+	p := v.world.newPlayer()
+	config := v.Client
+	config.Room = room
+	config.OnMessage = p.receive
 	config.OnConnected = func(c sdk.Connected) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.place.Node, p.place.Room = v.world.regionAt(c.Addr), c.Room.String()
+		p.place.Node = v.world.regionAt(c.Addr)
+		p.place.Room = c.Room.String()
 	}
 	client, err := sdk.NewClient(config)
 	if err != nil {

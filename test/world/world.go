@@ -30,7 +30,7 @@ const SettleTime = 5 * time.Second
 type Config struct {
 	Binary  string // the trunkline of all nodes
 	Script  string // testdata/backend.mjs, if an app has a JavaScript backend
-	Stretch int    // see faultnet.World
+	Stretch int    // multiplies the round trips between regions; 0 means 1
 }
 
 // World is a cluster with the profile multi-region and TLS. Its first leader is the node in FRA.
@@ -89,7 +89,8 @@ func (w *World) newRegion(name string) *Region {
 }
 
 func (w *World) startCluster(ctx context.Context) (err error) {
-	if w.dir, err = os.MkdirTemp("", "trunkline-world-"); err != nil {
+	w.dir, err = os.MkdirTemp("", "trunkline-world-")
+	if err != nil {
 		return err
 	}
 	if err := w.writeCertificate(); err != nil {
@@ -117,7 +118,8 @@ func (w *World) writeCertificate() (err error) {
 	for _, h := range w.net.Hosts {
 		ips = append(ips, h.Addr.String())
 	}
-	if w.certFile, w.keyFile, err = harness.WriteCertificate(w.dir, ips...); err != nil {
+	w.certFile, w.keyFile, err = harness.WriteCertificate(w.dir, ips...)
+	if err != nil {
 		return err
 	}
 	w.roots, err = readRoots(w.certFile)

@@ -114,7 +114,8 @@ func parseFrame(body []byte) (Frame, error) {
 		if len(rest) < 8 {
 			return Frame{}, fmt.Errorf("parse frame: room ID has %d bytes, want 8", len(rest))
 		}
-		f.Room, rest = binary.BigEndian.Uint64(rest), rest[8:]
+		f.Room = binary.BigEndian.Uint64(rest)
+		rest = rest[8:]
 	}
 	length := 0
 	for more := true; more; {
@@ -122,12 +123,14 @@ func parseFrame(body []byte) (Frame, error) {
 			return Frame{}, errors.New("parse frame: truncated user ID length")
 		}
 		length = length<<7 | int(rest[0]&0x7f)
-		more, rest = rest[0]&0x80 != 0, rest[1:]
+		more = rest[0]&0x80 != 0
+		rest = rest[1:]
 	}
 	if length > len(rest) {
 		return Frame{}, fmt.Errorf("parse frame: user ID has %d bytes, want %d", len(rest), length)
 	}
-	f.User, f.Data = string(rest[:length]), rest[length:]
+	f.User = string(rest[:length])
+	f.Data = rest[length:]
 	if len(f.Data) > 0 && f.Type != NewState && f.Type != Message {
 		return Frame{}, fmt.Errorf("parse frame of type %d: %d trailing bytes", f.Type, len(f.Data))
 	}
