@@ -30,7 +30,7 @@ type roomAlarm struct {
 	committed store.Alarm
 	firedAt   int  // the change that the alarm's handler has last made
 	asking    bool // AlarmHold was sent in this load of the room
-	held      bool // and echoed
+	pinned    bool // and echoed
 	failed    bool // the alarm's handler has failed
 	deleting  bool
 	usedAt    time.Duration
@@ -41,11 +41,11 @@ func (p *process) wallClock() int64 {
 	return (time.Hour + p.skew + p.clock().Sub(p.started)).Milliseconds()
 }
 
-func (b *backend) hosts(r *hostedRoom) bool { return b.rooms[r.id] == r && !r.released }
+func (b *backend) runs(r *hostedRoom) bool { return b.rooms[r.id] == r && !r.released }
 
 // watchAlarm stands for the timers of a loaded room.
 func (b *backend) watchAlarm(r *hostedRoom) {
-	if !b.hosts(r) {
+	if !b.runs(r) {
 		return
 	}
 	left := time.Hour
@@ -152,33 +152,33 @@ func (b *backend) deleteRoom(r *hostedRoom) {
 	r.changes++
 }
 
-// awaitsHold reports whether the room must not commit yet. The echo continues the commit.
-func (b *backend) awaitsHold(r *hostedRoom) bool {
-	if r.alarm.Time == 0 || r.held {
+// awaitsPin reports whether the room must not commit yet. The echo continues the commit.
+func (b *backend) awaitsPin(r *hostedRoom) bool {
+	if r.alarm.Time == 0 || r.pinned {
 		return false
 	}
 	if !r.asking {
 		r.asking = true
-		b.sendHold(r)
+		b.askForPin(r)
 	}
 	return r.alarm != r.committed
 }
 
-func (b *backend) sendHold(r *hostedRoom) {
+func (b *backend) askForPin(r *hostedRoom) {
 	if t := b.tunnel; t.confirmed {
-		t.atBackend.send(func() { t.node.alarmHold(t, r.id, r.epoch) })
+		t.atBackend.send(func() { t.node.pinReminder(t, r.id, r.epoch) })
 	}
 	b.after(time.Second, func() {
-		if b.hosts(r) && !r.held {
-			b.reach("a backend repeats a hold")
-			b.sendHold(r)
+		if b.runs(r) && !r.pinned {
+			b.reach("a backend repeats a pin")
+			b.askForPin(r)
 		}
 	})
 }
 
-func (b *backend) alarmHeld(room wire.RoomID, epoch wire.Epoch) {
+func (b *backend) reminderPinned(room wire.RoomID, epoch wire.Epoch) {
 	if r := b.find(room, epoch); r != nil && r.asking && !r.released {
-		r.held = true
+		r.pinned = true
 		b.save(r)
 	}
 }

@@ -80,10 +80,10 @@ func (b *backend) dialNode() *tunnel {
 }
 
 func (b *backend) register(t *tunnel) {
-	var holds []wire.Held
+	var claimed []wire.Held
 	for _, r := range b.rooms {
 		if r != nil {
-			holds = append(holds, wire.Held{Room: r.id, Epoch: r.epoch})
+			claimed = append(claimed, wire.Held{Room: r.id, Epoch: r.epoch})
 		}
 	}
 	b.attempts++
@@ -93,7 +93,7 @@ func (b *backend) register(t *tunnel) {
 		request.Version = backendVersions[b.machine-nodeCount]
 	}
 	request.Register = placement.Register{App: app, BackendName: backendNames[b.machine-nodeCount], Native: true, Incarnation: b.incarnation}
-	t.atBackend.send(func() { t.node.register(t, request, holds) })
+	t.atBackend.send(func() { t.node.register(t, request, claimed) })
 	b.after(registerTimeout, func() {
 		if !t.confirmed && !t.atBackend.closed {
 			b.reach("a backend abandons a registration")
@@ -139,7 +139,7 @@ func (b *backend) detached() {
 // must be safe against any writer at any time.
 func (b *backend) saveWithoutLease(r *hostedRoom) {
 	b.every(b.w.between(20*ms, 300*ms), func() bool {
-		hosted := b.hosts(r)
+		hosted := b.runs(r)
 		if hosted && !b.deadline.Held() {
 			b.reach("a backend commits without a lease")
 			if !r.deleting { // nothing follows a deletion
@@ -178,7 +178,7 @@ func (b *backend) enqueue(r *hostedRoom, handler func()) {
 		return
 	}
 	b.queued = append(b.queued, func() {
-		if b.hosts(r) {
+		if b.runs(r) {
 			handler()
 		}
 	})
@@ -260,7 +260,7 @@ func (b *backend) load(r *hostedRoom) {
 	r.loaded, r.usedAt = true, b.w.now
 	t.atBackend.send(func() { t.node.roomLoaded(r.id, r.epoch) })
 	if b.w.hasAlarms {
-		b.awaitsHold(r)
+		b.awaitsPin(r)
 		b.after(0, func() { b.watchAlarm(r) })
 	}
 }

@@ -50,7 +50,7 @@ func (r *hostedRoom) capture() checkpoint {
 
 // save acknowledges what is committed, and starts the next commit. It releases a leaving room that needs none.
 func (b *backend) save(r *hostedRoom) {
-	if !b.hosts(r) {
+	if !b.runs(r) {
 		return
 	}
 	for len(r.waiters) > 0 && r.waiters[0].change <= r.saved {
@@ -61,7 +61,7 @@ func (b *backend) save(r *hostedRoom) {
 	case r.writing:
 		b.reach("a room waits for its commit in flight")
 	case r.uncommitted():
-		if !b.awaitsHold(r) {
+		if !b.awaitsPin(r) {
 			b.startCommit(r)
 		}
 	case r.leaving || r.deleting:
@@ -102,7 +102,7 @@ func (b *backend) write(r *hostedRoom, c checkpoint) error {
 func (b *backend) finishCommit(r *hostedRoom, c checkpoint, err error) {
 	r.writing = false
 	switch {
-	case !b.hosts(r):
+	case !b.runs(r):
 		b.reach("a commit outlives its room")
 		for _, enqueue := range r.successors {
 			enqueue()

@@ -33,11 +33,11 @@
 //   - Clocks are computed, so the measurement of a suspension does not run.
 //   - replies_test.go models the SDKs' side of the delivery to clients: the backend's buffer and the client's count.
 //   - alarm_test.go models the SDK's alarms, resting and deleting, and reminder_test.go the owner node's part and the waker.
-//     One schedule in four has alarms. No hold is refused, and no handler fails often enough for its alarm to be dropped.
+//     One schedule in four has alarms. No pin is refused, and no handler fails often enough for its alarm to be dropped.
 //   - deploy_test.go models two backend versions, and deploys with the wrong store. Such a backend fails each load.
 //   - request_test.go models HTTP requests on the client's node, and exchange_test.go on the owner node and the backend. Every eighth
 //     schedule is followed by an additional one with requests. There are no upgrades, and no close codes of the app.
-//   - seize_test.go models how a node takes a room from a backend that cannot save it.
+//   - force_release_test.go models how a node takes a room from a backend that cannot save it.
 //
 // All clients and backends use an SDK, and all rooms use a store. check_test.go has the invariants.
 package simulation

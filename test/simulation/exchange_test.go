@@ -45,11 +45,11 @@ func (n *node) openExchange(x *exchange) {
 	}
 }
 
-// pass forwards a part of the body on the owner node. A move holds only a body that has not begun.
+// pass forwards a part of the body on the owner node. A move delays only a body that has not begun.
 func (x *exchange) pass(part int) {
 	switch t := x.tunnel; {
 	case x.passed == 0 && t.movingTo[x.room] != 0:
-		t.node.reach("a move holds a body", uint64(x.request.id))
+		t.node.reach("a move delays a body", uint64(x.request.id))
 	case t.node.w.isRisky(20):
 		t.node.reach("the owner node finds no space for a body", uint64(x.request.id), uint64(x.passed))
 		x.end(wire.CodeTryLater)

@@ -34,7 +34,7 @@ type tunnel struct {
 	reminders [roomCount]reminderState
 }
 
-func (n *node) register(t *tunnel, request placement.RegisterStored, holds []wire.Held) {
+func (n *node) register(t *tunnel, request placement.RegisterStored, claimed []wire.Held) {
 	if !n.member {
 		t.atNode.close()
 		return
@@ -61,7 +61,7 @@ func (n *node) register(t *tunnel, request placement.RegisterStored, holds []wir
 			return
 		}
 		n.reach("a backend is registered", uint64(t.backend.machine-nodeCount), uint64(r.Backend), uint64(r.Gen))
-		n.claim(r.Backend, holds, func() { n.attach(t, r, holds) })
+		n.claim(r.Backend, claimed, func() { n.attach(t, r, claimed) })
 	}})
 	n.w.riskyMoment(n.process, t.atBackend)
 }
@@ -72,12 +72,12 @@ func (n *node) forget(t *tunnel) {
 }
 
 // claim gives a returning backend its free rooms.
-func (n *node) claim(id wire.BackendID, holds []wire.Held, done func()) {
-	for i, h := range holds {
+func (n *node) claim(id wire.BackendID, claimed []wire.Held, done func()) {
+	for i, h := range claimed {
 		if row, _ := n.table.Lookup(app, h.Room); row.Free && row.Epoch == h.Epoch {
 			n.propose(&placement.Claim{App: app, Room: h.Room, Held: h.Epoch, Backend: id}, func(r placement.Result) {
 				n.reach("a backend claims a room", uint64(h.Room), uint64(r.Outcome))
-				n.claim(id, holds[i+1:], done)
+				n.claim(id, claimed[i+1:], done)
 			})
 			n.w.riskyMoment(n.process, nil)
 			return
@@ -86,11 +86,11 @@ func (n *node) claim(id wire.BackendID, holds []wire.Held, done func()) {
 	done()
 }
 
-func (n *node) attach(t *tunnel, r placement.Result, holds []wire.Held) {
+func (n *node) attach(t *tunnel, r placement.Result, claimed []wire.Held) {
 	n.w.maybeHideReplacement(t)
 	t.id, t.gen, t.atNode.needsLease = r.Backend, r.Gen, true
 	t.atNode.send(func() { t.backend.attached(t) })
-	for _, h := range holds {
+	for _, h := range claimed {
 		if row, _ := n.table.Lookup(app, h.Room); !owner.KeepsRoom(row, t.id, h.Epoch) {
 			n.reach("a returning backend has lost a room", uint64(h.Room))
 			t.evict(h.Room, h.Epoch)
@@ -263,7 +263,7 @@ func (n *node) startMove(room wire.RoomID) {
 				if t.movingTo[room] != 0 && !t.atNode.closed {
 					n.reach("a move times out")
 					t.movingTo[room] = 0
-					t.closeChannels(room) // makes the clients resend the messages that the move has held
+					t.closeChannels(room) // makes the clients resend the messages that the move has delayed
 				}
 			})
 		}

@@ -19,33 +19,33 @@ const (
 
 // reminderState is what the owner node knows about the reminder of a room of one tunnel.
 type reminderState struct {
-	holding       bool
-	afterHold     func()     // the rest that waits for that hold
+	pinning       bool
+	afterPin      func()     // the rest that waits for that pin
 	restMayCommit wire.Epoch // a rest of this epoch has had an unknown outcome
 }
 
-func (n *node) alarmHold(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
+func (n *node) pinReminder(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
 	state := &t.reminders[room]
-	echo := func() { t.atNode.send(func() { t.backend.alarmHeld(room, epoch) }) }
+	echo := func() { t.atNode.send(func() { t.backend.reminderPinned(room, epoch) }) }
 	switch reminder, known := n.table.Reminder(app, room); {
 	case !n.serves(t, room, epoch):
-		n.reach("a node rejects the hold of a stale backend")
+		n.reach("a node rejects the pin of a stale backend")
 		t.evict(room, epoch)
-	case state.holding || n.frozen[room]:
+	case state.pinning || n.frozen[room]:
 	case known && reminder.Held() && state.restMayCommit != epoch:
-		n.reach("a hold needs no log entry")
+		n.reach("a pin needs no log entry")
 		echo()
 	default:
-		state.holding = true
+		state.pinning = true
 		n.proposeBriefly(&placement.HoldReminder{App: app, Room: room, Epoch: epoch}, func(r placement.Result) {
-			if state.holding = false; r.Outcome == placement.Done {
-				n.reach("a reminder is held", uint64(room), epoch.Index())
+			if state.pinning = false; r.Outcome == placement.Done {
+				n.reach("a reminder is pinned", uint64(room), epoch.Index())
 				echo()
 			} else if r.Outcome == placement.Stale {
-				n.reach("the table rejects a stale hold")
+				n.reach("the table rejects a stale pin")
 			}
-			if next := state.afterHold; next != nil {
-				state.afterHold = nil
+			if next := state.afterPin; next != nil {
+				state.afterPin = nil
 				next()
 			}
 		})
@@ -56,9 +56,9 @@ func (n *node) alarmHold(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
 // rest releases a frozen room, and sets its reminder.
 func (n *node) rest(t *tunnel, release *placement.ReleaseAttached, at int64, done func(placement.Result)) {
 	state := &t.reminders[release.Room]
-	if state.holding {
-		n.reach("a rest waits for a hold")
-		state.afterHold = func() { n.rest(t, release, at, done) }
+	if state.pinning {
+		n.reach("a rest waits for a pin")
+		state.afterPin = func() { n.rest(t, release, at, done) }
 		return
 	}
 	command := func() placement.Command {
@@ -92,7 +92,7 @@ func (n *node) proposeBriefly(command placement.Command, done func(placement.Res
 	w := n.w
 	p := &proposal{attempts: pick(w, 1, 3), done: done, commands: func(*node) []placement.Command { return []placement.Command{command} }}
 	if w.isRisky(1) {
-		n.reach("a hold or a release arrives late")
+		n.reach("a pin or a release arrives late")
 		w.after(w.between(0, 4*time.Second), func() {
 			leader := w.leader
 			leader.after(0, func() { leader.handleProposal(n, p) })
@@ -137,7 +137,7 @@ func (n *node) wakeIfDue(room wire.RoomID, s *wakeState) {
 	s.triedAt = n.w.now
 	n.request(room, true, func(row placement.Row) {
 		if s.epoch, s.gen, s.wokeAt = row.Epoch, row.Gen, n.w.now; reminder.Held() {
-			n.reach("a held reminder wakes a room", uint64(room))
+			n.reach("a pinned reminder wakes a room", uint64(room))
 		} else {
 			n.reach("a due reminder wakes a room", uint64(room))
 		}

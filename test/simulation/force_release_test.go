@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const seizeTimeout = 5 * time.Second
+const forceReleaseTimeout = 5 * time.Second
 
 // takeRoom asks the backend to save and release a moving room, or sometimes stands for edge/owner/force.go: the backend drops the
 // room with its uncommitted changes, and its answer to the next heartbeat replaces the release.
@@ -24,7 +24,7 @@ func (n *node) takeRoom(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
 			n.roomReleased(t, room, epoch, nil)
 		})
 	})
-	n.after(seizeTimeout, func() {
+	n.after(forceReleaseTimeout, func() {
 		if !answered && !t.atNode.closed {
 			t.atNode.fail()
 		}
