@@ -58,13 +58,11 @@ type client struct {
 	sessionNeedsFlush bool      // messages to the backend are waiting for Session.TakeUnflushed
 	repliesNeedFlush  bool      // replies to the client are waiting for Flush
 
-	readState   atomic.Uint32
-	stackGrown  atomic.Bool                  // a reader outside a loop has forwarded a message, so its stack may have grown
-	wantRestart atomic.Bool                  // the sweep has requested a new reader goroutine
-	midMessage  atomic.Bool                  // part of an unfinished message arrived since the last sweep
-	gaveUp      atomic.Bool                  // the client has closed its WebSocket without ending its session
-	sentGoAway  atomic.Bool                  // the server has asked the client to connect to another node
-	closed      atomic.Pointer[closeDetails] // from the first call to Close; nil while the connection is open
+	readState  atomic.Uint32
+	midMessage atomic.Bool                  // part of an unfinished message arrived since the last sweep
+	gaveUp     atomic.Bool                  // the client has closed its WebSocket without ending its session
+	sentGoAway atomic.Bool                  // the server has asked the client to connect to another node
+	closed     atomic.Pointer[closeDetails] // from the first call to Close; nil while the connection is open
 }
 
 // closeDetails records why the server closed a connection.

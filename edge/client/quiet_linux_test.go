@@ -32,7 +32,6 @@ func TestSilentClientIsCutOutsideALoopToo(t *testing.T) {
 	reader := w.srv.wheel.all()[0]
 	testenv.WaitFor(t, "the client is cut", func() bool {
 		w.sweepAll(time.Now())
-		time.Sleep(5 * time.Millisecond) // gives an interrupted reader the time to restart
 		return !reader.isOpen()
 	})
 }

@@ -16,7 +16,7 @@ import (
 // This file holds the functions that carry a message from the socket to the Session, in call order.
 
 // readInput reads and handles input until a read fails, or until the session ends, for which it returns nil. It waits at a shallow call
-// depth, so an idle client outside a loop needs only a 2 KiB stack.
+// depth, so the garbage collector can shrink the stack of an idle client outside a loop.
 func (c *client) readInput() (err error) {
 	for reads := 1; ; reads++ {
 		need, ok := c.handleBuffered()
@@ -396,9 +396,6 @@ func (n *native) partialSize() int {
 func (c *client) forward(payload []byte) bool {
 	c.sessionNeedsFlush = true
 	c.measureSoon()
-	if !c.pc.InLoop() && !c.stackGrown.Load() {
-		c.stackGrown.Store(true)
-	}
 	err := c.session.Down(payload)
 	if err != nil && !errors.Is(err, ErrConnectionLost) {
 		c.Close(wire.CodeGoingAway, "")

@@ -99,12 +99,8 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	c.missedPings = 0
 }
 
-// handleSilence pings or disconnects a client that has sent nothing for a whole ping interval. If the reader's stack may
-// have grown, handleSilence also interrupts the reader to free that memory.
+// handleSilence pings or disconnects a client that has sent nothing for a whole ping interval.
 func (s *Server) handleSilence(c *client) {
-	if c.stackGrown.Load() && c.wantRestart.CompareAndSwap(false, true) {
-		_ = c.pc.SetReadDeadline(time.Now())
-	}
 	if c.keepAliveOnly {
 		return
 	}

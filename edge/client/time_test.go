@@ -88,23 +88,6 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 	c.expect(0x82, "alive")
 }
 
-func TestSilentSessionGetsAFreshStack(t *testing.T) {
-	w := newFixture(t, withManualSweep)
-	c, s := w.joinD()
-	for range 3 {
-		c.send(0x82, "x")
-		s.nextMessage(t)
-		testenv.WaitFor(t, "the reader is renewed", func() bool {
-			w.sweepAll(time.Now()) // a reader that starts or resumes meanwhile needs further sweeps
-			return !s.out.(*client).stackGrown.Load()
-		})
-	}
-	c.send(0x82, "y")
-	if m := s.nextMessage(t); m != "y" {
-		t.Errorf("session received %q", m)
-	}
-}
-
 func TestNativeTokenExpires(t *testing.T) {
 	now := time.Now()
 	auth := &fakeAuth{expires: now.Add(10 * time.Minute)}
