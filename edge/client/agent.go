@@ -10,6 +10,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -30,7 +31,7 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 	pending := hs.offerSubprotocols(ctx, h, raw)
 	var extension string
 	if pending == nil {
-		extension = settings.acceptDeflate(h)
+		extension = acceptDeflate(settings, h)
 		if _, ok := hs.switchProtocols(raw, "", extension); !ok {
 			return
 		}
@@ -55,8 +56,9 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 	case regionErr != nil:
 		c.Close(wire.CodeProtocol, regionErr.Error())
 	default:
-		if _, ok := hs.applyLogin(claims, loginErr); ok {
-			hs.requestAgentRoom(claims, escapedRoom)
+		admitted, ok := hs.admit(claims, loginErr)
+		if ok {
+			hs.requestAgentRoom(admitted, escapedRoom)
 		}
 		hs.request.Out = agentOut{c, t}
 		hs.request.BackendVersion = strings.Clone(version) // the session must not retain the whole query
@@ -72,9 +74,9 @@ func (hs *handshake) newAgentClient() *agentWS {
 }
 
 // requestAgentRoom records the join request, or closes the client if it may not join such a room.
-func (hs *handshake) requestAgentRoom(claims Claims, escapedRoom string) {
-	if hs.srv.closesSharedPaths(&claims) {
-		hs.c.Close(wire.CodePolicy, reasonExclusive)
+func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom string) {
+	if refusal := hs.srv.admitter.CheckSharedPath(&admitted.Claims); refusal != nil {
+		hs.c.refuse(refusal)
 		return
 	}
 	name, err := url.PathUnescape(strings.TrimSuffix(escapedRoom, "/")) // Socket.IO appends a slash to its path
@@ -82,13 +84,13 @@ func (hs *handshake) requestAgentRoom(claims Claims, escapedRoom string) {
 		hs.c.Close(wire.CodeBadRoomID, "The room name has an invalid escape; encode the name with encodeURIComponent")
 		return
 	}
-	room, err := wire.RoomOf(claims.App, name)
-	if err != nil {
-		hs.c.Close(wire.CodeBadRoomID, err.Error())
+	room, refusal := admitted.FindRoom(name)
+	if refusal != nil {
+		hs.c.refuse(refusal)
 		return
 	}
 	hs.c.room = name
-	hs.requestRoom(claims, room, "agent")
+	hs.requestRoom(admitted, room, "agent")
 }
 
 // Ender is the Out of a plain WebSocket client.
@@ -214,7 +216,7 @@ func (t *agentWS) reachesAgent() bool {
 }
 
 func (t *agentWS) handleMessage(text bool, payload []byte) bool {
-	t.c.throttle.frames++
+	t.c.throttle.Frames++
 	if limit := int(t.c.maxMessage); len(payload) > limit && !t.reachesAgent() {
 		t.c.rejectMessage(wire.CodeTooBig, limit)
 		return false

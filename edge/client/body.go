@@ -74,8 +74,8 @@ func (b *body) init(r *request) {
 	b.request, b.kept.request = r, r
 	b.done.Store(r.http.ContentLength == 0)
 	switch {
-	case r.srv.isExempt(r.hs.sourceAddr):
-	case r.http.ProtoMajor == 2 && r.srv.isProxy(r.hs.sourceAddr): // the connection carries the requests of all clients
+	case r.srv.addresses.IsExempt(r.hs.sourceAddr):
+	case r.http.ProtoMajor == 2 && r.srv.addresses.IsProxy(r.hs.sourceAddr): // the connection carries the requests of all clients
 		b.pace = new(pace)
 	default:
 		b.pace = &r.conn.pace

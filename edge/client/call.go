@@ -3,12 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/subtle"
-	"errors"
 	"net/http"
 	"sync/atomic"
-	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -45,8 +43,8 @@ func (c *call) init(ctx context.Context, hs *handshake, r *http.Request) {
 }
 
 // admit finds the room, checks the token, and fills in c.join except for its head.
-func (c *call) admit(site gateway.Site, tokens *tokenCache) (p *gateway.Problem) {
-	c.Call, p = c.srv.sites.Parse(site, c.http, c.hs.peerOf(c.http.Header))
+func (c *call) admit(site gateway.Site, tokens *entrance.TokenCache) (p *gateway.Problem) {
+	c.Call, p = c.srv.sites.Parse(site, c.http, c.srv.addresses.Peer(c.hs.nc, c.hs.sourceAddr, c.http.Header))
 	if p != nil {
 		return p
 	}
@@ -54,8 +52,10 @@ func (c *call) admit(site gateway.Site, tokens *tokenCache) (p *gateway.Problem)
 	if p != nil {
 		return p
 	}
-	if site.Route == nil && c.srv.closesSharedPaths(&claims) {
-		return gateway.Forbidden(reasonExclusive)
+	if site.Route == nil {
+		if refusal := c.srv.admitter.CheckSharedPath(&claims); refusal != nil {
+			return problemOfAdmission(refusal)
+		}
 	}
 	if site.Route != nil {
 		c.flags |= wire.RequestOwnHost
@@ -66,11 +66,11 @@ func (c *call) admit(site gateway.Site, tokens *tokenCache) (p *gateway.Problem)
 	if claims.Server {
 		c.flags |= wire.RequestServer
 	}
-	return c.identify(&claims)
+	return c.enterRoom(claims)
 }
 
 // authorize returns the claims of the call's token, or only the app if its server checks logins.
-func (c *call) authorize(tokens *tokenCache) (claims Claims, p *gateway.Problem) {
+func (c *call) authorize(tokens *entrance.TokenCache) (claims Claims, p *gateway.Problem) {
 	var err error
 	switch {
 	case c.ServerLogin():
@@ -80,35 +80,37 @@ func (c *call) authorize(tokens *tokenCache) (claims Claims, p *gateway.Problem)
 	case c.Token == "":
 		err = TokenError("The request has no token; log in, and send the header Authorization: Bearer TOKEN or append ?token=TOKEN")
 	default:
-		claims, err = tokens.verify(c.srv, c.Token)
+		claims, err = c.srv.admitter.VerifyCached(tokens, c.Token)
 	}
-	if err == nil && c.Route != nil && claims.App != c.Route.App {
-		err = errOtherApp
-	}
-	if errors.Is(err, ErrKeysOutdated) {
-		return claims, gateway.Unavailable("not_ready", "The node cannot verify the token yet. Try again.")
+	if err == nil && c.Route != nil {
+		err = claims.CheckApp(c.Route.App)
 	}
 	if err == nil {
 		return claims, nil
 	}
+	refusal := entrance.RefuseToken(err)
+	if refusal.Code == wire.CodeTryLater {
+		return claims, gateway.Unavailable("not_ready", "The node cannot verify the token yet. Try again.")
+	}
 	if !gateway.IsPreflight(c.http) {
 		c.hs.countFailure("bad_token")
 	}
-	reason, _ := errors.AsType[TokenError](err)
-	return claims, gateway.Unauthorized(cmp.Or(string(reason), "The token is invalid. Log in again."))
+	return claims, gateway.Unauthorized(cmp.Or(refusal.Reason, "The token is invalid. Log in again."))
 }
 
-// identify applies the app's policy and the token's restriction.
-func (c *call) identify(claims *Claims) *gateway.Problem {
-	allowed, maxMessage := c.srv.deps.Policy(claims.App)
-	room, err := wire.RoomOf(claims.App, c.Room)
-	switch {
-	case !allowed:
-		return gateway.ProblemOf(wire.CodeUnknownApp, "App is not served here")
-	case err != nil:
-		return &gateway.Problem{Status: http.StatusBadRequest, Code: wire.CodeBadRoomID.String(), Message: err.Error()}
-	case !claims.allowsRoom(room):
-		return gateway.Forbidden(reasonWrongRoom)
+// enterRoom admits the claims to the call's room.
+func (c *call) enterRoom(claims Claims) *gateway.Problem {
+	admitted, refusal := c.srv.admitter.Admit(claims)
+	if refusal != nil {
+		return problemOfAdmission(refusal)
+	}
+	room, refusal := admitted.FindRoom(c.Room)
+	if refusal != nil {
+		return problemOfAdmission(refusal)
+	}
+	join, refusal := admitted.Join(room, c.From.Addr, wire.HTTPTransport)
+	if refusal != nil {
+		return problemOfAdmission(refusal)
 	}
 	if len(c.BackendVersion) > wire.MaxVersionText {
 		if uses := c.srv.deps.UsesVersions; uses != nil && uses(claims.App, room) {
@@ -116,14 +118,26 @@ func (c *call) identify(claims *Claims) *gateway.Problem {
 		}
 		c.BackendVersion = "" // the parameter is the app's own
 	}
-	c.maxMessage = maxMessage
-	c.join = JoinRequest{
-		App: claims.App, Room: room, RoomName: c.Room, User: claims.User, Name: claims.Name, Data: claims.Data, Addr: c.From.Addr, Next: 1,
-		Transport: wire.HTTPTransport, RoomRules: c.srv.roomRules(claims), Fate: &c.fate,
-		BackendVersion: c.BackendVersion, VersionInQuery: c.VersionInQuery, Home: c.Home,
-	}
-	c.consumer = c.srv.consumerOf(&c.join)
+	join.RoomName = c.Room
+	join.Fate = &c.fate
+	join.BackendVersion = c.BackendVersion
+	join.VersionInQuery = c.VersionInQuery
+	join.Home = c.Home
+	c.join = join
+	c.maxMessage = admitted.MaxMessage
+	c.consumer = c.srv.apps.ConsumerOf(&c.join)
 	return nil
+}
+
+// problemOfAdmission returns the response to a valid token that does not open the room.
+func problemOfAdmission(why *Refusal) *gateway.Problem {
+	switch why.Code {
+	case wire.CodeUnknownApp:
+		return gateway.ProblemOf(why.Code, why.Reason)
+	case wire.CodeBadRoomID:
+		return &gateway.Problem{Status: http.StatusBadRequest, Code: why.Code.String(), Message: why.Reason}
+	}
+	return gateway.Forbidden(why.Reason)
 }
 
 // encodeHead returns the wire.RequestHead for the backend, with further flags and headers.
@@ -134,25 +148,4 @@ func (c *call) encodeHead(flags wire.RequestFlags, framing wire.Headers) []byte 
 	head.Target = c.AppendTarget(head.Method[len(head.Method):])
 	head.Headers = append(c.AppendHeaders(head.Target[len(head.Target):]), framing...)
 	return head.Append(make([]byte, 0, 8+len(head.Method)+len(head.Target)+len(head.Headers)))
-}
-
-// tokenCache has a connection's last valid token. That is checked again after a second, in case its key was removed.
-type tokenCache struct{ last atomic.Pointer[validToken] }
-
-type validToken struct {
-	token  []byte
-	claims Claims
-	until  time.Time
-}
-
-func (t *tokenCache) verify(s *Server, token string) (Claims, error) {
-	now := time.Now()
-	if last := t.last.Load(); last != nil && now.Before(last.until) && subtle.ConstantTimeCompare([]byte(token), last.token) == 1 {
-		return last.claims, nil
-	}
-	claims, err := s.verifyToken([]byte(token))
-	if until := now.Add(time.Second); err == nil && (claims.Expires.IsZero() || until.Before(claims.Expires)) {
-		t.last.Store(&validToken{[]byte(token), claims, until})
-	}
-	return claims, err
 }

@@ -95,7 +95,7 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 		want  closeInfo
 	}{
 		"bad token": {token: "bad", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
-		"other app": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, string(errOtherApp)}},
+		"other app": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, "The token is for another app; check the client's app ID, or get a token for this app"}},
 		"no backend": {
 			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.refusal = &Refusal{Code: wire.CodeNoBackend} },
 			want: closeInfo{wire.CodeNoBackend, "No backend of this app is connected"},

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -36,10 +37,10 @@ type client struct {
 	transportName string // for example "websocket"
 	addr          netip.Addr
 	app           wire.AppID // the session counts against this app's Config.ConnsPerApp limit
-	places        appPlaces
-	expiry        *tokenExpiry // nil for legacy clients, whose sessions outlast their tokens
-	throttle      throttle     // owned by the reader
-	resume        func()       // runReader, which would otherwise be allocated each time that the reader parks
+	places        entrance.AppPlaces
+	expiry        *tokenExpiry      // nil for legacy clients, whose sessions outlast their tokens
+	throttle      entrance.Throttle // owned by the reader
+	resume        func()            // runReader, which would otherwise be allocated each time that the reader parks
 	measured      measured
 	rtt           roundTrip
 	maxMessage    int32 // in bytes
@@ -179,7 +180,7 @@ func (c *client) teardown() {
 	c.transport.release()
 	if c.session != nil {
 		c.srv.counters.Closed.Add(label, 1)
-		c.srv.releaseApp(c.app, c.places)
+		c.srv.apps.Release(c.app, c.places)
 		c.srv.counters.Sessions.Add(c.transportName, -1)
 	}
 	c.srv.connClosed(c.addr)

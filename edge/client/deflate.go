@@ -93,7 +93,7 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 	gained := len(out.content) - len(in.payload)
 	out.release()
 	if ok && c.rateLimited && gained > 0 { // not once for each read, which can inflate to a thousand times its size
-		if wait := c.throttle.charge(&c.srv.cfg, time.Now(), gained); wait > 0 {
+		if wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), gained); wait > 0 {
 			c.flushAfterRead(gained)
 			c.pauseReading(wait)
 		}

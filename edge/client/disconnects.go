@@ -7,19 +7,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// SessionInfo describes a client for operators. For a rejected join, only the fields known at the rejection are set.
-type SessionInfo struct {
-	ID        uint64 // random
-	ClientTag uint32 // the start of an SDK client's ID, which links its connections; 0 for other clients
-	App       wire.AppID
-	Room      string // room name or ID, as the client sent it
-	User      string
-	Name      string // the user's display name
-	Transport string
-	JoinedAt  time.Time
-	RTT       time.Duration // 0 if not measured
-}
-
 // identity holds the parts of SessionInfo that the handshake sets. It is read-only once Router.Join has been called.
 type identity struct {
 	sessionID        uint64

@@ -15,9 +15,9 @@ type tokenExpiry struct {
 	readerWaited atomic.Bool  // the reader was blocked since the last sweep
 }
 
-func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
+func newTokenExpiry(expires time.Time, room wire.RoomID) *tokenExpiry {
 	t := &tokenExpiry{room: room}
-	t.set(claims.Expires)
+	t.set(expires)
 	return t
 }
 
@@ -25,15 +25,12 @@ func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
 // room. Otherwise refreshToken closes the connection and returns false.
 func (c *client) refreshToken(token []byte) bool {
 	c.pc.LeaveLoop()
-	claims, err := c.srv.deps.Auth.Verify(token)
-	if err == nil && (claims.App != c.app || claims.User != c.user || !claims.allowsRoom(c.expiry.room)) {
-		err = errOtherSession
-	}
+	expires, err := c.srv.admitter.VerifyRenewal(token, c.app, c.user, c.expiry.room)
 	if err != nil {
 		c.rejectToken(err)
 		return false
 	}
-	c.expiry.set(claims.Expires)
+	c.expiry.set(expires)
 	return true
 }
 

@@ -126,23 +126,6 @@ func TestOneUserLeavesSessionsForOthers(t *testing.T) {
 	join("ann").expect(0x82, "")
 }
 
-func TestOneUnlistedAppLeavesSessionsForOthers(t *testing.T) {
-	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
-		c.UnlistedConns, d.IsListed = 100, func(wire.AppID) bool { return false }
-	})
-	acquire := func(app wire.AppID, room wire.RoomID) (refusal string) {
-		places, refusal := w.srv.acquireApp(app, w.srv.consumerOf(&JoinRequest{App: app, Room: room}))
-		t.Cleanup(func() { w.srv.releaseApp(app, places) })
-		return refusal
-	}
-	for room := range wire.RoomID(100) {
-		acquire(testApp, room)
-	}
-	if refusal := acquire(otherApp, 1); refusal != "" {
-		t.Error(refusal)
-	}
-}
-
 func TestConnectionsOfASubnetAreLimited(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) {
 		c.ConnsPerIP, c.ProxyFrom = 1, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}

@@ -271,8 +271,8 @@ func (w *fixture) stopAndCheckLeaks() {
 		w.t.Errorf("left behind: %d open, %d half-open, %d handshakes, %d sessions",
 			w.srv.openConns, w.srv.halfOpen.Len(), len(w.srv.handshakes), w.srv.wheel.len())
 	}
-	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 || w.srv.requests.perRoom.Len()+len(w.srv.requests.allLong()) != 0 {
-		w.t.Errorf("limits left behind: %v %v", w.srv.perHost.Len(), w.srv.perApp.Len())
+	if w.srv.addresses.Len() != 0 || w.srv.apps.Len() != 0 || w.srv.requests.perRoom.Len()+len(w.srv.requests.allLong()) != 0 {
+		w.t.Errorf("limits left behind: %v %v", w.srv.addresses.Len(), w.srv.apps.Len())
 	}
 	for _, secret := range []string{goodToken, "0123456789012345"} {
 		if strings.Contains(w.log.String(), secret) {

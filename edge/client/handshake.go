@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"net"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -90,7 +90,7 @@ func (hs *handshake) peerAddr() netip.Addr { return ratelimit.Addr(hs.pc.RemoteA
 
 // reportRTT passes the connection's round-trip time to Deps.OnRTT, unless the peer is a proxy.
 func (hs *handshake) reportRTT(rtt time.Duration) {
-	if f := hs.srv.deps.OnRTT; f != nil && rtt > 0 && hs.sourceAddr == hs.peerAddr() && !hs.srv.isProxy(hs.sourceAddr) {
+	if f := hs.srv.deps.OnRTT; f != nil && rtt > 0 && hs.sourceAddr == hs.peerAddr() && !hs.srv.addresses.IsProxy(hs.sourceAddr) {
 		f(hs.sourceAddr, rtt)
 	}
 }
@@ -105,7 +105,7 @@ func (hs *handshake) reportWrongPort() {
 // send the address in a PROXY header. resolveAddr returns false if that header is missing or malformed.
 func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
 	hs.sourceAddr = hs.peerAddr()
-	if !expectProxyHeader || !hs.srv.isProxy(hs.sourceAddr) {
+	if !expectProxyHeader || !hs.srv.addresses.IsProxy(hs.sourceAddr) {
 		return true
 	}
 	client, err := readProxyHeader(hs.pc)
@@ -121,7 +121,8 @@ func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
 
 // admitAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
 func (hs *handshake) admitAddr(addr netip.Addr) bool {
-	if !hs.srv.isExempt(addr) && !hs.srv.perHost.Acquire(addr, hs.srv.cfg.ConnsPerIP) {
+	acquired := hs.srv.addresses.Acquire(addr)
+	if !acquired {
 		hs.srv.counters.Refused.Add("per_ip", 1)
 		hs.recordRejection(wire.CodeTryLater, "The client's address has reached --limit-conns-per-ip")
 		return false
@@ -195,12 +196,6 @@ func (hs *handshake) serveTCP(ctx context.Context) {
 	hs.join(ctx)
 }
 
-func (s *Server) isExempt(addr netip.Addr) bool {
-	return !addr.IsValid() || s.cfg.ExemptLoopback && addr.IsLoopback()
-}
-
-func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg.ProxyFrom, addr) }
-
 // newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
 // transport and stop using hs.rd.
 func (hs *handshake) newClient(transportName string, buffer int) *client {
@@ -242,16 +237,16 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	if !hs.request.Resumed && hs.refuseNewcomer() {
 		return false
 	}
-	consumer := s.consumerOf(&hs.request)
+	consumer := s.apps.ConsumerOf(&hs.request)
 	var full string
-	c.places, full = s.acquireApp(c.app, consumer)
+	c.places, full = s.apps.Acquire(c.app, consumer)
 	if full != "" {
 		hs.rejectAppFull(full)
 		return false
 	}
 	defer func() {
 		if c.session == nil { // Join rejected the client or panicked
-			s.releaseApp(c.app, c.places)
+			s.apps.Release(c.app, c.places)
 		}
 	}()
 	c.sessionID, c.joinedAt = rand.Uint64(), time.Now().UnixNano()
@@ -306,92 +301,70 @@ func (hs *handshake) rejectAppFull(reason string) {
 	hs.c.Close(wire.CodeTryLater, reason)
 }
 
-// authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
-func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
-	return hs.applyLogin(hs.login(token))
-}
-
 // login verifies the client's token, and records how long that took.
 func (hs *handshake) login(token []byte) (Claims, error) {
 	start := time.Now()
-	claims, err := hs.srv.verifyToken(token)
+	claims, err := hs.srv.admitter.Verify(token)
 	hs.loginTime = time.Since(start)
 	return claims, err
 }
 
-// applyLogin applies the result of login to the client.
-func (hs *handshake) applyLogin(claims Claims, err error) (_ Claims, ok bool) {
-	if err == nil && !hs.c.app.IsZero() && claims.App != hs.c.app {
-		err = errOtherApp
-	}
-	if err != nil {
-		hs.c.rejectToken(err)
-		return claims, false
-	}
-	return claims, hs.applyPolicy(claims)
+// authenticate verifies the client's token and admits the client. On failure it closes the client.
+func (hs *handshake) authenticate(token []byte) (_ entrance.Admission, ok bool) {
+	claims, err := hs.login(token)
+	return hs.admit(claims, err)
 }
 
-// applyPolicy sets the client's app, user and maximum message size. If the node does not serve the app, applyPolicy closes the
-// client and returns false.
-func (hs *handshake) applyPolicy(claims Claims) bool {
-	hs.c.app, hs.c.user, hs.c.name = claims.App, claims.User, claims.Name
-	allowed, limit := hs.srv.deps.Policy(claims.App)
-	if !allowed {
-		hs.c.Close(wire.CodeUnknownApp, "App is not served here")
-		return false
+// admit takes the result of a login, and sets the client's app, user and size limit. On failure it closes the client.
+func (hs *handshake) admit(claims Claims, loginErr error) (_ entrance.Admission, ok bool) {
+	c := hs.c
+	if loginErr == nil && !c.app.IsZero() {
+		loginErr = claims.CheckApp(c.app)
 	}
-	hs.c.maxMessage = int32(min(limit, math.MaxInt32))
-	return true
+	if loginErr != nil {
+		c.rejectToken(loginErr)
+		return entrance.Admission{}, false
+	}
+	c.app = claims.App
+	c.user = claims.User
+	c.name = claims.Name
+	admitted, refusal := hs.srv.admitter.Admit(claims)
+	if refusal != nil {
+		c.refuse(refusal)
+		return entrance.Admission{}, false
+	}
+	c.maxMessage = int32(min(admitted.MaxMessage, math.MaxInt32))
+	return admitted, true
 }
-
-// verifyToken returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
-func (s *Server) verifyToken(token []byte) (Claims, error) {
-	if len(token) > wire.MaxToken {
-		return Claims{}, errTokenSize
-	}
-	claims, err := s.deps.Auth.Verify(token)
-	switch {
-	case err != nil:
-		return claims, err
-	case len(claims.User) > wire.MaxUser:
-		return claims, fmt.Errorf("user ID in token is %d bytes, limit is %d", len(claims.User), wire.MaxUser)
-	case len(claims.Name) > wire.MaxName:
-		return claims, fmt.Errorf("display name in token is %d bytes, limit is %d", len(claims.Name), wire.MaxName)
-	case len(claims.Data) > wire.MaxJoinData:
-		return claims, fmt.Errorf("application data in token is %d bytes, limit is %d", len(claims.Data), wire.MaxJoinData)
-	}
-	return claims, nil
-}
-
-const reasonWrongRoom = "The token is for another room"
 
 // requestRoom records the join request, or closes the client if its token is for another room. It always returns false, so
 // that the transport stops reading until the client has joined.
-func (hs *handshake) requestRoom(claims Claims, room wire.RoomID, revision string) bool {
-	if hs.c.room == "" { // a native client has already named its room
-		hs.c.room = room.String()
+func (hs *handshake) requestRoom(admitted entrance.Admission, room wire.RoomID, revision string) bool {
+	c := hs.c
+	if c.room == "" { // a native client has already named its room
+		c.room = room.String()
 	}
-	if !claims.allowsRoom(room) {
-		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
+	join, refusal := admitted.Join(room, hs.addr, c.transportName)
+	if refusal != nil {
+		c.refuse(refusal)
 		return false
 	}
+	join.Out = c
+	join.RTT = hs.pc.RTT()
+	if c.room != room.String() {
+		join.RoomName = c.room
+	}
 	hs.revision = revision
-	hs.request = JoinRequest{
-		App: claims.App, Room: room, User: claims.User, Addr: hs.addr, Next: 1, Out: hs.c,
-		Name: claims.Name, Data: claims.Data, Transport: hs.c.transportName, RTT: hs.pc.RTT(), RoomRules: hs.srv.roomRules(&claims),
-	}
-	if hs.c.room != room.String() {
-		hs.request.RoomName = hs.c.room
-	}
+	hs.request = join
 	return false
 }
 
 // requestRoomText is like requestRoom, but first parses the room ID and closes the client if the ID is invalid.
-func (hs *handshake) requestRoomText(claims Claims, text, revision string) bool {
+func (hs *handshake) requestRoomText(admitted entrance.Admission, text, revision string) bool {
 	room, err := wire.ParseRoomID(text)
 	if err != nil {
 		hs.c.Close(wire.CodeBadRoomID, "")
 		return false
 	}
-	return hs.requestRoom(claims, room, revision)
+	return hs.requestRoom(admitted, room, revision)
 }

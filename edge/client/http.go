@@ -7,14 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"os"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -27,7 +25,7 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 	}
 	// An HTTP proxy serves many clients, so it is exempt from ConnsPerIP. Its WebSocket clients are counted below, by their
 	// forwarded addresses.
-	if !hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(hs.sourceAddr) {
+	if !hs.srv.addresses.IsProxy(hs.sourceAddr) && !hs.admitAddr(hs.sourceAddr) {
 		if hs.srv.cfg.PlainHTTP {
 			_, _ = hs.pc.Write([]byte("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
 		}
@@ -85,36 +83,13 @@ func (hs *handshake) serveUpgrade(ctx context.Context, h *http1.Request, raw []b
 
 // admitUpgrade counts a proxy's connection against the address of its client.
 func (hs *handshake) admitUpgrade(h *http1.Request) bool {
-	addr := hs.clientAddr(h.Values("X-Forwarded-For"), h.Values("Forwarded"))
-	return !hs.srv.isProxy(hs.sourceAddr) || hs.admitAddr(addr)
+	addr := hs.srv.addresses.Client(hs.sourceAddr, h.Values("X-Forwarded-For"), h.Values("Forwarded"))
+	return !hs.srv.addresses.IsProxy(hs.sourceAddr) || hs.admitAddr(addr)
 }
 
 // forwardedScheme returns the scheme that the headers of a proxy report, if any. The caller decides whether to trust it.
 func forwardedScheme(h *http1.Request) string {
 	return forwarded.ParseOrigin(http.Header{"X-Forwarded-Proto": h.Values("X-Forwarded-Proto"), "Forwarded": h.Values("Forwarded")}).Scheme
-}
-
-// clientAddr returns the address that a trusted proxy reports in these headers, or else that of the connection.
-func (hs *handshake) clientAddr(xForwardedFor, forwardedLines []string) netip.Addr {
-	if len(xForwardedFor)+len(forwardedLines) > 0 && !hs.srv.isProxy(hs.sourceAddr) {
-		hs.srv.warnOfUntrustedProxy(hs.sourceAddr)
-	}
-	return forwarded.ClientAddr(hs.sourceAddr, hs.srv.isProxy, xForwardedFor, forwardedLines)
-}
-
-// peerOf describes the client of a request, and believes the headers of a trusted proxy.
-func (hs *handshake) peerOf(header http.Header) gateway.Peer {
-	_, isTLS := hs.nc.(*tls.Conn)
-	peer := gateway.Peer{
-		Addr: hs.clientAddr(header["X-Forwarded-For"], header["Forwarded"]), Local: ratelimit.Addr(hs.pc.LocalAddr()), Secure: isTLS,
-		ViaProxy: hs.srv.isProxy(hs.sourceAddr) && hs.sourceAddr == hs.peerAddr(),
-	}
-	if peer.ViaProxy {
-		if scheme := forwarded.ParseOrigin(header).Scheme; scheme != "" {
-			peer.Secure = scheme == "https" || scheme == "wss"
-		}
-	}
-	return peer
 }
 
 // readHead waits for the head of the first request, and consumes only the empty lines before it. On failure it rejects the

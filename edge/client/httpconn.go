@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
@@ -32,7 +33,7 @@ type httpConn struct {
 	phase    readPhase
 
 	// Shared by the connection's requests.
-	tokens     tokenCache
+	tokens     entrance.TokenCache
 	pace       pace
 	requests   atomic.Int32 // those for rooms that are open
 	placeInUse atomic.Bool  // a request has the connection's own place in Config.ConnsPerIP
@@ -97,7 +98,7 @@ func (c *httpConn) SetReadDeadline(t time.Time) error {
 	switch c.phase {
 	case becomingIdle:
 		c.phase = awaitingRequest
-		if hs := c.handshake; hs.srv.isProxy(hs.sourceAddr) {
+		if hs := c.handshake; hs.srv.addresses.IsProxy(hs.sourceAddr) {
 			t = time.Now().Add(proxyIdleTimeout)
 		}
 	case awaitingRequest:

@@ -127,8 +127,8 @@ func (s *Server) abortOnPanic() {
 func (s *Server) serveAPI(c *httpConn, w http.ResponseWriter, r *http.Request) {
 	hs := c.handshake
 	r.TLS = c.tlsState
-	client := hs.clientAddr(r.Header["X-Forwarded-For"], r.Header["Forwarded"])
-	if s.isProxy(hs.sourceAddr) {
+	client := hs.srv.addresses.Client(hs.sourceAddr, r.Header["X-Forwarded-For"], r.Header["Forwarded"])
+	if s.addresses.IsProxy(hs.sourceAddr) {
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
 	} else {
 		place, p := c.acquireAddr(client)
@@ -138,7 +138,7 @@ func (s *Server) serveAPI(c *httpConn, w http.ResponseWriter, r *http.Request) {
 		}
 		defer place.release()
 	}
-	if s.isProxy(hs.peerAddr()) { // an HTTP proxy may also report the client's address in a PROXY header
+	if s.addresses.IsProxy(hs.peerAddr()) { // an HTTP proxy may also report the client's address in a PROXY header
 		r = forwarded.WithOrigin(r)
 	}
 	size := r.ContentLength

@@ -221,7 +221,7 @@ func TestConnectionsPerApp(t *testing.T) {
 	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // the server rejects the client before its first message
 	s.out.Close(wire.CodeNormal, "")
 	s.awaitLeave(t)
-	testenv.WaitFor(t, "the app is below its session limit", func() bool { return !w.srv.appFull(testApp) })
+	testenv.WaitFor(t, "the app is below its session limit", func() bool { return !w.srv.apps.IsFull(testApp) })
 	w.joinD()
 }
 

@@ -50,7 +50,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 			return used, max(size, 4), true
 		}
 		used += n
-		t.c.throttle.frames++
+		t.c.throttle.Frames++
 		kind, payload, err := hathora.DecodeClientFrame(body)
 		if err != nil {
 			t.c.Close(wire.CodeProtocol, "")
@@ -76,8 +76,8 @@ func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 		t.c.Close(wire.CodeBadToken, "")
 		return n, 0, false
 	}
-	claims, ok := t.c.hs.authenticate(h.Token)
-	return n, 0, ok && t.c.hs.requestRoom(claims, h.State, "tcp")
+	admitted, ok := t.c.hs.authenticate(h.Token)
+	return n, 0, ok && t.c.hs.requestRoom(admitted, h.State, "tcp")
 }
 
 func (t *legacyTCP) appendJoined(b []byte) []byte {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -36,8 +37,8 @@ type native struct {
 	nodes   nodelist.Subscription
 	lateAck lateAck
 
-	datagramThrottle   throttle      // owned by the caller of receiveDatagram
-	receivedUnreliable atomic.Uint64 // sequence number of the newest unreliable message received
+	datagramThrottle   entrance.Throttle // owned by the caller of receiveDatagram
+	receivedUnreliable atomic.Uint64     // sequence number of the newest unreliable message received
 
 	acked      atomic.Uint64 // last sequence number acknowledged to the client
 	repeatFrom atomic.Uint64 // if nonzero, Repeat was called and the reader must rewind expectedSeq to this value
@@ -78,7 +79,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	case errors.Is(err, wire.ErrOldSDK):
 		n.c.Close(wire.CodeVersion, err.Error())
 	case len(body.Token) > wire.MaxToken:
-		n.c.rejectToken(errTokenSize)
+		n.c.rejectToken(entrance.ErrTokenSize)
 	case errors.Is(err, wire.ErrRoomName):
 		n.c.Close(wire.CodeBadRoomID, err.Error())
 	case err != nil:
@@ -103,7 +104,7 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 		}
 		c.app = body.App
 	}
-	claims, ok := hs.authenticate(body.Token)
+	admitted, ok := hs.authenticate(body.Token)
 	if !ok {
 		return
 	}
@@ -111,9 +112,9 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	if resumed {
 		n.sent = body.Seen
 	}
-	room, _ := wire.RoomOf(claims.App, c.room) // Decode has validated the name
-	c.expiry = newTokenExpiry(claims, room)
-	hs.requestRoom(claims, room, "native")
+	room, _ := admitted.FindRoom(c.room) // Decode has validated the name
+	c.expiry = newTokenExpiry(admitted.Expires, room)
+	hs.requestRoom(admitted, room, "native")
 	r := &hs.request
 	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
 	r.BackendVersion, r.Seen, r.Resumes = string(body.BackendVersion), n.sent, n.resumes()

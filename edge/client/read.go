@@ -52,7 +52,7 @@ func (c *client) handleBuffered() (need int, ok bool) {
 	c.chargePartial()
 	c.flushAfterRead(used)
 	if c.rateLimited && used > 0 {
-		if wait := c.throttle.charge(&c.srv.cfg, time.Now(), used); wait > 0 {
+		if wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), used); wait > 0 {
 			c.pauseReading(wait)
 		}
 	}
@@ -94,13 +94,13 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 		switch in.op {
 		case opIncomplete:
 			if n == shortHeadSize { // the size limit does not bound empty fragments
-				s.c.throttle.frames++
+				s.c.throttle.Frames++
 			}
 		case ws.OpPong:
-			s.c.throttle.frames++
+			s.c.throttle.Frames++
 			s.observePong(in.payload)
 		case ws.OpPing:
-			s.c.throttle.frames++
+			s.c.throttle.Frames++
 			s.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, in.payload) })
 			s.c.repliesNeedFlush = true
 		case ws.OpClose:
@@ -264,7 +264,7 @@ func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 // handleFrame handles one frame. It returns false if the session has ended.
 func (n *native) handleFrame(f *wire.Frame) bool {
 	c := n.c
-	c.throttle.frames++
+	c.throttle.Frames++
 	if f.Channel != 0 {
 		c.Close(wire.CodeProtocol, "Channel must be 0")
 		return false
@@ -432,43 +432,6 @@ func (c *client) chargePartial() {
 		c.pc.Charge(int(n - c.chargedBytes))
 		c.chargedBytes = n
 	}
-}
-
-// throttle limits a client's input with two token buckets, for messages and for bytes. Each bucket holds one second's worth
-// of tokens. To save memory, a bucket is stored as the time at which its balance is zero. A time in the future means that
-// the client has exceeded its rate.
-type throttle struct {
-	frames         int   // frames read since the last call to charge, including control frames
-	messages, size int64 // the two buckets, in Unix nanoseconds
-}
-
-// charge consumes tokens for the input just read, and returns how long the reader must pause.
-func (p *throttle) charge(cfg *Config, now time.Time, bytes int) time.Duration {
-	wait := max(
-		takeTokens(&p.messages, now.UnixNano(), p.frames, cfg.MessagesPerSecond),
-		takeTokens(&p.size, now.UnixNano(), bytes, cfg.BytesPerSecond),
-	)
-	p.frames = 0
-	return wait
-}
-
-func takeTokens(empty *int64, now int64, n, perSecond int) time.Duration {
-	if perSecond == 0 {
-		return 0
-	}
-	*empty = max(*empty, now-int64(time.Second)) + int64(float64(n)/float64(perSecond)*float64(time.Second))
-	return time.Duration(*empty - now)
-}
-
-// allowDatagram reports whether the client is within its rate limits. If so, allowDatagram consumes the tokens for one
-// datagram.
-func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
-	if max(p.messages, p.size) > now.UnixNano() {
-		return false
-	}
-	p.frames = 1
-	p.charge(cfg, now, bytes)
-	return true
 }
 
 // pauseReading blocks the reader for the given time, so that TCP flow control slows the client down. The client gets

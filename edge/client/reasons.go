@@ -1,33 +1,11 @@
 package client
 
 import (
-	"errors"
 	"fmt"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// TokenError is an Authenticator's explanation of a rejected token. The server sends its text to the client as the close
-// reason. The text of any other error stays hidden from the client.
-type TokenError string
-
-func (e TokenError) Error() string { return string(e) }
-
-const (
-	errOtherApp     TokenError = "The token is for another app; check the client's app ID, or get a token for this app"
-	errOtherSession TokenError = "The new token is for another app, user or room; renew the token with the same claims"
-)
-
-func (c *client) rejectToken(err error) {
-	if errors.Is(err, ErrKeysOutdated) {
-		c.Close(wire.CodeTryLater, "")
-		return
-	}
-	reason, _ := errors.AsType[TokenError](err)
-	c.Close(wire.CodeBadToken, string(reason))
-}
-
-var errTokenSize = TokenError(fmt.Sprintf("The token exceeds the limit of %d bytes; put less data in it", wire.MaxToken))
 
 // highestMessageLimit is the largest value of --max-message.
 const highestMessageLimit = 15 << 20
@@ -55,3 +33,8 @@ func (s *webSocket) reject(code wire.Code, limit int) {
 	}
 	s.c.rejectMessage(code, limit)
 }
+
+// refuse closes the connection with a refusal of the admission.
+func (c *client) refuse(why *Refusal) { c.Close(why.Code, why.Reason) }
+
+func (c *client) rejectToken(err error) { c.refuse(entrance.RefuseToken(err)) }

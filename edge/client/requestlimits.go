@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -74,7 +75,7 @@ func (o *openRequests) sweep() {
 // places records the limits against which a call counts.
 type places struct {
 	addr addrPlace
-	app  appPlaces
+	app  entrance.AppPlaces
 	room ratelimit.Place
 }
 
@@ -89,11 +90,11 @@ type addrPlace struct {
 func (c *httpConn) acquireAddr(client netip.Addr) (addrPlace, *gateway.Problem) {
 	s := c.handshake.srv
 	switch {
-	case s.isExempt(client):
+	case s.addresses.IsExempt(client):
 		return addrPlace{}, nil
-	case !s.isProxy(c.handshake.sourceAddr) && c.placeInUse.CompareAndSwap(false, true):
+	case !s.addresses.IsProxy(c.handshake.sourceAddr) && c.placeInUse.CompareAndSwap(false, true):
 		return addrPlace{conn: c}, nil
-	case s.perHost.Acquire(client, s.cfg.ConnsPerIP):
+	case s.addresses.Acquire(client):
 		return addrPlace{c, client}, nil
 	}
 	s.counters.Refused.Add("per_ip", 1)
@@ -102,7 +103,7 @@ func (c *httpConn) acquireAddr(client netip.Addr) (addrPlace, *gateway.Problem) 
 
 func (p addrPlace) release() {
 	if p.addr.IsValid() {
-		p.conn.handshake.srv.perHost.Release(p.addr)
+		p.conn.handshake.srv.addresses.Release(p.addr)
 	} else if p.conn != nil {
 		p.conn.placeInUse.Store(false)
 	}
@@ -115,7 +116,7 @@ func (r *request) acquire() (p *gateway.Problem) {
 		return p
 	}
 	var refusal string
-	r.places.app, refusal = r.srv.acquireApp(r.join.App, r.consumer)
+	r.places.app, refusal = r.srv.apps.Acquire(r.join.App, r.consumer)
 	if refusal != "" {
 		r.srv.counters.Refused.Add("per_app", 1)
 		return gateway.Unavailable("busy", refusal)
@@ -161,7 +162,7 @@ func (c *call) acquireRoom() *gateway.Problem {
 // release frees the call's places. Later calls do nothing.
 func (c *call) release() {
 	c.places.addr.release()
-	c.srv.releaseApp(c.join.App, c.places.app)
+	c.srv.apps.Release(c.join.App, c.places.app)
 	c.srv.requests.perRoom.Release(appRoom{c.join.App, c.join.Room}, c.places.room)
 	c.places = places{}
 }
@@ -169,7 +170,7 @@ func (c *call) release() {
 // pace applies a client's rate limits to the requests of a connection. A nil pace has no limit.
 type pace struct {
 	mu       sync.Mutex
-	throttle throttle
+	throttle entrance.Throttle
 }
 
 // charge returns how long the client must wait after these requests and bytes.
@@ -179,8 +180,8 @@ func (p *pace) charge(s *Server, requests, bytes int) time.Duration {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.throttle.frames = requests
-	wait := p.throttle.charge(&s.cfg, time.Now(), bytes)
+	p.throttle.Frames = requests
+	wait := p.throttle.Charge(s.cfg.rates(), time.Now(), bytes)
 	if wait > 0 && requests+bytes > 0 {
 		s.counters.Throttled.Add(1)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -48,7 +49,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 	if r == routeConnect {
 		protocol = subprotocol
 	}
-	extension := hs.srv.settingsOf(app).acceptDeflate(h)
+	extension := acceptDeflate(hs.srv.settingsOf(app), h)
 	isNative, ok := hs.switchProtocols(raw, protocol, extension)
 	if !ok {
 		return
@@ -66,8 +67,8 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 		c.transport = n
 	}
 	switch {
-	case hs.srv.appFull(app): // browsers hide the status of a rejected upgrade, so send a close code
-		hs.rejectAppFull(hs.srv.reasonAppFull())
+	case hs.srv.apps.IsFull(app): // browsers hide the status of a rejected upgrade, so send a close code
+		hs.rejectAppFull(hs.srv.apps.ReasonFull())
 	case isNative:
 	case echo: // Hathora clients measure latency at /ws
 		hs.reportRTT(hs.pc.RTT())
@@ -79,8 +80,11 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 		hs.onMessage = hs.handleRevisionD
 	case r == routeApp:
 		hs.onMessage = func(text bool, payload []byte) bool { return hs.handleRevisionABC(ctx, t, text, payload) }
-	case hs.applyPolicy(claims):
-		hs.requestRoomText(claims, room, "e") // the URL has both the token and the room
+	default: // the URL has both the token and the room
+		admitted, ok := hs.admit(claims, nil)
+		if ok {
+			hs.requestRoomText(admitted, room, "e")
+		}
 	}
 	hs.join(ctx)
 }
@@ -93,7 +97,7 @@ func (hs *handshake) verifyURLToken(query []byte) (claims Claims, ok bool) {
 		hs.rejectURLToken("The URL has no token, or URL tokens are disabled.")
 		return claims, false
 	}
-	claims, err := hs.srv.verifyToken([]byte(token))
+	claims, err := hs.srv.admitter.Verify([]byte(token))
 	switch {
 	case errors.Is(err, ErrKeysOutdated):
 		hs.countFailure(wire.CodeTryLater.String())
@@ -129,8 +133,8 @@ func (hs *handshake) handleRevisionD(_ bool, payload []byte) bool {
 	if err != nil {
 		return hs.rejectMalformed(err)
 	}
-	claims, ok := hs.authenticate([]byte(first.Token))
-	return ok && hs.requestRoomText(claims, first.State, "d")
+	admitted, ok := hs.authenticate([]byte(first.Token))
+	return ok && hs.requestRoomText(admitted, first.State, "d")
 }
 
 // handleRevisionABC handles the first message of revisions A, B and C, which share the path /{appID}.
@@ -144,29 +148,29 @@ func (hs *handshake) handleRevisionABC(ctx context.Context, t *legacyWS, text bo
 	if err != nil {
 		return hs.rejectMalformed(err)
 	}
-	claims, ok := hs.authenticate(f.Token)
+	admitted, ok := hs.authenticate(f.Token)
 	switch {
 	case !ok:
 		return false
 	case f.Revision == 'A': // the second message is a room ID, or the data for a new room
 		hs.onMessage = func(text bool, payload []byte) bool {
 			if text {
-				return hs.requestRoomText(claims, string(payload), "a")
+				return hs.requestRoomText(admitted, string(payload), "a")
 			}
-			return hs.createRoom(ctx, t, claims, payload, "a")
+			return hs.createRoom(ctx, t, admitted, payload, "a")
 		}
 		return true
 	case f.Create:
-		return hs.createRoom(ctx, t, claims, nil, "b")
+		return hs.createRoom(ctx, t, admitted, nil, "b")
 	}
-	return hs.requestRoom(claims, f.State, strings.ToLower(string(f.Revision)))
+	return hs.requestRoom(admitted, f.State, strings.ToLower(string(f.Revision)))
 }
 
 // rejectMalformed closes the connection after an invalid first message. It reports hathora.ErrTooBig as CodeBadToken,
 // because only an oversized token causes that error.
 func (hs *handshake) rejectMalformed(err error) bool {
 	if errors.Is(err, hathora.ErrTooBig) {
-		hs.c.rejectToken(errTokenSize)
+		hs.c.rejectToken(entrance.ErrTokenSize)
 	} else {
 		hs.c.Close(wire.CodeProtocol, "Malformed first message")
 	}
@@ -174,9 +178,9 @@ func (hs *handshake) rejectMalformed(err error) bool {
 }
 
 // createRoom creates a room for a client of revision A or B, and records a request to join the new room.
-func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Claims, data []byte, revision string) bool {
-	if claims.Room != "" {
-		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
+func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, admitted entrance.Admission, data []byte, revision string) bool {
+	if refusal := admitted.CheckCreate(); refusal != nil {
+		hs.c.refuse(refusal)
 		return false
 	}
 	if hs.refuseNewcomer() {
@@ -184,13 +188,13 @@ func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Claims,
 	}
 	hs.srv.halfOpen.Remove(hs)
 	hs.c.Waiting()
-	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: claims.App, User: claims.User, Data: data, Addr: hs.addr})
+	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: admitted.App, User: admitted.User, Data: data, Addr: hs.addr})
 	if refusal != nil {
 		hs.c.Close(refusal.Code, refusal.Reason)
 		return false
 	}
 	t.joinAck = appendMessage(nil, ws.OpText, room.String())
-	return hs.requestRoom(claims, room, revision)
+	return hs.requestRoom(admitted, room, revision)
 }
 
 // subprotocol is the WebSocket subprotocol of native clients.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
@@ -35,18 +36,17 @@ type Server struct {
 	probes     probeQueue
 	acks       ackQueue
 	created    time.Time
-	perHost    ratelimit.AddrQuota
-	perApp     ratelimit.Places[wire.AppID]
-	unlisted   ratelimit.Places[struct{}] // sessions of all unlisted apps
+	admitter   entrance.Admitter
+	apps       entrance.AppLimits
+	addresses  *entrance.Addresses
 	halfOpen   ratelimit.HalfOpen[*handshake]
 	deflated   deflate.Cache
 	sites      gateway.Sites
 	requests   openRequests
 	counters   metrics.Clients
 
-	proxyWarning *loglimit.Logger
-	sizeWarning  *loglimit.Logger
-	shedWarning  *loglimit.Logger
+	sizeWarning *loglimit.Logger
+	shedWarning *loglimit.Logger
 
 	mu         sync.Mutex
 	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
@@ -70,7 +70,9 @@ func New(cfg Config, d Deps) (*Server, error) {
 	s := &Server{cfg: cfg, deps: d, created: time.Now(), handshakes: make(map[*handshake]struct{})}
 	s.acks.wake = make(chan struct{}, 1)
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix, ClusterHost: d.ClusterHost}
-	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
+	s.admitter = entrance.Admitter{Auth: d.Auth, Policy: d.Policy, AppRoutes: d.AppRoutes}
+	s.apps = entrance.AppLimits{PerApp: cfg.ConnsPerApp, Unlisted: cfg.UnlistedConns, IsListed: d.IsListed}
+	s.addresses = entrance.NewAddresses(entrance.AddressConfig{ProxyFrom: cfg.ProxyFrom, ConnsPerIP: cfg.ConnsPerIP, ExemptLoopback: cfg.ExemptLoopback}, d.Log)
 	s.sizeWarning = loglimit.New(s.deps.Log, 5*time.Second)
 	s.shedWarning = loglimit.New(s.deps.Log, loglimit.Interval)
 	if d.TLS != nil {
@@ -203,7 +205,7 @@ func (s *Server) addHalfOpen(hs *handshake) {
 
 // connClosed removes a connection from the total and per-address counts.
 func (s *Server) connClosed(addr netip.Addr) {
-	s.perHost.Release(addr)
+	s.addresses.Release(addr)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.openConns--
@@ -232,4 +234,18 @@ func (s *Server) Collect(emit metrics.Emit) {
 	s.counters.Sockets.Store(int64(s.openConns))
 	s.mu.Unlock()
 	metrics.Collect(emit, &s.counters)
+}
+
+// settingsOf returns an app's settings. Without Deps.Settings, its size limit for messages applies to everything.
+func (s *Server) settingsOf(app wire.AppID) AppSettings {
+	if s.deps.Settings != nil {
+		return s.deps.Settings(app)
+	}
+	_, maxMessage := s.deps.Policy(app)
+	return AppSettings{MaxBody: int64(maxMessage), MaxBodyFlag: "--max-message", MaxAgentMessage: maxMessage}
+}
+
+// warnOfSize logs a refusal with 1009 or 413. reason names the limit and its setting.
+func (s *Server) warnOfSize(app wire.AppID, reason string) {
+	s.sizeWarning.Warn("refused input above a size limit", "app", app.String(), "reason", reason)
 }

@@ -13,10 +13,10 @@ func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
 	})
 	acquire := func(c *client) bool {
 		var refusal string
-		c.places, refusal = w.srv.acquireApp(c.app, w.srv.consumerOf(&JoinRequest{App: c.app}))
+		c.places, refusal = w.srv.apps.Acquire(c.app, w.srv.apps.ConsumerOf(&JoinRequest{App: c.app}))
 		return refusal == ""
 	}
-	release := func(c *client) { w.srv.releaseApp(c.app, c.places) }
+	release := func(c *client) { w.srv.apps.Release(c.app, c.places) }
 	if !acquire(other) || !acquire(listed) {
 		t.Fatal("want a session for the first unlisted app and for the listed one")
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -56,7 +57,7 @@ func (hs *handshake) upgradeForRoom(ctx context.Context, raw []byte, site gatewa
 	if problem == nil {
 		defer p.cancel()
 		defer p.release()
-		problem = p.admit(site, new(tokenCache))
+		problem = p.admit(site, new(entrance.TokenCache))
 	}
 	if problem == nil {
 		problem = p.acquireRoom()

@@ -83,7 +83,7 @@ func (n *native) receiveDatagram(datagram []byte) Flusher {
 	}
 	c.readState.CompareAndSwap(readerSilent, readerActive)
 	c.rtt.noteInput()
-	if c.rateLimited && !n.datagramThrottle.allowDatagram(&c.srv.cfg, time.Now(), len(datagram)) {
+	if c.rateLimited && !n.datagramThrottle.AllowDatagram(c.srv.cfg.rates(), time.Now(), len(datagram)) {
 		c.srv.counters.Throttled.Add(1)
 		return nil
 	}

@@ -15,8 +15,8 @@ import (
 // This file has the responses that complete the upgrade of a WebSocket.
 
 // acceptDeflate returns the answer to the extensions of an upgrade that no backend sees, or "" for no compression.
-func (s AppSettings) acceptDeflate(h *http1.Request) string {
-	if !s.Compression {
+func acceptDeflate(settings AppSettings, h *http1.Request) string {
+	if !settings.Compression {
 		return ""
 	}
 	return deflate.Accept(h.List(deflate.Header))

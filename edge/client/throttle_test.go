@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -41,11 +42,11 @@ func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
 
 // A client that sends eight messages per tick at 128 ticks per second stays within the default rate limits.
 func TestFastGameIsNotPaced(t *testing.T) {
-	cfg, now, p := Default(), time.Unix(1_700_000_000, 0), throttle{}
+	cfg, now, p := Default(), time.Unix(1_700_000_000, 0), entrance.Throttle{}
 	for range 60 * 128 {
 		now = now.Add(time.Second / 128)
-		p.frames = 8
-		if wait := p.charge(&cfg, now, 8*1200); wait > 0 {
+		p.Frames = 8
+		if wait := p.Charge(cfg.rates(), now, 8*1200); wait > 0 {
 			t.Fatalf("the client has to wait %v", wait)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+const reasonWrongRoom = "The token is for another room"
+
 // roomTokenAuth accepts two tokens of one user, each bound to a different room.
 type roomTokenAuth struct{}
 

@@ -70,7 +70,7 @@ func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
 // protectsSecret reports whether each hop that the node knows of has TLS, or comes from Config.PlainFrom.
 func (hs *handshake) protectsSecret(h *http1.Request) bool {
 	plainFrom, scheme := hs.srv.cfg.PlainFrom, forwardedScheme(h)
-	if hs.srv.isProxy(hs.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, hs.addr) {
+	if hs.srv.addresses.IsProxy(hs.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, hs.addr) {
 		return false
 	}
 	return hs.nc != net.Conn(hs.pc) || ratelimit.Contains(plainFrom, hs.peerAddr())

@@ -110,7 +110,7 @@ func (t *legacyWS) read(b []byte) (used, need int, ok bool) {
 }
 
 func (t *legacyWS) handleMessage(text bool, payload []byte) bool {
-	t.c.throttle.frames++
+	t.c.throttle.Frames++
 	if hs := t.c.hs; hs != nil {
 		return hs.onMessage(text, payload)
 	}

@@ -1,0 +1,224 @@
+package entrance
+
+import (
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file admits a client in three steps, each of which needs the result of the one before:
+//
+//	Admitter.Verify    the token is valid
+//	Admitter.Admit     the node serves its app
+//	Admission.Join     the token opens the room, which yields the JoinRequest
+//
+// The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
+// already applies to that message.
+
+// Claims are the identity and restrictions that a verified token carries.
+type Claims struct {
+	App     wire.AppID
+	User    string
+	Name    string    // the user's display name, if any
+	Room    string    // if set, the token is valid only for this room
+	Data    []byte    // passed to the backend; read-only
+	Expires time.Time // zero if the token never expires
+	Server  bool      // the app's secret has signed the token for one of the app's servers
+}
+
+// Authenticator verifies client tokens. Implementations must be safe for concurrent use. If Verify returns an error, the
+// server rejects the client.
+type Authenticator interface {
+	Verify(token []byte) (Claims, error)
+}
+
+// ErrKeysOutdated is returned by an Authenticator that may be missing a token's signing key. The server then asks the client
+// to retry.
+var ErrKeysOutdated = errors.New("the node's signing keys may be outdated")
+
+// TokenError is an Authenticator's explanation of a rejected token. The server sends its text to the client as the close
+// reason. The text of any other error stays hidden from the client.
+type TokenError string
+
+func (e TokenError) Error() string { return string(e) }
+
+const (
+	errOtherApp     TokenError = "The token is for another app; check the client's app ID, or get a token for this app"
+	errOtherSession TokenError = "The new token is for another app, user or room; renew the token with the same claims"
+)
+
+// ErrTokenSize rejects a token above wire.MaxToken.
+var ErrTokenSize = TokenError(fmt.Sprintf("The token exceeds the limit of %d bytes; put less data in it", wire.MaxToken))
+
+const reasonWrongRoom = "The token is for another room"
+
+// AppPolicy reports whether the node serves an app, and returns the app's maximum message size in bytes. It must not block.
+type AppPolicy func(app wire.AppID) (allowed bool, maxMessage int)
+
+// AppSettings are an app's settings, combined with the node's defaults.
+type AppSettings struct {
+	// MaxBody is the size limit of a request body that streams, in bytes, and MaxBodyFlag the flag that has set it.
+	MaxBody     int64
+	MaxBodyFlag string
+	// MaxAgentMessage is the size limit of a plain WebSocket client's message to a server behind an agent, in bytes.
+	MaxAgentMessage int
+	// Compression allows permessage-deflate, also where no server behind an agent has accepted it.
+	Compression bool
+}
+
+// Admitter decides who may enter which room. Its fields never change, and it is safe for concurrent use.
+type Admitter struct {
+	Auth   Authenticator // never nil
+	Policy AppPolicy     // never nil
+	// AppRoutes returns what an app's routes mean for all its clients. It must not block, and is nil if no app has routes.
+	AppRoutes func(wire.AppID) hostroute.App
+}
+
+// Verify returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
+func (a *Admitter) Verify(token []byte) (Claims, error) {
+	if len(token) > wire.MaxToken {
+		return Claims{}, ErrTokenSize
+	}
+	claims, err := a.Auth.Verify(token)
+	switch {
+	case err != nil:
+		return claims, err
+	case len(claims.User) > wire.MaxUser:
+		return claims, fmt.Errorf("user ID in token is %d bytes, limit is %d", len(claims.User), wire.MaxUser)
+	case len(claims.Name) > wire.MaxName:
+		return claims, fmt.Errorf("display name in token is %d bytes, limit is %d", len(claims.Name), wire.MaxName)
+	case len(claims.Data) > wire.MaxJoinData:
+		return claims, fmt.Errorf("application data in token is %d bytes, limit is %d", len(claims.Data), wire.MaxJoinData)
+	}
+	return claims, nil
+}
+
+// TokenCache has a connection's last valid token. The zero value is empty, and it is safe for concurrent use.
+type TokenCache struct{ last atomic.Pointer[validToken] }
+
+// validToken never changes once it is in a TokenCache.
+type validToken struct {
+	token  []byte
+	claims Claims
+	until  time.Time // before claims.Expires
+}
+
+// VerifyCached is like Verify, for a connection that sends a token with each request. It checks the same token again after a second,
+// in case its key was removed.
+func (a *Admitter) VerifyCached(cache *TokenCache, token string) (Claims, error) {
+	now := time.Now()
+	if last := cache.last.Load(); last != nil && now.Before(last.until) && subtle.ConstantTimeCompare([]byte(token), last.token) == 1 {
+		return last.claims, nil
+	}
+	claims, err := a.Verify([]byte(token))
+	if until := now.Add(time.Second); err == nil && (claims.Expires.IsZero() || until.Before(claims.Expires)) {
+		cache.last.Store(&validToken{[]byte(token), claims, until})
+	}
+	return claims, err
+}
+
+// VerifyRenewal returns the expiry of a token that extends a session. The token must be valid for the session's app, user and room.
+func (a *Admitter) VerifyRenewal(token []byte, app wire.AppID, user string, room wire.RoomID) (expires time.Time, err error) {
+	claims, err := a.Auth.Verify(token)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if claims.App != app || claims.User != user || !claims.allowsRoom(room) {
+		return time.Time{}, errOtherSession
+	}
+	return claims.Expires, nil
+}
+
+// CheckApp rejects a token of another app than the one that the client's URL, host or first message has named.
+func (c *Claims) CheckApp(named wire.AppID) error {
+	if c.App != named {
+		return errOtherApp
+	}
+	return nil
+}
+
+func (c *Claims) allowsRoom(room wire.RoomID) bool {
+	if c.Room == "" {
+		return true
+	}
+	only, err := wire.RoomOf(c.App, c.Room)
+	return err == nil && only == room
+}
+
+// RefuseToken returns what a client may learn about the error of its token: wire.CodeTryLater if the token may be valid, and
+// otherwise wire.CodeBadToken, with a reason only for a TokenError.
+func RefuseToken(err error) *Refusal {
+	if errors.Is(err, ErrKeysOutdated) {
+		return &Refusal{Code: wire.CodeTryLater}
+	}
+	reason, _ := errors.AsType[TokenError](err)
+	return &Refusal{Code: wire.CodeBadToken, Reason: string(reason)}
+}
+
+// CheckSharedPath refuses a client at /room/ or /agent/ if its app has closed these paths.
+func (a *Admitter) CheckSharedPath(claims *Claims) *Refusal {
+	if a.routesFor(claims).Exclusive {
+		return &Refusal{Code: wire.CodePolicy, Reason: "The app has closed /room/ and /agent/; use its own host"}
+	}
+	return nil
+}
+
+// routesFor exempts the app's own servers from its routes, because they have the secret with which they could sign any token.
+func (a *Admitter) routesFor(claims *Claims) hostroute.App {
+	if a.AppRoutes == nil || claims.Server {
+		return hostroute.App{}
+	}
+	return a.AppRoutes(claims.App)
+}
+
+// Admission is a client whose app the node serves, and which has yet to enter a room. Only Admit returns a usable one.
+type Admission struct {
+	Claims
+	MaxMessage int // the app's size limit for a message, in bytes
+
+	admitter *Admitter // nil only in the zero value
+}
+
+// Admit applies the app's policy to verified claims.
+func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) {
+	allowed, maxMessage := a.Policy(claims.App)
+	if !allowed {
+		return Admission{}, &Refusal{Code: wire.CodeUnknownApp, Reason: "App is not served here"}
+	}
+	return Admission{Claims: claims, MaxMessage: maxMessage, admitter: a}, nil
+}
+
+// FindRoom returns the ID of the app's room with the given name or ID.
+func (a *Admission) FindRoom(name string) (wire.RoomID, *Refusal) {
+	room, err := wire.RoomOf(a.App, name)
+	if err != nil {
+		return 0, &Refusal{Code: wire.CodeBadRoomID, Reason: err.Error()}
+	}
+	return room, nil
+}
+
+// CheckCreate refuses a new room to a client whose token is for one room.
+func (a *Admission) CheckCreate() *Refusal {
+	if a.Room != "" {
+		return &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}
+	}
+	return nil
+}
+
+// Join returns the request to enter a room, unless the token is for another one. The entrance adds what it knows of the connection.
+func (a *Admission) Join(room wire.RoomID, from netip.Addr, transport string) (JoinRequest, *Refusal) {
+	if !a.allowsRoom(room) {
+		return JoinRequest{}, &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}
+	}
+	join := JoinRequest{App: a.App, Room: room, User: a.User, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1}
+	if a.Room != "" {
+		join.RoomRules = a.admitter.routesFor(&a.Claims).RoomRules
+	}
+	return join, nil
+}

@@ -1,0 +1,63 @@
+package entrance
+
+import (
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// AppLimits counts sessions and requests against the limits of their apps. Its settings never change, and it is safe for concurrent use.
+type AppLimits struct {
+	PerApp   int                   // the places of each app; zero means unlimited
+	Unlisted int                   // the places of all unlisted apps together; zero means unlimited
+	IsListed func(wire.AppID) bool // whether an operator has created the app; if nil, all apps count as listed
+
+	perApp   ratelimit.Places[wire.AppID] // has only the apps with a taken place
+	unlisted ratelimit.Places[struct{}]   // each of its places has one in perApp as well
+}
+
+// AppPlaces is what a session or a request uses of AppLimits. The zero value uses nothing.
+type AppPlaces struct{ ofApp, ofUnlisted ratelimit.Place }
+
+// ConsumerOf returns whom a session or a request counts against in all that it shares with others.
+func (l *AppLimits) ConsumerOf(q *JoinRequest) ratelimit.Consumer {
+	isListed := l.IsListed == nil || l.IsListed(q.App)
+	return ratelimit.AppConsumer(q.App, isListed).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
+}
+
+// Acquire returns the places of a session or a request, or else the reason for its refusal.
+func (l *AppLimits) Acquire(app wire.AppID, consumer ratelimit.Consumer) (places AppPlaces, refusal string) {
+	places.ofApp = l.perApp.Acquire(app, l.PerApp, consumer.Within(ratelimit.App))
+	if !places.ofApp.Taken() {
+		return AppPlaces{}, l.ReasonFull()
+	}
+	if !consumer.Has(ratelimit.Strangers) {
+		return places, ""
+	}
+	places.ofUnlisted = l.unlisted.Acquire(struct{}{}, l.Unlisted, consumer.Within(ratelimit.Strangers))
+	if !places.ofUnlisted.Taken() {
+		l.Release(app, places)
+		return AppPlaces{}, fmt.Sprintf("Too many connections of unlisted apps; the limit is %d; see 'trunkline apps create'", l.Unlisted)
+	}
+	return places, ""
+}
+
+// Release frees the result of Acquire.
+func (l *AppLimits) Release(app wire.AppID, places AppPlaces) {
+	l.unlisted.Release(struct{}{}, places.ofUnlisted)
+	l.perApp.Release(app, places.ofApp)
+}
+
+// IsFull reports whether the app has no place for anyone.
+func (l *AppLimits) IsFull(app wire.AppID) bool {
+	return l.PerApp > 0 && l.perApp.Used(app) >= l.PerApp
+}
+
+// ReasonFull is the reason for a refusal at PerApp.
+func (l *AppLimits) ReasonFull() string {
+	return fmt.Sprintf("Too many connections for this app; the limit is %d (--limit-conns-per-app)", l.PerApp)
+}
+
+// Len returns the number of apps that use a place.
+func (l *AppLimits) Len() int { return l.perApp.Len() }

@@ -1,0 +1,11 @@
+// Package entrance has what all entrances of a node share, whether a client comes by WebSocket, TCP, QUIC, WebTransport, UDP or an
+// HTTP request.
+//
+//	admit.go      Admitter     the one check of a token, its app's policy and its room
+//	apps.go       AppLimits    the sessions and requests of each app
+//	addresses.go  Addresses    a client's address behind proxies, and the connections of each address
+//	throttle.go   Throttle     the rate of one client's input
+//	router.go     Router       the way from an entrance to the rooms, and back
+//
+// The package decides, and each entrance tells its client in its own protocol. It has no I/O and no goroutine.
+package entrance
