@@ -32,7 +32,7 @@ var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"cluster/gossip", `^\./(placement|cluster/consensus)`, "gossip may be stale, so it must not change the table"},
 	{"edge", `^\./(admin|cluster|server)|hashicorp`, "the data plane reaches the cluster only through an interface"},
 	{"edge", `^\./sdk`, "package server supplies the JavaScript client"},
-	{"edge/client edge/entrance", `^\./(placement|tunnel|edge/(room|owner|bridge|link))`, "a client connection leaves routing to the router"},
+	{"edge/client edge/entrance edge/request", `^\./(placement|tunnel|edge/(room|owner|bridge|link))`, "a client connection leaves routing to the router"},
 	{"edge/room", `^\./edge/(owner|bridge|link)`, "a room must not know whether its backend is on this node"},
 	{"edge/owner", `^\./edge/(bridge|link)`, "the owner treats the sessions of all nodes alike"},
 	{"edge/room edge/owner edge/bridge", `hathora`, "legacy backends stay behind owner.Protocol"},

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
 )
 
 // stampede is a listener whose backlog has many connections.
@@ -67,7 +69,7 @@ func TestStalledHandshakeHoldsNoSlot(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.TLS = &tls.Config{} })
 				start := time.Now()
-				stalled, _ := dialAddr(w.http)
+				stalled, _ := entrancetest.Dial(w.HTTP)
 				defer stalled.Close()
 				if input != "" {
 					_, _ = stalled.Write([]byte(input))

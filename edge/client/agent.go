@@ -42,7 +42,7 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 	t.maxAgentMessage = int32(settings.MaxAgentMessage)
 	c := t.c
 	if pending != nil {
-		defer pending.cancel()
+		defer pending.upgrade.Close()
 		pending.attach(t)
 	}
 	home, regionErr := gateway.ParseRegion(string(h.Get(gateway.RegionHeader)))

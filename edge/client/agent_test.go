@@ -11,13 +11,13 @@ func TestAgentPathTranslatesTheBinaryMarker(t *testing.T) {
 	w := newFixture(t)
 	c := w.dial("/agent/Caf%C3%A9%2F7/?token=" + goodToken + "&EIO=4&backendVersion=v2")
 	s := w.awaitSession()
-	if s.r.RoomName != "Café/7" || s.r.Transport != "plain-websocket" || s.r.BackendVersion != "v2" {
-		t.Errorf("joined %+v", s.r)
+	if s.Join.RoomName != "Café/7" || s.Join.Transport != "plain-websocket" || s.Join.BackendVersion != "v2" {
+		t.Errorf("joined %+v", s.Join)
 	}
 	for _, payload := range []string{"hi", "", "hi\xff", "\xff", "\xff\xff"} {
-		s.out.Deliver([]byte(payload), false)
+		s.Out.Deliver([]byte(payload), false)
 	}
-	s.out.Flush()
+	s.Out.Flush()
 	c.expect(0x81, "hi")
 	c.expect(0x81, "")
 	c.expect(0x82, "hi")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -38,7 +39,7 @@ func newJoinedClient(b testing.TB, kind string) (*client, *countingSession, net.
 	cfg.PlainHTTP = true
 	cfg.MessagesPerSecond, cfg.BytesPerSecond = 1<<30, 1<<40 // the rate limiter runs but never throttles
 	srv, err := New(cfg, Deps{
-		Router: newFakeRouter(), Auth: fakeAuth{}, Policy: func(wire.AppID) (bool, int) { return true, 1 << 20 },
+		Router: entrancetest.NewRouter(), Auth: fakeAuth{}, Policy: func(wire.AppID) (bool, int) { return true, 1 << 20 },
 		Handler: http.NotFoundHandler(), Log: slog.New(slog.DiscardHandler), Recorder: &fakeRecorder{},
 	})
 	if err != nil {

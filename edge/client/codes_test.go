@@ -29,19 +29,19 @@ var transports = map[string]func(w *fixture, token string) func() closeInfo{
 		c := w.dial("/connect/"+testApp.String(), "Sec-WebSocket-Protocol: trunkline.v1\r\n")
 		c.send(0x82, string(connectABC(token)))
 		return func() closeInfo {
-			received := (&nativeClient{t: w.t, r: &wsStream{c: c}}).readClose()
+			received := (&nativeClient{t: w.T, r: &wsStream{c: c}}).readClose()
 			if frame := c.readClose(); frame != received {
-				w.t.Errorf("the Close frame has %v, but the WebSocket close has %v", received, frame)
+				w.T.Errorf("the Close frame has %v, but the WebSocket close has %v", received, frame)
 			}
 			return received
 		}
 	},
 	"tcp": func(w *fixture, token string) func() closeInfo {
-		return w.connectStream(w.dialRaw(w.tcp), token)
+		return w.connectStream(w.DialRaw(w.TCP), token)
 	},
 	"stream": func(w *fixture, token string) func() closeInfo {
 		near, far := net.Pipe()
-		w.t.Cleanup(func() { _ = far.Close() })
+		w.T.Cleanup(func() { _ = far.Close() })
 		_ = far.SetDeadline(time.Now().Add(2 * testTimeout))
 		go w.srv.ServeStream(context.Background(), near, StreamInfo{Transport: "quic"})
 		return w.connectStream(far, token)
@@ -54,12 +54,12 @@ func connectABC(token string) []byte {
 
 func (w *fixture) connectStream(nc net.Conn, token string) func() closeInfo {
 	if _, err := nc.Write(connectABC(token)); err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	return func() closeInfo {
-		received := (&nativeClient{t: w.t, r: nc}).readClose()
+		received := (&nativeClient{t: w.T, r: nc}).readClose()
 		if _, err := nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			w.t.Errorf("after the Close frame came %v, want the end of the stream", err)
+			w.T.Errorf("after the Close frame came %v, want the end of the stream", err)
 		}
 		return received
 	}
@@ -86,7 +86,7 @@ func (c *wsConn) readClose() closeInfo {
 
 func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 	byBackend := func(code wire.Code, reason string) func(*fixture) {
-		return func(w *fixture) { w.awaitSession().out.Close(code, reason) }
+		return func(w *fixture) { w.awaitSession().Out.Close(code, reason) }
 	}
 	for name, c := range map[string]struct {
 		token string // defaults to goodToken
@@ -97,7 +97,7 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 		"bad token": {token: "bad", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
 		"other app": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, "The token is for another app; check the client's app ID, or get a token for this app"}},
 		"no backend": {
-			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.refusal = &Refusal{Code: wire.CodeNoBackend} },
+			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.Refusal = &Refusal{Code: wire.CodeNoBackend} },
 			want: closeInfo{wire.CodeNoBackend, "No backend of this app is connected"},
 		},
 		"app is not served": {
@@ -112,7 +112,7 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 			end:  func(w *fixture) { w.awaitSession(); go func() { _ = w.srv.Drain(context.Background(), 0) }() },
 			want: closeInfo{wire.CodeGoingAway, "Going away"},
 		},
-		"stop": {end: func(w *fixture) { w.awaitSession(); w.stop() }, want: closeInfo{wire.CodeGoingAway, "Going away"}},
+		"stop": {end: func(w *fixture) { w.awaitSession(); w.Stop() }, want: closeInfo{wire.CodeGoingAway, "Going away"}},
 	} {
 		for transport, connect := range transports {
 			t.Run(name+"/"+transport, func(t *testing.T) {

@@ -48,13 +48,13 @@ func TestCompressionNeedsTheAppsSettingOrTheServersConsent(t *testing.T) {
 		for _, flags := range []wire.ResponseFlags{0, wire.ResponseDeflate} {
 			conn := w.offer("/room/abc?token="+goodToken, "x")
 			s := w.awaitSession()
-			s.begin(101, flags, "", "")
-			if got := conn.expect(101, "").Header.Get(deflate.Header); (got != "") != (enabled || flags != 0) {
+			s.Begin(101, flags, "", "")
+			if got := conn.Expect(101, "").Header.Get(deflate.Header); (got != "") != (enabled || flags != 0) {
 				t.Errorf("setting %v, flags %d: got %q", enabled, flags, got)
 			}
 		}
 		for _, path := range []string{"/connect/" + testApp.String(), "/" + testApp.String(), "/abc?token=" + goodToken, "/agent/abc?token=" + goodToken} {
-			if _, head := w.requestUpgrade(w.dialRaw(w.http), path, deflateOffer); strings.Contains(head, "deflate") != enabled {
+			if _, head := w.requestUpgrade(w.DialRaw(w.HTTP), path, deflateOffer); strings.Contains(head, "deflate") != enabled {
 				t.Errorf("setting %v, %s: got %q", enabled, path, head)
 			}
 		}
@@ -71,12 +71,12 @@ func TestCompressedMessagesPassInBothDirections(t *testing.T) {
 		c.send(0x8a, "")
 		c.send(0x80, message[3:])
 		c.send(0x82, "plain")
-		if s.nextMessage(t) != want || s.nextMessage(t) != "plain" {
+		if s.NextMessage(t) != want || s.NextMessage(t) != "plain" {
 			t.Fatalf("%d bytes have changed on the way to the backend", len(want))
 		}
-		s.out.Deliver([]byte(want), false)
-		s.out.Deliver([]byte("short"), false)
-		s.out.Flush()
+		s.Out.Deliver([]byte(want), false)
+		s.Out.Deliver([]byte("short"), false)
+		s.Out.Flush()
 		if string(c.readDeflated()) != want {
 			t.Fatalf("%d bytes have changed on the way to the client", len(want))
 		}
@@ -92,8 +92,8 @@ func TestCompressedNativeFramesKeepTheirNumbers(t *testing.T) {
 	c.readFrame()
 	for i, size := range []int{1000, 1000, 100_000} {
 		want := bytes.Repeat([]byte("x"), size)
-		s.out.Deliver(want, false)
-		s.out.Flush()
+		s.Out.Deliver(want, false)
+		s.Out.Flush()
 		for part := range slices.Chunk(want, wire.MaxFragment) {
 			var f wire.Frame
 			if _, err := f.DecodeFirst(c.readDeflated()); err != nil || f.Seq != uint64(i+1) || !bytes.Equal(f.Payload, part) {
@@ -132,7 +132,7 @@ func TestInflatedBytesCountAgainstTheRateLimit(t *testing.T) {
 		start := time.Now()
 		_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0xc2, []byte(deflateText(strings.Repeat("x", 100_000)))), 4))
 		for range 4 {
-			s.nextMessage(t)
+			s.NextMessage(t)
 		}
 		if took := time.Since(start); took < 1900*time.Millisecond {
 			t.Errorf("the messages took only %v", took)
@@ -145,5 +145,5 @@ func TestInflatedBytesCountAgainstTheMemoryBudget(t *testing.T) {
 	w := newFixture(t, withCompression, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(512 << 10) })
 	c, s := w.joinD(deflateOffer)
 	c.send(0xc2, deflateText(strings.Repeat("x", 1<<20)))
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 }

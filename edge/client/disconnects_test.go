@@ -14,13 +14,13 @@ import (
 
 // awaitDisconnect waits until all connections have ended, and returns the only recorded disconnect.
 func (w *fixture) awaitDisconnect() Disconnect {
-	w.t.Helper()
-	testenv.WaitFor(w.t, "all connections have ended", func() bool { return w.metric("client_sockets") == 0 })
+	w.T.Helper()
+	testenv.WaitFor(w.T, "all connections have ended", func() bool { return w.Metric("client_sockets") == 0 })
 	w.recorder.mu.Lock()
 	defer w.recorder.mu.Unlock()
 	list := w.recorder.disconnects
 	if len(list) != 1 {
-		w.t.Fatalf("recorded %+v, want one disconnect", list)
+		w.T.Fatalf("recorded %+v, want one disconnect", list)
 	}
 	return list[0]
 }
@@ -44,7 +44,7 @@ func TestDisconnectNamesThePartyAtFault(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t)
 			c, session := w.joinD()
-			test.end(c, session.out)
+			test.end(c, session.Out)
 			_ = c.Close()
 			got := w.awaitDisconnect()
 			if got.Code != test.code || got.Fault != test.fault || got.Reason == "" || len(got.Reason) > wire.MaxReason {
@@ -60,7 +60,7 @@ func TestDisconnectNamesThePartyAtFault(t *testing.T) {
 func TestRejectedJoinHidesTheUserOfAnotherApp(t *testing.T) {
 	w := newFixture(t, withLongLinger)
 	_ = w.dial("/ws").Close() // a latency probe, which must not be recorded
-	c := w.dialRaw(w.tcp)
+	c := w.DialRaw(w.TCP)
 	w.connectStream(c, "other.bob.x")()
 	_ = c.Close()
 	if got := w.awaitDisconnect(); !got.Rejected || got.App != testApp || got.Room != "abc" || got.User != "" {
@@ -84,7 +84,7 @@ func TestInfoHasTheCurrentRoundTripTime(t *testing.T) {
 	w.connectStream(far, goodToken)
 	session := w.awaitSession()
 	conn.rtt.Store(int64(time.Second))
-	if got := session.out.Info().RTT; got != time.Second {
+	if got := session.Out.Info().RTT; got != time.Second {
 		t.Errorf("RTT is %v, want 1s", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -56,7 +57,7 @@ func (s *Server) Clients() (withSDK, withoutSDK int) {
 			withoutSDK++
 		}
 	}
-	return withSDK, withoutSDK + len(s.requests.allLong())
+	return withSDK, withoutSDK + s.requests.CountLong()
 }
 
 // Redirect sends up to limit clients to other nodes, in equal batches over the duration spread. A native client gets GoAway.
@@ -67,14 +68,16 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	all = all[:min(limit, len(all))]
-	var streams []*request
+	var streams []request.Stream
 	if force {
-		streams = slices.DeleteFunc(s.requests.allLong(), func(r *request) bool { return !r.endless.Load() })
-		s.requests.limitTransfers()
+		streams = s.requests.Streams()
+		s.requests.LimitTransfers()
 		streams = streams[:min(limit-len(all), len(streams))]
 	}
 	for i := range redirectBatches {
-		sendAway(batch(streams, i))
+		for _, stream := range batch(streams, i) {
+			stream.SendAway()
+		}
 		for _, c := range batch(all, i) {
 			if c.isNative() {
 				c.sendGoAway()
@@ -109,13 +112,13 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	if err := s.Redirect(ctx, math.MaxInt, spread, true); err != nil {
 		return err
 	}
-	s.requests.refusing.Store(true)
-	for s.wheel.len()+s.requests.perRoom.Len() > 0 || s.owesResponses() {
+	s.requests.RefuseNew()
+	for s.wheel.len() > 0 || s.requests.HasOpen() || s.owesResponses() {
 		if !chans.Sleep(ctx, drainPoll) {
 			return ctx.Err()
 		}
 		closeGoingAway(s.wheel.all())
-		sendAway(s.requests.allLong())
+		s.requests.SendAllAway()
 	}
 	return nil
 }
@@ -132,12 +135,7 @@ func (s *Server) AwaitResponses(ctx context.Context) {
 }
 
 // CancelDrain accepts requests again after Drain, and lifts the time limit of the open ones.
-func (s *Server) CancelDrain() {
-	s.requests.refusing.Store(false)
-	for _, r := range s.requests.allLong() {
-		r.letStay()
-	}
-}
+func (s *Server) CancelDrain() { s.requests.CancelDrain() }
 
 func closeGoingAway(clients []*client) {
 	for _, c := range clients {
@@ -145,29 +143,18 @@ func closeGoingAway(clients []*client) {
 	}
 }
 
-func sendAway(requests []*request) {
-	for _, r := range requests {
-		r.sendAway()
-	}
-}
-
-// limitTransfers starts Config.FinishWithin for all uploads and downloads.
-func (o *openRequests) limitTransfers() {
-	sendAway(slices.DeleteFunc(o.allLong(), func(r *request) bool { return r.endless.Load() }))
-}
-
 // owesResponses reports whether the end of a response has yet to reach its client.
 func (s *Server) owesResponses() bool {
-	return slices.ContainsFunc(s.httpConns(), (*httpConn).owesResponse)
+	return slices.ContainsFunc(s.httpConns(), func(hs *handshake) bool { return hs.http.Load().OwesResponse() })
 }
 
 // httpConns returns the connections that net/http serves.
-func (s *Server) httpConns() (conns []*httpConn) {
+func (s *Server) httpConns() (conns []*handshake) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for hs := range s.handshakes {
-		if c := hs.http.Load(); c != nil {
-			conns = append(conns, c)
+		if hs.http.Load() != nil {
+			conns = append(conns, hs)
 		}
 	}
 	return conns
@@ -175,18 +162,9 @@ func (s *Server) httpConns() (conns []*httpConn) {
 
 func (s *Server) isDraining() bool { return s.deps.Draining != nil && s.deps.Draining() }
 
-// sendAway ends an endless stream at once, and any other request after Config.FinishWithin. Any goroutine may call it.
-func (r *request) sendAway() {
-	if r.endless.Load() {
-		r.stop(problemNodeStops)
-	} else if r.sentAway.Load() == nil {
-		r.sentAway.Store(time.AfterFunc(r.srv.cfg.FinishWithin, func() { r.stop(problemNodeStops) }))
-	}
-}
-
-// letStay takes the time limit of sendAway back.
-func (r *request) letStay() {
-	if timer := r.sentAway.Swap(nil); timer != nil {
-		timer.Stop()
+// sendHTTP2Away tells the clients of all HTTP/2 connections to take their next request elsewhere.
+func (s *Server) sendHTTP2Away() {
+	for _, hs := range s.httpConns() {
+		hs.http.Load().GoAway()
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -19,9 +20,6 @@ import (
 )
 
 const (
-	// handshakeTimeout is how long a client has to send its request after connecting.
-	handshakeTimeout = 10 * time.Second
-
 	handshakeBufferSize = 4 << 10  // read buffer size during the handshake
 	sessionBufferSize   = 16 << 10 // read buffer size during the session
 )
@@ -33,10 +31,10 @@ type handshake struct {
 	pc         *pipe.Conn
 	nc         net.Conn // pc, or a *tls.Conn that wraps pc
 	rd         *pipe.Reader
-	sourceAddr netip.Addr               // address of the client, or of the HTTP proxy in front of the client
-	addr       netip.Addr               // address of the client; set by admitAddr
-	handedOver bool                     // the session or the HTTP server is now responsible for calling connClosed
-	http       atomic.Pointer[httpConn] // set once an HTTP server owns the connection
+	sourceAddr netip.Addr                   // address of the client, or of the HTTP proxy in front of the client
+	addr       netip.Addr                   // address of the client; set by admitAddr
+	handedOver bool                         // the session or the HTTP server is now responsible for calling connClosed
+	http       atomic.Pointer[request.Conn] // set once an HTTP server owns the connection
 
 	c         *client
 	onMessage func(text bool, payload []byte) bool // handles legacy WebSocket messages until the client joins
@@ -52,7 +50,7 @@ type handshake struct {
 func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
 	defer hs.srv.running.Done()
 	defer hs.finish()
-	_ = hs.pc.SetReadDeadline(time.Now().Add(handshakeTimeout))
+	_ = hs.pc.SetReadDeadline(time.Now().Add(entrance.HandshakeTimeout))
 	serve(hs, ctx)
 }
 

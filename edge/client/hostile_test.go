@@ -17,12 +17,12 @@ import (
 // Cookies never authenticate a client, so accepting every Origin is safe.
 func TestCookiesDoNotAuthenticate(t *testing.T) {
 	w := newFixture(t)
-	for _, origin := range []string{"https://evil.example", "null", "https://" + w.http.String()} {
+	for _, origin := range []string{"https://evil.example", "null", "https://" + w.HTTP.String()} {
 		headers := []string{"Origin: " + origin + "\r\n", "Cookie: token=" + goodToken + "; session=" + goodToken + "\r\n", "Authorization: Bearer " + goodToken + "\r\n"}
 		c := w.dial("/connect/"+testApp.String(), headers...)
 		c.send(0x82, `{"stateId":"abc"}`)
 		c.expectClose(wire.CodeBadToken)
-		if _, status := w.requestUpgrade(w.dialRaw(w.http), "/abc", headers...); !strings.Contains(status, "401") {
+		if _, status := w.requestUpgrade(w.DialRaw(w.HTTP), "/abc", headers...); !strings.Contains(status, "401") {
 			t.Errorf("Origin %s, revision E: %s", origin, status)
 		}
 		w.joinD(headers[0])
@@ -33,7 +33,7 @@ func TestCookiesDoNotAuthenticate(t *testing.T) {
 func TestCompressionIsNotNegotiated(t *testing.T) {
 	w := newFixture(t)
 	for _, offer := range []string{"permessage-deflate", "permessage-deflate; client_max_window_bits, x-webkit-deflate-frame"} {
-		c, answer := w.requestUpgrade(w.dialRaw(w.http), "/connect/"+testApp.String(), "Sec-WebSocket-Extensions: "+offer+"\r\n")
+		c, answer := w.requestUpgrade(w.DialRaw(w.HTTP), "/connect/"+testApp.String(), "Sec-WebSocket-Extensions: "+offer+"\r\n")
 		if !strings.Contains(answer, "101") || strings.Contains(strings.ToLower(answer), "extensions") {
 			t.Errorf("offered %s: %s", offer, answer)
 		}
@@ -47,11 +47,11 @@ func TestForgedAddressesAreNotCounted(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 2 })
 	for i := range 2 {
 		_, s := w.joinD(fmt.Sprintf("X-Forwarded-For: 203.0.113.%d\r\nForwarded: for=203.0.113.%d\r\nX-Real-IP: 203.0.113.%d\r\n", i, i, i))
-		if !s.r.Addr.IsLoopback() {
-			t.Errorf("unexpected session address %v", s.r.Addr)
+		if !s.Join.Addr.IsLoopback() {
+			t.Errorf("unexpected session address %v", s.Join.Addr)
 		}
 	}
-	c := w.dialRaw(w.http)
+	c := w.DialRaw(w.HTTP)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 203.0.113.9\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
 		t.Errorf("the third connection received %q", b)
@@ -78,14 +78,14 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 		"*":                            "404",
 		"/connect/" + app + "#a":       "404",
 	} {
-		for _, c := range []net.Conn{w.dialRaw(w.http), w.reuse(w.dialRaw(w.http))} {
+		for _, c := range []net.Conn{w.DialRaw(w.HTTP), w.reuse(w.DialRaw(w.HTTP))} {
 			if _, status := w.requestUpgrade(c, path); !strings.HasPrefix(status, "HTTP/1.1 "+want) {
 				t.Errorf("%s: %s, want %s", path, status, want)
 			}
 		}
 	}
 	w.dial("/connect%2f" + app + "?token=" + goodToken).expectClose(wire.CodeBadRoomID)
-	c := w.dialRaw(w.http)
+	c := w.DialRaw(w.HTTP)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	ws, status := w.requestUpgrade(c, "/connect/"+app)
 	if !strings.Contains(status, "418") {
@@ -131,18 +131,18 @@ func TestTokensAreCheckedAsTheyWereSent(t *testing.T) {
 		"D":      func() { w.dial("/connect/"+app).send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`) },
 		"E":      func() { w.dial("/abc?token=" + goodToken) },
 		"native": func() { w.dial("/connect/"+app, "Sec-WebSocket-Protocol: trunkline.v1\r\n").send(0x82, native) },
-		"TCP":    func() { _, _ = io.WriteString(w.dialRaw(w.tcp), native) },
+		"TCP":    func() { _, _ = io.WriteString(w.DialRaw(w.TCP), native) },
 		"old TCP": func() {
 			h := hathora.TCPHandshake{Token: []byte(goodToken), App: []byte(app), State: 7}
-			_, _ = w.dialRaw(w.tcp).Write(h.Append(nil))
+			_, _ = w.DialRaw(w.TCP).Write(h.Append(nil))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w.t = t
+			w.T = t
 			for range 4 {
 				connect()
-				if s := w.awaitSession(); s.r.User != "alice" || s.r.App != testApp {
-					t.Fatalf("joined as %q of %v", s.r.User, s.r.App)
+				if s := w.awaitSession(); s.Join.User != "alice" || s.Join.App != testApp {
+					t.Fatalf("joined as %q of %v", s.Join.User, s.Join.App)
 				}
 			}
 		})

@@ -41,13 +41,11 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 	switch raw := hs.readHead(); {
 	case raw == nil:
 	case string(raw) == http2Preface && hs.hasNegotiatedHTTP2(): // some WebSocket clients offer h2 by ALPN, and then speak HTTP/1.1
-		hs.pc.ReleaseSlot()
-		hs.passToHTTP2(ctx)
+		hs.passToHTTP(ctx, true)
 	case h.ParseUpgrade(raw):
 		hs.serveUpgrade(ctx, &h, raw)
 	default:
-		hs.pc.ReleaseSlot()
-		hs.passToHTTP1(ctx)
+		hs.passToHTTP(ctx, false)
 	}
 }
 

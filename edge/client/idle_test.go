@@ -92,13 +92,13 @@ func bytesPerIdleConnection(t testing.TB, n int) float64 {
 	for range n {
 		join()
 	}
-	testenv.WaitFor(t, "handshakes end", func() bool { return w.metric("client_half_open") == 0 && w.srv.wheel.len() == n+50 })
+	testenv.WaitFor(t, "handshakes end", func() bool { return w.Metric("client_half_open") == 0 && w.srv.wheel.len() == n+50 })
 	return (float64(memoryInUse()) - float64(before)) / float64(n)
 }
 
 func tcpSockaddr(t testing.TB, w *fixture) *syscall.SockaddrInet4 {
 	t.Helper()
-	ap, err := netip.ParseAddrPort(w.http.String())
+	ap, err := netip.ParseAddrPort(w.HTTP.String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func TestBadFrames(t *testing.T) {
 			ws.t = t
 			_, _ = ws.Write(c.frame)
 			ws.expectClose(c.code)
-			s.awaitLeave(t)
+			s.AwaitLeave(t)
 		})
 	}
 }
@@ -58,27 +58,27 @@ func TestGoodFrames(t *testing.T) {
 	c.send(0x89, "are you there")
 	c.expect(0x8a, "are you there")
 	c.send(0x80, "\xac")
-	if m := s.nextMessage(t); m != "€" {
+	if m := s.NextMessage(t); m != "€" {
 		t.Errorf("fragments came as %q", m)
 	}
 	_, _ = c.Write(append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, []byte("x")), 70_000)...))
 	c.send(0x80, "y")
-	if m := s.nextMessage(t); m != strings.Repeat("x", 70_000)+"y" {
+	if m := s.NextMessage(t); m != strings.Repeat("x", 70_000)+"y" {
 		t.Errorf("small fragments came as %d bytes", len(m))
 	}
 	for _, n := range []int{0, 1, 125, 126, 127, 65_535, 65_536, 1 << 20} {
 		want := strings.Repeat("z", n)
 		c.send(0x82, want)
-		if m := s.nextMessage(t); m != want {
+		if m := s.NextMessage(t); m != want {
 			t.Errorf("sent %d bytes, received %d", n, len(m))
 		}
-		s.out.Deliver([]byte(want), false)
-		s.out.Flush()
+		s.Out.Deliver([]byte(want), false)
+		s.Out.Flush()
 		c.expect(0x82, want)
 	}
 	c.send(0x8a, "") // the server must ignore an unsolicited pong
 	c.send(0x82, "still here")
-	if m := s.nextMessage(t); m != "still here" {
+	if m := s.NextMessage(t); m != "still here" {
 		t.Errorf("session received %q", m)
 	}
 }
@@ -88,10 +88,10 @@ func TestOneReadCausesOneFlush(t *testing.T) {
 	c, s := w.joinD()
 	_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0x82, []byte("x")), 8))
 	for range 8 {
-		s.nextMessage(t)
+		s.NextMessage(t)
 	}
-	testenv.WaitFor(t, "the session is flushed", func() bool { return w.router.flushes.Load() > 0 })
-	if n := w.router.flushes.Load(); n > 3 {
+	testenv.WaitFor(t, "the session is flushed", func() bool { return w.Router.Flushes.Load() > 0 })
+	if n := w.Router.Flushes.Load(); n > 3 {
 		t.Errorf("one write of eight messages was flushed %d times", n)
 	}
 }
@@ -128,7 +128,7 @@ func TestBadHeads(t *testing.T) {
 		"no Connection":      {room + strings.Replace(upgrade, "Connection: Upgrade\r\n", "", 1) + "\r\n", "400"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conn := w.dialRaw(w.http)
+			conn := w.DialRaw(w.HTTP)
 			_, _ = io.WriteString(conn, c.head)
 			answer, err := io.ReadAll(conn)
 			line, _, _ := strings.Cut(string(answer), "\r\n")
@@ -141,7 +141,7 @@ func TestBadHeads(t *testing.T) {
 
 func TestHeaderLinesOfLaterRequestsAreCounted(t *testing.T) {
 	w := newFixture(t)
-	c := w.dialRaw(w.http)
+	c := w.DialRaw(w.HTTP)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\nGET / HTTP/1.1\r\nHost: x\r\n"+strings.Repeat("A: b\r\n", 101)+"\r\n")
 	b, _ := io.ReadAll(c)
 	if !strings.Contains(string(b), "HTTP/1.1 431") {
@@ -157,13 +157,13 @@ func TestSlowHandshakesEnd(t *testing.T) {
 			bytes string
 			want  string
 		}{
-			"silent":         {w.http, "", "HTTP/1.1 408"},
-			"half a head":    {w.http, "GET / HTT", "HTTP/1.1 408"},
-			"silent TCP":     {w.tcp, "", ""},
-			"half a hello":   {w.tcp, "TRK1", "TRK1"},
-			"half a connect": {w.tcp, string(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte("b")})[:30]), "TRK1"},
+			"silent":         {w.HTTP, "", "HTTP/1.1 408"},
+			"half a head":    {w.HTTP, "GET / HTT", "HTTP/1.1 408"},
+			"silent TCP":     {w.TCP, "", ""},
+			"half a hello":   {w.TCP, "TRK1", "TRK1"},
+			"half a connect": {w.TCP, string(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte("b")})[:30]), "TRK1"},
 		} {
-			conn := w.dialRaw(c.addr)
+			conn := w.DialRaw(c.addr)
 			_, _ = io.WriteString(conn, c.bytes)
 			if b, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(b), c.want) {
 				t.Errorf("%s: got %q, %v", name, b, err)
@@ -177,18 +177,18 @@ func TestHalfOpenConnectionsAreBounded(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxHalfOpen = 3 })
 	var silent []net.Conn
 	for range 3 {
-		silent = append(silent, w.dialRaw(w.http))
+		silent = append(silent, w.DialRaw(w.HTTP))
 	}
-	testenv.WaitFor(t, "three are half-open", func() bool { return w.metric("client_half_open") == 3 })
+	testenv.WaitFor(t, "three are half-open", func() bool { return w.Metric("client_half_open") == 3 })
 	w.joinD() // evicts one silent connection
-	if n := w.metric("client_refused_total", "limit", "half_open"); n != 1 {
+	if n := w.Metric("client_refused_total", "limit", "half_open"); n != 1 {
 		t.Errorf("unexpected metric value %v", n)
 	}
-	testenv.WaitFor(t, "two of three are left", func() bool { return w.metric("client_half_open") == 2 && w.metric("client_sockets") == 3 })
+	testenv.WaitFor(t, "two of three are left", func() bool { return w.Metric("client_half_open") == 2 && w.Metric("client_sockets") == 3 })
 	for _, c := range silent {
 		_ = c.Close()
 	}
-	testenv.WaitFor(t, "they are gone", func() bool { return w.metric("client_half_open") == 0 })
+	testenv.WaitFor(t, "they are gone", func() bool { return w.Metric("client_half_open") == 0 })
 	w.joinD()
 }
 
@@ -196,12 +196,12 @@ func TestConnectionsPerAddress(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 2 })
 	w.joinD()
 	w.joinD()
-	c := w.dialRaw(w.http)
+	c := w.DialRaw(w.HTTP)
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
 		t.Errorf("the third connection received %q", b)
 	}
 	other := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}
-	if oc, err := other.Dial("tcp", w.http.String()); err != nil {
+	if oc, err := other.Dial("tcp", w.HTTP.String()); err != nil {
 		t.Error(err)
 	} else {
 		_, status := w.requestUpgrade(oc, "/connect/"+testApp.String())
@@ -219,8 +219,8 @@ func TestConnectionsPerApp(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 1 })
 	_, s := w.joinD()
 	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // the server rejects the client before its first message
-	s.out.Close(wire.CodeNormal, "")
-	s.awaitLeave(t)
+	s.Out.Close(wire.CodeNormal, "")
+	s.AwaitLeave(t)
 	testenv.WaitFor(t, "the app is below its session limit", func() bool { return !w.srv.apps.IsFull(testApp) })
 	w.joinD()
 }
@@ -232,17 +232,17 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	c, good := w.joinD()
 	chunk := make([]byte, 256<<10)
 	for range 200 { // 50 MiB is more than the socket buffers and the memory budget can hold
-		slow.out.Deliver(chunk, false)
-		slow.out.Flush()
+		slow.Out.Deliver(chunk, false)
+		slow.Out.Flush()
 	}
-	slow.awaitLeave(t)
-	if n := slow.out.Queued(); n > 2<<20 {
+	slow.AwaitLeave(t)
+	if n := slow.Out.Queued(); n > 2<<20 {
 		t.Errorf("%d bytes are queued for the client that was disconnected", n)
 	}
-	testenv.WaitFor(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "memory") == 1 })
+	testenv.WaitFor(t, "the metric is updated", func() bool { return w.Metric("client_closed_total", "reason", "memory") == 1 })
 	testenv.WaitFor(t, "its memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
-	good.out.Deliver([]byte("fine"), false)
-	good.out.Flush()
+	good.Out.Deliver([]byte("fine"), false)
+	good.Out.Flush()
 	c.expect(0x82, "fine")
 }
 
@@ -250,44 +250,44 @@ func TestStalledClientIsCut(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Stall = 50 * time.Millisecond })
 	_, s := w.joinD()
 	for range 64 {
-		s.out.Deliver(make([]byte, 256<<10), false)
+		s.Out.Deliver(make([]byte, 256<<10), false)
 	}
-	s.out.Flush()
-	s.awaitLeave(t)
+	s.Out.Flush()
+	s.AwaitLeave(t)
 }
 
 func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
 	w := newMemoryFixture(t) // a socket buffer could grow and drain the queue
 	c, s := w.joinD()
 	n := 0
-	for ; s.out.Queued() < 2*unreliableDropThreshold; n++ {
-		s.out.Deliver(make([]byte, 64<<10), false)
-		s.out.Flush()
+	for ; s.Out.Queued() < 2*unreliableDropThreshold; n++ {
+		s.Out.Deliver(make([]byte, 64<<10), false)
+		s.Out.Flush()
 	}
-	s.out.Deliver([]byte("loose"), true)
-	s.out.Deliver([]byte("firm"), false)
-	s.out.Flush()
+	s.Out.Deliver([]byte("loose"), true)
+	s.Out.Deliver([]byte("firm"), false)
+	s.Out.Flush()
 	for range n {
 		if _, p := c.readFrame(); len(p) != 64<<10 {
 			t.Fatalf("got %q", p)
 		}
 	}
 	c.expect(0x82, "firm")
-	if n := w.metric("client_dropped_total"); n != 1 {
+	if n := w.Metric("client_dropped_total"); n != 1 {
 		t.Errorf("unexpected metric value %v", n)
 	}
 }
 
 func TestPanicEndsOneConnectionOnly(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.onDown = func(s *fakeSession, payload []byte) error {
+		r.OnDown = func(s *fakeSession, payload []byte) error {
 			if string(payload) == "boom" {
 				panic("boom")
 			}
-			s.got <- string(payload)
+			s.Got <- string(payload)
 			return nil
 		}
-		r.onJoin = func(q JoinRequest) {
+		r.OnJoin = func(q JoinRequest) {
 			if q.User == "bomb" {
 				panic("bomb")
 			}
@@ -297,17 +297,17 @@ func TestPanicEndsOneConnectionOnly(t *testing.T) {
 	good, g := w.joinD()
 	bad.send(0x82, "boom")
 	bad.expectClose(wire.CodeInternal)
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"good.bomb.x"}`)
 	if _, _, err := c.tryReadFrame(); err == nil {
 		t.Error("a panic in Join was answered")
 	}
 	good.send(0x82, "fine")
-	if m := g.nextMessage(t); m != "fine" {
+	if m := g.NextMessage(t); m != "fine" {
 		t.Errorf("session received %q", m)
 	}
-	if n := w.metric("client_panics_total"); n != 2 {
+	if n := w.Metric("client_panics_total"); n != 2 {
 		t.Errorf("%v panics were counted", n)
 	}
 }
@@ -321,14 +321,14 @@ func TestPanicOfTheHandlerIsCounted(t *testing.T) {
 		})
 	})
 	for path, want := range map[string]string{"/boom": "", "/fine": "HTTP/1.1 200"} {
-		c := w.dialRaw(w.http)
+		c := w.DialRaw(w.HTTP)
 		_, _ = io.WriteString(c, "GET "+path+" HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
 		b, _ := io.ReadAll(c)
 		if !strings.HasPrefix(string(b), want) || want == "" && len(b) > 0 {
 			t.Errorf("%s: answered %q", path, b)
 		}
 	}
-	if n := w.metric("client_panics_total"); n != 1 {
+	if n := w.Metric("client_panics_total"); n != 1 {
 		t.Errorf("%v panics were counted", n)
 	}
 }
@@ -342,7 +342,7 @@ func TestSlowBodyIsCut(t *testing.T) {
 				failed <- err
 			})
 		})
-		c := w.dialRaw(w.http)
+		c := w.DialRaw(w.HTTP)
 		_, _ = io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nabc")
 		if err := testenv.Receive(t, failed, "a slow body did not time out"); err == nil {
 			t.Error("a body without its end was accepted")
@@ -352,10 +352,10 @@ func TestSlowBodyIsCut(t *testing.T) {
 
 func TestSessionErrorClosesTheConnection(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.onDown = func(*fakeSession, []byte) error { return fmt.Errorf("no") }
+		r.OnDown = func(*fakeSession, []byte) error { return fmt.Errorf("no") }
 	})
 	c, s := w.joinD()
 	c.send(0x82, "x")
 	c.expectClose(wire.CodeGoingAway)
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 }

@@ -19,10 +19,10 @@ func TestSteadyClientGetsTheLargestMessage(t *testing.T) {
 	c, s := w.joinD()
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	want := bytes.Repeat([]byte("0123456789abcdef"), maxBackendMessage/16)
-	s.out.Deliver(want, false)
-	s.out.Flush()
-	s.out.Deliver([]byte("next"), false)
-	s.out.Flush()
+	s.Out.Deliver(want, false)
+	s.Out.Flush()
+	s.Out.Deliver([]byte("next"), false)
+	s.Out.Flush()
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	if first, got := c.readFrame(); first != 0x82 || got != string(want) {
 		t.Fatalf("got %d bytes in a frame %#x", len(got), first)
@@ -38,9 +38,9 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 	const n = 32
 	chunk := bytes.Repeat([]byte("x"), 16<<10)
 	for range n {
-		s.out.Deliver(chunk, false)
+		s.Out.Deliver(chunk, false)
 	}
-	s.out.Close(wire.CodeRoomNotFound, "")
+	s.Out.Close(wire.CodeRoomNotFound, "")
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	for range n {
 		time.Sleep(20 * time.Millisecond) // simulates a slow client
@@ -54,8 +54,8 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	w := newFixture(t, withManualSweep)
 	c, s := w.joinD(origin)
-	s.out.Deliver(make([]byte, maxBackendMessage), false)
-	s.out.Flush()
+	s.Out.Deliver(make([]byte, maxBackendMessage), false)
+	s.Out.Flush()
 	for range 6 {
 		w.sweepAll(time.Now())
 	}
@@ -63,8 +63,8 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	if _, got := c.readFrame(); len(got) != maxBackendMessage {
 		t.Fatalf("got %d bytes", len(got))
 	}
-	s.out.Deliver([]byte("next"), false)
-	s.out.Flush()
+	s.Out.Deliver([]byte("next"), false)
+	s.Out.Flush()
 	c.expect(0x82, "next")
 }
 
@@ -74,12 +74,12 @@ func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	c, s := w.joinD(origin)
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	for range 200 {
-		s.out.Deliver(make([]byte, 60<<10), false)
+		s.Out.Deliver(make([]byte, 60<<10), false)
 	}
-	s.out.Flush()
+	s.Out.Flush()
 	testenv.WaitFor(t, "the slow client is disconnected", func() bool {
 		w.sweepAll(time.Now())
-		return w.metric("client_closed_total", "reason", "slow") > 0
+		return w.Metric("client_closed_total", "reason", "slow") > 0
 	})
 }
 
@@ -89,9 +89,9 @@ func TestClosedClientIsCutWhenItIsSlow(t *testing.T) {
 	c, s := w.joinD()
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	for range 200 {
-		s.out.Deliver(make([]byte, 60<<10), false)
+		s.Out.Deliver(make([]byte, 60<<10), false)
 	}
-	s.out.Close(wire.CodeRoomNotFound, "")
+	s.Out.Close(wire.CodeRoomNotFound, "")
 	_, _ = c.Write(appendMasked(nil, 0x82, []byte("input"))) // wakes the server's reader
-	testenv.WaitFor(t, "the slow client is disconnected", func() bool { return w.metric("client_closed_total", "reason", "slow") > 0 })
+	testenv.WaitFor(t, "the slow client is disconnected", func() bool { return w.Metric("client_closed_total", "reason", "slow") > 0 })
 }

@@ -1,5 +1,7 @@
 package client
 
+import "github.com/trunkline-edge/trunkline/edge/entrance"
+
 // This file puts clients behind the simulated network of 'trunkline dev'. Package pipe delays their streams. An unreliable message
 // is lost here if it is a datagram, and in read.go and write.go if it travels in a stream.
 
@@ -11,7 +13,7 @@ func (hs *handshake) enterLastMile() bool {
 		return false
 	}
 	hs.pc.Simulate(network)
-	_ = hs.pc.SetReadDeadline(hs.acceptedAt.Add(handshakeTimeout))
+	_ = hs.pc.SetReadDeadline(hs.acceptedAt.Add(entrance.HandshakeTimeout))
 	return true
 }
 

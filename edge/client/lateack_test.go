@@ -20,7 +20,7 @@ type ackClient struct {
 
 func joinWithFeatures(t *testing.T, features wire.Features) *ackClient {
 	w := newMemoryFixture(t)
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	hello := wire.OurHello()
 	hello.Features |= features
 	connect := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
@@ -41,13 +41,13 @@ func (c *ackClient) write(f wire.Frame) {
 func (c *ackClient) send(size int) {
 	c.seq++
 	c.write(wire.Frame{Type: wire.Data, Seq: c.seq, Payload: make([]byte, size)})
-	c.session.nextMessage(c.t)
+	c.session.NextMessage(c.t)
 }
 
 // acknowledge does what the router does with the backend's acknowledgement of the last message.
 func (c *ackClient) acknowledge() {
-	if c.session.out.Acked(c.seq) {
-		c.session.out.Flush()
+	if c.session.Out.Acked(c.seq) {
+		c.session.Out.Flush()
 	}
 }
 
@@ -72,10 +72,10 @@ func TestAcknowledgementWaitsOnlyIfNobodyNeedsIt(t *testing.T) {
 		"nothing follows":   {wire.FeatureLateAcks, nothing, nothing, 50 * time.Millisecond},
 		"a released client": {0, nothing, nothing, 0},
 		"a message follows": {wire.FeatureLateAcks, nothing, func(c *ackClient) {
-			c.session.out.Deliver([]byte("tick"), false)
-			c.session.out.Flush()
+			c.session.Out.Deliver([]byte("tick"), false)
+			c.session.Out.Flush()
 		}, 0},
-		"a close follows": {wire.FeatureLateAcks, nothing, func(c *ackClient) { c.session.out.Close(wire.CodeNormal, "") }, 0},
+		"a close follows": {wire.FeatureLateAcks, nothing, func(c *ackClient) { c.session.Out.Close(wire.CodeNormal, "") }, 0},
 		"16 KiB":          {wire.FeatureLateAcks, func(c *ackClient) { c.send(8 << 10); c.send(8 << 10) }, nothing, 0},
 		"many small messages": {wire.FeatureLateAcks, func(c *ackClient) {
 			for range 256 {
@@ -111,7 +111,7 @@ func TestEachAcknowledgementGetsItsOwnTime(t *testing.T) {
 			c.send(10)
 			c.acknowledge()
 			time.Sleep(25 * time.Millisecond)
-			c.session.out.Flush()
+			c.session.Out.Flush()
 			c.awaitAck()
 			c.send(10)
 			c.acknowledge()

@@ -14,13 +14,13 @@ func TestClientThatAnnouncesItsEndLeavesCleanly(t *testing.T) {
 		t.Run(end, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newMemoryFixture(t)
-				nc := w.dialRaw(w.tcp)
+				nc := w.DialRaw(w.TCP)
 				go func() { _, _ = io.Copy(io.Discard, nc) }() // a connection in memory has no buffer
 				_, _ = nc.Write(connectFrame(0, wire.ConnectBody{Client: wire.ClientID{1}, Room: []byte("a"), Token: []byte(goodToken)}))
 				s := w.awaitSession()
 				b := wire.AppendFrame(nil, &wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 				_, _ = nc.Write(wire.AppendFrame(b, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("goodbye")}))
-				s.nextMessage(t)
+				s.NextMessage(t)
 				if end == "connection drops" {
 					_ = nc.Close()
 				} else {
@@ -55,34 +55,34 @@ func TestCloseFrameWaitsForTheAgentsServer(t *testing.T) {
 	for _, end := range []string{"server replies", "agent ends", "server falls silent", "connection drops"} {
 		t.Run(end, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.passesClose = true })
+				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.PassesClose = true })
 				c := w.dial("/agent/a?token=" + goodToken)
 				s := w.awaitSession()
 				c.send(0x88, payload)
 				c.send(0x81, "too late")
-				if got := s.nextMessage(t); got != "close "+payload {
+				if got := s.NextMessage(t); got != "close "+payload {
 					t.Fatalf("the session received %q", got)
 				}
 				wantEnd := time.Now()
-				s.out.Deliver([]byte("saved"), false)
-				s.out.Flush()
+				s.Out.Deliver([]byte("saved"), false)
+				s.Out.Flush()
 				c.expect(0x81, "saved")
 				switch end {
 				case "server replies":
-					s.out.Kick(wire.CodeCloseReply, "")
+					s.Out.Kick(wire.CodeCloseReply, "")
 					c.expect(0x88, payload)
 				case "agent ends":
-					s.out.Close(wire.CodeRestart, "")
+					s.Out.Close(wire.CodeRestart, "")
 					c.expect(0x88, payload)
 				case "server falls silent":
 					c.expect(0x88, payload)
 					wantEnd = wantEnd.Add(closeWait)
 				}
 				_ = c.Close()
-				if got := w.awaitDisconnect(); got.Code != 4000 || got.ByBackend || !got.Time.Equal(wantEnd) || len(s.got) > 0 {
-					t.Errorf("recorded %+v with %d more messages, want the client's code at %v", got, len(s.got), wantEnd)
+				if got := w.awaitDisconnect(); got.Code != 4000 || got.ByBackend || !got.Time.Equal(wantEnd) || len(s.Got) > 0 {
+					t.Errorf("recorded %+v with %d more messages, want the client's code at %v", got, len(s.Got), wantEnd)
 				}
-				if code, reason := s.out.(Ender).Ending(); code != 4000 || reason != "bye" {
+				if code, reason := s.Out.(Ender).Ending(); code != 4000 || reason != "bye" {
 					t.Errorf("the session ends with %d %q", code, reason)
 				}
 			})

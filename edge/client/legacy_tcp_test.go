@@ -26,15 +26,15 @@ func TestLegacyTCP(t *testing.T) {
 		return string(b)
 	}
 	inFakeTime("first message raw", func(t *testing.T, w *fixture) {
-		c := w.dialRaw(w.tcp)
+		c := w.DialRaw(w.TCP)
 		_, _ = c.Write(hathora.AppendClientData(hello.Append(nil), []byte("early")))
 		s := w.awaitSession()
-		if m := s.nextMessage(t); m != "early" || s.r.Room != 7 {
-			t.Errorf("%q to %v", m, s.r.Room)
+		if m := s.NextMessage(t); m != "early" || s.Join.Room != 7 {
+			t.Errorf("%q to %v", m, s.Join.Room)
 		}
-		s.out.Deliver([]byte("\x00snapshot"), false)
-		s.out.Deliver([]byte("hi"), false)
-		s.out.Flush()
+		s.Out.Deliver([]byte("\x00snapshot"), false)
+		s.Out.Deliver([]byte("hi"), false)
+		s.Out.Flush()
 		chunk := make([]byte, 100)
 		n, _ := c.Read(chunk)
 		if string(chunk[:n]) != "\x00snapshot" {
@@ -46,21 +46,21 @@ func TestLegacyTCP(t *testing.T) {
 		}
 		_, _ = c.Write(hathora.AppendClientPong(nil))
 		_, _ = c.Write(hathora.AppendClientData(nil, nil))
-		if m := s.nextMessage(t); m != "" {
+		if m := s.NextMessage(t); m != "" {
 			t.Errorf("empty message came as %q", m)
 		}
-		s.out.Close(wire.CodeRoomNotFound, "")
+		s.Out.Close(wire.CodeRoomNotFound, "")
 		if b, err := io.ReadAll(c); err != nil || len(b) != 0 {
 			t.Errorf("at the end %q %v", b, err)
 		}
-		s.awaitLeave(t)
+		s.AwaitLeave(t)
 	})
 	inFakeTime("first message framed", func(t *testing.T, w *fixture) {
-		c := w.dialRaw(w.tcp)
+		c := w.DialRaw(w.TCP)
 		_, _ = c.Write(hello.Append(nil))
 		s := w.awaitSession()
-		s.out.Deliver([]byte("{}"), false)
-		s.out.Flush()
+		s.Out.Deliver([]byte("{}"), false)
+		s.Out.Flush()
 		chunk := make([]byte, 100)
 		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
 			t.Errorf("first chunk %q", chunk[:n])
@@ -71,11 +71,11 @@ func TestLegacyTCP(t *testing.T) {
 		}
 	})
 	inFakeTime("close during the pause", func(t *testing.T, w *fixture) {
-		c := w.dialRaw(w.tcp)
+		c := w.DialRaw(w.TCP)
 		_, _ = c.Write(hello.Append(nil))
 		s := w.awaitSession()
-		s.out.Deliver([]byte("{}"), false)
-		s.out.Close(wire.CodeNormal, "")
+		s.Out.Deliver([]byte("{}"), false)
+		s.Out.Close(wire.CodeNormal, "")
 		chunk := make([]byte, 100)
 		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
 			t.Errorf("first chunk %q", chunk[:n])
@@ -87,14 +87,14 @@ func TestLegacyTCP(t *testing.T) {
 	})
 	t.Run("backend silent", func(t *testing.T) {
 		w := newFixture(t)
-		c := w.dialRaw(w.tcp)
+		c := w.DialRaw(w.TCP)
 		_, _ = c.Write(hello.Append(nil))
 		s := w.awaitSession()
 		if got := read(t, c, 1); got != "\x00" {
 			t.Errorf("first chunk %q", got)
 		}
-		s.out.Deliver(nil, false)
-		s.out.Flush()
+		s.Out.Deliver(nil, false)
+		s.Out.Flush()
 		if got := read(t, c, 4); got != "\x00\x00\x00\x00" {
 			t.Errorf("then %q", got)
 		}
@@ -108,7 +108,7 @@ func TestLegacyTCP(t *testing.T) {
 		"empty frame": append(hello.Append(nil), 0, 0, 0, 0),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := w.dialRaw(w.tcp)
+			c := w.DialRaw(w.TCP)
 			_, _ = c.Write(b)
 			if b, err := io.ReadAll(c); err != nil || len(b) > 0 && string(b) != "\x00" {
 				t.Errorf("got %q %v", b, err)

@@ -23,7 +23,7 @@ func uncheckedConnectFrame(room string) []byte {
 func TestNativeClientsCallRoomsByName(t *testing.T) {
 	w := newFixture(t)
 	for name, known := range map[string]string{"Café №7": "Café №7", "ABC": "ABC", "abc": ""} {
-		nc := w.dialRaw(w.tcp)
+		nc := w.DialRaw(w.TCP)
 		if _, err := nc.Write(uncheckedConnectFrame(name)); err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 		if err := connected.Decode(n.readFrame().Payload); err != nil {
 			t.Fatal(err)
 		}
-		r := w.awaitSession().r
+		r := w.awaitSession().Join
 		if id, _ := wire.RoomOf(testApp, name); r.Room != id || connected.Room != id || r.RoomName != known {
 			t.Errorf("%q is room %v, called %q; the client received %v", name, r.Room, r.RoomName, connected.Room)
 		}
@@ -42,7 +42,7 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", strings.Repeat("a", 65), "\xff"} {
-		nc := w.dialRaw(w.tcp)
+		nc := w.DialRaw(w.TCP)
 		if _, err := nc.Write(uncheckedConnectFrame(bad)); err != nil {
 			t.Fatal(err)
 		}
@@ -57,15 +57,15 @@ func TestNativeClientsCallRoomsByName(t *testing.T) {
 // Neither a native nor a legacy client can join a room with a token that is bound to another room.
 func TestTokenForOneRoomOpensNoOther(t *testing.T) {
 	w := newFixture(t)
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	bound := strings.Replace(goodToken, "good", "bound", 1) // this token is valid only for room abc
 	if _, err := nc.Write(connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abc"), Token: []byte(bound)})); err != nil {
 		t.Fatal(err)
 	}
-	if s := w.awaitSession(); s.r.Name != "Alice" || string(s.r.Data) != "data" {
-		t.Errorf("joined %+v", s.r)
+	if s := w.awaitSession(); s.Join.Name != "Alice" || string(s.Join.Data) != "data" {
+		t.Errorf("joined %+v", s.Join)
 	}
-	nc = w.dialRaw(w.tcp)
+	nc = w.DialRaw(w.TCP)
 	if _, err := nc.Write(connectFrame(0, wire.ConnectBody{App: testApp, Room: []byte("abd"), Token: []byte(bound)})); err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ func TestClientLearnsTheNodesAndTheirChanges(t *testing.T) {
 	directory.Set([]nodelist.Node{self})
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Nodes = &directory })
 	ask := func(features wire.Features) *nativeClient {
-		tcp, connect := w.dialRaw(w.tcp), connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)})
+		tcp, connect := w.DialRaw(w.TCP), connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)})
 		_, _ = tcp.Write(append(wire.AppendHello(nil, wire.Hello{Min: 1, Max: 1, Features: features}), connect[wire.HelloSize:]...))
 		n := &nativeClient{t: t, r: tcp}
 		n.readHello()

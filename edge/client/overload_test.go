@@ -20,7 +20,7 @@ func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
 		testenv.WaitFor(t, "the node is overloaded", load.IsOverloaded)
 
 		connect := func(flags wire.Flags) *nativeClient {
-			nc := w.dialRaw(w.tcp)
+			nc := w.DialRaw(w.TCP)
 			_, err := nc.Write(connectFrame(flags, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}))
 			testenv.Check(t, err)
 			return &nativeClient{t: t, r: nc}
@@ -28,7 +28,7 @@ func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
 		if got := connect(0).readClose(); got != (closeInfo{wire.CodeTryLater, admission.Refusal}) {
 			t.Errorf("a newcomer got %v", got)
 		}
-		if n := w.metric("client_refused_total", "limit", "overload"); n != 1 {
+		if n := w.Metric("client_refused_total", "limit", "overload"); n != 1 {
 			t.Errorf("%v refusals are counted", n)
 		}
 		resuming := connect(wire.Resumed)
@@ -37,7 +37,7 @@ func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
 			t.Errorf("a client that resumes got %v", f.Type)
 		}
 		player.send(0x82, "still here")
-		if got := session.nextMessage(t); got != "still here" {
+		if got := session.NextMessage(t); got != "still here" {
 			t.Errorf("the player's message is %q", got)
 		}
 	})

@@ -9,8 +9,8 @@ import (
 )
 
 func (w *fixture) awaitParked() {
-	w.t.Helper()
-	testenv.WaitFor(w.t, "the client is parked", func() bool { return w.srv.wheel.all()[0].readState.Load() == readerActive })
+	w.T.Helper()
+	testenv.WaitFor(w.T, "the client is parked", func() bool { return w.srv.wheel.all()[0].readState.Load() == readerActive })
 }
 
 func TestParkedClientIsPingedAndCut(t *testing.T) {
@@ -23,7 +23,7 @@ func TestParkedClientIsPingedAndCut(t *testing.T) {
 	c.expect(0x89, "")
 	c.expect(0x89, "")
 	c.expectClose(wire.CodeGoingAway)
-	s.awaitLeave(t) // the client never closes its end
+	s.AwaitLeave(t) // the client never closes its end
 }
 
 func TestSilentClientIsCutOutsideALoopToo(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -23,10 +24,10 @@ import (
 // withHold blocks each message until it can receive from release, as a room without a backend does.
 func withHold(release <-chan struct{}) option {
 	return func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.onDown = func(s *fakeSession, payload []byte) error {
-			s.out.Waiting()
+		r.OnDown = func(s *fakeSession, payload []byte) error {
+			s.Out.Waiting()
 			<-release
-			s.got <- string(payload)
+			s.Got <- string(payload)
 			return nil
 		}
 	}
@@ -49,7 +50,7 @@ func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			release := make(chan struct{})
 			w := newFixture(t, withHold(release), withTLS(secure))
-			c, _ := w.requestUpgrade(wrap(w.dialRaw(w.http)), "/abc?token="+goodToken)
+			c, _ := w.requestUpgrade(wrap(w.DialRaw(w.HTTP)), "/abc?token="+goodToken)
 			s := w.awaitSession()
 
 			// One write has the waiting message, a whole ping and half a ping.
@@ -68,7 +69,7 @@ func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
 			for _, want := range []string{"first", large, "fragments"} {
 				c.ping("still waiting")
 				release <- struct{}{}
-				if got := s.nextMessage(t); got != want {
+				if got := s.NextMessage(t); got != want {
 					t.Fatalf("got %.20q, want %.20q", got, want)
 				}
 			}
@@ -81,10 +82,10 @@ func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
 func TestReadingAheadKeepsMessagesAndPongsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-			r.onDown = func(s *fakeSession, payload []byte) error {
-				s.out.Waiting()
+			r.OnDown = func(s *fakeSession, payload []byte) error {
+				s.Out.Waiting()
 				time.Sleep(time.Duration(len(payload)%4) * readAheadDelay / 2)
-				s.got <- string(payload)
+				s.Got <- string(payload)
 				return nil
 			}
 		})
@@ -109,7 +110,7 @@ func TestReadingAheadKeepsMessagesAndPongsInOrder(t *testing.T) {
 			i++
 		}
 		for i := range count {
-			if got := s.nextMessage(t); got != message(i) {
+			if got := s.NextMessage(t); got != message(i) {
 				t.Fatalf("message %d is %.20q with %d bytes", i, got, len(got))
 			}
 		}
@@ -141,7 +142,7 @@ func TestReadingAheadIsBounded(t *testing.T) {
 				}
 				close(release)
 				for i := range count {
-					if got := strings.TrimSpace(s.nextMessage(t)); got != strconv.Itoa(i) {
+					if got := strings.TrimSpace(s.NextMessage(t)); got != strconv.Itoa(i) {
 						t.Fatalf("message %d is %q", i, got)
 					}
 				}
@@ -157,10 +158,10 @@ func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
 		_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0x82, []byte("early")), 60))
 		c.send(0x82, "late")
 		c.ping("paused")
-		if n := len(s.got); n != 60 {
+		if n := len(s.Got); n != 60 {
 			t.Errorf("the pong came after %d messages, want it during the pause after 60", n)
 		}
-		for s.nextMessage(t) != "late" {
+		for s.NextMessage(t) != "late" {
 		}
 	})
 }
@@ -168,13 +169,13 @@ func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
 func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
 	admit := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.onJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
+		r.OnJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
 	})
 	c := w.dial("/abc?token=" + goodToken)
 	c.send(0x81, "early")
 	c.ping("no backend yet")
 	close(admit)
-	if got := w.awaitSession().nextMessage(t); got != "early" {
+	if got := w.awaitSession().NextMessage(t); got != "early" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -184,10 +185,10 @@ func TestPingsAreAnsweredWhileAJoinOutlastsTheHandshakeTimeout(t *testing.T) {
 		admit := make(chan struct{})
 		defer close(admit)
 		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-			r.onJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
+			r.OnJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
 		})
 		c := w.dial("/abc?token=" + goodToken)
-		time.Sleep(handshakeTimeout + time.Second)
+		time.Sleep(entrance.HandshakeTimeout + time.Second)
 		c.ping("no backend yet")
 	})
 }
@@ -198,8 +199,8 @@ func TestEmptyFragmentsAreRateLimited(t *testing.T) {
 		c, s := w.joinD()
 		_, _ = c.Write(append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, nil), 300)...))
 		c.send(0x80, "end")
-		if got := s.nextMessage(t); got != "end" || w.metric("client_paced_total") == 0 {
-			t.Errorf("got %q after %v pauses", got, w.metric("client_paced_total"))
+		if got := s.NextMessage(t); got != "end" || w.Metric("client_paced_total") == 0 {
+			t.Errorf("got %q after %v pauses", got, w.Metric("client_paced_total"))
 		}
 	})
 }
@@ -210,9 +211,9 @@ func TestTokenThatExpiresDuringAHoldMeansTryLater(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
 		w := newMemoryFixture(t, withHold(release), func(_ *Config, d *Deps, _ *fakeRouter) {
-			d.Auth = fakeAuth{expires: time.Now().Add(time.Millisecond)}
+			d.Auth = fakeAuth{Expires: time.Now().Add(time.Millisecond)}
 		})
-		c := w.dialRaw(w.tcp)
+		c := w.DialRaw(w.TCP)
 		hello := connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)})
 		_, _ = c.Write(wire.AppendFrame(hello, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("waits")}))
 		n := &nativeClient{t: t, r: c}
@@ -244,7 +245,7 @@ func TestHeldNativeClientGetsAnAnswerToEachHeartbeat(t *testing.T) {
 				}
 				c.readFrame()
 				close(release)
-				if got := s.nextMessage(t); got != "held" {
+				if got := s.NextMessage(t); got != "held" {
 					t.Fatalf("got %q", got)
 				}
 				for seq := range uint64(3) {
@@ -265,8 +266,8 @@ func TestAnswersToAHeldClientKeepTheirPace(t *testing.T) {
 				release := make(chan struct{})
 				defer close(release)
 				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-					r.onDown = func(s *fakeSession, _ []byte) error {
-						s.out.Waiting()
+					r.OnDown = func(s *fakeSession, _ []byte) error {
+						s.Out.Waiting()
 						<-release
 						return ErrConnectionLost
 					}
@@ -295,10 +296,10 @@ func (w *fixture) joinNativeOver(webSocket bool) (c *nativeClient, write func(wi
 	var send func([]byte)
 	if webSocket {
 		ws := w.dial("/connect/"+testApp.String(), "Sec-WebSocket-Protocol: trunkline.v1\r\n")
-		c, send = &nativeClient{t: w.t, r: &wsStream{c: ws}}, func(b []byte) { ws.send(0x82, string(b)) }
+		c, send = &nativeClient{t: w.T, r: &wsStream{c: ws}}, func(b []byte) { ws.send(0x82, string(b)) }
 	} else {
-		nc := w.dialRaw(w.tcp)
-		c, send = &nativeClient{t: w.t, r: nc}, func(b []byte) { _, _ = nc.Write(b) }
+		nc := w.DialRaw(w.TCP)
+		c, send = &nativeClient{t: w.T, r: nc}, func(b []byte) { _, _ = nc.Write(b) }
 	}
 	send(connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}))
 	c.readHello()

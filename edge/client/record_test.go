@@ -42,13 +42,13 @@ func TestMessagesNeitherCallTheRecorderNorTakeItsLocks(t *testing.T) {
 	c, session := w.joinD()
 	testenv.WaitFor(t, "the join is recorded", func() bool { return recorder.calls() == 1 })
 
-	measured, payload := &session.out.(*client).measured, strings.Repeat("x", size)
+	measured, payload := &session.Out.(*client).measured, strings.Repeat("x", size)
 	measured.mu.Lock()
 	recorder.mu.Lock()
 	for range messages {
 		c.send(0x82, payload)
-		session.out.Deliver([]byte(session.nextMessage(t)), false)
-		session.out.Flush()
+		session.Out.Deliver([]byte(session.NextMessage(t)), false)
+		session.Out.Flush()
 		c.expect(0x82, payload)
 	}
 	recorder.mu.Unlock()

@@ -11,19 +11,19 @@ import (
 func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	w := newFixture(t)
 	held := make(chan struct{})
-	w.router.onDown = func(s *fakeSession, payload []byte) error {
+	w.Router.OnDown = func(s *fakeSession, payload []byte) error {
 		if string(payload) == "3" {
-			s.got <- "held 3"
+			s.Got <- "held 3"
 			<-held
-			if !s.out.RepeatPending() {
+			if !s.Out.RepeatPending() {
 				t.Error("RepeatPending() = false before the client resent its messages")
 			}
 			return nil
 		}
-		s.got <- string(payload)
+		s.Got <- string(payload)
 		return nil
 	}
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	n := &nativeClient{t: t, r: nc}
 	send := func(from uint64, payloads ...string) {
 		var b []byte
@@ -49,33 +49,33 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	s := w.awaitSession()
 	send(1, "1", "2", "3", "4", "5")
 	for _, want := range []string{"1", "2", "held 3"} {
-		if got := s.nextMessage(t); got != want {
+		if got := s.NextMessage(t); got != want {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
-	s.out.Gap(1, 1)
-	s.out.Repeat(2)
-	s.out.Flush()
+	s.Out.Gap(1, 1)
+	s.Out.Repeat(2)
+	s.Out.Flush()
 	close(held)
 	expect(wire.Gap, 1)
 	expect(wire.Repeat, 2)
 	send(2, "2 again", "3 again", "4 again")
 	for _, want := range []string{"2 again", "3 again", "4 again"} {
-		if got := s.nextMessage(t); got != want {
+		if got := s.NextMessage(t); got != want {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
-	if s.out.RepeatPending() {
+	if s.Out.RepeatPending() {
 		t.Error("RepeatPending() = true after the client resent its messages")
 	}
 	send(6, "a hole", "and more")
 	expect(wire.Repeat, 5)
 	send(5, "5")
-	if got := s.nextMessage(t); got != "5" {
+	if got := s.NextMessage(t); got != "5" {
 		t.Fatalf("session received %q", got)
 	}
-	s.out.Acked(5)
-	s.out.Flush()
+	s.Out.Acked(5)
+	s.Out.Flush()
 	expect(wire.Ack, 5)
 }
 
@@ -83,7 +83,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 // unreliable messages that arrive out of order.
 func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	w := newFixture(t)
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
 	for _, f := range []wire.Frame{
@@ -104,16 +104,16 @@ func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	n.readFrame()
 	s := w.awaitSession()
 	for _, want := range []string{"datagram loose 7", "datagram loose 9", "firm", "last"} {
-		if got := s.nextMessage(t); got != want {
+		if got := s.NextMessage(t); got != want {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
-	if late := w.metric("client_dropped_total"); late != 1 {
+	if late := w.Metric("client_dropped_total"); late != 1 {
 		t.Errorf("%v messages were dropped", late)
 	}
-	s.out.Deliver([]byte("loose"), true)
-	s.out.Deliver([]byte("firm"), false)
-	s.out.Flush()
+	s.Out.Deliver([]byte("loose"), true)
+	s.Out.Deliver([]byte("firm"), false)
+	s.Out.Flush()
 	for _, flags := range []wire.Flags{wire.Unreliable, 0} {
 		if f := n.readFrame(); f.Flags != flags || f.Seq != 1 {
 			t.Errorf("%q came with flags %v and number %d", f.Payload, f.Flags, f.Seq)
@@ -124,17 +124,17 @@ func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 // After GoAway, the client's next node continues from the count in Connect. The backend must keep all later messages.
 func TestAcknowledgementsEndWithGoAway(t *testing.T) {
 	w := newFixture(t)
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	_, _ = nc.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	s := w.awaitSession()
 	for _, seq := range []uint64{1, 2} {
 		b := wire.AppendFrame(nil, &wire.Frame{Type: wire.HeartbeatAck, Seq: seq})
 		_, _ = nc.Write(wire.AppendFrame(b, &wire.Frame{Type: wire.Data, Seq: seq, Payload: []byte("x")}))
-		s.nextMessage(t)
-		if got := s.received.Load(); got != 1 {
+		s.NextMessage(t)
+		if got := s.Acknowledged.Load(); got != 1 {
 			t.Errorf("the session's last acknowledgement is %d, want 1", got)
 		}
-		s.out.(*client).queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+		s.Out.(*client).queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	}
 }
 
@@ -143,13 +143,13 @@ func TestAcknowledgementsEndWithGoAway(t *testing.T) {
 func TestRepeatAlsoAppliesToAClosedClient(t *testing.T) {
 	w := newFixture(t)
 	pending := make(chan bool, 1)
-	w.router.onDown = func(s *fakeSession, _ []byte) error {
-		s.out.Close(wire.CodeGoingAway, "")
-		s.out.Repeat(1)
-		pending <- s.out.RepeatPending()
+	w.Router.OnDown = func(s *fakeSession, _ []byte) error {
+		s.Out.Close(wire.CodeGoingAway, "")
+		s.Out.Repeat(1)
+		pending <- s.Out.RepeatPending()
 		return nil
 	}
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	_, _ = nc.Write(connectFrame(0, wire.ConnectBody{Next: 5, Room: []byte("a"), Token: []byte(goodToken)}))
 	w.awaitSession()
 	_, _ = nc.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 5, Payload: []byte("x")}))

@@ -1,39 +1,15 @@
 package client
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
-
-// takeBack takes the connection back from the HTTP server, and starts a new handshake that reads the upgrade again. The client
-// then has the same code path and the same memory use as one whose first request this was.
-func (c *httpConn) takeBack(w http.ResponseWriter, r *http.Request) {
-	_, rw, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		panic(http.ErrAbortHandler)
-	}
-	old := c.handshake
-	hs := &handshake{
-		srv: old.srv, pc: old.pc, nc: old.nc, sourceAddr: old.sourceAddr, addr: old.addr, acceptedAt: time.Now(),
-	}
-	if !hs.srv.addHandshake(hs, old) {
-		_ = c.Close()
-		return
-	}
-	hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
-	hs.rd.Unread(c.buffered)
-	hs.rd.Unread(encodeRequest(r, rw.Reader))
-	hs.pc.SetLimits(hs.srv.pipeOptions(hs.srv.cfg.Stall))
-	hs.pc.TakeSlot(hs.srv.deps.Slots)
-	go hs.run(c.ctx, (*handshake).serveLaterUpgrade)
-}
 
 func (hs *handshake) serveLaterUpgrade(ctx context.Context) {
 	var h http1.Request
@@ -46,15 +22,41 @@ func (hs *handshake) serveLaterUpgrade(ctx context.Context) {
 	hs.rejectHTTP(http.StatusBadRequest, "bad_request", "")
 }
 
-// encodeRequest returns the head of r, followed by the bytes that the HTTP server has read beyond it.
-func encodeRequest(r *http.Request, rest *bufio.Reader) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s %s %s\r\nHost: %s\r\n", r.Method, r.RequestURI, r.Proto, r.Host)
-	for _, coding := range r.TransferEncoding {
-		fmt.Fprintf(&b, "Transfer-Encoding: %s\r\n", coding)
+// passToHTTP lends the connection, including the bytes already read, to the server for requests.
+func (hs *handshake) passToHTTP(ctx context.Context, isHTTP2 bool) {
+	s := hs.srv
+	hs.pc.ReleaseSlot()
+	hs.enterLastMileWithRequest()
+	c := s.requests.NewConn(ctx, request.Accepted{
+		Pipe: hs.pc, Stream: hs.nc, Source: hs.sourceAddr, Buffered: bytes.Clone(hs.rd.Buffered()), IsHTTP2: isHTTP2, Lender: hs,
+	})
+	s.halfOpen.Remove(hs)
+	hs.reportRTT(hs.pc.RTT())
+	hs.pc.SetLimits(s.pipeOptions(max(s.cfg.Stall, s.cfg.RequestTimeout))) // the window bounds a paused download
+	hs.handedOver = true
+	hs.http.Store(c)
+	s.requests.Serve(c)
+}
+
+// Closed implements request.Lender.
+func (hs *handshake) Closed() {
+	hs.unregister()
+	hs.srv.connClosed(hs.addr)
+}
+
+// TakeBack implements request.Lender. A new handshake reads the upgrade.
+func (hs *handshake) TakeBack(ctx context.Context, head, rest []byte) bool {
+	s := hs.srv
+	next := &handshake{srv: s, pc: hs.pc, nc: hs.nc, sourceAddr: hs.sourceAddr, addr: hs.addr, acceptedAt: time.Now()}
+	added := s.addHandshake(next, hs)
+	if !added {
+		return false
 	}
-	_ = r.Header.Write(&b) // writes to a Buffer never fail
-	b.WriteString("\r\n")
-	pipelined, _ := rest.Peek(rest.Buffered())
-	return append(b.Bytes(), pipelined...)
+	next.rd = pipe.NewReader(next.nc, handshakeBufferSize)
+	next.rd.Unread(rest)
+	next.rd.Unread(head)
+	next.pc.SetLimits(s.pipeOptions(s.cfg.Stall))
+	next.pc.TakeSlot(s.deps.Slots)
+	go next.run(ctx, (*handshake).serveLaterUpgrade)
+	return true
 }

@@ -15,33 +15,19 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// request sends an ordinary request on c, and returns the body of the response.
-func (w *fixture) request(c net.Conn, headers ...string) string {
-	w.t.Helper()
-	_, _ = fmt.Fprintf(c, "POST /status HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n%s\r\n{}", strings.Join(headers, ""))
-	response, err := http.ReadResponse(bufio.NewReader(c), nil)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil || response.Close {
-		w.t.Fatalf("the connection cannot be reused: %v, %v", err, response.Header)
-	}
-	return string(body)
-}
-
 // reuse returns c after it has carried two ordinary requests.
 func (w *fixture) reuse(c net.Conn) net.Conn {
-	w.t.Helper()
-	w.request(c)
-	w.request(c)
+	w.T.Helper()
+	w.Request(c)
+	w.Request(c)
 	return c
 }
 
@@ -70,7 +56,7 @@ func TestEveryRouteUpgradesOnAReusedConnection(t *testing.T) {
 	} {
 		for _, prefix := range []string{"", "/edge"} {
 			for _, secure := range []bool{false, true} {
-				c := w.dialViaProxy(w.http, "192.0.2.1")
+				c := w.dialViaProxy(w.HTTP, "192.0.2.1")
 				if secure {
 					c = tls.Client(c, &tls.Config{RootCAs: roots, ServerName: "example.com"})
 				}
@@ -78,8 +64,8 @@ func TestEveryRouteUpgradesOnAReusedConnection(t *testing.T) {
 				if head := (&wsConn{t, c, bufio.NewReader(c)}).readResponseHead(); !strings.HasPrefix(head, "HTTP/1.1 101") {
 					t.Fatalf("%s under %q, TLS %t: %s", name, prefix, secure, head)
 				}
-				if s := w.awaitSession(); s.nextMessage(t) != message || s.r.Addr.String() != "192.0.2.1" {
-					t.Errorf("%s under %q, TLS %t: wrong message, or wrong address %v", name, prefix, secure, s.r.Addr)
+				if s := w.awaitSession(); s.NextMessage(t) != message || s.Join.Addr.String() != "192.0.2.1" {
+					t.Errorf("%s under %q, TLS %t: wrong message, or wrong address %v", name, prefix, secure, s.Join.Addr)
 				}
 				_ = c.Close()
 			}
@@ -93,10 +79,10 @@ func TestEveryRouteUpgradesOnAReusedConnection(t *testing.T) {
 
 func TestReusedConnectionCountsOnceAgainstItsAddress(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })
-	if _, head := w.requestUpgrade(w.reuse(w.dialRaw(w.http)), "/agent/abc?token="+goodToken); !strings.HasPrefix(head, "HTTP/1.1 101") {
+	if _, head := w.requestUpgrade(w.reuse(w.DialRaw(w.HTTP)), "/agent/abc?token="+goodToken); !strings.HasPrefix(head, "HTTP/1.1 101") {
 		t.Fatal(head)
 	}
-	if b, _ := io.ReadAll(w.dialRaw(w.http)); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
+	if b, _ := io.ReadAll(w.DialRaw(w.HTTP)); !strings.HasPrefix(string(b), "HTTP/1.1 429") {
 		t.Errorf("the second connection received %q", b)
 	}
 }
@@ -110,16 +96,16 @@ func TestPooledConnectionCarriesManyUsers(t *testing.T) {
 	w := newFixture(t, withHTTPProxy, withAddressEcho, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })
 	from := func(addr string) string { return "X-Forwarded-For: " + addr + "\r\n" }
 	for _, c := range []struct{ addr, want string }{{"192.0.2.9", "101"}, {"192.0.2.8", "101"}, {"192.0.2.9", "429"}} {
-		conn := w.dialRaw(w.http)
+		conn := w.DialRaw(w.HTTP)
 		for _, earlier := range []string{"192.0.2.9", "192.0.2.1"} {
-			if got := w.request(conn, from(earlier)); got != earlier+":0" {
+			if got := w.Request(conn, from(earlier)); got != earlier+":0" {
 				t.Errorf("a request of %s came from %s", earlier, got)
 			}
 		}
 		if _, head := w.requestUpgrade(conn, "/agent/abc?token="+goodToken, from(c.addr)); !strings.HasPrefix(head, "HTTP/1.1 "+c.want) {
 			t.Fatalf("%s: %s, want %s", c.addr, head, c.want)
 		}
-		if c.want == "101" && w.awaitSession().r.Addr.String() != c.addr {
+		if c.want == "101" && w.awaitSession().Join.Addr.String() != c.addr {
 			t.Errorf("the session of %s has another address", c.addr)
 		}
 	}
@@ -130,30 +116,30 @@ func TestOnlyTrustedProxiesReportTheOrigin(t *testing.T) {
 		d.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, forwarded.OriginOf(r).Scheme) })
 	}
 	const header = "X-Forwarded-Proto: https\r\n"
-	if w := newFixture(t, echo); w.request(w.dialRaw(w.http), header) != "" {
+	if w := newFixture(t, echo); w.Request(w.DialRaw(w.HTTP), header) != "" {
 		t.Error("the header of a client was used")
 	}
-	if w := newFixture(t, echo, withHTTPProxy); w.request(w.dialRaw(w.http), header) != "https" {
+	if w := newFixture(t, echo, withHTTPProxy); w.Request(w.DialRaw(w.HTTP), header) != "https" {
 		t.Error("the header of a proxy was ignored")
 	}
-	if w := newFixture(t, echo, withLoadBalancer); w.request(w.dialViaProxy(w.http, "192.0.2.1"), header) != "https" {
+	if w := newFixture(t, echo, withLoadBalancer); w.Request(w.dialViaProxy(w.HTTP, "192.0.2.1"), header) != "https" {
 		t.Error("the header was ignored after a PROXY header")
 	}
 }
 
 func TestTimeoutsOfReusedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for want, w := range map[time.Duration]*fixture{httpIdleTimeout: newMemoryFixture(t), proxyIdleTimeout: newMemoryFixture(t, withHTTPProxy)} {
-			c := w.reuse(w.dialRaw(w.http))
+		for want, w := range map[time.Duration]*fixture{request.IdleTimeout: newMemoryFixture(t), request.ProxyIdleTimeout: newMemoryFixture(t, withHTTPProxy)} {
+			c := w.reuse(w.DialRaw(w.HTTP))
 			_ = c.SetDeadline(time.Time{})
 			time.Sleep(want - time.Second)
 			ws, _ := w.requestUpgrade(c, "/connect/"+testApp.String())
 			start := time.Now()
-			if ws.expectClose(wire.CodeGoingAway); time.Since(start) != handshakeTimeout {
+			if ws.expectClose(wire.CodeGoingAway); time.Since(start) != entrance.HandshakeTimeout {
 				t.Errorf("a silent WebSocket was closed after %v", time.Since(start))
 			}
 
-			c, start = w.reuse(w.dialRaw(w.http)), time.Now()
+			c, start = w.reuse(w.DialRaw(w.HTTP)), time.Now()
 			_ = c.SetDeadline(time.Time{})
 			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || time.Since(start) != want {
 				t.Errorf("an idle connection ended with %v after %v, want %v", err, time.Since(start), want)
@@ -165,7 +151,7 @@ func TestTimeoutsOfReusedConnections(t *testing.T) {
 func TestLaterUpgradeWithABodyIsRejected(t *testing.T) {
 	w := newFixture(t)
 	for _, header := range []string{"Content-Length: 5\r\n", "Transfer-Encoding: chunked\r\n"} {
-		if _, head := w.requestUpgrade(w.reuse(w.dialRaw(w.http)), "/connect/"+testApp.String(), header); !strings.HasPrefix(head, "HTTP/1.1 400") {
+		if _, head := w.requestUpgrade(w.reuse(w.DialRaw(w.HTTP)), "/connect/"+testApp.String(), header); !strings.HasPrefix(head, "HTTP/1.1 400") {
 			t.Errorf("%q: %s", header, head)
 		}
 	}
@@ -173,7 +159,7 @@ func TestLaterUpgradeWithABodyIsRejected(t *testing.T) {
 
 func TestOutdatedKeysDoNotRejectAURLToken(t *testing.T) {
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Auth = outdatedAuth{} })
-	if _, head := w.requestUpgrade(w.dialRaw(w.http), "/abc?token="+goodToken); !strings.HasPrefix(head, "HTTP/1.1 503") {
+	if _, head := w.requestUpgrade(w.DialRaw(w.HTTP), "/abc?token="+goodToken); !strings.HasPrefix(head, "HTTP/1.1 503") {
 		t.Error(head)
 	}
 }

@@ -22,18 +22,18 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 		c.send(first, `{ "token": "`+goodToken+`", "stateId": "00ABC" }`)
 		c.expect(0x82, "")
 		s := w.awaitSession()
-		if s.r.App != testApp || s.r.Room.String() != "abc" || s.r.User != "alice" || s.r.Native || s.r.Next != 1 || !s.r.Addr.IsLoopback() {
-			t.Errorf("joined as %+v", s.r)
+		if s.Join.App != testApp || s.Join.Room.String() != "abc" || s.Join.User != "alice" || s.Join.Native || s.Join.Next != 1 || !s.Join.Addr.IsLoopback() {
+			t.Errorf("joined as %+v", s.Join)
 		}
-		s.out.Deliver([]byte("hello"), false)
-		s.out.Flush()
+		s.Out.Deliver([]byte("hello"), false)
+		s.Out.Flush()
 		c.expect(0x82, "hello")
 		c.send(0x81, "text becomes bytes")
 		c.send(0x82, "")
-		if m := s.nextMessage(t); m != "text becomes bytes" {
+		if m := s.NextMessage(t); m != "text becomes bytes" {
 			t.Errorf("session received %q", m)
 		}
-		if m := s.nextMessage(t); m != "" {
+		if m := s.NextMessage(t); m != "" {
 			t.Errorf("session received %q, want the empty message", m)
 		}
 	}
@@ -41,8 +41,8 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 
 func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	hold := make(chan struct{})
-	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.onJoin = func(JoinRequest) { <-hold } })
-	c := w.dialRaw(w.http)
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.OnJoin = func(JoinRequest) { <-hold } })
+	c := w.DialRaw(w.HTTP)
 	b := []byte("GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
 	b = appendMasked(b, 0x82, []byte(`{"stateId":"abc","token":"`+goodToken+`"}`))
@@ -53,7 +53,7 @@ func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	}
 	close(hold)
 	s := w.awaitSession()
-	if a, b := s.nextMessage(t), s.nextMessage(t); a != "one" || b != "two" {
+	if a, b := s.NextMessage(t), s.NextMessage(t); a != "one" || b != "two" {
 		t.Errorf("session received %q and %q", a, b)
 	}
 }
@@ -64,19 +64,19 @@ func TestRevisionA(t *testing.T) {
 	c.send(0x81, goodToken)
 	c.send(0x81, "ABC")
 	s := w.awaitSession()
-	s.out.Deliver([]byte("first"), false)
-	s.out.Flush()
+	s.Out.Deliver([]byte("first"), false)
+	s.Out.Flush()
 	c.expect(0x82, "first") // revision A does not confirm a join
 
 	c = w.dial("/" + testApp.String())
 	c.send(0x81, goodToken)
 	c.send(0x82, "init")
 	c.expect(0x81, "zzz")
-	if r := <-w.router.created; string(r.Data) != "init" || r.User != "alice" || r.App != testApp {
+	if r := <-w.Router.Created; string(r.Data) != "init" || r.User != "alice" || r.App != testApp {
 		t.Errorf("created with %+v", r)
 	}
-	if s := w.awaitSession(); s.r.Room.String() != "zzz" {
-		t.Errorf("joined %v", s.r.Room)
+	if s := w.awaitSession(); s.Join.Room.String() != "zzz" {
+		t.Errorf("joined %v", s.Join.Room)
 	}
 }
 
@@ -89,11 +89,11 @@ func TestRevisionsBAndC(t *testing.T) {
 		c := w.dial("/" + testApp.String())
 		c.send(0x82, string(f.Append(nil)))
 		s := w.awaitSession()
-		if s.r.Room != 7 {
-			t.Errorf("%c joined %v", f.Revision, s.r.Room)
+		if s.Join.Room != 7 {
+			t.Errorf("%c joined %v", f.Revision, s.Join.Room)
 		}
-		s.out.Deliver([]byte("first"), false)
-		s.out.Flush()
+		s.Out.Deliver([]byte("first"), false)
+		s.Out.Flush()
 		c.expect(0x82, "first") // no acknowledgement precedes the message
 	}
 	c := w.dial("/" + testApp.String())
@@ -107,11 +107,11 @@ func TestRevisionE(t *testing.T) {
 	w := newFixture(t)
 	c := w.dial("/AbC?token=" + goodToken)
 	s := w.awaitSession()
-	if s.r.App != testApp || s.r.Room.String() != "abc" {
-		t.Errorf("joined %+v", s.r)
+	if s.Join.App != testApp || s.Join.Room.String() != "abc" {
+		t.Errorf("joined %+v", s.Join)
 	}
-	s.out.Deliver([]byte("first"), false)
-	s.out.Flush()
+	s.Out.Deliver([]byte("first"), false)
+	s.Out.Flush()
 	c.expect(0x82, "first")
 	for path, want := range map[string]string{
 		"/abc":                                "401",
@@ -122,14 +122,14 @@ func TestRevisionE(t *testing.T) {
 		"/connect/nonsense":                   "404",
 		"/connect/" + strings.Repeat("g", 64): "404",
 	} {
-		if _, status := w.requestUpgrade(w.dialRaw(w.http), path); !strings.Contains(status, want) {
+		if _, status := w.requestUpgrade(w.DialRaw(w.HTTP), path); !strings.Contains(status, want) {
 			t.Errorf("%s: %s, want %s", path, status, want)
 		}
 	}
 	w.dial("/not-base-36?token=" + goodToken).expectClose(wire.CodeBadRoomID)
 
 	closed := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.URLTokens = false })
-	if _, status := closed.requestUpgrade(closed.dialRaw(closed.http), "/abc?token="+goodToken); !strings.Contains(status, "401") {
+	if _, status := closed.requestUpgrade(closed.DialRaw(closed.HTTP), "/abc?token="+goodToken); !strings.Contains(status, "401") {
 		t.Errorf("url tokens are off, but: %s", status)
 	}
 }
@@ -187,7 +187,7 @@ func TestFindMatchIsRefusedWithAReason(t *testing.T) {
 }
 
 func TestRefusalOfTheRouterReachesTheClient(t *testing.T) {
-	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.refusal = &Refusal{Code: wire.CodeNoBackend} })
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.Refusal = &Refusal{Code: wire.CodeNoBackend} })
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	if reason := c.expectClose(4001); reason != "No backend of this app is connected" {
@@ -198,17 +198,17 @@ func TestRefusalOfTheRouterReachesTheClient(t *testing.T) {
 func TestCloseByTheBackend(t *testing.T) {
 	w := newFixture(t)
 	c, s := w.joinD()
-	s.out.Deliver([]byte("last words"), false)
-	s.out.Close(wire.CodeRoomNotFound, "")
+	s.Out.Deliver([]byte("last words"), false)
+	s.Out.Close(wire.CodeRoomNotFound, "")
 	c.expect(0x82, "last words")
 	if reason := c.expectClose(4000); reason != "Room not found" {
 		t.Errorf("reason %q", reason)
 	}
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 	_ = c.Close()
-	testenv.WaitFor(t, "the session ends", func() bool { return w.metric("client_closed_total", "reason", "room_not_found") == 1 })
-	s.out.Deliver([]byte("too late"), false) // ignored after Close
-	s.out.Flush()
+	testenv.WaitFor(t, "the session ends", func() bool { return w.Metric("client_closed_total", "reason", "room_not_found") == 1 })
+	s.Out.Deliver([]byte("too late"), false) // ignored after Close
+	s.Out.Flush()
 }
 
 // The client receives a valid RFC 6455 close frame for any code and reason from the backend.
@@ -228,27 +228,27 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 		{4100, 4100, strings.Repeat("é", 100), strings.Repeat("é", 61)},
 	} {
 		ws, s := w.joinD()
-		s.out.Close(c.code, c.reason)
-		s.out.Deliver([]byte("too late"), false)
-		s.out.Flush()
+		s.Out.Close(c.code, c.reason)
+		s.Out.Deliver([]byte("too late"), false)
+		s.Out.Flush()
 		if received := ws.expectClose(c.want); received != c.received {
 			t.Errorf("%d %q: the client received %q", c.code, c.reason, received)
 		}
-		s.awaitLeave(t)
+		s.AwaitLeave(t)
 	}
 	// All custom close codes share one metric label, so they cannot use up metrics.MaxLabels.
 	for code := range 2 * metrics.MaxLabels {
 		ws, s := w.joinD()
-		s.out.Close(wire.Code(4600+code), "")
+		s.Out.Close(wire.Code(4600+code), "")
 		ws.expectClose(wire.Code(4600 + code))
 		_ = ws.Close()
 	}
 	ws, s := w.joinD()
-	s.out.Close(wire.CodeRestart, "")
+	s.Out.Close(wire.CodeRestart, "")
 	ws.expectClose(wire.CodeRestart)
 	_ = ws.Close()
 	testenv.WaitFor(t, "all are counted", func() bool {
-		return w.metric("client_closed_total", "reason", "own_code") == 2*metrics.MaxLabels+2 && w.metric("client_closed_total", "reason", "restart") == 1
+		return w.Metric("client_closed_total", "reason", "own_code") == 2*metrics.MaxLabels+2 && w.Metric("client_closed_total", "reason", "restart") == 1
 	})
 }
 
@@ -265,18 +265,18 @@ func TestCloseByTheClient(t *testing.T) {
 		c, s := w.joinD()
 		c.send(0x88, payload)
 		c.expectClose(want)
-		s.awaitLeave(t)
+		s.AwaitLeave(t)
 	}
 	c, s := w.joinD()
 	_ = c.Close()
-	s.awaitLeave(t)
-	testenv.WaitFor(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "gone") == 1 })
+	s.AwaitLeave(t)
+	testenv.WaitFor(t, "the metric is updated", func() bool { return w.Metric("client_closed_total", "reason", "gone") == 1 })
 }
 
 func TestEverythingElseGoesToTheHTTPServer(t *testing.T) {
 	w := newFixture(t)
 	for range 2 {
-		resp, err := http.Post("http://"+w.http.String()+"/x", "text/plain", strings.NewReader(strings.Repeat("body", 5000)))
+		resp, err := http.Post("http://"+w.HTTP.String()+"/x", "text/plain", strings.NewReader(strings.Repeat("body", 5000)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -364,7 +364,7 @@ func TestNative(t *testing.T) {
 	}
 	open := map[string]func(*testing.T, []byte) conn{
 		"tcp": func(t *testing.T, hello []byte) conn {
-			c := w.dialRaw(w.tcp)
+			c := w.DialRaw(w.TCP)
 			send := func(b []byte) { _, _ = c.Write(b) }
 			send(hello)
 			return conn{&nativeClient{t: t, r: c}, send}
@@ -391,10 +391,10 @@ func TestNative(t *testing.T) {
 				t.Errorf("connected %+v", connected)
 			}
 			s := w.awaitSession()
-			if !s.r.Native || s.r.Client != body.Client || s.r.Next != 1 {
-				t.Errorf("joined %+v", s.r)
+			if !s.Join.Native || s.Join.Client != body.Client || s.Join.Next != 1 {
+				t.Errorf("joined %+v", s.Join)
 			}
-			if m := s.nextMessage(t); m != "early" {
+			if m := s.NextMessage(t); m != "early" {
 				t.Errorf("unexpected first message %q", m)
 			}
 
@@ -409,11 +409,11 @@ func TestNative(t *testing.T) {
 			long := strings.Repeat("x", wire.MaxFragment) + strings.Repeat("y", 100)
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 2, Size: uint32(len(long)), Payload: []byte(long[:wire.MaxFragment])}))
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: wire.Cont, Seq: 2, Payload: []byte(long[wire.MaxFragment:])}))
-			if m := s.nextMessage(t); m != long {
+			if m := s.NextMessage(t); m != long {
 				t.Errorf("the long message came as %d bytes", len(m))
 			}
-			s.out.Acked(2)
-			s.out.Flush()
+			s.Out.Acked(2)
+			s.Out.Flush()
 			if f := c.n.readFrame(); f.Type != wire.Ack || f.Seq != 2 {
 				t.Errorf("got %v %d", f.Type, f.Seq)
 			}
@@ -422,10 +422,10 @@ func TestNative(t *testing.T) {
 				t.Errorf("got %v %d", f.Type, f.Seq)
 			}
 
-			s.out.Deliver([]byte("up"), false)
-			s.out.Deliver([]byte(long), false)
-			s.out.Deliver([]byte("loose"), true)
-			s.out.Flush()
+			s.Out.Deliver([]byte("up"), false)
+			s.Out.Deliver([]byte(long), false)
+			s.Out.Deliver([]byte("loose"), true)
+			s.Out.Flush()
 			if f := c.n.readFrame(); f.Type != wire.Data || f.Seq != 1 || string(f.Payload) != "up" {
 				t.Errorf("got %v %d %q", f.Type, f.Seq, f.Payload)
 			}
@@ -437,11 +437,11 @@ func TestNative(t *testing.T) {
 			if f := c.n.readFrame(); f.Flags != wire.Unreliable || f.Seq != 1 {
 				t.Errorf("got %v %d", f.Flags, f.Seq)
 			}
-			s.out.Close(wire.CodeRoomNotFound, "gone")
+			s.Out.Close(wire.CodeRoomNotFound, "gone")
 			if f := c.n.readFrame(); f.Type != wire.Close || f.Seq != 3 || f.Code != 4000 || string(f.Payload) != "gone" {
 				t.Errorf("got %v %d %d %q", f.Type, f.Seq, f.Code, f.Payload)
 			}
-			s.awaitLeave(t)
+			s.AwaitLeave(t)
 
 			resumed := body
 			resumed.Next, resumed.Seen = 10, 5
@@ -451,8 +451,8 @@ func TestNative(t *testing.T) {
 			if err := connected.Decode(f.Payload); err != nil || connected.Next != 10 || connected.Down != 6 {
 				t.Errorf("resumed as %+v %v", connected, err)
 			}
-			if s := w.awaitSession(); !s.r.Resumed || s.r.Next != 10 || s.r.Seen != 5 || !s.r.Resumes {
-				t.Errorf("joined %+v", s.r)
+			if s := w.awaitSession(); !s.Join.Resumed || s.Join.Next != 10 || s.Join.Seen != 5 || !s.Join.Resumes {
+				t.Errorf("joined %+v", s.Join)
 			}
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Seq: 10, Code: wire.CodeNormal}))
 			if f := c.n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeNormal {
@@ -495,7 +495,7 @@ func TestNative(t *testing.T) {
 				if f := c.n.readFrame(); f.Type != wire.Close || f.Code != bad.code {
 					t.Errorf("%s: got %v %d", name, f.Type, f.Code)
 				}
-				s.awaitLeave(t)
+				s.AwaitLeave(t)
 			}
 		})
 	}

@@ -49,7 +49,7 @@ func (w *fixture) joinDistantWebSocket() *distantClient {
 }
 
 func (w *fixture) joinDistantNative() *distantClient {
-	c, seq := w.dialRaw(w.tcp), uint64(0)
+	c, seq := w.DialRaw(w.TCP), uint64(0)
 	_ = c.SetDeadline(time.Time{})
 	send := func(f wire.Frame) { _, _ = c.Write(wire.AppendFrame(nil, &f)) }
 	d := &distantClient{sendMessage: func() { seq++; send(wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: seq}) }}
@@ -96,15 +96,15 @@ func withDistantClients(t *testing.T, test func(t *testing.T, d *distantClient))
 
 func TestRoundTripFollowsTheLatencyOfAnActiveClient(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
-		receive := func() { d.out.Deliver([]byte("state"), false); d.out.Flush() }
+		receive := func() { d.Out.Deliver([]byte("state"), false); d.Out.Flush() }
 		for i, traffic := range []func(){d.sendMessage, receive, d.sendMessage, receive} {
 			latency := []time.Duration{20, 150, 5, 6}[i] * time.Millisecond
 			d.latency.Store(int64(latency))
-			if play(7*time.Second, traffic); d.out.Info().RTT != latency {
-				t.Errorf("operators see %v, want %v", d.out.Info().RTT, latency)
+			if play(7*time.Second, traffic); d.Out.Info().RTT != latency {
+				t.Errorf("operators see %v, want %v", d.Out.Info().RTT, latency)
 			}
 		}
-		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{20_000, 150_000, 5000}) {
+		if got := d.RoundTrips.All(); !slices.Equal(got, []uint32{20_000, 150_000, 5000}) {
 			t.Errorf("the backend was told %v", got)
 		}
 	})
@@ -112,16 +112,16 @@ func TestRoundTripFollowsTheLatencyOfAnActiveClient(t *testing.T) {
 
 func TestClientThatStopsAnsweringIsReportedWithinSeconds(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
-		receive := func() { d.out.Deliver([]byte("state"), false); d.out.Flush() }
+		receive := func() { d.Out.Deliver([]byte("state"), false); d.Out.Flush() }
 		play(5*time.Second, receive)
 		d.latency.Store(int64(6 * time.Second))
 		play(4500*time.Millisecond, receive)
-		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{20_000, wire.RoundTripSilent}) {
+		if got := d.RoundTrips.All(); !slices.Equal(got, []uint32{20_000, wire.RoundTripSilent}) {
 			t.Errorf("after 4.5 s of silence, the backend was told %v", got)
 		}
 		d.latency.Store(int64(20 * time.Millisecond))
 		play(10*time.Second, receive)
-		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{20_000, wire.RoundTripSilent, 20_000}) {
+		if got := d.RoundTrips.All(); !slices.Equal(got, []uint32{20_000, wire.RoundTripSilent, 20_000}) {
 			t.Errorf("after the client's return, the backend was told %v", got)
 		}
 	})
@@ -131,8 +131,8 @@ func TestNativeClientThatNeverAnswersIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newMemoryFixture(t, withRoundTrips).joinDistantNative()
 		d.latency.Store(int64(6 * time.Second))
-		play(5*time.Second, func() { d.out.Deliver([]byte("state"), false); d.out.Flush() })
-		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{wire.RoundTripSilent}) {
+		play(5*time.Second, func() { d.Out.Deliver([]byte("state"), false); d.Out.Flush() })
+		if got := d.RoundTrips.All(); !slices.Equal(got, []uint32{wire.RoundTripSilent}) {
 			t.Errorf("the backend was told %v", got)
 		}
 		d.latency.Store(0)
@@ -147,7 +147,7 @@ func TestClientThatStillSendsIsNotSilent(t *testing.T) {
 		play(7*time.Second, d.sendMessage)
 		d.latency.Store(0)
 		play(10*time.Second, d.sendMessage)
-		if got := d.roundTrips.All(); slices.Contains(got, wire.RoundTripSilent) {
+		if got := d.RoundTrips.All(); slices.Contains(got, wire.RoundTripSilent) {
 			t.Errorf("the backend was told %v", got)
 		}
 	})
@@ -156,7 +156,7 @@ func TestClientThatStillSendsIsNotSilent(t *testing.T) {
 func TestIdleClientIsNotPingedForItsRoundTrip(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
 		time.Sleep(Default().Ping)
-		if pings, rtt := d.pings.Load(), d.out.Info().RTT; pings != 2 || rtt != 20*time.Millisecond {
+		if pings, rtt := d.pings.Load(), d.Out.Info().RTT; pings != 2 || rtt != 20*time.Millisecond {
 			t.Errorf("%d pings have measured %v, want only those after the join", pings, rtt)
 		}
 	})
@@ -177,7 +177,7 @@ func TestProbesAreBoundedAndReachEveryClient(t *testing.T) {
 		var q probeQueue
 		for range probesPerStep + 1 {
 			_, s := w.joinD(origin)
-			c := s.out.(*client)
+			c := s.Out.(*client)
 			synctest.Wait()
 			c.rtt.queueable.Store(true)
 			q.add(c)

@@ -24,11 +24,11 @@ func recordRTTs(clients chan netip.Addr) option {
 
 // connectToBothPorts opens a session, sends an HTTP request, and waits until the server has handled both.
 func (w *fixture) connectToBothPorts(dial func(net.Addr) net.Conn) {
-	c := dial(w.tcp)
+	c := dial(w.TCP)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("hello")}))
-	w.awaitSession().nextMessage(w.t)
-	web := dial(w.http)
+	w.awaitSession().NextMessage(w.T)
+	web := dial(w.HTTP)
 	_, _ = fmt.Fprintf(web, plainRequest, "")
 	_, _ = io.ReadAll(web)
 }
@@ -36,7 +36,7 @@ func (w *fixture) connectToBothPorts(dial func(net.Addr) net.Conn) {
 func TestRTTIsReportedPerConnection(t *testing.T) {
 	clients := make(chan netip.Addr, 10)
 	w := newFixture(t, recordRTTs(clients))
-	w.connectToBothPorts(w.dialRaw)
+	w.connectToBothPorts(w.DialRaw)
 	if len(clients) != 2 || !(<-clients).IsLoopback() {
 		t.Errorf("%d more round trips were reported, want that of the session and that of the request", len(clients))
 	}

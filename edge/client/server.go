@@ -4,9 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"math"
 	"net"
-	"net/http"
 	"net/netip"
 	"runtime"
 	"sync"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
@@ -26,24 +27,22 @@ import (
 
 // Server accepts clients from listeners and adds them to rooms.
 type Server struct {
-	cfg        Config
-	deps       Deps
-	httpTLS    *tls.Config // nil if TLS is disabled
-	tcpTLS     *tls.Config
-	http1      *http.Server
-	http1Conns *handoffListener
-	wheel      timingWheel
-	probes     probeQueue
-	acks       ackQueue
-	created    time.Time
-	admitter   entrance.Admitter
-	apps       entrance.AppLimits
-	addresses  *entrance.Addresses
-	halfOpen   ratelimit.HalfOpen[*handshake]
-	deflated   deflate.Cache
-	sites      gateway.Sites
-	requests   openRequests
-	counters   metrics.Clients
+	cfg       Config
+	deps      Deps
+	httpTLS   *tls.Config // nil if TLS is disabled
+	tcpTLS    *tls.Config
+	wheel     timingWheel
+	probes    probeQueue
+	acks      ackQueue
+	created   time.Time
+	admitter  entrance.Admitter
+	apps      entrance.AppLimits
+	addresses *entrance.Addresses
+	halfOpen  ratelimit.HalfOpen[*handshake]
+	deflated  deflate.Cache
+	sites     gateway.Sites
+	requests  *request.Server
+	counters  metrics.Clients
 
 	sizeWarning *loglimit.Logger
 	shedWarning *loglimit.Logger
@@ -82,24 +81,52 @@ func New(cfg Config, d Deps) (*Server, error) {
 		s.httpTLS = s.tcpTLS.Clone()
 		s.httpTLS.NextProtos = []string{"h2", "http/1.1"}
 	}
-	s.http1, s.http1Conns = s.newHTTPServer(false), newHandoffListener()
-	s.requests.reports.Interval = time.Second
+	s.requests = s.newRequestServer()
 	return s, nil
 }
+
+// newRequestServer returns the server for HTTP requests, which shares the admission and the limits with the sessions.
+func (s *Server) newRequestServer() *request.Server {
+	cfg, d := &s.cfg, &s.deps
+	return request.New(request.Config{
+		URLTokens: cfg.URLTokens, RequestsPerRoom: cfg.RequestsPerRoom, Rates: cfg.rates(),
+		RequestTimeout: cfg.RequestTimeout, FinishWithin: cfg.FinishWithin, KeepAlive: cfg.Ping, Linger: cfg.Linger,
+	}, request.Deps{
+		Router: d.Router, Handler: d.Handler, Sites: s.sites, Admitter: &s.admitter, Apps: &s.apps, Addresses: s.addresses,
+		Memory: d.Memory, Tasks: tasks{s}, Log: d.Log, Counters: &s.counters,
+		Settings: s.settingsOf, Draining: s.isDraining, LogPanic: s.LogPanic, WarnOfSize: s.warnOfSize,
+		MayBeOtherSite: d.MayBeOtherSite, UsesVersions: d.UsesVersions, OnRequest: d.OnRequest,
+	})
+}
+
+// tasks implements request.Tasks.
+type tasks struct{ s *Server }
+
+func (t tasks) Begin() bool {
+	t.s.mu.Lock()
+	defer t.s.mu.Unlock()
+	if !t.s.stopping {
+		t.s.running.Add(1)
+	}
+	return !t.s.stopping
+}
+
+func (t tasks) Done()       { t.s.running.Done() }
+func (t tasks) Go(f func()) { t.s.running.Go(f) }
 
 // Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for their
 // goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
-	if s.httpTLS != nil && hasHTTP2Holes(runtime.Version()) {
+	if s.httpTLS != nil && request.HasHTTP2Holes(runtime.Version()) {
 		s.deps.Log.Warn("this build's Go has security holes in its HTTP/2 server; build the node with Go 1.27.2 or later", "go", runtime.Version())
 	}
-	s.running.Go(func() { _ = s.http1.Serve(s.http1Conns) }) // the listener fails only when the server closes it
+	s.running.Go(s.requests.Run)
 	s.running.Go(func() { s.probes.run(ctx, s.deps.Load) })
 	s.running.Go(func() { s.acks.run(ctx) })
 	wasDraining := false
 	for chans.Sleep(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
-		s.requests.sweep()
+		s.requests.Sweep()
 		isDraining := s.isDraining()
 		if isDraining && !wasDraining {
 			s.sendHTTP2Away()
@@ -107,7 +134,7 @@ func (s *Server) Run(ctx context.Context) error {
 		wasDraining = isDraining
 	}
 	s.shutdown()
-	_ = s.http1.Close()
+	s.requests.Close()
 	overdue := time.AfterFunc(min(s.cfg.Linger, maxGoAwayTime), s.closeHTTPConns)
 	defer overdue.Stop()
 	s.running.Wait()
@@ -118,8 +145,8 @@ func (s *Server) Run(ctx context.Context) error {
 const maxGoAwayTime = 500 * time.Millisecond
 
 func (s *Server) closeHTTPConns() {
-	for _, c := range s.httpConns() {
-		_ = c.handshake.pc.Close()
+	for _, hs := range s.httpConns() {
+		_ = hs.pc.Close()
 	}
 }
 
@@ -128,8 +155,8 @@ func (s *Server) shutdown() {
 	s.mu.Lock()
 	s.stopping = true
 	for hs := range s.handshakes {
-		if c := hs.http.Load(); c != nil && c.http2 != nil {
-			c.http2.goAway()
+		if c := hs.http.Load(); c != nil && c.IsHTTP2() {
+			c.GoAway()
 		} else {
 			_ = hs.pc.Close()
 		}
@@ -248,4 +275,19 @@ func (s *Server) settingsOf(app wire.AppID) AppSettings {
 // warnOfSize logs a refusal with 1009 or 413. reason names the limit and its setting.
 func (s *Server) warnOfSize(app wire.AppID, reason string) {
 	s.sizeWarning.Warn("refused input above a size limit", "app", app.String(), "reason", reason)
+}
+
+// CheckIdle returns an error that names what the server still counts. Once Run has returned, that is a leak.
+func (s *Server) CheckIdle() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	open, halfOpen, preludes, sessions := s.openConns, s.halfOpen.Len(), len(s.handshakes), s.wheel.len()
+	if open != 0 || halfOpen+preludes+sessions > 0 {
+		return fmt.Errorf("left behind: %d open, %d half-open, %d without a session, %d sessions", open, halfOpen, preludes, sessions)
+	}
+	addresses, apps, long := s.addresses.Len(), s.apps.Len(), s.requests.CountLong()
+	if addresses+apps+long > 0 || s.requests.HasOpen() {
+		return fmt.Errorf("left behind: %d addresses, %d apps, %d long requests, open requests: %v", addresses, apps, long, s.requests.HasOpen())
+	}
+	return nil
 }

@@ -29,3 +29,17 @@ func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
 	release(listed)
 	w.joinD()
 }
+
+func TestOneUserLeavesSessionsForOthers(t *testing.T) {
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 100 })
+	join := func(user string) *wsConn {
+		c := w.dial("/connect/" + testApp.String())
+		c.send(0x82, `{"stateId":"abc","token":"good.`+user+`.x"}`)
+		return c
+	}
+	for range 93 {
+		join("eve").expect(0x82, "")
+	}
+	join("eve").expectClose(wire.CodeTryLater)
+	join("ann").expect(0x82, "")
+}

@@ -27,12 +27,12 @@ const (
 func playMatch(w *fixture) (result matchResult) {
 	var ticks, moves atomic.Int32
 	var readers sync.WaitGroup
-	w.router.onDown = func(s *fakeSession, payload []byte) error {
+	w.Router.OnDown = func(s *fakeSession, payload []byte) error {
 		if string(payload) == "move" {
 			time.Sleep(300 * time.Millisecond)
 			moves.Add(1)
 		} else {
-			s.got <- string(payload)
+			s.Got <- string(payload)
 		}
 		return nil
 	}
@@ -52,16 +52,16 @@ func playMatch(w *fixture) (result matchResult) {
 		for c := range players {
 			c.send(0x82, "move")
 		}
-		request, handler := w.call("POST", "")
+		request, handler := w.Call("POST", "")
 		for range matchRate {
 			for _, s := range players {
-				s.out.Deliver([]byte("tick"), false)
-				s.out.Flush()
+				s.Out.Deliver([]byte("tick"), false)
+				s.Out.Flush()
 			}
 			time.Sleep(time.Second / matchRate)
 		}
-		handler.answer(200, "", "")
-		if request.response("POST").StatusCode == 200 {
+		handler.Answer(200, "", "")
+		if request.Response("POST").StatusCode == 200 {
 			result.responses++
 		}
 		if second >= 5 && w.admitsNewcomer() {

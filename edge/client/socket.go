@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -18,7 +18,7 @@ import (
 
 // pendingSocket is a WebSocket whose upgrade the room's backend has to accept.
 type pendingSocket struct {
-	call
+	upgrade    *request.Upgrade
 	t          *agentWS
 	key        string // Sec-WebSocket-Key
 	extensions string // Sec-WebSocket-Extensions
@@ -39,8 +39,7 @@ func (hs *handshake) newPendingSocket(ctx context.Context, raw []byte) (*pending
 		return nil, problem
 	}
 	p := &pendingSocket{key: r.Header.Get("Sec-Websocket-Key"), extensions: strings.Join(r.Header["Sec-Websocket-Extensions"], ", ")}
-	p.init(ctx, hs, r)
-	p.fate.Idempotence = delivery.Safe
+	p.upgrade = hs.srv.requests.NewUpgrade(ctx, r)
 	return p, nil
 }
 
@@ -54,25 +53,31 @@ func (p *pendingSocket) attach(t *agentWS) {
 func (hs *handshake) upgradeForRoom(ctx context.Context, raw []byte, site gateway.Site) {
 	p, problem := hs.newPendingSocket(ctx, raw)
 	hs.rd.Discard(len(raw))
-	if problem == nil {
-		defer p.cancel()
-		defer p.release()
-		problem = p.admit(site, new(entrance.TokenCache))
-	}
-	if problem == nil {
-		problem = p.acquireRoom()
-	}
 	if problem != nil {
 		hs.reject(problem)
 		return
 	}
-	p.head = p.encodeHead(0, nil)
+	defer p.upgrade.Close()
+	admitted, problem := p.upgrade.Admit(site, hs.srv.addresses.Peer(hs.nc, hs.sourceAddr, p.upgrade.Header()))
+	if problem != nil {
+		hs.reject(problem)
+		return
+	}
+	p.head = admitted.Head
 	t := hs.newAgentClient()
 	p.attach(t)
 	c := t.c
-	c.app, c.user, c.name, c.room, c.maxMessage = p.join.App, p.join.User, p.join.Name, p.Room, int32(p.maxMessage)
-	hs.revision, hs.request = "room", p.join
-	hs.request.Transport, hs.request.RTT, hs.request.Out = wire.AgentTransport, hs.pc.RTT(), agentOut{c, t}
+	join := admitted.Join
+	c.app = join.App
+	c.user = join.User
+	c.name = join.Name
+	c.room = join.RoomName
+	c.maxMessage = int32(admitted.MaxMessage)
+	join.Transport = wire.AgentTransport
+	join.RTT = hs.pc.RTT()
+	join.Out = agentOut{c, t}
+	hs.revision = "room"
+	hs.request = join
 	hs.join(ctx)
 }
 
@@ -102,65 +107,62 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain JoinRequest) (Sessio
 	switch {
 	case f == nil:
 		return session, nil
-	case p.atAgent && f.why.Code == wire.CodeNoRequests: // an older agent or cluster serves the client without a subprotocol
+	case p.atAgent && f.Why.Code == wire.CodeNoRequests: // an older agent or cluster serves the client without a subprotocol
 		p.switchProtocols(0, nil)
 		p.t.c.Flush()
-		return p.srv.deps.Router.Join(ctx, plain)
-	case f.problem != nil:
-		p.refusal = appendProblem(nil, f.answer())
+		return p.t.c.srv.deps.Router.Join(ctx, plain)
+	case f.Answer() != nil:
+		p.refusal = appendProblem(nil, f.Answer())
 	}
-	if f.why.Code == wire.CodeUnhandled || f.why.Code == wire.CodeNoRequests {
-		return nil, &Refusal{Code: wire.CodeTryLater, Reason: f.problem.Message}
+	if f.Why.Code == wire.CodeUnhandled || f.Why.Code == wire.CodeNoRequests {
+		return nil, &Refusal{Code: wire.CodeTryLater, Reason: f.Message()}
 	}
-	if p.atAgent && f.why.ByBackend {
-		p.t.keepExactClose(f.why.Code, f.why.Reason)
+	if p.atAgent && f.Why.ByBackend {
+		p.t.keepExactClose(f.Why.Code, f.Why.Reason)
 	}
-	return nil, f.why
+	return nil, f.Why
 }
 
 // run passes the upgrade to its room, as often as its state machine says.
-func (p *pendingSocket) run(join JoinRequest) (session Session, f *failure) {
-	defer p.release()
-	timeout := time.AfterFunc(p.srv.cfg.RequestTimeout, p.timeOut)
-	defer timeout.Stop()
-	stopWatching := p.watchClient()
-	defer stopWatching()
-	join.Request, join.Fate = p.head, &p.fate
-	f = p.forward(func() (f *failure) {
-		session, f = p.attempt(join)
+func (p *pendingSocket) run(join JoinRequest) (session Session, f *request.Failure) {
+	join.Request = p.head
+	f = p.upgrade.Run(p.watchClient, func(ctx context.Context, fate *delivery.Request) (f *request.Failure) {
+		join.Fate = fate
+		session, f = p.attempt(ctx, join)
 		return f
 	})
 	return session, f
 }
 
-func (p *pendingSocket) attempt(join JoinRequest) (Session, *failure) {
+func (p *pendingSocket) attempt(ctx context.Context, join JoinRequest) (Session, *request.Failure) {
 	answer := &upgradeAnswer{socket: p, decided: make(chan struct{})}
 	join.Out = answer.newOut()
-	session, why := p.srv.deps.Router.Join(p.ctx, join)
+	session, why := p.t.c.srv.deps.Router.Join(ctx, join)
 	if why != nil {
 		answer.end(nil)
-		return nil, p.notAdmitted(why)
+		return nil, p.upgrade.NotAdmitted(why)
 	}
-	chans.Wait(p.ctx, answer.decided)
-	if answer.end(nil) {
+	chans.Wait(ctx, answer.decided)
+	accepted := answer.end(nil)
+	if accepted {
 		return session, nil
 	}
 	session.Leave(false)
 	if answer.refusal != nil {
 		p.refusal = answer.refusal
-		return nil, &failure{verdict: p.fate.Declined(), why: answer.why}
+		return nil, p.upgrade.Declined(answer.why)
 	}
-	return nil, p.ended(answer.why)
+	return nil, p.upgrade.Ended(answer.why)
 }
 
-// watchClient ends the call if its client leaves. The caller must call stop before it reads.
-func (p *pendingSocket) watchClient() (stop func()) {
+// watchClient calls cancel if the client leaves. The caller must call stop before it reads.
+func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 	c, ended := p.t.c, make(chan struct{})
 	_ = c.pc.SetReadDeadline(time.Time{})
 	timer := time.AfterFunc(readAheadDelay, func() {
 		defer close(ended)
 		if _, err := c.rd.Fill(sessionBufferSize); err != nil {
-			p.cancel()
+			cancel()
 		}
 	})
 	return func() {

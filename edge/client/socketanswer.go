@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -41,15 +42,15 @@ func (a *upgradeAnswer) read(message []byte) {
 	body, err := head.Cut(message)
 	switch {
 	case err != nil, head.Flags&wire.ResponseInterim != 0:
-		a.why = refusalBadResponse
+		a.why = request.RefusalBadResponse
 	case head.Status == http.StatusSwitchingProtocols:
-		p.switchProtocols(head.Flags, p.AppendFields(nil, head.Headers))
+		p.switchProtocols(head.Flags, p.upgrade.AppendFields(nil, head.Headers))
 		a.accepted = true
 	case p.atAgent:
 		a.why = refusalOfStatus(int(head.Status))
 	default:
 		a.why = refusalOfStatus(int(head.Status))
-		p.SetResponseHeaders(header, &head)
+		p.upgrade.SetResponseHeaders(header, &head)
 		a.refusal = http1.AppendRefusal(nil, int(head.Status), header, body)
 	}
 }

@@ -9,14 +9,14 @@ import (
 
 func TestUnreliableMessagesAreDroppedWhileTheKernelHoldsAQueue(t *testing.T) {
 	w := newFixture(t)
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	connect := wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}
 	if _, err := nc.Write(connectFrame(0, connect)); err != nil {
 		t.Fatal(err)
 	}
-	c := w.awaitSession().out.(*client)
+	c := w.awaitSession().Out.(*client)
 	deadline := time.Now().Add(time.Minute)
-	for w.metric("client_dropped_total") == 0 { // the client does not read
+	for w.Metric("client_dropped_total") == 0 { // the client does not read
 		if time.Now().After(deadline) || c.Queued() > unreliableDropThreshold/2 {
 			t.Fatalf("nothing was dropped behind %d bytes in the kernel", c.pc.Unsent())
 		}

@@ -20,11 +20,11 @@ type datagramConn struct {
 
 // serveStream connects a client through ServeStream. The result's receive field is nil if the server rejected the client.
 func (w *fixture) serveStream(body wire.ConnectBody) *datagramConn {
-	w.t.Helper()
+	w.T.Helper()
 	near, far := net.Pipe()
-	w.t.Cleanup(func() { _ = far.Close() })
+	w.T.Cleanup(func() { _ = far.Close() })
 	_ = far.SetDeadline(time.Now().Add(2 * testTimeout))
-	c := &datagramConn{nativeClient: &nativeClient{t: w.t, r: far}, Conn: far, down: make(chan []byte, 10)}
+	c := &datagramConn{nativeClient: &nativeClient{t: w.T, r: far}, Conn: far, down: make(chan []byte, 10)}
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
@@ -33,7 +33,7 @@ func (w *fixture) serveStream(body wire.ConnectBody) *datagramConn {
 		}})
 	}()
 	if _, err := far.Write(connectFrame(0, body)); err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	c.readHello()
 	if f := c.nativeClient.readFrame(); f.Type == wire.Connected {
@@ -55,25 +55,25 @@ func (c *datagramConn) nextDatagram() (f wire.Frame) {
 func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	held := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.onDown = func(s *fakeSession, payload []byte) error {
-			s.got <- string(payload)
+		r.OnDown = func(s *fakeSession, payload []byte) error {
+			s.Got <- string(payload)
 			<-held
 			return nil
 		}
 	})
 	c := w.serveStream(wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)})
 	s := w.awaitSession()
-	if s.r.Transport != "quic" || !s.r.Native || s.r.App != testApp {
-		t.Errorf("joined %+v", s.r)
+	if s.Join.Transport != "quic" || !s.Join.Native || s.Join.App != testApp {
+		t.Errorf("joined %+v", s.Join)
 	}
-	if n := w.metric("client_connections", "transport", "quic"); n != 1 {
+	if n := w.Metric("client_connections", "transport", "quic"); n != 1 {
 		t.Errorf("unexpected metric value %v", n)
 	}
 
 	if _, err := c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("firm")})); err != nil {
 		t.Fatal(err)
 	}
-	if m := s.nextMessage(t); m != "firm" {
+	if m := s.NextMessage(t); m != "firm" {
 		t.Errorf("first session received %q", m)
 	}
 	for _, d := range []struct {
@@ -85,16 +85,16 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	c.receive([]byte("nonsense"))
 	c.receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 5, Payload: []byte("reliable")}))
 	for _, want := range []string{"datagram one", "datagram three", "datagram four"} {
-		if m := s.nextMessage(t); m != want {
+		if m := s.NextMessage(t); m != want {
 			t.Errorf("session received %q, want %q", m, want)
 		}
 	}
 	close(held)
 
-	s.out.Deliver([]byte("loose"), true)
-	s.out.Deliver([]byte("firm"), false)
-	s.out.Deliver(make([]byte, wire.MaxDatagram), true) // too large for a datagram once the header is added
-	s.out.Flush()
+	s.Out.Deliver([]byte("loose"), true)
+	s.Out.Deliver([]byte("firm"), false)
+	s.Out.Deliver(make([]byte, wire.MaxDatagram), true) // too large for a datagram once the header is added
+	s.Out.Flush()
 	if f := c.nextDatagram(); f.Type != wire.Data || f.Flags != wire.Unreliable || f.Seq != 1 || string(f.Payload) != "loose" {
 		t.Errorf("the datagram was %v %v %d %q", f.Type, f.Flags, f.Seq, f.Payload)
 	}
@@ -106,7 +106,7 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 	}
 
 	_ = c.Close()
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 	c.receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: 9, Payload: []byte("after the end")}))
 }
 

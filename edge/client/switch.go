@@ -7,6 +7,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -58,7 +59,7 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 		if !p.t.unmarked {
 			p.t.maxAgentMessage = int32(settings.MaxAgentMessage)
 		}
-		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+headSpace), p.key)
+		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+request.HeadSpace), p.key)
 		if extension != "" {
 			p.t.decoder.deflate = true
 			b = wire.AppendHeader(b, deflate.Header, extension)

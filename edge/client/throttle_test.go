@@ -25,13 +25,13 @@ func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range early {
-			if m := s.nextMessage(t); m != strconv.Itoa(i) {
+			if m := s.NextMessage(t); m != strconv.Itoa(i) {
 				t.Fatalf("message %d is %q", i, m)
 			}
 		}
-		testenv.WaitFor(t, "the pause is counted", func() bool { return w.metric("client_paced_total") > 0 })
+		testenv.WaitFor(t, "the pause is counted", func() bool { return w.Metric("client_paced_total") > 0 })
 		c.send(0x82, "late")
-		if m := s.nextMessage(t); m != "late" {
+		if m := s.NextMessage(t); m != "late" {
 			t.Errorf("got %q", m)
 		}
 		if took := time.Since(start); took < 500*time.Millisecond {

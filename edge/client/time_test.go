@@ -37,12 +37,12 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 			synctest.Wait()
 		}
 		c, s := w.joinD(origin)
-		testenv.WaitFor(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		testenv.WaitFor(t, "the reader waits for input", func() bool { return s.Out.(*client).readState.Load() == readerActive })
 		awaitSweep() // the join counts as activity
 		awaitSweep()
 		c.expect(0x89, "")
 		c.send(0x8a, "") // reply with a pong
-		testenv.WaitFor(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		testenv.WaitFor(t, "the pong is noted", func() bool { return s.Out.(*client).readState.Load() == readerActive })
 		awaitSweep()
 		awaitSweep()
 		c.expect(0x89, "")
@@ -50,8 +50,8 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 		c.expect(0x89, "")
 		awaitSweep()
 		c.expectClose(wire.CodeGoingAway)
-		s.awaitLeave(t)
-		testenv.WaitFor(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
+		s.AwaitLeave(t)
+		testenv.WaitFor(t, "the metric is updated", func() bool { return w.Metric("client_closed_total", "reason", "idle") == 1 })
 	})
 }
 
@@ -61,42 +61,42 @@ func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
 	for range 6 {
 		w.sweepAll(time.Now())
 	}
-	s.out.Deliver([]byte("x"), false)
-	s.out.Flush()
+	s.Out.Deliver([]byte("x"), false)
+	s.Out.Flush()
 	c.expect(0x82, "x") // no ping precedes the message
 }
 
 func TestBlockedReaderIsNotPinged(t *testing.T) {
 	hold := make(chan struct{})
 	w := newFixture(t, withManualSweep, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.onDown = func(s *fakeSession, p []byte) error {
-			s.got <- string(p)
+		r.OnDown = func(s *fakeSession, p []byte) error {
+			s.Got <- string(p)
 			<-hold
 			return nil
 		}
 	})
 	c, s := w.joinD(origin)
 	c.send(0x82, "x")
-	s.nextMessage(t)
+	s.NextMessage(t)
 	for range 6 {
 		w.sweepAll(time.Now())
 	}
 	close(hold)
-	testenv.WaitFor(t, "it reads again", func() bool { return s.out.(*client).readState.Load() == readerActive })
-	s.out.Deliver([]byte("alive"), false)
-	s.out.Flush()
+	testenv.WaitFor(t, "it reads again", func() bool { return s.Out.(*client).readState.Load() == readerActive })
+	s.Out.Deliver([]byte("alive"), false)
+	s.Out.Flush()
 	c.expect(0x82, "alive")
 }
 
 func TestNativeTokenExpires(t *testing.T) {
 	now := time.Now()
-	auth := &fakeAuth{expires: now.Add(10 * time.Minute)}
+	auth := &fakeAuth{Expires: now.Add(10 * time.Minute)}
 	w := newFixture(t, withManualSweep, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		d.Auth = auth
 	})
 	join := func() (*nativeClient, net.Conn, *fakeSession) {
-		c := w.dialRaw(w.tcp)
+		c := w.DialRaw(w.TCP)
 		_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 		n := &nativeClient{t: t, r: c}
 		n.readHello()
@@ -118,10 +118,10 @@ func TestNativeTokenExpires(t *testing.T) {
 	if f := next(); f.Type != wire.Token || f.Size == 0 || f.Size > 60 {
 		t.Fatalf("warned by %v of %d s", f.Type, f.Size)
 	}
-	auth.expires = now.Add(time.Minute)
+	auth.Expires = now.Add(time.Minute)
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte(goodToken)}))
 	testenv.WaitFor(t, "the session is extended", func() bool {
-		return s.out.(*client).expiry.expires.Load() == auth.expires.UnixMilli()
+		return s.Out.(*client).expiry.expires.Load() == auth.Expires.UnixMilli()
 	})
 	w.sweepAll(now.Add(time.Minute))
 	for {
@@ -134,20 +134,20 @@ func TestNativeTokenExpires(t *testing.T) {
 		}
 		break
 	}
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 
 	n, c, s = join()
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte("good.mallory.x")}))
 	if f := next(); f.Type != wire.Close || f.Code != wire.CodeBadToken {
 		t.Errorf("a token of another user: %v %d", f.Type, f.Code)
 	}
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 }
 
 func TestDrain(t *testing.T) {
 	w := newFixture(t)
 	c, s := w.joinD()
-	tcp := w.dialRaw(w.tcp)
+	tcp := w.DialRaw(w.TCP)
 	_, _ = tcp.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	n := &nativeClient{t: t, r: tcp}
 	n.readHello()
@@ -168,8 +168,8 @@ func TestDrain(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	s.awaitLeave(t)
-	ns.awaitLeave(t)
+	s.AwaitLeave(t)
+	ns.AwaitLeave(t)
 }
 
 func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
@@ -177,7 +177,7 @@ func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 	w.joinD()
 	asked := make(chan wire.Type, 8)
 	for range 4 {
-		tcp := w.dialRaw(w.tcp)
+		tcp := w.DialRaw(w.TCP)
 		_, _ = tcp.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 		n := &nativeClient{t: t, r: tcp}
 		n.readHello()
@@ -213,9 +213,9 @@ func TestStopEndsEveryKindOfConnection(t *testing.T) {
 		d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { close(hold); <-r.Context().Done() })
 	})
 	w.joinD()
-	w.dialRaw(w.http)
-	w.dialRaw(w.tcp)
-	c := w.dialRaw(w.http)
+	w.DialRaw(w.HTTP)
+	w.DialRaw(w.TCP)
+	c := w.DialRaw(w.HTTP)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	<-hold
 	// The fixture's cleanup stops the server and checks for leaks.
@@ -226,13 +226,13 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	w := newFixture(t, withTLS(secure))
 	client := &tls.Config{RootCAs: pool, ServerName: "example.com", NextProtos: []string{"h2", "http/1.1"}}
 	dial := func(addr net.Addr) *tls.Conn {
-		tc := tls.Client(w.dialRaw(addr), client)
+		tc := tls.Client(w.DialRaw(addr), client)
 		if err := tc.Handshake(); err != nil {
 			t.Fatal(err)
 		}
 		return tc
 	}
-	tc := dial(w.http)
+	tc := dial(w.HTTP)
 	if p := tc.ConnectionState().NegotiatedProtocol; p != "h2" { // the client speaks HTTP/1.1 nevertheless
 		t.Errorf("protocol %q", p)
 	}
@@ -246,19 +246,19 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 	for _, n := range []int{0, 5, 100_000} {
 		want := strings.Repeat("m", n)
 		c.send(0x82, want)
-		if m := s.nextMessage(t); m != want {
+		if m := s.NextMessage(t); m != want {
 			t.Errorf("sent %d bytes, received %d", n, len(m))
 		}
-		s.out.Deliver([]byte(want), false)
-		s.out.Flush()
+		s.Out.Deliver([]byte(want), false)
+		s.Out.Flush()
 		c.expect(0x82, want)
 	}
-	s.out.Close(wire.CodeRoomNotFound, "")
+	s.Out.Close(wire.CodeRoomNotFound, "")
 	c.expectClose(4000)
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 
 	web := &http.Client{Transport: &http.Transport{TLSClientConfig: client}}
-	resp, err := web.Post("https://127.0.0.1:"+strings.Split(w.http.String(), ":")[1], "text/plain", strings.NewReader("x"))
+	resp, err := web.Post("https://127.0.0.1:"+strings.Split(w.HTTP.String(), ":")[1], "text/plain", strings.NewReader("x"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +267,7 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 
 	w.joinD() // the same port also accepts clients without TLS
 
-	tn := dial(w.tcp)
+	tn := dial(w.TCP)
 	_, _ = tn.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	n := &nativeClient{t: t, r: tn}
 	n.readHello()
@@ -280,20 +280,20 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 func TestPlainIsRejectedIfTLSIsRequired(t *testing.T) {
 	secure, _ := testnet.TLS()
 	w := newFixture(t, withTLS(secure), func(c *Config, _ *Deps, _ *fakeRouter) { c.PlainHTTP, c.PlainFrom = false, nil })
-	c := w.dialRaw(w.http)
+	c := w.DialRaw(w.HTTP)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 400") || !strings.Contains(string(b), "TLS") {
 		t.Errorf("got %q", b)
 	}
-	c = w.dialRaw(w.tcp)
+	c = w.DialRaw(w.TCP)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
 	if b, _ := io.ReadAll(c); len(b) != 0 {
 		t.Errorf("got %q", b)
 	}
-	c = w.dialRaw(w.http)
+	c = w.DialRaw(w.HTTP)
 	_, _ = c.Write([]byte{0x16, 3, 1, 0, 4, 99, 0, 0, 0})
 	_, _ = io.ReadAll(c)
-	testenv.WaitFor(t, "bad TLS is counted", func() bool { return w.metric("client_handshake_failed_total", "reason", "tls") == 1 })
+	testenv.WaitFor(t, "bad TLS is counted", func() bool { return w.Metric("client_handshake_failed_total", "reason", "tls") == 1 })
 }
 
 func TestNewRejectsInvalidServerConfig(t *testing.T) {
@@ -331,7 +331,7 @@ func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
 // its own heartbeats, or the client would time out.
 func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	w := newFixture(t, withManualSweep)
-	nc := w.dialRaw(w.tcp)
+	nc := w.DialRaw(w.TCP)
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
 	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 1, Size: 2 * wire.MaxFragment, Payload: make([]byte, wire.MaxFragment)})
@@ -343,7 +343,7 @@ func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	for n.readFrame().Type != wire.HeartbeatAck {
 	}
 	w.sweepAll(time.Now())
-	w.awaitSession().out.Close(wire.CodeNormal, "")
+	w.awaitSession().Out.Close(wire.CodeNormal, "")
 	if f := n.readFrame(); f.Type != wire.Heartbeat {
 		t.Errorf("got %v, want a heartbeat", f.Type)
 	}

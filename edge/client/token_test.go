@@ -42,8 +42,8 @@ func TestTokenForOneRoom(t *testing.T) {
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"for abc"}`)
 	c.expect(0x82, "")
-	if s := w.awaitSession(); s.r.Room.String() != "abc" {
-		t.Errorf("joined %v", s.r.Room)
+	if s := w.awaitSession(); s.Join.Room.String() != "abc" {
+		t.Errorf("joined %v", s.Join.Room)
 	}
 
 	c = w.dial("/connect/" + testApp.String())
@@ -66,7 +66,7 @@ func TestNewTokenForAnotherRoom(t *testing.T) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		d.Auth = roomTokenAuth{}
 	})
-	c := w.dialRaw(w.tcp)
+	c := w.DialRaw(w.TCP)
 	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte("for abc")}))
 	n := &nativeClient{t: t, r: c}
 	n.readHello()
@@ -76,5 +76,5 @@ func TestNewTokenForAnotherRoom(t *testing.T) {
 	if f := n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeBadToken {
 		t.Errorf("got %v %d", f.Type, f.Code)
 	}
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 }

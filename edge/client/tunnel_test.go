@@ -62,7 +62,7 @@ func TestTunnelsAreRefusedBeforeTheUpgrade(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t, withTunnels(c.tunnels, c.plainFrom))
-			if _, head := w.requestUpgrade(w.dialRaw(w.http), wire.TunnelPath, c.headers); !strings.HasPrefix(head, "HTTP/1.1 "+c.want) {
+			if _, head := w.requestUpgrade(w.DialRaw(w.HTTP), wire.TunnelPath, c.headers); !strings.HasPrefix(head, "HTTP/1.1 "+c.want) {
 				t.Errorf("got %s, want %s", head, c.want)
 			}
 		})
@@ -73,7 +73,7 @@ func TestAnAppsOwnHostHasNoTunnels(t *testing.T) {
 	w := newFixture(t, withTunnels(make(fakeTunnels, 1), "127.0.0.0/8"), func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.Route = func(_, _, _ string) *hostroute.Route { return new(hostroute.Route) }
 	})
-	if _, head := w.requestUpgrade(w.dialRaw(w.http), wire.TunnelPath, offersTunnel); !strings.HasPrefix(head, "HTTP/1.1 404") {
+	if _, head := w.requestUpgrade(w.DialRaw(w.HTTP), wire.TunnelPath, offersTunnel); !strings.HasPrefix(head, "HTTP/1.1 404") {
 		t.Errorf("got %s, want 404 from a route without a room", head)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 func TestUntrustedForwardedAddressCausesOneWarning(t *testing.T) {
 	request := func(w *fixture, header string) {
-		c := w.dialRaw(w.http)
+		c := w.DialRaw(w.HTTP)
 		_, _ = fmt.Fprintf(c, plainRequest, header)
 		_, _ = io.ReadAll(c)
 	}
@@ -20,12 +20,12 @@ func TestUntrustedForwardedAddressCausesOneWarning(t *testing.T) {
 			send(trusting, header)
 			w := newFixture(t, withAddressEcho)
 			send(w, "")
-			if log := trusting.log.String() + w.log.String(); strings.Contains(log, "--proxy-from") {
+			if log := trusting.Log.String() + w.Log.String(); strings.Contains(log, "--proxy-from") {
 				t.Errorf("a warning without a cause: %s", log)
 			}
 			send(w, header)
 			send(w, header)
-			if log := w.log.String(); strings.Count(log, "outside --proxy-from") != 1 || !strings.Contains(log, "127.0.0.1") || strings.Contains(log, "198.51") {
+			if log := w.Log.String(); strings.Count(log, "outside --proxy-from") != 1 || !strings.Contains(log, "127.0.0.1") || strings.Contains(log, "198.51") {
 				t.Errorf("want one warning with the peer and without the value of %q, got: %s", header, log)
 			}
 		}

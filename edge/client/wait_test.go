@@ -13,14 +13,14 @@ func TestOnlyAClientWithTheFeatureLearnsWhyItsRoomWaits(t *testing.T) {
 		0:                   {wire.NotWaiting},
 		wire.FeatureWaiting: {wire.WaitMoving, wire.WaitMoving, wire.NotWaiting},
 	} {
-		c, hello := w.dialRaw(w.tcp), wire.OurHello()
+		c, hello := w.DialRaw(w.TCP), wire.OurHello()
 		hello.Features |= feature
 		_, _ = c.Write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}))
 		n := &nativeClient{t: t, r: c}
 		if answer := n.readHello(); answer.Features&wire.FeatureWaiting != feature || n.readFrame().Type != wire.Connected {
 			t.Fatalf("the node answered the feature %d with %+v", feature, answer)
 		}
-		out := w.awaitSession().r.Out
+		out := w.awaitSession().Join.Out
 		out.(WaitReporter).ReportWait(wire.WaitMoving)
 		out.RequestAck()
 		out.(WaitReporter).ReportWait(wire.NotWaiting)
@@ -41,13 +41,13 @@ func TestOnlyAClientThatKeepsItsConnectionIsAskedToLeave(t *testing.T) {
 	w := newFixture(t)
 	body := wire.ConnectBody{App: testApp, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}
 	for feature, want := range map[wire.Features]wire.Type{0: wire.Data, wire.FeatureWaiting: wire.GoAway} {
-		c, hello := w.dialRaw(w.tcp), wire.OurHello()
+		c, hello := w.DialRaw(w.TCP), wire.OurHello()
 		hello.Features |= feature
 		_, _ = c.Write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}))
 		n := &nativeClient{t: t, r: c}
 		n.readHello()
 		n.readFrame()
-		out := w.awaitSession().r.Out
+		out := w.awaitSession().Join.Out
 		w.srv.AskToLeave(func(wire.AppID, wire.RoomID) bool { return true })
 		out.Deliver([]byte("last"), false)
 		out.Flush()

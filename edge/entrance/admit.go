@@ -21,6 +21,9 @@ import (
 // The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
 // already applies to that message.
 
+// HandshakeTimeout is how long a client has to send its request after connecting.
+const HandshakeTimeout = 10 * time.Second
+
 // Claims are the identity and restrictions that a verified token carries.
 type Claims struct {
 	App     wire.AppID

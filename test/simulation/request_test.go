@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file stands for the code of edge/client and edge/room that carries out the verdicts of the real delivery.Request.
+// This file stands for the code of edge/request and edge/room that carries out the verdicts of the real delivery.Request.
 
 // keptParts is how much of a streamed body the node keeps for another attempt.
 const keptParts = 2

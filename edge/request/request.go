@@ -1,15 +1,18 @@
-package client
+package request
 
 import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -19,7 +22,7 @@ const resetDelay = 20 * time.Millisecond
 // request is an HTTP request for a room. Its handler's goroutine owns it, and lends the body to an upload.
 type request struct {
 	call
-	conn *httpConn
+	conn *Conn
 	w    http.ResponseWriter
 	body body
 
@@ -36,9 +39,9 @@ type request struct {
 }
 
 // serveRoom answers a request for a room.
-func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gateway.Site) {
+func serveRoom(c *Conn, w http.ResponseWriter, req *http.Request, site gateway.Site) {
 	r := &request{conn: c, w: w, hasDefaultCORS: gateway.IsPreflight(req)}
-	r.init(req.Context(), c.handshake, req)
+	r.init(req.Context(), c.srv, req)
 	r.body.init(r)
 	defer r.close()
 	c.activity.CompareAndSwap(connActive, connResponding)
@@ -69,13 +72,13 @@ func (r *request) respond() {
 		r.count(0)
 		r.abort()
 	default:
-		r.fail(f.answer())
+		r.fail(f.Answer())
 	}
 }
 
 // prepare checks the request, and reads its body unless that streams.
 func (r *request) prepare(site gateway.Site) *gateway.Problem {
-	p := r.admit(site, &r.conn.tokens)
+	p := r.admit(site, r.srv.deps.Addresses.Peer(r.conn.Conn, r.conn.source, r.http.Header), &r.conn.tokens)
 	if p == nil {
 		r.admittedAt = time.Now()
 		r.hasDefaultCORS = r.hasDefaultCORS && !site.ServerLogin()
@@ -110,14 +113,14 @@ func idempotenceOf(r *http.Request) delivery.Idempotence {
 }
 
 // run passes the request to its room, as often as its state machine says.
-func (r *request) run() *failure {
+func (r *request) run() *Failure {
 	r.timeout = time.AfterFunc(r.srv.cfg.RequestTimeout, r.expire)
 	defer r.timeout.Stop()
 	return r.forward(r.attempt)
 }
 
 // runWhole is like run, for a backend that takes no streamed request.
-func (r *request) runWhole() *failure {
+func (r *request) runWhole() *Failure {
 	r.streams = false
 	if p := r.body.readWhole(); p != nil {
 		r.stop(p)
@@ -137,7 +140,7 @@ func (r *request) expire() {
 }
 
 // attempt sends the request to the room's backend once, and passes the response on.
-func (r *request) attempt() *failure {
+func (r *request) attempt() *Failure {
 	r.sent.Store(false)
 	if r.body.kept.isEvicted() {
 		r.stop(problemNoMemory)
@@ -182,7 +185,7 @@ func (r *request) head(streams bool) []byte {
 }
 
 // exchange sends the body and writes the response. Afterwards, no other goroutine uses the body or the state machine.
-func (r *request) exchange(channel Attempt, in *inbox) (complete bool, why *Refusal) {
+func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, why *entrance.Refusal) {
 	defer func() {
 		if p := r.stopped.Load(); p != nil && p.Status == http.StatusRequestEntityTooLarge {
 			channel.Cancel(wire.CodeTooBig, p.Message)
@@ -207,13 +210,13 @@ func (r *request) exchange(channel Attempt, in *inbox) (complete bool, why *Refu
 // reportToAgent lets the room's agent log a body that the node has refused. It does not wait for that.
 func (r *request) reportToAgent(reason string) {
 	s, join := r.srv, r.join
-	if !s.requests.reports.Allow("body", join.App.String()) {
+	if !s.reports.Allow("body", join.App.String()) {
 		return
 	}
 	join.Request, join.Fate = r.head(true), new(delivery.Request)
-	ignored := newInbox(r.hs.pc)
+	ignored := newInbox(r.conn.pc)
 	ignored.close()
-	s.running.Go(func() {
+	s.deps.Tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(r.conn.ctx, time.Second)
 		defer cancel()
 		if channel, why := s.deps.Router.Request(ctx, &join, ignored); why == nil {
@@ -231,10 +234,10 @@ func (r *request) fail(p *gateway.Problem) {
 	}
 	r.count(p.Status)
 	if p == problemNoMemory {
-		r.srv.counters.Refused.Add("memory", 1)
+		r.srv.deps.Counters.Refused.Add("memory", 1)
 	}
 	if p.Status == http.StatusRequestEntityTooLarge {
-		r.srv.warnOfSize(r.join.App, p.Message)
+		r.srv.deps.WarnOfSize(r.join.App, p.Message)
 	}
 	r.decideOnConnection(p.Code == wire.CodeRestart.String())
 	isEventSource := r.http.Method == http.MethodGet && r.http.Header.Get("Accept") == "text/event-stream"
@@ -256,7 +259,7 @@ func (r *request) decideOnConnection(nodeLeaves bool) {
 	isUnread := r.http.ProtoMajor == 1 && !r.body.done.Load()
 	// net/http hides a length beside chunks, and chunks in HTTP/1.0, by which a proxy could find another end of the body (RFC 9112 §6.1).
 	isAmbiguous := r.From.ViaProxy && (len(r.http.TransferEncoding) > 0 || !r.http.ProtoAtLeast(1, 1))
-	if nodeLeaves || r.srv.isDraining() || isUnread || isAmbiguous {
+	if nodeLeaves || r.srv.deps.Draining() || isUnread || isAmbiguous {
 		r.w.Header().Set("Connection", "close")
 	}
 }
@@ -296,4 +299,72 @@ func (r *request) close() {
 	r.srv.requests.removeLong(r)
 	r.letStay()
 	r.body.close()
+}
+
+// acquire counts a request against the limits of its address, its app and its room.
+func (r *request) acquire() (p *gateway.Problem) {
+	r.places.addr, p = r.conn.acquireAddr(r.join.Addr)
+	if p != nil {
+		return p
+	}
+	var refusal string
+	r.places.app, refusal = r.srv.deps.Apps.Acquire(r.join.App, r.consumer)
+	if refusal != "" {
+		r.srv.deps.Counters.Refused.Add("per_app", 1)
+		return gateway.Unavailable("busy", refusal)
+	}
+	return r.acquireRoom()
+}
+
+// responseAccount returns what pays for a response that the client does not read. A stream of HTTP/2 has its own account, because
+// its connection may carry the requests of other users.
+func (r *request) responseAccount() (_ pipe.Charger, closeAccount func()) {
+	if r.http.ProtoMajor == 1 {
+		r.conn.pc.SetConsumer(r.consumer)
+		return r.conn.pc, func() {}
+	}
+	var ended sync.Once // an eviction must not use the ResponseWriter of a handler that has returned
+	account := r.srv.deps.Memory.Account(func() {
+		ended.Do(func() {
+			r.cancel()
+			_ = http.NewResponseController(r.w).SetWriteDeadline(time.Unix(1, 0))
+		})
+	})
+	account.SetConsumer(r.consumer)
+	return account, func() {
+		ended.Do(func() {})
+		_ = account.Close()
+	}
+}
+
+// sendAway ends an endless stream at once, and any other request after Config.FinishWithin. Any goroutine may call it.
+func (r *request) sendAway() {
+	if r.endless.Load() {
+		r.stop(problemNodeStops)
+	} else if r.sentAway.Load() == nil {
+		r.sentAway.Store(time.AfterFunc(r.srv.cfg.FinishWithin, func() { r.stop(problemNodeStops) }))
+	}
+}
+
+// letStay takes the time limit of sendAway back.
+func (r *request) letStay() {
+	if timer := r.sentAway.Swap(nil); timer != nil {
+		timer.Stop()
+	}
+}
+
+var statusClasses = [...]string{"none", "1xx", "2xx", "3xx", "4xx", "5xx", "6xx", "7xx", "8xx", "9xx"}
+
+// count records an HTTP request when its response begins, or with status 0 when its client has left first. Upgrades count as joins.
+func (r *request) count(status int) {
+	s, class := r.srv, statusClasses[status/100]
+	s.deps.Counters.Requests.Add(class, 1)
+	if r.join.App.IsZero() { // the request has failed before its app was known
+		return
+	}
+	waited := time.Since(r.admittedAt)
+	s.deps.Counters.RequestTime.Observe(waited)
+	if s.deps.OnRequest != nil {
+		s.deps.OnRequest(r.join.App, class, waited)
+	}
 }

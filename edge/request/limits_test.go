@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"io"
@@ -19,9 +19,9 @@ func TestRequestsThatTheNodeAnswersArePaced(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, start := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 }), time.Now()
-			c := w.sendRaw(strings.Repeat(request, 21))
+			c := w.SendRaw(strings.Repeat(request, 21))
 			for range 21 {
-				c.expect(status, "")
+				c.Expect(status, "")
 			}
 			if took := time.Since(start); took < time.Second {
 				t.Errorf("21 responses with status %d took only %v", status, took)
@@ -34,32 +34,32 @@ func TestRequestsThatTheNodeAnswersArePaced(t *testing.T) {
 func TestQuietStreamEndsWithAClientThatIsNoLongerRead(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
-	c, s := w.call("GET", "")
+	c, s := w.Call("GET", "")
 	if _, ok := pipe.TCPInfoOf(c.Conn.(*net.TCPConn)); !ok {
 		t.Skip("the kernel does not report the state of a connection")
 	}
-	s.begin(200, 0, "", "")
-	c.response("GET")
+	s.Begin(200, 0, "", "")
+	c.Response("GET")
 	_, _ = io.WriteString(c, strings.Repeat("x", 17<<10))
 	_ = c.Close()
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 }
 
 func TestUnreadUploadEndsWithItsClient(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, withUploads, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = wheelSlots * 10 * time.Millisecond })
-	c := w.sendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n400000\r\n")
+	w := newFixture(t, withUploads, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = 160 * time.Millisecond })
+	c := w.SendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n400000\r\n")
 	if _, ok := pipe.TCPInfoOf(c.Conn.(*net.TCPConn)); !ok {
 		t.Skip("the kernel does not report the state of a connection")
 	}
 	go func() { _, _ = c.Write(make([]byte, 4<<20)) }()
 	s := w.awaitSession()
-	s.begin(200, 0, "", "")
-	c.response("PUT")
+	s.Begin(200, 0, "", "")
+	c.Response("PUT")
 	for cost := 0; cost < wire.RequestWindow; {
-		cost += len(s.nextMessage(t)) + wire.RequestMessageCost
+		cost += len(s.NextMessage(t)) + wire.RequestMessageCost
 	}
 	_ = c.Conn.(*net.TCPConn).SetLinger(0)
 	_ = c.Close()
-	s.awaitLeave(t)
+	s.AwaitLeave(t)
 }

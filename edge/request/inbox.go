@@ -1,4 +1,4 @@
-package client
+package request
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -14,9 +15,10 @@ import (
 // maxInbox is above what a backend can queue within wire.MaxWindow, or within wire.ResponseWindow in messages of one byte.
 const maxInbox = 8 * wire.ResponseWindow
 
-var refusalBadResponse = &Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is malformed", ByBackend: true}
+// RefusalBadResponse ends an attempt whose backend has broken the protocol. It is read-only.
+var RefusalBadResponse = &entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is malformed", ByBackend: true}
 
-// inbox is the Responder of one attempt. It takes the backend's messages from the reader of a tunnel or a link, which must never
+// inbox is the entrance.Responder of one attempt. It takes the backend's messages from the reader of a tunnel or a link, which must never
 // wait for a client, to the request's handler.
 type inbox struct {
 	conn       pipe.Charger // pays for large buffers
@@ -26,7 +28,7 @@ type inbox struct {
 
 	mu    sync.Mutex
 	queue messageQueue
-	ended *Refusal
+	ended *entrance.Refusal
 }
 
 // messageQueue is a pooled buffer in which each message follows its length.
@@ -43,7 +45,7 @@ func (q messageQueue) all(yield func(message []byte) bool) {
 }
 
 func (q messageQueue) chargedSize() int {
-	if cap(q) <= sessionBufferSize {
+	if cap(q) <= maxUncharged {
 		return 0
 	}
 	return cap(q)
@@ -57,7 +59,7 @@ func (in *inbox) Deliver(message []byte) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.ended == nil && len(in.queue) > maxInbox {
-		in.ended = refusalBadResponse
+		in.ended = RefusalBadResponse
 	}
 	if in.ended != nil {
 		return
@@ -77,7 +79,7 @@ func (in *inbox) Acked(seq uint64) {
 	}
 }
 
-func (in *inbox) End(why *Refusal) {
+func (in *inbox) End(why *entrance.Refusal) {
 	in.mu.Lock()
 	in.ended = cmp.Or(in.ended, why)
 	in.mu.Unlock()
@@ -85,7 +87,7 @@ func (in *inbox) End(why *Refusal) {
 }
 
 // take returns the queued messages, which the caller must recycle. If ended is not nil, they are the last ones.
-func (in *inbox) take() (queue messageQueue, ended *Refusal) {
+func (in *inbox) take() (queue messageQueue, ended *entrance.Refusal) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	queue, in.queue = in.queue, nil

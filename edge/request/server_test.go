@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"go/version"
@@ -13,6 +13,9 @@ import (
 
 	"golang.org/x/net/http2"
 
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -23,7 +26,7 @@ func TestHTTP2OfAnOldGoIsReplacedOrNamed(t *testing.T) {
 		"go1.26.0": false, "go1.26.9": false, "go1.27rc1": true, "go1.27.1 X:boringcrypto": true, "go1.27.1-X:nodwarf5": true,
 		"go1.27.2": false, "go1.28.0": false, "devel go1.28-abc": false,
 	} {
-		if got := hasHTTP2Holes(goVersion); got != want {
+		if got := request.HasHTTP2Holes(goVersion); got != want {
 			t.Errorf("%s: got %v", goVersion, got)
 		}
 	}
@@ -48,7 +51,7 @@ func TestHTTP2ConnectionHasAWindowForAllItsStreams(t *testing.T) {
 		frame, err := framer.ReadFrame()
 		testenv.Check(t, err)
 		if update, ok := frame.(*http2.WindowUpdateFrame); ok {
-			if window := 65535 + update.Increment; window != maxStreams*streamWindow {
+			if window := 65535 + update.Increment; window != request.MaxStreams*request.StreamWindow {
 				t.Errorf("the window is %d", window)
 			}
 			return
@@ -59,10 +62,10 @@ func TestHTTP2ConnectionHasAWindowForAllItsStreams(t *testing.T) {
 func TestOptionsForTheServerHasADeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)
-		w.sendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n").expect(200, "")
+		w.SendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n").Expect(200, "")
 		start := time.Now()
-		_, err := io.ReadAll(w.sendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n").br)
-		if took := time.Since(start); err != nil || took > handshakeTimeout+maxDiscardTime+w.srv.cfg.Stall {
+		_, err := io.ReadAll(w.SendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n").Reader)
+		if took := time.Since(start); err != nil || took > entrance.HandshakeTimeout+request.MaxDiscardTime+client.Default().Stall {
 			t.Errorf("without its body, the request ended with %v after %v", err, took)
 		}
 	})
@@ -107,12 +110,12 @@ func TestVersionInAQueryIsLeftToTheRouter(t *testing.T) {
 			query, header, want string
 			inQuery             bool
 		}{{"1.4", "", "1.4", true}, {long, "", "", true}, {"1.4", "Trunkline-Backend-Version: 2\r\n", "2", false}} {
-			w.sendRaw("GET /room/abc?backendVersion=" + test.query + " HTTP/1.1\r\n" + bearer + test.header + upgrade + "\r\n")
-			got := w.awaitSession().r
+			w.SendRaw("GET /room/abc?backendVersion=" + test.query + " HTTP/1.1\r\n" + bearer + test.header + upgrade + "\r\n")
+			got := w.awaitSession().Join
 			if got.BackendVersion != test.want || got.VersionInQuery != test.inQuery || !strings.Contains(string(got.Request), "?backendVersion="+test.query) {
 				t.Errorf("%+v: got %q, %v and the head %q", test, got.BackendVersion, got.VersionInQuery, got.Request)
 			}
 		}
-		w.sendRaw("GET /room/abc?token=other.bob.x&backendVersion="+long+" HTTP/1.1\r\nHost: x\r\n"+upgrade+"\r\n").expect(400, "bad_backend_version")
+		w.SendRaw("GET /room/abc?token=other.bob.x&backendVersion="+long+" HTTP/1.1\r\nHost: x\r\n"+upgrade+"\r\n").Expect(400, "bad_backend_version")
 	}
 }

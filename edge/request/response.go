@@ -1,4 +1,4 @@
-package client
+package request
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -26,7 +27,7 @@ const (
 // response writes the messages of one attempt to the client.
 type response struct {
 	request *request
-	channel Attempt
+	channel entrance.Attempt
 	in      *inbox
 
 	next            responsePart
@@ -37,7 +38,7 @@ type response struct {
 }
 
 // relay returns when the response is complete, or else with the end of the attempt. That is nil if the request has ended first.
-func (s *response) relay() (complete bool, why *Refusal) {
+func (s *response) relay() (complete bool, why *entrance.Refusal) {
 	r := s.request
 	for {
 		var evicted <-chan struct{}
@@ -59,7 +60,7 @@ func (s *response) relay() (complete bool, why *Refusal) {
 			return true, nil
 		}
 		if !s.flush() || !ok {
-			return false, refusalBadResponse
+			return false, RefusalBadResponse
 		}
 		if ended != nil {
 			return false, ended

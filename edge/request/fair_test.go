@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -32,14 +33,14 @@ func TestEvictedBodyIsAnswered(t *testing.T) {
 		"while it arrives":             {sent: size - 1, status: 503, message: "--buffer-memory"},
 		"while it waits for a backend": {sent: size, blocks: "join", status: 503, message: "--buffer-memory"},
 		"while it waits for space":     {sent: size, blocks: "send", status: 503, message: "--buffer-memory"},
-		"before its response":          {sent: size, after: func(s *fakeSession) { s.answer(200, "", "done") }, status: 200, message: "done"},
-		"before its repeat":            {sent: size, after: func(s *fakeSession) { s.out.Close(wire.CodeUnhandled, "") }, status: 503, message: "--buffer-memory"},
+		"before its response":          {sent: size, after: func(s *fakeSession) { s.Answer(200, "", "done") }, status: 200, message: "done"},
+		"before its repeat":            {sent: size, after: func(s *fakeSession) { s.Out.Close(wire.CodeUnhandled, "") }, status: 503, message: "--buffer-memory"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			memory, blocked := pipe.NewBudget(512<<10), make(chan struct{})
 			w := newFixture(t, func(_ *Config, d *Deps, rt *fakeRouter) {
 				var abandoned <-chan struct{}
-				block := func(q JoinRequest, step string) bool {
+				block := func(q entrance.JoinRequest, step string) bool {
 					if q.User != "eve" || step != c.blocks {
 						return false
 					}
@@ -49,41 +50,41 @@ func TestEvictedBodyIsAnswered(t *testing.T) {
 					return true
 				}
 				d.Memory = memory
-				rt.admit = func(ctx context.Context, q JoinRequest) *Refusal {
+				rt.Admit = func(ctx context.Context, q entrance.JoinRequest) *entrance.Refusal {
 					if q.User == "eve" {
 						abandoned = ctx.Done()
 					}
 					if block(q, "join") {
-						return &Refusal{Code: wire.CodeGoingAway}
+						return &entrance.Refusal{Code: wire.CodeGoingAway}
 					}
 					return nil
 				}
-				rt.onDown = func(s *fakeSession, body []byte) error {
+				rt.OnDown = func(s *fakeSession, body []byte) error {
 					switch {
-					case block(s.r, "send"):
+					case block(s.Join, "send"):
 						return errors.New("abandoned")
-					case s.r.User == "ann":
-						s.answer(200, "", fmt.Sprint(len(body)))
+					case s.Join.User == "ann":
+						s.Answer(200, "", fmt.Sprint(len(body)))
 					default:
-						s.got <- ""
+						s.Got <- ""
 					}
 					return nil
 				}
 			})
-			eve := w.sendRaw(postOf("eve", size, c.sent))
+			eve := w.SendRaw(postOf("eve", size, c.sent))
 			testenv.WaitFor(t, "the body is counted", func() bool { used, _ := memory.Used(); return used >= size-1 })
 			var session *fakeSession
 			if c.after != nil {
-				session = w.awaitRequest()
-				testenv.WaitFor(t, "the body is sent", func() bool { return w.router.flushes.Load() > 0 })
+				session = w.AwaitRequest()
+				testenv.WaitFor(t, "the body is sent", func() bool { return w.Router.Flushes.Load() > 0 })
 			} else if c.blocks != "" {
 				testenv.Receive(t, blocked, "the request does not wait")
 			}
-			w.sendRaw(postOf("ann", 30_000, 30_000)).expect(200, "30000")
+			w.SendRaw(postOf("ann", 30_000, 30_000)).Expect(200, "30000")
 			if c.after != nil {
 				c.after(session)
 			}
-			eve.expect(c.status, c.message)
+			eve.Expect(c.status, c.message)
 			testenv.WaitFor(t, "the memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
 			if _, evictions := memory.Used(); evictions != 1 {
 				t.Errorf("%d evictions", evictions)
@@ -103,27 +104,13 @@ func TestOneUserLeavesRequestsForOthers(t *testing.T) {
 		}
 		w := newFixture(t, limit)
 		for range served {
-			w.call("GET", "")
+			w.Call("GET", "")
 		}
-		w.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").expect(503, name)
-		ann := w.sendRaw(postOf("ann", 0, 0))
-		w.awaitRequest().answer(200, "", "")
-		ann.expect(200, "")
+		w.SendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").Expect(503, name)
+		ann := w.SendRaw(postOf("ann", 0, 0))
+		w.AwaitRequest().Answer(200, "", "")
+		ann.Expect(200, "")
 	}
-}
-
-func TestOneUserLeavesSessionsForOthers(t *testing.T) {
-	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 100 })
-	join := func(user string) *wsConn {
-		c := w.dial("/connect/" + testApp.String())
-		c.send(0x82, `{"stateId":"abc","token":"good.`+user+`.x"}`)
-		return c
-	}
-	for range 93 {
-		join("eve").expect(0x82, "")
-	}
-	join("eve").expectClose(wire.CodeTryLater)
-	join("ann").expect(0x82, "")
 }
 
 func TestConnectionsOfASubnetAreLimited(t *testing.T) {
@@ -132,8 +119,8 @@ func TestConnectionsOfASubnetAreLimited(t *testing.T) {
 	})
 	from := func(addr string) string { return "X-Forwarded-For: " + addr + "\r\n" }
 	for i := range 4 {
-		w.call("GET", from(fmt.Sprintf("2001:db8:1:%d::1", i)))
+		w.Call("GET", from(fmt.Sprintf("2001:db8:1:%d::1", i)))
 	}
-	w.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+from("2001:db8:1:4::1")+"\r\n").expect(429, "--limit-conns-per-ip")
-	w.call("GET", from("2001:db8:2::1"))
+	w.SendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+from("2001:db8:1:4::1")+"\r\n").Expect(429, "--limit-conns-per-ip")
+	w.Call("GET", from("2001:db8:2::1"))
 }

@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"crypto/tls"
@@ -17,9 +17,9 @@ import (
 
 // openIdle opens an HTTP/2 connection that sends no request, and never closes.
 func (w *fixture) openIdle() *http2.Framer {
-	c := tls.Client(w.dialRaw(w.http), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+	c := tls.Client(w.DialRaw(w.HTTP), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
 	_, err := io.WriteString(c, http2.ClientPreface+"\x00\x00\x00\x04\x00\x00\x00\x00\x00") // with empty SETTINGS
-	testenv.Check(w.t, err)
+	testenv.Check(w.T, err)
 	return http2.NewFramer(nil, c)
 }
 
@@ -35,12 +35,12 @@ func TestStopSendsGoAwayAndHardlyWaits(t *testing.T) {
 		w := newMemoryFixture(t, withTLS(secure), withLongLinger)
 		idle, busy := countInBackground(w.openIdle()), countInBackground(w.openStream(false))
 		w.openIdle() // this client does not even read
-		w.awaitRequest()
+		w.AwaitRequest()
 		synctest.Wait()
-		w.stop()
-		time.Sleep(maxGoAwayTime)
+		w.Stop()
+		time.Sleep(500 * time.Millisecond)
 		synctest.Wait()
-		if len(w.stopped) != cap(w.stopped) {
+		if len(w.Stopped) != cap(w.Stopped) {
 			t.Error("the server has not stopped")
 		}
 		if idle, busy := <-idle, <-busy; idle[http2.FrameGoAway] != 1 || busy[http2.FrameGoAway] != 1 {
@@ -56,8 +56,8 @@ func TestEachDrainSendsGoAwayAndLetsStreamsFinish(t *testing.T) {
 		w := newMemoryFixture(t, withTLS(secure), func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
 		for range 2 {
 			idle, busy := countInBackground(w.openIdle()), countInBackground(w.openStream(false))
-			s := w.awaitRequest()
-			s.begin(200, 0, "", "")
+			s := w.AwaitRequest()
+			s.Begin(200, 0, "", "")
 			time.Sleep(5 * time.Second)
 			if len(idle) > 0 {
 				t.Fatal("a connection has ended without a drain")
@@ -67,8 +67,8 @@ func TestEachDrainSendsGoAwayAndLetsStreamsFinish(t *testing.T) {
 			if len(idle) == 0 {
 				t.Fatal("the idle connection is still open")
 			}
-			s.send("late")
-			s.out.Kick(wire.CodeNormal, "")
+			s.Send("late")
+			s.Out.Kick(wire.CodeNormal, "")
 			idleGot, busyGot := <-idle, <-busy
 			if idleGot[http2.FrameGoAway] != 1 || busyGot[http2.FrameGoAway] != 1 || busyGot[http2.FrameData] == 0 || busyGot[http2.FrameRSTStream] > 0 {
 				t.Errorf("the idle connection got %v, and the busy one %v", idleGot, busyGot)

@@ -1,120 +1,22 @@
-package client
+package request_test
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"os/exec"
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// bearer has the headers that a request needs on the shared host.
-var bearer = "Host: x\r\nAuthorization: Bearer " + goodToken + "\r\n"
-
-func (s *fakeSession) head() (head wire.RequestHead) {
-	if err := head.Decode(s.r.Request); err != nil {
-		panic(err)
-	}
-	return head
-}
-
-func (s *fakeSession) begin(status uint16, flags wire.ResponseFlags, headers, body string) {
-	head := wire.ResponseHead{Flags: flags, Status: status, Headers: wire.Headers(headers)}
-	s.send(string(head.Append(nil)) + body)
-}
-
-func (s *fakeSession) send(message string) {
-	s.out.Deliver([]byte(message), false)
-	s.out.Flush()
-}
-
-func (s *fakeSession) answer(status uint16, headers, body string) {
-	s.begin(status, wire.ResponseWhole, headers, body)
-	s.out.Kick(wire.CodeNormal, "")
-}
-
-// withEcho answers each request with its method, target and body.
-func withEcho(_ *Config, _ *Deps, rt *fakeRouter) {
-	rt.onDown = func(s *fakeSession, body []byte) error {
-		s.answer(200, "", fmt.Sprintf("%s %s %s", s.head().Method, s.head().Target, body))
-		return nil
-	}
-}
-
-// withRoutes gives testApp the hosts "own", and "open" with the server's own login.
-func withRoutes(_ *Config, d *Deps, _ *fakeRouter) {
-	routes := map[string]*hostroute.Route{}
-	for _, host := range []string{"own", "open"} {
-		routes[host], _ = hostroute.New(testApp, []string{"path:/docs/{room}"}, "", host == "open")
-	}
-	d.Route = func(host, _, _ string) *hostroute.Route { return routes[host] }
-}
-
-// rawHTTP sends any bytes, and reads responses with net/http's parser.
-type rawHTTP struct {
-	t testing.TB
-	net.Conn
-	br *bufio.Reader
-}
-
-func (w *fixture) sendRaw(request string) *rawHTTP {
-	c := w.dialRaw(w.http)
-	_, _ = io.WriteString(c, request)
-	return &rawHTTP{w.t, c, bufio.NewReader(c)}
-}
-
-// call sends a request without a body to the room "abc", and waits until its session has it.
-func (w *fixture) call(method, headers string) (*rawHTTP, *fakeSession) {
-	w.t.Helper()
-	c := w.sendRaw(method + " /room/abc HTTP/1.1\r\n" + bearer + headers + "\r\n")
-	return c, w.awaitRequest()
-}
-
-func (w *fixture) awaitRequest() *fakeSession {
-	w.t.Helper()
-	s := w.awaitSession()
-	s.nextMessage(w.t)
-	return s
-}
-
-func (c *rawHTTP) response(method string) *http.Response {
-	c.t.Helper()
-	response, err := http.ReadResponse(c.br, &http.Request{Method: method})
-	if err != nil {
-		c.t.Fatalf("read the response: %v", err)
-	}
-	return response
-}
-
-// expect reads a whole response, whose body must contain text.
-func (c *rawHTTP) expect(status int, text string) *http.Response {
-	c.t.Helper()
-	response := c.response("GET")
-	body, err := io.ReadAll(response.Body)
-	if err != nil || response.StatusCode != status || !strings.Contains(string(body), text) {
-		c.t.Fatalf("got %d %.200q and %v, want %d with %.200q", response.StatusCode, body, err, status, text)
-	}
-	return response
-}
-
-func (c *rawHTTP) expectEnd() {
-	c.t.Helper()
-	if rest, err := io.ReadAll(c.br); err != nil || len(rest) > 0 {
-		c.t.Fatalf("got %q and %v, want the end of the connection", rest, err)
-	}
-}
 
 func TestRequestReachesItsRoom(t *testing.T) {
 	w := newFixture(t, withRoutes, func(c *Config, _ *Deps, _ *fakeRouter) { c.PathPrefix = "/edge" })
@@ -128,23 +30,23 @@ func TestRequestReachesItsRoom(t *testing.T) {
 		{"/docs/abc/x?token=bound.bob.x&a HTTP/1.1\r\nHost: own\r\n", "abc", "bob", "/docs/abc/x?a", wire.RequestOwnHost},
 		{"http://open/docs/d?token=its HTTP/1.1\r\nHost: x\r\n", "d", "", "/docs/d?token=its", wire.RequestOwnHost | wire.RequestAnonymous},
 	} {
-		conn := w.sendRaw("PUT " + c.request + "Content-Length: 2\r\n\r\nhi")
+		conn := w.SendRaw("PUT " + c.request + "Content-Length: 2\r\n\r\nhi")
 		s := w.awaitSession()
-		head, id := s.head(), s.r.Room
-		if want, _ := wire.RoomOf(testApp, c.room); id != want || s.r.RoomName != c.room || s.r.User != c.user || s.r.Transport != wire.HTTPTransport {
-			t.Errorf("%.30s: joined as %+v", c.request, s.r)
+		head, id := s.Head(), s.Join.Room
+		if want, _ := wire.RoomOf(testApp, c.room); id != want || s.Join.RoomName != c.room || s.Join.User != c.user || s.Join.Transport != wire.HTTPTransport {
+			t.Errorf("%.30s: joined as %+v", c.request, s.Join)
 		}
-		if body := s.nextMessage(t); body != "hi" || string(head.Target) != c.target || head.Flags != c.flags|wire.RequestExtended || string(head.Headers.Get("Content-Length")) != "2" {
+		if body := s.NextMessage(t); body != "hi" || string(head.Target) != c.target || head.Flags != c.flags|wire.RequestExtended || string(head.Headers.Get("Content-Length")) != "2" {
 			t.Errorf("%.30s: got %q with %q", c.request, body, head)
 		}
-		s.answer(201, "X-Own: 1\r\n", "made")
-		if got := conn.expect(201, "made"); got.Header.Get("X-Own") != "1" || got.Close {
+		s.Answer(201, "X-Own: 1\r\n", "made")
+		if got := conn.Expect(201, "made"); got.Header.Get("X-Own") != "1" || got.Close {
 			t.Errorf("%.30s: response %v", c.request, got)
 		}
 		_ = conn.Close()
-		s.awaitLeave(t)
+		s.AwaitLeave(t)
 	}
-	if len(w.srv.wheel.all()) > 0 || w.metric("client_joined_total") > 0 {
+	if withSDK, others := w.srv.Clients(); withSDK+others > 0 || w.Metric("client_joined_total") > 0 {
 		t.Error("a request counts as a client")
 	}
 }
@@ -170,22 +72,22 @@ func TestRequestsThatTheNodeRefuses(t *testing.T) {
 		{post + bearer + "Transfer-Encoding: chunked\r\n\r\nzz", 400, true},
 		{post + bearer + "X: " + strings.Repeat("x", 16<<10) + "\r\n", 431, true},
 	} {
-		conn := w.sendRaw(c.request + "\r\n")
+		conn := w.SendRaw(c.request + "\r\n")
 		method, _, _ := strings.Cut(c.request, " ")
-		got := conn.response(method)
+		got := conn.Response(method)
 		_, _ = io.Copy(io.Discard, got.Body)
 		if got.StatusCode != c.status || got.Close != c.closes || got.Header.Get("Access-Control-Allow-Origin") != "*" {
 			t.Fatalf("%.120q: got %v", c.request, got)
 		}
 		if c.closes {
-			conn.expectEnd()
+			conn.ExpectEnd()
 		} else {
 			_, _ = io.WriteString(conn, "GET /status HTTP/1.1\r\nHost: x\r\n\r\n")
-			conn.expect(200, "")
+			conn.Expect(200, "")
 		}
 		_ = conn.Close()
 	}
-	if len(w.router.sessions) > 0 {
+	if len(w.Router.Sessions) > 0 {
 		t.Error("a refused request has reached its room")
 	}
 }
@@ -193,7 +95,7 @@ func TestRequestsThatTheNodeRefuses(t *testing.T) {
 func TestPipelinedRequestsChangeBetweenRoomsAndTheAPI(t *testing.T) {
 	w := newFixture(t, withEcho)
 	large := strings.Repeat("x", 100_000)
-	c := w.sendRaw("POST /room/abc/1 HTTP/1.1\r\n" + bearer + "Content-Length: 3\r\n\r\none\r\n" +
+	c := w.SendRaw("POST /room/abc/1 HTTP/1.1\r\n" + bearer + "Content-Length: 3\r\n\r\none\r\n" +
 		"POST /room/abc/2 HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n1;a=b\r\nt\r\n2\r\nwo\r\n0\r\nSum: 1\r\n\r\n" +
 		"POST /app/login/anonymous HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\napi" +
 		"OPTIONS /room/abc HTTP/1.1\r\nHost: x\r\nOrigin: null\r\nAccess-Control-Request-Method: PUT\r\n\r\n" +
@@ -202,17 +104,17 @@ func TestPipelinedRequestsChangeBetweenRoomsAndTheAPI(t *testing.T) {
 		"GET /room/abc/4 HTTP/1.0\r\n" + bearer + "Connection: keep-alive\r\n\r\n" +
 		"GET /room/abc/5 HTTP/1.1\r\n" + bearer + "Connection: close\r\n\r\n" +
 		"GET /room/abc/6 HTTP/1.1\r\n" + bearer + "\r\n")
-	c.expect(200, "POST /1 one")
-	c.expect(200, "POST /2 two")
-	c.expect(200, "api")
-	c.expect(204, "")
-	c.expect(200, "again")
-	c.expect(200, "POST /3 "+large)
-	if got := c.expect(200, "GET /4"); got.Header.Get("Connection") != "keep-alive" {
+	c.Expect(200, "POST /1 one")
+	c.Expect(200, "POST /2 two")
+	c.Expect(200, "api")
+	c.Expect(204, "")
+	c.Expect(200, "again")
+	c.Expect(200, "POST /3 "+large)
+	if got := c.Expect(200, "GET /4"); got.Header.Get("Connection") != "keep-alive" {
 		t.Errorf("HTTP/1.0 got %v", got.Header)
 	}
-	c.expect(200, "GET /5")
-	c.expectEnd()
+	c.Expect(200, "GET /5")
+	c.ExpectEnd()
 }
 
 func TestResponsesKeepTheOrderOfManyPipelinedRequests(t *testing.T) {
@@ -221,20 +123,20 @@ func TestResponsesKeepTheOrderOfManyPipelinedRequests(t *testing.T) {
 	for i := range 300 { // more than the node reads ahead
 		fmt.Fprintf(&all, "GET /room/abc/%d HTTP/1.1\r\n%s\r\n", i, bearer)
 	}
-	c := w.sendRaw(all.String())
+	c := w.SendRaw(all.String())
 	for i := range 300 {
-		s := w.awaitRequest()
-		s.answer(200, "", string(s.head().Target)+".")
-		c.expect(200, fmt.Sprintf("/%d.", i))
+		s := w.AwaitRequest()
+		s.Answer(200, "", string(s.Head().Target)+".")
+		c.Expect(200, fmt.Sprintf("/%d.", i))
 	}
 }
 
 func TestBodyIsRequestedWithStatus100(t *testing.T) {
 	w := newFixture(t, withEcho)
-	c := w.sendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 2\r\nExpect: 100-continue\r\n\r\n")
-	c.expect(100, "")
+	c := w.SendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 2\r\nExpect: 100-continue\r\n\r\n")
+	c.Expect(100, "")
 	_, _ = io.WriteString(c, "hi")
-	c.expect(200, "POST  hi")
+	c.Expect(200, "POST  hi")
 }
 
 func TestResponseIsFramedForItsRequest(t *testing.T) {
@@ -261,20 +163,20 @@ func TestResponseIsFramedForItsRequest(t *testing.T) {
 		{"too short", "GET", 200, 0, "Content-Length: 3\r\n", "ab", []string{"a", "b"}, wire.CodeNormal, 3, true},
 		{"too long", "GET", 200, 0, "Content-Length: 2\r\n", "a", []string{"a", "bc"}, wire.CodeNormal, 2, true},
 	} {
-		conn, s := w.call(c.method, "")
-		s.begin(c.status, c.flags, c.headers, c.parts[0])
-		got := conn.response(c.method)
+		conn, s := w.Call(c.method, "")
+		s.Begin(c.status, c.flags, c.headers, c.parts[0])
+		got := conn.Response(c.method)
 		for _, part := range c.parts[1:] {
-			s.send(part)
+			s.Send(part)
 		}
-		s.out.Kick(c.code, "")
+		s.Out.Kick(c.code, "")
 		if body, err := io.ReadAll(got.Body); string(body) != c.want || (err != nil) != c.broken || got.ContentLength != c.length {
 			t.Errorf("%s: got %q and %v, with length %d", c.name, body, err, got.ContentLength)
 		}
 		if !c.broken {
 			_, _ = io.WriteString(conn, "GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n")
-			w.awaitRequest().answer(200, "", "next")
-			conn.expect(200, "next")
+			w.AwaitRequest().Answer(200, "", "next")
+			conn.Expect(200, "next")
 		}
 		_ = conn.Close()
 	}
@@ -283,11 +185,11 @@ func TestResponseIsFramedForItsRequest(t *testing.T) {
 func TestAbortedStreamIsAnErrorInHTTP10(t *testing.T) {
 	w := newFixture(t)
 	for _, code := range []wire.Code{wire.CodeNormal, wire.CodeUndelivered} {
-		c := w.sendRaw("GET /room/abc HTTP/1.0\r\n" + bearer + "Connection: keep-alive\r\n\r\n")
-		s := w.awaitRequest()
-		s.begin(200, 0, "", "a")
-		got := c.response("GET")
-		s.out.Kick(code, "")
+		c := w.SendRaw("GET /room/abc HTTP/1.0\r\n" + bearer + "Connection: keep-alive\r\n\r\n")
+		s := w.AwaitRequest()
+		s.Begin(200, 0, "", "a")
+		got := c.Response("GET")
+		s.Out.Kick(code, "")
 		if body, err := io.ReadAll(got.Body); string(body) != "a" || (err == nil) != (code == wire.CodeNormal) {
 			t.Errorf("code %d: got %q and %v", code, body, err)
 		}
@@ -298,10 +200,10 @@ func TestAbortedStreamIsAnErrorInHTTP10(t *testing.T) {
 func TestMalformedResponseGives502(t *testing.T) {
 	w := newFixture(t)
 	for _, message := range []string{"x", "\x01\x00\x65\x00\x00", "\x01\x00\xc8\x00\x04a\r\nb"} {
-		c, s := w.call("GET", "")
-		s.send(message)
-		c.expect(502, "malformed")
-		s.awaitLeave(t)
+		c, s := w.Call("GET", "")
+		s.Send(message)
+		c.Expect(502, "malformed")
+		s.AwaitLeave(t)
 	}
 }
 
@@ -310,16 +212,16 @@ func TestProxyDescribesItsClient(t *testing.T) {
 		c.ProxyFrom, c.ConnsPerIP = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, 1
 	})
 	const from = "X-Forwarded-For: 192.0.2.9, 192.0.2.1\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: forged\r\n"
-	first, s := w.call("GET", from)
-	h := s.head().Headers
+	first, s := w.Call("GET", from)
+	h := s.Head().Headers
 	if got := fmt.Sprintf("%s %s %s", h.Get("X-Forwarded-For"), h.Get("X-Forwarded-Proto"), h.Get("X-Forwarded-Host")); got != "192.0.2.1 https " {
 		t.Errorf("the backend got %s", got)
 	}
-	w.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+from+"\r\n").expect(429, "--limit-conns-per-ip")
-	w.call("GET", "X-Forwarded-For: 192.0.2.2\r\n")
-	s.answer(200, "", "")
-	first.expect(200, "")
-	w.call("GET", from) // the first connection is idle, and no longer counts
+	w.SendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+from+"\r\n").Expect(429, "--limit-conns-per-ip")
+	w.Call("GET", "X-Forwarded-For: 192.0.2.2\r\n")
+	s.Answer(200, "", "")
+	first.Expect(200, "")
+	w.Call("GET", from) // the first connection is idle, and no longer counts
 }
 
 func TestGoAndCurlUseOneTLSConnection(t *testing.T) {
@@ -327,7 +229,7 @@ func TestGoAndCurlUseOneTLSConnection(t *testing.T) {
 	w := newFixture(t, withEcho, withTLS(secure))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
 	defer transport.CloseIdleConnections()
-	url, large := "https://"+w.http.String()+"/room/abc/x?token="+goodToken, bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
+	url, large := "https://"+w.HTTP.String()+"/room/abc/x?token="+goodToken, bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
 	for _, body := range []io.Reader{bytes.NewReader(large), io.MultiReader(bytes.NewReader(large))} { // the second is chunked
 		response, err := (&http.Client{Transport: transport}).Post(url, "text/plain", body)
 		testenv.Check(t, err)
@@ -335,8 +237,8 @@ func TestGoAndCurlUseOneTLSConnection(t *testing.T) {
 		if _ = response.Body.Close(); err != nil || string(got) != "POST /x "+string(large) {
 			t.Fatalf("got %d bytes and %v", len(got), err)
 		}
-		if proto := w.awaitSession().head().Headers.Get("X-Forwarded-Proto"); string(proto) != "https" || w.metric("client_sockets") != 1 {
-			t.Errorf("got %s on %v connections", proto, w.metric("client_sockets"))
+		if proto := w.awaitSession().Head().Headers.Get("X-Forwarded-Proto"); string(proto) != "https" || w.Metric("client_sockets") != 1 {
+			t.Errorf("got %s on %v connections", proto, w.Metric("client_sockets"))
 		}
 	}
 	testenv.NeedTools(t, "curl")
@@ -353,15 +255,15 @@ func BenchmarkRequest(b *testing.B) {
 	head := (&wire.ResponseHead{Flags: wire.ResponseWhole, Status: 200, Headers: wire.Headers("Content-Type: text/plain\r\n")}).Append(nil)
 	go func() {
 		for s := range answers {
-			s.out.Deliver(head, false)
-			s.out.Kick(wire.CodeNormal, "")
+			s.Out.Deliver(head, false)
+			s.Out.Kick(wire.CodeNormal, "")
 		}
 	}()
 	w := newFixture(b, func(c *Config, d *Deps, rt *fakeRouter) {
 		c.MessagesPerSecond, d.Router = 0, benchRouter{rt}
-		rt.onDown = func(s *fakeSession, _ []byte) error { answers <- s; return nil }
+		rt.OnDown = func(s *fakeSession, _ []byte) error { answers <- s; return nil }
 	})
-	c, request, buf := w.dialRaw(w.http), []byte("GET /room/abc/x HTTP/1.1\r\n"+bearer+"User-Agent: bench\r\n\r\n"), make([]byte, 1<<10)
+	c, request, buf := w.DialRaw(w.HTTP), []byte("GET /room/abc/x HTTP/1.1\r\n"+bearer+"User-Agent: bench\r\n\r\n"), make([]byte, 1<<10)
 	b.ReportAllocs()
 	for b.Loop() {
 		_, _ = c.Write(request)
@@ -374,6 +276,6 @@ func BenchmarkRequest(b *testing.B) {
 // benchRouter keeps no list of its sessions.
 type benchRouter struct{ *fakeRouter }
 
-func (f benchRouter) Request(_ context.Context, r *JoinRequest, to Responder) (Attempt, *Refusal) {
-	return fakeAttempt{&fakeSession{r: *r, out: responderOut{to: to}, rt: f.fakeRouter, gone: make(chan struct{})}}, nil
+func (f benchRouter) Request(_ context.Context, r *entrance.JoinRequest, to entrance.Responder) (entrance.Attempt, *entrance.Refusal) {
+	return f.NewAttempt(r, to), nil
 }

@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"bufio"
@@ -9,16 +9,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // statusAfter sends a request on a new connection, or on one that has carried another. It returns 0 if no response arrives.
 func (w *fixture) statusAfter(isUsed bool, request string) int {
-	c := w.dialRaw(w.http)
+	c := w.DialRaw(w.HTTP)
 	defer c.Close()
 	if isUsed {
-		w.request(c)
+		w.Request(c)
 		synctest.Wait()
 	}
 	go func() { _, _ = io.WriteString(c, request) }()
@@ -39,9 +40,9 @@ func FuzzRoomRequest(f *testing.F) {
 			return
 		}
 		synctest.Test(t, func(t *testing.T) {
-			w := newMemoryFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.refusal = &Refusal{Code: wire.CodeRoomNotFound} })
+			w := newMemoryFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.Refusal = &entrance.Refusal{Code: wire.CodeRoomNotFound} })
 			first, later := w.statusAfter(false, request), w.statusAfter(true, request)
-			if isAdmitted := first == http.StatusNotFound; isAdmitted != (later == http.StatusNotFound) || w.srv.counters.Panics.Load() > 0 {
+			if isAdmitted := first == http.StatusNotFound; isAdmitted != (later == http.StatusNotFound) || w.Metric("client_panics_total") > 0 {
 				t.Errorf("got %d on a new connection, and %d on a used one", first, later)
 			}
 			time.Sleep(time.Second) // net/http waits before it closes
@@ -57,20 +58,20 @@ func FuzzResponseMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, messages string) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newMemoryFixture(t)
-			c, s := w.call("GET", "Connection: close\r\n")
+			c, s := w.Call("GET", "Connection: close\r\n")
 			for message := range strings.SplitSeq(messages, "|") {
-				s.send(message)
+				s.Send(message)
 			}
-			s.out.Kick(wire.CodeNormal, "")
-			response, err := http.ReadResponse(c.br, nil)
+			s.Out.Kick(wire.CodeNormal, "")
+			response, err := http.ReadResponse(c.Reader, nil)
 			for err == nil && response.StatusCode < http.StatusOK {
-				response, err = http.ReadResponse(c.br, nil)
+				response, err = http.ReadResponse(c.Reader, nil)
 			}
 			if err == nil {
 				_, err = io.ReadAll(response.Body)
 			}
-			if rest, _ := io.ReadAll(c.br); err == nil && len(rest) > 0 || w.srv.counters.Panics.Load() > 0 {
-				t.Errorf("%q follows the response; the log has %s", rest, w.log)
+			if rest, _ := io.ReadAll(c.Reader); err == nil && len(rest) > 0 || w.Metric("client_panics_total") > 0 {
+				t.Errorf("%q follows the response; the log has %s", rest, w.Log)
 			}
 		})
 	})

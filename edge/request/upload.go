@@ -1,10 +1,11 @@
-package client
+package request
 
 import (
 	"context"
 	"net/http"
 	"slices"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -23,7 +24,7 @@ var problemLargeHTTP2Trailers = &gateway.Problem{
 type upload struct {
 	request *request
 	body    *body
-	channel Attempt
+	channel entrance.Attempt
 	in      *inbox
 	ctx     context.Context
 	window  inflight.Window
@@ -31,7 +32,7 @@ type upload struct {
 
 // startUpload returns when the backend has the first message, so that no client is asked for a body which its backend cannot take.
 // stop waits for the upload's goroutine.
-func startUpload(r *request, channel Attempt, in *inbox) (stop func()) {
+func startUpload(r *request, channel entrance.Attempt, in *inbox) (stop func()) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	u := &upload{request: r, body: &r.body, channel: channel, in: in, ctx: ctx}
 	u.window = inflight.Window{Initial: wire.RequestWindow, Grows: true}
@@ -152,7 +153,7 @@ func (u *upload) awaitAck() bool {
 // stopOnPanic must be deferred directly.
 func (u *upload) stopOnPanic() {
 	if p := recover(); p != nil {
-		u.request.srv.LogPanic(p)
+		u.request.srv.deps.LogPanic(p)
 		u.request.stop(gateway.ProblemOf(wire.CodeInternal, ""))
 	}
 }

@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"bytes"
@@ -19,23 +19,23 @@ import (
 
 // openStream sends the request of an EventSource on a new HTTP/2 connection. If cancels is set, its reset follows in the same write.
 func (w *fixture) openStream(cancels bool) *http2.Framer {
-	c := tls.Client(w.dialRaw(w.http), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+	c := tls.Client(w.DialRaw(w.HTTP), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
 	var head bytes.Buffer
 	encoder := hpack.NewEncoder(&head)
 	for _, field := range [][2]string{
 		{":method", "GET"}, {":scheme", "https"}, {":authority", "x"}, {":path", "/room/abc?token=" + goodToken}, {"accept", "text/event-stream"},
 	} {
-		testenv.Check(w.t, encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}))
+		testenv.Check(w.T, encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}))
 	}
 	out := bytes.NewBufferString(http2.ClientPreface)
 	framer := http2.NewFramer(out, nil)
-	testenv.Check(w.t, framer.WriteSettings())
-	testenv.Check(w.t, framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: head.Bytes(), EndStream: true, EndHeaders: true}))
+	testenv.Check(w.T, framer.WriteSettings())
+	testenv.Check(w.T, framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: head.Bytes(), EndStream: true, EndHeaders: true}))
 	if cancels {
-		testenv.Check(w.t, framer.WriteRSTStream(1, http2.ErrCodeCancel))
+		testenv.Check(w.T, framer.WriteRSTStream(1, http2.ErrCodeCancel))
 	}
 	_, err := io.Copy(c, out)
-	testenv.Check(w.t, err)
+	testenv.Check(w.T, err)
 	return http2.NewFramer(nil, c)
 }
 
@@ -79,17 +79,17 @@ func TestCanceledStreamDoesNotDelayADrain(t *testing.T) {
 func TestStopAwaitsTheErrorsOfInterruptedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)
-		c, s := w.call("POST", "")
-		w.call("POST", "") // this one never ends
-		s.out.Close(wire.CodeRestart, "")
+		c, s := w.Call("POST", "")
+		w.Call("POST", "") // this one never ends
+		s.Out.Close(wire.CodeRestart, "")
 		go func() {
 			w.srv.AwaitResponses(t.Context())
-			w.stop()
+			w.Stop()
 		}()
 		synctest.Wait()
-		c.expect(502, "may have taken effect")
+		c.Expect(502, "may have taken effect")
 		start := time.Now()
-		if c.expectEnd(); time.Since(start) > w.srv.cfg.Linger {
+		if c.ExpectEnd(); time.Since(start) > linger {
 			t.Errorf("the stop has waited for %v", time.Since(start))
 		}
 	})

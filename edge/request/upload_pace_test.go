@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"fmt"
@@ -7,15 +7,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // startPut sends a body as fast as the node takes it.
 func (w *fixture) startPut(size int) (expect func(status int, text string)) {
-	c := w.sendRaw(fmt.Sprintf("PUT /room/abc HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", bearer, size))
+	c := w.SendRaw(fmt.Sprintf("PUT /room/abc HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", bearer, size))
 	_ = c.SetDeadline(time.Time{})
 	go func() { _, _ = c.Write(make([]byte, size)) }()
-	return func(status int, text string) { c.expect(status, text) }
+	return func(status int, text string) { c.Expect(status, text) }
 }
 
 func TestUploadThatIsReadSteadilyOutlastsTheRequestTimeout(t *testing.T) {
@@ -23,11 +24,11 @@ func TestUploadThatIsReadSteadilyOutlastsTheRequestTimeout(t *testing.T) {
 		w := newMemoryFixture(t, withUploads)
 		expect := w.startPut(2 << 20)
 		s := w.awaitSession()
-		for seq := uint64(1); (<-s.got)[0] != wire.BodyEnd; seq++ {
-			time.Sleep(Default().RequestTimeout / 4)
-			s.out.Acked(seq)
+		for seq := uint64(1); (<-s.Got)[0] != wire.BodyEnd; seq++ {
+			time.Sleep(client.Default().RequestTimeout / 4)
+			s.Out.Acked(seq)
 		}
-		s.answer(201, "", "stored")
+		s.Answer(201, "", "stored")
 		expect(201, "stored")
 	})
 }
@@ -51,13 +52,13 @@ func TestUploadToADistantBackendSendsSeveralWindowsPerRoundTrip(t *testing.T) {
 		w := newMemoryFixture(t, withUploads)
 		expect := w.startPut(testMaxBody)
 		s, start := w.awaitSession(), time.Now()
-		for seq := uint64(1); (<-s.got)[0] != wire.BodyEnd; seq++ {
-			time.AfterFunc(roundTrip, func() { s.out.Acked(seq) })
+		for seq := uint64(1); (<-s.Got)[0] != wire.BodyEnd; seq++ {
+			time.AfterFunc(roundTrip, func() { s.Out.Acked(seq) })
 		}
 		if trips := time.Since(start) / roundTrip; trips > 6 {
 			t.Errorf("16 windows took %d round trips", trips)
 		}
-		s.answer(201, "", "stored")
+		s.Answer(201, "", "stored")
 		expect(201, "stored")
 	})
 }

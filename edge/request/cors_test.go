@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"net/http"
@@ -9,7 +9,7 @@ import (
 const fromPage = "Origin: https://page\r\n"
 
 func (w *fixture) preflight(host, target string) *rawHTTP {
-	return w.sendRaw("OPTIONS " + target + " HTTP/1.1\r\nHost: " + host + "\r\n" + fromPage +
+	return w.SendRaw("OPTIONS " + target + " HTTP/1.1\r\nHost: " + host + "\r\n" + fromPage +
 		"Access-Control-Request-Method: PUT\r\nAccess-Control-Request-Headers: authorization\r\n\r\n")
 }
 
@@ -37,8 +37,8 @@ func TestNodeAllowsCredentialsOnlyWhereNoCookiePasses(t *testing.T) {
 		{sdk, "own", "/docs/abc?token=" + goodToken, anyone},
 		{proxied, "x", "/room/abc", anyone},
 	} {
-		if got := allowed(c.w.preflight(c.host, c.target).expect(204, "")); got != c.want || len(c.w.router.sessions) > 0 {
-			t.Errorf("%s%.20s: got %q after %d requests to a room", c.host, c.target, got, len(c.w.router.sessions))
+		if got := allowed(c.w.preflight(c.host, c.target).Expect(204, "")); got != c.want || len(c.w.Router.Sessions) > 0 {
+			t.Errorf("%s%.20s: got %q after %d requests to a room", c.host, c.target, got, len(c.w.Router.Sessions))
 		}
 	}
 }
@@ -59,15 +59,15 @@ func TestServerAnswersAPreflightIfItKnowsCORS(t *testing.T) {
 		{"open", "", "", 404, 404},
 	} {
 		conn := w.preflight(c.host, "/docs/abc?token="+goodToken)
-		w.awaitRequest().answer(uint16(c.status), c.headers, "")
-		if got := allowed(conn.expect(c.wantStatus, "")); got != c.want {
+		w.AwaitRequest().Answer(uint16(c.status), c.headers, "")
+		if got := allowed(conn.Expect(c.wantStatus, "")); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }
 
 func TestPageWithCredentialsCanReadTheNodesErrors(t *testing.T) {
-	got := newFixture(t).sendRaw("GET /room/abc HTTP/1.1\r\nHost: x\r\n"+fromPage+"\r\n").expect(401, "no token")
+	got := newFixture(t).SendRaw("GET /room/abc HTTP/1.1\r\nHost: x\r\n"+fromPage+"\r\n").Expect(401, "no token")
 	if allowed(got) != "https://page true" || got.Header.Get("Vary") != "Origin" {
 		t.Errorf("got %v", got.Header)
 	}
@@ -76,7 +76,7 @@ func TestPageWithCredentialsCanReadTheNodesErrors(t *testing.T) {
 func TestPreflightThatAnnouncesARegionOpensNoRoom(t *testing.T) {
 	w := newFixture(t, withUploads)
 	asks := "Access-Control-Request-Method: GET\r\nAccess-Control-Request-Headers: content-type,trunkline-region\r\n"
-	got := w.sendRaw("OPTIONS /room/abc?token="+goodToken+" HTTP/1.1\r\nHost: x\r\n"+fromPage+asks+"\r\n").expect(204, "") // no backend answers
+	got := w.SendRaw("OPTIONS /room/abc?token="+goodToken+" HTTP/1.1\r\nHost: x\r\n"+fromPage+asks+"\r\n").Expect(204, "") // no backend answers
 	if headers := got.Header.Get("Access-Control-Allow-Headers"); headers != "content-type,trunkline-region" {
 		t.Errorf("the allowed headers are %q", headers)
 	}

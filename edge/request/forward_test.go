@@ -1,7 +1,6 @@
-package client
+package request_test
 
 import (
-	"context"
 	"errors"
 	"io"
 	"os"
@@ -11,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -41,36 +43,23 @@ func TestRequestIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 		{"POST", "", []wire.Code{4100}, 503, false},
 		{"GET", "", []wire.Code{wire.CodeBanned}, 403, false},
 	} {
-		conn := w.sendRaw(c.method + " /room/abc HTTP/1.1\r\n" + bearer + c.headers + "Content-Length: 2\r\n\r\nhi")
+		conn := w.SendRaw(c.method + " /room/abc HTTP/1.1\r\n" + bearer + c.headers + "Content-Length: 2\r\n\r\nhi")
 		for _, code := range c.ends {
-			s := w.awaitRequest()
-			s.out.Kick(code, "")
-			s.awaitLeave(t)
-			s.answer(418, "", "too late")
+			s := w.AwaitRequest()
+			s.Out.Kick(code, "")
+			s.AwaitLeave(t)
+			s.Answer(418, "", "too late")
 		}
 		if c.status == 200 {
 			s := w.awaitSession()
-			if body := s.nextMessage(t); body != "hi" || s.head().Flags&wire.RequestRepeated != 0 != c.repeated {
-				t.Errorf("%+v: the repeat has %q and %q", c, body, s.head())
+			if body := s.NextMessage(t); body != "hi" || s.Head().Flags&wire.RequestRepeated != 0 != c.repeated {
+				t.Errorf("%+v: the repeat has %q and %q", c, body, s.Head())
 			}
-			s.answer(200, "", "")
+			s.Answer(200, "", "")
 		}
-		conn.expect(c.status, "")
-		if _ = conn.Close(); len(w.router.sessions) > 0 {
+		conn.Expect(c.status, "")
+		if _ = conn.Close(); len(w.Router.Sessions) > 0 {
 			t.Fatalf("%+v: repeated too often", c)
-		}
-	}
-}
-
-// blocksInJoin makes each Join wait as for a backend, and reports its start and its end.
-func blocksInJoin(events chan<- string) option {
-	return func(_ *Config, _ *Deps, rt *fakeRouter) {
-		rt.admit = func(ctx context.Context, r JoinRequest) *Refusal {
-			r.Out.Waiting()
-			events <- "waits"
-			<-ctx.Done()
-			events <- "ends"
-			return &Refusal{Code: wire.CodeGoingAway}
 		}
 	}
 }
@@ -78,16 +67,16 @@ func blocksInJoin(events chan<- string) option {
 func TestRoomLearnsThatTheClientHasLeft(t *testing.T) {
 	w := newFixture(t)
 	for _, streams := range []bool{false, true} {
-		c, s := w.call("GET", "")
+		c, s := w.Call("GET", "")
 		if streams {
-			s.begin(200, 0, "", "a")
-			c.response("GET")
+			s.Begin(200, 0, "", "a")
+			c.Response("GET")
 		}
 		_ = c.Close()
-		s.awaitLeave(t)
+		s.AwaitLeave(t)
 	}
 	events := make(chan string, 2)
-	c := newFixture(t, blocksInJoin(events)).sendRaw("GET /room/abc HTTP/1.1\r\n" + bearer + "\r\n")
+	c := newFixture(t, blocksInJoin(events)).SendRaw("GET /room/abc HTTP/1.1\r\n" + bearer + "\r\n")
 	testenv.Receive(t, events, "no join has begun")
 	_ = c.Close()
 	testenv.Receive(t, events, "the join goes on")
@@ -110,9 +99,9 @@ func TestTimeLimitsOfARequest(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, start := newMemoryFixture(t, c.options...), time.Now()
-			conn := w.sendRaw(c.request)
+			conn := w.SendRaw(c.request)
 			_ = conn.SetDeadline(time.Time{})
-			if conn.expect(c.status, ""); time.Since(start) != c.after {
+			if conn.Expect(c.status, ""); time.Since(start) != c.after {
 				t.Errorf("%s: answered after %v", c.name, time.Since(start))
 			}
 			_ = conn.Close()
@@ -122,18 +111,18 @@ func TestTimeLimitsOfARequest(t *testing.T) {
 
 func TestStreamOutlastsTheTimeoutsButAnIdleConnectionDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t).call("GET", "")
+		c, s := newMemoryFixture(t).Call("GET", "")
 		_ = c.SetDeadline(time.Time{})
-		s.begin(200, 0, "", "a")
-		got := c.response("GET")
+		s.Begin(200, 0, "", "a")
+		got := c.Response("GET")
 		time.Sleep(time.Hour)
-		s.send("b")
-		s.out.Kick(wire.CodeNormal, "")
+		s.Send("b")
+		s.Out.Kick(wire.CodeNormal, "")
 		if body, err := io.ReadAll(got.Body); string(body) != "ab" || err != nil {
 			t.Fatalf("got %q and %v", body, err)
 		}
 		start := time.Now()
-		if c.expectEnd(); time.Since(start) != httpIdleTimeout {
+		if c.ExpectEnd(); time.Since(start) != request.IdleTimeout {
 			t.Errorf("closed after %v", time.Since(start))
 		}
 	})
@@ -141,37 +130,37 @@ func TestStreamOutlastsTheTimeoutsButAnIdleConnectionDoesNot(t *testing.T) {
 
 func TestResponseIsAcknowledgedAsTheClientReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t).call("GET", "")
-		s.begin(200, 0, "Content-Length: 1000000\r\n", "")
-		got, part := c.response("GET"), strings.Repeat("x", wire.ResponseWindow/4)
+		c, s := newMemoryFixture(t).Call("GET", "")
+		s.Begin(200, 0, "Content-Length: 1000000\r\n", "")
+		got, part := c.Response("GET"), strings.Repeat("x", wire.ResponseWindow/4)
 		for n := uint64(2); n < 5; n++ {
-			s.send(part)
-			if synctest.Wait(); s.received.Load() == n {
+			s.Send(part)
+			if synctest.Wait(); s.Acknowledged.Load() == n {
 				t.Fatalf("message %d is acknowledged before the client has read it", n)
 			}
 			_, _ = io.ReadFull(got.Body, make([]byte, len(part)))
-			if synctest.Wait(); s.received.Load() != n {
-				t.Fatalf("message %d is read, but %d acknowledged", n, s.received.Load())
+			if synctest.Wait(); s.Acknowledged.Load() != n {
+				t.Fatalf("message %d is read, but %d acknowledged", n, s.Acknowledged.Load())
 			}
 		}
-		s.send(part)
-		time.Sleep(Default().RequestTimeout - time.Second)
+		s.Send(part)
+		time.Sleep(client.Default().RequestTimeout - time.Second)
 		_ = c.SetDeadline(time.Time{})
 		if _, err := io.ReadFull(got.Body, make([]byte, len(part))); err != nil {
 			t.Fatalf("a paused download has ended: %v", err)
 		}
-		s.send(part)
-		time.Sleep(Default().RequestTimeout)
-		s.awaitLeave(t)
+		s.Send(part)
+		time.Sleep(client.Default().RequestTimeout)
+		s.AwaitLeave(t)
 	})
 }
 
 func TestEventSourceGetsNoStatusThatWouldStopItForGood(t *testing.T) {
 	const get = "GET /room/abc HTTP/1.1\r\nAccept: text/event-stream\r\n"
-	w := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.refusal = &Refusal{Code: wire.CodeNoBackend} })
-	w.sendRaw(get + bearer + "\r\n").expectEnd()
-	w.sendRaw(get+"Host: x\r\n\r\n").expect(401, "")
-	w.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").expect(503, "")
+	w := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.Refusal = &entrance.Refusal{Code: wire.CodeNoBackend} })
+	w.SendRaw(get + bearer + "\r\n").ExpectEnd()
+	w.SendRaw(get+"Host: x\r\n\r\n").Expect(401, "")
+	w.SendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").Expect(503, "")
 }
 
 func TestDotSegmentsPassWhereThePathNamesNoRoom(t *testing.T) {
@@ -181,39 +170,39 @@ func TestDotSegmentsPassWhereThePathNamesNoRoom(t *testing.T) {
 			return route
 		}
 	})
-	w.sendRaw("GET /who/a/..%2Fb HTTP/1.1\r\nHost: query\r\n\r\n").expect(200, "/who/a/..%2Fb")
-	w.sendRaw("GET //other/%zz HTTP/1.1\r\nHost: query\r\n\r\n").expect(400, "Bad Request")
-	w.sendRaw("GET /who/..%2Fdocs/b HTTP/1.1\r\nHost: path\r\n\r\n").expect(400, "dot segment")
+	w.SendRaw("GET /who/a/..%2Fb HTTP/1.1\r\nHost: query\r\n\r\n").Expect(200, "/who/a/..%2Fb")
+	w.SendRaw("GET //other/%zz HTTP/1.1\r\nHost: query\r\n\r\n").Expect(400, "Bad Request")
+	w.SendRaw("GET /who/..%2Fdocs/b HTTP/1.1\r\nHost: path\r\n\r\n").Expect(400, "dot segment")
 }
 
 func TestOpenRequestsAreLimited(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.RequestsPerRoom, c.ConnsPerApp = 1, 2 })
-	get := func(room string) *rawHTTP { return w.sendRaw("GET /room/" + room + " HTTP/1.1\r\n" + bearer + "\r\n") }
-	first, s := w.call("GET", "")
-	if got := get("abc").expect(503, "--limit-requests-per-room"); got.Header.Get("Retry-After") == "" {
+	get := func(room string) *rawHTTP { return w.SendRaw("GET /room/" + room + " HTTP/1.1\r\n" + bearer + "\r\n") }
+	first, s := w.Call("GET", "")
+	if got := get("abc").Expect(503, "--limit-requests-per-room"); got.Header.Get("Retry-After") == "" {
 		t.Errorf("got %v", got.Header)
 	}
 	get("other")
-	w.awaitRequest()
-	get("third").expect(503, "--limit-conns-per-app")
-	s.answer(200, "", "")
-	first.expect(200, "")
-	w.call("GET", "")
+	w.AwaitRequest()
+	get("third").Expect(503, "--limit-conns-per-app")
+	s.Answer(200, "", "")
+	first.Expect(200, "")
+	w.Call("GET", "")
 
 	limited := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) {
-		rt.refusal = &Refusal{Code: wire.CodeTryLater, RateLimited: true}
+		rt.Refusal = &entrance.Refusal{Code: wire.CodeTryLater, RateLimited: true}
 	})
-	limited.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").expect(429, "")
+	limited.SendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").Expect(429, "")
 }
 
 func TestBodiesCountAgainstTheMemoryBudget(t *testing.T) {
 	memory := pipe.NewBudget(128 << 10)
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
 	post := "POST /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 60000\r\n\r\n" + strings.Repeat("x", 60_000)
-	w.sendRaw(post)
-	s := w.awaitRequest()
-	w.sendRaw(post).expect(503, "--buffer-memory")
-	s.answer(200, "", "")
+	w.SendRaw(post)
+	s := w.AwaitRequest()
+	w.SendRaw(post).Expect(503, "--buffer-memory")
+	s.Answer(200, "", "")
 	testenv.WaitFor(t, "the memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
 }
 
@@ -221,11 +210,11 @@ func TestDrainEndsStreamsAndAwaitsOtherRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var draining atomic.Bool
 		w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
-		stream, s := w.call("GET", "")
-		s.begin(200, 0, "Content-Type: text/event-stream\r\n", "")
-		events := stream.response("GET")
+		stream, s := w.Call("GET", "")
+		s.Begin(200, 0, "Content-Type: text/event-stream\r\n", "")
+		events := stream.Response("GET")
 		draining.Store(true)
-		post, handler := w.call("POST", "")
+		post, handler := w.Call("POST", "")
 		time.Sleep(time.Second)
 		if _, others := w.srv.Clients(); others != 1 {
 			t.Errorf("%d streams count as clients", others)
@@ -236,11 +225,11 @@ func TestDrainEndsStreamsAndAwaitsOtherRequests(t *testing.T) {
 			t.Errorf("the stream ended with %v", err)
 		}
 		time.Sleep(time.Second)
-		w.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").expect(503, "going away")
+		w.SendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").Expect(503, "going away")
 		if len(drained) > 0 {
 			t.Error("the drain has not waited for the request")
 		}
-		if handler.answer(200, "", ""); !post.expect(200, "").Close {
+		if handler.Answer(200, "", ""); !post.Expect(200, "").Close {
 			t.Error("the connection stays open")
 		}
 		testenv.Check(t, testenv.Receive(t, drained, "the drain goes on"))

@@ -1,4 +1,4 @@
-package client
+package request
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -22,6 +23,8 @@ import (
 )
 
 const (
+	// maxUncharged is the size of the largest buffer that does not count against the memory budget.
+	maxUncharged = 16 << 10
 	// smallBody is the size up to which a body is read in one step.
 	smallBody = 4 << 10
 	// maxBodyRead is the size to which the buffer of a fast upload grows.
@@ -51,7 +54,7 @@ func bodyTimeout(message string) *gateway.Problem {
 type body struct {
 	request      *request
 	pace         *pace // nil without rate limits
-	settings     AppSettings
+	settings     entrance.AppSettings
 	trailerNames string // the names in the client's header Trailer, joined by commas
 	invited      bool   // a client that waits for status 100 has got it
 
@@ -74,8 +77,8 @@ func (b *body) init(r *request) {
 	b.request, b.kept.request = r, r
 	b.done.Store(r.http.ContentLength == 0)
 	switch {
-	case r.srv.addresses.IsExempt(r.hs.sourceAddr):
-	case r.http.ProtoMajor == 2 && r.srv.addresses.IsProxy(r.hs.sourceAddr): // the connection carries the requests of all clients
+	case r.srv.deps.Addresses.IsExempt(r.conn.source):
+	case r.http.ProtoMajor == 2 && r.conn.isFromProxy(): // the connection carries the requests of all clients
 		b.pace = new(pace)
 	default:
 		b.pace = &r.conn.pace
@@ -104,7 +107,7 @@ func (b *body) begin() *gateway.Problem {
 	if length == 0 {
 		return nil
 	}
-	b.settings = r.srv.settingsOf(r.join.App)
+	b.settings = r.srv.deps.Settings(r.join.App)
 	if len(r.http.Trailer) > 0 {
 		b.trailerNames = strings.Join(slices.Sorted(maps.Keys(r.http.Trailer)), ", ")
 	}
@@ -152,7 +155,7 @@ func (b *body) invite() {
 
 // maxPause is how far a body that is read whole may fall behind. The memory budget evicts a large one sooner if it has to.
 func (b *body) maxPause() time.Duration {
-	return max(b.request.srv.cfg.RequestTimeout, handshakeTimeout)
+	return max(b.request.srv.cfg.RequestTimeout, entrance.HandshakeTimeout)
 }
 
 func (b *body) readSmall() *gateway.Problem {
@@ -246,7 +249,7 @@ func (b *body) next(ctx context.Context) ([]byte, error) {
 
 // startRead takes a larger buffer if the last read has filled its own, so that a slow client holds little memory.
 func (b *body) startRead() {
-	size := min(max(len(b.buffer)+1, sessionBufferSize), maxBodyRead)
+	size := min(max(len(b.buffer)+1, maxUncharged), maxBodyRead)
 	pipe.ReturnBuffer(b.buffer)
 	buffer, result := pipe.TakeBuffer(size), make(chan readResult, 1)
 	b.buffer, b.reading = buffer, result
@@ -264,7 +267,7 @@ func (b *body) reserveBacklog() {
 	} else if r.http.ProtoMajor == 2 {
 		size += min(length-b.size, streamWindow)
 	}
-	if b.backlog != nil || b.done.Load() || size <= sessionBufferSize {
+	if b.backlog != nil || b.done.Load() || size <= maxUncharged {
 		return
 	}
 	b.backlog = r.srv.deps.Memory.Reserve(r.consumer, 0, func() { r.stop(problemNoMemory) })
@@ -307,4 +310,60 @@ func (b *body) close() {
 		<-b.reading
 	}
 	b.free()
+}
+
+var problemNoMemory = gateway.Unavailable("busy", "The node has no memory for the request body (--buffer-memory). Try again.")
+
+// keptBody is the copy of a request's body from which each attempt starts. It counts against the memory budget.
+type keptBody struct {
+	request *request
+	bytes   []byte            // pooled
+	dropped bool              // bytes lacks something that the client has sent
+	memory  *pipe.Reservation // nil while bytes is small
+	evicted chan struct{}     // closed when the budget has taken the memory back; nil without a reservation
+}
+
+// add reserves memory as the bytes arrive, so that announcing a large body costs nothing. If it fails, the copy is dropped.
+func (k *keptBody) add(part []byte) (ok bool) {
+	if k.dropped {
+		return false
+	}
+	if size := len(k.bytes) + len(part); size > cap(k.bytes) {
+		grown := pipe.TakeBuffer(max(size, min(2*cap(k.bytes), k.request.maxMessage)))
+		if cap(grown) > maxUncharged && !k.reserve(cap(grown)) {
+			pipe.ReturnBuffer(grown)
+			k.drop()
+			return false
+		}
+		grown = append(grown, k.bytes...)
+		pipe.ReturnBuffer(k.bytes)
+		k.bytes = grown
+	}
+	k.bytes = append(k.bytes, part...)
+	return true
+}
+
+func (k *keptBody) reserve(size int) bool {
+	if r := k.request; k.memory == nil {
+		evicted := make(chan struct{})
+		k.evicted = evicted
+		k.memory = r.srv.deps.Memory.Reserve(r.consumer, min(r.http.ContentLength, int64(r.maxMessage)), func() {
+			close(evicted)
+			if !r.sent.Load() { // otherwise the request only loses its repeats
+				r.stop(problemNoMemory)
+			}
+		})
+	}
+	return k.memory.GrowTo(size)
+}
+
+func (k *keptBody) isEvicted() bool { return k.memory.Evicted() }
+
+func (k *keptBody) drop() {
+	if k.dropped {
+		return
+	}
+	pipe.ReturnBuffer(k.bytes)
+	k.memory.Release()
+	k.bytes, k.evicted, k.dropped = nil, nil, true
 }

@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"bytes"
@@ -11,6 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -20,8 +23,10 @@ import (
 const testMaxBody = 8 << 20
 
 func withUploads(_ *Config, d *Deps, rt *fakeRouter) {
-	rt.isProxy = true
-	d.Settings = func(wire.AppID) AppSettings { return AppSettings{MaxBody: testMaxBody, MaxBodyFlag: "--max-body"} }
+	rt.IsProxy = true
+	d.Settings = func(wire.AppID) entrance.AppSettings {
+		return entrance.AppSettings{MaxBody: testMaxBody, MaxBodyFlag: "--max-body"}
+	}
 }
 
 func randomBody(size int) []byte {
@@ -31,17 +36,17 @@ func randomBody(size int) []byte {
 }
 
 // readUpload acknowledges each message, until it has size bytes or the body or the attempt has ended.
-func (s *fakeSession) readUpload(size int) (body []byte, trailers string) {
+func readUpload(s *fakeSession, size int) (body []byte, trailers string) {
 	for seq := uint64(1); len(body) < size; seq++ {
 		select {
-		case <-s.gone:
+		case <-s.Gone:
 			return body, ""
-		case message := <-s.got:
+		case message := <-s.Got:
 			if message[0] == wire.BodyEnd {
 				return body, message[1:]
 			}
 			body = append(body, message[1:]...)
-			s.out.Acked(seq)
+			s.Out.Acked(seq)
 		}
 	}
 	return body, ""
@@ -54,10 +59,10 @@ func TestLargeBodyStreamsWithItsTrailers(t *testing.T) {
 		r.Trailer = http.Header{"Sum": {"1"}, "Trunkline-User-Id": {"forged"}}
 		expect := w.start(r)
 		s := w.awaitSession()
-		if got, trailers := s.readUpload(math.MaxInt); !bytes.Equal(got, sent) || trailers != "Sum: 1\r\n" {
+		if got, trailers := readUpload(s, math.MaxInt); !bytes.Equal(got, sent) || trailers != "Sum: 1\r\n" {
 			t.Fatalf("got %d bytes and %q", len(got), trailers)
 		}
-		s.answer(201, "", "")
+		s.Answer(201, "", "")
 		if expect(201).Close {
 			t.Error("the connection closes")
 		}
@@ -69,14 +74,14 @@ func TestServerAnswersBeforeTheUploadEnds(t *testing.T) {
 		body, input := io.Pipe()
 		defer input.Close()
 		expect := w.start(w.newRequest("POST", body))
-		s := w.awaitRequest()
-		s.begin(200, 0, "", "a")
+		s := w.AwaitRequest()
+		s.Begin(200, 0, "", "a")
 		response := expect(200)
 		_, _ = io.WriteString(input, "more")
-		if got := s.nextMessage(t); got != "\x00more" {
+		if got := s.NextMessage(t); got != "\x00more" {
 			t.Errorf("the backend got %q", got)
 		}
-		s.out.Kick(wire.CodeNormal, "")
+		s.Out.Kick(wire.CodeNormal, "")
 		if got := w.text(response); got != "a" {
 			t.Errorf("the client got %q", got)
 		}
@@ -89,14 +94,14 @@ func TestLargeBodyIsRepeatedOnlyIfNoServerHasReadIt(t *testing.T) {
 		r := w.newRequest("PUT", bytes.NewReader(sent))
 		r.Header.Set("Idempotency-Key", "k")
 		expect := w.start(r)
-		s := w.awaitRequest()
-		s.nextMessage(t)
-		s.out.Kick(wire.CodeUnhandled, "")
+		s := w.AwaitRequest()
+		s.NextMessage(t)
+		s.Out.Kick(wire.CodeUnhandled, "")
 		s = w.awaitSession()
-		if got, _ := s.readUpload(2 << 20); !bytes.Equal(got[:2<<20], sent[:2<<20]) || string(s.head().Headers.Get("Content-Length")) != "4194304" {
-			t.Fatalf("the repeat has another body, or the head %q", s.head())
+		if got, _ := readUpload(s, 2<<20); !bytes.Equal(got[:2<<20], sent[:2<<20]) || string(s.Head().Headers.Get("Content-Length")) != "4194304" {
+			t.Fatalf("the repeat has another body, or the head %q", s.Head())
 		}
-		s.out.Kick(wire.CodeUndelivered, "")
+		s.Out.Kick(wire.CodeUndelivered, "")
 		expect(502)
 	}, withUploads)
 }
@@ -108,9 +113,9 @@ func TestBodyAboveItsLimitNamesTheSettingToClientAndAgent(t *testing.T) {
 		for _, body := range []io.Reader{bytes.NewReader(large), io.MultiReader(bytes.NewReader(large))} { // the second has no length
 			expect := w.start(w.newRequest("PUT", body))
 			s := w.awaitSession()
-			s.readUpload(math.MaxInt)
-			s.awaitLeave(t)
-			for who, got := range map[string]string{"client": w.text(expect(413)), "agent": s.canceled.Reason, "log": w.log.String()} {
+			readUpload(s, math.MaxInt)
+			s.AwaitLeave(t)
+			for who, got := range map[string]string{"client": w.text(expect(413)), "agent": s.Canceled.Reason, "log": w.Log.String()} {
 				if !strings.Contains(got, want) {
 					t.Errorf("the %s has %q", who, got)
 				}
@@ -121,13 +126,13 @@ func TestBodyAboveItsLimitNamesTheSettingToClientAndAgent(t *testing.T) {
 
 func TestSDKGetsASlowBodyWholeAndNoLargeOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withUploads, withEcho, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.isProxy = false })
+		w := newMemoryFixture(t, withUploads, withEcho, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.IsProxy = false })
 		post := "POST /room/abc HTTP/1.1\r\n" + bearer
-		c := w.sendRaw(post + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n")
-		time.Sleep(2 * gatherPause)
+		c := w.SendRaw(post + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n")
+		time.Sleep(2 * request.GatherPause)
 		_, _ = io.WriteString(c, "1\r\nb\r\n0\r\n\r\n")
-		c.expect(200, "POST  ab")
-		w.sendRaw(post+"Expect: 100-continue\r\nContent-Length: 1048577\r\n\r\n").expect(413, "1048576 bytes (--max-message")
+		c.Expect(200, "POST  ab")
+		w.SendRaw(post+"Expect: 100-continue\r\nContent-Length: 1048577\r\n\r\n").Expect(413, "1048576 bytes (--max-message")
 		time.Sleep(time.Second) // net/http waits before it closes
 	})
 }
@@ -137,17 +142,17 @@ func TestStalledUploadHoldsOneWindowAndTimesOut(t *testing.T) {
 		memory := pipe.NewBudget(64 << 20)
 		w := newMemoryFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
 		for size, status := range map[int]int{10: 408, 4 << 20: 504} { // the client stalls, or the server
-			c := w.sendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 5000000\r\n\r\n")
+			c := w.SendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 5000000\r\n\r\n")
 			_ = c.SetDeadline(time.Time{})
-			s := w.awaitRequest()
-			time.Sleep(Default().RequestTimeout / 2)
+			s := w.AwaitRequest()
+			time.Sleep(client.Default().RequestTimeout / 2)
 			go func() { _, _ = c.Write(make([]byte, size)) }()
 			start, sent := time.Now(), 0
-			c.expect(status, "--request-timeout")
-			for len(s.got) > 0 {
-				sent += len(<-s.got)
+			c.Expect(status, "--request-timeout")
+			for len(s.Got) > 0 {
+				sent += len(<-s.Got)
 			}
-			if sent > wire.RequestWindow+wire.MaxFragment || time.Since(start) != Default().RequestTimeout {
+			if sent > wire.RequestWindow+wire.MaxFragment || time.Since(start) != client.Default().RequestTimeout {
 				t.Errorf("got %d after %d bytes and %v", status, sent, time.Since(start))
 			}
 		}
@@ -163,17 +168,17 @@ func TestStalledUploadsHoldUpNoOtherStream(t *testing.T) {
 	large := make([]byte, 4<<20)
 	for range 8 {
 		w.start(w.newRequest("PUT", bytes.NewReader(large)))
-		w.awaitRequest()
+		w.AwaitRequest()
 	}
 	w.start(w.newRequest("PUT", bytes.NewReader(large)))
-	if got, _ := w.awaitSession().readUpload(math.MaxInt); len(got) != len(large) || w.metric("client_sockets") != 1 {
-		t.Errorf("got %d bytes, on %v connections", len(got), w.metric("client_sockets"))
+	if got, _ := readUpload(w.awaitSession(), math.MaxInt); len(got) != len(large) || w.Metric("client_sockets") != 1 {
+		t.Errorf("got %d bytes, on %v connections", len(got), w.Metric("client_sockets"))
 	}
 }
 
 func TestWindowOfAWaitingStreamCountsAgainstTheMemoryBudget(t *testing.T) {
 	events := make(chan string, 2)
-	w := newWebClient(t, 2, withUploads, blocksInJoin(events), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(3 * streamWindow) })
+	w := newWebClient(t, 2, withUploads, blocksInJoin(events), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(3 * request.StreamWindow) })
 	large := make([]byte, 4<<20)
 	w.start(w.newRequest("PUT", bytes.NewReader(large)))
 	testenv.Receive(t, events, "the first upload does not wait")
@@ -190,14 +195,14 @@ func TestChunkedBodyArrivesWholeUnlessItPausesAndMayStream(t *testing.T) {
 	}{{900 * time.Millisecond, testMaxBody, "2"}, {2 * time.Second, testMaxBody, ""}, {2 * time.Second, 1 << 20, "2"}} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newMemoryFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) {
-				d.Settings = func(wire.AppID) AppSettings { return AppSettings{MaxBody: c.maxBody} }
+				d.Settings = func(wire.AppID) entrance.AppSettings { return entrance.AppSettings{MaxBody: c.maxBody} }
 			})
-			conn := w.sendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
+			conn := w.SendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
 			for _, chunk := range []string{"1\r\na\r\n", "1\r\nb\r\n", "0\r\n\r\n"} {
 				time.Sleep(c.pause)
 				_, _ = io.WriteString(conn, chunk)
 			}
-			if got := w.awaitSession().head().Headers.Get("Content-Length"); string(got) != c.length {
+			if got := w.awaitSession().Head().Headers.Get("Content-Length"); string(got) != c.length {
 				t.Errorf("%+v: the length is %q", c, got)
 			}
 		})
@@ -207,13 +212,13 @@ func TestChunkedBodyArrivesWholeUnlessItPausesAndMayStream(t *testing.T) {
 func TestRefusalOutlastsAnUploadThatBreaksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t, withUploads)
-		c := w.sendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
-		s := w.awaitRequest()
-		s.begin(401, 0, "Content-Length: 2\r\n", "")
-		response := c.response("POST")
+		c := w.SendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
+		s := w.AwaitRequest()
+		s.Begin(401, 0, "Content-Length: 2\r\n", "")
+		response := c.Response("POST")
 		_, _ = io.WriteString(c, "no chunk\r\n")
 		synctest.Wait()
-		s.send("no")
+		s.Send("no")
 		if body, err := io.ReadAll(response.Body); string(body) != "no" {
 			t.Errorf("got %q and %v", body, err)
 		}
@@ -222,11 +227,11 @@ func TestRefusalOutlastsAnUploadThatBreaksOff(t *testing.T) {
 
 func TestPausedUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t, withUploads).call("PUT", "Content-Length: 5000000\r\n")
-		s.begin(200, 0, "", "")
-		c.response("PUT")
-		time.Sleep(Default().RequestTimeout)
-		s.awaitLeave(t)
+		c, s := newMemoryFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")
+		s.Begin(200, 0, "", "")
+		c.Response("PUT")
+		time.Sleep(client.Default().RequestTimeout)
+		s.AwaitLeave(t)
 	})
 }
 
@@ -242,7 +247,7 @@ func TestAnswerToAnUnfinishedUploadPrecedesTheResetOfItsStream(t *testing.T) {
 		_, err := io.ReadFull(response.Body, make([]byte, 1))
 		testenv.Check(t, err)
 		start := time.Now()
-		if w.text(response); time.Since(start) != resetDelay {
+		if w.text(response); time.Since(start) != request.ResetDelay {
 			t.Errorf("the stream has ended %v after the response", time.Since(start))
 		}
 	})
@@ -250,11 +255,11 @@ func TestAnswerToAnUnfinishedUploadPrecedesTheResetOfItsStream(t *testing.T) {
 
 func TestUnreadUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t, withUploads).call("PUT", "Content-Length: 5000000\r\n")
-		s.begin(200, 0, "", "")
-		c.response("PUT")
+		c, s := newMemoryFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")
+		s.Begin(200, 0, "", "")
+		c.Response("PUT")
 		go func() { _, _ = c.Write(make([]byte, 4<<20)) }()
-		time.Sleep(Default().RequestTimeout)
-		s.awaitLeave(t)
+		time.Sleep(client.Default().RequestTimeout)
+		s.AwaitLeave(t)
 	})
 }

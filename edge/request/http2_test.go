@@ -1,4 +1,4 @@
-package client
+package request_test
 
 import (
 	"context"
@@ -15,6 +15,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -42,8 +45,8 @@ func inBothVersions(t *testing.T, f func(t *testing.T, w *webClient), options ..
 }
 
 func (w *webClient) newRequest(method string, body io.Reader) *http.Request {
-	r, err := http.NewRequestWithContext(w.t.Context(), method, "https://"+w.http.String()+"/room/abc?token="+goodToken, body)
-	testenv.Check(w.t, err)
+	r, err := http.NewRequestWithContext(w.T.Context(), method, "https://"+w.HTTP.String()+"/room/abc?token="+goodToken, body)
+	testenv.Check(w.T, err)
 	return r
 }
 
@@ -57,19 +60,19 @@ func (w *webClient) start(r *http.Request) (expect func(status int) *http.Respon
 		result <- err
 	}()
 	return func(status int) *http.Response {
-		w.t.Helper()
-		testenv.Check(w.t, testenv.Receive(w.t, result, "no response has arrived"))
+		w.T.Helper()
+		testenv.Check(w.T, testenv.Receive(w.T, result, "no response has arrived"))
 		if response.StatusCode != status || response.ProtoMajor != w.version {
-			w.t.Fatalf("got %s %s %q, want %d", response.Proto, response.Status, w.text(response), status)
+			w.T.Fatalf("got %s %s %q, want %d", response.Proto, response.Status, w.text(response), status)
 		}
 		return response
 	}
 }
 
 func (w *webClient) text(response *http.Response) string {
-	w.t.Helper()
+	w.T.Helper()
 	body, err := io.ReadAll(response.Body)
-	testenv.Check(w.t, err)
+	testenv.Check(w.T, err)
 	return string(body)
 }
 
@@ -78,18 +81,18 @@ func TestStreamsCountAgainstTheLimitsOfConnections(t *testing.T) {
 		w := newWebClient(t, 2, func(cfg *Config, _ *Deps, _ *fakeRouter) { cfg.ConnsPerIP, cfg.ConnsPerApp = c.perIP, c.perApp })
 		open := func() (*fakeSession, *http.Response) {
 			expect := w.start(w.newRequest("GET", nil))
-			s := w.awaitRequest()
-			s.begin(200, 0, "", "")
+			s := w.AwaitRequest()
+			s.Begin(200, 0, "", "")
 			return s, expect(200)
 		}
 		first, response := open()
 		for range 7 {
 			open()
 		}
-		if got := w.text(w.start(w.newRequest("GET", nil))(c.status)); !strings.Contains(got, flag) || w.metric("client_sockets") != 1 {
-			t.Errorf("got %q on %v connections", got, w.metric("client_sockets"))
+		if got := w.text(w.start(w.newRequest("GET", nil))(c.status)); !strings.Contains(got, flag) || w.Metric("client_sockets") != 1 {
+			t.Errorf("got %q on %v connections", got, w.Metric("client_sockets"))
 		}
-		first.out.Kick(wire.CodeNormal, "")
+		first.Out.Kick(wire.CodeNormal, "")
 		w.text(response)
 		open()
 	}
@@ -100,18 +103,18 @@ func TestHTTP2StreamOutlastsTheTimeoutsUnlessItIsNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSlowReader(t, secure)
 		expect := w.start(w.newRequest("POST", strings.NewReader("hi")))
-		s := w.awaitRequest()
-		s.begin(200, 0, "", "a")
+		s := w.AwaitRequest()
+		s.Begin(200, 0, "", "a")
 		response := expect(200)
 		time.Sleep(time.Hour)
-		s.send("b")
+		s.Send("b")
 		_, err := io.ReadFull(response.Body, make([]byte, 2))
 		testenv.Check(t, err)
-		s.send(strings.Repeat("x", 30_000))
-		time.Sleep(Default().RequestTimeout)
-		s.awaitLeave(t)
-		time.Sleep(httpIdleTimeout + time.Minute)
-		if open := w.metric("client_sockets"); open != 0 {
+		s.Send(strings.Repeat("x", 30_000))
+		time.Sleep(client.Default().RequestTimeout)
+		s.AwaitLeave(t)
+		time.Sleep(request.IdleTimeout + time.Minute)
+		if open := w.Metric("client_sockets"); open != 0 {
 			t.Errorf("%v idle connections are open", open)
 		}
 	})
@@ -128,11 +131,11 @@ func TestInterimResponsesAndTrailersPass(t *testing.T) {
 					return nil
 				},
 			})))
-			s := w.awaitRequest()
-			s.begin(103, wire.ResponseInterim, "Link: </a>\r\nSet-Cookie: a=1\r\n", "")
-			s.begin(200, wire.ResponseTrailers, announced, "<html>")
-			s.send("")
-			s.send("Sum: 1\r\nSet-Cookie: a=1\r\n")
+			s := w.AwaitRequest()
+			s.Begin(103, wire.ResponseInterim, "Link: </a>\r\nSet-Cookie: a=1\r\n", "")
+			s.Begin(200, wire.ResponseTrailers, announced, "<html>")
+			s.Send("")
+			s.Send("Sum: 1\r\nSet-Cookie: a=1\r\n")
 			got := expect(200)
 			if w.text(got) != "<html>" || fmt.Sprint(got.Trailer) != "map[Sum:[1]]" || interim != "103 map[Link:[</a>]]" {
 				t.Errorf("got %q, and the trailers %v", interim, got.Trailer)
@@ -182,13 +185,13 @@ func TestRequestGetsTheSameStatusOnANewAndOnAUsedConnection(t *testing.T) {
 		"GET /room/abc/" + strings.Repeat("x", 20_000) + " HTTP/1.1\r\n" + bearer: 414,
 	} {
 		for _, earlier := range []string{"", "/status", "/room/abc"} {
-			c := w.sendRaw("")
+			c := w.SendRaw("")
 			if earlier != "" {
 				_, _ = io.WriteString(c, "GET "+earlier+" HTTP/1.1\r\n"+bearer+"\r\n")
-				c.expect(200, "")
+				c.Expect(200, "")
 			}
 			_, _ = io.WriteString(c, request+"\r\n")
-			if got := c.response("POST"); got.StatusCode != status {
+			if got := c.Response("POST"); got.StatusCode != status {
 				t.Errorf("%.180q after %q: got %s, want %d", request, earlier, got.Status, status)
 			}
 			_ = c.Close()
@@ -200,21 +203,21 @@ func TestDrainLetsADownloadFinishInItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)
 		download := func() (*fakeSession, io.Reader) {
-			c, s := w.call("GET", "")
-			s.begin(200, 0, "", "a")
-			return s, c.response("GET").Body
+			c, s := w.Call("GET", "")
+			s.Begin(200, 0, "", "a")
+			return s, c.Response("GET").Body
 		}
 		s, fits := download()
 		_, late := download()
 		start := time.Now()
 		testenv.Check(t, w.srv.Redirect(t.Context(), math.MaxInt, 0, true))
-		time.Sleep(Default().FinishWithin - time.Second)
-		s.send("b")
-		s.out.Kick(wire.CodeNormal, "")
+		time.Sleep(client.Default().FinishWithin - time.Second)
+		s.Send("b")
+		s.Out.Kick(wire.CodeNormal, "")
 		if body, err := io.ReadAll(fits); string(body) != "ab" || err != nil {
 			t.Errorf("got %q and %v", body, err)
 		}
-		if _, err := io.ReadAll(late); err == nil || time.Since(start) != Default().FinishWithin {
+		if _, err := io.ReadAll(late); err == nil || time.Since(start) != client.Default().FinishWithin {
 			t.Errorf("the late download ended with %v after %v", err, time.Since(start))
 		}
 	})
@@ -222,29 +225,29 @@ func TestDrainLetsADownloadFinishInItsTime(t *testing.T) {
 
 func TestChunkedRequestIsTheLastOnAProxysConnection(t *testing.T) {
 	post := "POST /room/abc HTTP/1.1\r\n" + bearer
-	c := newFixture(t, withEcho, withHTTPProxy).sendRaw(post + "Content-Length: 200\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + post + "\r\n")
-	c.expect(200, "")
-	c.expectEnd()
+	c := newFixture(t, withEcho, withHTTPProxy).SendRaw(post + "Content-Length: 200\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + post + "\r\n")
+	c.Expect(200, "")
+	c.ExpectEnd()
 }
 
 func TestDrainSendsALongPollAway(t *testing.T) {
 	w := newFixture(t)
-	c := w.sendRaw("GET /room/abc/socket.io/?EIO=4&transport=polling HTTP/1.1\r\n" + bearer + "\r\n")
-	w.awaitRequest()
+	c := w.SendRaw("GET /room/abc/socket.io/?EIO=4&transport=polling HTTP/1.1\r\n" + bearer + "\r\n")
+	w.AwaitRequest()
 	testenv.Check(t, w.srv.Redirect(t.Context(), math.MaxInt, 0, true))
-	c.expect(503, "going away")
+	c.Expect(503, "going away")
 }
 
 func TestEvictionOfAResponseSparesTheOtherStreams(t *testing.T) {
 	w := newWebClient(t, 2, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(512 << 10) })
 	w.transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10}
 	expect := w.start(w.newRequest("GET", nil))
-	other := w.awaitRequest()
+	other := w.AwaitRequest()
 	w.start(w.newRequest("GET", nil))
-	unread := w.awaitRequest()
-	unread.begin(200, 0, "", strings.Repeat("x", wire.ResponseWindow))
-	unread.awaitLeave(t)
-	other.answer(200, "", "")
+	unread := w.AwaitRequest()
+	unread.Begin(200, 0, "", strings.Repeat("x", wire.ResponseWindow))
+	unread.AwaitLeave(t)
+	other.Answer(200, "", "")
 	expect(200)
 }
 
@@ -253,7 +256,7 @@ func newSlowReader(t *testing.T, secure *tls.Config) *webClient {
 	w := &webClient{fixture: newMemoryFixture(t, withTLS(secure)), version: 2}
 	w.transport = &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10},
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return dialAddr(w.http) },
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return entrancetest.Dial(w.HTTP) },
 	}
 	return w
 }
@@ -266,13 +269,13 @@ func TestStreamsThatTakeTurnsAreNotAborted(t *testing.T) {
 		var responses []func(int) *http.Response
 		for range 5 {
 			responses = append(responses, w.start(w.newRequest("GET", nil)))
-			sessions = append(sessions, w.awaitRequest())
+			sessions = append(sessions, w.AwaitRequest())
 		}
 		for _, s := range sessions {
-			s.answer(200, "", strings.Repeat("x", 30_000))
+			s.Answer(200, "", strings.Repeat("x", 30_000))
 		}
 		for _, expect := range responses {
-			time.Sleep(Default().RequestTimeout / 2)
+			time.Sleep(client.Default().RequestTimeout / 2)
 			if got := w.text(expect(200)); len(got) != 30_000 {
 				t.Errorf("got %d bytes", len(got))
 			}

@@ -1,0 +1,260 @@
+package entrancetest
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Timeout is how long a test waits for the server.
+const Timeout = 20 * time.Second
+
+// Bearer has the headers that a request needs on the shared host.
+const Bearer = "Host: x\r\nAuthorization: Bearer " + Token + "\r\n"
+
+// UpgradeHeaders make a request the upgrade of a WebSocket.
+const UpgradeHeaders = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n" +
+	"Sec-WebSocket-Protocol: v2, v1\r\nSec-WebSocket-Extensions: permessage-deflate\r\n"
+
+// Server is the part of client.Server that a Node runs.
+type Server interface {
+	Run(context.Context) error
+	ServeHTTP(context.Context, net.Listener) error
+	ServeTCP(context.Context, net.Listener) error
+	Collect(metrics.Emit)
+	CheckIdle() error
+}
+
+// Node is a server under test, with its fake router and its log.
+type Node struct {
+	T      testing.TB
+	Router *Router
+	Log    *testenv.Buffer
+
+	// Set by Start.
+	HTTP, TCP net.Addr
+	Stop      context.CancelFunc
+	Stopped   chan error // gets a result from each of the server's three goroutines
+	server    Server
+}
+
+// NewNode returns a Node that has yet to be started.
+func NewNode(t testing.TB) *Node { return &Node{T: t, Router: NewRouter(), Log: &testenv.Buffer{}} }
+
+// Logger returns a logger that writes to n.Log and to standard error.
+func (n *Node) Logger() *slog.Logger {
+	return slog.New(slog.NewTextHandler(io.MultiWriter(n.Log, os.Stderr), &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+// Loops returns the loops for the server's readers. It returns nil under make plain, which tests what other systems run.
+func (n *Node) Loops() *loop.Group {
+	if os.Getenv("TRUNKLINE_NO_LOOPS") != "" {
+		return nil
+	}
+	t := n.T
+	loops := loop.NewGroup(loop.Config{MaxLoops: 2, OnPanic: func(r any) { t.Error(r) }})
+	t.Cleanup(loops.Close)
+	return loops
+}
+
+// Policy serves every app, with messages of up to 1 MiB.
+func Policy(app wire.AppID) (allowed bool, maxMessage int) { return !app.IsZero(), 1 << 20 }
+
+// EchoBody answers an ordinary request with its body.
+func EchoBody(w http.ResponseWriter, r *http.Request) {
+	b, _ := io.ReadAll(r.Body)
+	_, _ = w.Write(b)
+}
+
+// Start runs the server until the test ends. The test then fails if the server has left something behind, or has logged a token.
+func (n *Node) Start(server Server, listen func(testing.TB) net.Listener) {
+	ctx, cancel := context.WithCancel(context.Background())
+	n.server = server
+	n.Stop = cancel
+	n.Stopped = make(chan error, 3)
+	lnHTTP, lnTCP := listen(n.T), listen(n.T)
+	n.HTTP = lnHTTP.Addr()
+	n.TCP = lnTCP.Addr()
+	go func() { n.Stopped <- server.Run(ctx) }()
+	go func() { n.Stopped <- server.ServeHTTP(ctx, lnHTTP) }()
+	go func() { n.Stopped <- server.ServeTCP(ctx, lnTCP) }()
+	n.T.Cleanup(n.stopAndCheckLeaks)
+}
+
+func (n *Node) stopAndCheckLeaks() {
+	n.Stop()
+	for range cap(n.Stopped) {
+		select {
+		case err := <-n.Stopped:
+			if err != nil {
+				n.T.Errorf("server ended with %v", err)
+			}
+		case <-time.After(Timeout):
+			n.T.Error("the server did not stop")
+			return
+		}
+	}
+	if err := n.server.CheckIdle(); err != nil {
+		n.T.Error(err)
+	}
+	for _, secret := range []string{Token, "0123456789012345"} {
+		if strings.Contains(n.Log.String(), secret) {
+			n.T.Errorf("the log has a token: %s", n.Log)
+		}
+	}
+}
+
+// Metric returns the value of one of the server's metrics.
+func (n *Node) Metric(name string, labels ...string) float64 {
+	return testenv.Metric(n.server.Collect, name, labels...)
+}
+
+// memoryListener accepts net.Pipe connections. It is its own net.Addr, so that Dial can reach it through its address.
+type memoryListener struct {
+	conns chan net.Conn
+	done  <-chan struct{}
+	close context.CancelFunc
+}
+
+// ListenInMemory returns a listener without sockets, so that the server's timeouts follow the fake clock of synctest.
+func ListenInMemory(testing.TB) net.Listener {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &memoryListener{conns: make(chan net.Conn), done: ctx.Done(), close: cancel}
+}
+
+func (l *memoryListener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.done:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *memoryListener) Close() error {
+	l.close()
+	return nil
+}
+
+func (l *memoryListener) Addr() net.Addr { return l }
+func (*memoryListener) Network() string  { return "memory" }
+func (*memoryListener) String() string   { return "memory" }
+
+// FromLoopback is a connection whose other end is 127.0.0.1.
+type FromLoopback struct{ net.Conn }
+
+// RemoteAddr implements net.Conn.
+func (FromLoopback) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+// Dial connects to a listener on loopback or in memory.
+func Dial(addr net.Addr) (net.Conn, error) {
+	ln, ok := addr.(*memoryListener)
+	if !ok {
+		return net.Dial("tcp", addr.String())
+	}
+	server, client := net.Pipe()
+	select {
+	case ln.conns <- FromLoopback{server}:
+	case <-ln.done:
+	}
+	return client, nil
+}
+
+// DialRaw connects to one of the node's ports, until the test ends.
+func (n *Node) DialRaw(addr net.Addr) net.Conn {
+	n.T.Helper()
+	c, err := Dial(addr)
+	if err != nil {
+		n.T.Fatal(err)
+	}
+	n.T.Cleanup(func() { _ = c.Close() })
+	_ = c.SetDeadline(time.Now().Add(2 * Timeout))
+	return c
+}
+
+// RawHTTP sends any bytes, and reads responses with net/http's parser.
+type RawHTTP struct {
+	T testing.TB
+	net.Conn
+	Reader *bufio.Reader
+}
+
+// SendRaw sends request on a new connection.
+func (n *Node) SendRaw(request string) *RawHTTP {
+	c := n.DialRaw(n.HTTP)
+	_, _ = io.WriteString(c, request)
+	return &RawHTTP{n.T, c, bufio.NewReader(c)}
+}
+
+// Call sends a request without a body to the room "abc", and waits until its session has it.
+func (n *Node) Call(method, headers string) (*RawHTTP, *Session) {
+	n.T.Helper()
+	c := n.SendRaw(method + " /room/abc HTTP/1.1\r\n" + Bearer + headers + "\r\n")
+	return c, n.AwaitRequest()
+}
+
+// AwaitRequest returns the next attempt, once it has its first message.
+func (n *Node) AwaitRequest() *Session {
+	n.T.Helper()
+	s := testenv.Receive(n.T, n.Router.Sessions, "no client has joined")
+	s.NextMessage(n.T)
+	return s
+}
+
+// Response reads the head of the response to a request with the given method.
+func (c *RawHTTP) Response(method string) *http.Response {
+	c.T.Helper()
+	response, err := http.ReadResponse(c.Reader, &http.Request{Method: method})
+	if err != nil {
+		c.T.Fatalf("read the response: %v", err)
+	}
+	return response
+}
+
+// Expect reads a whole response, whose body must contain text.
+func (c *RawHTTP) Expect(status int, text string) *http.Response {
+	c.T.Helper()
+	response := c.Response("GET")
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != status || !strings.Contains(string(body), text) {
+		c.T.Fatalf("got %d %.200q and %v, want %d with %.200q", response.StatusCode, body, err, status, text)
+	}
+	return response
+}
+
+// ExpectEnd fails unless the connection ends without further bytes.
+func (c *RawHTTP) ExpectEnd() {
+	c.T.Helper()
+	if rest, err := io.ReadAll(c.Reader); err != nil || len(rest) > 0 {
+		c.T.Fatalf("got %q and %v, want the end of the connection", rest, err)
+	}
+}
+
+// Request sends an ordinary request on c, and returns the body of the response.
+func (n *Node) Request(c net.Conn, headers ...string) string {
+	n.T.Helper()
+	_, _ = fmt.Fprintf(c, "POST /status HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n%s\r\n{}", strings.Join(headers, ""))
+	response, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		n.T.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.Close {
+		n.T.Fatalf("the connection cannot be reused: %v, %v", err, response.Header)
+	}
+	return string(body)
+}

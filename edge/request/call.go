@@ -1,0 +1,276 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// HeadSpace is more than the node adds to the head of a request or a response.
+const HeadSpace = 2 << 10
+
+// call is what an HTTP request and an upgrade for a room have in common: an admission, and attempts whose verdicts come from a state
+// machine. One goroutine owns it, and any may call stop.
+type call struct {
+	gateway.Call               // zero until admit
+	srv          *Server       // never nil
+	http         *http.Request // never nil
+
+	// These fields are zero unless admit has succeeded.
+	join       entrance.JoinRequest // each attempt fills in the head
+	maxMessage int                  // the app's size limit for a message
+	consumer   ratelimit.Consumer   // whom the call counts against
+
+	flags  wire.RequestFlags // those that the admission has decided, for each attempt's head
+	places places            // zero again after release
+
+	fate    delivery.Request                // the router shares it during an attempt
+	ctx     context.Context                 // ends when the client leaves, or with stop
+	cancel  context.CancelFunc              // ends ctx
+	stopped atomic.Pointer[gateway.Problem] // from the first call of stop; nil before
+}
+
+func (c *call) init(ctx context.Context, s *Server, r *http.Request) {
+	c.srv = s
+	c.http = r
+	c.ctx, c.cancel = context.WithCancel(ctx)
+}
+
+// admit finds the room, checks the token, and fills in c.join except for its head.
+func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.TokenCache) (p *gateway.Problem) {
+	c.Call, p = c.srv.deps.Sites.Parse(site, c.http, from)
+	if p != nil {
+		return p
+	}
+	claims, p := c.authorize(tokens)
+	if p != nil {
+		return p
+	}
+	if site.Route == nil {
+		if refusal := c.srv.deps.Admitter.CheckSharedPath(&claims); refusal != nil {
+			return problemOfAdmission(refusal)
+		}
+	}
+	if site.Route != nil {
+		c.flags |= wire.RequestOwnHost
+	}
+	if site.ServerLogin() {
+		c.flags |= wire.RequestAnonymous
+	}
+	if claims.Server {
+		c.flags |= wire.RequestServer
+	}
+	return c.enterRoom(claims)
+}
+
+// authorize returns the claims of the call's token, or only the app if its server checks logins.
+func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p *gateway.Problem) {
+	var err error
+	switch {
+	case c.ServerLogin():
+		return entrance.Claims{App: c.Route.App}, nil
+	case c.TokenInURL && !c.srv.cfg.URLTokens:
+		err = entrance.TokenError("URL tokens are disabled; send the header Authorization: Bearer TOKEN, or start the node with --url-tokens")
+	case c.Token == "":
+		err = entrance.TokenError("The request has no token; log in, and send the header Authorization: Bearer TOKEN or append ?token=TOKEN")
+	default:
+		claims, err = c.srv.deps.Admitter.VerifyCached(tokens, c.Token)
+	}
+	if err == nil && c.Route != nil {
+		err = claims.CheckApp(c.Route.App)
+	}
+	if err == nil {
+		return claims, nil
+	}
+	refusal := entrance.RefuseToken(err)
+	if refusal.Code == wire.CodeTryLater {
+		return claims, gateway.Unavailable("not_ready", "The node cannot verify the token yet. Try again.")
+	}
+	if !gateway.IsPreflight(c.http) {
+		c.srv.deps.Counters.Failed.Add("bad_token", 1)
+	}
+	return claims, gateway.Unauthorized(cmp.Or(refusal.Reason, "The token is invalid. Log in again."))
+}
+
+// enterRoom admits the claims to the call's room.
+func (c *call) enterRoom(claims entrance.Claims) *gateway.Problem {
+	admitted, refusal := c.srv.deps.Admitter.Admit(claims)
+	if refusal != nil {
+		return problemOfAdmission(refusal)
+	}
+	room, refusal := admitted.FindRoom(c.Room)
+	if refusal != nil {
+		return problemOfAdmission(refusal)
+	}
+	join, refusal := admitted.Join(room, c.From.Addr, wire.HTTPTransport)
+	if refusal != nil {
+		return problemOfAdmission(refusal)
+	}
+	if len(c.BackendVersion) > wire.MaxVersionText {
+		if uses := c.srv.deps.UsesVersions; uses != nil && uses(claims.App, room) {
+			return gateway.LongVersion
+		}
+		c.BackendVersion = "" // the parameter is the app's own
+	}
+	join.RoomName = c.Room
+	join.Fate = &c.fate
+	join.BackendVersion = c.BackendVersion
+	join.VersionInQuery = c.VersionInQuery
+	join.Home = c.Home
+	c.join = join
+	c.maxMessage = admitted.MaxMessage
+	c.consumer = c.srv.deps.Apps.ConsumerOf(&c.join)
+	return nil
+}
+
+// problemOfAdmission returns the response to a valid token that does not open the room.
+func problemOfAdmission(why *entrance.Refusal) *gateway.Problem {
+	switch why.Code {
+	case wire.CodeUnknownApp:
+		return gateway.ProblemOf(why.Code, why.Reason)
+	case wire.CodeBadRoomID:
+		return &gateway.Problem{Status: http.StatusBadRequest, Code: why.Code.String(), Message: why.Reason}
+	}
+	return gateway.Forbidden(why.Reason)
+}
+
+// encodeHead returns the wire.RequestHead for the backend, with further flags and headers.
+func (c *call) encodeHead(flags wire.RequestFlags, framing wire.Headers) []byte {
+	buf := pipe.TakeBuffer(HeadSpace)
+	defer pipe.ReturnBuffer(buf)
+	head := wire.RequestHead{Flags: c.flags | flags, Method: append(buf, c.http.Method...)}
+	head.Target = c.AppendTarget(head.Method[len(head.Method):])
+	head.Headers = append(c.AppendHeaders(head.Target[len(head.Target):]), framing...)
+	return head.Append(make([]byte, 0, 8+len(head.Method)+len(head.Target)+len(head.Headers)))
+}
+
+// places records the limits against which a call counts.
+type places struct {
+	addr addrPlace          // zero for an upgrade
+	app  entrance.AppPlaces // zero for an upgrade
+	room ratelimit.Place    // in openRequests.perRoom
+}
+
+// acquireRoom is all that an upgrade needs, because it counts against its address and app as any WebSocket does.
+func (c *call) acquireRoom() *gateway.Problem {
+	s := c.srv
+	if s.requests.refusing.Load() {
+		return problemNodeStops
+	}
+	c.places.room = s.requests.perRoom.Acquire(appRoom{c.join.App, c.join.Room}, s.cfg.RequestsPerRoom, c.consumer.Within(ratelimit.Room))
+	if !c.places.room.Taken() {
+		s.deps.Counters.Refused.Add("per_room", 1)
+		return gateway.Unavailable("busy", fmt.Sprintf("Too many open requests for this room; the limit is %d (--limit-requests-per-room)", s.cfg.RequestsPerRoom))
+	}
+	return nil
+}
+
+// release frees the call's places. Later calls do nothing.
+func (c *call) release() {
+	c.places.addr.release()
+	c.srv.deps.Apps.Release(c.join.App, c.places.app)
+	c.srv.requests.perRoom.Release(appRoom{c.join.App, c.join.Room}, c.places.room)
+	c.places = places{}
+}
+
+const (
+	minRepeatPause = 10 * time.Millisecond
+	maxRepeatPause = 500 * time.Millisecond
+)
+
+var (
+	refusalGone      = &entrance.Refusal{Code: wire.CodeGoingAway, Reason: "The client left before the response"}
+	problemNodeStops = gateway.ProblemOf(wire.CodeRestart, "The node is going away; send the request again")
+)
+
+// Failure describes an attempt that has given the client no complete response.
+type Failure struct {
+	Why     *entrance.Refusal // the cause as a close code; never nil
+	verdict delivery.Verdict  // what follows
+	problem *gateway.Problem  // the cause as a response; nil if the client has left, or the backend has declined an upgrade
+}
+
+// Message returns the cause in the words of the node's response. Answer must not be nil.
+func (f *Failure) Message() string { return f.problem.Message }
+
+// Answer returns the node's response, or nil if the client has left or the backend has responded.
+func (f *Failure) Answer() *gateway.Problem {
+	if f.problem != nil && f.verdict == delivery.Fail {
+		return f.problem.AfterHandler()
+	}
+	return f.problem
+}
+
+// forward calls attempt until that succeeds, or its verdict is not to repeat it.
+func (c *call) forward(attempt func() *Failure) *Failure {
+	for pause := time.Duration(0); ; pause = min(max(2*pause, minRepeatPause), maxRepeatPause) {
+		f := attempt()
+		if f == nil || f.verdict != delivery.Repeat {
+			return f
+		}
+		slept := chans.Sleep(c.ctx, pause)
+		if !slept {
+			return c.giveUp()
+		}
+	}
+}
+
+// ended reports the end of an attempt to the state machine. why is nil if c.ctx has ended first.
+func (c *call) ended(why *entrance.Refusal) *Failure {
+	if why == nil {
+		return c.giveUp()
+	}
+	verdict, code := c.fate.Ended(why.Code, why.ByBackend)
+	if c.fate.LacksOnlyMemory() {
+		return &Failure{Why: why, verdict: verdict, problem: problemNoMemory}
+	}
+	return &Failure{Why: why, verdict: verdict, problem: gateway.ProblemOf(code, why.Reason)}
+}
+
+// notAdmitted reports to the state machine that the room has refused an attempt.
+func (c *call) notAdmitted(why *entrance.Refusal) *Failure {
+	verdict := c.fate.NotAdmitted(why.Code)
+	return c.explain(verdict, why)
+}
+
+// giveUp ends a call whose context has ended.
+func (c *call) giveUp() *Failure { return c.explain(c.fate.GiveUp(), refusalGone) }
+
+// explain adds the cause to a verdict. The end of the call's context takes precedence over why.
+func (c *call) explain(verdict delivery.Verdict, why *entrance.Refusal) *Failure {
+	f := &Failure{verdict: verdict, Why: why}
+	switch stopped := c.stopped.Load(); {
+	case stopped != nil:
+		f.Why = &entrance.Refusal{Code: wire.CodeTryLater, Reason: stopped.Message}
+		f.problem = stopped
+	case c.ctx.Err() != nil:
+		f.Why = refusalGone
+	case why.RateLimited:
+		f.problem = gateway.TooMany(why.Reason)
+	default:
+		f.problem = gateway.ProblemOf(why.Code, why.Reason)
+	}
+	return f
+}
+
+// stop ends the call for a reason of the node. Any goroutine may call it.
+func (c *call) stop(p *gateway.Problem) {
+	c.stopped.CompareAndSwap(nil, p)
+	c.cancel()
+}
+
+func (c *call) timeOut() {
+	message := fmt.Sprintf("The backend has not answered within %v (--request-timeout).", c.srv.cfg.RequestTimeout)
+	c.stop(&gateway.Problem{Status: http.StatusGatewayTimeout, Code: "timeout", Message: message})
+}

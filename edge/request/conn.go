@@ -1,0 +1,310 @@
+package request
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+)
+
+// Accepted is a connection whose PROXY header and TLS handshake are done.
+type Accepted struct {
+	Pipe     *pipe.Conn
+	Stream   net.Conn   // Pipe, or a *tls.Conn that wraps it
+	Source   netip.Addr // address of the client, or of the HTTP proxy in front of the client
+	Buffered []byte     // the input that has already been read; the Conn keeps the slice
+	IsHTTP2  bool
+	Lender   Lender
+}
+
+// Lender is the party that has accepted a connection. It gets exactly one of the two calls, unless TakeBack fails.
+type Lender interface {
+	// TakeBack resumes a connection whose next request is an upgrade. The input is head, then rest, then that of the stream. ctx is that of
+	// NewConn. If TakeBack returns false, the connection is closed.
+	TakeBack(ctx context.Context, head, rest []byte) bool
+	// Closed is called when the connection has ended.
+	Closed()
+}
+
+// Conn is a connection for net/http. It first replays the bytes that were already read, and its Write blocks.
+type Conn struct {
+	// These fields never change.
+	net.Conn  // pc, or a *tls.Conn that wraps it
+	srv       *Server
+	pc        *pipe.Conn
+	source    netip.Addr // address of the client, or of the HTTP proxy in front of the client
+	lender    Lender
+	ctx       context.Context      // the listener's context, which outlasts the requests
+	tlsState  *tls.ConnectionState // nil without TLS
+	http2     *http2Server         // nil in HTTP/1.1
+	drained   chan struct{}        // wakes a Write whose bytes may have left
+	closeOnce sync.Once
+
+	// Owned by the goroutine that reads.
+	buffered []byte    // input that precedes that of the socket
+	phase    readPhase // always inRequest in HTTP/2
+
+	// Shared by the connection's requests.
+	tokens     entrance.TokenCache // the last valid token
+	pace       pace                // unused if the client is exempt, or a proxy in HTTP/2
+	requests   atomic.Int32        // those for rooms that are open
+	placeInUse atomic.Bool         // a request has the connection's own place among those of its address
+	activity   atomic.Int32        // one of the constants below
+	readAhead  atomic.Bool         // input has followed the current request, so net/http would not notice that the client leaves
+}
+
+// NewConn prepares a connection for Serve. ctx is the listener's context.
+func (s *Server) NewConn(ctx context.Context, a Accepted) *Conn {
+	c := &Conn{
+		Conn: a.Stream, srv: s, pc: a.Pipe, source: a.Source, lender: a.Lender, ctx: ctx, buffered: a.Buffered, drained: make(chan struct{}, 1),
+	}
+	if tc, ok := a.Stream.(*tls.Conn); ok {
+		c.tlsState = new(tc.ConnectionState())
+	}
+	if a.IsHTTP2 {
+		c.http2 = newHTTP2Server(s.newHTTPServer(true))
+	}
+	return c
+}
+
+// isFromProxy reports whether an HTTP proxy sends the requests of its clients on the connection.
+func (c *Conn) isFromProxy() bool { return c.srv.deps.Addresses.IsProxy(c.source) }
+
+// The values of Conn.activity. In HTTP/2, the handler of a canceled stream may start when the connection is idle again, so only
+// an active connection begins to respond.
+const (
+	connIdle       = iota
+	connActive     // net/http has an open request
+	connResponding // a request for a room has begun since the connection was last idle
+)
+
+// readPhase follows net/http's server through the pause between two requests of HTTP/1.1, in which it reports StateIdle, sets the
+// idle timeout, waits for input, and sets the timeout of the head. TestTimeoutsOfReusedConnections and
+// TestRequestGetsTheSameStatusOnANewAndOnAUsedConnection fail if a version of Go changes that order.
+type readPhase uint8
+
+const (
+	inRequest       readPhase = iota
+	becomingIdle              // the next deadline is the idle timeout
+	awaitingRequest           // the next deadline is that of the head
+)
+
+func (c *Conn) becomeIdle() {
+	c.activity.Store(connIdle)
+	if c.http2 != nil {
+		c.http2.noteStarted()
+		return
+	}
+	c.phase = becomingIdle
+	c.readAhead.Store(false)
+}
+
+// SetReadDeadline replaces the HTTP server's idle timeout for the connections of a proxy.
+func (c *Conn) SetReadDeadline(t time.Time) error {
+	switch c.phase {
+	case becomingIdle:
+		c.phase = awaitingRequest
+		if c.isFromProxy() {
+			t = time.Now().Add(ProxyIdleTimeout)
+		}
+	case awaitingRequest:
+		c.phase = inRequest
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
+// Read skips the empty lines that old clients send between requests (RFC 9112 §2.2). net/http does so only after a POST.
+func (c *Conn) Read(p []byte) (n int, err error) {
+	wasBuffered := len(c.buffered) > 0
+	if wasBuffered {
+		n = copy(p, c.buffered)
+		c.buffered = c.buffered[n:]
+	} else {
+		c.buffered = nil
+		n, err = c.Conn.Read(p)
+	}
+	switch {
+	case c.phase == awaitingRequest:
+		return copy(p, bytes.TrimLeft(p[:n], "\r\n")), err
+	case len(p) == 1 && n == 1: // net/http watches for the connection's end during a request, and has found input instead
+		c.readAhead.Store(true)
+		if !wasBuffered && err == nil { // the byte may begin an empty line, so it waits for the next call
+			c.buffered = bytes.Clone(p)
+			return 0, nil
+		}
+	}
+	return n, err
+}
+
+// Write returns when the kernel has taken p. It fails after Config.RequestTimeout without progress.
+func (c *Conn) Write(p []byte) (n int, err error) {
+	pc := c.pc
+	if c.tlsState != nil {
+		n, err = pc.WriteLayered(c.Conn, p)
+	} else {
+		n, err = pc.Write(p)
+	}
+	if err != nil || pc.Pending() == 0 {
+		return n, err
+	}
+	pc.OnDrained(func() { chans.Wake(c.drained) })
+	defer pc.OnDrained(nil)
+	for pc.Pending() > 0 && pc.Err() == nil {
+		<-c.drained
+	}
+	return n, pc.Err()
+}
+
+// writeDeadline returns the time by which an HTTP/2 stream must take its next message. The streams share the connection, so on a
+// slow one each waits for all others.
+func (c *Conn) writeDeadline() time.Time {
+	return time.Now().Add(c.srv.cfg.RequestTimeout * time.Duration(max(c.requests.Load(), 1)))
+}
+
+// RemoteAddr returns the address from the PROXY header, or else the peer's address.
+func (c *Conn) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.source, 0))
+}
+
+// maxDiscardTime is how long a client may go on with a refused upload. Many read their response only afterwards.
+const maxDiscardTime = 10 * time.Second
+
+// CloseWrite ends the output. The connection closes at most maxDiscardTime after the client has received all of it.
+func (c *Conn) CloseWrite() error {
+	pipe.NewWriter(c.Conn).CloseAfterFlush(maxDiscardTime)
+	return nil
+}
+
+// Close waits for the client to close its end, because unread input would reset the connection and discard the last response.
+func (c *Conn) Close() error {
+	c.closeOnce.Do(func() {
+		c.activity.Store(connIdle)
+		_ = c.CloseWrite()
+		c.discardInput()
+		_ = c.pc.Close()
+		c.lender.Closed()
+	})
+	return nil
+}
+
+// discardInput returns when the connection has ended, or the client has all output and has been silent for Config.Linger.
+func (c *Conn) discardInput() {
+	pc := c.pc
+	for {
+		_ = pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
+		n, err := io.Copy(io.Discard, pc.Stream())
+		if !errors.Is(err, os.ErrDeadlineExceeded) || n == 0 && pc.Undelivered() == 0 {
+			return
+		}
+	}
+}
+
+// reset ends the connection in a way that the client sees as an error.
+func (c *Conn) reset() {
+	if tc, ok := c.pc.Conn.(*net.TCPConn); ok {
+		_ = tc.SetLinger(0)
+	}
+	_ = c.pc.Close()
+}
+
+// OwesResponse reports whether closing the connection now could cut a response short.
+func (c *Conn) OwesResponse() bool {
+	return c.activity.Load() == connResponding || c.pc.Undelivered() > 0
+}
+
+// takeBack takes the connection from net/http, and returns it to its lender, which reads the upgrade again. The client then has the same
+// code path and the same memory use as one whose first request this was.
+func (c *Conn) takeBack(w http.ResponseWriter, r *http.Request) {
+	_, rw, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	taken := c.lender.TakeBack(c.ctx, encodeRequest(r, rw.Reader), c.buffered)
+	if !taken {
+		_ = c.Close()
+	}
+}
+
+// encodeRequest returns the head of r, followed by the bytes that the HTTP server has read beyond it.
+func encodeRequest(r *http.Request, rest *bufio.Reader) []byte {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "%s %s %s\r\nHost: %s\r\n", r.Method, r.RequestURI, r.Proto, r.Host)
+	for _, coding := range r.TransferEncoding {
+		fmt.Fprintf(&b, "Transfer-Encoding: %s\r\n", coding)
+	}
+	_ = r.Header.Write(&b) // writes to a Buffer never fail
+	b.WriteString("\r\n")
+	pipelined, _ := rest.Peek(rest.Buffered())
+	return append(b.Bytes(), pipelined...)
+}
+
+// addrPlace is a request's place among those of its address. The zero value is none.
+type addrPlace struct {
+	conn *Conn      // nil if the client is exempt
+	addr netip.Addr // invalid if the request uses the place of its connection
+}
+
+// acquireAddr counts a request against its client's address. A connection's own place covers one request at a time, unless the
+// connection is a proxy's.
+func (c *Conn) acquireAddr(client netip.Addr) (addrPlace, *gateway.Problem) {
+	s := c.srv
+	if s.deps.Addresses.IsExempt(client) {
+		return addrPlace{}, nil
+	}
+	if !c.isFromProxy() {
+		wasInUse := c.placeInUse.Swap(true)
+		if !wasInUse {
+			return addrPlace{conn: c}, nil
+		}
+	}
+	acquired := s.deps.Addresses.Acquire(client)
+	if acquired {
+		return addrPlace{c, client}, nil
+	}
+	s.deps.Counters.Refused.Add("per_ip", 1)
+	return addrPlace{}, gateway.TooMany(fmt.Sprintf("Too many open requests from your address. The limit is %d (--limit-conns-per-ip).", s.deps.Addresses.Limit()))
+}
+
+func (p addrPlace) release() {
+	if p.addr.IsValid() {
+		p.conn.srv.deps.Addresses.Release(p.addr)
+	} else if p.conn != nil {
+		p.conn.placeInUse.Store(false)
+	}
+}
+
+// pace applies a client's rate limits to the requests of a connection. A nil pace has no limit.
+type pace struct {
+	mu       sync.Mutex
+	throttle entrance.Throttle // guarded by mu
+}
+
+// charge returns how long the client must wait after these requests and bytes.
+func (p *pace) charge(s *Server, requests, bytes int) time.Duration {
+	if p == nil {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.throttle.Frames = requests
+	wait := p.throttle.Charge(s.cfg.Rates, time.Now(), bytes)
+	if wait > 0 && requests+bytes > 0 {
+		s.deps.Counters.Throttled.Add(1)
+	}
+	return wait
+}

@@ -1,0 +1,9 @@
+package request
+
+const (
+	GatherPause    = gatherPause
+	MaxDiscardTime = maxDiscardTime
+	MaxStreams     = maxStreams
+	ResetDelay     = resetDelay
+	StreamWindow   = streamWindow
+)

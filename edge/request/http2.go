@@ -1,0 +1,104 @@
+package request
+
+//lint:file-ignore SA1019 Before Go 1.27, only the deprecated API runs the server of x/net, which has the security fixes.
+
+import (
+	"context"
+	"go/version"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+
+	"golang.org/x/net/http2"
+
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+)
+
+const (
+	// streamWindow is how much of a body an HTTP/2 client may send ahead. The connection's window is much larger, so that an upload
+	// whose server does not read delays no other. http.HTTP2Config allows no window of that size, but http2.Server does.
+	streamWindow = 1 << 20
+	maxStreams   = 250
+)
+
+// http2Server serves one connection. Each has a server of its own, because net/http sends GOAWAY only when a server shuts down for
+// good, and a drain can be canceled.
+//
+// Up to Go 1.26, it runs the HTTP/2 code of x/net, whose version go.mod decides, instead of the copy in the standard library. From Go 1.27
+// on, x/net calls the standard library.
+type http2Server struct {
+	server  *http.Server       // has one connection
+	started sync.Once          // done once the end of leaving shuts the server down
+	leaving context.Context    // ends when the client should get GOAWAY
+	goAway  context.CancelFunc // ends leaving
+}
+
+func newHTTP2Server(server *http.Server) *http2Server {
+	h := &http2Server{server: server}
+	h.leaving, h.goAway = context.WithCancel(context.Background())
+	_ = http2.ConfigureServer(server, &http2.Server{ // fails only for the cipher suites of a TLSConfig
+		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 64 << 10,
+		MaxUploadBufferPerStream: streamWindow, MaxUploadBufferPerConnection: maxStreams * streamWindow,
+	})
+	return h
+}
+
+// IsHTTP2 reports whether the connection speaks HTTP/2.
+func (c *Conn) IsHTTP2() bool { return c.http2 != nil }
+
+// GoAway sends GOAWAY on a connection in HTTP/2, and lets the open streams finish. It does not block, and any goroutine may call it at
+// any time.
+func (c *Conn) GoAway() {
+	if c.http2 != nil {
+		c.http2.goAway()
+	}
+}
+
+// noteStarted is called once the HTTP/2 code knows the connection. An earlier Shutdown would miss it.
+func (h *http2Server) noteStarted() {
+	h.started.Do(func() {
+		context.AfterFunc(h.leaving, func() {
+			_ = h.server.Shutdown(h.leaving) // does not wait, because the context has ended
+		})
+	})
+}
+
+// singleListener is a net.Listener that has one connection.
+type singleListener struct{ conn net.Conn }
+
+func (l *singleListener) Accept() (net.Conn, error) {
+	conn := l.conn
+	if conn == nil {
+		return nil, net.ErrClosed
+	}
+	l.conn = nil
+	return conn, nil
+}
+
+func (*singleListener) Close() error   { return nil }
+func (*singleListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+var problemMisdirected = &gateway.Problem{
+	Status: http.StatusMisdirectedRequest, Code: "misdirected", Message: "The connection was opened for another host. Send the request on a new one.",
+}
+
+// isMisdirected reports whether a browser has reused the connection for another server, which has the node's address and certificate
+// (RFC 9113 §9.1.1). Status 421 makes it open a new connection, which a load balancer can route by its name. An HTTP proxy sends
+// all hosts over one connection on purpose, and would pass that status on.
+func (c *Conn) isMisdirected(r *http.Request) bool {
+	mayBeOtherSite := c.srv.deps.MayBeOtherSite
+	if c.http2 == nil || mayBeOtherSite == nil || c.tlsState.ServerName == "" {
+		return false
+	}
+	isForwarded := r.Header["X-Forwarded-For"] != nil || r.Header["Forwarded"] != nil
+	return !isForwarded && hostroute.HostOf(r.Host) != hostroute.HostOf(c.tlsState.ServerName) && mayBeOtherSite(r.Host)
+}
+
+// HasHTTP2Holes reports whether a build with this runtime.Version serves HTTP/2 with code that lets a client crash the node or exhaust it
+// (GO-2026-6603, GO-2026-6611 and GO-2026-6617). Go 1.26 has those holes until 1.26.9, but there the node runs the code of x/net.
+func HasHTTP2Holes(goVersion string) bool {
+	goVersion, _, _ = strings.Cut(goVersion, " ") // experiments may follow
+	return version.Lang(goVersion) == "go1.27" && version.Compare(goVersion, "go1.27.2") < 0
+}

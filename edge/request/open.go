@@ -1,0 +1,113 @@
+package request
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type appRoom struct {
+	app  wire.AppID
+	room wire.RoomID
+}
+
+// openRequests counts the requests whose response has not ended, and the upgrades that await theirs.
+type openRequests struct {
+	perRoom  ratelimit.Places[appRoom] // each call has a place, from its admission until release
+	refusing atomic.Bool               // the node is about to stop
+
+	mu   sync.Mutex
+	long map[*request]struct{} // uploads, downloads and streams, which Config.RequestTimeout does not bound; guarded by mu
+}
+
+// addLong may be called repeatedly, by the request's handler.
+func (o *openRequests) addLong(r *request) {
+	if r.isLong {
+		return
+	}
+	r.isLong = true
+	r.conn.pc.KeepAlive(r.srv.cfg.KeepAlive, 3)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.long == nil {
+		o.long = make(map[*request]struct{})
+	}
+	o.long[r] = struct{}{}
+}
+
+func (o *openRequests) removeLong(r *request) {
+	if r.isLong {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.long, r)
+	}
+}
+
+func (o *openRequests) allLong() []*request {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.long))
+}
+
+// Sweep ends the long requests whose client has left behind unread input.
+func (s *Server) Sweep() {
+	for _, r := range s.requests.allLong() {
+		hasUnreadInput := r.conn.readAhead.Load() || !r.body.done.Load()
+		if hasUnreadInput && r.conn.pc.PeerHasLeft() {
+			r.cancel()
+		}
+	}
+}
+
+// HasOpen reports whether a request for a room is open, or an upgrade awaits its response.
+func (s *Server) HasOpen() bool { return s.requests.perRoom.Len() > 0 }
+
+// CountLong returns the number of open uploads, downloads and streams.
+func (s *Server) CountLong() int { return len(s.requests.allLong()) }
+
+// Stream is a request whose response is endless, so that no drain waits for it.
+type Stream struct{ request *request }
+
+// SendAway ends the stream, so that its client connects to another node.
+func (s Stream) SendAway() { s.request.sendAway() }
+
+// Streams returns the open streams.
+func (s *Server) Streams() (streams []Stream) {
+	for _, r := range s.requests.allLong() {
+		if r.endless.Load() {
+			streams = append(streams, Stream{r})
+		}
+	}
+	return streams
+}
+
+// LimitTransfers starts Config.FinishWithin for all uploads and downloads.
+func (s *Server) LimitTransfers() {
+	for _, r := range s.requests.allLong() {
+		if !r.endless.Load() {
+			r.sendAway()
+		}
+	}
+}
+
+// SendAllAway is like LimitTransfers, and also ends all streams.
+func (s *Server) SendAllAway() {
+	for _, r := range s.requests.allLong() {
+		r.sendAway()
+	}
+}
+
+// RefuseNew answers each later request or upgrade for a room with status 503, until CancelDrain.
+func (s *Server) RefuseNew() { s.requests.refusing.Store(true) }
+
+// CancelDrain accepts requests again, and lifts the time limit of the open ones.
+func (s *Server) CancelDrain() {
+	s.requests.refusing.Store(false)
+	for _, r := range s.requests.allLong() {
+		r.letStay()
+	}
+}

@@ -1,0 +1,72 @@
+package request
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
+)
+
+// Upgrade is the call of a WebSocket that the room's backend has to accept. The caller has the connection, and makes each attempt.
+type Upgrade struct{ call }
+
+// NewUpgrade returns the call for the upgrade r. The caller must call Close.
+func (s *Server) NewUpgrade(ctx context.Context, r *http.Request) *Upgrade {
+	u := &Upgrade{}
+	u.init(ctx, s, r)
+	u.fate.Idempotence = delivery.Safe
+	return u
+}
+
+// Header returns the headers of the client.
+func (u *Upgrade) Header() http.Header { return u.http.Header }
+
+// Admitted is an upgrade that may enter its room.
+type Admitted struct {
+	Join       entrance.JoinRequest // without Out and Request
+	MaxMessage int                  // the app's size limit for a message
+	Head       []byte               // the encoded wire.RequestHead
+}
+
+// Admit admits the upgrade like a request, and counts it against its room. A client that its caller has admitted skips this.
+func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gateway.Problem) {
+	p := u.admit(site, from, new(entrance.TokenCache))
+	if p == nil {
+		p = u.acquireRoom()
+	}
+	if p != nil {
+		return Admitted{}, p
+	}
+	return Admitted{Join: u.join, MaxMessage: u.maxMessage, Head: u.encodeHead(0, nil)}, nil
+}
+
+// Run calls attempt as often as the state machine says, within Config.RequestTimeout. An attempt returns nil if the backend has
+// accepted the upgrade, and otherwise the result of NotAdmitted, Declined or Ended. Meanwhile, watch calls cancel if the client leaves.
+func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(context.Context, *delivery.Request) *Failure) *Failure {
+	defer u.release()
+	timeout := time.AfterFunc(u.srv.cfg.RequestTimeout, u.timeOut)
+	defer timeout.Stop()
+	stopWatching := watch(u.cancel)
+	defer stopWatching()
+	return u.forward(func() *Failure { return attempt(u.ctx, &u.fate) })
+}
+
+// NotAdmitted describes an attempt that the room has refused.
+func (u *Upgrade) NotAdmitted(why *entrance.Refusal) *Failure { return u.notAdmitted(why) }
+
+// Declined describes an attempt that the backend has answered with another status than 101.
+func (u *Upgrade) Declined(why *entrance.Refusal) *Failure {
+	return &Failure{Why: why, verdict: u.fate.Declined()}
+}
+
+// Ended describes an attempt that has ended without a response. why is nil if the attempt's context has ended first.
+func (u *Upgrade) Ended(why *entrance.Refusal) *Failure { return u.ended(why) }
+
+// Close frees the call's place and its context.
+func (u *Upgrade) Close() {
+	u.release()
+	u.cancel()
+}
