@@ -135,8 +135,8 @@ func (a *roomAlarm) countCrashes(crashes uint8) {
 	}
 	r.mu.Unlock()
 	if isStored {
-		r.stored.markChanged()
-		r.commits.saveWithRetries()
+		r.commits.Changed()
+		r.commits.SaveWithRetries()
 		a.logFailure(crashed, crashes, errCrashed)
 	}
 }
@@ -155,11 +155,11 @@ func nextTry(failed store.Alarm, runs uint8) store.Alarm {
 func retryPause(retries int) time.Duration { return firstAlarmRetry << (retries - 1) }
 
 func (a *roomAlarm) logFailure(failed store.Alarm, runs uint8, cause error) {
-	st, retries := a.room.stored, int(failed.Retries)+int(runs)
+	retries := int(failed.Retries) + int(runs)
 	if retries > maxAlarmRetries {
-		st.log.Error("dropping an alarm whose handler keeps failing", "room", a.room.id, "runs", retries, "err", cause)
+		a.room.b.cfg.Log.Error("dropping an alarm whose handler keeps failing", "room", a.room.id, "runs", retries, "err", cause)
 	} else {
-		st.log.Warn("an alarm's handler has failed, retrying", "room", a.room.id, "in", retryPause(retries), "err", cause)
+		a.room.b.cfg.Log.Warn("an alarm's handler has failed, retrying", "room", a.room.id, "in", retryPause(retries), "err", cause)
 	}
 }
 
@@ -179,8 +179,8 @@ func (a *roomAlarm) freeze() {
 	a.room.mu.Lock()
 	defer a.room.mu.Unlock()
 	a.frozen = true
-	if st := a.room.stored; st != nil && (a.current != st.latest.state.Alarm || a.room.deleting.Load()) {
-		st.markChanged()
+	if st := a.room.stored; st != nil && (a.current != st.CheckpointAlarm() || a.room.deleting.Load()) {
+		st.Changed()
 	}
 }
 
@@ -233,7 +233,7 @@ func (a *roomAlarm) update() {
 	r, st := a.room, a.room.stored
 	r.mu.Lock()
 	a.posted = false
-	changed, due, ready := a.current != st.latest.state.Alarm, a.canRun() && a.left() <= 0, a.isReady()
+	changed, due, ready := a.current != st.CheckpointAlarm(), a.canRun() && a.left() <= 0, a.isReady()
 	// A backend that stops cannot get a reminder any more, so the first alarm does not wait for a scheduled commit.
 	first := changed && a.canRun() && a.reminder.state == reminderNone
 	stored := a.saved.Time
@@ -242,12 +242,12 @@ func (a *roomAlarm) update() {
 	}
 	r.mu.Unlock()
 	if changed {
-		st.markChanged()
+		st.Changed()
 	}
 	if due || first {
-		r.commits.hurry()
+		r.commits.Hurry()
 	}
-	if !ready || st.tryCheckpoint() == nil { // a handler that fails must not take earlier changes with it
+	if !ready || st.TryCheckpoint() == nil { // a handler that fails must not take earlier changes with it
 		return
 	}
 	r.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
@@ -260,7 +260,7 @@ func (a *roomAlarm) update() {
 // also waits for the commit of the last one. The caller is the room's worker, and holds room.mu.
 func (a *roomAlarm) isReady() bool {
 	isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()
-	return a.canRun() && a.left() <= 0 && isStored && a.ranAt <= a.room.stored.saved
+	return a.canRun() && a.left() <= 0 && isStored && a.room.stored.IsCommitted(a.ranAt)
 }
 
 // take unsets an alarm that is ready. Any other alarm is scheduled again, at the latest by its commit.
@@ -284,18 +284,18 @@ func (a *roomAlarm) run() {
 	}
 	err := a.callHandler(alarm)
 	if err == nil {
-		st.requireWrite() // the handler may have set the same time again
-		a.ranAt = st.changes
+		st.RequireWrite() // the handler may have set the same time again
+		a.ranAt = st.LastChange()
 		if r.deleting.Load() {
 			return
 		}
-		err = st.takeCheckpoint()
+		err = st.TakeCheckpoint()
 		if err == nil { // changes that Save rejects make a failed run too
 			return
 		}
 	}
-	st.abandon()
-	st.amend().Alarm = nextTry(alarm, 1)
+	st.Abandon()
+	st.RecordAlarmFailure(nextTry(alarm, 1))
 	a.logFailure(alarm, 1, err)
 	r.releaseAfterPanic(wire.HandlerAlarm)
 }

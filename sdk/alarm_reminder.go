@@ -23,10 +23,7 @@ const (
 	restTimeout = time.Second
 )
 
-var (
-	errOldNode   = errors.New("sdk: the node does not support alarms; upgrade it")
-	errNotStored = errors.New("the store does not have the room")
-)
+var errOldNode = errors.New("sdk: the node does not support alarms; upgrade it")
 
 type reminderState uint8
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -245,7 +246,7 @@ func TestAlarmSettingsAreChecked(t *testing.T) {
 	_, err := NewBackend(BackendConfig{Addrs: []string{refusingAddr}, Secret: "s", ReleaseAfter: sec}, Handlers{})
 	expectError(err, "needs a Store")
 	expectError((&Room{}).SetAlarm(time.Now()), "set BackendConfig.Store")
-	expectError((&Room{b: &Backend{}, stored: &storedRoom{}}).SetAlarm(time.Now()), "set Handlers.Alarm")
+	expectError((&Room{b: &Backend{}, stored: &commit.Committer{}}).SetAlarm(time.Now()), "set Handlers.Alarm")
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.started("a")
 		r, last := f.room.Load(), time.UnixMilli(store.MaxAlarmTime)
@@ -255,7 +256,7 @@ func TestAlarmSettingsAreChecked(t *testing.T) {
 			t.Errorf("the alarm is at %v", r.Alarm())
 		}
 	})
-	old := &Room{b: &Backend{handlers: Handlers{Alarm: func(*Room, AlarmInfo) error { return nil }}}, stored: &storedRoom{}}
+	old := &Room{b: &Backend{handlers: Handlers{Alarm: func(*Room, AlarmInfo) error { return nil }}}, stored: &commit.Committer{}}
 	old.uplinkAtt = &attachment{tun: &tunnel.Attachment{}}
 	expectError(old.SetAlarm(time.Now()), "the node does not support alarms")
 }

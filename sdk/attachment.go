@@ -98,7 +98,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			att.tun.IgnoreGrants(true)
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
-			awaitCommits := att.b.commitRooms()
+			awaitCommits := commitRooms(att.b.allRooms())
 			att.finishRequests(att.lastWait(), true)
 			awaitCommits()
 			att.b.restRooms()

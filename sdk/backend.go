@@ -162,3 +162,15 @@ var (
 	// ErrTooBig means that the message exceeds MaxMessage, or 32 KiB for an unreliable message.
 	ErrTooBig = errors.New("message exceeds the size limit; split the message into smaller parts")
 )
+
+func (cfg *BackendConfig) checkStoreOptions(h *Handlers) error {
+	if cfg.Store != nil && h.Save == nil {
+		return errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
+	}
+	for name, d := range map[string]time.Duration{"ReleaseAfter": cfg.ReleaseAfter, "SaveEvery": cfg.SaveEvery, "PauseAfter": cfg.PauseAfter} {
+		if d < 0 || d > 0 && cfg.Store == nil {
+			return fmt.Errorf("sdk: BackendConfig.%s needs a Store and must not be negative, got %v", name, d)
+		}
+	}
+	return nil
+}

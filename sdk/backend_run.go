@@ -23,6 +23,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -54,7 +55,7 @@ type Backend struct {
 	homeBackoff  homing.Backoff
 	addrs        map[string]tunnel.Address // cfg.Addrs, parsed
 	dialer       *tunnel.Dialer
-	store        *storeMonitor // nil without BackendConfig.Store
+	store        *commit.StoreMonitor // nil without BackendConfig.Store
 	graceWarning sync.Once
 	fittedGrace  atomic.Int64 // see nextGrace
 	stalls       stalls
@@ -132,7 +133,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{}),
 	}
 	if cfg.Store != nil {
-		b.store = newStoreMonitor(cfg.Store, cfg.Log)
+		b.store = commit.NewStoreMonitor(cfg.Store, cfg.Log)
 	}
 	b.region = backendRegion{configured: cfg.Region != "", name: cfg.Region}
 	b.warnings = loglimit.New(cfg.Log, loglimit.Interval)
@@ -182,7 +183,7 @@ func (b *Backend) run(ctx context.Context) error {
 	if b.store != nil {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		b.wg.Go(func() { b.store.run(ctx, b.Rooms) })
+		b.wg.Go(func() { b.store.Run(ctx, b.Rooms) })
 	}
 	retry, logged := newBackoff(b.cfg.Addrs, b.cfg.InOrder), loglimit.Limiter{Interval: failureLogInterval}
 	for {

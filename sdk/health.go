@@ -39,7 +39,7 @@ func (b *Backend) reportedHealth() Health {
 	if b.messagesStopped.Load() {
 		return Degraded
 	}
-	health := max(Health(b.health.Load()), b.store.Health())
+	health := max(Health(b.health.Load()), b.storeHealth())
 	if att := b.attached.Load(); att != nil && att.stopAt.Load() != nil {
 		return max(health, Degraded)
 	}

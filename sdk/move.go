@@ -9,7 +9,7 @@ import (
 // store has failed, because its worker may hang, and its clients resend all that it has not committed.
 func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	r := att.b.findRoom(id, epoch)
-	if r != nil && att.b.store.Health() == Failed {
+	if r != nil && att.b.storeHealth() == Failed {
 		r.requests.interrupt(true, true)
 		att.evict(id, epoch)
 		r = nil
@@ -32,7 +32,7 @@ func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Ha
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.ended.add(endedSession{client: clientKey{h.User, h.Client}, lastHandled: h.Seq})
+	r.ended.add(endedSession{client: clientKey{User: h.User, ID: h.Client}, lastHandled: h.Seq})
 }
 
 // handleMove saves the room, reports each client's last handled message, and releases the room.
@@ -44,7 +44,7 @@ func (r *Room) handleMove(att *attachment) {
 	if err := r.saveForMove(); err != nil {
 		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
 		r.withUplink(att, tunnel.Uplink.SaveFailed)
-		if r.stored.isAbandoned() { // the room could never commit again
+		if r.commits.Abandoned() { // the room could never commit again
 			r.releaseOrEvict()
 		}
 		return
@@ -55,7 +55,7 @@ func (r *Room) handleMove(att *attachment) {
 	r.withUplink(att, func(up tunnel.Uplink) {
 		report := func(client clientKey, seq uint64) {
 			if seq > 0 {
-				up.Handled(tunnel.Handled{User: client.user, Client: client.id, Seq: seq})
+				up.Handled(tunnel.Handled{User: client.User, Client: client.ID, Seq: seq})
 			}
 		}
 		for _, e := range r.ended.list { // oldest first, because the node keeps the end of a long list
@@ -81,7 +81,7 @@ func (r *Room) reportUnsaved() {
 // saveForMove commits a stored room. Without a store it only calls Handlers.Save, which then stores the content itself.
 func (r *Room) saveForMove() (err error) {
 	if r.stored != nil {
-		return r.commits.save()
+		return r.commits.Save()
 	}
 	if r.b.handlers.Save != nil {
 		_, err = r.callSave()

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"runtime/debug"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -110,7 +111,7 @@ func (q *request) run() {
 		q.response.fail(http.StatusInternalServerError, handlerFailed)
 		if r.stored != nil {
 			q.respond()
-			r.stored.skipDelay = true // no one repeats the request
+			r.stored.SkipDelay() // no one repeats the request
 			r.releaseAfterPanic(wire.HandlerRequest)
 			return
 		}
@@ -126,7 +127,7 @@ func (q *request) handleOnce() bool {
 	r, w := q.room, &q.response
 	entry, keyed := q.keyEntry()
 	if keyed {
-		if earlier := r.stored.findKey(entry.Key); earlier != nil {
+		if earlier := r.stored.FindKey(entry.Key); earlier != nil {
 			r.use.admit()
 			w.replay(earlier, entry.Fingerprint)
 			return true
@@ -154,14 +155,14 @@ func (q *request) handleOnce() bool {
 		return true
 	case q.has(wire.RequestAnonymous) && undecided:
 		q.admits = true
-		r.stored.keepEvenIfUnwanted()
+		r.commits.KeepEvenIfUnwanted()
 	default:
 		r.use.admit()
 	}
 	if keyed {
 		q.remember(entry)
-	} else if r.stored != nil && !q.readOnly && w.status != 0 && w.status < http.StatusBadRequest {
-		r.stored.requireWrite() // only a commit shows that no later backend has changed the room
+	} else if !q.readOnly && w.status != 0 && w.status < http.StatusBadRequest {
+		r.commits.RequireWrite() // only a commit shows that no later backend has changed the room
 	}
 	return true
 }
@@ -254,7 +255,7 @@ func (q *request) mayStartDetached() bool {
 
 // awaitCommit reports whether the store has what a detached handler may have changed.
 func (q *request) awaitCommit() bool {
-	if r := q.room; r.stored == nil || q.readOnly || !r.stored.unsavedDo.Load() && !r.deleting.Load() && !r.alarm.unsaved() {
+	if r := q.room; r.stored == nil || q.readOnly || !r.stored.HasUnsavedDo() && !r.deleting.Load() && !r.alarm.unsaved() {
 		return true
 	}
 	done := make(chan error, 1)
@@ -269,18 +270,18 @@ func (q *request) awaitCommit() bool {
 
 // commitDetached runs on the worker for awaitCommit. It sends an error to done if the room can never commit again.
 func (r *Room) commitDetached(done chan<- error) {
-	if r.stored.unsavedDo.Load() || r.deleting.Load() {
-		r.stored.requireWrite()
+	if r.stored.HasUnsavedDo() || r.deleting.Load() {
+		r.commits.RequireWrite()
 	}
-	r.commits.hurry()
-	r.commits.after(func(saved bool) {
+	r.commits.Hurry()
+	r.commits.After(func(saved bool) {
 		if saved {
 			done <- nil
 		} else {
-			done <- errAbandoned
+			done <- commit.ErrAbandoned
 		}
 	})
 	if !r.inPhase(phaseActive) { // no further commit is scheduled
-		r.commits.saveWithRetries()
+		r.commits.SaveWithRetries()
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -67,7 +68,7 @@ func hashFields(fields ...[]byte) [16]byte {
 // keep adds the response to a request's entry. If a detached handler has yet to choose the status, a duplicate gets 202.
 func (w *responseWriter) keep(entry store.Request) store.Request {
 	entry.Status = uint16(cmp.Or(w.status, http.StatusAccepted))
-	if size := 2 + len(w.lines) + len(w.body); w.completed && !w.broken && size <= maxKeptResponse {
+	if size := 2 + len(w.lines) + len(w.body); w.completed && !w.broken && size <= commit.MaxKeptResponse {
 		entry.Response = slices.Concat(binary.BigEndian.AppendUint16(nil, uint16(len(w.lines))), []byte(w.lines), w.body)
 	}
 	return entry
@@ -88,42 +89,14 @@ func (w *responseWriter) replay(earlier *store.Request, fingerprint [16]byte) {
 	w.complete()
 }
 
-// findKey returns the entry of a key, committed or not, or nil.
-func (st *storedRoom) findKey(key [16]byte) *store.Request {
-	for _, list := range [][]store.Request{st.newKeys, st.keys} {
-		for i := range list {
-			if list[i].Key == key {
-				return &list[i]
-			}
-		}
-	}
-	return nil
-}
-
-func (st *storedRoom) addKey(entry store.Request) {
-	st.newKeys, st.checkpointDue = append(st.newKeys, entry), true
-	st.requireWrite()
-}
-
-// recentKeys returns the keys that outlive the room's deletion. Their responses are the room's data, and go with it.
-func (st *storedRoom) recentKeys() (recent []store.Request) {
-	for _, entry := range addKeys(st.keys, st.newKeys) {
-		if isRecent(&entry) {
-			entry.Response = nil
-			recent = append(recent, entry)
-		}
-	}
-	return recent
-}
-
 func meansTryLater(status int) bool {
 	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
 }
 
 // remember adds the request to the next commit, unless the response asks for a retry that can do no harm.
 func (q *request) remember(entry store.Request) {
-	if st := q.room.stored; !meansTryLater(q.response.status) || !st.isUnchangedSince(q.before) {
-		st.addKey(q.response.keep(entry))
+	if st := q.room.stored; !meansTryLater(q.response.status) || !st.IsUnchangedSince(q.before) {
+		st.AddKey(q.response.keep(entry))
 	}
 }
 
@@ -135,9 +108,8 @@ func (q *request) forgetKey() {
 	}
 	st := q.room.stored
 	_ = q.room.Do(func() { // a room that has left keeps the key
-		if st.isUnchangedSince(q.before) {
-			st.keys = slices.DeleteFunc(slices.Clone(st.keys), func(r store.Request) bool { return r.Key == entry.Key })
-			st.requireWrite()
+		if st.IsUnchangedSince(q.before) {
+			st.RemoveKey(entry.Key)
 		}
 	})
 }

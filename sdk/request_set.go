@@ -163,8 +163,8 @@ func (rs *requestSet) dropAll() {
 // respondAfterCommit sends the response when the room's changes so far are committed. If they never are, the request fails.
 func (rs *requestSet) respondAfterCommit(q *request) {
 	rs.uncommitted.Add(1)
-	rs.room.commits.hurry()
-	rs.room.commits.after(func(saved bool) {
+	rs.room.commits.Hurry()
+	rs.room.commits.After(func(saved bool) {
 		rs.uncommitted.Add(-1)
 		if saved {
 			q.respond()

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -92,25 +93,11 @@ func TestKeysHaveTheDocumentedHashes(t *testing.T) {
 		keyed("k2", testRequest{line: "PUT ", flags: wire.RequestAnonymous, headers: "Cookie: a=1\r\nAuthorization: Basic x\r\ncookie: b=2\r\n"}),
 	} {
 		q := &request{user: req.user, head: *req.head(), body: []byte(req.body)}
-		q.room = &Room{stored: new(storedRoom)}
+		q.room = &Room{stored: new(commit.Committer)}
 		entry, _ := q.keyEntry()
 		if hashes := fmt.Sprintf("%x %x", entry.Key, entry.Fingerprint); !strings.Contains(string(text), hashes) ||
 			!strings.Contains(string(text), fmt.Sprintf("%x 6b49d200", entry.Caller)) {
 			t.Errorf("%s has the hashes %s and the caller %x", req.line, hashes, entry.Caller)
 		}
-	}
-}
-
-func TestKeysAndTheirResponsesAreBounded(t *testing.T) {
-	var st storedRoom
-	key := func(i int) [16]byte { return hashFields(fmt.Append(nil, i)) }
-	for i := range maxKeys + 1 {
-		st.addKey(store.Request{Key: key(i), Response: make([]byte, 1024)})
-	}
-	st.keys, st.newKeys = addKeys(nil, st.newKeys), nil
-	oldestKept := maxKeys + 1 - maxKeptResponses/1024
-	if st.findKey(key(0)) != nil || st.findKey(key(1)) == nil ||
-		st.findKey(key(oldestKept-1)).Response != nil || st.findKey(key(oldestKept)).Response == nil {
-		t.Error("the wrong keys or responses were dropped")
 	}
 }

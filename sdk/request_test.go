@@ -160,7 +160,7 @@ func TestIdleRoomIsReleasedOnlyWithAStore(t *testing.T) {
 				r.mu.Lock()
 				defer r.mu.Unlock()
 				if r.use.lastUsed = time.Now().Add(-idle); r.stored != nil {
-					r.stored.writtenAt = r.use.lastUsed
+					r.stored.WrittenAt = r.use.lastUsed
 				}
 				r.postLocked(event{kind: evUnused})
 			}))

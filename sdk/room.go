@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -70,9 +71,9 @@ type Room struct {
 	unsavable   unsavableSearch
 	continued   loglimit.Limiter // for the failures after which the room goes on
 	pendingAcks []pendingAck
-	moving      bool        // the room is released for a move, so it does not rest
-	stored      *storedRoom // nil without a store; the pointer never changes
-	commits     *committer  // the same
+	moving      bool              // the room is released for a move, so it does not rest
+	commits     commit.Commits    // stored, or else commit.NoStore; the value never changes
+	stored      *commit.Committer // nil without a store; the pointer never changes
 }
 
 func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
@@ -82,9 +83,10 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 	}
 	r.trace.room = r
 	r.unsavable.room = r
+	r.commits = commit.NoStore{}
 	if b.cfg.Store != nil {
-		r.stored = newStoredRoom(r)
-		r.commits = newCommitter(r.stored, &b.cfg)
+		r.stored = newCommitter(r)
+		r.commits = r.stored
 	}
 	r.requests.room, r.use.room, r.alarm.room, r.alarm.reminder.room, r.rejoins.room = r, r, r, r, r
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -118,7 +120,7 @@ func (r *Room) Epoch() wire.Epoch { return r.epoch }
 
 // Saved returns the content that Handlers.Save last committed to BackendConfig.Store, or nil if nothing is stored. Call Saved
 // only in Load or NewRoom.
-func (r *Room) Saved() []byte { return bytes.Clone(r.stored.content()) }
+func (r *Room) Saved() []byte { return bytes.Clone(r.commits.Saved()) }
 
 // Context returns a context that is canceled when the room leaves this backend, before Handlers.Gone is called. A broken
 // tunnel does not cancel the context. If the room moves while the tunnel is down, the context is canceled when the backend
@@ -220,7 +222,7 @@ func (r *Room) SendUser(user string, data []byte) error {
 	var sessions []*Session
 	err := r.send(nil, len(data), false, func() {
 		for _, s := range r.sessions {
-			if s.client.user == user && s.isPresent() {
+			if s.client.User == user && s.isPresent() {
 				sessions = append(sessions, s)
 			}
 		}

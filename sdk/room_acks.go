@@ -16,9 +16,9 @@ func (r *Room) sendAcks() {
 	for i, ack := range r.pendingAcks {
 		r.pendingAcks[i].seq, ack.session.unacked = ack.session.lastHandled, false
 	}
-	if r.stored.uncommitted() {
+	if r.commits.Uncommitted() {
 		acks := slices.Clone(r.pendingAcks)
-		r.commits.after(func(saved bool) {
+		r.commits.After(func(saved bool) {
 			if saved {
 				r.acknowledge(acks)
 			}
@@ -50,7 +50,7 @@ func (r *Room) acknowledge(acks []pendingAck) {
 // AckNow commits a client's messages up to seq without waiting for BackendConfig.SaveEvery.
 func (att *attachment) AckNow(channel uint32, seq uint64) {
 	in := att.inputs[channel]
-	if in == nil || in.session.room.commits == nil {
+	if in == nil || in.session.room.stored == nil {
 		return
 	}
 	s := in.session
@@ -58,7 +58,7 @@ func (att *attachment) AckNow(channel uint32, seq uint64) {
 	if s.lastAcked.Load() < seq && !in.ackNowQueued.Swap(true) {
 		att.enqueue(s.room, event{kind: evTask, do: func() {
 			in.ackNowQueued.Store(false)
-			s.room.commits.expectAck(s.client)
+			s.room.commits.ExpectAck(s.client)
 		}}, nil)
 	}
 }

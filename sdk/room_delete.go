@@ -1,10 +1,8 @@
 package sdk
 
 import (
-	"errors"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,6 +35,11 @@ func (r *Room) Delete() error {
 	return nil
 }
 
+// isDeleted reports whether Delete was called, and no store has the room any more. It runs on the room's worker.
+func (r *Room) isDeleted() bool {
+	return r.deleting.Load() && (r.stored == nil || r.stored.IsDeleted())
+}
+
 // closeDeleted runs on the room's worker after the deletion.
 func (r *Room) closeDeleted() {
 	r.sendAcks()
@@ -56,7 +59,7 @@ func (r *Room) closeDeleted() {
 // closeLateSessions keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one
 // else, and runs on the room's worker.
 func (r *Room) closeLateSessions() {
-	if !r.wasStored || !r.stored.deleted {
+	if !r.wasStored || !r.stored.IsDeleted() {
 		return
 	}
 	for {
@@ -83,46 +86,4 @@ func (r *Room) closeResumed() (mustLeave bool) {
 	}
 	r.att.scheduleFlush()
 	return mustLeave || len(r.requests.open) > 0 || r.b.messagesStopped.Load()
-}
-
-// delete removes the room from the store, and fences its earlier backends. No commit may be in flight.
-func (c *committer) delete() error {
-	st := c.st
-	if !st.deleted {
-		if err := st.writer.delete(st.recentKeys()); err != nil {
-			if errors.Is(err, store.ErrFenced) {
-				st.abandon()
-			}
-			return err
-		}
-	}
-	st.committed = store.State{}
-	c.succeed(&commit{change: st.changes})
-	if !st.deleted {
-		st.deleted = true
-		st.room.closeDeleted()
-	}
-	return nil
-}
-
-// discardAttempts limits how long a room that is gone waits for its store.
-const discardAttempts = 3
-
-// discard deletes a room whose creation has failed. Even a commit that has returned an error may have stored it.
-func (c *committer) discard() {
-	if c == nil {
-		return
-	}
-	_ = c.awaitFlight()
-	if !c.st.writer.opened() {
-		return
-	}
-	err := c.delete()
-	for attempt := 1; attempt < discardAttempts && err != nil && !errors.Is(err, store.ErrFenced); attempt++ {
-		time.Sleep(saveInterval)
-		err = c.delete()
-	}
-	if err != nil {
-		c.st.log.Warn("cannot delete a room whose creation has failed", "room", c.st.room.id, "err", err)
-	}
 }

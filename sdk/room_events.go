@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -85,7 +86,8 @@ func (r *Room) handleBatch(b batch) {
 	ackedAt, advancedAt := now, now
 	for i := range b.events {
 		e := &b.events[i]
-		if r.commits.pauseBefore(e, now) || !r.b.lease.HeldAt(now) {
+		waited := r.commits.Pause(now, e.message())
+		if waited || !r.b.lease.HeldAt(now) {
 			r.awaitLease()
 		}
 		r.prepare(e)
@@ -100,13 +102,13 @@ func (r *Room) handleBatch(b batch) {
 			r.sendAcks()
 		}
 		if now.Sub(advancedAt) > maxCommitDelay {
-			r.commits.advance()
+			r.commits.Advance()
 			now = lease.Now()
 			advancedAt = now
 		}
 	}
 	r.sendAcks()
-	r.commits.advance()
+	r.commits.Advance()
 }
 
 // prepare takes a checkpoint if the next event follows a keyed request, which no failed handler may undo, or is one.
@@ -115,9 +117,9 @@ func (r *Room) prepare(next *event) {
 	case r.stored == nil:
 		return
 	case next.kind == evRequest && next.request.hasKey():
-		next.request.before = r.stored.tryCheckpoint()
-	case r.stored.checkpointDue:
-		r.stored.tryCheckpoint()
+		next.request.before = r.stored.TryCheckpoint()
+	case r.stored.CheckpointDue():
+		r.stored.TryCheckpoint()
 	default:
 		return
 	}
@@ -134,7 +136,7 @@ func (r *Room) awaitLease() phase {
 		r.sendAcks()
 		select {
 		case <-extended:
-		case <-r.commits.advancePaused():
+		case <-r.commits.AdvanceWithoutLease():
 		case <-r.ctx.Done():
 		}
 	}
@@ -175,7 +177,7 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		r.handleMove(e.att)
 	case evTask:
 		e.do()
-	case evSave: // the batch ends with a call of committer.advance
+	case evSave: // the batch ends with a call of Commits.Advance
 	case evRelease:
 		r.handleRelease(e.att)
 	case evCommit:
@@ -189,13 +191,13 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 func (r *Room) handleRelease(att *attachment) {
 	r.beginRelease()
 	r.alarm.freeze()
-	r.commits.saveWithRetries()
+	r.commits.SaveWithRetries()
 	r.sendAcks()
 	if r.stored == nil && r.deleting.Load() {
 		r.closeDeleted()
 	}
-	rests := r.stored.knowsAlarm() && !r.moving
-	deleted := r.deleting.Load() && (r.stored == nil || r.stored.deleted)
+	rests := r.stored != nil && r.stored.KnowsAlarm() && !r.moving
+	deleted := r.isDeleted()
 	release := func(up tunnel.Uplink) {
 		if deleted && r.att.tun.SupportsAlarms() {
 			up.ReportDeletion()
@@ -203,13 +205,14 @@ func (r *Room) handleRelease(att *attachment) {
 		r.alarm.reminder.release(up, rests)
 	}
 	finished := r.requests.interrupt(false, true)
-	if r.stored.delayRelease(); finished {
+	r.commits.DelayRelease()
+	if finished {
 		r.closeLateSessions()
 		r.withUplink(att, release)
 		return
 	}
 	timeout := r.b.cfg.FinishWithin
-	if r.moving || r.stored.isAbandoned() {
+	if r.moving || r.commits.Abandoned() {
 		timeout = min(timeout, finishTimeout)
 	}
 	r.b.wg.Go(func() { // a detached handler may need the worker to finish
@@ -246,13 +249,13 @@ func (r *Room) initialize(e *event, data []byte) {
 			r.callGone()
 		}
 	case errors.Is(err, errLeft):
-	case errors.Is(err, errNotStored): // the node would repeat an unanswered wake
+	case errors.Is(err, commit.ErrNotStored): // the node would repeat an unanswered wake
 		r.withUplink(e.att, func(up tunnel.Uplink) {
 			up.Accept()
 			r.requests.answerWakes()
 			r.alarm.reminder.release(up, true)
 		})
-	case errors.Is(err, errEpochBehind): // the node places the room again, with a higher epoch
+	case errors.Is(err, commit.ErrEpochBehind): // the node places the room again, with a higher epoch
 		r.withUplink(e.att, tunnel.Uplink.Release)
 	default:
 		code, reason := closeStatus(err, wire.CodeRoomNotFound, "")
@@ -285,7 +288,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 	if r.awaitLease() != phaseLoading {
 		return errLeft
 	}
-	r.use.unborn = !loading && r.stored.content() == nil
+	r.use.unborn = !loading && r.commits.Saved() == nil
 	err := r.guard().callWithoutRecovery(handlerName, func() error {
 		switch {
 		case loading && h.Load != nil:
@@ -298,54 +301,65 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended && mayPass(err) { // any other error rejects the room
 		r.trace.reportFailure(handler)
 	}
-	if err != nil || loading && r.stored.content() != nil && !r.deleting.Load() {
+	if err != nil || loading && r.commits.Saved() != nil && !r.deleting.Load() {
 		return err
 	}
 	if r.awaitLease() != phaseLoading {
 		r.callGone()
 		return errLeft
 	}
-	commit := r.commits.save
-	if loading && r.commits != nil && !r.deleting.Load() { // only a creator waits for the first commit
-		commit = r.commits.start
+	firstCommit := r.commits.Save
+	if loading && !r.deleting.Load() { // only a creator waits for the first commit
+		firstCommit = r.commits.Start
 	}
-	if err := commit(); err != nil {
+	if err := firstCommit(); err != nil {
 		r.callGone()
-		return r.stored.failStart(err)
+		return r.failStart(err)
 	}
-	if r.deleting.Load() && (r.stored == nil || r.stored.deleted) {
+	if r.isDeleted() {
 		r.callGone()
 		return &CloseError{Code: wire.CodeRoomNotFound, Reason: deletedReason}
 	}
 	return nil
 }
 
-// restore opens the room in the store. It returns errNotStored if a wake asks for a room that has no state.
+// restore opens the room in the store, if the backend has one.
 func (r *Room) restore(loading bool) error {
-	st := r.stored
-	if st == nil && r.use.byWake { // the reminder must stay for a backend that has the store
+	if r.stored == nil && r.use.byWake { // the reminder must stay for a backend that has the store
 		r.b.cfg.Log.Error("cannot load a room for its alarm; set BackendConfig.Store", "room", r.id)
 		return &CloseError{Code: wire.CodeInternal, Reason: "the backend has no store"}
-	} else if err := st.open(r.ctx, loading); err != nil || st == nil {
+	}
+	if r.stored == nil {
+		return nil
+	}
+	purpose := commit.ToCreate
+	if r.use.byWake {
+		purpose = commit.ToWake
+	} else if loading {
+		purpose = commit.ToLoad
+	}
+	state, err := r.stored.Open(r.ctx, purpose)
+	if errors.Is(err, commit.ErrEpochBehind) || errors.Is(err, commit.ErrNotStored) {
 		return err
 	}
-	if r.use.byWake && st.content() == nil {
-		if err := r.commits.delete(); err != nil { // a paused backend may be about to commit the room's first alarm
-			return st.failStart(err)
-		}
-		return errNotStored
+	if err != nil {
+		return r.failStart(err)
 	}
-	if st.content() == nil { // only a prompt retry is meant for the deleted room, and not for its successor
-		st.keys = st.recentKeys()
-	}
-	r.wasStored = st.content() != nil
+	r.wasStored = state.Content != nil
 	r.unsavable.start()
-	r.rejoins.expect(st.committed)
+	r.rejoins.expect(state)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.name = cmp.Or(st.committed.Name, r.name)
-	r.alarm.current, r.alarm.saved = st.committed.Alarm, st.committed.Alarm
+	r.name = cmp.Or(state.Name, r.name)
+	r.alarm.current = state.Alarm
+	r.alarm.saved = state.Alarm
 	return nil
+}
+
+// failStart logs an error of the store, and returns the error for the room's clients.
+func (r *Room) failStart(err error) error {
+	r.b.cfg.Log.Error("cannot start a stored room", "room", r.id, "err", err)
+	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
 }
 
 func (r *Room) handleDo(f func()) error {
@@ -354,7 +368,7 @@ func (r *Room) handleDo(f func()) error {
 	if !r.inPhase(phaseActive) {
 		return ErrGone
 	}
-	r.stored.beginDo()
+	r.commits.BeginDo()
 	err := r.guard().call("Do", nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
 		r.releaseAfterPanic(wire.HandlerDo)
@@ -377,12 +391,14 @@ func (r *Room) returnCredit(att *attachment, n int) {
 // handleGone stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
 func (r *Room) handleGone(initialized bool) {
 	r.alarm.freeze()
-	if r.use.unborn || r.use.createCanceled.Load() {
-		r.commits.discard()
-	} else if initialized {
-		r.commits.saveLast()
+	switch {
+	case r.use.unborn || r.use.createCanceled.Load():
+		r.commits.Close(commit.Discard)
+	case initialized:
+		r.commits.Close(commit.KeepChanges)
+	default:
+		r.commits.Close(commit.KeepLastCommit)
 	}
-	r.commits.close()
 	r.rejoins.stop()
 	if initialized {
 		r.callGone()
@@ -402,21 +418,31 @@ func (r *Room) callGone() {
 	}
 }
 
+// callSave runs Handlers.Save. A room without a store stays, even after a panic.
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
-	err = r.guard().callWithoutRecovery(handlerSave, func() (err error) { content, err = r.b.handlers.Save(r); return err })
-	switch {
-	case r.stored == nil: // the room stays, even after a panic
-	case errors.Is(err, errPanic):
-		r.trace.reportFailure(wire.HandlerSave)
-		r.unsavable.gaveUp()
-	case err == nil:
+	err = r.guard().callWithoutRecovery(handlerSave, func() (err error) {
+		content, err = r.b.handlers.Save(r)
+		return err
+	})
+	if r.stored == nil {
+		return content, err
+	}
+	if errors.Is(err, errPanic) {
+		r.reportUnsavable()
+	} else if err == nil {
 		err = r.unsavable.checkContent(content)
 	}
-	if r.stored != nil && err != nil {
+	if err != nil {
 		r.unsavable.saveFailed()
 	}
 	return content, err
+}
+
+// reportUnsavable is called when the room has been abandoned because it cannot be saved.
+func (r *Room) reportUnsavable() {
+	r.trace.reportFailure(wire.HandlerSave)
+	r.unsavable.gaveUp()
 }
 
 var errLeft = errors.New("the room has left the backend before it was ready")

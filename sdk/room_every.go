@@ -51,7 +51,7 @@ func (t *ticker) tick() {
 	now := lease.Now()
 	elapsed := now.Sub(t.last)
 	t.last = now
-	r.commits.ticked(now.Sub(t.due))
+	r.commits.Ticked(now.Sub(t.due))
 	r.guard().callTimer(handlerEvery, wire.HandlerEvery, func() { t.f(elapsed) })
 	if t.ctx.Err() == nil {
 		now = lease.Now()

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -161,7 +162,7 @@ func TestCommitsOfMessagesYieldToLateTicks(t *testing.T) {
 			say("a")
 			time.Sleep(10 * msec)
 		}
-		time.Sleep(maxSpacing + 50*msec)
+		time.Sleep(commit.MaxSpacing + 50*msec)
 		if n := saves.Load(); n < 20 || n > 333/2 || strings.Count(f.storedContent(), "a") != 1000 {
 			t.Errorf("got %d commits in 10 s, where 333 would fit, and the content %q", n, f.storedContent())
 		}

@@ -65,7 +65,11 @@ func (g handlerGuard) catch(name string, handler func()) (p *caughtPanic) {
 			p = &caughtPanic{value, debug.Stack()}
 		}
 		g.room.trace.end()
-		g.room.stored.handlerRan(name)
+		if name == handlerEvery || name == handlerSave { // ticks and their commits would never let a room become idle
+			g.room.commits.Changed()
+		} else {
+			g.room.commits.Used()
+		}
 	}()
 	handler()
 	return nil
@@ -85,7 +89,7 @@ func (g handlerGuard) handlePanic(name string, s *Session, p *caughtPanic) error
 		return errContinued
 	}
 	p.log(g.room, name)
-	g.room.stored.abandon()
+	g.room.commits.Abandon()
 	return errPanic
 }
 
@@ -93,7 +97,7 @@ func (g handlerGuard) handlePanic(name string, s *Session, p *caughtPanic) error
 func (g handlerGuard) callWithoutRecovery(name string, handler func() error) (err error) {
 	if p := g.catch(name, func() { err = handler() }); p != nil {
 		p.log(g.room, name)
-		g.room.stored.abandon()
+		g.room.commits.Abandon()
 		g.callError(p.failure(name, nil))
 		return errPanic
 	}

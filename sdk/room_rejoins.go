@@ -19,12 +19,12 @@ type rejoins struct {
 	done    bool
 }
 
-// player identifies a client by its user, who may return with another client.
-func (c clientKey) player() store.Player {
-	if c.user != "" {
-		c.id = wire.ClientID{}
+// playerOf identifies a client by its user, who may return with another client.
+func playerOf(c clientKey) store.Player {
+	if c.User != "" {
+		c.ID = wire.ClientID{}
 	}
-	hash := hashFields([]byte(c.user), c.id[:])
+	hash := hashFields([]byte(c.User), c.ID[:])
 	return store.Player(hash[:])
 }
 
@@ -52,7 +52,7 @@ func (j *rejoins) start(loaded bool) {
 // joined is called after a client's Join handler.
 func (j *rejoins) joined(client clientKey) {
 	if len(j.missing) > 0 {
-		delete(j.missing, client.player())
+		delete(j.missing, playerOf(client))
 		j.check()
 	}
 }
@@ -84,7 +84,7 @@ func (j *rejoins) stop() { stopTimer(j.timer) }
 // changed is called when a session has connected or disconnected.
 func (j *rejoins) changed() {
 	if j.room.b.handlers.Rejoined != nil {
-		j.room.stored.markChanged()
+		j.room.commits.Changed()
 	}
 }
 
@@ -100,7 +100,7 @@ func (j *rejoins) connected(last []store.Player) []store.Player {
 	players := slices.AppendSeq([]store.Player{}, maps.Keys(j.missing))
 	for client, s := range sessions {
 		if s.Connected() {
-			players = append(players, client.player())
+			players = append(players, playerOf(client))
 		}
 	}
 	slices.SortFunc(players, func(a, b store.Player) int { return bytes.Compare(a[:], b[:]) })

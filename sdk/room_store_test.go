@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -53,7 +54,7 @@ func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 	f := openStored(t, dir, epoch, func(*storedFixture) error { return nil })
 	f.expect(t, fmt.Sprint("accepted 2 ", uint64(epoch)), "joined 1")
 	r, firstCommit := f.room.Load(), make(chan error, 1)
-	r.post(event{kind: evTask, do: func() { firstCommit <- r.commits.awaitFlight() }})
+	r.post(event{kind: evTask, do: func() { firstCommit <- r.stored.AwaitFlight() }})
 	testenv.Check(t, testenv.Receive(t, firstCommit, "the first commit has not ended"))
 	return f
 }
@@ -276,23 +277,8 @@ func TestGameLoopCommitsOnceASecond(t *testing.T) {
 		_ = f.room.Load().Do(func() {})
 		time.Sleep(time.Second / 60)
 	}
-	if saves := f.saves.Load(); saves < 3 || time.Since(start) < 2*saveInterval { // the first commit creates the room
+	if saves := f.saves.Load(); saves < 3 || time.Since(start) < 2*commit.SaveInterval { // the first commit creates the room
 		t.Errorf("%d commits in %v", saves, time.Since(start))
-	}
-}
-
-func TestHandledListKeepsLiveClientsAndIsBounded(t *testing.T) {
-	live := clientKey{user: "live"}
-	var handled handledMessages
-	room := &Room{sessions: map[clientKey]*Session{live: {}}}
-	handled.add(live, 1)
-	for i := range 2 * maxEndedSessions {
-		handled.add(clientKey{user: fmt.Sprint(i)}, 1)
-	}
-	list := handled.list(room.copySessions)
-	users := []string{list[0].User, list[1].User}
-	if len(list) != maxEndedSessions+1 || !slices.Equal(users, []string{"live", "4096"}) {
-		t.Errorf("the list has %d clients, and begins with %s", len(list), strings.Join(users, ", "))
 	}
 }
 
@@ -327,4 +313,34 @@ func TestBackendThatCannotListItsStoreDoesNotAttach(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBackendWithAFailedStoreReleasesARoomWithoutAcknowledging(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	f := startStored(t, dir, 1)
+	f.send(1, "a")
+	f.expect(t, "acked 1 1")
+	f.dir.failing.Store(true)
+	f.send(2, "b")
+	for n := 1; f.room.Load().b.reportedHealth() != Failed; n++ {
+		f.dir.failures.await(t, n)
+	}
+	f.tun.Downlink(2, 1).SaveRoom()
+	f.tun.Flush()
+	f.expect(t, "released 2 1")
+	expectStored(t, dir, 2, "a")
+}
+
+func TestEmptyDirectoryBelowALostMountLoadsNoRoom(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	f := startStored(t, dir, 1)
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	f.session.Channel = 2
+	f.tun.Downlink(3, 1).Open(f.session)
+	f.tun.Flush()
+	f.awaitPrefix(t, "refused 3 1 1011")
 }

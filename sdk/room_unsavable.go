@@ -72,7 +72,7 @@ func (u *unsavableSearch) start() {
 	r := u.room
 	u.candidates, u.searches = r.b.unsavable.find(r.id)
 	if u.searches {
-		r.stored.log.Warn("a room could not be saved, so Save runs around each message", "room", r.id, "for", unsavableSearchTime)
+		r.b.cfg.Log.Warn("a room could not be saved, so Save runs around each message", "room", r.id, "for", unsavableSearchTime)
 	}
 }
 
@@ -88,8 +88,8 @@ func (u *unsavableSearch) watches(e *event) bool {
 func (u *unsavableSearch) watch(e *event, payload []byte) {
 	r := u.room
 	u.timeInbox()
-	r.stored.markChanged() // an earlier checkpoint would not show that Save works now
-	if r.stored.tryCheckpoint() != nil {
+	r.commits.Changed() // an earlier checkpoint would not show that Save works now
+	if r.stored.TryCheckpoint() != nil {
 		u.suspect = new(*e)
 	}
 	r.awaitLease()
@@ -98,7 +98,7 @@ func (u *unsavableSearch) watch(e *event, payload []byte) {
 		return
 	}
 	r.awaitLease()
-	if r.stored.tryCheckpoint() != nil {
+	if r.stored.TryCheckpoint() != nil {
 		u.suspect = nil
 	}
 }
@@ -130,8 +130,8 @@ func (u *unsavableSearch) saveFailed() {
 		return
 	}
 	u.next = make(candidates)
-	for client, last := range u.room.stored.handled.last {
-		u.next[client] = max(last.seq, u.candidates[client])
+	for client, seq := range u.room.stored.LastHandled {
+		u.next[client] = max(seq, u.candidates[client])
 	}
 }
 
@@ -148,11 +148,11 @@ func (u *unsavableSearch) gaveUp() {
 // skip keeps an event from the reloaded room, as after a panic of its handler.
 func (u *unsavableSearch) skip(e *event) {
 	r := u.room
-	log := r.stored.log.With("room", r.id)
+	log := r.b.cfg.Log.With("room", r.id)
 	switch e.kind {
 	case evData:
 		log.Error("skipping a message after which its room cannot be saved", "user", e.session.User(), "number", e.seq)
-		r.stored.recordFailure(e.session.client, e.seq)
+		r.commits.RecordFailure(e.session.client, e.seq)
 	case evOpen:
 		log.Error("closing a session after whose join its room cannot be saved", "user", e.session.User())
 		_ = e.session.Close(wire.CodeInternal, "") // fails only if the session has ended or lost its tunnel

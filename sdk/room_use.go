@@ -102,7 +102,7 @@ func (u *roomUse) isUnused() bool {
 	}
 	idle := time.Since(u.lastUsed)
 	if !unwanted && r.b.cfg.ReleaseAfter == 0 {
-		idle = min(idle, time.Since(r.stored.writtenAt))
+		idle = min(idle, time.Since(r.stored.WrittenAt))
 	}
 	if left := u.limit() - idle; left > 0 && !unwanted {
 		u.timer.Reset(left)

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -53,12 +54,7 @@ type Session struct {
 	roundTrip atomic.Uint32 // see RTT
 }
 
-// clientKey identifies a client. Client IDs are not secret, so the key includes the user. Otherwise one user could take over
-// another user's session.
-type clientKey struct {
-	user string
-	id   wire.ClientID
-}
+type clientKey = commit.ClientKey
 
 // bindSession finds or creates a client's session and binds the session to o.Channel. If the session has already joined,
 // bindSession confirms the join to the node.
@@ -67,7 +63,7 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	defer r.mu.Unlock()
 	var body wire.JoinBody
 	_ = body.Decode(o.Join) // already validated by the tunnel
-	client := clientKey{o.User, o.Client}
+	client := clientKey{User: o.User, ID: o.Client}
 	if s = r.sessions[client]; s == nil || s.kicked {
 		if s == nil && r.phase != phaseGone {
 			r.b.sessions.Add(1)
@@ -147,7 +143,7 @@ type endedSession struct {
 
 const (
 	// maxEndedSessions and endedSessionTTL limit the number and the age of the entries in endedSessions.
-	maxEndedSessions = 4096
+	maxEndedSessions = commit.MaxEndedSessions
 	endedSessionTTL  = 10 * time.Minute
 )
 
@@ -177,7 +173,7 @@ func (e *endedSessions) find(client clientKey) (_ endedSession, ok bool) {
 }
 
 // User returns the user ID from the client's token.
-func (s *Session) User() string { return s.client.user }
+func (s *Session) User() string { return s.client.User }
 
 // Info describes a session's client. Any field may be empty.
 type Info struct {
@@ -215,7 +211,7 @@ func infoOf(body *wire.JoinBody) Info {
 
 // ClientID returns the client's ID, which is not secret. An SDK client keeps its ID across reconnects. Other clients are
 // assigned a random ID.
-func (s *Session) ClientID() wire.ClientID { return s.client.id }
+func (s *Session) ClientID() wire.ClientID { return s.client.ID }
 
 // Resumed reports whether the client was in the room before this session began, for example on a backend that has failed.
 func (s *Session) Resumed() bool { return s.resumed }

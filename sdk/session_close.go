@@ -34,8 +34,8 @@ func (s *Session) closeAfterAck() {
 		return
 	}
 	r.sendAcks()
-	r.commits.hurry()
-	r.commits.after(func(bool) {
+	r.commits.Hurry()
+	r.commits.After(func(bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		s.held.close = nil

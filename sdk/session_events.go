@@ -127,7 +127,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	reliable := e.kind == evData
 	var err error
 	if current && (e.seq > s.lastHandled || !reliable) {
-		if r.stored.admit(s.client, e.seq) && !skipped {
+		if r.commits.Admit(s.client, e.seq) && !skipped {
 			err = s.callMessage(payload)
 		}
 		// Mark the message as handled even after a panic, because a resend would panic again.
@@ -135,19 +135,19 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 	failed := errors.Is(err, errPanic)
 	if failed {
-		r.stored.recordFailure(s.client, e.seq)
+		r.commits.RecordFailure(s.client, e.seq)
 	}
 	if reliable && current {
-		if failed || skipped || r.stored.hasFailed(s.client, e.seq) {
+		if failed || skipped || r.commits.HasFailed(s.client, e.seq) {
 			s.reportLost(e.seq)
 		}
 		if !s.unacked {
 			s.unacked = true
 			r.pendingAcks = append(r.pendingAcks, pendingAck{session: s})
 		}
-		r.commits.received(s.client, len(payload))
+		r.commits.Received(s.client, len(payload))
 		if e.seq == s.awaited.Load() {
-			r.commits.expectAck(s.client)
+			r.commits.ExpectAck(s.client)
 		}
 	}
 	if reliable {

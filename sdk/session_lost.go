@@ -1,6 +1,10 @@
 package sdk
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+)
 
 // lostMessages lists the last messages of a session that the room has given up. Room.mu guards it.
 type lostMessages struct {
@@ -17,7 +21,7 @@ func (s *Session) reportLost(seq uint64) {
 	if seq == 0 || slices.Contains(l.seqs, seq) {
 		return
 	}
-	if l.reported >= maxFailedMessages {
+	if l.reported >= commit.MaxFailedMessages {
 		l.seqs, l.reported = l.seqs[1:], l.reported-1
 	}
 	l.seqs = append(l.seqs, seq)

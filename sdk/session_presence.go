@@ -61,7 +61,7 @@ func (s *Session) handleSilence(att *attachment, channel uint32, silent bool) {
 
 func (s *Session) callLeave() {
 	s.setConnected(false)
-	s.room.commits.left(s.client)
+	s.room.commits.Left(s.client)
 	s.call("Leave", wire.HandlerLeave, wire.HandlerLeave, s.room.b.handlers.Leave)
 }
 

@@ -173,7 +173,7 @@ func TestSlowHandlerIsNoStall(t *testing.T) {
 
 func TestRoomReportsASlowSearchForAnUnsavableChange(t *testing.T) {
 	f := newStallFixture(t, time.Hour, "websocket")
-	f.backend.unsavable.add(2, candidates{{user: "u", id: clientID(1)}: 2})
+	f.backend.unsavable.add(2, candidates{{User: "u", ID: clientID(1)}: 2})
 	f.start(t)
 	f.send([]byte("slow"))
 	f.stalls.awaitLine(t, `2 "loading" `+stallSearch.text)

@@ -82,7 +82,7 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	case wire.TraceAlarmFailed:
 		t.failedAlarm, t.alarmCrashes = int64(f.Index), uint8(min(f.Code, maxAlarmRetries+1))
 	case wire.TraceSkip:
-		if m := (skippedMessage{clientKey{f.User, f.Client}, f.Index}); !slices.Contains(t.skipped, m) {
+		if m := (skippedMessage{clientKey{User: f.User, ID: f.Client}, f.Index}); !slices.Contains(t.skipped, m) {
 			t.skipped = append(t.skipped, m)
 			t.hasSkipped.Store(true)
 		}
@@ -110,7 +110,7 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	t.told = att
 	start, hadLease := time.Now(), r.b.lease.Held()
 	att.tun.SendTrace(tunnel.Trace{
-		Kind: wire.TraceStart, Room: r.id, Epoch: r.epoch, Code: uint16(handler), Index: index, Client: from.id, User: from.user,
+		Kind: wire.TraceStart, Room: r.id, Epoch: r.epoch, Code: uint16(handler), Index: index, Client: from.ID, User: from.User,
 	})
 	att.tun.FlushNow()
 	if !isEssential {

@@ -15,7 +15,7 @@ func TestFirstMessagesOfAClientAreTracedBehindAnyBacklog(t *testing.T) {
 		trace.receive(tunnel.Trace{Kind: wire.TraceOn, Index: 30_000})
 		announced := func(user string, messages uint64) (count int) {
 			for i := range messages {
-				isEssential, isAffordable := trace.weigh(wire.HandlerMessage, clientKey{user: user}, i+1)
+				isEssential, isAffordable := trace.weigh(wire.HandlerMessage, clientKey{User: user}, i+1)
 				if isEssential || isAffordable {
 					count++
 					trace.charge(0)

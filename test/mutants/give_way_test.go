@@ -10,7 +10,7 @@ var giveWayMutants = []mutant{
 	{"only loaded rooms widen an evacuation", "server/moves/evacuation.go", "case o.err == nil:", "case o.hasMoved:", "server/moves", "TargetIsNoBetter"},
 	{"a room that throws everywhere rests", "edge/owner/streaks.go", "current.passedTo != 0", "false", "edge", "FailsEverywhere"},
 	{"a later request excuses no hang", "agent/patience.go", "began.Sub(silentSince) <= stallTime", "began != nil", "agent", "UntilItsRequestTimesOut"},
-	{"a lost mount loads no room", "sdk/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
-	{"a failed write makes the check write", "sdk/store_monitor.go", "wrote = suspected || ", "wrote = suspected && ", "sdk", "HealthFollowsTheStore"},
+	{"a lost mount loads no room", "sdk/internal/commit/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
+	{"a failed write makes the check write", "sdk/internal/commit/monitor.go", "wrote = mustWrite || ", "wrote = mustWrite && ", "sdk/internal/commit", "HealthFollowsTheStore"},
 	{"only a probe shows a hang", "agent/hang.go", "return w.probe(ctx)", "return w.probe(ctx) && !chans.Sleep(ctx, probeTimeout/2)", "agent", "LongPollIsNoHang"},
 }

@@ -11,15 +11,15 @@ var storeMutants = []mutant{
 	{"a later room has its own name file", "sdk/store/store.go", "if w.current > 0 { // otherwise", "if true { //", "sdk/store", "NeitherRevive"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
-	{"an acknowledgement waits for the commit", "sdk/room_acks.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
-	{"a backend skips committed messages", "sdk/room_handled.go", "seq <= h.last[client].seq", "false", "sdk", "SkipsCommitted"},
-	{"a response leaves after the commit", "sdk/room_commits.go", "c == nil || !c.st.uncommitted()", "true", "test/scripts", "TestScripts/requests/.*wait_for_the_commit_of/go"},
+	{"an acknowledgement waits for the commit", "sdk/room_acks.go", "r.commits.Uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
+	{"a backend skips committed messages", "sdk/internal/commit/handled.go", "seq <= h.last[client].seq", "false", "sdk", "SkipsCommitted"},
+	{"a response leaves after the commit", "sdk/internal/commit/commits.go", "if !c.Uncommitted() {\n\t\tfinish", "if true {\n\t\tfinish", "test/scripts", "TestScripts/requests/.*wait_for_the_commit_of/go"},
 	{"a failed commit gives no response", "sdk/request_set.go", "if saved {", "if true {", "test/scripts", "TestScripts/requests/a_fenced/go"},
 	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
-	{"a key is committed with its effect", "sdk/room_store.go", "c.state.Requests = st.keys", "", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
-	{"no commit of an alarm before its hold", "sdk/room_commits.go", "c.st.room.alarm.reminder.await()", "error(nil)", "sdk", "OnlyAfterItsHold"},
-	{"no rest after an unknown commit", "sdk/room_store.go", "!st.uncommitted() && st.writer.opened()", "st.writer.opened()", "sdk", "AfterAnUnknownCommit"},
-	{"a wake fences a room that has no state", "sdk/room_events.go", "r.commits.delete()", "error(nil)", "test/scripts", "TestScripts/alarms/.*fences_its_earlier/go"},
+	{"a key is committed with its effect", "sdk/internal/commit/stored.go", "c.state.Requests = st.keyed.listed", "", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
+	{"no commit of an alarm before its hold", "sdk/internal/commit/commits.go", "c.room.AwaitReminder()", "error(nil)", "sdk", "OnlyAfterItsHold"},
+	{"no rest after an unknown commit", "sdk/internal/commit/commits.go", "!c.Uncommitted() && c.writer.opened()", "c.writer.opened()", "sdk", "AfterAnUnknownCommit"},
+	{"a wake fences a room that has no state", "sdk/internal/commit/commits.go", "c.delete() // a paused", "error(nil) // a paused", "test/scripts", "TestScripts/alarms/.*fences_its_earlier/go"},
 }
 
 var moveMutants = []mutant{

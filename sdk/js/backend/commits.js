@@ -26,7 +26,7 @@ const ignore = () => {};
 
 /**
  * Writes a stored room's checkpoints in the background, one at a time. Its async methods block the room, and must run in its tasks.
- * sdk/room_commits.go is its twin.
+ * sdk/internal/commit/commits.go is its twin.
  */
 export class Committer {
   #room;

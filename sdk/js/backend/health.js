@@ -1,4 +1,4 @@
-// Turns the results of a store's checks into the backend's health. sdk/store_health.go has the same rules and times.
+// Turns the results of a store's checks into the backend's health. sdk/internal/commit/health.go has the same rules and times.
 
 /** @import { Log } from "./backend.js" */
 

@@ -1,4 +1,4 @@
-// Tells whether a bucket is still the store with which the backend has started. sdk/store_identity.go has the same rules.
+// Tells whether a bucket is still the store with which the backend has started. sdk/internal/commit/identity.go has the same rules.
 
 import { readRoom } from "./inspect.js";
 import { SEAL } from "./record.js";

@@ -1,4 +1,4 @@
-// Derives a backend's health from its store. sdk/store_monitor.go has the same rules and times.
+// Derives a backend's health from its store. sdk/internal/commit/monitor.go has the same rules and times.
 
 import { randomUUID } from "node:crypto";
 import { HangError, StoreHealth } from "./health.js";

@@ -1,4 +1,4 @@
-// sdk/commit_schedule.go has the same rules and times.
+// sdk/internal/commit/schedule.go has the same rules and times.
 
 /** The delay of a commit that nothing waits for, and the pause after a failed commit. */
 export const SAVE_INTERVAL_MS = 1000;

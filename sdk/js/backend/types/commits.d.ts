@@ -4,7 +4,7 @@ import type { SessionState } from "./session.js";
 import type { StoredRoom } from "./stored.js";
 /**
  * Writes a stored room's checkpoints in the background, one at a time. Its async methods block the room, and must run in its tasks.
- * sdk/room_commits.go is its twin.
+ * sdk/internal/commit/commits.go is its twin.
  */
 export declare class Committer {
     #private;

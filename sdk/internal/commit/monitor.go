@@ -1,10 +1,11 @@
-package sdk
+package commit
 
 import (
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"sync"
@@ -39,12 +40,12 @@ type bucketError struct {
 
 func (e bucketError) Unwrap() error { return e.error }
 
-// storeMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from it. Only its own checks can fail the
+// StoreMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from it. Only its own checks can fail the
 // store, because a room's call may fail for a reason of that room. A room's call that succeeds does count, in the store's favor.
 //
 // A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
 // works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
-type storeMonitor struct {
+type StoreMonitor struct {
 	watchedBucket // for the calls of rooms
 	identity      storeIdentity
 	health        storeHealth
@@ -57,11 +58,11 @@ type storeMonitor struct {
 
 	retryWorkedAt atomic.Pointer[time.Time] // when a room has last committed after the bucket had rejected it; the rooms set it
 
-	mu          sync.Mutex
+	mu          sync.Mutex           // guards the next two fields, and checkCall.progressAt
 	succeededAt [callKinds]time.Time // the last call of a room, for each kind
 	waiting     *checkCall           // nil between the calls of checks
 
-	checkFile string // owned by run; checks share a file until one has deleted it, so that a failing store does not fill up
+	checkFile string // owned by Run; checks share a file until one has deleted it, so that a failing store does not fill up
 }
 
 // checkCall is a call of a check that waits for its result.
@@ -73,35 +74,77 @@ type checkCall struct {
 	progressAt time.Time
 }
 
-func newStoreMonitor(bucket store.Bucket, log *slog.Logger) *storeMonitor {
-	m := &storeMonitor{due: make(chan struct{}, 1)}
+// NewStoreMonitor returns a monitor whose methods are safe for concurrent use.
+func NewStoreMonitor(bucket store.Bucket, log *slog.Logger) *StoreMonitor {
+	m := &StoreMonitor{due: make(chan struct{}, 1)}
 	m.watchedBucket = watchedBucket{bucket, m.watchRoomCall}
-	m.health.log, m.identity.log = log, log
+	m.health.log = log
+	m.identity.log = log
 	if lister, ok := bucket.(store.FolderLister); ok {
 		m.identity.folders = watchedFolders{lister, m.watchRoomCall}
 	}
 	return m
 }
 
-// Health is Healthy for a nil monitor.
-func (m *storeMonitor) Health() Health {
-	if m == nil {
-		return Healthy
+// Check fails if the store is unusable. Otherwise it returns the store's ID. It must precede Run and the opening of any room.
+func (m *StoreMonitor) Check(ctx context.Context) (wire.StoreID, error) {
+	ctx, cancel := context.WithCancel(ctx) // without a deadline, a bucket on a server limits each of its calls
+	defer cancel()
+	var id wire.StoreID
+	checked := make(chan error, 1)
+	go func() { // a directory on a hung mount ignores ctx
+		var err error
+		id, err = store.Check(ctx, m.bucket)
+		if err == nil {
+			warnIfVersioned(ctx, m.bucket, m.health.log)
+		}
+		checked <- err
+	}()
+	select {
+	case err := <-checked:
+		m.identity.id = id
+		return id, err
+	case <-time.After(maxCallTime):
+		return 0, fmt.Errorf("check the store: %w; make sure that its mount or server responds", context.DeadlineExceeded)
+	case <-ctx.Done():
+		return 0, ctx.Err()
 	}
-	return m.health.get()
 }
 
+// warnIfVersioned warns if a bucket that has passed its check keeps what is deleted.
+func warnIfVersioned(ctx context.Context, bucket store.Bucket, log *slog.Logger) {
+	s3, ok := bucket.(interface{ IsVersioned(context.Context) bool })
+	if ok && s3.IsVersioned(ctx) {
+		log.Warn("the store's bucket has versioning, so each commit leaves a billed copy and a delete marker that slows later opens; " +
+			"use a bucket without versioning, or a lifecycle rule with NoncurrentVersionExpiration and ExpiredObjectDeleteMarker")
+	}
+}
+
+// FindRooms answers the node's question for the rooms that the store has, by setting their epochs.
+func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []wire.Held) error {
+	var reads sync.WaitGroup
+	errs := make([]error, len(rooms))
+	for i := range rooms {
+		reads.Go(func() { rooms[i].Epoch, errs[i] = findEpoch(ctx, m, rooms[i]) })
+	}
+	reads.Wait()
+	return errors.Join(errs...)
+}
+
+// Health returns the result of the checks so far.
+func (m *StoreMonitor) Health() Health { return m.health.get() }
+
 // confirmID precedes the opening of a room, and fails if the bucket is no longer the store of the start.
-func (m *storeMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
+func (m *StoreMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
 	err := m.identity.confirm(ctx, m, wire.Held{Room: room})
 	if err != nil {
-		m.suspect()
+		m.requestWrite()
 	}
 	return err
 }
 
 // confirmNewRoom precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
-func (m *storeMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID, epoch wire.Epoch) error {
+func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID, epoch wire.Epoch) error {
 	if err := m.confirmID(ctx, room); err != nil {
 		return bucketError{error: err}
 	}
@@ -109,11 +152,12 @@ func (m *storeMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID, epo
 	return nil
 }
 
-// run checks the store until ctx ends. rooms returns the number of the backend's rooms.
-func (m *storeMonitor) run(ctx context.Context, rooms func() int) {
+// Run checks the store until ctx ends. rooms returns the number of the backend's rooms.
+func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 	for wrote := false; m.pause(ctx, wrote); {
-		requested, suspected := m.requested.Swap(false), m.mustWrite.Swap(false)
-		wrote = suspected || requested || m.Health() != Healthy
+		requested := m.requested.Swap(false)
+		mustWrite := m.mustWrite.Swap(false)
+		wrote = mustWrite || requested || m.Health() != Healthy
 		needless := !wrote && rooms() == 0
 		wasIdle := m.idle.Swap(needless)
 		if needless {
@@ -121,27 +165,28 @@ func (m *storeMonitor) run(ctx context.Context, rooms func() int) {
 		}
 		m.health.setDoubt(wasIdle && requested)
 		start := time.Now()
-		switch err := m.check(ctx, wrote); {
-		case ctx.Err() != nil || errors.Is(err, errStoreBusy):
-		case err != nil:
+		err := m.check(ctx, wrote)
+		conclusive := ctx.Err() == nil && !errors.Is(err, errStoreBusy)
+		if conclusive && err != nil {
 			m.health.checkFailed(err, time.Since(start))
-		default:
+		} else if conclusive {
 			m.health.checkPassed()
 		}
 		m.health.setDoubt(false)
 	}
 }
 
-// requestCheck makes even a backend without rooms check its store.
-func (m *storeMonitor) requestCheck() {
+// RequestCheck makes even a backend without rooms check its store.
+func (m *StoreMonitor) RequestCheck() {
 	m.requested.Store(true)
 	chans.TrySend(m.due, struct{}{})
 }
 
 // pause ends early for the first check after a room's call has failed or is slow, and for the first one on request. It grows while
 // checks hang, because each call to a hung mount keeps a thread.
-func (m *storeMonitor) pause(ctx context.Context, wrote bool) bool {
-	pause, due := checkInterval, m.due
+func (m *StoreMonitor) pause(ctx context.Context, wrote bool) bool {
+	pause := checkInterval
+	due := m.due
 	if m.Health() != Healthy {
 		pause *= time.Duration(1 + m.hungChecks.Load()/8)
 	}
@@ -162,12 +207,13 @@ func (m *storeMonitor) pause(ctx context.Context, wrote bool) bool {
 	}
 }
 
-func (m *storeMonitor) suspect() {
+// requestWrite makes the next check write a file, and start early.
+func (m *StoreMonitor) requestWrite() {
 	m.mustWrite.Store(true)
 	chans.TrySend(m.due, struct{}{})
 }
 
-func (m *storeMonitor) check(ctx context.Context, writes bool) error {
+func (m *StoreMonitor) check(ctx context.Context, writes bool) error {
 	bucket := watchedBucket{m.bucket, m.watchCheckCall}
 	if err := m.identity.confirm(ctx, bucket); err != nil || !writes {
 		return err
@@ -187,7 +233,7 @@ func (m *storeMonitor) check(ctx context.Context, writes bool) error {
 }
 
 // limitCall sets no deadline for PostgreSQL, whose bucket limits each statement, and can tell a long queue from a silent server.
-func (m *storeMonitor) limitCall(ctx context.Context) (context.Context, context.CancelFunc) {
+func (m *StoreMonitor) limitCall(ctx context.Context) (context.Context, context.CancelFunc) {
 	switch m.bucket.(type) {
 	case store.Postgres, *store.Postgres:
 		return context.WithCancel(ctx)
@@ -196,7 +242,7 @@ func (m *storeMonitor) limitCall(ctx context.Context) (context.Context, context.
 }
 
 // watchCheckCall waits for as long as the rooms' calls make progress. It returns errStoreBusy if they disprove a failure.
-func (m *storeMonitor) watchCheckCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
+func (m *StoreMonitor) watchCheckCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
 	c := &checkCall{kind: kind, start: time.Now(), progressAt: time.Now()}
 	m.setWaiting(c)
 	defer m.setWaiting(nil)
@@ -208,7 +254,7 @@ func (m *storeMonitor) watchCheckCall(ctx context.Context, kind callKind, call f
 		defer m.hungChecks.Add(-1)
 		done <- call(callCtx)
 	}()
-	for left := hangAfter; left > 0; left = m.patience(c) {
+	for left := hangAfter; left > 0; left = m.timeLeft(c) {
 		select {
 		case err := <-done:
 			return m.judge(c, err)
@@ -223,20 +269,20 @@ func (m *storeMonitor) watchCheckCall(ctx context.Context, kind callKind, call f
 	return bucketError{errStoreHangs, kind}
 }
 
-func (m *storeMonitor) setWaiting(c *checkCall) {
+func (m *StoreMonitor) setWaiting(c *checkCall) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.waiting = c
 }
 
-func (m *storeMonitor) patience(c *checkCall) time.Duration {
+func (m *StoreMonitor) timeLeft(c *checkCall) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return hangAfter - time.Since(c.progressAt)
 }
 
 // judge excuses the error of a check's call if a room has just done the same, or if the call was in a queue, which may time out.
-func (m *storeMonitor) judge(c *checkCall, err error) error {
+func (m *StoreMonitor) judge(c *checkCall, err error) error {
 	if c.kind.isAnswer(err) {
 		return err
 	}
@@ -249,10 +295,11 @@ func (m *storeMonitor) judge(c *checkCall, err error) error {
 }
 
 // watchRoomCall gives up a call that hangs. A store.Writer expects that such a call may still take effect.
-func (m *storeMonitor) watchRoomCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
+func (m *StoreMonitor) watchRoomCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
 	ctx, cancel := m.limitCall(ctx)
 	defer cancel()
-	start, failures := time.Now(), m.health.failures()
+	start := time.Now()
+	failures := m.health.failures()
 	done := make(chan error, 1)
 	go func() { done <- call(ctx) }()
 	for tick := time.Tick(checkInterval); ; {
@@ -261,19 +308,19 @@ func (m *storeMonitor) watchRoomCall(ctx context.Context, kind callKind, call fu
 			return m.recordRoomCall(kind, start, err)
 		case <-tick:
 		}
-		m.suspect()
+		m.requestWrite()
 		if age := time.Since(start); age >= maxCallTime || age >= storeTimeout && m.health.failures() > failures {
 			return bucketError{errStoreHangs, kind}
 		}
 	}
 }
 
-func (m *storeMonitor) recordRoomCall(kind callKind, start time.Time, err error) error {
+func (m *StoreMonitor) recordRoomCall(kind callKind, start time.Time, err error) error {
 	if kind == callList && errors.Is(err, fs.ErrNotExist) { // the whole directory is gone, so waiting is of no use to a room
 		return err
 	}
 	if !kind.isAnswer(err) {
-		m.suspect()
+		m.requestWrite()
 		return bucketError{err, kind}
 	}
 	if kind == callCreate {

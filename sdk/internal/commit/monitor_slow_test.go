@@ -1,4 +1,4 @@
-package sdk
+package commit
 
 import (
 	"context"
@@ -145,7 +145,7 @@ func TestBackendWithoutRoomsLetsItsStoreSleep(t *testing.T) {
 		expectCalls(5500*time.Millisecond, 5)
 		rooms.Store(0)
 		expectCalls(time.Hour, 0)
-		m.requestCheck()
+		m.RequestCheck()
 		expectCalls(time.Hour, 4) // one check that writes
 
 		awake := time.Now().Add(5 * time.Second)
@@ -162,7 +162,7 @@ func TestSpareDoesNotLookHealthyWhileItsStoreHangs(t *testing.T) {
 		m, bucket := startMonitorWith(t, func() int { return 0 })
 		bucket.fault.Store(new(func(string, string) error { <-t.Context().Done(); return nil }))
 		time.Sleep(time.Minute + time.Millisecond)
-		m.requestCheck()
+		m.RequestCheck()
 		time.Sleep(failAfterHang / 2)
 		for range 20 {
 			if m.Health() == Healthy {

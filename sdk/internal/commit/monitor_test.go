@@ -1,13 +1,10 @@
-package sdk
+package commit
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
-	"os"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -50,20 +47,20 @@ func (b *faultyBucket) Delete(_ context.Context, folder, _ string) error {
 	return b.result("delete", folder)
 }
 
-func startMonitor(t *testing.T) (*storeMonitor, *faultyBucket) {
+func startMonitor(t *testing.T) (*StoreMonitor, *faultyBucket) {
 	return startMonitorWith(t, func() int { return 1 })
 }
 
-func startMonitorWith(t *testing.T, rooms func() int) (*storeMonitor, *faultyBucket) {
+func startMonitorWith(t *testing.T, rooms func() int) (*StoreMonitor, *faultyBucket) {
 	bucket := new(faultyBucket)
-	m := newStoreMonitor(bucket, slog.New(slog.DiscardHandler))
+	m := NewStoreMonitor(bucket, slog.New(slog.DiscardHandler))
 	m.identity.id = 7
-	go m.run(t.Context(), rooms)
+	go m.Run(t.Context(), rooms)
 	return m, bucket
 }
 
 // nextHealth waits for the monitor's next change.
-func nextHealth(t *testing.T, m *storeMonitor, want Health) {
+func nextHealth(t *testing.T, m *StoreMonitor, want Health) {
 	t.Helper()
 	before := m.Health()
 	for end := time.Now().Add(time.Minute); m.Health() == before && time.Now().Before(end); {
@@ -134,53 +131,4 @@ func TestOneRoomsFailureLeavesTheBackendHealthy(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 	})
-}
-
-func TestBackendWithAFailedStoreReleasesARoomWithoutAcknowledging(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f := startStored(t, dir, 1)
-	f.send(1, "a")
-	f.expect(t, "acked 1 1")
-	f.dir.failing.Store(true)
-	f.send(2, "b")
-	for n := 1; f.room.Load().b.reportedHealth() != Failed; n++ {
-		f.dir.failures.await(t, n)
-	}
-	f.tun.Downlink(2, 1).SaveRoom()
-	f.tun.Flush()
-	f.expect(t, "released 2 1")
-	expectStored(t, dir, 2, "a")
-}
-
-func TestEmptyDirectoryBelowALostMountLoadsNoRoom(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f := startStored(t, dir, 1)
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	f.session.Channel = 2
-	f.tun.Downlink(3, 1).Open(f.session)
-	f.tun.Flush()
-	f.awaitPrefix(t, "refused 3 1 1011")
-}
-
-func TestOnlyFailuresMayPass(t *testing.T) {
-	_, missing := os.ReadFile("no such room")
-	for err, want := range map[error]bool{
-		errors.New("no such room"): false,
-		missing:                    false,
-		errPanic:                   true,
-		ErrDetached:                true,
-		fmt.Errorf("query: %w", context.DeadlineExceeded):   true,
-		&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}: true,
-		&net.OpError{Op: "dial", Err: syscall.ENOENT}:       true,
-		&net.DNSError{IsNotFound: true}:                     true,
-		&fs.PathError{Err: syscall.EIO}:                     true,
-	} {
-		if got := mayPass(err); got != want {
-			t.Errorf("mayPass(%T) = %v, want %v", err, got, want)
-		}
-	}
 }

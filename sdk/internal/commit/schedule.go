@@ -1,42 +1,42 @@
-package sdk
+package commit
 
 import "time"
 
 // sdk/js/backend/schedule.js has the same rules and times.
 const (
-	// saveInterval is the delay of a commit that nothing waits for, and the pause after a failed commit.
-	saveInterval      = time.Second
+	// SaveInterval is the delay of a commit that nothing waits for, and the pause after a failed commit.
+	SaveInterval      = time.Second
 	defaultPauseAfter = 5 * time.Second
 	// maxUnsaved is the size of a client's messages at which BackendConfig.SaveEvery yields. Each counts messageCost bytes more. The
-	// smallest send buffers of the clients hold four times as much.
+	// smallest send buffers of the clients have space for four times as much.
 	maxUnsaved  = 16 << 10
 	messageCost = 64
 	// maxLead limits the size of a client's messages that the room has handled but not committed. It is half of the smallest default
-	// send buffer, which must also hold the client's next message. The clients that use UDP have much smaller buffers.
+	// send buffer, which must also have space for the client's next message. The clients that use UDP have much smaller buffers.
 	maxLead, maxLeadOverUDP = 512 << 10, 32 << 10
 	// A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two
-	// commits is latenessFactor times what ticks are late on average beyond normalLateness, up to maxSpacing.
+	// commits is latenessFactor times what ticks are late on average beyond normalLateness, up to MaxSpacing.
 	normalLateness = 1500 * time.Microsecond
 	latenessFactor = 100
-	maxSpacing     = 500 * time.Millisecond
+	MaxSpacing     = 500 * time.Millisecond
 )
 
 // commitSchedule decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O.
 type commitSchedule struct {
-	saveEvery, pauseAfter time.Duration
+	saveEvery, pauseAfter time.Duration // constant; saveEvery is 0 if it is not set
 
 	// These describe the changes since the last commit started.
-	urgent    bool
-	awaited   bool // a client waits for its acknowledgement, so saveEvery yields
-	changedAt time.Time
-	unsaved   map[clientKey]int // bytes of reliable messages
+	urgent    bool              // the next commit starts as soon as none is in flight
+	awaited   bool              // a client waits for its acknowledgement, so saveEvery yields
+	changedAt time.Time         // when due has first seen them, or zero
+	unsaved   map[ClientKey]int // bytes of reliable messages
 
-	committing map[clientKey]int // like unsaved, for the commits that have started since the last success
+	committing map[ClientKey]int // like unsaved, for the commits that have started since the last success
 
-	lateness  time.Duration // the moving average of the room's ticks
-	startedAt time.Time
-	retryAt   time.Time // zero unless the last commit has failed
-	stalledAt time.Time // the start of the first commit since the last success, or zero
+	lateness    time.Duration // the moving average of the room's ticks
+	startedAt   time.Time     // the start of the last commit, or zero
+	retryAt     time.Time     // zero unless the last commit has failed
+	behindSince time.Time     // the start of the first commit since the last success, or zero
 }
 
 // due returns the time of the next commit for a room that has uncommitted changes.
@@ -52,33 +52,33 @@ func (s *commitSchedule) due(now time.Time) time.Time {
 	case s.saveEvery > 0 && !s.awaited:
 		return s.startedAt.Add(s.saveEvery)
 	case len(s.unsaved) > 0:
-		return s.startedAt.Add(min(latenessFactor*(s.lateness-normalLateness), maxSpacing))
+		return s.startedAt.Add(min(latenessFactor*(s.lateness-normalLateness), MaxSpacing))
 	}
-	return s.changedAt.Add(saveInterval)
+	return s.changedAt.Add(SaveInterval)
 }
 
 // received records a reliable message, whose acknowledgement waits for a commit.
-func (s *commitSchedule) received(client clientKey, size int) {
+func (s *commitSchedule) received(client ClientKey, size int) {
 	if s.unsaved == nil {
-		s.unsaved = make(map[clientKey]int)
+		s.unsaved = make(map[ClientKey]int)
 	}
 	s.unsaved[client] += size + messageCost
 	s.urgent = s.urgent || s.unsaved[client] >= maxUnsaved
 }
 
 // expectAck records that a client waits for the acknowledgement of its messages.
-func (s *commitSchedule) expectAck(client clientKey) { s.awaited = s.awaited || s.unsaved[client] > 0 }
+func (s *commitSchedule) expectAck(client ClientKey) { s.awaited = s.awaited || s.unsaved[client] > 0 }
 
 // ticked records how late a tick has started.
 func (s *commitSchedule) ticked(late time.Duration) {
-	s.lateness += (min(late, maxSpacing/10) - s.lateness) / 16
+	s.lateness += (min(late, MaxSpacing/10) - s.lateness) / 16
 }
 
 // left records the end of a session. Nobody would resend its messages after a crash.
-func (s *commitSchedule) left(client clientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
+func (s *commitSchedule) left(client ClientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
 
 // lead returns the size of a client's uncommitted messages with one more of the given size. It returns 0 if that one would be alone.
-func (s *commitSchedule) lead(client clientKey, size int) int {
+func (s *commitSchedule) lead(client ClientKey, size int) int {
 	earlier := s.committing[client] + s.unsaved[client]
 	if earlier == 0 {
 		return 0
@@ -88,7 +88,7 @@ func (s *commitSchedule) lead(client clientKey, size int) int {
 
 func (s *commitSchedule) started(now time.Time) {
 	if s.committing == nil {
-		s.committing = make(map[clientKey]int)
+		s.committing = make(map[ClientKey]int)
 	}
 	for client, size := range s.unsaved {
 		s.committing[client] += size
@@ -96,28 +96,31 @@ func (s *commitSchedule) started(now time.Time) {
 	s.clear()
 	s.ticked(0) // without this, the average would stay high after the ticks have stopped
 	s.startedAt = now
-	if s.stalledAt.IsZero() {
-		s.stalledAt = now
+	if s.behindSince.IsZero() {
+		s.behindSince = now
 	}
 }
 
 // clear forgets the reasons for a commit.
 func (s *commitSchedule) clear() {
-	s.urgent, s.awaited, s.changedAt = false, false, time.Time{}
+	s.urgent = false
+	s.awaited = false
+	s.changedAt = time.Time{}
 	clear(s.unsaved)
 }
 
-func (s *commitSchedule) failed(now time.Time) { s.retryAt = now.Add(saveInterval) }
+func (s *commitSchedule) failed(now time.Time) { s.retryAt = now.Add(SaveInterval) }
 
 func (s *commitSchedule) succeeded() {
-	s.retryAt, s.stalledAt = time.Time{}, time.Time{}
+	s.retryAt = time.Time{}
+	s.behindSince = time.Time{}
 	clear(s.committing)
 }
 
 // pauseAt returns when the room pauses, unless a commit succeeds before. A commit must have started.
-func (s *commitSchedule) pauseAt() time.Time { return s.stalledAt.Add(s.pauseAfter) }
+func (s *commitSchedule) pauseAt() time.Time { return s.behindSince.Add(s.pauseAfter) }
 
 // mustPause reports whether the room has run ahead of its store for too long.
 func (s *commitSchedule) mustPause(now time.Time) bool {
-	return !s.stalledAt.IsZero() && now.Sub(s.stalledAt) >= s.pauseAfter
+	return !s.behindSince.IsZero() && now.Sub(s.behindSince) >= s.pauseAfter
 }

@@ -1,4 +1,4 @@
-package sdk
+package commit
 
 import (
 	"context"
@@ -22,7 +22,7 @@ var errStoredMeanwhile = fmt.Errorf("another backend has stored the room while t
 
 // roomWriter makes a room's calls to the store. The commit in flight owns it, and otherwise the room's worker.
 type roomWriter struct {
-	bucket  *storeMonitor
+	bucket  *StoreMonitor
 	cleaner cleaner
 	id      wire.RoomID
 	epoch   wire.Epoch
@@ -46,15 +46,15 @@ func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	return state, err
 }
 
-// openPatiently is open for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a
+// openWithRetries is open for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a
 // refusal would disconnect them. If another backend works, the node takes the room once this one has failed.
-func (w *roomWriter) openPatiently(ctx context.Context) (store.State, error) {
+func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
 	wasHealthy := w.bucket.Health() == Healthy
 	for attempt := 1; ; attempt++ {
 		state, err := w.open(ctx)
 		_, rejected := errors.AsType[bucketError](err)
 		mayPass := attempt < minOpenAttempts || attempt < maxOpenAttempts && w.bucket.Health() != Healthy
-		if !rejected || !wasHealthy || !mayPass || !chans.Sleep(ctx, saveInterval) {
+		if !rejected || !wasHealthy || !mayPass || !chans.Sleep(ctx, SaveInterval) {
 			return state, err
 		}
 	}

@@ -1,4 +1,4 @@
-package sdk
+package commit
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ import (
 type identityFixture struct {
 	t       *testing.T
 	dir     string
-	monitor *storeMonitor
+	monitor *StoreMonitor
 }
 
 func newIdentityFixture(t *testing.T) *identityFixture { return startIdentityFixture(t, t.TempDir()) }
@@ -25,7 +25,7 @@ func newIdentityFixture(t *testing.T) *identityFixture { return startIdentityFix
 func startIdentityFixture(t *testing.T, dir string) *identityFixture {
 	id, err := store.Check(t.Context(), store.Dir(dir))
 	testenv.Check(t, err)
-	f := &identityFixture{t, dir, newStoreMonitor(store.Dir(dir), slog.New(slog.DiscardHandler))}
+	f := &identityFixture{t, dir, NewStoreMonitor(store.Dir(dir), slog.New(slog.DiscardHandler))}
 	f.monitor.identity.id = id
 	return f
 }

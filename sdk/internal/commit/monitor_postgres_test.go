@@ -1,4 +1,4 @@
-package sdk
+package commit
 
 import (
 	"context"
@@ -45,7 +45,7 @@ func TestSlowDatabaseServesRoomsInOrder(t *testing.T) {
 			db := sql.OpenDB(database)
 			defer db.Close()
 			db.SetMaxOpenConns(limit)
-			m := newStoreMonitor(store.Postgres{DB: db}, slog.New(slog.DiscardHandler))
+			m := NewStoreMonitor(store.Postgres{DB: db}, slog.New(slog.DiscardHandler))
 			expectCalls := func(want error, within time.Duration) {
 				t.Helper()
 				var wrong atomic.Int64

@@ -1,10 +1,12 @@
-package sdk
+package commit
 
 import (
 	"errors"
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // sdk/js/backend/health.js has the same rules and times.
@@ -22,17 +24,26 @@ const (
 	doubtAfter = 500 * time.Millisecond
 )
 
+// Health is the state of a store. It has the values of sdk.Health.
+type Health uint32
+
+const (
+	Healthy  Health = 0
+	Degraded Health = wire.LoadDegraded // the backend should get no new rooms
+	Failed   Health = wire.LoadFailed   // the backend should give up its rooms
+)
+
 // storeHealth turns the results of a store's checks into a Health.
 type storeHealth struct {
 	log *slog.Logger
 
-	mu           sync.Mutex
-	degraded     bool
-	failsAt      time.Time // zero while the store works
-	failedCall   callKind  // what the last check could not do, or 0 if it has found another store
-	worksSince   time.Time
-	doubtAt      time.Time // zero unless such a check is running
-	failedChecks int       // never falls
+	mu           sync.Mutex // guards the fields below
+	degraded     bool       // a check has failed, and the store has not worked for recoverAfter since
+	failsAt      time.Time  // zero while the store works
+	failedCall   callKind   // what the last check could not do, or 0 if it has found another store
+	worksSince   time.Time  // the end of the last failure, or zero
+	doubtAt      time.Time  // zero unless such a check is running
+	failedChecks int        // never falls
 }
 
 func (h *storeHealth) get() Health {

@@ -1,4 +1,4 @@
-package sdk
+package commit
 
 import (
 	"context"
@@ -12,16 +12,16 @@ import (
 const maxObsoleteFiles = 256
 
 // cleaner is a room's store.Bucket that deletes in the background, so that no acknowledgement waits for that. Fencing depends on
-// the order of a room's deletions but not on their time, so a failed deletion holds up the later ones until it is repeated.
+// the order of a room's deletions but not on their time, so a failed deletion delays the later ones until it is repeated.
 type cleaner struct {
 	store.Bucket
 	wg *sync.WaitGroup
 
-	mu      sync.Mutex
+	mu      sync.Mutex     // guards the fields below
 	files   []obsoleteFile // oldest first
-	running bool
-	err     error // why the last run has stopped
-	changed chans.Signal
+	running bool           // a goroutine is in run
+	err     error          // why the last run has stopped
+	changed chans.Signal   // follows each deletion
 }
 
 type obsoleteFile struct{ folder, name string }

@@ -1,4 +1,4 @@
-package sdk
+package commit
 
 import (
 	"context"
@@ -31,7 +31,7 @@ type storeIdentity struct {
 	folders store.FolderLister // nil if the bucket cannot list its folders
 	log     *slog.Logger
 
-	mu      sync.Mutex
+	mu      sync.Mutex   // guards the fields below
 	opened  []wire.Held  // the rooms that the backend has opened last, newest first
 	laterID wire.StoreID // an ID that another backend has written into this store, or 0
 }

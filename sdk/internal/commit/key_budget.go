@@ -1,4 +1,4 @@
-package sdk
+package commit
 
 import (
 	"cmp"
@@ -11,8 +11,9 @@ import (
 // This file decides which keys and responses a room forgets. docs/internals/design/store.md has the rules.
 
 const (
+	// MaxKeptResponse is the size of the largest response that is stored with its key.
+	MaxKeptResponse  = 16 << 10
 	maxKeys          = 4096
-	maxKeptResponse  = 16 << 10
 	maxKeptResponses = 256 << 10
 	// promptRetry is the age up to which a key is recent.
 	promptRetry = 10 * time.Minute
@@ -22,16 +23,16 @@ const (
 
 // keyBudget shares the places or the bytes of a room's list among its callers.
 type keyBudget struct {
-	limit   int
-	floor   int // a caller who holds no more is singled out only above the ceiling
+	limit   int // of the total
+	floor   int // a caller who uses no more is singled out only above the ceiling
 	ceiling int // recent entries may exceed the limit up to here; 0 if they may not
 	cost    func(*store.Request) int
 
-	total  int
-	shares map[[8]byte]int
+	total  int             // the cost of the counted entries
+	shares map[[8]byte]int // the same for each caller
 }
 
-// isRecent also holds for an entry without a time, which an older SDK may have listed a moment ago.
+// isRecent is also true for an entry without a time, which an older SDK may have listed a moment ago.
 func isRecent(entry *store.Request) bool {
 	return entry.Time == 0 || time.Since(time.Unix(int64(entry.Time), 0)) < promptRetry
 }
@@ -40,10 +41,11 @@ func isRecent(entry *store.Request) bool {
 func addKeys(listed, added []store.Request) []store.Request {
 	keys := keyBudget{limit: maxKeys, floor: 16, ceiling: 4 * maxKeys, cost: func(*store.Request) int { return 1 }}
 	responses := keyBudget{
-		limit: maxKeptResponses, floor: maxKeptResponse,
+		limit: maxKeptResponses, floor: MaxKeptResponse,
 		cost: func(entry *store.Request) int { return len(entry.Response) },
 	}
-	list, now := slices.Concat(listed, added), uint32(time.Now().Unix())
+	list := slices.Concat(listed, added)
+	now := uint32(time.Now().Unix())
 	for i := range list {
 		list[i].Time = cmp.Or(list[i].Time, now)
 	}

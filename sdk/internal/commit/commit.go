@@ -1,0 +1,207 @@
+// Package commit keeps a backend's rooms in its store. A room records its changes with [Commits.Changed], defers whatever must not
+// leave before them with [Commits.After], and calls [Commits.Advance] between its handlers until [Commits.Close]. The package knows
+// no session, tunnel or handler: what it needs of a room is in [Room] and [Content].
+//
+// The parts of one room have the names of those in sdk/js/backend:
+//
+//   - [Committer], in commits.go, has a commit from its start to its result. [NoStore] takes its place in a backend without a store.
+//   - storedRoom, in stored.go, numbers the changes and copies them into checkpoints.
+//   - commitSchedule, in schedule.go, decides when a commit starts and when the room pauses.
+//   - roomWriter, in room_writer.go, makes the calls to the store, and cleaner deletes obsolete files behind it.
+//   - handledMessages, in handled.go, and keyedRequests, in keyed.go, recognize duplicates. keyBudget limits the keys.
+//
+// All rooms of a backend share a [StoreMonitor], which checks the store. Its parts are storeHealth and storeIdentity.
+//
+// The room's worker makes all calls, unless a method says otherwise. Commits and deletions of files run on goroutines of
+// Config.Goroutines. Each call to the bucket has a goroutine of its own, which is left behind if the call hangs.
+package commit
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Commits is what a room calls whether or not it has a store. What exists only with a store, such as alarms and keyed requests, uses
+// the further methods of [Committer].
+type Commits interface {
+	Changes
+	Messages
+
+	// After calls finish when the changes so far are committed, or when they never will be. finish may run on the commit's goroutine.
+	After(finish func(saved bool))
+	// Hurry lets the next commit start as soon as none is in flight.
+	Hurry()
+	// Ticked records how late a tick has started. A room whose ticks are late commits less often.
+	Ticked(late time.Duration)
+	// Advance takes the result of a finished commit, and starts or schedules the next. It blocks only in an abandoned room.
+	Advance()
+	// AdvanceWithoutLease is like Advance, but calls Content.Save only if something waits. The result is signaled when the worker
+	// should call again.
+	AdvanceWithoutLease() <-chan struct{}
+	// Pause blocks the room while it is too far ahead of its commits for its next event. It reports whether it has waited.
+	Pause(now time.Time, next Message) (waited bool)
+
+	// Start begins to commit the room as it is now. No commit may be in flight.
+	Start() error
+	// Save blocks the room for one attempt to commit its changes or its deletion.
+	Save() error
+	// SaveWithRetries blocks the room until its changes are committed, or until the room must end.
+	SaveWithRetries()
+	// DelayRelease backs off if the room has failed on several backends without a commit. Its next backend gets the same messages,
+	// and would fail at once.
+	DelayRelease()
+	// Close is the last call, for a room that is gone. Whatever still waits afterwards fails.
+	Close(how Ending)
+}
+
+// Changes records what happens to a room's content.
+type Changes interface {
+	// Changed records that the room may differ from its last checkpoint.
+	Changed()
+	// Used is like Changed, for a handler that keeps the room from being idle.
+	Used()
+	// BeginDo is like Changed, for a function of sdk.Room.Do that is about to run.
+	BeginDo()
+	// RequireWrite makes the next commit write even the same content.
+	RequireWrite()
+	// KeepEvenIfUnwanted makes the next commit write a room that has admitted no one.
+	KeepEvenIfUnwanted()
+	// Abandon drops the changes since the last checkpoint, and all later ones.
+	Abandon()
+
+	// Uncommitted reports whether the store may lack a change.
+	Uncommitted() bool
+	// Abandoned reports whether the room's content must never be saved again.
+	Abandoned() bool
+	// Saved returns the content of the last commit, or nil if the store has none. The caller must not modify it.
+	Saved() []byte
+}
+
+// Messages records the messages of a room's clients. seq is 0 for an unreliable message.
+type Messages interface {
+	// Admit records a message for the next commit, and reports whether its handler should run.
+	Admit(client ClientKey, seq uint64) bool
+	// RecordFailure makes the next backend skip a message when it repeats the uncommitted ones.
+	RecordFailure(client ClientKey, seq uint64)
+	// HasFailed reports whether a backend has called RecordFailure for a message.
+	HasFailed(client ClientKey, seq uint64) bool
+	// Received records a reliable message, whose acknowledgement waits for a commit.
+	Received(client ClientKey, size int)
+	// ExpectAck records that a client waits for the acknowledgement of its messages.
+	ExpectAck(client ClientKey)
+	// Left records the end of a session. Nobody would resend its messages after a crash.
+	Left(client ClientKey)
+}
+
+// ClientKey identifies a client. Client IDs are not secret, so the key includes the user. Otherwise one user could take over
+// another user's session.
+type ClientKey struct {
+	User string
+	ID   wire.ClientID
+}
+
+// Message describes a reliable message that is about to be handled. The zero value stands for any other event.
+type Message struct {
+	Client ClientKey
+	Size   int
+	Sender interface{ UsesUDP() bool } // asked only if the client is far ahead
+}
+
+// Ending says what the store keeps of a room that is gone.
+type Ending uint8
+
+const (
+	KeepLastCommit Ending = iota // the room has not finished loading, so it has nothing to add
+	KeepChanges                  // the last changes get one attempt, which fails if the next backend has opened the room
+	Discard                      // the room's creation has failed
+)
+
+// Wait is a reason for which a Committer blocks its room.
+type Wait uint8
+
+const (
+	WaitOpen    Wait = iota // the room is being read
+	WaitSave                // the room needs the result of a commit
+	WaitOverdue             // no commit has succeeded within Config.PauseAfter
+	WaitLead                // a client has sent too much that is not committed
+)
+
+// Status is what a Committer must know of its room's life.
+type Status struct {
+	Active   bool // the room is loaded, and has not begun to leave
+	Gone     bool // the room was evicted
+	Deleting bool // a deletion takes the place of the next commit
+	Unwanted bool // the room has admitted no one, so it needs no first commit
+	Ticks    bool // the room has a game loop
+}
+
+// Room is a room as its Committer sees it.
+type Room interface {
+	Status() Status
+	// Wake makes the worker call Advance. Any goroutine may call it.
+	Wake()
+	// Stall records that the room stands still, until end is called.
+	Stall(why Wait) (end func())
+	// AwaitReminder blocks the commit's goroutine until the cluster would load the room for an alarm, or has refused to.
+	AwaitReminder() error
+
+	// Committed follows each commit, with the alarm that the store then has.
+	Committed(alarm store.Alarm)
+	// Deleted follows the room's deletion, once.
+	Deleted()
+	// Rejected reports that the bucket keeps rejecting the commits of this room alone.
+	Rejected()
+	// Unsavable reports that the room was abandoned, because its content keeps failing.
+	Unsavable()
+	// GiveUp releases an abandoned room.
+	GiveUp()
+}
+
+// Content supplies the parts of a checkpoint.
+type Content interface {
+	// DeferAcks passes the acknowledgements of the handled messages to After, so that the checkpoint confirms them.
+	DeferAcks()
+	// Save returns the application's bytes. The room may go on changing them.
+	Save() ([]byte, error)
+	Name() string
+	Alarm() store.Alarm
+	// Players returns the connected players, given those of the last checkpoint.
+	Players(last []store.Player) []store.Player
+	// Clients returns the clients that have a session, or nil if the room is gone.
+	Clients() map[ClientKey]bool
+}
+
+// NoStore is the Commits of a backend without a store. It admits every message, and nothing waits.
+type NoStore struct{}
+
+func (NoStore) After(finish func(saved bool)) { finish(true) }
+func (NoStore) Admit(ClientKey, uint64) bool  { return true }
+
+func (NoStore) Changed()            {}
+func (NoStore) Used()               {}
+func (NoStore) BeginDo()            {}
+func (NoStore) RequireWrite()       {}
+func (NoStore) KeepEvenIfUnwanted() {}
+func (NoStore) Abandon()            {}
+func (NoStore) Uncommitted() bool   { return false }
+func (NoStore) Abandoned() bool     { return false }
+func (NoStore) Saved() []byte       { return nil }
+
+func (NoStore) RecordFailure(ClientKey, uint64)  {}
+func (NoStore) HasFailed(ClientKey, uint64) bool { return false }
+func (NoStore) Received(ClientKey, int)          {}
+func (NoStore) ExpectAck(ClientKey)              {}
+func (NoStore) Left(ClientKey)                   {}
+
+func (NoStore) Hurry()                               {}
+func (NoStore) Ticked(time.Duration)                 {}
+func (NoStore) Advance()                             {}
+func (NoStore) AdvanceWithoutLease() <-chan struct{} { return nil }
+func (NoStore) Pause(time.Time, Message) bool        { return false }
+func (NoStore) Start() error                         { return nil }
+func (NoStore) Save() error                          { return nil }
+func (NoStore) SaveWithRetries()                     {}
+func (NoStore) DelayRelease()                        {}
+func (NoStore) Close(Ending)                         {}

@@ -1,0 +1,579 @@
+package commit
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A commit passes through the functions of this file in their order. After adds what waits for it, and Advance finds it due. Start
+// takes a checkpoint, and launch gives that to a goroutine, on which write awaits the reminder and calls the store. The goroutine
+// finishes the waiters and wakes the worker. There, AwaitFlight passes the result to succeed, or returns it for handleFailure.
+// The calls that block the room until such a result come last. sdk/js/backend/commits.js is this file's twin.
+
+const (
+	// maxRejections is how many commits in a row the bucket may reject before the room asks for another backend.
+	maxRejections = 4
+	// sharedFaultTime is how long a room waits for its own turn after another room's rejected commit has got through.
+	sharedFaultTime = 10 * time.Second
+	// maxInvalidSaves is how many commits in a row may fail without a fault of the bucket before the room is reloaded.
+	maxInvalidSaves = 5
+	// maxReleaseDelay limits the backoff of a room that fails before it commits. It is below the node's timeout for a move.
+	maxReleaseDelay = 8 * time.Second
+	// maxEpochGap is the largest lead of the store's epoch that the backend closes by releasing the room. A cluster that replaces
+	// another within a minute shares its generation, and is behind by the few log entries of that minute.
+	maxEpochGap = 1 << 16
+	// discardAttempts limits how long a room that is gone waits for its store.
+	discardAttempts = 3
+)
+
+var (
+	// ErrAbandoned means that the room can never commit again.
+	ErrAbandoned = errors.New("the room's content may be inconsistent")
+	// ErrEpochBehind means that the store would accept the room after another placement.
+	ErrEpochBehind = errors.New("the room needs a higher epoch")
+	// ErrNotStored means that a wake has asked for a room that has no state.
+	ErrNotStored = errors.New("the store does not have the room")
+)
+
+// Config configures the Committer of one room.
+type Config struct {
+	ID      wire.RoomID
+	Epoch   wire.Epoch
+	Room    Room
+	Content Content
+
+	SaveEvery, PauseAfter time.Duration // as in sdk.BackendConfig
+
+	Monitor    *StoreMonitor
+	Goroutines *sync.WaitGroup
+	Log        *slog.Logger
+	Warnings   *loglimit.Logger // for what happens to all rooms at once
+}
+
+// Committer writes a stored room's checkpoints in the background, one at a time. It implements [Commits]. The room's worker owns the
+// fields that do not say otherwise.
+type Committer struct {
+	storedRoom
+	schedule commitSchedule
+	writer   roomWriter // owned by the commit in flight, if there is one
+
+	// These never change.
+	room       Room
+	id         wire.RoomID
+	monitor    *StoreMonitor
+	goroutines *sync.WaitGroup
+	log        *slog.Logger
+	warnings   *loglimit.Logger
+	woken      chan struct{} // signaled when Advance has work
+
+	flight  *commit     // nil unless a commit has started and the worker has not seen its result
+	waiters []waiter    // oldest first, including those of flight
+	timer   *time.Timer // calls wake; nil until the first commit that had to wait
+	timerAt time.Time   // when timer fires, or has fired
+
+	// These describe the failures since the last commit, and are zero without one.
+	rejections   int       // how often in a row a healthy bucket has rejected the room
+	rejectedAt   time.Time // the first rejection
+	invalidSaves int       // how many failures were not the bucket's
+
+	finished  bool // the room has had its last commit
+	deleted   bool // the store has only the room's tombstone
+	skipDelay bool // the room's next backend will not fail in the same way
+
+	// A stopping backend cannot ask through an event, because the worker may be waiting for the lease.
+	stopping atomic.Bool   // Stop was called
+	stopped  chan struct{} // closed once stopping is set and nothing is left to commit
+}
+
+// commit is one attempt to store a checkpoint. Only err changes after its launch.
+type commit struct {
+	state         store.State
+	change        uint64 // the last change that state includes
+	writes        bool   // false if the store needs no change
+	needsReminder bool   // nothing would load the room for a new alarm without a reminder
+
+	waiters []waiter      // those that the commit confirms
+	done    chan struct{} // closed when the write has ended; nil unless writes is set
+	err     error         // set before done is closed
+}
+
+// waiter is an acknowledgement or a response that must not leave before a change is committed.
+type waiter struct {
+	change uint64
+	finish func(saved bool) // may run on the commit's goroutine
+}
+
+// New returns the Committer of a room. Its first call must be Open or Close.
+func New(cfg Config) *Committer {
+	return &Committer{
+		storedRoom: storedRoom{content: cfg.Content},
+		schedule:   commitSchedule{saveEvery: cfg.SaveEvery, pauseAfter: cmp.Or(cfg.PauseAfter, defaultPauseAfter)},
+		writer:     roomWriter{bucket: cfg.Monitor, cleaner: cleaner{Bucket: cfg.Monitor, wg: cfg.Goroutines}, id: cfg.ID, epoch: cfg.Epoch},
+		room:       cfg.Room,
+		id:         cfg.ID,
+		monitor:    cfg.Monitor,
+		goroutines: cfg.Goroutines,
+		log:        cfg.Log,
+		warnings:   cfg.Warnings,
+		woken:      make(chan struct{}, 1),
+		stopped:    make(chan struct{}),
+	}
+}
+
+// Purpose says why a room is opened.
+type Purpose uint8
+
+const (
+	ToCreate Purpose = iota // a user has created the room
+	ToLoad                  // clients wait for the room
+	ToWake                  // the cluster has a reminder for the room
+)
+
+// Open reads the room from the store, and fences its earlier backends.
+func (c *Committer) Open(ctx context.Context, purpose Purpose) (store.State, error) {
+	open := c.writer.open
+	if purpose == ToLoad {
+		open = c.writer.openWithRetries
+	}
+	endStall := c.room.Stall(WaitOpen)
+	state, err := open(ctx)
+	endStall()
+	if ahead, ok := errors.AsType[*store.EpochError](err); ok && purpose != ToCreate && ahead.Stored-c.writer.epoch <= maxEpochGap {
+		return state, ErrEpochBehind
+	}
+	if err != nil {
+		return state, err
+	}
+	c.restore(state)
+	if state.Content != nil {
+		return state, nil
+	}
+	if purpose == ToWake {
+		err := c.delete() // a paused backend may be about to commit the room's first alarm
+		return state, cmp.Or(err, ErrNotStored)
+	}
+	c.keyed.forgetOld() // only a prompt retry is meant for the deleted room, and not for its successor
+	return state, nil
+}
+
+func (c *Committer) After(finish func(saved bool)) {
+	if !c.Uncommitted() {
+		finish(true)
+		return
+	}
+	c.waiters = append(c.waiters, waiter{c.changes, finish})
+}
+
+func (c *Committer) Hurry()                              { c.schedule.urgent = true }
+func (c *Committer) Ticked(late time.Duration)           { c.schedule.ticked(late) }
+func (c *Committer) Received(client ClientKey, size int) { c.schedule.received(client, size) }
+func (c *Committer) ExpectAck(client ClientKey)          { c.schedule.expectAck(client) }
+func (c *Committer) Left(client ClientKey)               { c.schedule.left(client) }
+
+// Stop makes the room commit at once from now on, for the backend's stop. The result is closed when nothing is left to commit. Any
+// goroutine may call Stop.
+func (c *Committer) Stop() <-chan struct{} {
+	c.stopping.Store(true)
+	c.wake()
+	return c.stopped
+}
+
+// wake makes the worker call Advance, even while it waits for the lease. Any goroutine may call it.
+func (c *Committer) wake() {
+	chans.Wake(c.woken)
+	c.room.Wake()
+}
+
+// wakeAt replaces the time of the last call.
+func (c *Committer) wakeAt(at time.Time) {
+	switch {
+	case c.timer == nil:
+		c.timer = time.AfterFunc(at.Sub(lease.Now()), c.wake)
+	case !at.Equal(c.timerAt):
+		c.timer.Reset(at.Sub(lease.Now()))
+	}
+	c.timerAt = at
+}
+
+func (c *Committer) Advance() {
+	if c.flight != nil && chans.IsClosed(c.flight.done) {
+		c.handleFailure(c.AwaitFlight())
+	}
+	switch {
+	case c.abandoned:
+		c.commitLastCheckpoint()
+	case c.flight == nil && c.Uncommitted() && c.room.Status().Active:
+		c.startIfDue()
+	}
+	if c.flight != nil && !c.schedule.behindSince.IsZero() { // an idle room pauses too, so that its clients learn why
+		c.wakeAt(c.schedule.pauseAt())
+	}
+	if c.Uncommitted() && !c.finished {
+		return
+	}
+	c.schedule.clear()
+	if c.stopping.Load() && !chans.IsClosed(c.stopped) {
+		close(c.stopped)
+	}
+}
+
+func (c *Committer) AdvanceWithoutLease() <-chan struct{} {
+	if len(c.waiters) > 0 || c.stopping.Load() {
+		c.Advance()
+	}
+	return c.woken
+}
+
+func (c *Committer) startIfDue() {
+	if c.stopping.Load() {
+		c.Hurry()
+	}
+	now := lease.Now()
+	due := c.schedule.due(now)
+	if due.After(now) {
+		c.wakeAt(due)
+		return
+	}
+	if err := c.Start(); err != nil {
+		c.handleFailure(err)
+		c.wake() // to schedule the retry
+	}
+}
+
+func (c *Committer) Start() error {
+	c.schedule.started(lease.Now())
+	if err := c.TakeCheckpoint(); err != nil {
+		c.schedule.failed(lease.Now())
+		return err
+	}
+	c.launch()
+	return nil
+}
+
+// launch begins to commit the newest checkpoint.
+func (c *Committer) launch() {
+	afterFailure := !c.schedule.retryAt.IsZero()
+	unwanted := !c.hasState && c.room.Status().Unwanted
+	next := c.nextCommit(afterFailure, unwanted)
+	if !next.writes {
+		c.succeed(next)
+		return
+	}
+	next.waiters = c.waiters[:c.countWaiters(next.change)]
+	next.done = make(chan struct{})
+	c.flight = next
+	c.goroutines.Go(func() {
+		next.err = c.write(next)
+		if next.err == nil {
+			finishAll(next.waiters, true) // the worker may be in a long handler
+		}
+		close(next.done)
+		c.wake()
+	})
+}
+
+// write runs on the commit's goroutine.
+func (c *Committer) write(next *commit) error {
+	if next.needsReminder {
+		if err := c.room.AwaitReminder(); err != nil {
+			return fmt.Errorf("wait for the alarm's reminder: %w", err)
+		}
+	}
+	return c.writer.commit(next.state)
+}
+
+// AwaitFlight blocks until no commit is in flight, and returns the error of the one that was.
+func (c *Committer) AwaitFlight() error {
+	last := c.flight
+	if last == nil {
+		return nil
+	}
+	if !chans.IsClosed(last.done) {
+		defer c.room.Stall(WaitSave)()
+	}
+	<-last.done
+	c.flight = nil
+	if last.err != nil {
+		c.schedule.failed(lease.Now())
+		if errors.Is(last.err, store.ErrFenced) {
+			c.Abandon()
+		}
+		return last.err
+	}
+	c.takeWaiters(len(last.waiters))
+	c.succeed(last)
+	return nil
+}
+
+func (c *Committer) succeed(last *commit) {
+	c.schedule.succeeded()
+	if !c.rejectedAt.IsZero() {
+		c.monitor.retryWorkedAt.Store(new(time.Now()))
+	}
+	c.rejections = 0
+	c.rejectedAt = time.Time{}
+	c.invalidSaves = 0
+	c.recordCommit(last)
+	c.skipDelay = c.skipDelay || !c.abandoned
+	c.room.Committed(c.committed.Alarm)
+	finishAll(c.takeWaiters(c.countWaiters(last.change)), true)
+}
+
+// countWaiters returns how many of the oldest waiters a commit of the given change confirms.
+func (c *Committer) countWaiters(change uint64) (n int) {
+	for n < len(c.waiters) && c.waiters[n].change <= change {
+		n++
+	}
+	return n
+}
+
+func (c *Committer) takeWaiters(n int) []waiter {
+	taken := c.waiters[:n]
+	c.waiters = append([]waiter(nil), c.waiters[n:]...) // the old array would keep the responses in memory
+	return taken
+}
+
+func finishAll(waiters []waiter, saved bool) {
+	for _, w := range waiters {
+		w.finish(saved)
+	}
+}
+
+// handleFailure logs the error of a commit that no caller waits for, and releases a room that can never commit again.
+func (c *Committer) handleFailure(err error) {
+	if err == nil || c.room.Status().Gone { // Close tries again
+		return
+	}
+	_, rejected := errors.AsType[bucketError](err)
+	if !rejected {
+		c.invalidSaves++
+	} else if c.rejectedAt.IsZero() {
+		c.rejectedAt = time.Now()
+	}
+	if c.invalidSaves >= maxInvalidSaves { // the room is about to pause, and no handler could then repair its content
+		c.Abandon()
+		c.room.Unsavable()
+	}
+	switch {
+	case c.abandoned:
+		c.log.Warn("cannot save a room, releasing it", "room", c.id, "err", err)
+		c.room.GiveUp()
+		return
+	case rejected && c.monitor.Health() == Healthy:
+		c.rejections++
+	default:
+		c.rejections = 0
+	}
+	warn := c.log.Warn
+	if rejected { // a store that fails does so for all rooms
+		warn = c.warnings.Warn
+	}
+	warn("cannot save a room, retrying", "room", c.id, "err", err)
+	if c.rejections >= maxRejections && !c.sharesFault() { // the checks miss this failure, so only this room gives way
+		c.room.Rejected()
+	}
+}
+
+// sharesFault reports whether other rooms get through after rejections. Then this one will too, and a move would only rewind it.
+func (c *Committer) sharesFault() bool {
+	worked := c.monitor.retryWorkedAt.Load()
+	return worked != nil && worked.After(c.rejectedAt) && time.Since(*worked) < sharedFaultTime
+}
+
+// commitLastCheckpoint tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails.
+func (c *Committer) commitLastCheckpoint() {
+	_ = c.AwaitFlight() // the checkpoint includes that commit's changes
+	if !c.finished && c.writer.fenced == nil && c.checkpointUnsaved() {
+		c.launch()
+		if err := c.AwaitFlight(); err != nil {
+			c.log.Warn("cannot save a room as it was before its handler failed", "room", c.id, "err", err)
+		}
+	}
+	c.finished = true
+	finishAll(c.takeWaiters(len(c.waiters)), false)
+}
+
+// TryCheckpoint takes a checkpoint ahead of a handler, and returns it. It returns nil if that fails, and the next commit reports why.
+func (c *Committer) TryCheckpoint() *store.State {
+	if !c.isRunning() {
+		return nil
+	}
+	if err := c.TakeCheckpoint(); err == nil {
+		return new(c.latest.state)
+	}
+	if c.abandoned {
+		c.room.GiveUp()
+	}
+	return nil
+}
+
+// IsUnchangedSince compares the room with a result of TryCheckpoint. It returns false if it cannot tell.
+func (c *Committer) IsUnchangedSince(before *store.State) bool {
+	if before == nil || c.room.Status().Deleting {
+		return false
+	}
+	content, err := c.content.Save()
+	if c.abandoned {
+		c.room.GiveUp()
+	}
+	return err == nil && c.content.Alarm() == before.Alarm && bytes.Equal(content, before.Content)
+}
+
+func (c *Committer) isRunning() bool { return !c.abandoned && c.room.Status().Active }
+
+func (c *Committer) Pause(now time.Time, next Message) (waited bool) {
+	switch {
+	case c.schedule.mustPause(now):
+		return c.pauseWhile(WaitOverdue, func() bool { return c.schedule.mustPause(now) })
+	case c.exceedsLead(next):
+		return c.pauseWhile(WaitLead, func() bool { return c.exceedsLead(next) })
+	}
+	return false
+}
+
+// exceedsLead reports whether the reply to m could make its client send more than it can keep. One client's upload never stops a
+// game that has ticks.
+func (c *Committer) exceedsLead(m Message) bool {
+	if m.Sender == nil || !c.Uncommitted() {
+		return false
+	}
+	lead := c.schedule.lead(m.Client, m.Size)
+	if lead <= maxLeadOverUDP || c.room.Status().Ticks {
+		return false
+	}
+	return lead > maxLead || m.Sender.UsesUDP()
+}
+
+// pauseWhile commits the room for as long as it is ahead. It reports whether it has waited.
+func (c *Committer) pauseWhile(why Wait, isAhead func() bool) bool {
+	if !c.isRunning() {
+		return false
+	}
+	defer c.room.Stall(why)()
+	c.handleFailure(c.AwaitFlight())
+	for isAhead() && c.isRunning() && c.Uncommitted() {
+		time.Sleep(c.schedule.retryAt.Sub(lease.Now()))
+		c.handleFailure(c.Save())
+	}
+	return true
+}
+
+func (c *Committer) Save() error {
+	c.handleFailure(c.AwaitFlight())
+	switch {
+	case c.abandoned:
+		c.commitLastCheckpoint()
+		return ErrAbandoned
+	case !c.Uncommitted():
+		return nil
+	case c.room.Status().Deleting:
+		defer c.room.Stall(WaitSave)()
+		return c.delete()
+	}
+	if err := c.Start(); err != nil {
+		return err
+	}
+	return c.AwaitFlight()
+}
+
+func (c *Committer) SaveWithRetries() {
+	for failed := false; !c.room.Status().Gone; failed = true {
+		err := c.Save()
+		if err == nil || errors.Is(err, ErrAbandoned) {
+			return
+		}
+		if !failed {
+			defer c.room.Stall(WaitSave)()
+		}
+		c.handleFailure(err)
+		if !c.abandoned && !c.room.Status().Gone {
+			time.Sleep(SaveInterval)
+		}
+	}
+}
+
+// delete removes the room from the store, and fences its earlier backends. No commit may be in flight.
+func (c *Committer) delete() error {
+	if !c.deleted {
+		if err := c.writer.delete(c.keyed.recent()); err != nil {
+			if errors.Is(err, store.ErrFenced) {
+				c.Abandon()
+			}
+			return err
+		}
+	}
+	c.committed = store.State{}
+	c.succeed(&commit{change: c.changes})
+	if !c.deleted {
+		c.deleted = true
+		c.room.Deleted()
+	}
+	return nil
+}
+
+// IsDeleted reports whether the store has carried out the room's deletion.
+func (c *Committer) IsDeleted() bool { return c.deleted }
+
+// KnowsAlarm reports whether the store certainly has the alarm of the last commit. Without a folder, an earlier backend is not
+// fenced, and may still commit one.
+func (c *Committer) KnowsAlarm() bool { return !c.Uncommitted() && c.writer.opened() }
+
+// SkipDelay turns DelayRelease off, after a failure that no one will repeat on the next backend.
+func (c *Committer) SkipDelay() { c.skipDelay = true }
+
+func (c *Committer) DelayRelease() {
+	if !c.writer.opened() || c.skipDelay {
+		return
+	}
+	if opens := c.writer.writer.OpensSinceCommit(); c.abandoned && opens > 1 {
+		for left := min(SaveInterval<<min(opens-2, 8), maxReleaseDelay); left > 0 && !c.room.Status().Gone; left -= SaveInterval {
+			time.Sleep(SaveInterval)
+		}
+	}
+}
+
+func (c *Committer) Close(how Ending) {
+	switch how {
+	case Discard:
+		c.discard()
+	case KeepChanges:
+		if err := c.Save(); err != nil && !errors.Is(err, ErrAbandoned) {
+			c.log.Warn("cannot save the last changes of a room", "room", c.id, "err", err)
+		}
+	}
+	_ = c.AwaitFlight() // of a room that was never accepted
+	c.finished = true
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	finishAll(c.takeWaiters(len(c.waiters)), false)
+}
+
+// discard deletes a room whose creation has failed. Even a commit that has returned an error may have stored it.
+func (c *Committer) discard() {
+	_ = c.AwaitFlight()
+	if !c.writer.opened() {
+		return
+	}
+	err := c.delete()
+	for attempt := 1; attempt < discardAttempts && err != nil && !errors.Is(err, store.ErrFenced); attempt++ {
+		time.Sleep(SaveInterval)
+		err = c.delete()
+	}
+	if err != nil {
+		c.log.Warn("cannot delete a room whose creation has failed", "room", c.id, "err", err)
+	}
+}

@@ -1,0 +1,71 @@
+package commit
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// MaxEndedSessions is how many clients without a session a room remembers.
+const MaxEndedSessions = 4096
+
+// handledMessages has the last handled message of each client of a stored room.
+type handledMessages struct {
+	last     map[ClientKey]handledMessage // nil until the first message
+	clock    int                          // counts the updates of last
+	restored int                          // size of last after the room was opened
+	cached   []store.Message              // the result of list, or nil after an update
+}
+
+type handledMessage struct {
+	seq uint64
+	at  int // value of handledMessages.clock
+}
+
+func (c ClientKey) message(seq uint64) store.Message {
+	return store.Message{User: c.User, Client: c.ID, Seq: seq}
+}
+
+func (h *handledMessages) restore(list []store.Message) {
+	for _, m := range list {
+		h.add(ClientKey{m.User, m.Client}, m.Seq)
+	}
+	h.restored = len(h.last)
+}
+
+func (h *handledMessages) has(client ClientKey, seq uint64) bool { return seq <= h.last[client].seq }
+
+func (h *handledMessages) add(client ClientKey, seq uint64) {
+	if h.last == nil {
+		h.last = make(map[ClientKey]handledMessage)
+	}
+	h.clock++
+	h.last[client] = handledMessage{seq, h.clock}
+	h.cached = nil
+}
+
+// list returns the messages, oldest first. It drops the oldest clients without a session if there are too many. The limit leaves
+// space for all restored clients, because they may still be reconnecting.
+func (h *handledMessages) list(withSession func() map[ClientKey]bool) []store.Message {
+	if h.cached != nil {
+		return h.cached
+	}
+	clients := slices.SortedFunc(maps.Keys(h.last), func(a, b ClientKey) int { return cmp.Compare(h.last[a].at, h.last[b].at) })
+	limit := max(h.restored, MaxEndedSessions)
+	var sessions map[ClientKey]bool // stays nil if no client can be dropped
+	if len(clients) > limit {
+		sessions = withSession()
+		limit = max(limit, MaxEndedSessions+len(sessions))
+	}
+	h.cached = make([]store.Message, 0, len(clients))
+	for _, client := range clients {
+		if len(h.last) > limit && sessions != nil && !sessions[client] {
+			delete(h.last, client)
+		} else {
+			h.cached = append(h.cached, client.message(h.last[client].seq))
+		}
+	}
+	return h.cached
+}

@@ -1,0 +1,50 @@
+package commit
+
+import (
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// keyedRequests has the last requests of a room that had an Idempotency-Key, oldest first.
+type keyedRequests struct {
+	listed []store.Request // up to the last commit that has started, which shares the array; so it is replaced, never modified
+	added  []store.Request // the later ones
+}
+
+func (k *keyedRequests) find(key [16]byte) *store.Request {
+	for _, list := range [][]store.Request{k.added, k.listed} {
+		for i := range list {
+			if list[i].Key == key {
+				return &list[i]
+			}
+		}
+	}
+	return nil
+}
+
+// list moves the n oldest added requests to the listed ones, and drops what no longer fits.
+func (k *keyedRequests) list(n int) {
+	if n > 0 {
+		k.listed = addKeys(k.listed, k.added[:n])
+		k.added = k.added[n:]
+	}
+}
+
+func (k *keyedRequests) remove(key [16]byte) {
+	k.listed = slices.DeleteFunc(slices.Clone(k.listed), func(r store.Request) bool { return r.Key == key })
+}
+
+// recent returns the keys that outlive the room's deletion. Their responses are the room's data, and go with it.
+func (k *keyedRequests) recent() (recent []store.Request) {
+	for _, entry := range addKeys(k.listed, k.added) {
+		if isRecent(&entry) {
+			entry.Response = nil
+			recent = append(recent, entry)
+		}
+	}
+	return recent
+}
+
+// forgetOld keeps only the recent keys. Nothing may have been added.
+func (k *keyedRequests) forgetOld() { k.listed = k.recent() }

@@ -1,0 +1,224 @@
+package commit
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// MaxFailedMessages limits store.State.Failed.
+const MaxFailedMessages = 64
+
+// storedRoom numbers a room's changes and copies them into checkpoints, which its Committer writes. It makes no call to the store.
+// The room's worker owns the fields that do not say otherwise.
+type storedRoom struct {
+	content Content // never changes
+
+	// Each of these is the number of a change, or 0 if there was none. They only rise, and none exceeds changes.
+	changes    uint64 // the last one
+	saved      uint64 // the last one that is committed
+	requiredAt uint64 // the last one that needs a write even if the content is the same
+	doAt       uint64 // the last call of BeginDo
+	usedAt     uint64 // the last call of Used
+
+	latest        checkpoint  // the newest one; at first, what the store had
+	checkpointDue bool        // a handler that fails must not undo the changes so far
+	committed     store.State // what the store has
+	hasState      bool        // the store has a state, even if its content is empty
+	handled       handledMessages
+	keyed         keyedRequests
+
+	keepsUnwanted bool // the store gets a first commit even if the room has admitted no one
+	abandoned     bool // a handler has failed or the room was fenced, so the content must never be saved again
+	amended       bool // latest records the failure of a handler
+
+	// WrittenAt is the time of the last write that included a call of Used, or zero.
+	WrittenAt time.Time
+
+	unsavedDo atomic.Bool // BeginDo was called since the last write; any goroutine may read it
+}
+
+// checkpoint is a copy of a stored room between two handlers. If a later handler fails, the room goes back to here.
+type checkpoint struct {
+	state   store.State // its Requests are not used
+	change  uint64      // the last change that state includes
+	newKeys int         // how many of keyedRequests.added it includes
+}
+
+// restore takes what the store had when the room was opened.
+func (st *storedRoom) restore(state store.State) {
+	st.committed = state
+	st.hasState = state.Content != nil
+	st.latest.state = state
+	st.keyed.listed = state.Requests
+	st.handled.restore(state.Handled)
+}
+
+func (st *storedRoom) Uncommitted() bool   { return st.changes > st.saved }
+func (st *storedRoom) Abandoned() bool     { return st.abandoned }
+func (st *storedRoom) Saved() []byte       { return st.committed.Content }
+func (st *storedRoom) KeepEvenIfUnwanted() { st.keepsUnwanted = true }
+func (st *storedRoom) Changed()            { st.changes++ }
+
+func (st *storedRoom) Used() {
+	st.changes++
+	st.usedAt = st.changes
+}
+
+func (st *storedRoom) RequireWrite() {
+	st.changes++
+	st.requiredAt = st.changes
+}
+
+func (st *storedRoom) BeginDo() {
+	st.changes++
+	st.doAt = st.changes
+	st.unsavedDo.Store(true)
+}
+
+func (st *storedRoom) Abandon() {
+	st.changes++
+	st.abandoned = true
+}
+
+// LastChange returns the number of the newest change, for IsCommitted.
+func (st *storedRoom) LastChange() uint64 { return st.changes }
+
+// IsCommitted reports whether the store has a change.
+func (st *storedRoom) IsCommitted(change uint64) bool { return change <= st.saved }
+
+// HasUnsavedDo reports whether BeginDo was called since the last write. Any goroutine may call it.
+func (st *storedRoom) HasUnsavedDo() bool { return st.unsavedDo.Load() }
+
+// CheckpointDue reports whether the next handler must follow a checkpoint, because its failure must not undo the changes so far.
+func (st *storedRoom) CheckpointDue() bool { return st.checkpointDue }
+
+// CheckpointAlarm returns the alarm of the newest checkpoint.
+func (st *storedRoom) CheckpointAlarm() store.Alarm { return st.latest.state.Alarm }
+
+// checkpointUnsaved reports whether the store lacks the newest checkpoint.
+func (st *storedRoom) checkpointUnsaved() bool { return st.amended || st.latest.change > st.saved }
+
+// TakeCheckpoint calls Content.Save, unless the last checkpoint is current.
+func (st *storedRoom) TakeCheckpoint() error {
+	st.checkpointDue = false
+	st.content.DeferAcks()
+	if st.latest.change == st.changes {
+		return nil
+	}
+	content, err := st.content.Save()
+	if err != nil {
+		return fmt.Errorf("call Save: %w", err)
+	}
+	before := st.latest.state
+	if bytes.Equal(content, before.Content) {
+		content = before.Content
+	} else {
+		content = bytes.Clone(content) // the room goes on changing its bytes
+	}
+	st.latest = checkpoint{change: st.changes, newKeys: len(st.keyed.added), state: store.State{
+		Content: content, Name: st.content.Name(), Alarm: st.content.Alarm(), Failed: before.Failed,
+		Handled: st.handled.list(st.content.Clients), Connected: st.content.Players(before.Connected),
+	}}
+	return nil
+}
+
+// nextCommit returns the commit of the newest checkpoint. After a failure, the store may have any earlier one.
+func (st *storedRoom) nextCommit(afterFailure, unwanted bool) *commit {
+	st.keyed.list(st.latest.newKeys)
+	st.latest.newKeys = 0
+	c := &commit{state: st.latest.state, change: st.latest.change}
+	c.state.Requests = st.keyed.listed
+	c.needsReminder = c.state.Alarm.Time != 0 && c.state.Alarm != st.committed.Alarm
+	if st.hasState {
+		c.writes = afterFailure || st.requiredAt > st.saved || !sameRoom(&c.state, &st.committed)
+	} else {
+		c.writes = st.keepsUnwanted || !unwanted
+	}
+	return c
+}
+
+func sameRoom(a, b *store.State) bool {
+	return bytes.Equal(a.Content, b.Content) && a.Name == b.Name && a.Alarm == b.Alarm &&
+		slices.Equal(a.Connected, b.Connected) && (a.Connected == nil) == (b.Connected == nil)
+}
+
+// recordCommit is called when a commit has succeeded.
+func (st *storedRoom) recordCommit(c *commit) {
+	if c.writes {
+		st.committed = c.state
+		st.hasState = true
+		if st.usedAt > st.saved {
+			st.WrittenAt = time.Now()
+		}
+		if st.doAt <= c.change { // a commit without a write does not show that the backend still has the room
+			st.unsavedDo.Store(false)
+		}
+	}
+	st.saved = c.change
+}
+
+func (st *storedRoom) Admit(client ClientKey, seq uint64) bool {
+	if seq == 0 {
+		return true
+	}
+	if st.handled.has(client, seq) {
+		return false
+	}
+	st.handled.add(client, seq)
+	st.RequireWrite()
+	failed := st.HasFailed(client, seq)
+	st.checkpointDue = st.checkpointDue || failed // otherwise further panics could push the message out of the list, and repeat forever
+	return !failed
+}
+
+// LastHandled yields each client's last handled message.
+func (st *storedRoom) LastHandled(yield func(client ClientKey, seq uint64) bool) {
+	for client, last := range st.handled.last {
+		if !yield(client, last.seq) {
+			return
+		}
+	}
+}
+
+func (st *storedRoom) HasFailed(client ClientKey, seq uint64) bool {
+	return slices.Contains(st.latest.state.Failed, client.message(seq))
+}
+
+func (st *storedRoom) RecordFailure(client ClientKey, seq uint64) {
+	if seq == 0 {
+		return
+	}
+	failed := st.latest.state.Failed
+	st.amend().Failed = append(slices.Clone(failed[max(0, len(failed)+1-MaxFailedMessages):]), client.message(seq))
+}
+
+// RecordAlarmFailure leaves the next try of a failed alarm to the next backend of an abandoned room.
+func (st *storedRoom) RecordAlarmFailure(next store.Alarm) { st.amend().Alarm = next }
+
+// amend returns the state that an abandoned room leaves to its next backend, for a change.
+func (st *storedRoom) amend() *store.State {
+	st.RequireWrite()
+	st.amended = true
+	return &st.latest.state
+}
+
+// FindKey returns the entry of a keyed request, committed or not, or nil.
+func (st *storedRoom) FindKey(key [16]byte) *store.Request { return st.keyed.find(key) }
+
+// AddKey adds a keyed request to the next commit. No failed handler may undo it.
+func (st *storedRoom) AddKey(entry store.Request) {
+	st.keyed.added = append(st.keyed.added, entry)
+	st.checkpointDue = true
+	st.RequireWrite()
+}
+
+// RemoveKey makes the next commit drop a committed key.
+func (st *storedRoom) RemoveKey(key [16]byte) {
+	st.keyed.remove(key)
+	st.RequireWrite()
+}

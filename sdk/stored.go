@@ -1,0 +1,143 @@
+package sdk
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file connects a backend and its rooms to package commit.
+
+const (
+	// maxCommitDelay is how long a commit that is due waits for further handlers to share it.
+	maxCommitDelay = 100 * time.Millisecond
+	// stopTimeout is how long a backend that stops waits for its rooms' last commits before it closes its tunnel.
+	stopTimeout = 2 * time.Second
+)
+
+func newCommitter(r *Room) *commit.Committer {
+	b := r.b
+	return commit.New(commit.Config{
+		ID: r.id, Epoch: r.epoch, Room: committedRoom{r}, Content: roomContent{r},
+		SaveEvery: b.cfg.SaveEvery, PauseAfter: b.cfg.PauseAfter,
+		Monitor: b.store, Goroutines: &b.wg, Log: b.cfg.Log, Warnings: b.warnings,
+	})
+}
+
+// committedRoom implements commit.Room, whose methods must stay out of the API of Room.
+type committedRoom struct{ room *Room }
+
+func (c committedRoom) Status() commit.Status {
+	r := c.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return commit.Status{
+		Active: r.phase == phaseActive, Gone: r.phase == phaseGone,
+		Deleting: r.deleting.Load(), Unwanted: r.use.unwanted.Load(), Ticks: r.tickers.Load() > 0,
+	}
+}
+
+var commitStalls = [...]*stallCause{
+	commit.WaitOpen: &stallOpen, commit.WaitSave: &stallSave, commit.WaitOverdue: &stallOverdueCommit, commit.WaitLead: &stallLead,
+}
+
+func (c committedRoom) Stall(why commit.Wait) func() { return c.room.beginStall(commitStalls[why]) }
+func (c committedRoom) Wake()                        { c.room.post(event{kind: evSave}) }
+func (c committedRoom) AwaitReminder() error         { return c.room.alarm.reminder.await() }
+func (c committedRoom) Committed(alarm store.Alarm)  { c.room.alarm.committed(alarm) }
+func (c committedRoom) Deleted()                     { c.room.closeDeleted() }
+func (c committedRoom) Rejected()                    { c.room.reportUnsaved() }
+func (c committedRoom) Unsavable()                   { c.room.reportUnsavable() }
+func (c committedRoom) GiveUp()                      { c.room.releaseOrEvict() }
+
+// roomContent implements commit.Content.
+type roomContent struct{ room *Room }
+
+func (c roomContent) DeferAcks()            { c.room.sendAcks() }
+func (c roomContent) Save() ([]byte, error) { return c.room.callSave() }
+func (c roomContent) Name() string          { return c.room.givenName() }
+func (c roomContent) Alarm() store.Alarm    { return c.room.alarm.get() }
+
+func (c roomContent) Players(last []store.Player) []store.Player {
+	return c.room.rejoins.connected(last)
+}
+
+func (c roomContent) Clients() map[clientKey]bool {
+	r := c.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.phase == phaseGone {
+		return nil
+	}
+	clients := make(map[clientKey]bool, len(r.sessions))
+	for client := range r.sessions {
+		clients[client] = true
+	}
+	return clients
+}
+
+// sender implements commit.Message.Sender.
+type sender struct{ session *Session }
+
+func (s sender) UsesUDP() bool { return s.session.Info().Transport == "udp" }
+
+// message describes e for commit.Commits.Pause.
+func (e *event) message() commit.Message {
+	if e.kind != evData {
+		return commit.Message{}
+	}
+	return commit.Message{Client: e.session.client, Size: e.to - e.from, Sender: sender{e.session}}
+}
+
+// commitRooms makes all stored rooms commit for the backend's stop. The result waits for them.
+func commitRooms(rooms []*Room) (wait func()) {
+	committed := make(map[*Room]<-chan struct{})
+	for _, r := range rooms {
+		if r.stored != nil && r.inPhase(phaseActive) {
+			committed[r] = r.stored.Stop()
+		}
+	}
+	timeout := time.After(stopTimeout)
+	return func() {
+		for r, done := range committed {
+			select {
+			case <-done:
+			case <-r.finished:
+			case <-timeout:
+				return
+			}
+		}
+	}
+}
+
+// checkStore fails if the backend's store is unusable. Otherwise it adds the store's ID to the registration.
+func (b *Backend) checkStore(ctx context.Context) (err error) {
+	if b.store != nil {
+		b.reg.Store, err = b.store.Check(ctx)
+	}
+	return err
+}
+
+// storeHealth is Healthy without a store.
+func (b *Backend) storeHealth() Health {
+	if b.store == nil {
+		return Healthy
+	}
+	return Health(b.store.Health())
+}
+
+// findRooms answers the node's question for the rooms that the store has. It gives no answer if the store fails.
+func (b *Backend) findRooms(ctx context.Context, rooms []wire.Held, answer func([]wire.Held)) {
+	if len(rooms) == 0 {
+		b.store.RequestCheck()
+		return
+	}
+	b.wg.Go(func() {
+		if err := b.store.FindRooms(ctx, rooms); err == nil {
+			answer(rooms)
+		}
+	})
+}
