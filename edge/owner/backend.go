@@ -109,11 +109,11 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 
 // graceFor returns the grace period of a tunnel. A backend can only shorten it. The table does not record that, so a grace
 // period that starts without a tunnel has the full length.
-func (b *backend) graceFor(reg *tunnel.Registration) time.Duration {
-	if reg.Grace == 0 {
+func (b *backend) graceFor(asked time.Duration) time.Duration {
+	if asked == 0 {
 		return b.Grace
 	}
-	return min(reg.Grace, b.Grace)
+	return min(asked, b.Grace)
 }
 
 // startGrace marks the backend as gone after grace, unless the backend has started to register again. A silent backend may
@@ -152,7 +152,7 @@ func (o *Owner) graceAfterOutage() time.Duration {
 }
 
 func (b *backend) isDisconnected() bool {
-	return b.tunnel.Load() == nil && b.owner.registering.Used(b.Process) == 0
+	return b.tunnel.Load() == nil && !b.owner.registrar.isRegistering(b.Process)
 }
 
 // markGone marks the backend as gone in the table, which frees its rooms to move to other backends.
@@ -207,45 +207,4 @@ func (o *Owner) startMissingGraces() {
 			b.startGrace(entry.Gen, b.Grace+time.Second) // the extra second gives a newly registered tunnel time to attach
 		}
 	}
-}
-
-// Reconcile updates a backend's tunnel and rooms to match the table. It returns false while a superseded tunnel is still
-// closing. The router calls Reconcile again when that tunnel has ended.
-func (o *Owner) Reconcile(id wire.BackendID) bool {
-	entry, live := o.env.LiveBackend(id)
-	if live {
-		o.regions.note(&entry)
-	}
-	b := o.find(id)
-	if b == nil || live && entry.Node == o.env.Node {
-		return true
-	}
-	if !live {
-		o.remove(b)
-	} else if t := b.tunnel.Load(); t != nil && t.Gen < entry.Gen {
-		t.Conn.Close(wire.CodeTakenOver.String())
-		return false
-	}
-	b.updateRooms()
-	return true
-}
-
-func (o *Owner) remove(b *backend) {
-	o.mu.Lock()
-	delete(o.backends, b.id)
-	o.mu.Unlock()
-	if t := b.tunnel.Load(); t != nil {
-		t.Conn.Close(wire.CodeGoingAway.String())
-	}
-	o.LogGone(b.Process, b.id, len(b.allRooms()))
-}
-
-// LogGone logs that a backend is gone, and whether its rooms can move. The rooms argument counts the backend's rooms in use
-// on this node.
-func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int) {
-	message := "backend is gone, its rooms move"
-	if len(o.env.Table.Backends(p.App)) == 0 {
-		message = "backend is gone, its rooms wait because the app has no other backend"
-	}
-	o.env.Log.Info(message, "app", p.App.String(), "backend", uint64(id), "name", p.Name, "rooms", rooms)
 }

@@ -40,7 +40,7 @@ func (o *Owner) followPlayers() {
 		return
 	}
 	backends := map[wire.AppID][]*backend{}
-	for _, b := range o.allBackends() {
+	for _, b := range o.backendSet.all() {
 		if app, _ := o.env.Table.App(b.App); app.Settings.FollowPlayers {
 			backends[b.App] = append(backends[b.App], b)
 		}

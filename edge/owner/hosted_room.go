@@ -2,6 +2,7 @@ package owner
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -187,4 +188,24 @@ func (l localPath) Open(e room.Endpoint, _ room.Channel) room.Channel {
 	s := l.hosted.owner.NewSession(e.Description(), c)
 	l.hosted.Add(s)
 	return s
+}
+
+// RemoveRoom closes the room's clients with wire.CodeRoomNotFound, and deletes its row. The backend learns nothing of it.
+func (h *HostedRoom) RemoveRoom() {
+	o := h.owner
+	r := h.room
+	refusal := room.Refusal(wire.CodeRoomNotFound)
+	if h.ended.Load() || r.Frozen() {
+		return
+	}
+	o.rooms.Deny(r.Key)
+	for _, s := range h.sessions {
+		s.Discard()
+		s.Kick(refusal.Code, refusal.Reason)
+	}
+	o.rowKeeper.freezeWhile(r, refusal, func(ctx context.Context) {
+		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {
+			o.env.LogFailedProposal("release", r.App, r.ID, err)
+		}
+	})
 }

@@ -143,7 +143,7 @@ func (q *Leaves) MarkUnsent(p Process, onlyRoom *wire.RoomID) {
 // The caller must not hold any lock.
 func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
 	o := q.owner
-	entry, ok := o.lookupProcess(p)
+	entry, ok := lookupProcess(o.env.Table, p)
 	if !ok {
 		return
 	}
@@ -198,7 +198,7 @@ func (q *Leaves) sweep() {
 	q.mu.Unlock()
 	now := time.Now()
 	for i, p := range pending {
-		entry, live := q.owner.lookupProcess(p)
+		entry, live := lookupProcess(q.owner.env.Table, p)
 		if live && q.owner.Remote.IsPeer(entry.Node) && !q.owner.Remote.Reachable(&entry) {
 			q.MarkUnsent(p, nil) // the link may end before it delivers the notifications
 		}

@@ -17,6 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
+// This file is the first half of the registrar: it accepts connections, and reads their registrations.
+
 const (
 	handshakeTimeout = 5 * time.Second
 	acceptBackoff    = 50 * time.Millisecond
@@ -39,20 +41,23 @@ const (
 	refusedRate      = tunnel.ReasonRate
 	refusedDraining  = "draining"
 	refusedNoLease   = "no_lease"
+	// refusedEmptyCluster is the reason that a backend gets while mayAwaitRestore is true.
+	refusedEmptyCluster = "cluster_has_no_apps"
 )
 
 // Serve accepts tunnels on ln until ctx is canceled. If tlsConfig is nil, it accepts only plain connections.
-func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
+func (r *registrar) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
 	stop := context.AfterFunc(ctx, func() { ln.Close() })
 	defer stop()
 	for {
-		switch nc, err := ln.Accept(); {
+		nc, err := ln.Accept()
+		switch {
 		case err == nil:
-			o.accept(nc, tlsConfig)
+			r.accept(nc, tlsConfig)
 		case ctx.Err() != nil:
 			return nil
 		case os.IsTimeout(err), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
-			o.env.Stats.AcceptsFailed.Add(1)
+			r.env.Stats.AcceptsFailed.Add(1)
 			chans.Sleep(ctx, acceptBackoff)
 		default:
 			return fmt.Errorf("accept tunnel: %w", err)
@@ -63,22 +68,23 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 // securing returns a connection that meets the requirements for TLS, or else the reason for a refusal.
 type securing func(context.Context) (_ net.Conn, refusal string)
 
-func (o *Owner) accept(nc net.Conn, tlsConfig *tls.Config) {
-	if !o.Accepts(nc.RemoteAddr()) {
+func (r *registrar) accept(nc net.Conn, tlsConfig *tls.Config) {
+	accepted := r.Accepts(nc.RemoteAddr())
+	if !accepted {
 		nc.Close()
 		return
 	}
-	raw := pipe.NewConn(nc, o.pipeOptions())
-	o.admitConn(raw, func(ctx context.Context) (net.Conn, string) { return o.negotiateTLS(ctx, raw, tlsConfig) })
+	raw := pipe.NewConn(nc, r.pipeOptions())
+	r.admitConn(raw, func(ctx context.Context) (net.Conn, string) { return r.negotiateTLS(ctx, raw, tlsConfig) })
 }
 
 // Accepts reports whether the node takes new tunnels, and records a refusal if not.
-func (o *Owner) Accepts(remote net.Addr) bool {
+func (r *registrar) Accepts(remote net.Addr) bool {
 	switch {
-	case o.env.Stopping.Load():
-		o.logRefusal(remote, refusedDraining)
-	case !o.env.Lease.Held(): // the backend would get no lease here
-		o.logRefusal(remote, refusedNoLease)
+	case r.env.Stopping.Load():
+		r.logRefusal(remote, refusedDraining)
+	case !r.env.Lease.Held(): // the backend would get no lease here
+		r.logRefusal(remote, refusedNoLease)
 	default:
 		return true
 	}
@@ -86,49 +92,61 @@ func (o *Owner) Accepts(remote net.Addr) bool {
 }
 
 // Adopt serves a tunnel that has arrived on another port. nc must have a pipe.Conn underneath. The caller is responsible for TLS.
-func (o *Owner) Adopt(nc net.Conn) {
-	pipe.Base(nc).SetLimits(o.pipeOptions())
-	o.admitConn(nc, func(context.Context) (net.Conn, string) { return nc, "" })
+func (r *registrar) Adopt(nc net.Conn) {
+	pipe.Base(nc).SetLimits(r.pipeOptions())
+	r.admitConn(nc, func(context.Context) (net.Conn, string) { return nc, "" })
 }
 
-func (o *Owner) pipeOptions() pipe.Options {
-	return pipe.Options{MaxPending: maxPendingBytes, Stall: o.env.Config.TunnelStall, Budget: o.env.Memory}
+func (r *registrar) pipeOptions() pipe.Options {
+	return pipe.Options{MaxPending: maxPendingBytes, Stall: r.env.Config.TunnelStall, Budget: r.env.Memory}
 }
 
-// admitConn starts serving a connection. When Config.MaxTunnels is reached, it evicts an unregistered connection, so that
-// idle connections cannot lock backends out. If it cannot evict one, it rejects nc.
-func (o *Owner) admitConn(nc net.Conn, secure securing) {
-	open := &o.env.Stats.TunnelConns
-	if open.Load() < int64(o.env.Config.MaxTunnels) {
-		o.unregistered.Add(nc, o.env.Config.MaxTunnels)
-	} else if evicted, ok := o.unregistered.Add(nc, 0); ok {
-		o.refuse(evicted, refusedLimit)
-	} else {
-		o.unregistered.Remove(nc)
-		o.refuse(nc, refusedLimit)
+// admitConn starts serving a connection, unless the node has too many.
+func (r *registrar) admitConn(nc net.Conn, secure securing) {
+	admitted := r.addUnregistered(nc)
+	if !admitted {
+		r.refuse(nc, refusedLimit)
 		return
 	}
+	open := &r.env.Stats.TunnelConns
 	open.Add(1)
-	o.env.Go(func(ctx context.Context) {
+	r.env.Go(func(ctx context.Context) {
 		defer open.Add(-1)
-		reg, conn, refusal := o.readRegistration(ctx, nc, secure)
-		switch kept := o.unregistered.Remove(nc); {
+		reg, conn, refusal := r.readRegistration(ctx, nc, secure)
+		kept := r.unregistered.Remove(nc)
+		switch {
 		case kept && refusal == "":
-			o.ServeTunnel(ctx, reg, conn, nc.RemoteAddr())
+			r.ServeTunnel(ctx, reg, conn, nc.RemoteAddr())
 		case kept && refusal != tunnel.ReasonProbeOnly:
-			o.logRefusal(nc.RemoteAddr(), refusal)
+			r.logRefusal(nc.RemoteAddr(), refusal)
 		case refusal == "":
 			conn.Close(refusedLimit)
 		}
 	})
 }
 
+// addUnregistered reports whether nc has got a place. When Config.MaxTunnels is reached, it evicts another unregistered
+// connection, so that idle connections cannot lock backends out.
+func (r *registrar) addUnregistered(nc net.Conn) bool {
+	if r.env.Stats.TunnelConns.Load() < int64(r.env.Config.MaxTunnels) {
+		r.unregistered.Add(nc, r.env.Config.MaxTunnels)
+		return true
+	}
+	evicted, ok := r.unregistered.Add(nc, 0)
+	if !ok {
+		r.unregistered.Remove(nc)
+		return false
+	}
+	r.refuse(evicted, refusedLimit)
+	return true
+}
+
 // readRegistration negotiates TLS and reads the backend's registration. On failure it closes nc and returns the reason.
-func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, secure securing) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
+func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure securing) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
 	stop := context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })
 	defer stop()
 	raw := pipe.Base(nc)
-	defer o.env.Recover(func() {
+	defer r.env.Recover(func() {
 		raw.Close()
 		refusal = tunnel.ReasonPanic
 	})
@@ -139,13 +157,13 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, secure securi
 		raw.Close()
 		return nil, nil, refusal
 	}
-	permit := lease.Permit{Node: o.env.Lease} // until the backend has proved its app
-	cfg := o.env.Tunnel
-	cfg.Region = o.env.Config.Region
-	cfg.NodeLease = lease.Permit{Node: o.env.Lease, Waived: func() bool { return permit.Exempt() }}
-	cfg.CanRegister = func() bool { return o.env.AdmitsTunnel() && o.env.Gate.HearsLeader() }
+	permit := lease.Permit{Node: r.env.Lease} // until the backend has proved its app
+	cfg := r.env.Tunnel
+	cfg.Region = r.env.Config.Region
+	cfg.NodeLease = lease.Permit{Node: r.env.Lease, Waived: func() bool { return permit.Exempt() }}
+	cfg.CanRegister = func() bool { return r.env.AdmitsTunnel() && r.env.Gate.HearsLeader() }
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
-		_, refusal := o.authenticate(reg)
+		_, refusal := r.authenticate(reg)
 		return refusal == ""
 	}
 	reg, conn, err := tunnel.Accept(ctx, secured, cfg)
@@ -154,18 +172,19 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, secure securi
 	}
 	_, isTLS := secured.(*tls.Conn)
 	reg.IsNear = isTLS && handshakeTime < nearHandshake
-	if app, refusal := o.authenticate(reg); refusal == "" {
-		permit = o.env.Permit(app)
-		raw.SetConsumer(o.env.Consumer(app))
+	if app, refusal := r.authenticate(reg); refusal == "" {
+		permit = r.env.Permit(app)
+		raw.SetConsumer(r.env.Consumer(app))
 	}
 	return reg, conn, ""
 }
 
 // negotiateTLS detects TLS from the first byte. It accepts plain connections only from Config.PlainFrom.
-func (o *Owner) negotiateTLS(ctx context.Context, conn *pipe.Conn, tlsConfig *tls.Config) (_ net.Conn, refusal string) {
+func (r *registrar) negotiateTLS(ctx context.Context, conn *pipe.Conn, tlsConfig *tls.Config) (_ net.Conn, refusal string) {
 	conn.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	defer conn.SetReadDeadline(time.Time{})
-	switch first, err := conn.PeekByte(); {
+	first, err := conn.PeekByte()
+	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, tunnel.ReasonTimeout
 	case err != nil:
@@ -176,20 +195,21 @@ func (o *Owner) negotiateTLS(ctx context.Context, conn *pipe.Conn, tlsConfig *tl
 			return nil, refusedTLS
 		}
 		return secured, ""
-	case !ratelimit.Contains(o.env.Config.PlainFrom, ratelimit.Addr(conn.RemoteAddr())):
+	case !ratelimit.Contains(r.env.Config.PlainFrom, ratelimit.Addr(conn.RemoteAddr())):
 		return nil, refusedPlain
 	}
 	return conn, ""
 }
 
-func (o *Owner) refuse(nc net.Conn, reason string) {
+func (r *registrar) refuse(nc net.Conn, reason string) {
 	pipe.Base(nc).Close()
-	o.logRefusal(nc.RemoteAddr(), reason)
+	r.logRefusal(nc.RemoteAddr(), reason)
 }
 
-func (o *Owner) logRefusal(addr net.Addr, reason string, attrs ...any) {
-	o.env.Stats.TunnelsRefused.Add(reason, 1)
-	if o.env.MayLog(reason, fmt.Sprint(attrs...)) {
-		o.env.Log.With("reason", reason, "remote", addr.String()).Warn("tunnel refused", attrs...)
+func (r *registrar) logRefusal(addr net.Addr, reason string, attrs ...any) {
+	r.env.Stats.TunnelsRefused.Add(reason, 1)
+	mayLog := r.env.MayLog(reason, fmt.Sprint(attrs...))
+	if mayLog {
+		r.env.Log.With("reason", reason, "remote", addr.String()).Warn("tunnel refused", attrs...)
 	}
 }

@@ -189,3 +189,20 @@ func (h *HostedRoom) confirmRow() {
 		h.owner.ConfirmRow(h.room.Key, h.epoch)
 	}
 }
+
+// dropStrayFrame handles a frame for a room without sessions. Such frames are expected just after the last session has left.
+func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
+	row := t.row(id)
+	hasEpoch := t.backend.Epochs
+	if row.Backend != t.Backend || hasEpoch && row.Epoch != epoch {
+		t.env.Stats.DroppedNotOwner.Add(1)
+		if hasEpoch {
+			t.Disown(id, epoch)
+		}
+		return
+	}
+	t.env.Stats.DroppedNoSession.Add(1)
+	if row.Tentative {
+		t.owner.ConfirmRow(t.key(id), row.Epoch)
+	}
+}

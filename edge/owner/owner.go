@@ -20,11 +20,7 @@ package owner
 
 import (
 	"context"
-	"maps"
 	"net"
-	"net/netip"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -81,63 +77,79 @@ func ProcessOf(entry *placement.Backend) Process {
 	return Process{entry.App, entry.BackendName, entry.Native, entry.Incarnation}
 }
 
-// Owner holds the backends of this node. It is safe for concurrent use.
-type Owner struct {
-	// Remote, Legacy and RoomsEnd must be set before the Owner is used.
+// Deps is what the router supplies to an Owner. It sets the fields before the Owner is used, and they are constant afterwards.
+type Deps struct {
+	// Remote reaches the other nodes. It is required.
 	Remote Remote
-	// Legacy is the Protocol of the backends that are not native.
+	// Legacy is the Protocol of the backends that are not native. It is required.
 	Legacy Protocol
-	// RoomsEnd reports whether an app's rooms end with their backend, so that no other backend can run them.
+	// RoomsEnd reports whether an app's rooms end with their backend, so that no other backend can run them. It is required.
 	RoomsEnd func(wire.AppID) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches.
 	OnAttached func(wire.BackendID)
 	// Follow, if set, moves a room to a backend in another region. It returns ErrNoTarget if the region has none.
 	Follow func(context.Context, FollowRequest) error
 	// Targets, if set, lets a room leave a backend that cannot load or commit it.
-	Targets   Targets
-	Leaves    Leaves
-	Creations Creations
+	Targets Targets
+}
 
-	env            *env.Env
-	rooms          *room.Registry
+// Owner serves the backends of this node. It connects its parts, each of which guards its own state. It is safe for concurrent use.
+type Owner struct {
+	Deps
+
+	backendSet // the backends that have attached, and their tunnels
+	registrar  // accepts and registers tunnels
+	rowKeeper  // confirms and removes rows
+
+	Leaves    Leaves    // the leave notifications that backends have yet to receive
+	Creations Creations // the new rooms that backends have yet to accept
+
+	env   *env.Env       // constant
+	rooms *room.Registry // constant
+	// lastSerial is the serial of the newest HostedSession, or 0 before the first. It only rises.
 	lastSerial     atomic.Uint64
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
 
 	handovers *handovers
 	players   playerRegions
-	regions   regionMemory
-
-	unregistered    ratelimit.HalfOpen[net.Conn]
-	appTunnels      ratelimit.Quota[wire.AppID]
-	addrTunnels     ratelimit.Quota[netip.Prefix]
-	unlistedTunnels ratelimit.Quota[struct{}] // of all unlisted apps together
-	registrations   *ratelimit.Buckets[wire.AppID]
-	registering     ratelimit.Quota[Process]    // registrations being committed
-	proposing       ratelimit.Quota[proposal]   // row changes being committed
-	following       ratelimit.Quota[wire.AppID] // apps with a running check of followPlayers
-
-	mu        sync.Mutex
-	backends  map[wire.BackendID]*backend
-	conns     map[tunnel.Tunnel]struct{}
-	tentative map[room.Key]time.Time // when each unused tentative row expires
+	following ratelimit.Quota[wire.AppID] // apps with a running check of followPlayers
 }
 
 // New returns an Owner with no backends.
 func New(e *env.Env, rooms *room.Registry) *Owner {
-	o := &Owner{
-		env:           e,
-		rooms:         rooms,
-		handovers:     newHandovers(),
-		registrations: ratelimit.NewBuckets[wire.AppID](registerRate, 2*max(e.Config.TunnelsPerApp, 2*registerRate)),
-		backends:      make(map[wire.BackendID]*backend),
-		conns:         make(map[tunnel.Tunnel]struct{}),
-		tentative:     make(map[room.Key]time.Time),
+	o := &Owner{env: e, rooms: rooms}
+	o.backendSet = backendSet{env: e, newBackend: o.newBackend, byID: make(map[wire.BackendID]*backend)}
+	o.rowKeeper = rowKeeper{env: e, rooms: rooms, deps: &o.Deps, tentative: make(map[room.Key]time.Time)}
+	o.registrar = registrar{
+		env: e, deps: &o.Deps, backends: &o.backendSet, protocolOf: o.ProtocolOf, newTunnel: o.newTunnel,
+		limits: newTunnelLimits(&e.Config), conns: make(map[tunnel.Tunnel]struct{}),
 	}
+	o.handovers = newHandovers()
 	o.handovers.tried.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
 	o.Leaves.owner, o.Leaves.ledgers = o, make(map[Process]*ledger)
 	o.Creations.owner, o.Creations.entries = o, make(map[assignment]*creation)
 	o.players.owner = o
 	return o
+}
+
+func (o *Owner) newBackend(entry *placement.Backend) *backend {
+	p := ProcessOf(entry)
+	protocol := o.ProtocolOf(p)
+	b := &backend{Process: p, Traits: protocol.Traits(), protocol: protocol, owner: o, id: entry.ID, rooms: make(map[wire.RoomID]*HostedRoom)}
+	b.departed.Limit = maxDeparted
+	return b
+}
+
+// newTunnel returns a tunnel that has no backend until Tunnel.bind.
+func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) *Tunnel {
+	t := &Tunnel{
+		Conn: conn, RemoteAddr: remote.String(), Version: reg.Version,
+		env: o.env, owner: o, named: reg.Named, maxMessage: reg.MaxMessage, store: reg.Store, batch: room.NewBatch(o.env, p.App),
+		isolation: room.NewIsolator(), ended: make(chan struct{}),
+	}
+	t.tracer.init(t, len(reg.KeptRooms) > 0)
+	t.failures.init(t)
+	return t
 }
 
 // Sweep expires unused tentative rows, retries pending leave notifications and starts missing grace periods. It also
@@ -146,14 +158,14 @@ func (o *Owner) Sweep() {
 	if !o.env.Lease.Held() {
 		o.withoutLeaseAt.Store(new(time.Now()))
 	}
-	o.expireTentativeRows()
+	o.rowKeeper.sweep()
 	o.startMissingGraces()
 	o.followPlayers()
 	o.players.sweep()
 	o.Creations.sweep()
 	o.Leaves.sweep()
 	o.handovers.sweep()
-	for _, b := range o.allBackends() {
+	for _, b := range o.backendSet.all() {
 		b.departed.Sweep()
 		if t := b.tunnel.Load(); t != nil {
 			t.alarms.sweep(t.isAssigned)
@@ -163,76 +175,54 @@ func (o *Owner) Sweep() {
 	}
 }
 
-// Conns returns the tunnel connections that have sent a valid registration.
-func (o *Owner) Conns() []tunnel.Tunnel {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.Collect(maps.Keys(o.conns))
-}
-
-// Tunnel returns the backend's current tunnel to this node, or nil.
-func (o *Owner) Tunnel(id wire.BackendID) *Tunnel {
-	if b := o.find(id); b != nil {
-		return b.tunnel.Load()
+// Reconcile updates a backend's tunnel and rooms to match the table. It returns false while a superseded tunnel is still
+// closing. The router calls Reconcile again when that tunnel has ended.
+func (o *Owner) Reconcile(id wire.BackendID) bool {
+	entry, live := o.env.LiveBackend(id)
+	if live {
+		o.registrar.regions.note(&entry)
 	}
-	return nil
-}
-
-// Rooms returns the rooms that this node hosted rooms for a backend.
-func (o *Owner) Rooms(id wire.BackendID) (rooms []*room.Room) {
-	if b := o.find(id); b != nil {
-		for _, h := range b.allRooms() {
-			rooms = append(rooms, h.room)
-		}
+	b := o.backendSet.find(id)
+	if b == nil || live && entry.Node == o.env.Node {
+		return true
 	}
-	return rooms
-}
-
-// Backends returns the IDs of the backends that have attached to this node and are not gone.
-func (o *Owner) Backends() []wire.BackendID {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.Collect(maps.Keys(o.backends))
-}
-
-func (o *Owner) allBackends() []*backend {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.Collect(maps.Values(o.backends))
-}
-
-// Tunnels returns the current tunnel of each backend that has one to this node.
-func (o *Owner) Tunnels() (tunnels []*Tunnel) {
-	for _, b := range o.allBackends() {
-		if t := b.tunnel.Load(); t != nil {
-			tunnels = append(tunnels, t)
-		}
+	if !live {
+		o.removeBackend(b)
+	} else if t := b.tunnel.Load(); t != nil && t.Gen < entry.Gen {
+		t.Conn.Close(wire.CodeTakenOver.String())
+		return false
 	}
-	return tunnels
+	b.updateRooms()
+	return true
 }
 
-func (o *Owner) find(id wire.BackendID) *backend {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.backends[id]
-}
-
-// findOrAdd returns or creates the state of a backend. It returns nil if the backend is gone. It reads the table under o.mu
-// to avoid recreating a backend that Reconcile has just removed.
-func (o *Owner) findOrAdd(id wire.BackendID) *backend {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.backends[id] == nil {
-		if entry, ok := o.env.LiveBackend(id); ok {
-			p := ProcessOf(&entry)
-			b := &backend{Process: p, protocol: o.ProtocolOf(p), owner: o, id: id, rooms: make(map[wire.RoomID]*HostedRoom)}
-			b.Traits, b.departed.Limit, o.backends[id] = b.protocol.Traits(), maxDeparted, b
-		}
+func (o *Owner) removeBackend(b *backend) {
+	o.backendSet.remove(b.id)
+	if t := b.tunnel.Load(); t != nil {
+		t.Conn.Close(wire.CodeGoingAway.String())
 	}
-	return o.backends[id]
+	o.LogGone(b.Process, b.id, len(b.allRooms()))
 }
 
-func (o *Owner) lookupProcess(p Process) (placement.Backend, bool) {
-	entry, ok := o.env.Table.BackendByName(p.App, p.Name, p.Native, p.Incarnation)
-	return entry, ok && !entry.Gone
+// LogGone logs that a backend is gone, and whether its rooms can move. The rooms argument counts the backend's rooms in use
+// on this node.
+func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int) {
+	message := "backend is gone, its rooms move"
+	if len(o.env.Table.Backends(p.App)) == 0 {
+		message = "backend is gone, its rooms wait because the app has no other backend"
+	}
+	o.env.Log.Info(message, "app", p.App.String(), "backend", uint64(id), "name", p.Name, "rooms", rooms)
+}
+
+// ProtocolOf returns the protocol of a backend process.
+func (o *Owner) ProtocolOf(p Process) Protocol {
+	if p.Native {
+		return native{o}
+	}
+	return o.Legacy
+}
+
+// TraitsOf returns the traits of a backend in the table.
+func (o *Owner) TraitsOf(entry *placement.Backend) Traits {
+	return o.ProtocolOf(ProcessOf(entry)).Traits()
 }

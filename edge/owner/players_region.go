@@ -69,7 +69,7 @@ func (p *playerRegions) sweep() {
 }
 
 func (p *playerRegions) noteAll() {
-	for _, b := range p.owner.allBackends() {
+	for _, b := range p.owner.backendSet.all() {
 		for _, h := range b.allRooms() {
 			p.noteChange(h)
 		}

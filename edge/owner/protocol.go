@@ -96,16 +96,3 @@ type Filter interface {
 	// Release is called once, when the session closes.
 	Release()
 }
-
-// ProtocolOf returns the protocol of a backend process.
-func (o *Owner) ProtocolOf(p Process) Protocol {
-	if p.Native {
-		return native{o}
-	}
-	return o.Legacy
-}
-
-// TraitsOf returns the traits of a backend in the table.
-func (o *Owner) TraitsOf(entry *placement.Backend) Traits {
-	return o.ProtocolOf(ProcessOf(entry)).Traits()
-}

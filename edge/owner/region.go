@@ -18,27 +18,28 @@ const (
 	rememberedRegions = 4096
 )
 
-// regionOf returns the region with which a backend registers.
-func (o *Owner) regionOf(p Process, reg *tunnel.Registration) string {
-	if reg.TakesNodeRegion || reg.IsNear || !p.Native { // a legacy backend's name may have passed to another machine
-		return cmp.Or(reg.Region, o.env.Config.Region)
-	}
-	previous, _ := o.lookupProcess(p)
-	return cmp.Or(reg.Region, previous.Region, o.regions.of(p), o.env.Config.Region)
-}
-
 // regionMemory has the regions of recent backends, because the table drops a backend whose grace period has ended. It is safe for
 // concurrent use, and the zero value is empty.
 type regionMemory struct {
-	mu           sync.Mutex
-	newer, older map[Process]string
+	mu    sync.Mutex
+	newer map[Process]string // guarded by mu; has at most rememberedRegions entries
+	older map[Process]string // guarded by mu; the last value of newer that was full, or nil
+}
+
+// choose returns the region with which a backend registers. inTable is the region of its live entry, or "".
+func (m *regionMemory) choose(p Process, reg *tunnel.Registration, inTable, ofNode string) string {
+	if reg.TakesNodeRegion || reg.IsNear || !p.Native { // a legacy backend's name may have passed to another machine
+		return cmp.Or(reg.Region, ofNode)
+	}
+	return cmp.Or(reg.Region, inTable, m.of(p), ofNode)
 }
 
 func (m *regionMemory) note(entry *placement.Backend) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.newer == nil || len(m.newer) >= rememberedRegions {
-		m.older, m.newer = m.newer, make(map[Process]string)
+		m.older = m.newer
+		m.newer = make(map[Process]string)
 	}
 	m.newer[ProcessOf(entry)] = entry.Region
 }

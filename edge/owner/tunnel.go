@@ -57,6 +57,15 @@ type Tunnel struct {
 	lastRoom *HostedRoom // caches the last lookup, because consecutive frames usually address the same room
 }
 
+// bind gives t its backend, once the registration is committed. grace is what the backend has asked for, and moved reports whether
+// it comes from another node.
+func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool) {
+	t.backend = b
+	t.TunnelID = TunnelID{b.id, gen}
+	t.Grace = b.graceFor(grace)
+	t.driver = b.protocol.Drive(t, b.Process, moved)
+}
+
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
 func (t *Tunnel) run(ctx context.Context, holds []tunnel.KeptRoom) {
 	b, reason := t.backend, tunnel.ReasonPanic
@@ -207,7 +216,7 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 		}
 	})
 	if notFound {
-		t.owner.removeUnknownRoom(h.room.Key, h.epoch)
+		t.owner.rowKeeper.removeUnknownRoom(h.room.Key, h.epoch)
 	}
 }
 
@@ -228,7 +237,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 		t.Conn.Downlink(id, epoch).End() // frees the queued messages
 	})
 	if notFound {
-		t.owner.removeUnknownRoom(t.key(id), epoch)
+		t.owner.rowKeeper.removeUnknownRoom(t.key(id), epoch)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 // ReportWaits passes each backend's reason to wait to its rooms on this node, and to announce for the other nodes. It repeats
 // the call of announce for as long as the backend waits.
 func (o *Owner) ReportWaits(announce func(wire.BackendID, wire.WaitReason)) {
-	for _, b := range o.allBackends() {
+	for _, b := range o.backendSet.all() {
 		if t := b.tunnel.Load(); t != nil {
 			t.forgetFormerRooms()
 		}

@@ -26,7 +26,7 @@ var departureMutants = []mutant{
 	{"only a client that keeps its connection is asked", "edge/client/drain.go", "c.leavesSafely() && ", "", "edge/client", "IsAskedToLeave"},
 	{"a backend probes before it registers", "sdk/backend_replace.go", "old.tun.MustProbe()", "false", "sdk", "NoRegistrationToASilent"},
 	{"a node can refuse a probe", "tunnel/probe.go", "!c.cfg.CanRegister()", "false", "sdk", "HearsALeader"},
-	{"a node without a leader refuses a probe", "edge/owner/listen.go", " && o.env.Gate.HearsLeader()", "", "edge", "RefusesAProbe"},
+	{"a node without a leader refuses a probe", "edge/owner/listen.go", " && r.env.Gate.HearsLeader()", "", "edge", "RefusesAProbe"},
 	{"a client keeps its connection after GoAway", "sdk/client_run.go", "\t\t\tonGoAway()", "\t\t\treturn errGoAway", "sdk", "ClientKeepsItsConnection"},
 	{"a client keeps the messages that it has announced", "sdk/client.go", "c.announced == 0", "true", "sdk", "ClientKeepsItsConnection"},
 	{"a known gap sets no count back", "sdk/client_run.go", "known := conn.renumbered", "known := false && conn.renumbered", "sdk", "RoomMovesMeanwhile"},

@@ -1,0 +1,33 @@
+package owner
+
+import (
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+func TestRegionOfARegistration(t *testing.T) {
+	known := placement.Backend{BackendName: "known", Native: true, Region: "remembered"}
+	legacy := placement.Backend{BackendName: "legacy", Region: "remembered"}
+	var m regionMemory
+	m.note(&known)
+	m.note(&legacy)
+	for name, c := range map[string]struct {
+		process       Process
+		reg           tunnel.Registration
+		inTable, want string
+	}{
+		"it names one":            {ProcessOf(&known), tunnel.Registration{Region: "named"}, "table", "named"},
+		"it is in the table":      {ProcessOf(&known), tunnel.Registration{}, "table", "table"},
+		"its grace has ended":     {ProcessOf(&known), tunnel.Registration{}, "", "remembered"},
+		"it is new":               {Process{Native: true}, tunnel.Registration{}, "", "node"},
+		"it is beside the node":   {ProcessOf(&known), tunnel.Registration{IsNear: true}, "table", "node"},
+		"it asks for the node's":  {ProcessOf(&known), tunnel.Registration{TakesNodeRegion: true}, "table", "node"},
+		"its name proves nothing": {ProcessOf(&legacy), tunnel.Registration{}, "table", "node"},
+	} {
+		if got := m.choose(c.process, &c.reg, c.inTable, "node"); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
