@@ -53,9 +53,7 @@ func (b *backend) updateRooms() {
 	}
 }
 
-func (b *backend) logger() *slog.Logger {
-	return b.owner.env.Log.With("app", b.App.String(), "backend", uint64(b.id), "name", b.Name)
-}
+func (b *backend) logger() *slog.Logger { return backendLogger(b.owner.env.Log, b.Process, b.id) }
 
 // isCurrent reports whether gen is the backend's latest generation in the table.
 func (b *backend) isCurrent(gen wire.Gen) bool {
@@ -103,7 +101,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	case lostRooms: // nothing is left that a grace period could keep
 		b.markGone(ctx, t.Gen)
 	case !e.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
-		b.startGrace(t.Gen, t.Grace)
+		b.startGrace(t.Gen, t.CurrentGrace())
 	}
 }
 

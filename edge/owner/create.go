@@ -85,15 +85,3 @@ func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 		t.Disown(id, epoch)
 	}
 }
-
-// Disown implements Creator.
-func (t *Tunnel) Disown(id wire.RoomID, epoch wire.Epoch) {
-	t.creates.Finish(id, epoch, wire.CodeTryLater)
-	downlink := t.Conn.Downlink(id, epoch)
-	downlink.NotOwner()
-	t.Conn.Flush()
-	downlink.End()
-}
-
-// Done implements Creator.
-func (t *Tunnel) Done() <-chan struct{} { return t.ended }

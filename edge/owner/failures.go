@@ -7,7 +7,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -17,43 +16,38 @@ const failureRepeatInterval = 10 * time.Second
 
 // failureReports commits the failures of handlers that one tunnel's backend reports. It is safe for concurrent use.
 type failureReports struct {
-	tunnel *Tunnel
+	conn *backendConn // constant
 
 	mu       sync.Mutex
-	inFlight map[wire.RoomID]chan struct{} // each channel is closed when its proposal has ended
-	recent   map[failure]bool              // proposed within failureRepeatInterval
+	inFlight map[wire.RoomID]chan struct{} // guarded by mu; each channel is closed when its proposal has ended
+	recent   map[failure]bool              // guarded by mu; those that were proposed within failureRepeatInterval
 }
 
+// failure names a handler that has failed in a room.
 type failure struct {
 	room    wire.RoomID
 	epoch   wire.Epoch
 	handler wire.Handler
 }
 
-func (r *failureReports) init(t *Tunnel) {
-	r.tunnel = t
-	r.inFlight = map[wire.RoomID]chan struct{}{}
-	r.recent = map[failure]bool{}
-}
-
-// propose handles wire.TraceFailed in the background. A room has one proposal at a time, so that a backend cannot cause one
-// commit for each frame.
-func (r *failureReports) propose(f tunnel.Trace) {
-	t := r.tunnel
-	if t.env.Table.Level() < placement.FailuresLevel || !t.isAssigned(f.Room, f.Epoch) {
-		return
+// propose commits a failure in the background, and reports whether it is news. A room has one proposal at a time, so that a backend
+// cannot cause one commit for each frame.
+func (r *failureReports) propose(failed failure) (isNews bool) {
+	c := r.conn
+	if c.env.Table.Level() < placement.FailuresLevel || !c.isAssigned(failed.room, failed.epoch) {
+		return false
 	}
-	failed := failure{f.Room, f.Epoch, wire.Handler(f.Code)}
-	if !r.begin(failed) {
-		return
+	isNews = r.begin(failed)
+	if !isNews {
+		return false
 	}
-	t.env.Go(func(ctx context.Context) {
-		defer r.finish(f.Room)
-		if err := t.env.Placer.ReportFailure(ctx, t.backend.App, f.Room, f.Epoch, failed.handler); err != nil {
-			t.env.LogFailedProposal("report failure", t.backend.App, f.Room, err)
+	c.env.Go(func(ctx context.Context) {
+		defer r.finish(failed.room)
+		if err := c.env.Placer.ReportFailure(ctx, c.process.App, failed.room, failed.epoch, failed.handler); err != nil {
+			c.env.LogFailedProposal("report failure", c.process.App, failed.room, err)
 		}
 	})
-	t.countFailure(f.Room, f.Epoch, failed.handler)
+	return true
 }
 
 // begin reports whether a failure is news. If so, the caller must call finish.

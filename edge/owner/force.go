@@ -53,7 +53,7 @@ func (h *HostedRoom) seize(ctx context.Context, m *move) {
 			return
 		}
 		if m.refusal != nil && !m.loaded {
-			h.returnRequests(t)
+			h.returnRequests(&t.backendConn)
 		}
 		h.saveSentOn = nil
 		h.freezeForTransfer()

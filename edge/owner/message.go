@@ -206,3 +206,8 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 		t.owner.ConfirmRow(t.key(id), row.Epoch)
 	}
 }
+
+// Lost tells a client that the backend has given up one of its messages.
+func (t *Tunnel) Lost(channel uint32, seq uint64) {
+	t.updateSession(channel, func(s *HostedSession) { s.client.Lost(&t.batch, seq) })
+}

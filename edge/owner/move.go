@@ -29,7 +29,6 @@ var (
 	errCannotStore  = errors.New("the room's backend cannot save rooms on command; it needs a native SDK newer than 0.1.0")
 	errNoSave       = errors.New("the room's backend has no save handler, so the room would lose its state; add the handler, or use --discard-state")
 	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
-	errPanicked     = errors.New("the node has run into a bug; see its log, and retry")
 	errHoldTimeout  = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline sessions' and retry", holdTimeout)
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
 )
@@ -84,7 +83,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 	}
 	// An empty handover checks the target before any client waits.
 	checkTarget := func() error { return handOver(ctx, handover) }
-	if err := o.try(checkTarget); err != nil {
+	if err := try(o.env, checkTarget); err != nil {
 		return err
 	}
 	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // startMove refuses a move that loses state
@@ -103,7 +102,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 		}
 		err := ctx.Err()
 		if err == nil && time.Since(start) > quickRequests { // the target may have failed meanwhile
-			err = o.try(checkTarget)
+			err = try(o.env, checkTarget)
 		}
 		if err != nil {
 			return err
@@ -139,19 +138,13 @@ func (o *Owner) countMove(cause string, err error) {
 	}
 }
 
-// try returns errPanicked if f panics, so that the caller undoes its work as after any other error.
-func (o *Owner) try(f func() error) (err error) {
-	defer o.env.Recover(func() { err = errPanicked })
-	return f()
-}
-
 // runMove calls the steps of a move that has started. However they fail, the room continues afterwards.
 func (h *HostedRoom) runMove(m *move, steps func() error) error {
 	unfreeze := func() {
 		h.room.Unfreeze(nil)
 		h.endMove()
 	}
-	err := h.owner.try(steps)
+	err := try(h.owner.env, steps)
 	if err == nil {
 		h.room.Update(unfreeze)
 		return nil
@@ -162,7 +155,7 @@ func (h *HostedRoom) runMove(m *move, steps func() error) error {
 	}
 	h.owner.env.Go(func(ctx context.Context) { // the release also fences the transfer, and may have to wait for a quorum
 		defer h.room.Update(unfreeze)
-		m.tunnel.release(ctx, h.room.ID, h.epoch)
+		m.tunnel.releaser.commit(ctx, h.room.ID, h.epoch)
 	})
 	return fmt.Errorf("the room was saved, but any backend may load it: %w", err)
 }
@@ -365,7 +358,7 @@ func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Ha
 
 // releaseForMove handles the backend's release of a moving room.
 func (h *HostedRoom) releaseForMove() {
-	h.returnRequests(h.move.tunnel)
+	h.returnRequests(&h.move.tunnel.backendConn)
 	h.freezeForTransfer()
 }
 

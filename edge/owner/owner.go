@@ -20,6 +20,7 @@ package owner
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
 	"time"
@@ -143,12 +144,17 @@ func (o *Owner) newBackend(entry *placement.Backend) *backend {
 // newTunnel returns a tunnel that has no backend until Tunnel.bind.
 func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) *Tunnel {
 	t := &Tunnel{
-		Conn: conn, RemoteAddr: remote.String(), Version: reg.Version,
-		env: o.env, owner: o, named: reg.Named, maxMessage: reg.MaxMessage, store: reg.Store, batch: room.NewBatch(o.env, p.App),
-		isolation: room.NewIsolator(), ended: make(chan struct{}),
+		RemoteAddr: remote.String(), owner: o, named: reg.Named, maxMessage: reg.MaxMessage,
+		batch: room.NewBatch(o.env, p.App), isolation: room.NewIsolator(),
 	}
+	t.backendConn = backendConn{
+		Conn: conn, Version: reg.Version, env: o.env, process: p, store: reg.Store, rowOf: o.rooms.Row, ended: make(chan struct{}),
+	}
+	c := &t.backendConn
+	t.reminders = reminders{conn: c}
+	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
+	t.releaser = releaser{conn: c, rooms: o.rooms, rows: &o.rowKeeper, reminders: &t.reminders, failures: &t.failures}
 	t.tracer.init(t, len(reg.KeptRooms) > 0)
-	t.failures.init(t)
 	return t
 }
 
@@ -168,9 +174,7 @@ func (o *Owner) Sweep() {
 	for _, b := range o.backendSet.all() {
 		b.departed.Sweep()
 		if t := b.tunnel.Load(); t != nil {
-			t.alarms.sweep(t.isAssigned)
-			t.tracer.sweep()
-			t.fillStore()
+			t.sweep()
 		}
 	}
 }
@@ -225,4 +229,21 @@ func (o *Owner) ProtocolOf(p Process) Protocol {
 // TraitsOf returns the traits of a backend in the table.
 func (o *Owner) TraitsOf(entry *placement.Backend) Traits {
 	return o.ProtocolOf(ProcessOf(entry)).Traits()
+}
+
+// ReportedAlarm returns the time of a room's last AlarmReport to this node, or nil.
+func (o *Owner) ReportedAlarm(key room.Key) *int64 {
+	row := o.rooms.Row(key)
+	if t := o.Tunnel(row.Backend); t != nil {
+		return t.reminders.reportedAlarm(key.ID, row.Epoch)
+	}
+	return nil
+}
+
+var errPanicked = errors.New("the node has run into a bug; see its log, and retry")
+
+// try returns errPanicked if f panics, so that the caller undoes its work as after any other error.
+func try(e *env.Env, f func() error) (err error) {
+	defer e.Recover(func() { err = errPanicked })
+	return f()
 }

@@ -69,7 +69,7 @@ func (h *HostedRoom) refuse(why *refusal) {
 	h.KickAll(why.code, why.reason)
 	h.leaveTunnel() // later sessions get a new downlink
 	if why.unproven && t != nil {
-		h.owner.freezeWhile(h.room, nil, func(ctx context.Context) { t.release(ctx, h.room.ID, h.epoch) })
+		h.owner.freezeWhile(h.room, nil, func(ctx context.Context) { t.releaser.commit(ctx, h.room.ID, h.epoch) })
 	}
 }
 

@@ -5,48 +5,208 @@ import (
 	"errors"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// releasePause is the time between the attempts to commit a release.
+// releasePause is the time between the tries to commit a release.
 const releasePause = 250 * time.Millisecond
 
-// release commits the release of a frozen room and sends the result to the backend.
-func (t *Tunnel) release(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
-	err := t.settleRelease(ctx, id, epoch, func() error { return t.env.Placer.ReleaseAttached(ctx, t.backend.App, id, epoch, t.Gen) })
-	t.answerRelease(id, epoch, err)
+// A releaser removes the rows of the rooms that one tunnel's backend has unloaded, and tells the backend the result. It is safe for
+// concurrent use.
+type releaser struct {
+	// These fields are constant.
+	conn      *backendConn
+	rooms     *room.Registry
+	rows      *rowKeeper
+	reminders *reminders
+	failures  *failureReports
+
+	deleted roomStates[struct{}] // the rooms that the backend has deleted, until their release
 }
 
-// settleRelease repeats propose until no attempt can remove the row any more. An attempt that has failed may still commit, and would
-// then give the room to a second backend if the first had loaded it again.
-//
-// An app that serves without a quorum accepts that, so its room does not wait.
-func (t *Tunnel) settleRelease(ctx context.Context, id wire.RoomID, epoch wire.Epoch, propose func() error) error {
-	for {
-		err := t.owner.try(propose)
-		if err == nil || errors.Is(err, placement.ErrStale) || t.env.Table.ServesWithoutQuorum(t.backend.App) {
-			return err
-		}
-		if !chans.Wait(ctx, time.After(releasePause)) {
-			return err
-		}
-		if b, live := t.env.LiveBackend(t.Backend); !live || b.Gen != t.Gen || !t.isAssigned(id, epoch) {
-			return err
-		}
-		t.env.LogFailedProposal("release", t.backend.App, id, err)
-	}
-}
-
-func (t *Tunnel) answerRelease(id wire.RoomID, epoch wire.Epoch, err error) {
-	if err != nil {
-		t.env.LogFailedProposal("release", t.backend.App, id, err)
+// RoomReleased removes the row of a room that the backend has unloaded. If the room still has sessions, it is placed again.
+// During a move, the mover reassigns the row instead, and the room's reminder stays as it is.
+func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
+	rest := t.reminders.takeRest(id, epoch)
+	row := t.row(id)
+	if row.Backend != t.Backend || epoch < row.Epoch {
+		t.releaser.untaint(id, row)
 		t.Disown(id, epoch)
 		return
 	}
-	t.alarms.forget(id, epoch)
-	t.env.Stats.RoomsReleased.Add(1)
-	t.Conn.Downlink(id, epoch).Released()
-	t.Conn.Flush()
+	if epoch > row.Epoch {
+		t.env.Stats.DroppedStaleEpoch.Add(1)
+		return
+	}
+	isForMove := t.endSave(id, epoch, (*HostedRoom).releaseForMove)
+	if isForMove {
+		return
+	}
+	if row.Pending {
+		t.releaser.startOnceConfirmed(id, epoch, rest)
+	} else {
+		t.releaser.start(id, epoch, rest)
+	}
 }
+
+// startOnceConfirmed calls start when the creation of a room has a result. An earlier release would make that creation fail.
+func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *int64) {
+	c := rl.conn
+	rl.rows.proposeOnce(proposal{command: "release", key: c.key(id), epoch: epoch}, func(ctx context.Context) error {
+		for {
+			changed := c.env.Table.Changed()
+			switch row := c.row(id); {
+			case !row.Assigns(c.Backend, epoch):
+				c.Disown(id, epoch)
+				return nil
+			case !row.Pending:
+				rl.start(id, epoch, rest)
+				return nil
+			}
+			select {
+			case <-changed:
+			case <-c.ended:
+				return nil
+			case <-ctx.Done():
+				return nil
+			}
+		}
+	})
+}
+
+// start freezes the room, and commits its release in the background. rest is the time of the AlarmRest before the release, or nil.
+// The caller must not hold the room's lock.
+func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *int64) {
+	rl.rooms.Update(rl.conn.key(id), func(r *room.Room) {
+		hasSessions := false
+		if h := hostedRoomOf(r); h != nil && h.epoch == epoch {
+			hasSessions = len(h.sessions) > 0
+			h.returnRequests(rl.conn)
+		}
+		if r.Frozen() {
+			return
+		}
+		var pinning <-chan struct{}
+		if rest != nil {
+			pinning = rl.reminders.beginRest(id, epoch)
+		}
+		rl.rows.freezeWhile(r, nil, func(ctx context.Context) {
+			rl.failures.await(ctx, id)
+			if hasSessions {
+				rl.reserveVersion(ctx, id, epoch)
+			}
+			rl.forgetHomeIfDeleted(ctx, id, epoch)
+			if rest == nil {
+				rl.commit(ctx, id, epoch)
+				return
+			}
+			if pinning != nil { // the table would take that pin for one of a later load
+				chans.Wait(ctx, pinning)
+			}
+			rl.commitWithReminder(ctx, id, epoch, *rest)
+		})
+	})
+}
+
+// commit commits the release of a frozen room, and sends the result to the backend.
+func (rl *releaser) commit(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
+	c := rl.conn
+	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.ReleaseAttached(ctx, c.process.App, id, epoch, c.Gen) })
+	rl.answer(id, epoch, err)
+}
+
+// commitWithReminder is like commit, but also sets the reminder's time.
+func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoch wire.Epoch, at int64) {
+	c := rl.conn
+	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.Rest(ctx, c.process.App, id, epoch, c.Gen, at) })
+	rl.reminders.endRest(id, epoch)
+	rl.answer(id, epoch, err)
+}
+
+// settle repeats propose until no proposal can remove the row any more. One that has failed may still commit, and would then give
+// the room to a second backend if the first had loaded it again.
+//
+// An app that serves without a quorum accepts that, so its room does not wait.
+func (rl *releaser) settle(ctx context.Context, id wire.RoomID, epoch wire.Epoch, propose func() error) error {
+	c := rl.conn
+	for {
+		err := try(c.env, propose)
+		if err == nil || errors.Is(err, placement.ErrStale) || c.env.Table.ServesWithoutQuorum(c.process.App) {
+			return err
+		}
+		waited := chans.Wait(ctx, time.After(releasePause))
+		if !waited {
+			return err
+		}
+		if b, live := c.env.LiveBackend(c.Backend); !live || b.Gen != c.Gen || !c.isAssigned(id, epoch) {
+			return err
+		}
+		c.env.LogFailedProposal("release", c.process.App, id, err)
+	}
+}
+
+func (rl *releaser) answer(id wire.RoomID, epoch wire.Epoch, err error) {
+	c := rl.conn
+	if err != nil {
+		c.env.LogFailedProposal("release", c.process.App, id, err)
+		c.Disown(id, epoch)
+		return
+	}
+	rl.reminders.forget(id, epoch)
+	rl.deleted.forget(id, epoch)
+	c.env.Stats.RoomsReleased.Add(1)
+	c.Conn.Downlink(id, epoch).Released()
+	c.Conn.Flush()
+}
+
+// reserveVersion precedes the release of a room that has sessions, as after an exception. They may require the backend's version,
+// and the node that places the room next may not be theirs. After a failure, that version is only a preference.
+// See placement.Needs.
+func (rl *releaser) reserveVersion(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
+	c := rl.conn
+	if c.Version == "" || c.env.Table.Level() < placement.MemosLevel {
+		return
+	}
+	until := time.Now().Add(c.env.Config.Hold)
+	if err := try(c.env, func() error { return c.env.Placer.ReserveVersion(ctx, c.process.App, id, epoch, until) }); err != nil {
+		c.env.LogFailedProposal("reserve version", c.process.App, id, err)
+	}
+}
+
+// RoomDeleted notes that the room which the backend releases next is deleted.
+func (rl *releaser) RoomDeleted(id wire.RoomID, epoch wire.Epoch) {
+	if rl.conn.isAssigned(id, epoch) {
+		rl.deleted.update(id, epoch, func(*struct{}) {})
+	}
+}
+
+// forgetHomeIfDeleted keeps a deleted room from leaving its home to the next room of that name. It precedes the release, and commits
+// nothing if the table would keep no home anyway.
+func (rl *releaser) forgetHomeIfDeleted(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
+	c := rl.conn
+	deleted := false
+	rl.deleted.ifKnown(id, epoch, func(*struct{}) { deleted = true })
+	if !deleted || !c.env.Table.KeepsHome(c.process.App, id) {
+		return
+	}
+	if err := c.env.Placer.SetHomes(ctx, []placement.SetHome{{App: c.process.App, Room: id, Epoch: epoch}}); err != nil {
+		c.env.LogFailedProposal("set home", c.process.App, id, err)
+	}
+}
+
+// untaint records that the backend has dropped its stale copy of a room that has moved.
+func (rl *releaser) untaint(id wire.RoomID, row room.Row) {
+	c := rl.conn
+	if row.Taint != c.process.Name {
+		c.env.Stats.DroppedNotOwner.Add(1)
+		return
+	}
+	rl.rows.proposeOnce(proposal{command: "untaint", key: c.key(id)}, func(ctx context.Context) error {
+		return c.env.Placer.Untaint(ctx, c.process.App, id, c.process.Name)
+	})
+}
+
+func (rl *releaser) sweep() { rl.deleted.sweep(rl.conn.isAssigned) }

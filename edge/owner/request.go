@@ -63,10 +63,11 @@ func (s *HostedSession) endRequest() {
 	s.Kick(code, "")
 }
 
-// returnRequests closes the open requests of a room that its backend has released on t. The backend has closed all that it has begun.
-func (h *HostedRoom) returnRequests(t *Tunnel) {
+// returnRequests closes the open requests of a room that its backend has released on c. The backend has closed all that
+// it has begun.
+func (h *HostedRoom) returnRequests(c *backendConn) {
 	for _, s := range h.sessions {
-		if h.tunnel == t && s.info.Kind.IsRequest() && s.state == sessionOpen {
+		if h.tunnel != nil && &h.tunnel.backendConn == c && s.info.Kind.IsRequest() && s.state == sessionOpen {
 			s.Kick(wire.CodeUnhandled, "")
 		}
 	}

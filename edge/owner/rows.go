@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -124,4 +125,15 @@ func (k *rowKeeper) takeExpired(now time.Time) (expired []room.Key) {
 		}
 	}
 	return expired
+}
+
+// fillStore records the store of a backend that has attached before the cluster reached placement.MemosLevel.
+func (k *rowKeeper) fillStore(c *backendConn) {
+	entry, live := k.env.LiveBackend(c.Backend)
+	if !live || entry.Store != 0 || !c.HasStore() || k.env.Table.Level() < placement.MemosLevel {
+		return
+	}
+	k.proposeOnce(proposal{command: "fill store", key: c.key(0), backend: c.Backend}, func(ctx context.Context) error {
+		return k.env.Placer.FillStore(ctx, c.Backend, c.store)
+	})
 }

@@ -85,7 +85,7 @@ func (s *backendStop) moveIdleRooms(ctx context.Context, lastSerial uint64, trie
 		q := MoveRequest{Key: h.room.Key, Epoch: h.epoch, To: s.successor(h), Cause: "drain", DiscardState: !t.HasStore()}
 		if q.To != 0 {
 			tried[h] = true
-			moves.Go(func() error { return o.try(func() error { return o.Move(ctx, q, o.Targets.HandOver) }) })
+			moves.Go(func() error { return try(o.env, func() error { return o.Move(ctx, q, o.Targets.HandOver) }) })
 		}
 	}
 	if err := moves.Wait(); err != nil && ctx.Err() == nil {

@@ -77,7 +77,7 @@ func (h *HostedRoom) passOnFailing(handler wire.Handler) {
 		t.failures.await(ctx, key.ID)
 		to, err := h.pass(ctx, m, handover, h.awaitOrSeize)
 		if err != nil {
-			t.reserveVersion(ctx, key.ID, h.epoch) // the release takes place after all
+			t.releaser.reserveVersion(ctx, key.ID, h.epoch) // the release takes place after all
 			return err
 		}
 		h.owner.handovers.streaks.update(key, handler, func(s *streak) { s.passedTo = to })

@@ -142,7 +142,7 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	switch x := &t.tracer; {
 	case x.sender == nil:
 	case f.Kind == wire.TraceFailed:
-		t.failures.propose(f)
+		t.handlerFailed(failure{f.Room, f.Epoch, wire.Handler(f.Code)})
 	case f.Kind == wire.TraceStart:
 		x.started(f)
 	case f.Kind == wire.TraceEnd:

@@ -3,11 +3,10 @@ package owner
 import (
 	"cmp"
 	"context"
-	"sync"
+	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -17,33 +16,25 @@ import (
 // Tunnel is one registered connection of a backend. It implements tunnel.Sink. Only the connection's
 // reader may call their methods.
 type Tunnel struct {
-	TunnelID
-	Conn       tunnel.Tunnel
-	RemoteAddr string
-	Version    string // reported by the backend
-	// Grace is how long the backend keeps its rooms after this tunnel has ended. The tunnel's reader changes it, so other goroutines
-	// use CurrentGrace.
-	Grace   time.Duration
-	graceMu sync.Mutex
+	backendConn
+	reminders
+	releaser
 
-	env          *env.Env
+	RemoteAddr   string
+	grace        atomic.Int64
 	owner        *Owner
 	backend      *backend
 	driver       Driver
 	named        bool // the backend chose its own name, so it is recognized when it reconnects
 	maxMessage   int  // 0 if the backend did not state a limit
-	store        wire.StoreID
 	channels     room.Channels[HostedSession]
-	creates      PendingCreates
-	alarms       alarmSet
 	stalls       room.Stalls
 	debug        *debugWait // nil without Config.WaitForDebugger
 	superseded   atomic.Bool
 	tracer       tracer
 	failures     failureReports
 	isolation    *room.Isolator
-	ended        chan struct{} // closed when the reader has returned and the rooms are paused
-	defersLeaves atomic.Bool   // see DeferLeaves
+	defersLeaves atomic.Bool // see DeferLeaves
 
 	askedToLeave  atomic.Bool // see GoAway
 	stopping      atomic.Bool // see PrepareStop
@@ -62,14 +53,14 @@ type Tunnel struct {
 func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool) {
 	t.backend = b
 	t.TunnelID = TunnelID{b.id, gen}
-	t.Grace = b.graceFor(grace)
+	t.grace.Store(int64(b.graceFor(grace)))
 	t.driver = b.protocol.Drive(t, b.Process, moved)
 }
 
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
 func (t *Tunnel) run(ctx context.Context, holds []tunnel.KeptRoom) {
 	b, reason := t.backend, tunnel.ReasonPanic
-	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.Grace)
+	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.CurrentGrace())
 	defer func() { b.detach(ctx, t, reason) }()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
 	if t.owner.OnAttached != nil {
@@ -106,9 +97,6 @@ func KeepsRoom(row placement.Row, id wire.BackendID, held wire.Epoch) bool {
 // IsCurrent reports whether the backend's rooms use t.
 func (t *Tunnel) IsCurrent() bool { return t.owner.Tunnel(t.Backend) == t }
 
-// HasStore reports whether the backend commits its rooms to a store.
-func (t *Tunnel) HasStore() bool { return t.store != 0 }
-
 // DeferLeaves starts or stops keeping the tunnel's leave notifications in Leaves.
 func (t *Tunnel) DeferLeaves(hold bool) { t.defersLeaves.Store(hold) }
 
@@ -133,10 +121,6 @@ func (t *Tunnel) closeForTakeover(ctx context.Context) bool {
 		return false
 	}
 }
-
-func (t *Tunnel) key(id wire.RoomID) room.Key { return room.Key{App: t.backend.App, ID: id} }
-
-func (t *Tunnel) row(id wire.RoomID) room.Row { return t.owner.rooms.Row(t.key(id)) }
 
 // updateSession calls change inside Room.Update, unless the channel has closed.
 func (t *Tunnel) updateSession(channel uint32, change func(s *HostedSession)) {
@@ -270,5 +254,48 @@ func (t *Tunnel) logHealth(permille uint32) {
 func (t *Tunnel) Leaving() {
 	if !t.backend.shuttingDown.Swap(true) {
 		t.owner.Remote.AnnounceShutdown(t.Backend)
+	}
+}
+
+// warnOfOtherStore logs a warning if the backend's store is not its app's. Until the app has one, it compares the backends of this node.
+func (t *Tunnel) warnOfOtherStore() {
+	app, _ := t.env.Table.App(t.backend.App)
+	differs := app.Store != t.store
+	message := "a backend and its app do not share a store, so it gets no stored room; correct its store, or run 'trunkline apps adopt-store'. " +
+		"If only the file store/id is new, it takes over by itself when the older backends have stopped"
+	if app.Store == 0 {
+		differs = slices.ContainsFunc(t.owner.Tunnels(), func(other *Tunnel) bool {
+			return other.store != t.store && other.backend.App == app.ID
+		})
+		message = "two backends of an app do not share a store; give all backends the same store"
+	}
+	if !differs {
+		return
+	}
+	mayLog := t.env.MayLog("store", app.ID.String())
+	if mayLog {
+		t.backend.logger().Warn(message)
+	}
+}
+
+// GraceAsked changes the tunnel's grace period. As in a registration, a backend gets at most the node's own period.
+func (t *Tunnel) GraceAsked(asked time.Duration) { t.grace.Store(int64(t.backend.graceFor(asked))) }
+
+// CurrentGrace returns how long the backend keeps its rooms after this tunnel has ended. It is safe for concurrent use.
+func (t *Tunnel) CurrentGrace() time.Duration { return time.Duration(t.grace.Load()) }
+
+// sweep is the tunnel's part in Owner.Sweep.
+func (t *Tunnel) sweep() {
+	t.reminders.sweep()
+	t.releaser.sweep()
+	t.tracer.sweep()
+	t.owner.rowKeeper.fillStore(&t.backendConn)
+}
+
+// handlerFailed handles the backend's announcement that it gives up a room, because a handler has failed.
+func (t *Tunnel) handlerFailed(failed failure) {
+	isNews := t.failures.propose(failed)
+	if isNews {
+		t.countFailure(failed.room, failed.epoch, failed.handler)
 	}
 }

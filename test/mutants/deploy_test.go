@@ -4,11 +4,11 @@ package mutants
 var deployMutants = []mutant{
 	{"a stored room needs its store", "placement/choose.go", " && in.Needs.AllowsStore(c.Store)", "", "placement", "OnlyABackendWithItsStore"},
 	{"a registration names its store", "edge/owner/register.go", " Store: reg.Store,", "", "edge", "WaitsForTheRoomsStore"},
-	{"a store is recorded after an upgrade", "edge/owner/owner.go", "t.fillStore()", "", "edge", "WaitsForTheRoomsStore"},
+	{"a store is recorded after an upgrade", "edge/owner/tunnel.go", "t.owner.rowKeeper.fillStore(&t.backendConn)", "", "edge", "WaitsForTheRoomsStore"},
 	{"no wake runs without the store", "server/alarms/queue.go", "cfg.Table.AwaitsStore(q.app, r.id)", "false", "server/alarms", "WithoutItsStore"},
 	{"no wake runs during a creation", "server/alarms/room.go", "row.Pending && isPlaced(row)", "false", "server/alarms", "DuringItsCreation"},
 	{"a reminder keeps the version", "placement/needs.go", "hasRow || hasReminder || last", "hasRow || last", "edge", "WakeKeepsTheVersion"},
-	{"a reload keeps the version", "edge/owner/release_frames.go", "if hasSessions {", "if hasSessions && false {", "edge", "ReloadAfterAnException"},
+	{"a reload keeps the version", "edge/owner/release.go", "if hasSessions {", "if hasSessions && false {", "edge", "ReloadAfterAnException"},
 	{"a kept version lapses", "edge/room/kept_version.go", "!time.Now().Before(kept.Lapses)", "false", "edge", "LapsesAfterTheHold"},
 	{"a client may change a resting room's version", "edge/room/version.go", "if kept.ForPlayers ||", "if kept.Version != \"\" ||", "edge", "ClientChangesTheVersion"},
 	{"revoked keys stay revoked", "cluster/voters.go", "!info.Revoked {\n\t\treturn nil", "!info.Revoked || true {\n\t\treturn nil", "server", "RevokedNodeRenews"},

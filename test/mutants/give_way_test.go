@@ -6,7 +6,7 @@ var giveWayMutants = []mutant{
 	{"a room tries each backend once", "edge/owner/pass.go", "handover.Tried, _ = o.handovers.tried.Get(key)", "", "edge", "TriesEachBackendOnce"},
 	{"a deliberate refusal stays", "edge/owner/pass.go", "why.code != wire.CodeInternal", "false", "edge", "DeliberateRefusal"},
 	{"a made-up room leaves no row", "edge/owner/pass.go", "why.unproven && t != nil", "false", "edge", "MadeUpRoom"},
-	{"a panic ends a move", "edge/owner/move.go", "err = errPanicked })", "err = nil })", "edge", "PanicInAHandover"},
+	{"a panic ends a move", "edge/owner/owner.go", "err = errPanicked })", "err = nil })", "edge", "PanicInAHandover"},
 	{"only loaded rooms widen an evacuation", "server/moves/evacuation.go", "case o.err == nil:", "case o.hasMoved:", "server/moves", "TargetIsNoBetter"},
 	{"a room that throws everywhere rests", "edge/owner/streaks.go", "current.passedTo != 0", "false", "edge", "FailsEverywhere"},
 	{"a later request excuses no hang", "agent/patience.go", "began.Sub(silentSince) <= stallTime", "began != nil", "agent", "UntilItsRequestTimesOut"},

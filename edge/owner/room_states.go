@@ -1,0 +1,67 @@
+package owner
+
+import (
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// sweptStates is how many entries of a roomStates one sweep checks.
+const sweptStates = 1000
+
+// roomStates keeps an S for rooms of one tunnel, each for its latest epoch. Callers add only a room whose row names the backend, so
+// the table bounds their number. It is safe for concurrent use, and the zero value is empty.
+type roomStates[S any] struct {
+	mu    sync.Mutex
+	rooms map[wire.RoomID]*roomState[S] // guarded by mu, as are the values; nil until the first update
+}
+
+type roomState[S any] struct {
+	epoch wire.Epoch // constant
+	value S
+}
+
+// update calls change under the lock. It first creates the state, or replaces one of an older epoch.
+func (s *roomStates[S]) update(id wire.RoomID, epoch wire.Epoch, change func(*S)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rooms == nil {
+		s.rooms = make(map[wire.RoomID]*roomState[S])
+	}
+	if state := s.rooms[id]; state == nil || state.epoch < epoch {
+		s.rooms[id] = &roomState[S]{epoch: epoch}
+	}
+	if state := s.rooms[id]; state.epoch == epoch {
+		change(&state.value)
+	}
+}
+
+// ifKnown is like update, but does nothing unless the state exists.
+func (s *roomStates[S]) ifKnown(id wire.RoomID, epoch wire.Epoch, change func(*S)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if state := s.rooms[id]; state != nil && state.epoch == epoch {
+		change(&state.value)
+	}
+}
+
+func (s *roomStates[S]) forget(id wire.RoomID, epoch wire.Epoch) {
+	s.ifKnown(id, epoch, func(*S) { delete(s.rooms, id) })
+}
+
+// sweep checks a random sample, and frees the states of rooms that have left without a release.
+func (s *roomStates[S]) sweep(isAssigned func(wire.RoomID, wire.Epoch) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	kept := 0
+	for id, state := range s.rooms {
+		if !isAssigned(id, state.epoch) {
+			delete(s.rooms, id)
+			continue
+		}
+		kept++
+		if kept == sweptStates {
+			return
+		}
+	}
+}
