@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -29,120 +31,95 @@ var (
 	// ErrArrivalTimeout means that the target of a move is still loading the room.
 	ErrArrivalTimeout = fmt.Errorf("the target has not loaded it within %v", arrivalTimeout)
 
+	errStoreSilent  = errors.New("the target backend gets no answer from its store")
 	errArrived      = errors.New("the target has loaded the room")
 	errArrivalLost  = errors.New("the target lost its tunnel before it had loaded the room")
 	errArrivalMoved = errors.New("its assignment changed before the target had loaded it")
 )
 
-type arrivalKey struct {
-	room.Key
-	to wire.BackendID
-}
-
-// arrival holds the target's first response to a room that has moved there, as the cause of its context.
-type arrival struct {
-	outcome  context.Context
-	decide   context.CancelCauseFunc
-	unproven bool // see Handover.Unproven
-}
-
 // ProbeTarget returns ErrTargetSilent if a backend of this node has no tunnel, or fails to reply to a heartbeat.
-func (o *Owner) ProbeTarget(ctx context.Context, id wire.BackendID) error {
+func (mv *mover) ProbeTarget(ctx context.Context, id wire.BackendID) error {
 	ctx, cancel := context.WithTimeout(ctx, targetProbeTimeout)
 	defer cancel()
-	if t := o.Tunnel(id); t == nil || t.backend.Heartbeats && t.Conn.Probe(ctx) != nil {
+	t := mv.backends.Tunnel(id)
+	if t == nil {
+		return ErrTargetSilent
+	}
+	if !t.backend.Heartbeats {
+		return nil
+	}
+	if err := t.Conn.Probe(ctx); err != nil {
 		return ErrTargetSilent
 	}
 	return nil
 }
 
-// expectArrival must precede the transfer, because the target may load the room before AwaitArrival is called.
-func (o *Owner) expectArrival(key arrivalKey, unproven bool) {
-	a := arrival{unproven: unproven}
-	a.outcome, a.decide = context.WithCancelCause(context.Background())
-	o.handovers.arrivals.Take(key)
-	o.handovers.arrivals.Add(key, a, arrivalTTL)
-}
-
-// decideArrival records that the backend has loaded or rejected a room. It does nothing unless the room has just moved here.
-func (t *Tunnel) decideArrival(id wire.RoomID, epoch wire.Epoch, outcome error) {
-	if a, ok := t.owner.handovers.arrivals.Get(arrivalKey{t.key(id), t.Backend}); ok && t.row(id).Assigns(t.Backend, epoch) {
-		a.decide(outcome)
+// ProbeStore fails unless a backend of this node can reach its store now. One without rooms has not looked for a long time.
+func (mv *mover) ProbeStore(ctx context.Context, id wire.BackendID) error {
+	t := mv.backends.Tunnel(id)
+	if t == nil {
+		return errTargetDetached
 	}
-}
-
-// isUnproven reports whether a room has moved here although no backend has ever loaded it.
-func (t *Tunnel) isUnproven(id wire.RoomID) bool {
-	a, ok := t.owner.handovers.arrivals.Get(arrivalKey{t.key(id), t.Backend})
-	return ok && a.unproven && a.outcome.Err() == nil
-}
-
-// noteLoaded records that the backend has loaded a room.
-func (t *Tunnel) noteLoaded(id wire.RoomID, epoch wire.Epoch) {
-	t.decideArrival(id, epoch, errArrived)
-	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
-		h.room.Lock()
-		defer h.room.Unlock()
-		if h.move != nil {
-			h.move.loaded = true
-		}
+	if err := t.Conn.ProbeStore(ctx); err != nil {
+		return errStoreSilent
 	}
-}
-
-func loadFailure(code wire.Code, reason []byte) error {
-	return fmt.Errorf("the target could not load it (code %d, %q)", code, cmp.Or(string(reason), code.Reason()))
+	return nil
 }
 
 // AwaitArrival waits until the backend q.To of this node has loaded the room that the move q has assigned to it. This node's
 // table must have reached q.Epoch. It returns at once for a backend without wire.FeatureMoves, which loads a room only for a session.
-func (o *Owner) AwaitArrival(ctx context.Context, q MoveRequest) error {
-	a, expected := o.handovers.arrivals.Get(arrivalKey{q.Key, q.To})
-	t := o.Tunnel(q.To)
+func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
+	outcome, expected := mv.arrivals.outcome(arrivalKey{q.Key, q.To})
+	t := mv.backends.Tunnel(q.To)
 	if t == nil || !expected {
 		return errArrivalLost
-	} else if !tunnel.SupportsMoves(t.Conn) {
+	}
+	if !tunnel.SupportsMoves(t.Conn) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, arrivalTimeout, ErrArrivalTimeout)
 	defer cancel()
 	var failure error
-	for asked := false; failure == nil && a.outcome.Err() == nil; {
-		changed := o.env.Table.Changed()
-		switch row := o.rooms.Row(q.Key); {
-		case row.Epoch == q.Epoch: // this node's table lags
-		case !row.Assigns(q.To, row.Epoch):
+	asked := false
+	for failure == nil && outcome.Err() == nil {
+		changed := mv.env.Table.Changed()
+		row := mv.rooms.Row(q.Key)
+		tableLags := row.Epoch == q.Epoch
+		if !tableLags && !row.Assigns(q.To, row.Epoch) {
 			failure = errArrivalMoved
-			continue
-		case !asked:
+			break
+		}
+		if !tableLags && !asked {
 			asked = true
-			t.requestLoad(q.Key, row.Epoch)
+			mv.requestLoad(t, q.Key, row.Epoch)
 		}
 		select {
 		case <-changed:
-		case <-a.outcome.Done():
+		case <-outcome.Done():
 		case <-t.ended:
 			failure = errArrivalLost
 		case <-ctx.Done():
 			failure = context.Cause(ctx)
 		}
 	}
-	if err := cmp.Or(context.Cause(a.outcome), failure); !errors.Is(err, errArrived) {
+	if err := cmp.Or(context.Cause(outcome), failure); !errors.Is(err, errArrived) {
 		return err
 	}
 	return nil
 }
 
 // requestLoad makes the backend load a room that may have no sessions. Any Handled frame does that, even one without a client.
-func (t *Tunnel) requestLoad(key room.Key, epoch wire.Epoch) {
-	t.owner.rooms.Update(key, func(r *room.Room) { // the room's lock puts the list before the first Open
-		if h := hostedRoomOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.row(key.ID).Assigns(t.Backend, epoch) {
+func (mv *mover) requestLoad(t *Tunnel, key room.Key, epoch wire.Epoch) {
+	mv.rooms.Update(key, func(r *room.Room) { // the room's lock puts the list before the first Open
+		if h := hostedRoomOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.isAssigned(key.ID, epoch) {
 			return
 		}
-		if !t.tracer.admit(key.ID, epoch, nil).allowsFrame() { // a suspected or quarantined room moves without being loaded
-			t.decideArrival(key.ID, epoch, errArrived)
+		cleared := t.tracer.admit(key.ID, epoch, nil)
+		if !cleared.allowsFrame() { // a suspected or quarantined room moves without being loaded
+			mv.decideArrival(t, key.ID, epoch, errArrived)
 			return
 		}
-		list := t.owner.handovers.take(key, t.Backend)
+		list := mv.handovers.take(key, t.Backend)
 		if len(list) == 0 {
 			list = []tunnel.Handled{{}}
 		}
@@ -152,3 +129,73 @@ func (t *Tunnel) requestLoad(key room.Key, epoch wire.Epoch) {
 		r.FlushLater(t.Conn)
 	})
 }
+
+// noteLoaded records that the backend has loaded a room.
+func (mv *mover) noteLoaded(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
+	mv.decideArrival(t, id, epoch, errArrived)
+	if h := t.backend.hostedRoom(id); h != nil && h.epoch == epoch {
+		h.room.Lock()
+		defer h.room.Unlock()
+		if h.move != nil {
+			h.move.loaded = true
+		}
+	}
+}
+
+// noteRefused records that the backend has not loaded a room, and describes its answer.
+func (mv *mover) noteRefused(t *Tunnel, id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) *refusal {
+	why := &refusal{code: code, reason: cmp.Or(string(reason), code.Reason())}
+	why.unproven = mv.arrivals.isUnproven(arrivalKey{t.key(id), t.Backend})
+	mv.decideArrival(t, id, epoch, fmt.Errorf("the target could not load it (code %d, %q)", code, why.reason))
+	return why
+}
+
+// decideArrival does nothing unless the room has just moved here.
+func (mv *mover) decideArrival(t *Tunnel, id wire.RoomID, epoch wire.Epoch, outcome error) {
+	if a, ok := mv.arrivals.expected.Get(arrivalKey{t.key(id), t.Backend}); ok && t.isAssigned(id, epoch) {
+		a.decide(outcome)
+	}
+}
+
+// arrivals has the rooms that move to this node's backends. It is safe for concurrent use.
+type arrivals struct {
+	expected env.Expiring[arrivalKey, arrival] // from the latest handover of a room, for arrivalTTL
+}
+
+type arrivalKey struct {
+	room.Key
+	to wire.BackendID
+}
+
+// arrival records the target's first response to a room that has moved there. The fields are constant.
+type arrival struct {
+	outcome  context.Context         // ends with the response, whose cause is errArrived or the target's refusal
+	decide   context.CancelCauseFunc // ends outcome; only the first call counts
+	unproven bool                    // the row was confirmed only for the transfer
+}
+
+func newArrivals() *arrivals {
+	s := new(arrivals)
+	s.expected.Limit = math.MaxInt // only moves add entries
+	return s
+}
+
+// expect must precede the transfer, because the target may load the room before AwaitArrival is called.
+func (s *arrivals) expect(key arrivalKey, unproven bool) {
+	outcome, decide := context.WithCancelCause(context.Background())
+	s.expected.Take(key)
+	s.expected.Add(key, arrival{outcome, decide, unproven}, arrivalTTL)
+}
+
+func (s *arrivals) outcome(key arrivalKey) (_ context.Context, expected bool) {
+	a, expected := s.expected.Get(key)
+	return a.outcome, expected
+}
+
+// isUnproven reports whether a room has moved here although no backend has ever loaded it.
+func (s *arrivals) isUnproven(key arrivalKey) bool {
+	a, ok := s.expected.Get(key)
+	return ok && a.unproven && a.outcome.Err() == nil
+}
+
+func (s *arrivals) sweep() { s.expected.Sweep() }

@@ -80,7 +80,7 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 // RoomAccepted reports success to the pending Create call. If the room's creation was already rolled back, the backend is
 // asked to drop the room.
 func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
-	t.noteLoaded(id, epoch)
+	t.owner.mover.noteLoaded(t, id, epoch)
 	if !t.creates.Finish(id, epoch, 0) && !t.row(id).Assigns(t.Backend, epoch) {
 		t.Disown(id, epoch)
 	}

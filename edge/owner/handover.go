@@ -47,21 +47,23 @@ type Handover struct {
 
 // handledList keeps the newest entries that fit in maxHandledBytes.
 type handledList struct {
-	entries []tunnel.Handled
-	bytes   int
+	entries []tunnel.Handled // oldest first
+	bytes   int              // what the entries count for
 }
 
 func (l *handledList) add(h tunnel.Handled) {
-	l.entries, l.bytes = append(l.entries, h), l.bytes+len(h.User)+handledOverhead
+	l.entries = append(l.entries, h)
+	l.bytes += len(h.User) + handledOverhead
 	for l.bytes > maxHandledBytes {
-		l.entries, l.bytes = l.entries[1:], l.bytes-len(l.entries[0].User)-handledOverhead
+		l.bytes -= len(l.entries[0].User) + handledOverhead
+		l.entries = l.entries[1:]
 	}
 }
 
 // AcceptHandover keeps a list until the room's first session opens on the backend q.To. It fails unless that backend has a
 // tunnel to this node and the required store.
-func (o *Owner) AcceptHandover(q Handover) error {
-	switch t := o.Tunnel(q.To); {
+func (mv *mover) AcceptHandover(q Handover) error {
+	switch t := mv.backends.Tunnel(q.To); {
 	case t == nil || t.backend.App != q.App:
 		return errTargetDetached
 	case q.Store != 0 && t.store == 0:
@@ -69,52 +71,51 @@ func (o *Owner) AcceptHandover(q Handover) error {
 	case q.Store != 0 && t.store != q.Store:
 		return fmt.Errorf("backend %d has another store, so %w", q.To, ErrOtherStore)
 	}
-	if _, ok := o.handovers.addTried(q.Key, q.Tried...); !ok { // the room could circle
-		return errTooManyPassed
+	_, remembered := mv.tried.add(q.Key, q.Tried...)
+	if !remembered { // the room could circle
+		return errTooManyTried
 	}
-	o.expectArrival(arrivalKey{q.Key, q.To}, q.Unproven && !q.Probe)
+	mv.arrivals.expect(arrivalKey{q.Key, q.To}, q.Unproven && !q.Probe)
 	if len(q.Handled) > 0 {
-		o.handovers.put(q)
+		mv.handovers.put(q)
 	}
 	return nil
 }
 
-// sendHandover sends the backend what the room's previous backend has handled. It must precede the room's first Open.
-func (h *HostedRoom) sendHandover() {
+// sendHandover sends the backend what the room's previous backend has handled. It must precede the room's first Open, and the caller
+// must hold the room's lock.
+func (mv *mover) sendHandover(h *HostedRoom) {
 	if h.handedOver {
 		return
 	}
 	h.handedOver = true
-	if list := h.owner.handovers.take(h.room.Key, h.backend.id); tunnel.SupportsMoves(h.tunnel.Conn) {
-		for _, handled := range list {
-			h.downlink.Handled(handled)
-		}
+	list := mv.handovers.take(h.room.Key, h.backend.id)
+	if !tunnel.SupportsMoves(h.tunnel.Conn) {
+		return
+	}
+	for _, handled := range list {
+		h.downlink.Handled(handled)
 	}
 }
 
-// handovers holds the lists of rooms that have moved to this node's backends. It is safe for concurrent use.
+// handovers keeps the lists of rooms that have moved to this node's backends. It is safe for concurrent use.
 type handovers struct {
 	mu       sync.Mutex
-	rooms    env.Expiring[room.Key, keptHandover]
-	appBytes map[wire.AppID]int
-	arrivals env.Expiring[arrivalKey, arrival]
-	tried    env.Expiring[room.Key, []wire.BackendID] // see addTried
-	streaks  streaks
+	rooms    env.Expiring[room.Key, keptHandover] // guarded by mu; at most one list for each room
+	appBytes map[wire.AppID]int                   // guarded by mu; the size of each app's lists, never 0 or above maxHandoverBytes
 }
 
 type keptHandover struct {
 	handledList
-	to wire.BackendID
+	to wire.BackendID // no other backend gets the list
 }
 
 func newHandovers() *handovers {
 	s := &handovers{appBytes: make(map[wire.AppID]int)}
-	s.rooms.Limit = math.MaxInt    // appBytes is the limit
-	s.arrivals.Limit = math.MaxInt // only moves add entries
-	s.tried.Limit = maxTriedRooms
-	s.streaks.rooms.Limit = math.MaxInt // each entry has cost a commit, and expires soon
+	s.rooms.Limit = math.MaxInt // appBytes is the limit
 	s.rooms.OnRemove = func(key room.Key, kept keptHandover) {
-		if s.appBytes[key.App] -= kept.bytes; s.appBytes[key.App] == 0 {
+		s.appBytes[key.App] -= kept.bytes
+		if s.appBytes[key.App] == 0 {
 			delete(s.appBytes, key.App)
 		}
 	}
@@ -130,7 +131,11 @@ func (s *handovers) put(q Handover) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rooms.Take(q.Key)
-	if s.appBytes[q.App]+kept.bytes <= maxHandoverBytes && s.rooms.Add(q.Key, kept, handoverTTL) {
+	if s.appBytes[q.App]+kept.bytes > maxHandoverBytes {
+		return
+	}
+	added := s.rooms.Add(q.Key, kept, handoverTTL)
+	if added {
 		s.appBytes[q.App] += kept.bytes
 	}
 }
@@ -149,7 +154,4 @@ func (s *handovers) sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rooms.Sweep()
-	s.arrivals.Sweep()
-	s.tried.Sweep()
-	s.streaks.rooms.Sweep()
 }

@@ -30,7 +30,8 @@ func TestHandoversAreLimitedPerAppAndExpire(t *testing.T) {
 			t.Error("a list went to another backend, or another app's list or a replacement was dropped")
 		}
 		time.Sleep(handoverTTL)
-		if s.sweep(); len(s.appBytes) > 0 {
+		s.sweep()
+		if len(s.appBytes) > 0 {
 			t.Errorf("bytes after the lists have expired: %v", s.appBytes)
 		}
 	})

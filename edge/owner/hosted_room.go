@@ -209,3 +209,13 @@ func (h *HostedRoom) RemoveRoom() {
 		}
 	})
 }
+
+// refuse closes the sessions of a room that its backend has not loaded.
+func (h *HostedRoom) refuse(why *refusal) {
+	t := h.tunnel
+	h.KickAll(why.code, why.reason)
+	h.leaveTunnel() // later sessions get a new downlink
+	if why.unproven && t != nil {
+		h.owner.rowKeeper.freezeWhile(h.room, nil, func(ctx context.Context) { t.releaser.commit(ctx, h.room.ID, h.epoch) })
+	}
+}

@@ -163,7 +163,7 @@ func (s *HostedSession) Open(sendFrame bool) {
 			s.info.Region = lease.Region
 		}
 		h.notePlayer(s)
-		h.sendHandover()
+		h.owner.mover.sendHandover(h)
 		h.driver.Sending()
 		h.downlink.Open(s.info)
 		h.downlink.RoundTrip(s.info, s.roundTrip.Load())

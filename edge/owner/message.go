@@ -26,7 +26,10 @@ type Audience interface {
 
 // Downlink implements room.Channel.
 func (s *HostedSession) Downlink() *room.Downlink {
-	if s.state != sessionOpen || s.onProbation || s.hosted.move != nil && s.hosted.move.saving && !s.info.Kind.ContinuesUpload(s.toBackend.Next()) {
+	if s.state != sessionOpen || s.onProbation {
+		return nil
+	}
+	if m := s.hosted.move; m != nil && m.state.pausesMessages() && !s.info.Kind.ContinuesUpload(s.toBackend.Next()) {
 		return nil
 	}
 	return s.hosted.downlink

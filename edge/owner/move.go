@@ -4,21 +4,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file moves a room from a backend of this node to another backend. docs/internals/life-of-a-room.md lists the steps.
+// This file moves a room from a backend of this node to another backend. Move has the steps in order, and the backend's answers
+// follow at the end. A move that a failure starts (move_failure.go) shares the steps from the release on.
 
 const (
-	// holdTimeout is how long a move waits for the last messages from other nodes.
-	holdTimeout = 3 * time.Second
+	// drainTimeout is how long a move waits for the last messages from other nodes.
+	drainTimeout = 3 * time.Second
+	// forcedDrainTimeout replaces drainTimeout in a forced move. A room that is stuck takes no more messages.
+	forcedDrainTimeout = time.Second
 	// storeTimeout is how long a move waits for the backend to save and release the room.
 	storeTimeout = 10 * time.Second
+	// forceTimeout is how long the backend has to confirm that it has dropped the room.
+	forceTimeout = 5 * time.Second
 )
 
 var (
@@ -29,7 +36,7 @@ var (
 	errCannotStore  = errors.New("the room's backend cannot save rooms on command; it needs a native SDK newer than 0.1.0")
 	errNoSave       = errors.New("the room's backend has no save handler, so the room would lose its state; add the handler, or use --discard-state")
 	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
-	errHoldTimeout  = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline sessions' and retry", holdTimeout)
+	errDrainTimeout = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline sessions' and retry", drainTimeout)
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
 )
 
@@ -51,47 +58,98 @@ type MoveRequest struct {
 	CutsNothing bool `json:",omitempty"`
 }
 
-// move is the state of a Host while its room moves. New sessions wait during the whole move. The room's lock guards the fields.
-type move struct {
-	tunnel    *Tunnel
-	audiences []Audience // the peers that hold their clients' messages
-	saving    bool       // SaveRoom was sent, so all messages wait
-	released  bool       // the backend has saved and released the room, so the move can no longer be canceled
-	handled   handledList
+// handOverFunc calls AcceptHandover on the owner node of a move's target.
+type handOverFunc = func(context.Context, Handover) error
 
-	err     error         // why the move was canceled
-	decided chan struct{} // closed when released or err is set
+// A mover moves rooms away from this node's backends, and receives those that move to them. It is safe for concurrent use.
+type mover struct {
+	// These fields are constant.
+	env        *env.Env
+	rooms      *room.Registry
+	deps       *Deps
+	backends   *backendSet
+	hostedRoom func(*room.Room, wire.BackendID, wire.Epoch) *HostedRoom // creates it if necessary; nil for another assignment
 
-	forced     bool          // the room moves even if its backend fails to save it
-	saveFailed chan struct{} // signaled when a forced move need not wait for the backend
-	refusal    *refusal      // the backend has failed to load the room, which the clients learn if the move fails
-	loaded     bool          // the backend has loaded the room during the move, so it may have handled requests
+	// These fields have their own locks, and their entries expire.
+	handovers *handovers       // what the previous backends of rooms have handled, until the next one has got it
+	arrivals  *arrivals        // whether the rooms that have moved here were loaded
+	tried     *triedBackends   // the backends on which a room has failed
+	failures  *handlerFailures // how often in a row the handlers of a room have failed
 }
 
-func newMove(t *Tunnel, forced bool) *move {
-	return &move{tunnel: t, forced: forced, decided: make(chan struct{}), saveFailed: make(chan struct{}, 1)}
+func (mv *mover) sweep() {
+	mv.handovers.sweep()
+	mv.arrivals.sweep()
+	mv.tried.sweep()
+	mv.failures.sweep()
+}
+
+// move is the state of a hosted room while it moves. New sessions wait during the whole move.
+type move struct {
+	// These fields are constant once the move has begun, and has drained its audiences.
+	tunnel     *Tunnel           // of the backend that the room leaves; never nil
+	forced     bool              // the room moves even if its backend fails to save it
+	audiences  []Audience        // the peers that pause their clients' messages until the end; none after a failure
+	drained    []<-chan struct{} // one for each audience, closed when its last message has been forwarded
+	decided    chan struct{}     // closed when the state is decided
+	saveFailed chan struct{}     // signaled when a forced move need not wait for the backend
+
+	// The room's lock guards these fields. Once the move is decided, its own goroutine may read state, err and handled without it.
+	state   moveState   // only advance changes it; HostedRoom.move names the move until it is moveEnded
+	err     error       // why the move was canceled, or nil
+	handled handledList // grows only while the state awaits the backend
+	refusal *refusal    // the backend has failed to load the room, which the clients learn if the move fails; otherwise nil
+	loaded  bool        // the backend has loaded the room during the move, so it may have handled requests
+}
+
+// advance applies an event, and reports whether it was possible.
+func (m *move) advance(event moveEvent) bool {
+	next := m.state.next(event)
+	if next == m.state {
+		return false
+	}
+	m.state = next
+	return true
+}
+
+// beginMove builds every move. The room must be locked, and have a tunnel and no move.
+func (h *HostedRoom) beginMove(first moveState, forced bool) *move {
+	m := &move{tunnel: h.tunnel, forced: forced, state: first, decided: make(chan struct{}), saveFailed: make(chan struct{}, 1)}
+	h.move = m
+	return m
+}
+
+// drain asks the peers to pause their clients' messages. The caller must hold the room's lock.
+func (m *move) drain(audiences []Audience) {
+	m.audiences = slices.Clone(audiences)
+	for _, a := range m.audiences {
+		m.drained = append(m.drained, a.Drain())
+	}
 }
 
 // Move lets a room's requests finish, makes its backend save and release it, and then assigns it to q.To. handOver must call
 // AcceptHandover on the target's owner node. The caller must not hold the room's lock.
-func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) (err error) {
-	defer func() { o.countMove(q.Cause, err) }()
+func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc) (err error) {
+	defer func() { mv.count(q.Cause, err) }()
+
+	// An empty handover checks the target before any client waits.
 	handover := Handover{Key: q.Key, To: q.To, Probe: true}
-	source := o.Tunnel(o.rooms.Row(q.Key).Backend)
+	source := mv.backends.Tunnel(mv.rooms.Row(q.Key).Backend)
 	if source != nil && !q.DiscardState {
 		handover.Store = source.store
 	}
-	// An empty handover checks the target before any client waits.
 	checkTarget := func() error { return handOver(ctx, handover) }
-	if err := try(o.env, checkTarget); err != nil {
+	if err := try(mv.env, checkTarget); err != nil {
 		return err
 	}
-	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // startMove refuses a move that loses state
-		start := time.Now()
-		before := o.rooms.Row(q.Key)
+
+	// Open requests finish, and new ones wait until the move has ended.
+	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // start refuses a move that loses state
+		began := time.Now()
+		before := mv.rooms.Row(q.Key)
 		resume := source.finishBeforeMove(ctx, q.ID)
 		defer resume()
-		if now := o.rooms.Row(q.Key).Backend; before.Epoch == q.Epoch && now != before.Backend && now != 0 {
+		if now := mv.rooms.Row(q.Key).Backend; before.Epoch == q.Epoch && now != before.Backend && now != 0 {
 			if now == q.To {
 				return nil
 			}
@@ -101,125 +159,45 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 			return ErrRequestsOpen
 		}
 		err := ctx.Err()
-		if err == nil && time.Since(start) > quickRequests { // the target may have failed meanwhile
-			err = try(o.env, checkTarget)
+		if err == nil && time.Since(began) > quickRequests { // the target may have failed meanwhile
+			err = try(mv.env, checkTarget)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	h, m, held, err := o.startMove(q, handover.Store)
+
+	// The sessions wait, the backend gives up the room, and the table assigns it to the target.
+	h, m, err := mv.start(q, handover.Store)
 	if err != nil {
 		return err
 	}
-	return h.runMove(m, func() error {
-		h.awaitPeers(ctx, m, held)
-		if !q.Force { // SaveRoom cannot be taken back, so an operator who leaves must not end the move
-			ctx = context.WithoutCancel(ctx)
-		}
-		ctx, cancel := context.WithCancel(ctx)
+	return mv.run(h, m, func() error {
+		mv.awaitPeers(ctx, h, m)
+		ctx, cancel := mv.saveContext(ctx, q.Force)
 		defer cancel()
-		o.env.Go(func(running context.Context) {
-			chans.Wait(running, ctx.Done())
-			cancel()
-		})
-		if err := h.save(ctx, m); err != nil {
+		if err := mv.save(ctx, h, m); err != nil {
 			return err
 		}
-		return h.reassign(ctx, m, handover, handOver)
+		return mv.reassign(ctx, h, m, handover, handOver)
 	})
 }
 
-func (o *Owner) countMove(cause string, err error) {
+func (mv *mover) count(cause string, err error) {
 	if err == nil {
-		o.env.Stats.MovesDone.Add(cause, 1)
+		mv.env.Stats.MovesDone.Add(cause, 1)
 	} else {
-		o.env.Stats.MovesFailed.Add(cause, 1)
+		mv.env.Stats.MovesFailed.Add(cause, 1)
 	}
 }
 
-// runMove calls the steps of a move that has started. However they fail, the room continues afterwards.
-func (h *HostedRoom) runMove(m *move, steps func() error) error {
-	unfreeze := func() {
-		h.room.Unfreeze(nil)
-		h.endMove()
-	}
-	err := try(h.owner.env, steps)
-	if err == nil {
-		h.room.Update(unfreeze)
-		return nil
-	}
-	h.abortMove(m, err)
-	if !m.released { // m is decided, so the field is constant
-		return err
-	}
-	h.owner.env.Go(func(ctx context.Context) { // the release also fences the transfer, and may have to wait for a quorum
-		defer h.room.Update(unfreeze)
-		m.tunnel.releaser.commit(ctx, h.room.ID, h.epoch)
-	})
-	return fmt.Errorf("the room was saved, but any backend may load it: %w", err)
-}
-
-// awaitPeers waits for the last messages from other nodes. A stored room needs none of them, because its clients resend.
-func (h *HostedRoom) awaitPeers(ctx context.Context, m *move, held []<-chan struct{}) {
-	if !m.forced || m.tunnel.store == 0 {
-		for _, peerIsDone := range held {
-			h.awaitOrCancel(ctx, m, peerIsDone, holdTimeout, errHoldTimeout)
-		}
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, forcedHoldTimeout)
-	defer cancel()
-	for _, peerIsDone := range held {
-		chans.Wait(ctx, peerIsDone)
-	}
-}
-
-// save makes the backend give up the room. It returns when m is decided.
-func (h *HostedRoom) save(ctx context.Context, m *move) error {
-	h.room.Update(func() {
-		if m.saving = h.move == m; m.saving {
-			h.saveSentOn = m.tunnel
-			h.downlink.SaveRoom()
-			h.room.FlushLater(h.downlink.Conn)
-		}
-	})
-	if m.forced {
-		h.awaitOrSeize(ctx, m)
-	}
-	h.awaitOrCancel(ctx, m, nil, storeTimeout, errStoreTimeout)
-	<-m.decided
-	return m.err
-}
-
-// reassign assigns a room that has left its backend to handover.To.
-func (h *HostedRoom) reassign(ctx context.Context, m *move, handover Handover, handOver func(context.Context, Handover) error) error {
-	o, key := h.owner, h.room.Key
-	handover.Handled, handover.Probe = m.handled.entries, false
-	if len(handover.Handled) == 0 { // the backend may never have loaded the room
-		handover.Handled = o.handovers.take(key, h.backend.id)
-	}
-	if err := handOver(ctx, handover); err != nil {
-		return err
-	}
-	if err := o.env.Placer.Transfer(ctx, key.App, key.ID, h.epoch, m.tunnel.Gen, handover.To); err != nil {
-		return err
-	}
-	m.tunnel.Conn.Downlink(key.ID, h.epoch).Released()
-	m.tunnel.Conn.Flush()
-	return nil
-}
-
-// startMove stops admitting sessions, and asks the room's peers to hold their messages. Each channel in held is closed when one
-// peer's last message has been forwarded.
-func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom, m *move, held []<-chan struct{}, err error) {
+// start stops admitting sessions, and asks the room's peers to pause their messages.
+func (mv *mover) start(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom, m *move, err error) {
 	err = errRowChanged
-	o.rooms.Update(q.Key, func(r *room.Room) {
-		if h = o.HostedRoom(r, o.rooms.Row(q.Key).Backend, q.Epoch); h == nil {
+	mv.rooms.Update(q.Key, func(r *room.Room) {
+		h = mv.currentRoom(r, mv.rooms.Row(q.Key).Backend, q.Epoch)
+		if h == nil {
 			return
-		}
-		if h.TunnelChanged() {
-			h.SwitchTunnel()
 		}
 		switch {
 		case h.move != nil || r.Frozen():
@@ -235,18 +213,63 @@ func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *HostedRo
 		case h.tunnel.store != checkedStore && !q.DiscardState: // the backend had no tunnel when the target was checked
 			err = errDetached
 		default:
-			m, err = newMove(h.tunnel, q.Force || q.DiscardState), nil
-			h.move, m.audiences = m, append(m.audiences, h.audiences...)
-			for _, a := range m.audiences {
-				held = append(held, a.Drain())
-			}
+			m = h.beginMove(moveDraining, q.Force || q.DiscardState)
+			err = nil
+			m.drain(h.audiences)
 		}
 	})
-	return h, m, held, err
+	return h, m, err
+}
+
+// currentRoom returns the hosted room of an assignment, on its backend's current tunnel, or nil. The caller must hold r's lock.
+func (mv *mover) currentRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedRoom {
+	h := mv.hostedRoom(r, id, epoch)
+	if h != nil && h.TunnelChanged() {
+		h.SwitchTunnel()
+	}
+	return h
+}
+
+// run calls the steps of a move that has begun. However they fail, the room continues afterwards.
+func (mv *mover) run(h *HostedRoom, m *move, steps func() error) error {
+	unfreeze := func() {
+		h.room.Unfreeze(nil)
+		m.advance(transferEnded)
+		h.endMove()
+	}
+	err := try(mv.env, steps)
+	if err == nil {
+		h.room.Update(unfreeze)
+		return nil
+	}
+	h.abortMove(m, err)
+	if m.state != moveReleased {
+		return err
+	}
+	mv.env.Go(func(ctx context.Context) { // the release also fences the transfer, and may have to wait for a quorum
+		defer h.room.Update(unfreeze)
+		m.tunnel.releaser.commit(ctx, h.room.ID, h.epoch)
+	})
+	return fmt.Errorf("the room was saved, but any backend may load it: %w", err)
+}
+
+// awaitPeers waits for the last messages from other nodes. A stored room needs none of them, because its clients resend.
+func (mv *mover) awaitPeers(ctx context.Context, h *HostedRoom, m *move) {
+	if !m.forced || m.tunnel.store == 0 {
+		for _, peerIsDone := range m.drained {
+			mv.awaitOrCancel(ctx, h, m, peerIsDone, drainTimeout, errDrainTimeout)
+		}
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, forcedDrainTimeout)
+	defer cancel()
+	for _, peerIsDone := range m.drained {
+		chans.Wait(ctx, peerIsDone)
+	}
 }
 
 // awaitOrCancel waits until done is closed or m is decided. After the timeout, it cancels m with timeoutErr.
-func (h *HostedRoom) awaitOrCancel(ctx context.Context, m *move, done <-chan struct{}, timeout time.Duration, timeoutErr error) {
+func (mv *mover) awaitOrCancel(ctx context.Context, h *HostedRoom, m *move, done <-chan struct{}, timeout time.Duration, timeoutErr error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
 	defer cancel()
 	select {
@@ -257,10 +280,106 @@ func (h *HostedRoom) awaitOrCancel(ctx context.Context, m *move, done <-chan str
 	}
 }
 
+// saveContext returns the context for the save and the transfer, which ends when the node stops. SaveRoom cannot be taken back, so an
+// operator who leaves ends only a move with MoveRequest.Force.
+func (mv *mover) saveContext(ctx context.Context, force bool) (context.Context, context.CancelFunc) {
+	if !force {
+		ctx = context.WithoutCancel(ctx)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	mv.env.Go(func(running context.Context) {
+		chans.Wait(running, ctx.Done())
+		cancel()
+	})
+	return ctx, cancel
+}
+
+// save makes the backend give up the room. It returns when m is decided.
+func (mv *mover) save(ctx context.Context, h *HostedRoom, m *move) error {
+	h.room.Update(func() {
+		isSaving := m.advance(saveAsked)
+		if isSaving {
+			h.saveSentOn = m.tunnel
+			h.downlink.SaveRoom()
+			h.room.FlushLater(h.downlink.Conn)
+		}
+	})
+	if m.forced {
+		mv.awaitOrForceRelease(ctx, h, m)
+	}
+	mv.awaitOrCancel(ctx, h, m, nil, storeTimeout, errStoreTimeout)
+	<-m.decided
+	return m.err
+}
+
+// awaitOrForceRelease waits for the backend to save and release the room, and calls forceRelease if it does not.
+func (mv *mover) awaitOrForceRelease(ctx context.Context, h *HostedRoom, m *move) {
+	select {
+	case <-m.decided:
+		return
+	case <-ctx.Done():
+		return
+	case <-m.saveFailed:
+	case <-time.After(storeTimeout):
+	}
+	mv.forceRelease(ctx, h, m)
+}
+
+// forceRelease makes a backend drop a room that it cannot save, and decides m. The backend has acknowledged only what it has
+// committed, so the clients resend the rest to the next backend, as after a crash.
+//
+// A backend reads its frames in order, so once it has answered a heartbeat, it starts no further handler of the room.
+func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
+	h.room.Lock()
+	isForcing := m.advance(forceBegun)
+	h.room.Unlock()
+	if !isForcing {
+		return
+	}
+	t := m.tunnel
+	t.Disown(h.room.ID, h.epoch)
+	ctx, cancel := context.WithTimeout(ctx, forceTimeout)
+	defer cancel()
+	if err := t.Conn.Probe(ctx); err != nil {
+		t.Conn.Close(tunnel.ReasonStalled) // only its next registration can tell whether the backend still has the room
+		h.abortMove(m, errDetached)
+		return
+	}
+	h.room.Update(func() {
+		if m.state.isDecided() {
+			return
+		}
+		if m.refusal != nil && !m.loaded {
+			h.returnRequests(&t.backendConn)
+		}
+		h.saveSentOn = nil
+		h.freezeForTransfer()
+	})
+}
+
+// reassign assigns a room that has left its backend to handover.To.
+func (mv *mover) reassign(ctx context.Context, h *HostedRoom, m *move, handover Handover, handOver handOverFunc) error {
+	key := h.room.Key
+	handover.Probe = false
+	handover.Handled = m.handled.entries
+	if len(handover.Handled) == 0 { // the backend may never have loaded the room
+		handover.Handled = mv.handovers.take(key, h.backend.id)
+	}
+	if err := handOver(ctx, handover); err != nil {
+		return err
+	}
+	if err := mv.env.Placer.Transfer(ctx, key.App, key.ID, h.epoch, m.tunnel.Gen, handover.To); err != nil {
+		return err
+	}
+	m.tunnel.Conn.Downlink(key.ID, h.epoch).Released()
+	m.tunnel.Conn.Flush()
+	return nil
+}
+
 // abortMove cancels m, unless it is decided. The caller must not hold the room's lock.
 func (h *HostedRoom) abortMove(m *move, err error) {
 	h.room.Update(func() {
-		if h.move != m || m.released {
+		if m.state.isDecided() {
 			return
 		}
 		if m.refusal != nil {
@@ -273,19 +392,20 @@ func (h *HostedRoom) abortMove(m *move, err error) {
 // cancelMove lets the room continue on its backend. It does nothing without a move, or after the backend's release.
 func (h *HostedRoom) cancelMove(err error) {
 	m := h.move
-	if m == nil || m.released {
+	if m == nil || m.state.isDecided() {
 		return
 	}
+	m.advance(moveCanceled)
 	m.err = err
 	close(m.decided)
 	h.endMove()
 }
 
-// endMove resumes the clients that the move has held.
+// endMove resumes the clients that the move has paused.
 func (h *HostedRoom) endMove() {
 	audiences := h.move.audiences
 	h.move = nil
-	if h.ended.Load() || h.Stale(h.owner.rooms.Row(h.room.Key)) { // the peers get NOT_OWNER, and must hold their messages until then
+	if h.ended.Load() || h.Stale(h.owner.rooms.Row(h.room.Key)) { // the peers get NOT_OWNER, and their messages must wait for it
 		return
 	}
 	for _, a := range audiences {
@@ -294,22 +414,35 @@ func (h *HostedRoom) endMove() {
 	if h.tunnel == nil {
 		return
 	}
-	for _, m := range h.Sessions() {
-		switch m.state {
+	for _, s := range h.Sessions() {
+		switch s.state {
 		case sessionWaiting:
-			m.Open(true)
+			s.Open(true)
 		case sessionOpen:
-			m.client.Resume()
+			s.client.Resume()
 		}
 	}
+}
+
+// releaseForMove handles the backend's release of a moving room.
+func (h *HostedRoom) releaseForMove() {
+	h.returnRequests(&h.move.tunnel.backendConn)
+	h.freezeForTransfer()
+}
+
+// freezeForTransfer lets reassign commit the room's next assignment, and unfreeze the room.
+func (h *HostedRoom) freezeForTransfer() {
+	h.move.advance(roomReleased)
+	close(h.move.decided)
+	h.room.Freeze()
 }
 
 // awaitsSaveAnswer reports whether the backend has yet to answer SaveRoom, even if that move has timed out.
 func (h *HostedRoom) awaitsSaveAnswer() bool { return h.tunnel != nil && h.saveSentOn == h.tunnel }
 
-// isSavingOn reports whether the current move has sent SaveRoom on t.
+// isSavingOn reports whether the current move awaits the backend's answer on t.
 func (h *HostedRoom) isSavingOn(t *Tunnel) bool {
-	return h.tunnel == t && h.move != nil && h.move.saving
+	return h.tunnel == t && h.move != nil && h.move.state.awaitsBackend()
 }
 
 // endSave handles the backend's response to SaveRoom. It calls decide inside Room.Update, and reports whether a move was waiting.
@@ -319,7 +452,8 @@ func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Hosted
 			if h.saveSentOn == t {
 				h.saveSentOn = nil
 			}
-			if waiting = h.isSavingOn(t); waiting {
+			waiting = h.isSavingOn(t)
+			if waiting {
 				decide(h)
 			}
 		})
@@ -327,21 +461,22 @@ func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Hosted
 	return waiting
 }
 
-// SaveFailed ends a move's wait, because the backend could not save the room. A backend may also report that without a move.
+// SaveFailed ends a move's wait, because the backend could not save the room. Without a move, the backend reports that its store
+// keeps rejecting the room's commits.
 func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
-	h, asked := t.backend.hostedRoom(id), false
-	if h != nil {
+	asked := false
+	if h := t.backend.hostedRoom(id); h != nil {
 		h.room.Update(func() { asked = h.saveSentOn == t }) // that move may have timed out
 	}
 	t.endSave(id, epoch, func(h *HostedRoom) {
 		if h.move.forced {
-			h.move.noteSaveFailure()
+			chans.Wake(h.move.saveFailed)
 		} else {
 			h.cancelMove(errSaveFailed)
 		}
 	})
 	if !asked {
-		t.passOnUnsaved(id, epoch)
+		t.owner.mover.commitsFailed(t, id, epoch)
 	}
 }
 
@@ -354,17 +489,4 @@ func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Ha
 			}
 		})
 	}
-}
-
-// releaseForMove handles the backend's release of a moving room.
-func (h *HostedRoom) releaseForMove() {
-	h.returnRequests(&h.move.tunnel.backendConn)
-	h.freezeForTransfer()
-}
-
-// freezeForTransfer lets reassign commit the room's next assignment, and unfreeze the room.
-func (h *HostedRoom) freezeForTransfer() {
-	h.move.released = true
-	close(h.move.decided)
-	h.room.Freeze()
 }

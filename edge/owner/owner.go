@@ -101,6 +101,7 @@ type Owner struct {
 	backendSet // the backends that have attached, and their tunnels
 	registrar  // accepts and registers tunnels
 	rowKeeper  // confirms and removes rows
+	mover      // moves rooms away, and receives them
 
 	Leaves    Leaves    // the leave notifications that backends have yet to receive
 	Creations Creations // the new rooms that backends have yet to accept
@@ -111,7 +112,6 @@ type Owner struct {
 	lastSerial     atomic.Uint64
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
 
-	handovers *handovers
 	players   playerRegions
 	following ratelimit.Quota[wire.AppID] // apps with a running check of followPlayers
 }
@@ -125,8 +125,10 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 		env: e, deps: &o.Deps, backends: &o.backendSet, protocolOf: o.ProtocolOf, newTunnel: o.newTunnel,
 		limits: newTunnelLimits(&e.Config), conns: make(map[tunnel.Tunnel]struct{}),
 	}
-	o.handovers = newHandovers()
-	o.handovers.tried.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
+	o.mover = mover{
+		env: e, rooms: rooms, deps: &o.Deps, backends: &o.backendSet, hostedRoom: o.HostedRoom,
+		handovers: newHandovers(), arrivals: newArrivals(), tried: newTriedBackends(e), failures: newHandlerFailures(),
+	}
 	o.Leaves.owner, o.Leaves.ledgers = o, make(map[Process]*ledger)
 	o.Creations.owner, o.Creations.entries = o, make(map[assignment]*creation)
 	o.players.owner = o
@@ -170,7 +172,7 @@ func (o *Owner) Sweep() {
 	o.players.sweep()
 	o.Creations.sweep()
 	o.Leaves.sweep()
-	o.handovers.sweep()
+	o.mover.sweep()
 	for _, b := range o.backendSet.all() {
 		b.departed.Sweep()
 		if t := b.tunnel.Load(); t != nil {

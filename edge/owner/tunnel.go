@@ -1,7 +1,6 @@
 package owner
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -205,23 +204,28 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 }
 
 // RoomRefused fails the room's pending Create call. If no call is pending, the backend could not load an existing room, so
-// RoomRefused passes the room on, or closes its sessions.
+// RoomRefused moves the room, or closes its sessions.
 func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
-	if t.creates.Finish(id, epoch, wire.CodeTryLater) {
+	wasCreating := t.creates.Finish(id, epoch, wire.CodeTryLater)
+	if wasCreating {
 		return
 	}
-	why := &refusal{code: code, reason: cmp.Or(string(reason), code.Reason()), unproven: t.isUnproven(id)}
-	t.decideArrival(id, epoch, loadFailure(code, reason))
+	o := t.owner
+	why := o.mover.noteRefused(t, id, epoch, code, reason)
 	notFound := false
-	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
-		if h := hostedRoomOf(r); h != nil && h.tunnel == t && h.epoch == epoch && !h.deferRefusal(why) {
-			notFound = h.tentative.Load() && code.Reconnect() == wire.ReconnectNever // a code that allows reconnecting indicates a temporary failure
-			h.refuse(why)
+	o.rooms.Update(t.key(id), func(r *room.Room) {
+		if h := hostedRoomOf(r); h != nil && h.tunnel == t && h.epoch == epoch {
+			isLeaving := o.mover.loadFailed(h, why)
+			if !isLeaving {
+				isFinal := code.Reconnect() == wire.ReconnectNever // a code that allows reconnecting indicates a temporary failure
+				notFound = isFinal && h.tentative.Load()
+				h.refuse(why)
+			}
 		}
 		t.Conn.Downlink(id, epoch).End() // frees the queued messages
 	})
 	if notFound {
-		t.owner.rowKeeper.removeUnknownRoom(t.key(id), epoch)
+		o.rowKeeper.removeUnknownRoom(t.key(id), epoch)
 	}
 }
 
@@ -296,6 +300,6 @@ func (t *Tunnel) sweep() {
 func (t *Tunnel) handlerFailed(failed failure) {
 	isNews := t.failures.propose(failed)
 	if isNews {
-		t.countFailure(failed.room, failed.epoch, failed.handler)
+		t.owner.mover.handlerFailed(t, failed)
 	}
 }

@@ -1,14 +1,14 @@
 package mutants
 
 var giveWayMutants = []mutant{
-	{"a room is taken only after its backend has dropped it", "edge/owner/force.go", "t.Conn.Probe(ctx) != nil", "ctx == nil", "edge", "MayStillRunIt"},
-	{"a request that a late load has seen is not repeated", "edge/owner/force.go", " && !m.loaded", "", "edge", "ALateLoad"},
-	{"a room tries each backend once", "edge/owner/pass.go", "handover.Tried, _ = o.handovers.tried.Get(key)", "", "edge", "TriesEachBackendOnce"},
-	{"a deliberate refusal stays", "edge/owner/pass.go", "why.code != wire.CodeInternal", "false", "edge", "DeliberateRefusal"},
-	{"a made-up room leaves no row", "edge/owner/pass.go", "why.unproven && t != nil", "false", "edge", "MadeUpRoom"},
+	{"a room is taken only after its backend has dropped it", "edge/owner/move.go", "err := t.Conn.Probe(ctx); err != nil", "ctx == nil", "edge", "MayStillRunIt"},
+	{"a request that a late load has seen is not repeated", "edge/owner/move.go", " && !m.loaded", "", "edge", "ALateLoad"},
+	{"a room tries each backend once", "edge/owner/move_failure.go", "handover.Tried = mv.tried.of(key)", "", "edge", "TriesEachBackendOnce"},
+	{"a deliberate refusal stays", "edge/owner/move_failure.go", "why.code != wire.CodeInternal", "false", "edge", "DeliberateRefusal"},
+	{"a made-up room leaves no row", "edge/owner/hosted_room.go", "why.unproven && t != nil", "false", "edge", "MadeUpRoom"},
 	{"a panic ends a move", "edge/owner/owner.go", "err = errPanicked })", "err = nil })", "edge", "PanicInAHandover"},
 	{"only loaded rooms widen an evacuation", "server/moves/evacuation.go", "case o.err == nil:", "case o.hasMoved:", "server/moves", "TargetIsNoBetter"},
-	{"a room that throws everywhere rests", "edge/owner/streaks.go", "current.passedTo != 0", "false", "edge", "FailsEverywhere"},
+	{"a room that throws everywhere rests", "edge/owner/move_failure.go", "series.movedTo != 0", "false", "edge", "FailsEverywhere"},
 	{"a later request excuses no hang", "agent/patience.go", "began.Sub(silentSince) <= stallTime", "began != nil", "agent", "UntilItsRequestTimesOut"},
 	{"a lost mount loads no room", "sdk/internal/commit/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
 	{"a failed write makes the check write", "sdk/internal/commit/monitor.go", "wrote = mustWrite || ", "wrote = mustWrite && ", "sdk/internal/commit", "HealthFollowsTheStore"},

@@ -15,6 +15,6 @@ var pauseMutants = []mutant{
 	{"a late replacement restarts the grace", "edge/owner/silence.go", "if waited {", "if false {", "edge", "PauseTogether"},
 	{"a silent backend waits only for the hold", "edge/owner/silence.go", "since.Add(e.Config.Hold)", "since.Add(time.Hour)", "edge", "OnlyForTheHold"},
 	{"only a later backend ends a breakpoint", "edge/owner/debugger.go", "uint64(c.ID) > t.debug.heardAt.Load()", "c.ID > 0", "edge", "WaitsForADebugger"},
-	{"an arrival needs the room's epoch", "edge/owner/arrival.go", " && t.row(id).Assigns(t.Backend, epoch)", "", "edge", "OnlyIfTheTargetLoads"},
-	{"a move's target must respond", "edge/owner/arrival.go", "t.Conn.Probe(ctx) != nil", "false", "edge", "SilentTarget"},
+	{"an arrival needs the room's epoch", "edge/owner/arrival.go", "; ok && t.isAssigned(id, epoch)", "; ok", "edge", "OnlyIfTheTargetLoads"},
+	{"a move's target must respond", "edge/owner/arrival.go", "err := t.Conn.Probe(ctx); err != nil", "false", "edge", "SilentTarget"},
 }

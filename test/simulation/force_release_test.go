@@ -8,7 +8,7 @@ import (
 
 const forceReleaseTimeout = 5 * time.Second
 
-// takeRoom asks the backend to save and release a moving room, or sometimes stands for edge/owner/force.go: the backend drops the
+// takeRoom asks the backend to save and release a moving room, or sometimes stands for edge/owner/move.go: the backend drops the
 // room with its uncommitted changes, and its answer to the next heartbeat replaces the release.
 func (n *node) takeRoom(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
 	if !n.w.oneIn(4) {

@@ -1,0 +1,305 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file starts a move when a room fails on its backend: it cannot be loaded, its commits are rejected, or its handlers keep
+// failing. The fault may be the backend's or the room's, and only another backend can tell. Each backend gets one try, so a room
+// that fails everywhere comes to rest.
+
+const (
+	// maxTriedBackends limits the backends that one room tries within triedTTL.
+	maxTriedBackends = 4
+	triedTTL         = time.Minute
+	maxTriedRooms    = 100_000
+	// versionWait lets a client's required version reach the row, before the room goes to a backend of another version.
+	versionWait = 500 * time.Millisecond
+	// failureMoveTimeout exceeds the sum of the timeouts for all tries.
+	failureMoveTimeout = 30 * time.Second
+	// maxHandlerFailures is the number of failures in a row after which a room tries another backend.
+	maxHandlerFailures = 3
+)
+
+var (
+	errNoHealthyTarget = errors.New("no other healthy backend can take the room")
+	errTooManyTried    = errors.New("too many rooms have failed on their backends; see the backends' logs")
+)
+
+// Targets finds the next backend of a room that has failed, or whose backend stops.
+type Targets interface {
+	// HealthyTarget returns another backend that may take the room, or 0. It must not block.
+	HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID
+	// HandOver calls Owner.AcceptHandover on the owner node of the target.
+	HandOver(context.Context, Handover) error
+}
+
+// refusal is a backend's answer that it has not loaded a room. It is constant.
+type refusal struct {
+	code     wire.Code
+	reason   string // never empty for a code that has a text
+	unproven bool   // no backend has ever loaded the room, so its row must go
+}
+
+// loadFailed reports whether a room that its backend has refused leaves for another one, so that its clients need not learn of
+// the refusal. The caller must hold the room's lock.
+func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
+	if why.code != wire.CodeInternal { // the backend's code has chosen any other
+		return false
+	}
+	if h.move == nil {
+		mv.takeFromBackend(h, why.unproven, false)
+	}
+	if h.move == nil || !h.move.forced {
+		return false
+	}
+	h.move.refusal = why
+	chans.Wake(h.move.saveFailed)
+	return true
+}
+
+// commitsFailed handles a backend's report that its store keeps rejecting the commits of one room.
+func (mv *mover) commitsFailed(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
+	mv.updateUnmovedRoom(t, id, epoch, func(h *HostedRoom) { mv.takeFromBackend(h, false, true) })
+}
+
+// takeFromBackend moves a room whose backend cannot load or commit it. A loaded room loses what it has not committed, so it leaves
+// only for a backend whose store has just answered.
+func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
+	mv.moveAfterFailure(h, "a backend cannot load or save a room", unproven, func(ctx context.Context, m *move, handover Handover) error {
+		handover.ProbesStore = isLoaded
+		_, err := mv.moveToHealthyTarget(ctx, h, m, handover, mv.forceRelease)
+		return err
+	})
+}
+
+// handlerFailed counts a handler's failure. After each, the backend releases the room, and the cluster usually places it there again.
+func (mv *mover) handlerFailed(t *Tunnel, failed failure) {
+	if failureGaps[failed.handler] == 0 {
+		return
+	}
+	key := t.key(failed.room)
+	series := mv.failures.update(key, failed.handler, func(s *failureSeries) { s.count++ })
+	if series.movedTo != 0 { // the room has failed there too, which only that backend's node may know
+		mv.tried.add(key, series.movedTo)
+	}
+	if series.count < maxHandlerFailures {
+		return
+	}
+	mv.updateUnmovedRoom(t, failed.room, failed.epoch, func(h *HostedRoom) {
+		_, getsWake := mv.env.Table.Reminder(key.App, key.ID)
+		if len(h.sessions) > 0 || getsWake { // nothing would load any other room on its next backend
+			mv.moveWithRelease(h, failed.handler)
+		}
+	})
+}
+
+// moveWithRelease turns the release that follows a handler's failure into a move. The backend first commits what it can.
+func (mv *mover) moveWithRelease(h *HostedRoom, handler wire.Handler) {
+	key := h.room.Key
+	fault := "a room's handler " + handler.String() + " keeps failing"
+	mv.moveAfterFailure(h, fault, false, func(ctx context.Context, m *move, handover Handover) error {
+		m.tunnel.failures.await(ctx, key.ID)
+		to, err := mv.moveToHealthyTarget(ctx, h, m, handover, mv.awaitOrForceRelease)
+		if err != nil {
+			m.tunnel.releaser.reserveVersion(ctx, key.ID, h.epoch) // the release takes place after all
+			return err
+		}
+		mv.failures.update(key, handler, func(s *failureSeries) { s.movedTo = to })
+		return nil
+	})
+}
+
+// updateUnmovedRoom calls change inside Room.Update, if the room runs on t in the given epoch and has no move.
+func (mv *mover) updateUnmovedRoom(t *Tunnel, id wire.RoomID, epoch wire.Epoch, change func(*HostedRoom)) {
+	mv.rooms.Update(t.key(id), func(r *room.Room) {
+		h := mv.currentRoom(r, t.Backend, epoch)
+		if h != nil && h.tunnel == t && h.move == nil {
+			change(h)
+		}
+	})
+}
+
+// moveAfterFailure begins a move and runs its steps in the background, if a backend is left to try. The room must be locked, and have
+// a tunnel and no move. fault is for the log.
+func (mv *mover) moveAfterFailure(h *HostedRoom, fault string, unproven bool, steps func(context.Context, *move, Handover) error) {
+	key := h.room.Key
+	canCommit := mv.env.Table.Level() >= placement.TransferLevel && mv.env.Lease.Held()
+	if mv.deps.Targets == nil || !canCommit || mv.rooms.Row(key).Pending || mv.deps.RoomsEnd(key.App) {
+		return
+	}
+	target := mv.nextTarget(key, h.backend.id)
+	if target == 0 {
+		return
+	}
+	m := h.beginMove(moveSaving, true)
+	handover := Handover{Key: key, Store: h.tunnel.store, Unproven: unproven || h.tentative.Load()}
+	h.room.AfterUnlock(func() {
+		mv.env.Go(func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
+			defer cancel()
+			err := mv.run(h, m, func() error { return steps(ctx, m, handover) })
+			mv.count("failed", err)
+			mv.logMoveAfterFailure(h, fault, err)
+		})
+	})
+}
+
+// A releaseFunc makes a backend give up a room, and decides its move.
+type releaseFunc func(context.Context, *HostedRoom, *move)
+
+// moveToHealthyTarget returns the room's next backend.
+func (mv *mover) moveToHealthyTarget(ctx context.Context, h *HostedRoom, m *move, handover Handover, release releaseFunc) (wire.BackendID, error) {
+	key := h.room.Key
+	to, err := mv.findTarget(ctx, h.backend.id, handover)
+	if err != nil {
+		return 0, err
+	}
+	if mv.rooms.Row(key).Tentative { // only a firm row can be transferred
+		if err := mv.env.Placer.Confirm(ctx, key.App, key.ID, h.epoch); err != nil {
+			return 0, err
+		}
+	}
+	release(ctx, h, m)
+	h.abortMove(m, errPanicked) // release has decided m, unless ctx has ended or its last step has panicked
+	if m.err != nil {
+		return 0, m.err
+	}
+	handover.To = to
+	handover.Tried = mv.tried.of(key)
+	return to, mv.reassign(ctx, h, m, handover, mv.deps.Targets.HandOver)
+}
+
+// findTarget returns a backend other than source that responds, and has the room's store.
+func (mv *mover) findTarget(ctx context.Context, source wire.BackendID, probe Handover) (wire.BackendID, error) {
+	key := probe.Key
+	probe.Probe = true
+	probe.To = mv.nextTarget(key, source)
+	waited := false
+	for probe.To != 0 {
+		if target, _ := mv.env.LiveBackend(probe.To); !waited && target.Version != mv.rooms.Row(key).Version {
+			waited = true
+			chans.Sleep(ctx, versionWait)
+			probe.To = mv.nextTarget(key, source)
+			continue
+		}
+		err := mv.deps.Targets.HandOver(ctx, probe)
+		if err == nil {
+			return probe.To, nil
+		}
+		probe.To = mv.nextTarget(key, probe.To)
+	}
+	return 0, errNoHealthyTarget
+}
+
+// nextTarget records that the room has tried a backend, and returns the next one, or 0.
+func (mv *mover) nextTarget(key room.Key, failed wire.BackendID) wire.BackendID {
+	tried, ok := mv.tried.add(key, failed)
+	if !ok || len(tried) >= maxTriedBackends {
+		return 0
+	}
+	return mv.deps.Targets.HealthyTarget(key, tried)
+}
+
+func (mv *mover) logMoveAfterFailure(h *HostedRoom, fault string, err error) {
+	mayLog := mv.env.MayLog("move after failure", h.room.App.String())
+	if !mayLog {
+		return
+	}
+	log := h.backend.logger().With("room", h.room.ID.String())
+	if err != nil {
+		log.Warn(fault+", and the room failed to move; see the backend's log", "err", err)
+	} else {
+		log.Warn(fault + ", so the room has moved; see the backend's log")
+	}
+}
+
+// triedBackends remembers the backends on which each room has failed. It is safe for concurrent use.
+type triedBackends struct {
+	mu    sync.Mutex                               // makes a change of rooms atomic
+	rooms env.Expiring[room.Key, []wire.BackendID] // each list is sorted, has no duplicate, and is never changed in place
+}
+
+func newTriedBackends(e *env.Env) *triedBackends {
+	s := new(triedBackends)
+	s.rooms.Limit = maxTriedRooms
+	s.rooms.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
+	return s
+}
+
+// add adds backends to those that a room has tried, and returns all. ok is false if the node cannot remember them. Only
+// a new backend renews the entry, so a room that keeps failing tries again after triedTTL.
+func (s *triedBackends) add(key room.Key, backends ...wire.BackendID) (all []wire.BackendID, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.of(key)
+	all = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, backends))))
+	if len(all) == len(known) {
+		return all, true
+	}
+	s.rooms.Take(key)
+	return all, s.rooms.Add(key, all, triedTTL)
+}
+
+func (s *triedBackends) of(key room.Key) []wire.BackendID {
+	tried, _ := s.rooms.Get(key)
+	return tried
+}
+
+func (s *triedBackends) sweep() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rooms.Sweep()
+}
+
+// failureGaps has the handlers that run without any client's doing, so that their failure repeats in the reloaded room. A series ends
+// if no failure follows within the handler's gap.
+var failureGaps = map[wire.Handler]time.Duration{
+	wire.HandlerEvery:    10 * time.Second,
+	wire.HandlerDo:       10 * time.Second,
+	wire.HandlerAlarm:    10 * time.Second,
+	wire.HandlerSave:     20 * time.Second, // an SDK may try it five times before it reports a failure
+	wire.HandlerRejoined: time.Minute,      // it runs once for each load, and may first wait for clients
+}
+
+// failureSeries has the failures in a row of one room's handlers on this node's backends.
+type failureSeries struct {
+	count   int
+	movedTo wire.BackendID // the last backend to which this node has moved the room because of them, or 0
+}
+
+// handlerFailures has the current failureSeries of each room. It is safe for concurrent use.
+type handlerFailures struct {
+	mu    sync.Mutex                            // makes a change of rooms atomic
+	rooms env.Expiring[room.Key, failureSeries] // an entry expires after the gap of its last failure
+}
+
+func newHandlerFailures() *handlerFailures {
+	s := new(handlerFailures)
+	s.rooms.Limit = math.MaxInt // each entry has cost a commit, and expires soon
+	return s
+}
+
+// update changes and renews a room's series, and returns it.
+func (s *handlerFailures) update(key room.Key, handler wire.Handler, change func(*failureSeries)) failureSeries {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	series, _ := s.rooms.Get(key)
+	change(&series)
+	s.rooms.Take(key)
+	s.rooms.Add(key, series, failureGaps[handler])
+	return series
+}
+
+func (s *handlerFailures) sweep() { s.rooms.Sweep() }
