@@ -219,3 +219,27 @@ func (h *HostedRoom) refuse(why *refusal) {
 		h.owner.rowKeeper.freezeWhile(h.room, nil, func(ctx context.Context) { t.releaser.commit(ctx, h.room.ID, h.epoch) })
 	}
 }
+
+// findSessions returns the sessions that match, in any order. It locks the room.
+func (h *HostedRoom) findSessions(matches func(*HostedSession) bool) (found []*HostedSession) {
+	h.room.Lock()
+	defer h.room.Unlock()
+	for _, s := range h.sessions {
+		if matches(s) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// requests returns a waiter for the room's requests. It does not require the room's lock.
+func (h *HostedRoom) requests() requestWaiter {
+	return requestWaiter{rooms: func() []*HostedRoom { return []*HostedRoom{h} }, pauses: &h.requestPauses, lastSerial: h.owner.lastSerial.Load()}
+}
+
+// isMoving locks the room.
+func (h *HostedRoom) isMoving() bool {
+	h.room.Lock()
+	defer h.room.Unlock()
+	return h.move != nil
+}

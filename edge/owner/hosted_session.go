@@ -260,3 +260,5 @@ func (s *HostedSession) remove() bool {
 	s.state = sessionClosed
 	return true
 }
+
+func (s *HostedSession) isOpen() bool { return s.state == sessionOpen }

@@ -43,6 +43,9 @@ var (
 // ErrOvertaken means that the room has gone to a third backend while its move waited for requests.
 var ErrOvertaken = errors.New("the room has moved to another backend meanwhile; check 'trunkline where' and retry")
 
+// ErrRequestsOpen means that a room stays, because its move would cut a request or a stream.
+var ErrRequestsOpen = errors.New("a slow request or a stream is open")
+
 // MoveRequest names a room, its current epoch and its next backend.
 type MoveRequest struct {
 	room.Key
@@ -147,7 +150,7 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // start refuses a move that loses state
 		began := time.Now()
 		before := mv.rooms.Row(q.Key)
-		resume := source.finishBeforeMove(ctx, q.ID)
+		resume := mv.finishRequests(ctx, source, q.ID)
 		defer resume()
 		if now := mv.rooms.Row(q.Key).Backend; before.Epoch == q.Epoch && now != before.Backend && now != 0 {
 			if now == q.To {
@@ -155,7 +158,7 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 			}
 			return ErrOvertaken
 		}
-		if q.CutsNothing && len(source.backend.hostedRoom(q.ID).requestsThatMovesCut()) > 0 {
+		if h := source.backend.hostedRoom(q.ID); q.CutsNothing && h != nil && len(h.requests().cutByMove()) > 0 {
 			return ErrRequestsOpen
 		}
 		err := ctx.Err()
@@ -189,6 +192,40 @@ func (mv *mover) count(cause string, err error) {
 	} else {
 		mv.env.Stats.MovesFailed.Add(cause, 1)
 	}
+}
+
+// AwaitQuickRequests precedes a move that is in no hurry. It waits until the requests that a room has open now have ended, and delays
+// no other request meanwhile. It returns ErrRequestsOpen if one of them is slow or a stream.
+func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
+	t := mv.backends.Tunnel(mv.rooms.Row(key).Backend)
+	if t == nil {
+		return errDetached
+	}
+	h := t.backend.hostedRoom(key.ID)
+	if h == nil {
+		return nil
+	}
+	ended := h.requests().awaitQuick(ctx)
+	if !ended {
+		return ErrRequestsOpen
+	}
+	return nil
+}
+
+// finishRequests lets a room's requests finish while its sessions go on. New requests then wait for resume.
+// If another move, such as a failover, begins meanwhile, finishRequests waits for its end too.
+func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, id wire.RoomID) (resume func()) {
+	h := source.backend.hostedRoom(id)
+	if h == nil {
+		return func() {}
+	}
+	requests := h.requests()
+	wasMoving := h.isMoving()
+	requests.finish(ctx, source.stopper.stopTime())
+	for !wasMoving && h.isMoving() && ctx.Err() == nil {
+		chans.Sleep(ctx, finishPoll)
+	}
+	return requests.resume
 }
 
 // start stops admitting sessions, and asks the room's peers to pause their messages.

@@ -1,20 +1,15 @@
 package owner
 
 import (
-	"context"
-	"time"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file is the owner node's part in a request. It opens each attempt on one tunnel at most, and reports with a close code how
 // far the attempt has come. The client's node decides what follows.
-
-// goAwayHold is how long requests wait for a backend's next tunnel after a GoAway. The backend may find no other node.
-const goAwayHold = 2 * time.Second
 
 // requestClient is the Client of a request on this node. It ignores the frames that concern only sessions.
 type requestClient struct{ room.Endpoint }
@@ -44,7 +39,10 @@ func (s *HostedSession) mayOpenExchange() bool {
 		s.Kick(wire.CodeNoProxy, "")
 		return false
 	}
-	return !s.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && h.tunnel.requestPauses.Load() == 0 && h.requestPauses.Load() == 0
+	if !s.info.Kind.IsRequest() {
+		return true
+	}
+	return !h.backend.shuttingDown.Load() && !h.tunnel.stopper.pausesRequests() && h.requestPauses.Load() == 0
 }
 
 // AwaitBody reports whether s is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
@@ -73,16 +71,27 @@ func (h *HostedRoom) returnRequests(c *backendConn) {
 	}
 }
 
-// GoAway asks the backend to reconnect to another node. New requests wait meanwhile, so that few end with the tunnel.
-func (t *Tunnel) GoAway(send func(tunnel.Tunnel)) {
-	if !t.askedToLeave.Swap(true) { // a backend that stays is asked again, and must serve requests meanwhile
-		t.requestPauses.Add(1)
-		t.env.Go(t.resumeAfterGoAway)
-	}
-	send(t.Conn)
+// isFiniteRequest reports whether s is an open request, but neither a wake nor an endless stream.
+func (s *HostedSession) isFiniteRequest() bool {
+	isEndless := s.info.Kind == tunnel.SafeRequest && s.response.endless.Load()
+	return s.state == sessionOpen && s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake && !isEndless
 }
 
-func (t *Tunnel) resumeAfterGoAway(ctx context.Context) {
-	chans.Sleep(ctx, goAwayHold)
-	t.finisher().resume()
+// responseProgress is what the node has seen of a response. Only the tunnel's reader changes it, and anyone may read it.
+type responseProgress struct {
+	begun   atomic.Bool // the final head has passed; never cleared
+	endless atomic.Bool // that head announces a stream without an end; set before begun
+}
+
+func (p *responseProgress) observe(message []byte) {
+	if p.begun.Load() || len(message) == 0 {
+		return
+	}
+	flags := wire.ResponseFlags(message[0])
+	if flags&(wire.ResponseWhole|wire.ResponseInterim) == 0 {
+		var head wire.ResponseHead
+		_, err := head.Cut(message) // the client's node rejects a malformed head
+		p.endless.Store(err == nil && wire.IsEndless(string(head.Headers.Get("Content-Type"))))
+	}
+	p.begun.Store(flags&wire.ResponseInterim == 0)
 }

@@ -6,21 +6,21 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// This file decides how long a planned stop waits for requests. finish.go acts on the decision.
+// This file decides how long a planned stop waits for requests. A requestWaiter acts on the decision.
 
 const (
 	// quickRequests is the age from which a request counts as slow. New requests wait only for quick ones, until time runs short.
 	quickRequests = time.Second
-	// longHold and shortHold limit how long new requests wait otherwise, however long the stop time is.
-	longHold  = 10 * time.Second
-	shortHold = 3 * time.Second
+	// longPause and shortPause limit how long new requests wait otherwise, however long the stop time is.
+	longPause  = 10 * time.Second
+	shortPause = 3 * time.Second
 	// pollWait lets a long poll deliver a response that is on its way.
 	pollWait = 250 * time.Millisecond
 )
 
 // StopTime is the time that a planned stop gives to requests. The zero value gives none.
 type StopTime struct {
-	length time.Duration
+	length time.Duration // at most tunnel.MaxFinishTime
 	end    time.Time
 }
 
@@ -36,7 +36,7 @@ const (
 	unrepeatable   requestKind = iota // its method is not safe, or its response has begun
 	repeatableGet                     // has no response yet, and may be an unknown form of long poll
 	lastBackendGet                    // the same, but no other backend could repeat it
-	longPoll                          // see wire.IsLongPoll
+	longPoll                          // has no response yet, and a target that wire.IsLongPoll knows
 )
 
 // openRequest is what a stop knows of a request.
@@ -56,7 +56,7 @@ type stopStep int
 
 const (
 	stopNow       stopStep = iota
-	holdRequests           // wait for the open requests, and let new ones wait too
+	pauseRequests          // wait for the open requests, and let new ones wait too
 	serveRequests          // wait, but serve new requests, so that one download does not halt a site
 )
 
@@ -69,16 +69,16 @@ func (s StopTime) step(now time.Time, open []openRequest) (step stopStep) {
 
 // step returns what r needs at the given age, when left remains of the stop time total.
 func (r openRequest) step(age, left, total time.Duration) stopStep {
-	patience := [...]time.Duration{repeatableGet: shortHold, lastBackendGet: longHold, longPoll: pollWait}
-	reserve := min(total/2, longHold) // the time that the last new request gets
+	maxAge := [...]time.Duration{repeatableGet: shortPause, lastBackendGet: longPause, longPoll: pollWait}
+	reserve := min(total/2, longPause) // the time that the last new request gets
 	if r.isEarly && r.kind != repeatableGet {
-		reserve = min(total/5, shortHold) // r may never end, and new requests would wait in vain
+		reserve = min(total/5, shortPause) // r may never end, and new requests would wait in vain
 	}
 	switch {
-	case left <= 0, !r.hasWholeTime() && age >= patience[r.kind]:
+	case left <= 0, !r.hasWholeTime() && age >= maxAge[r.kind]:
 		return stopNow
 	case left <= reserve, !r.hasWholeTime(), !r.isEarly && age < quickRequests:
-		return holdRequests
+		return pauseRequests
 	}
 	return serveRequests
 }

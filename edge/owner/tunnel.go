@@ -18,6 +18,7 @@ type Tunnel struct {
 	backendConn
 	reminders
 	releaser
+	stopper
 
 	RemoteAddr   string
 	grace        atomic.Int64
@@ -35,12 +36,6 @@ type Tunnel struct {
 	isolation    *room.Isolator
 	defersLeaves atomic.Bool // see DeferLeaves
 
-	askedToLeave  atomic.Bool // see GoAway
-	stopping      atomic.Bool // see PrepareStop
-	pauses        pauseState
-	finishTime    atomic.Int64 // see SetFinishTime
-	requestPauses atomic.Int32 // see finisher
-
 	// Only the goroutine that reads the tunnel uses these fields.
 	batch    room.Batch
 	health   string      // see wire.HealthOf
@@ -53,6 +48,8 @@ func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool)
 	t.backend = b
 	t.TunnelID = TunnelID{b.id, gen}
 	t.grace.Store(int64(b.graceFor(grace)))
+	o := t.owner
+	t.stopper = stopper{conn: &t.backendConn, deps: &o.Deps, rooms: b.allRooms, lastSerial: o.lastSerial.Load, move: o.mover.Move}
 	t.driver = b.protocol.Drive(t, b.Process, moved)
 }
 

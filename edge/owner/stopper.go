@@ -1,0 +1,279 @@
+package owner
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file prepares the planned ends of a tunnel, so that they cut few requests: the backend stops (PrepareStop), it changes its
+// tunnel (PauseRequests), or the node sends it away (Redirect, GoAway).
+
+const (
+	// idleMoveInterval is how often the idle rooms leave a stopping backend. A stop without slow requests ends before the first time.
+	idleMoveInterval = time.Second
+	// idleMoves is the number of such rooms that move at a time.
+	idleMoves = 32
+
+	// pauseWait is how long PauseRequests waits for open requests.
+	pauseWait = 2 * time.Second
+	// pauseLength is how long new requests then wait for the backend's next tunnel. Its registration may fail.
+	pauseLength = 5 * time.Second
+	// After a pause has delayed new requests in vain, the node refuses the next ones for minPauseGap. That doubles up to maxPauseGap.
+	minPauseGap, maxPauseGap = 15 * time.Second, 15 * time.Minute
+
+	// goAwayInterval is the time after which Redirect repeats GoAway. A backend tries each of its addresses once per GoAway.
+	goAwayInterval = time.Second
+	// goAwayPause is how long requests wait for a backend's next tunnel after a GoAway. The backend may find no other node.
+	goAwayPause = 2 * time.Second
+
+	// tailWait is how long the ends of responses may take to leave for their clients' nodes.
+	tailWait = time.Second
+)
+
+// A stopper lets the requests of one tunnel finish before a planned end. It is safe for concurrent use.
+type stopper struct {
+	// These fields are constant.
+	conn       *backendConn
+	deps       *Deps
+	rooms      func() []*HostedRoom // of the backend
+	lastSerial func() uint64        // of the node's newest session
+	move       func(context.Context, MoveRequest, handOverFunc) error
+
+	requestPauses atomic.Int32 // the tunnel opens no request while it is above 0; only a requestWaiter changes it
+	finishTime    atomic.Int64 // the time.Duration that the backend gives its requests, or 0 for tunnel.DefaultFinishTime
+	stopping      atomic.Bool  // PrepareStop has been called; never cleared, and neither is its pause
+	askedToLeave  atomic.Bool  // GoAway has been called; never cleared, so that only the first call pauses requests
+	pausing       atomic.Bool  // a call of PauseRequests runs, or its pause lasts
+	backoff       pauseBackoff // belongs to the goroutine that has set pausing
+}
+
+// requests returns a waiter for a stop that begins now.
+func (s *stopper) requests() requestWaiter {
+	return requestWaiter{rooms: s.rooms, pauses: &s.requestPauses, lastSerial: s.lastSerial()}
+}
+
+func (s *stopper) pausesRequests() bool { return s.requestPauses.Load() != 0 }
+
+// SetFinishTime sets the time that the backend's requests get before a move or its stop.
+func (s *stopper) SetFinishTime(d time.Duration) { s.finishTime.Store(int64(d)) }
+
+func (s *stopper) stopTime() StopTime {
+	return StopWithin(cmp.Or(time.Duration(s.finishTime.Load()), tunnel.DefaultFinishTime))
+}
+
+// PrepareStop lets the backend's requests finish, and then calls done. Later requests wait for their room's next backend.
+func (s *stopper) PrepareStop(done func()) {
+	wasStopping := s.stopping.Swap(true)
+	if wasStopping {
+		return
+	}
+	requests := s.requests()
+	requests.isLastBackend = func(h *HostedRoom) bool { return s.successor(h) == 0 }
+	s.conn.env.Go(func(ctx context.Context) {
+		defer done()
+		s.awaitStop(ctx, requests)
+	})
+}
+
+// awaitStop waits for the requests, and moves the idle rooms meanwhile.
+func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
+	waiting, finished := context.WithCancel(ctx)
+	defer finished()
+	s.conn.env.Go(func(context.Context) {
+		defer finished()
+		requests.finish(waiting, s.stopTime())
+	})
+	tried := make(map[*HostedRoom]bool)
+	newest := requests.lastSerial
+	for {
+		slept := chans.Sleep(waiting, idleMoveInterval)
+		if !slept {
+			break
+		}
+		s.moveIdleRooms(waiting, requests, newest, tried)
+		newest = s.lastSerial()
+	}
+	s.awaitTails(ctx)
+}
+
+// moveIdleRooms moves the rooms whose requests with a serial up to newest have finished, so that they need not wait for other rooms.
+// A room that stays leaves with the backend's exit.
+func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, newest uint64, tried map[*HostedRoom]bool) {
+	c := s.conn
+	if s.deps.RoomsEnd(c.process.App) || c.env.Table.Level() < placement.TransferLevel {
+		return
+	}
+	if err := c.env.Placer.Barrier(ctx); err != nil { // without a leader, a move would pause the room and then fail
+		return
+	}
+	var moves errgroup.Group
+	moves.SetLimit(idleMoves)
+	for _, h := range s.rooms() {
+		row := c.row(h.room.ID)
+		if ctx.Err() != nil || tried[h] || row.Pending || row.Tentative || requests.hasSlowRequest(h, newest) {
+			continue
+		}
+		q := MoveRequest{Key: h.room.Key, Epoch: h.epoch, To: s.successor(h), Cause: "drain", DiscardState: !c.HasStore()}
+		if q.To != 0 {
+			tried[h] = true
+			moves.Go(func() error { return try(c.env, func() error { return s.move(ctx, q, s.deps.Targets.HandOver) }) })
+		}
+	}
+	if err := moves.Wait(); err != nil && ctx.Err() == nil {
+		c.logger().Info("a room stays on a stopping backend until its exit", "err", err)
+	}
+}
+
+// successor returns a backend that can take the room, or 0.
+func (s *stopper) successor(h *HostedRoom) wire.BackendID {
+	if s.deps.Targets == nil {
+		return 0
+	}
+	return s.deps.Targets.HealthyTarget(h.room.Key, nil)
+}
+
+// PauseRequests finds a moment at which the backend can change its tunnel. It lets new requests wait once the open ones have ended.
+// It ends none, and gives up if one takes long.
+func (s *stopper) PauseRequests(answer func(paused bool)) {
+	wasPausing := s.pausing.Swap(true)
+	if wasPausing {
+		answer(false)
+		return
+	}
+	s.conn.env.Go(func(ctx context.Context) {
+		requests := s.requests()
+		paused := s.pauseWhenIdle(ctx, requests)
+		if !paused {
+			s.pausing.Store(false)
+			answer(false)
+			return
+		}
+		answer(true)
+		chans.Sleep(ctx, pauseLength)
+		requests.resume()
+		s.pausing.Store(false)
+	})
+}
+
+// pauseWhenIdle leaves a pause if it returns true.
+func (s *stopper) pauseWhenIdle(ctx context.Context, requests requestWaiter) bool {
+	if !s.backoff.allows(time.Now()) {
+		return false
+	}
+	ended := requests.awaitAll(ctx, pauseWait) // before the pause, so that a stream or a download delays no other request
+	if !ended {
+		return false
+	}
+	requests.pause()
+	ended = requests.awaitAll(ctx, pauseWait)
+	if !ended { // a long poll may wait for a request that is paused
+		requests.resume()
+		s.backoff.fail(time.Now())
+		return false
+	}
+	s.awaitTails(ctx)
+	return true
+}
+
+// pauseBackoff spaces the pauses that delay new requests in vain. The zero value allows a pause.
+type pauseBackoff struct {
+	gap  time.Duration // 0 until the first failure, and then between minPauseGap and maxPauseGap
+	next time.Time     // of the earliest pause
+}
+
+func (b *pauseBackoff) allows(now time.Time) bool { return !now.Before(b.next) }
+
+func (b *pauseBackoff) fail(now time.Time) {
+	b.gap = min(max(2*b.gap, minPauseGap), maxPauseGap)
+	b.next = now.Add(b.gap)
+}
+
+// Redirection says how a backend is sent to another node.
+type Redirection struct {
+	Requests StopTime      // for the requests on the tunnel
+	Wait     time.Duration // how long the backend may take to leave after that
+	Force    bool          // the tunnel is closed at once
+}
+
+// CanRedirect reports whether the backend keeps its tunnel until another node has accepted it. Older SDKs ignore GoAway, or close
+// their tunnel first.
+func (s *stopper) CanRedirect() bool { return tunnel.SupportsMoves(s.conn.Conn) }
+
+// Redirect sends the backend to another node, and waits until the tunnel has ended or ctx is done. Without how.Force, it does nothing
+// unless CanRedirect is true.
+func (s *stopper) Redirect(ctx context.Context, how Redirection) {
+	switch {
+	case how.Force:
+		s.conn.Conn.Close(wire.CodeGoingAway.String())
+	case s.CanRedirect():
+		finished := s.FinishRequests(ctx, how.Requests)
+		if !finished {
+			return
+		}
+	default:
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, how.Wait)
+	defer cancel()
+	tick := time.Tick(goAwayInterval)
+	for {
+		s.GoAway(tunnel.Tunnel.GoAway)
+		select {
+		case <-tick:
+		case <-s.conn.ended:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// FinishRequests lets the tunnel's requests finish. New ones then wait for a short time, in which the tunnel should end.
+// It returns false if ctx has ended. Requests may then still be open, and new ones do not wait.
+func (s *stopper) FinishRequests(ctx context.Context, stop StopTime) bool {
+	requests := s.requests()
+	requests.finish(ctx, stop)
+	s.awaitTails(ctx)
+	if ctx.Err() != nil {
+		requests.resume()
+		return false
+	}
+	s.conn.env.Go(s.resumeAfterGoAway)
+	return true
+}
+
+// GoAway asks the backend to reconnect to another node. New requests wait meanwhile, so that few end with the tunnel.
+func (s *stopper) GoAway(send func(tunnel.Tunnel)) {
+	wasAsked := s.askedToLeave.Swap(true)
+	if !wasAsked { // a backend that stays is asked again, and must serve requests meanwhile
+		s.requests().pause()
+		s.conn.env.Go(s.resumeAfterGoAway)
+	}
+	send(s.conn.Conn)
+}
+
+func (s *stopper) resumeAfterGoAway(ctx context.Context) {
+	chans.Sleep(ctx, goAwayPause)
+	s.requests().resume()
+}
+
+// awaitTails waits for the responses that have ended on the tunnel, but still wait for a link.
+func (s *stopper) awaitTails(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, tailWait)
+	defer cancel()
+	for s.deps.Remote.HasQueued(s.conn.Backend) {
+		slept := chans.Sleep(ctx, finishPoll)
+		if !slept {
+			return
+		}
+	}
+}
