@@ -2,6 +2,18 @@
 // and reconnects either that connection or the client when the server restarts. HTTP requests pass through a reverse proxy.
 // With a [ProcessConfig], the agent starts such a server for each room.
 //
+// # Parts
+//
+//   - [Agent] has the handlers of the backend (agent.go), and prepares a move (move.go) or a stop (shutdown.go).
+//   - servers gives each room its server (servers.go). It is either shared (shared.go), or perRoom (per_room.go), which runs a
+//     match for each room (process_match.go, with the other process_ files).
+//   - An upstream is one running server (upstream.go). Its serverHealth finds out that it is down (health.go), and its hangWatch that
+//     it hangs (hang.go, hang_limit.go).
+//   - A relay copies the messages of one session (relay.go), and an exchange passes one request (request.go).
+//   - roomUse releases a room that nobody needs (room.go).
+//
+// # Limits and goroutines
+//
 // Messages for the server wait in memory, up to 1 MiB per session and 256 MiB in total. Each session has two goroutines.
 // [Agent.Run] owns them, and waits for them before returning.
 package agent
@@ -19,7 +31,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/sdk"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -47,63 +58,50 @@ type Config struct {
 
 // Agent relays the sessions and requests of one tunnel to one server, or to a process for each room.
 type Agent struct {
-	cfg            Config
-	backend        *sdk.Backend
-	shared         *upstream // the server of all rooms; nil with a launcher
-	launcher       *launcher // nil without Config.Process
-	engineIO       string    // the URL's parameter EIO, which is empty unless the server uses Socket.IO
-	pinned         []string  // see pathMap
-	buffers        copyBuffers
-	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions
-	outages        outages
-	slowHandshake  time.Duration // how long the server may take to answer, before it counts as down
-	warnings       *loglimit.Logger
-	silenceWarning *loglimit.Logger
-	goroutines     sync.WaitGroup
+	// These are constant after New.
+	cfg           Config        // with its defaults; with Config.Process, ServerURL has the port 0
+	backend       *sdk.Backend  // calls the handlers in this file and in request.go
+	servers       servers       // a *shared, or a *perRoom with Config.Process
+	engineIO      string        // the URL's parameter EIO, which is empty unless the server uses Socket.IO
+	pinned        []string      // the names of the URL's query parameters that contain the room's name
+	slowHandshake time.Duration // how long the server may take to answer, before it counts as down
 
-	activeRelays sync.Map      // set of *relay
-	moveRequests sync.Map      // maps a *sdk.Room to the channel on which prepareMove interrupts awaitServer
-	stopping     chan struct{} // closed when shutdown begins
-	flushing     chan struct{} // closed when shutdown has waited for the requests, and the sessions stop too
+	// These are safe for concurrent use.
+	buffers        copyBuffers         // for the bodies of all responses
+	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions; at most maxQueuedTotal
+	outages        outages             // how long the sessions of departed rooms have waited for a server
+	warnings       *loglimit.Logger    // for the server's failures, which affect all sessions at once
+	silenceWarning *loglimit.Logger    // for warnOfSilence alone, at a lower rate
+	goroutines     sync.WaitGroup      // the relays and the watch of the servers; Run waits for them
+	activeRelays   sync.Map            // set of the *relay whose run has not returned
+	moveRequests   sync.Map            // maps a *sdk.Room to the channel on which prepareMove interrupts awaitServer
+	stopping       chan struct{}       // closed when a stop no longer lets requests wait for their server
+	flushing       chan struct{}       // closed after stopping, when the requests have finished, and the sessions stop too
 }
 
 // New validates cfg and returns an agent.
 func New(cfg Config) (*Agent, error) {
-	cfg.Backend.Log, cfg.Backend.ManualUpgrade = cmp.Or(cfg.Backend.Log, slog.Default()), true
-	var processes *launcher
-	if cfg.Process != nil {
-		var err error
-		if processes, err = newLauncher(cfg); err != nil {
-			return nil, err
-		}
-		cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
-		cfg.Reconnect = cfg.Reconnect || !cfg.Keep
-		cfg.Backend.Capacity, cfg.Backend.Load = cfg.Process.MaxRooms, processes.limits.load
+	cfg.Backend.Log = cmp.Or(cfg.Backend.Log, slog.Default())
+	cfg.Backend.ManualUpgrade = true
+	cfg.Backend.Proxy = cfg.Backend.Store == nil
+	a := &Agent{
+		cfg: cfg, slowHandshake: serverTimeout,
+		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}), flushing: make(chan struct{}),
+		warnings: loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
-	return newAgent(cfg, processes)
-}
-
-func newAgent(cfg Config, processes *launcher) (*Agent, error) {
-	u, err := parseServerURL(cfg.ServerURL)
+	if err := a.chooseServers(); err != nil {
+		return nil, err
+	}
+	u, err := parseServerURL(a.cfg.ServerURL)
 	if err != nil {
 		return nil, err
 	}
 	if cfg.Reconnect && cfg.Keep {
 		return nil, errors.New("agent: Config.Reconnect and Config.Keep are both set; choose one")
 	}
-	cfg.Backend.Proxy = cfg.Backend.Store == nil
-	a := &Agent{
-		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u), launcher: processes,
-		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}), flushing: make(chan struct{}),
-		slowHandshake: serverTimeout,
-		warnings:      loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
-	}
-	if processes == nil {
-		a.shared = newUpstream(cfg.ServerURL, u, a.reportHealth, a.reportHang)
-		a.shared.health.stopTime = cmp.Or(cfg.Backend.FinishWithin, tunnel.DefaultFinishTime)
-		a.shared.hang.patience.fixed = cfg.HangWait
-	}
-	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{
+	a.engineIO = u.Query().Get("EIO")
+	a.pinned = pinnedParameters(u)
+	a.backend, err = sdk.NewBackend(a.cfg.Backend, sdk.Handlers{
 		NewRoom: a.openRoom,
 		Join:    a.join,
 		Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { s.Data.(*relay).enqueue(data) },
@@ -118,61 +116,62 @@ func newAgent(cfg Config, processes *launcher) (*Agent, error) {
 	return a, nil
 }
 
+// chooseServers sets a.servers, and adapts a.cfg to them. Nothing else asks whether the agent runs processes.
+func (a *Agent) chooseServers() error {
+	cfg := &a.cfg
+	if cfg.Process == nil {
+		server, err := newShared(*cfg, func(health sdk.Health) { a.backend.SetHealth(health) })
+		if err != nil {
+			return err
+		}
+		a.servers = server
+		return nil
+	}
+	processes, err := newPerRoom(*cfg)
+	if err != nil {
+		return err
+	}
+	a.servers = processes
+	cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
+	cfg.Reconnect = cfg.Reconnect || !cfg.Keep
+	cfg.Backend.Capacity = cfg.Process.MaxRooms
+	cfg.Backend.Load = processes.limits.load
+	return nil
+}
+
 // Run relays sessions until ctx is canceled. It then lets requests finish within Backend.FinishWithin, and flushes the sessions' queues.
 // With Config.Process, it lets the rooms finish instead of the requests, and gives them up only after their processes have exited.
 // It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
-	if a.launcher != nil {
-		defer a.launcher.running.Wait()
-	} else {
-		defer a.shared.transport.CloseIdleConnections()
-	}
+	defer a.servers.close()
 	defer a.goroutines.Wait()
 	tunnelCtx, closeTunnel := context.WithCancel(context.WithoutCancel(ctx))
 	defer closeTunnel()
 	defer context.AfterFunc(ctx, func() {
-		a.finishWork(tunnelCtx)
+		a.servers.finish(tunnelCtx, a.backend, func() { close(a.stopping) })
 		close(a.flushing)
 		a.flushAll()
-		if a.launcher != nil {
-			a.launcher.stopAll() // while the tunnel still holds their rooms
-		}
+		a.servers.stop() // while the agent still has their rooms
 		closeTunnel()
 	})()
-	if a.launcher != nil {
-		a.goroutines.Go(func() { a.launcher.watch(tunnelCtx, a.backend) })
-	} else {
-		a.goroutines.Go(func() { a.shared.watch(tunnelCtx) })
-	}
+	a.goroutines.Go(func() { a.servers.watch(tunnelCtx, a.backend) })
 	return a.backend.Run(tunnelCtx)
 }
 
-// finishWork waits for the requests, or for the rooms' matches. With those, it must not call FinishRequests, because the node would
-// then move rooms, and a move cuts their processes' StopTimeout short.
-func (a *Agent) finishWork(ctx context.Context) {
-	if a.launcher != nil {
-		a.launcher.finish(ctx)
-		close(a.stopping)
-		return
+func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {
+	use := newRoomUse(room)
+	room.Data = use
+	if creator == "" {
+		return nil
 	}
-	close(a.stopping)
-	a.backend.FinishRequests()
-}
-
-func (a *Agent) reportHealth(health sdk.Health) {
-	a.backend.SetHealth(health)
-	switch health {
-	case sdk.Healthy:
-		a.cfg.Backend.Log.Info("taking new rooms again")
-	case sdk.Failed:
-		a.cfg.Backend.Log.Warn("the server is down or hangs; its rooms move if another agent can take them")
+	use.begin()
+	server, err := a.servers.create(room, creator, data)
+	if err != nil { // the node offers the room to another backend
+		use.timer.Stop()
+		return err
 	}
-}
-
-func (a *Agent) reportHang(health sdk.Health) {
-	if a.shared.health.setHang(health) {
-		a.cfg.Backend.Log.Warn("the server accepts connections but does not answer, so new rooms go to other agents; check the server")
-	}
+	server.leave(use, emptyRoomTTL)
+	return nil
 }
 
 func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
@@ -186,26 +185,33 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 		return errRoomMoved
 	}
 	useOf(room).begin()
-	if a.launcher != nil {
-		if r.match, err = a.launcher.enter(room, starterOf(s.User(), s.Info().Addr, r.upgrade.flags), nil); err != nil {
-			return a.refuseJoin(room, err)
-		}
+	r.roomServer, err = a.servers.enter(room, s.User(), s.Info().Addr, r.upgrade.flags)
+	if err != nil {
+		return a.refuseJoin(room, err)
 	}
 	isPending := r.upgrade.isPending // such a client sends no message before the server has responded
 	r.ctx, r.stop = context.WithCancelCause(room.Context())
 	s.Data = r
 	a.activeRelays.Store(r, nil)
 	a.goroutines.Go(r.run)
-	if !isPending && (r.match != nil || len(room.Sessions()) > 1 || a.awaitServer(room, r)) {
-		r.sendHello()
+	if isPending {
+		return nil
 	}
+	if a.servers.delaysFirstJoin() && len(room.Sessions()) <= 1 {
+		stays := a.awaitServer(room, r)
+		if !stays {
+			return nil
+		}
+	}
+	r.sendHello()
 	return nil
 }
 
 // refuseJoin returns the result of Join for a session that gets no process.
 func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
 	defer useOf(room).endRefused()
-	if a.launcher.sendsElsewhere(room, err) {
+	released := a.servers.sendElsewhere(room, err)
+	if released {
 		return nil // no further handler runs for the session, which follows its room
 	}
 	return err
@@ -219,7 +225,7 @@ func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
 		return nil, err
 	}
 	r := &relay{
-		agent: a, server: a.shared, session: s, url: target, header: http.Header{}, queue: newQueue(a.queueBudget), left: make(chan struct{}),
+		agent: a, session: s, url: target, header: http.Header{}, queue: newQueue(a.queueBudget), left: make(chan struct{}),
 		responded: make(chan struct{}, 1), keepAlives: make(chan message, 1), reconnects: a.cfg.Reconnect, engineIO: a.engineIO,
 		usesMarker: isPlain, usesControl: isPlain && info.Version == wire.AgentControlVersion,
 	}

@@ -22,7 +22,8 @@ func newTestRelay(t *testing.T, cfg Config, budget *semaphore.Weighted) *relay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay{agent: a, server: a.shared, session: new(sdk.Session), queue: newQueue(budget)}
+	server := a.servers.(*shared)
+	r := &relay{agent: a, roomServer: server, server: server.upstream, session: new(sdk.Session), queue: newQueue(budget)}
 	r.ctx, r.stop = context.WithCancelCause(t.Context())
 	return r
 }

@@ -116,10 +116,10 @@ func TestProbeNeedsOnlyOneKindOfAnswer(t *testing.T) {
 				}
 			}))
 			defer server.Close()
-			a := newTestRelay(t, Config{}, nil).agent
-			a.shared.url = server.URL
-			defer a.shared.transport.CloseIdleConnections()
-			if got, want := a.shared.hang.probeOnce(t.Context()), name != "nothing"; got != want {
+			s := newTestRelay(t, Config{}, nil).server
+			s.url = server.URL
+			defer s.transport.CloseIdleConnections()
+			if got, want := s.hang.probeOnce(t.Context()), name != "nothing"; got != want {
 				t.Errorf("the probe returns %t, want %t", got, want)
 			}
 		})

@@ -52,7 +52,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 		m = useOf(room).match
 		useOf(room).leaving.Broadcast()
 		wait := flushTimeout
-		if a.shared != nil && a.shared.health.takesNoMessages() {
+		if a.servers.takesNoMessages() {
 			wait = 0
 		}
 		ctx, cancel := context.WithTimeout(room.Context(), wait)

@@ -34,8 +34,9 @@ var (
 )
 
 // match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
+// It implements roomServer.
 type match struct {
-	launcher *launcher
+	servers  *perRoom
 	room     *sdk.Room
 	use      *roomUse
 	data     []byte // the body of the create
@@ -50,16 +51,16 @@ type match struct {
 
 	mu        sync.Mutex
 	place     place
-	isCounted bool      // in launcher.limits
+	isCounted bool      // in servers.limits
 	listening *upstream // nil while no process listens
 	changed   chans.Signal
 }
 
-// newMatch takes over a place from the launcher's limits.
-func newMatch(l *launcher, room *sdk.Room, p place, data []byte) *match {
+// newMatch takes over a place from the limits of servers.
+func newMatch(servers *perRoom, room *sdk.Room, p place, data []byte) *match {
 	m := &match{
-		launcher: l, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
-		log: l.log.With("room", room.ID().String()), mayStart: make(chan struct{}), done: make(chan struct{}),
+		servers: servers, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
+		log: servers.log.With("room", room.ID().String()), mayStart: make(chan struct{}), done: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(room.Context())
 	m.killed, m.kill = context.WithCancel(context.Background())
@@ -76,7 +77,7 @@ func (m *match) admitClient(s starter) error {
 	if !m.isCounted || !m.place.isCreator {
 		return nil
 	}
-	joined, err := m.launcher.limits.admitFirstClient(m.room.ID(), m.place, s.addr)
+	joined, err := m.servers.limits.admitFirstClient(m.room.ID(), m.place, s.addr)
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,7 @@ func (m *match) end(cause error) {
 	defer m.mu.Unlock()
 	if m.isCounted {
 		m.isCounted = false
-		m.launcher.limits.release(m.place)
+		m.servers.limits.release(m.place)
 	}
 	if m.ctx.Err() == nil {
 		m.use.shorten(rejectedRoomTTL)
@@ -114,6 +115,9 @@ func (m *match) stop(ctx context.Context) {
 	}
 }
 
+// leave implements roomServer. The match knows the room's use, and chooses the time itself.
+func (m *match) leave(*roomUse, time.Duration) { m.endUse() }
+
 // endUse follows a call of roomUse.begin. A process costs the same whatever it has told a client, so all keep it equally long.
 func (m *match) endUse() {
 	m.mu.Lock() // orders this with end
@@ -121,7 +125,7 @@ func (m *match) endUse() {
 	if m.ctx.Err() != nil {
 		m.use.end(rejectedRoomTTL)
 	} else {
-		m.use.end(m.launcher.cfg.Idle)
+		m.use.end(m.servers.cfg.Idle)
 	}
 }
 
@@ -133,10 +137,10 @@ func (m *match) run(previous *match) {
 	if previous != nil {
 		<-previous.done
 	}
-	if !chans.Wait(m.ctx, m.mayStart) || m.launcher.slots.Acquire(m.ctx, 1) != nil {
+	if !chans.Wait(m.ctx, m.mayStart) || m.servers.slots.Acquire(m.ctx, 1) != nil {
 		return
 	}
-	defer m.launcher.slots.Release(1)
+	defer m.servers.slots.Release(1)
 	for m.ctx.Err() == nil {
 		output := newProcessOutput(m.log)
 		hasListened, err := m.runProcess(output)
@@ -149,7 +153,7 @@ func (m *match) run(previous *match) {
 
 // judge logs the end of a process, and returns the reason to end the match, or nil for a restart.
 func (m *match) judge(hasListened bool, err error, output string) error {
-	failures, id := &m.launcher.failures, m.room.ID()
+	failures, id := &m.servers.failures, m.room.ID()
 	switch {
 	case m.ctx.Err() != nil:
 		m.log.Info("stopped a room's process", "reason", stopReason(m.ctx))
@@ -182,13 +186,12 @@ func stopReason(ctx context.Context) string {
 
 // runProcess returns when one process and its descendants have ended. The error is nil if it has listened and exited with 0.
 func (m *match) runProcess(output *processOutput) (hasListened bool, err error) {
-	l := m.launcher
-	reservation, err := reservePort(l.hostname) // a crashed process's port may be unusable for a minute
+	reservation, err := reservePort(m.servers.hostname) // a crashed process's port may be unusable for a minute
 	if err != nil {
 		return false, err
 	}
 	defer reservation.release()
-	program, err := l.template.fill(m.room, reservation.port, m.data)
+	program, err := m.servers.template.fill(m.room, reservation.port, m.data)
 	if err != nil {
 		return false, err
 	}
@@ -202,7 +205,7 @@ func (m *match) runProcess(output *processOutput) (hasListened bool, err error) 
 	hasListened = m.serve(tree, reservation.port)
 	switch hasExited := chans.IsClosed(tree.Done()); {
 	case m.ctx.Err() != nil:
-		tree.Stop(l.cfg.StopTimeout)
+		tree.Stop(m.servers.cfg.StopTimeout)
 		return hasListened, nil
 	case hasExited && !hasListened && tree.Err() == nil:
 		return false, errors.New("it exited with status 0 before it listened; it must stay in the foreground")
@@ -213,31 +216,31 @@ func (m *match) runProcess(output *processOutput) (hasListened bool, err error) 
 	if hasListened {
 		return true, errHung
 	}
-	return false, fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", reservation.port, l.hostname, l.cfg.StartTimeout)
+	return false, fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", reservation.port, m.servers.hostname, m.servers.cfg.StartTimeout)
 }
 
 // serve offers a process to the clients once it listens. It returns when the process exits, hangs or is late, or the match ends.
 func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
-	l, began := m.launcher, time.Now()
+	began := time.Now()
 	ctx, cancel := context.WithCancel(m.ctx)
 	defer cancel()
-	l.running.Go(func() {
+	m.servers.running.Go(func() {
 		<-tree.Done()
 		cancel()
 	})
-	text := withPort(l.serverURL, port)
-	u, _ := parseServerURL(text) // newLauncher has checked it with another port
+	text := withPort(m.servers.serverURL, port)
+	u, _ := parseServerURL(text) // newPerRoom has checked it with another port
 	server := newUpstream(text, u, func(sdk.Health) {}, func(health sdk.Health) {
 		if health == sdk.Failed {
 			cancel()
 		}
 	})
-	server.hang.patience.fixed = l.hangWait
+	server.hang.patience.fixed = m.servers.hangWait
 	if !m.awaitListening(ctx, server) {
 		return false
 	}
 	m.log.Info("a room's process listens", "after", time.Since(began).Round(time.Millisecond))
-	l.failures.addStart()
+	m.servers.failures.addStart()
 	m.publish(server)
 	server.watch(ctx)
 	return true
@@ -247,7 +250,7 @@ func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
 func (m *match) awaitListening(ctx context.Context, server *upstream) bool {
 	m.use.begin()
 	defer m.endUse()
-	ctx, cancel := context.WithTimeout(ctx, m.launcher.cfg.StartTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.servers.cfg.StartTimeout)
 	defer cancel()
 	return awaitPort(ctx, server.health.probe)
 }
@@ -259,9 +262,10 @@ func (m *match) publish(server *upstream) {
 	m.changed.Broadcast()
 }
 
-// await returns the process as soon as it listens, or the reason for the end of the match or of ctx.
-func (m *match) await(ctx context.Context) (*upstream, error) {
-	return m.awaitThat(ctx, func(server *upstream) bool { return server != nil })
+// find returns the process as soon as it listens, or the reason for the end of the match or of ctx.
+func (m *match) find(ctx context.Context, last *upstream) (server *upstream, isNew bool, err error) {
+	server, err = m.awaitThat(ctx, func(server *upstream) bool { return server != nil })
+	return server, err == nil && server != last, err
 }
 
 // explainBreak returns the reason for the end of the match, if that is why a connection to server has ended.

@@ -51,8 +51,8 @@ var (
 type relay struct {
 	agent       *Agent
 	session     *sdk.Session
-	match       *match    // nil if all rooms share a server
-	server      *upstream // with a match, the process that the relay has last found
+	roomServer  roomServer // the result of servers.enter
+	server      *upstream  // what roomServer has last found; nil before that
 	url         *url.URL
 	host        string // the client's header Host, or empty at /agent/
 	header      http.Header
@@ -137,7 +137,7 @@ func (r *relay) run() {
 	r.stop(err)
 	r.queue.discard()
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
-	defer useOf(r.session.Room()).endIn(r.match, r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
+	defer r.roomServer.leave(useOf(r.session.Room()), r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
 	if ok {
 		r.warnOfSize(cause)
 		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
@@ -192,9 +192,11 @@ func (r *relay) connectLoop() error {
 	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
 	for {
-		if isNew, err := r.findProcess(); err != nil {
+		isNew, err := r.findServer()
+		if err != nil {
 			return err
-		} else if isNew {
+		}
+		if isNew {
 			downSince = time.Now()
 		}
 		recovery := r.server.health.recovered.Next()
@@ -226,18 +228,19 @@ func (r *relay) connectLoop() error {
 	}
 }
 
-// findProcess waits until the room's process listens, if it has one, and reports whether that is new to the relay.
-func (r *relay) findProcess() (isNew bool, err error) {
-	if r.match == nil {
-		return false, nil
-	}
-	server, err := r.match.await(r.ctx)
-	if err != nil || server == r.server {
+// findServer sets r.server, and reports whether that is a process which is new to the relay. It may wait for one to listen.
+func (r *relay) findServer() (isNew bool, err error) {
+	server, isNew, err := r.roomServer.find(r.ctx, r.server)
+	if err != nil {
 		return false, err
+	}
+	r.server = server
+	if !isNew {
+		return false, nil
 	}
 	address := *r.url // the hang watch may still read the old one
 	address.Host = server.host
-	r.server, r.url = server, &address
+	r.url = &address
 	if r.upgrade.paths != nil {
 		r.upgrade.paths.server.Host = server.host
 	}
@@ -247,8 +250,8 @@ func (r *relay) findProcess() (isNew bool, err error) {
 // explainEnd decides what follows an established connection. It returns a *sdk.CloseError unless the agent should reconnect.
 func (r *relay) explainEnd(err error) error {
 	closed, deliberate := errors.AsType[*sdk.CloseError](err)
-	if r.match != nil && !deliberate && !chans.IsClosed(r.left) {
-		if reason := r.match.explainBreak(r.ctx, r.server); reason != nil {
+	if !deliberate && !chans.IsClosed(r.left) {
+		if reason := r.roomServer.explainBreak(r.ctx, r.server); reason != nil {
 			return reason
 		}
 	}

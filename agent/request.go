@@ -44,14 +44,14 @@ func (b *copyBuffers) Get() []byte {
 
 // exchange passes one HTTP request to the server, outside the room's order.
 type exchange struct {
-	agent   *Agent
-	room    *sdk.Room
-	match   *match    // nil if all rooms share a server
-	server  *upstream // with a match, the process that the exchange has last found
-	caller  sdk.Caller
-	paths   *pathMap
-	leaving <-chan struct{} // closed when the room begins to move
-	upload  *upload         // nil unless the body is streamed
+	agent      *Agent
+	room       *sdk.Room
+	roomServer roomServer // the result of servers.enter
+	server     *upstream  // what roomServer has last found; nil before that
+	caller     sdk.Caller
+	paths      *pathMap
+	leaving    <-chan struct{} // closed when the room begins to move
+	upload     *upload         // nil unless the body is streamed
 
 	answered bool
 	counted  bool     // in serverHealth.requests
@@ -72,13 +72,12 @@ func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request
 		return
 	}
 	x := &exchange{
-		agent: a, room: room, server: a.shared, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(), roomTTL: rejectedRoomTTL,
+		agent: a, room: room, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(), roomTTL: rejectedRoomTTL,
 	}
-	if a.launcher != nil {
-		if x.match, err = a.launcher.enter(room, starterOf(caller.User, caller.Addr, sdk.RequestFlags(req)), nil); err != nil {
-			a.refuseRequest(room, w, req, err)
-			return
-		}
+	x.roomServer, err = a.servers.enter(room, caller.User, caller.Addr, sdk.RequestFlags(req))
+	if err != nil {
+		a.refuseRequest(room, w, req, err)
+		return
 	}
 	sdk.Detach(req, x)
 }
@@ -86,7 +85,8 @@ func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request
 // refuseRequest answers a request that gets no process.
 func (a *Agent) refuseRequest(room *sdk.Room, w http.ResponseWriter, req *http.Request, err error) {
 	defer useOf(room).endRefused()
-	if a.launcher.sendsElsewhere(room, err) {
+	released := a.servers.sendElsewhere(room, err)
+	if released {
 		sdk.Detach(req, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(sdk.ErrUnhandled) }))
 		return
 	}
@@ -96,7 +96,8 @@ func (a *Agent) refuseRequest(room *sdk.Room, w http.ResponseWriter, req *http.R
 func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	defer x.setCounted(false)
 	defer func() {
-		if useOf(x.room).endIn(x.match, x.roomTTL); x.answered {
+		x.roomServer.leave(useOf(x.room), x.roomTTL)
+		if x.answered {
 			x.server.health.disconnected(shortGrace)
 		}
 	}()
@@ -127,7 +128,7 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		ctx, cancel := context.WithCancelCause(req.Context())
 		defer cancel(nil)
 		defer context.AfterFunc(x.room.Context(), func() {
-			if shared := x.agent.shared; shared != nil && shared.health.hangs() {
+			if x.agent.servers.hangs() {
 				cancel(errServerHung)
 			}
 		})()
@@ -169,9 +170,11 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	a, ctx, start := x.agent, req.Context(), time.Now()
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
-		if isNew, err := x.findProcess(req); err != nil {
+		isNew, err := x.findServer(req)
+		if err != nil {
 			return nil, err
-		} else if isNew {
+		}
+		if isNew {
 			start = time.Now()
 		}
 		recovery := x.server.health.recovered.Next()
@@ -216,23 +219,22 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// findProcess waits until the room's process listens, if it has one, and reports whether that is new to the exchange. It points req,
-// which is the proxy's own copy, at that process.
-func (x *exchange) findProcess(req *http.Request) (isNew bool, err error) {
-	if x.match == nil {
-		return false, nil
-	}
-	server, err := x.match.await(req.Context())
+// findServer sets x.server, and reports whether that is a process which is new to the exchange. It may wait for one to listen, and
+// points req, which is the proxy's own copy, at it.
+func (x *exchange) findServer(req *http.Request) (isNew bool, err error) {
+	server, isNew, err := x.roomServer.find(req.Context(), x.server)
 	if err != nil && x.room.Context().Err() != nil || errors.Is(err, errRoomLeaves) {
 		return false, sdk.ErrUnhandled
 	}
-	if err != nil || server == x.server {
+	if err != nil {
 		return false, err
 	}
 	x.server = server
-	x.paths.server.Host = server.host
-	req.URL.Host = server.host
-	return true, nil
+	if isNew {
+		x.paths.server.Host = server.host
+		req.URL.Host = server.host
+	}
+	return isNew, nil
 }
 
 // setCounted states whether a server that stops listening keeps its rooms for this request.

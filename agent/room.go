@@ -31,27 +31,14 @@ type roomUse struct {
 	keepUntil time.Time
 }
 
-func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
-
-func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) (err error) {
-	room.Data = &roomUse{timer: time.AfterFunc(doubtfulRoomTTL, func() {
+// newRoomUse releases the room after doubtfulRoomTTL, unless a client comes.
+func newRoomUse(room *sdk.Room) *roomUse {
+	return &roomUse{timer: time.AfterFunc(doubtfulRoomTTL, func() {
 		_ = room.Do(func() { releaseIfIdle(room) }) // fails only if the room is already gone
 	})}
-	if creator == "" {
-		return nil
-	}
-	var m *match
-	useOf(room).begin()
-	if a.launcher != nil {
-		m, err = a.launcher.enter(room, creatorOf(creator), data)
-	}
-	if err != nil { // the node offers the room to another backend
-		useOf(room).timer.Stop()
-		return err
-	}
-	useOf(room).endIn(m, emptyRoomTTL)
-	return nil
 }
+
+func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
 
 // releaseIfIdle first stops the room's process, so that it has saved before another agent can start the next one.
 func releaseIfIdle(room *sdk.Room) {
@@ -86,15 +73,6 @@ func (u *roomUse) end(ttl time.Duration) {
 	}
 	if u.users--; u.users == 0 {
 		u.timer.Reset(time.Until(u.keepUntil))
-	}
-}
-
-// endIn is like end, but leaves the time to the client's match, if it has one.
-func (u *roomUse) endIn(m *match, ttl time.Duration) {
-	if m != nil {
-		m.endUse()
-	} else {
-		u.end(ttl)
 	}
 }
 

@@ -1,0 +1,219 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	perRoomCheckInterval = 100 * time.Millisecond
+	// healthSpreadTime is how long the leader may take to learn that an agent wants no new rooms: a heartbeat, and a round of gossip.
+	healthSpreadTime = 2 * time.Second
+)
+
+var (
+	errAgentStopping = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The agent is stopping, and starts no new rooms; try again later"}
+	errNoLease       = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The agent has lost contact with its cluster; reconnect"}
+)
+
+// perRoom implements servers for an agent with a ProcessConfig. It runs a match for each room. The fields before mu are constant,
+// or safe for concurrent use.
+type perRoom struct {
+	cfg       ProcessConfig       // with its defaults
+	serverURL string              // Config.ServerURL, which still has the port's placeholder
+	hostname  string              // of serverURL
+	hangWait  time.Duration       // Config.HangWait
+	leaseWait time.Duration       // how long the processes outlive the agent's lease
+	template  programTemplate     // what each process is started with
+	limits    *roomLimits         // has a place for each match that has not ended
+	failures  failureHistory      // bans rooms, and shows a broken command
+	slots     *semaphore.Weighted // processes. One that is stopping has its slot, but no longer counts in limits
+	log       *slog.Logger        // never nil
+	refusals  *loglimit.Logger    // log at a limited rate
+	running   sync.WaitGroup      // the goroutines of all matches
+
+	mu         sync.Mutex             // guards the fields below; it is taken before a match's lock
+	matches    map[wire.RoomID]*match // each room's latest, until its process has ended
+	stoppingAt time.Time              // when finish began, after which no match starts; zero until then
+}
+
+// newPerRoom validates cfg, whose Process is set.
+func newPerRoom(cfg Config) (*perRoom, error) {
+	secret := usertext.Trim(string(cfg.Backend.Secret))
+	if err := cfg.Process.check(cfg.ServerURL, secret); err != nil {
+		return nil, err
+	}
+	u, err := parseServerURL(withPort(cfg.ServerURL, "0"))
+	if err != nil {
+		return nil, err
+	}
+	process := cfg.Process.withDefaults()
+	return &perRoom{
+		cfg: process, serverURL: cfg.ServerURL, hostname: u.Hostname(), hangWait: cfg.HangWait, leaseWait: cfg.ServerWait,
+		template: programTemplate{command: process.Command, env: inheritedEnvironment(os.Environ(), secret)},
+		limits:   newRoomLimits(process), slots: semaphore.NewWeighted(int64(process.MaxRooms)), matches: map[wire.RoomID]*match{},
+		log: cfg.Backend.Log, refusals: loglimit.New(cfg.Backend.Log, loglimit.Interval),
+	}, nil
+}
+
+func (p *perRoom) create(room *sdk.Room, creator string, data []byte) (roomServer, error) {
+	return p.findOrStart(room, creatorOf(creator), data)
+}
+
+func (p *perRoom) enter(room *sdk.Room, user, addr string, flags wire.RequestFlags) (roomServer, error) {
+	return p.findOrStart(room, starterOf(user, addr, flags), nil)
+}
+
+// findOrStart returns the room's match, and starts one with data if there is none. It runs in the room's handlers.
+func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServer, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	previous := p.matches[room.ID()]
+	if previous != nil && previous.room == room && previous.ctx.Err() == nil {
+		return previous, previous.admitClient(s)
+	}
+	admitted, err := p.admit(room.ID(), s)
+	if err != nil {
+		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", "room", room.ID().String(), "reason", reasonOf(err))
+		return nil, err
+	}
+	m := newMatch(p, room, admitted, data)
+	p.matches[room.ID()] = m
+	useOf(room).match = m
+	p.running.Go(func() {
+		defer p.forget(m)
+		m.run(previous)
+	})
+	return m, nil
+}
+
+func reasonOf(err error) string {
+	if refusal, ok := errors.AsType[*sdk.CloseError](err); ok {
+		return refusal.Reason
+	}
+	return err.Error()
+}
+
+// admit is called with p.mu held.
+func (p *perRoom) admit(room wire.RoomID, s starter) (place, error) {
+	switch {
+	case !p.stoppingAt.IsZero():
+		return place{}, errAgentStopping
+	case p.failures.isBanned(room):
+		return place{}, errKeepsFailing
+	}
+	return p.limits.admit(room, s)
+}
+
+func (p *perRoom) forget(m *match) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.matches[m.room.ID()] == m {
+		delete(p.matches, m.room.ID())
+	}
+}
+
+// sendElsewhere releases the room if the leader may have chosen this agent before it knew of the stop, or if the room's match here has
+// ended. It first waits until the leader knows, and until that match's process has exited.
+func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
+	if !errors.Is(err, errAgentStopping) {
+		return false
+	}
+	p.mu.Lock()
+	wait := healthSpreadTime - time.Since(p.stoppingAt)
+	p.mu.Unlock()
+	if m := useOf(room).match; m != nil {
+		<-m.done
+		wait = max(wait, lastMessageDelay)
+	}
+	return wait > 0 && chans.Sleep(room.Context(), wait) && room.Release() == nil
+}
+
+// A room's process starts for its first client, and its trouble concerns no other room.
+func (p *perRoom) delaysFirstJoin() bool { return false }
+func (p *perRoom) hangs() bool           { return false }
+func (p *perRoom) takesNoMessages() bool { return false }
+
+// watch reports the agent's health, and ends all matches when their rooms may have moved. It returns when ctx ends.
+func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
+	leasedAt, wasBroken := time.Now(), false
+	for chans.Sleep(ctx, perRoomCheckInterval) {
+		if backend.HasLease() {
+			leasedAt = time.Now()
+		} else if time.Since(leasedAt) >= p.leaseWait {
+			p.endAll(errNoLease)
+		}
+		isBroken := p.failures.isCommandBroken()
+		if isBroken && !wasBroken {
+			p.log.Error("the processes of several rooms have failed to start, so new rooms go to other agents; check the command")
+		}
+		wasBroken = isBroken
+		if isBroken || p.isStopping() {
+			backend.SetHealth(sdk.Degraded)
+		} else {
+			backend.SetHealth(sdk.Healthy)
+		}
+	}
+}
+
+func (p *perRoom) isStopping() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.stoppingAt.IsZero()
+}
+
+func (p *perRoom) endAll(cause error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, m := range p.matches {
+		m.end(cause)
+	}
+}
+
+// finish refuses new matches, and waits up to ProcessConfig.FinishWithin for the others. It must not call FinishRequests, because
+// the node would then move rooms, and a move cuts their processes' StopTimeout short.
+func (p *perRoom) finish(ctx context.Context, _ *sdk.Backend, stopRetries func()) {
+	defer stopRetries()
+	p.mu.Lock()
+	p.stoppingAt = time.Now()
+	var ends []chan struct{}
+	for _, m := range p.matches {
+		ends = append(ends, m.done)
+	}
+	p.mu.Unlock()
+	if len(ends) == 0 || p.cfg.FinishWithin == 0 {
+		return
+	}
+	p.log.Info("waiting for the running rooms to finish", "rooms", len(ends), "within", p.cfg.FinishWithin)
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.FinishWithin)
+	defer cancel()
+	for _, done := range ends {
+		chans.Wait(ctx, done)
+	}
+	chans.Sleep(ctx, closeForwardDelay)
+}
+
+// stop ends the remaining matches side by side.
+func (p *perRoom) stop() {
+	var stops sync.WaitGroup
+	p.mu.Lock()
+	for _, m := range p.matches {
+		stops.Go(func() { m.stop(context.Background()) })
+	}
+	p.mu.Unlock()
+	stops.Wait()
+}
+
+func (p *perRoom) close() { p.running.Wait() }

@@ -1,0 +1,52 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// servers gives each room its server. With shared, all rooms have the same one, which somebody else runs. With perRoom, each has a
+// process of its own. All methods are safe for concurrent use.
+type servers interface {
+	// create returns the server for a room that a user creates with data. enter does the same for a session or a request. Both run
+	// in the room's handlers, after roomUse.begin. After a success, the caller must call roomServer.leave.
+	create(room *sdk.Room, creator string, data []byte) (roomServer, error)
+	enter(room *sdk.Room, user, addr string, flags wire.RequestFlags) (roomServer, error)
+	// sendElsewhere releases a room that enter has refused with err, if another agent should take it, and reports whether it has.
+	sendElsewhere(room *sdk.Room, err error) bool
+
+	// delaysFirstJoin reports whether a room's first session waits in Join for its server, so that the room can move without loss
+	// if that is down.
+	delaysFirstJoin() bool
+	// hangs reports whether the server of all rooms has stopped answering, so that their requests would not end by themselves.
+	hangs() bool
+	// takesNoMessages reports whether the server of all rooms has failed, so that a move need not wait for their queues.
+	takesNoMessages() bool
+
+	// watch tells backend the agent's health until ctx ends.
+	watch(ctx context.Context, backend *sdk.Backend)
+
+	// The last three are the steps of a stop, in this order.
+
+	// finish waits for the work that may delay a stop, at most until ctx ends. It calls stopRetries once, when requests should no
+	// longer wait for their server.
+	finish(ctx context.Context, backend *sdk.Backend, stopRetries func())
+	// stop ends the servers that the agent has started. The sessions' queues are flushed by then, and the tunnel is still open.
+	stop()
+	// close frees what remains after the last session and request.
+	close()
+}
+
+// roomServer is a room's server as its sessions and requests see it: the shared one, or the room's match.
+type roomServer interface {
+	// find returns the upstream to connect to, and waits for one if necessary. last is the caller's previous result, or nil. isNew
+	// means that the caller must take over the upstream's address, and begin its wait for the server anew.
+	find(ctx context.Context, last *upstream) (server *upstream, isNew bool, err error)
+	// explainBreak returns what to tell a client whose connection to server has broken, or nil if that is no end for good.
+	explainBreak(ctx context.Context, server *upstream) *sdk.CloseError
+	// leave ends a use of the room. ttl is how long the client's treatment by the server suggests to keep the room.
+	leave(use *roomUse, ttl time.Duration)
+}
