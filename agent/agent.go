@@ -233,7 +233,8 @@ func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
 		r.forwardUpgrade(req)
 	}
 	if r.upgrade.paths != nil {
-		r.reconnects, r.engineIO = !a.cfg.Keep, ""
+		r.reconnects = !a.cfg.Keep
+		r.engineIO = ""
 	}
 	describeCaller(r.header, room, s.User(), info, r.upgrade.flags)
 	return r, nil

@@ -51,7 +51,7 @@ func TestFullAgentQueueEndsTheSessionAndFreesItsMemory(t *testing.T) {
 				t.Errorf("session ended with %v, want %v", err, errServerSlow)
 			}
 			if r.queue.discard(); !budget.TryAcquire(total) {
-				t.Error("the discarded queue still holds part of the budget")
+				t.Error("the discarded queue still uses part of the budget")
 			}
 		}
 	})

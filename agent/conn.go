@@ -41,21 +41,21 @@ var errServerMessageTooBig = &sdk.CloseError{Code: wire.CodeTooBig, Reason: "The
 // A *sdk.CloseError from dialServer or readMessage is a deliberate end. Any other error means a broken connection.
 type serverConn struct {
 	net.Conn
-	response *websocket.Conn
-	reader   wsutil.Reader
-	inflater *deflate.Inflater // nil unless the server has accepted compression
-	deflate  wsflate.MessageState
+	response *websocket.Conn      // the result of the handshake; constant
+	reader   wsutil.Reader        // owned by the reading goroutine, like the next two
+	inflater *deflate.Inflater    // nil unless the server has accepted compression
+	deflate  wsflate.MessageState // whether the current message is compressed
 	// onKeepAlive receives the server's pings and unsolicited pongs. It must be set before the first read.
 	onKeepAlive func(kind wire.AgentControl, payload []byte)
 	unanswered  atomic.Int32 // pings of the client that await their pong
 
-	replies replyWatch
+	replies replyWatch // whether the server still owes a reply on this connection
 	// isClosedForGood is set by a close frame that announces no restart. The client then gets that frame's code.
 	isClosedForGood atomic.Bool
 
 	unconfirmed atomic.Bool   // a message was written after the last ping
 	pingMu      sync.Mutex    // allows one ping at a time
-	pongs       chan struct{} // closed when the reader has ended
+	pongs       chan struct{} // receives the pong for flushPing; closed when the reader has ended
 }
 
 func dialServer(ctx context.Context, u *url.URL, options websocket.Options) (*serverConn, error) {
@@ -139,7 +139,8 @@ var flushPing = rand.Text()
 func (c *serverConn) confirmWrites(ctx context.Context) bool {
 	c.pingMu.Lock()
 	defer c.pingMu.Unlock()
-	if !c.unconfirmed.Swap(false) {
+	hasWritten := c.unconfirmed.Swap(false)
+	if !hasWritten {
 		return true
 	}
 	_ = c.writeFrame(ws.OpPing, []byte(flushPing)) // the reader detects a broken connection
@@ -155,7 +156,8 @@ func (c *serverConn) confirmWrites(ctx context.Context) bool {
 func (c *serverConn) readMessage() (m message, err error) {
 	header, err := c.reader.NextFrame()
 	for err == nil && header.OpCode.IsControl() {
-		if err = c.handleControl(header, &c.reader); err == nil {
+		err = c.handleControl(header, &c.reader)
+		if err == nil {
 			header, err = c.reader.NextFrame()
 		}
 	}
@@ -193,7 +195,7 @@ func (c *serverConn) readContent(header ws.Header) ([]byte, error) {
 	return data, nil
 }
 
-// handleControl replies to a ping or a close frame. It ignores write errors, because unread frames may still hold the
+// handleControl replies to a ping or a close frame. It ignores write errors, because unread frames may still have the
 // server's close code.
 func (c *serverConn) handleControl(header ws.Header, body io.Reader) error {
 	data, err := io.ReadAll(body)

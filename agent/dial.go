@@ -24,7 +24,7 @@ func (r *relay) dial() (*serverConn, error) {
 		cancel()
 	})
 	if r.upgrade.isPending { // no node limits the wait of any other session
-		defer r.server.hang.patience.beginRequest()()
+		defer r.server.hang.limit.beginRequest()()
 	}
 	r.server.hang.beginWait()
 	conn, err := dialServer(ctx, r.url, websocket.Options{
@@ -49,7 +49,8 @@ func (r *relay) dial() (*serverConn, error) {
 	} else if isRefused && meansDown(err) && r.server.answers(r.ctx) {
 		err = explained // 503 concerns only this client, as with a room that is full
 	}
-	if r.server.health.dialed(err); !meansDown(err) {
+	r.server.health.dialed(err)
+	if !meansDown(err) {
 		chans.Wake(r.responded)
 	}
 	return conn, explained
@@ -67,7 +68,8 @@ func isAnswer(err error) bool {
 func (r *relay) watchHandshake(ctx context.Context) {
 	a := r.agent
 	for chans.Sleep(ctx, a.slowHandshake) {
-		answered, left := r.server.health.hasAnswered(a.slowHandshake/2), chans.IsClosed(r.left)
+		answered := r.server.health.hasAnswered(a.slowHandshake / 2)
+		left := chans.IsClosed(r.left)
 		if !r.upgrade.passesRefusal() && (answered || left) {
 			return
 		}

@@ -22,40 +22,40 @@ import (
 
 const (
 	hangCheckInterval = 250 * time.Millisecond
-	// stallTime is how long a server may answer nothing before the agent probes it, or be silent before the agent pings it.
-	stallTime = 2 * time.Second
-	pongWait  = time.Second
+	// probeAfter is how long a server may answer nothing before the agent probes it, or be silent before the agent pings it.
+	probeAfter = 2 * time.Second
+	pongWait   = time.Second
 	// probeTimeout limits one probe. The rooms move after two in a row at the earliest.
 	probeTimeout = 2 * time.Second
-	// uploadPatience is how long an upload excuses a server's silence. A hung server's socket takes a slow upload just as well.
-	uploadPatience = 30 * time.Second
+	// maxUploadSilence is how long an upload excuses a server's silence. A hung server's socket takes a slow upload just as well.
+	maxUploadSilence = 30 * time.Second
 	// probePath is a path that no server knows, so its 404 costs little and changes nothing.
 	probePath = "/.well-known/trunkline-probe"
 	// emptyFrameSize is the size of a server's ping or pong without a payload.
 	emptyFrameSize = 2
 )
 
-// hangWatch finds a server that accepts connections but does not answer. A slow request or a quiet connection only raises the
-// suspicion, and a probe decides. A server without clients is never probed.
+// hangWatch finds a server that accepts connections but does not answer. A slow request or a quiet connection only causes a
+// probe, which decides. A server without clients is never probed.
 type hangWatch struct {
-	probe    func(context.Context) bool // reports whether the server has reacted before the context's end
-	report   func(sdk.Health)
-	patience patience
-	gaveUp   atomic.Bool // the last report was sdk.Failed
+	probe  func(context.Context) bool // reports whether the server has reacted before the context's end
+	report func(sdk.Health)           // gets the result of each failed probe, and of the one that ends them
+	limit  hangLimit                  // how long the server keeps its rooms without a reaction
+	gaveUp atomic.Bool                // the last report was sdk.Failed
 
-	start      time.Time
+	start      time.Time    // when the watch was created; constant
 	heardAt    atomic.Int64 // time since start of the last bytes on an open connection
 	dataAt     atomic.Int64 // the same, except for pings and pongs
 	downloadAt atomic.Int64 // the same, for response bodies of a known length
 
-	upgradeURL atomic.Pointer[url.URL] // where the server last accepted an upgrade
+	upgradeURL atomic.Pointer[url.URL] // where the server last accepted an upgrade, or nil
 	uploads    sync.Map                // set of *upload, which count neither as waiting nor as open
 
-	mu           sync.Mutex
-	waiting      int       // requests and upgrades without a response
-	waitingSince time.Time // since when the server owes a response, even to a client that has left; or zero
-	answers      int
-	open         map[*watchedReader]struct{}
+	mu           sync.Mutex                  // guards the fields below
+	waiting      int                         // requests and upgrades without a response
+	waitingSince time.Time                   // since when the server owes a response, even to a client that has left; or zero
+	answers      int                         // all so far; a change ends the probes
+	open         map[*watchedReader]struct{} // WebSockets and response bodies, whose silence causes a probe
 }
 
 func newHangWatch(probe func(context.Context) bool, report func(sdk.Health)) *hangWatch {
@@ -82,7 +82,7 @@ func (w *hangWatch) endWait(answered bool) {
 }
 
 func (w *hangWatch) noteAnswer() {
-	w.patience.renew()
+	w.limit.reset()
 	w.heardAt.Store(int64(time.Since(w.start)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -184,12 +184,12 @@ func (w *hangWatch) run(ctx context.Context) {
 	var pings sync.WaitGroup
 	defer pings.Wait()
 	for pinged := false; chans.Sleep(ctx, hangCheckInterval); {
-		isQuiet := w.age(&w.heardAt) >= stallTime
+		isQuiet := w.age(&w.heardAt) >= probeAfter
 		if isQuiet && !pinged {
 			pings.Go(w.ping) // the write may block
 		}
 		pinged = isQuiet
-		if w.isSuspect() {
+		if w.needsProbe() {
 			w.probeUntilAnswer(ctx)
 			pinged = false
 		}
@@ -212,28 +212,33 @@ func (w *hangWatch) ping() {
 	}
 }
 
-func (w *hangWatch) isSuspect() bool {
+func (w *hangWatch) needsProbe() bool {
 	for u := range w.uploads.Range {
-		if u.(*upload).isStalled() {
+		if u.(*upload).isOverdue() {
 			return true
 		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	isStalled := !w.waitingSince.IsZero() && time.Since(w.waitingSince) >= stallTime
-	isBusy := w.age(&w.downloadAt) < stallTime // a probe would only queue behind that work, which ends
-	return isStalled && !isBusy || len(w.open) > 0 && w.age(&w.heardAt) >= stallTime+pongWait
+	isLate := !w.waitingSince.IsZero() && time.Since(w.waitingSince) >= probeAfter
+	isBusy := w.age(&w.downloadAt) < probeAfter // a probe would only queue behind that work, which ends
+	return isLate && !isBusy || len(w.open) > 0 && w.age(&w.heardAt) >= probeAfter+pongWait
 }
 
 // probeUntilAnswer lets the server keep its rooms for one more probe, in which the agents of other paused servers notice theirs.
 // A server that still sends messages keeps them too, because it may only be full.
 func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
-	answers, since := w.countAnswers(), time.Now().Add(-stallTime)
-	for failures := 0; !w.probeOnce(ctx) && w.countAnswers() == answers; failures++ {
+	answers := w.countAnswers()
+	since := time.Now().Add(-probeAfter)
+	for failures := 0; ; failures++ {
+		reacted := w.probeOnce(ctx)
+		if reacted || w.countAnswers() != answers {
+			break
+		}
 		switch {
 		case ctx.Err() != nil:
 			return
-		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout || w.patience.lasts(since) || w.awaitsUploadSince(since):
+		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout || w.limit.allows(since) || w.awaitsUploadSince(since):
 			w.conclude(sdk.Degraded)
 		default:
 			w.conclude(sdk.Failed)
@@ -250,7 +255,7 @@ func (w *hangWatch) conclude(health sdk.Health) {
 
 // awaitsUploadSince reports whether the server may be silent only because it waits for the client of an earlier upload.
 func (w *hangWatch) awaitsUploadSince(silence time.Time) bool {
-	if time.Since(silence) >= uploadPatience {
+	if time.Since(silence) >= maxUploadSilence {
 		return false
 	}
 	for key := range w.uploads.Range {

@@ -41,7 +41,7 @@ func withHangWatch(t *testing.T, f func(t *testing.T, h *hangFixture)) {
 			defer h.reportsMu.Unlock()
 			h.reports = slices.Compact(append(h.reports, health))
 		})
-		h.patience.fixed = 6 * time.Second
+		h.limit.fixed = 6 * time.Second
 		go h.run(t.Context())
 		f(t, h)
 	})
@@ -145,7 +145,7 @@ func TestServerIsNotProbedWhileItSendsADownload(t *testing.T) {
 
 func TestBusyServerKeepsItsRoomsForHangWait(t *testing.T) {
 	withHangWatch(t, func(_ *testing.T, h *hangFixture) {
-		h.patience.fixed = 30 * time.Second
+		h.limit.fixed = 30 * time.Second
 		h.hangs.Store(true)
 		h.beginWait()
 		h.expectAfter(29*time.Second, sdk.Degraded)
@@ -156,10 +156,10 @@ func TestBusyServerKeepsItsRoomsForHangWait(t *testing.T) {
 func TestServerThatWaitsForAnUploadKeepsItsRoomsForALimitedTime(t *testing.T) {
 	for _, uploadTime := range []time.Duration{15 * time.Second, time.Hour} {
 		withHangWatch(t, func(_ *testing.T, h *hangFixture) {
-			stalled := &upload{watch: h.hangWatch, began: time.Now()}
-			stalled.awaitsClient.Store(true)
-			h.uploads.Store(stalled, nil)
-			defer time.AfterFunc(uploadTime, stalled.end).Stop()
+			waiting := &upload{watch: h.hangWatch, began: time.Now()}
+			waiting.awaitsClient.Store(true)
+			h.uploads.Store(waiting, nil)
+			defer time.AfterFunc(uploadTime, waiting.end).Stop()
 			h.hangs.Store(true)
 			h.beginWait()
 			h.expectAfter(min(uploadTime, 29*time.Second), sdk.Degraded)

@@ -25,7 +25,7 @@ const (
 	// shortGrace replaces restartGrace at /room/ and at apps' own hosts. A heartbeat and the start of a move add up to 1 s, so
 	// clients reach another server within 3 s.
 	shortGrace = 1500 * time.Millisecond
-	// proxyDropTime is the time in which a proxy such as Docker's closes a connection that it cannot pass on.
+	// proxyDropTime is the time in which a proxy such as Docker's closes a connection that it cannot forward.
 	proxyDropTime = 200 * time.Millisecond
 	// failureTTL is how long a failed handshake counts, if the server's port is open. Only a session can test such a server.
 	failureTTL = 5 * time.Second
@@ -34,7 +34,7 @@ const (
 // serverHealth infers from the sessions' connections whether the server is down. It probes only a closed port, because many
 // servers log each connection without a request as an error.
 type serverHealth struct {
-	addr     string
+	addr     string                      // the server's host and port; constant, like the next four
 	stopTime time.Duration               // how long requests keep the rooms of a server that refuses connections
 	probe    func(context.Context) error // connects to the server's port
 	report   func(sdk.Health)            // called for each change
@@ -44,7 +44,7 @@ type serverHealth struct {
 
 	requests atomic.Int32 // requests that the server may be handling, except for endless ones
 
-	mu         sync.Mutex
+	mu         sync.Mutex // guards the fields below, and is held during report
 	health     sdk.Health // as the connections show it
 	hang       sdk.Health // as hangWatch reports it
 	open       int        // established connections

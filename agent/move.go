@@ -89,7 +89,8 @@ func (o *outages) suspend(client clientKey, since time.Time) {
 
 // resume returns the time from which the client's wait for a server counts.
 func (o *outages) resume(client clientKey) time.Time {
-	if waited, ok := o.waited.LoadAndDelete(client); ok {
+	waited, ok := o.waited.LoadAndDelete(client)
+	if ok {
 		return time.Now().Add(-*waited.(*time.Duration))
 	}
 	return time.Now()

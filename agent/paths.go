@@ -49,7 +49,8 @@ func (m *pathMap) toServer(target string) *url.URL {
 	}
 	u := &url.URL{Scheme: m.server.Scheme, Host: m.server.Host, Opaque: path, RawQuery: m.mergeQuery(query), ForceQuery: hasQuery}
 	if strings.HasPrefix(path, "//") { // as Opaque, it would name a host
-		u.Opaque, u.RawPath = "", rawurl.Escape(path)
+		u.Opaque = ""
+		u.RawPath = rawurl.Escape(path)
 		u.Path, _ = url.PathUnescape(u.RawPath) // it is validly encoded
 	}
 	return u
@@ -78,13 +79,15 @@ func (m *pathMap) rewriteLocation(header http.Header) {
 	if u == nil {
 		return
 	}
-	switch {
-	case u.Host == "" || strings.EqualFold(u.Host, m.host) && m.prefix == "":
-	case strings.EqualFold(u.Host, m.host) || m.isServer(u) && m.host != "":
+	isPublic := strings.EqualFold(u.Host, m.host)
+	keepsOrigin := u.Host == "" || isPublic && m.prefix == ""
+	if !keepsOrigin {
+		leadsToServer := isPublic || m.isServer(u) && m.host != ""
+		if !leadsToServer {
+			return
+		}
 		u.Scheme, u.Host = m.scheme, m.host
 		location.Origin = u.String()
-	default:
-		return
 	}
 	_, knowsPrefix := rawurl.CutSegments(location.Path, m.prefix) // the server has used X-Forwarded-Prefix
 	rest, inside := rawurl.CutSegments(location.Path, strings.TrimSuffix(m.server.EscapedPath(), "/"))

@@ -106,7 +106,7 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// admit is called with p.mu held.
+// admit gives s a place for a new match. The caller holds p.mu.
 func (p *perRoom) admit(room wire.RoomID, s starter) (place, error) {
 	switch {
 	case !p.stoppingAt.IsZero():
@@ -138,7 +138,10 @@ func (p *perRoom) sendElsewhere(room *sdk.Room, err error) bool {
 		<-m.done
 		wait = max(wait, lastMessageDelay)
 	}
-	return wait > 0 && chans.Sleep(room.Context(), wait) && room.Release() == nil
+	if wait <= 0 || !chans.Sleep(room.Context(), wait) {
+		return false
+	}
+	return room.Release() == nil
 }
 
 // A room's process starts for its first client, and its trouble concerns no other room.
@@ -148,7 +151,8 @@ func (p *perRoom) takesNoMessages() bool { return false }
 
 // watch reports the agent's health, and ends all matches when their rooms may have moved. It returns when ctx ends.
 func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
-	leasedAt, wasBroken := time.Now(), false
+	leasedAt := time.Now()
+	wasBroken := false
 	for chans.Sleep(ctx, perRoomCheckInterval) {
 		if backend.HasLease() {
 			leasedAt = time.Now()

@@ -17,10 +17,10 @@ const (
 
 // failureHistory remembers crashes and failed starts beyond their rooms' release. It is safe for concurrent use.
 type failureHistory struct {
-	mu          sync.Mutex
-	byRoom      map[wire.RoomID][]time.Time // oldest first
+	mu          sync.Mutex                  // guards all fields
+	byRoom      map[wire.RoomID][]time.Time // the times of recent failures, oldest first; no list is empty
 	unstarted   []wire.RoomID               // the last rooms that have failed to start since any has started
-	unstartedAt time.Time
+	unstartedAt time.Time                   // when a start last failed, or zero
 }
 
 // addFailure records a crash or a failed start.

@@ -49,7 +49,7 @@ func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
 
 func creatorOf(user string) starter { return starter{user: "user " + user, isCreator: true} }
 
-// place is what one room holds in roomLimits.
+// place is what one room takes in roomLimits.
 type place struct {
 	starter
 	isDeferred bool // the room has been created, but its process must wait for the first client
@@ -57,14 +57,14 @@ type place struct {
 
 // roomLimits decides who may start a room. It is safe for concurrent use.
 type roomLimits struct {
-	cfg         ProcessConfig
-	userStarts  *ratelimit.Buckets[string]
-	addrStarts  ratelimit.AddrBuckets
-	earlyStarts *rate.Limiter
-	userRooms   ratelimit.Quota[string]
-	addrRooms   ratelimit.AddrQuota
+	cfg         ProcessConfig              // with its defaults; constant
+	userStarts  *ratelimit.Buckets[string] // the rate of starts, by starter.user
+	addrStarts  ratelimit.AddrBuckets      // the same by address
+	earlyStarts *rate.Limiter              // the same for all creates, whose address is unknown
+	userRooms   ratelimit.Quota[string]    // the places that are taken, by starter.user
+	addrRooms   ratelimit.AddrQuota        // the same by address
 
-	mu       sync.Mutex
+	mu       sync.Mutex           // guards the fields below, and makes each decision over all limits atomic
 	rooms    int                  // that have a process
 	early    int                  // of those, the created ones that have had no client yet. They count for every address
 	deferred int                  // created rooms without a process
@@ -85,7 +85,11 @@ func newRoomLimits(cfg ProcessConfig) *roomLimits {
 func (l *roomLimits) admit(room wire.RoomID, s starter) (place, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser || !l.admitAddress(s.addr, l.early) {
+	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser {
+		return place{}, errTooManyRooms
+	}
+	admitted := l.admitAddress(s.addr, l.early)
+	if !admitted {
 		return place{}, errTooManyRooms
 	}
 	if err := l.checkStart(room, s); err != nil {
@@ -95,7 +99,10 @@ func (l *roomLimits) admit(room wire.RoomID, s starter) (place, error) {
 	if s.user != "" {
 		l.userRooms.Acquire(s.user, l.cfg.MaxRoomsPerUser)
 	}
-	p := place{starter: s, isDeferred: s.isCreator && !l.allowEarlyStart()}
+	p := place{starter: s}
+	if s.isCreator {
+		p.isDeferred = !l.allowEarlyStart()
+	}
 	l.count(p, 1)
 	return p, nil
 }
@@ -115,7 +122,8 @@ func (l *roomLimits) admitFirstClient(room wire.RoomID, p place, addr netip.Addr
 	if !p.isDeferred {
 		otherEarly--
 	}
-	if !l.admitAddress(addr, otherEarly) {
+	admitted := l.admitAddress(addr, otherEarly)
+	if !admitted {
 		return place{}, errTooManyRooms
 	}
 	joined := place{starter: starter{user: p.user, addr: addr}}
@@ -130,9 +138,11 @@ func (l *roomLimits) admitFirstClient(room wire.RoomID, p place, addr netip.Addr
 	return joined, nil
 }
 
-// checkStart applies the limits that hold no place for s. The caller holds l.mu.
+// checkStart applies the limits that keep no place for s. The caller holds l.mu.
 func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
-	now, key, taken := time.Now(), s.user, l.rooms
+	now := time.Now()
+	key := s.user
+	taken := l.rooms
 	if key == "" {
 		key = room.String()
 	}
@@ -145,7 +155,12 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 		}
 		return errAgentFull
 	}
-	if s.user != "" && !l.userStarts.Allow(s.user, now) || s.addr.IsValid() && !l.addrStarts.Allow(s.addr, now) {
+	userMay := s.user == "" || l.userStarts.Allow(s.user, now)
+	if !userMay {
+		return errTooManyStarts
+	}
+	addrMay := !s.addr.IsValid() || l.addrStarts.Allow(s.addr, now)
+	if !addrMay {
 		return errTooManyStarts
 	}
 	delete(l.refusals, key)

@@ -36,24 +36,25 @@ var (
 // match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
 // It implements roomServer.
 type match struct {
-	servers  *perRoom
-	room     *sdk.Room
-	use      *roomUse
-	data     []byte // the body of the create
-	log      *slog.Logger
+	// These are constant.
+	servers  *perRoom      // has the configuration, and the limits that all matches share
+	room     *sdk.Room     // it may have left the agent
+	use      *roomUse      // the room's Data, for calls outside its handlers
+	data     []byte        // the body of the create, or nil
+	log      *slog.Logger  // names the room
 	mayStart chan struct{} // closed unless the place is deferred
 	done     chan struct{} // closed when the last process has ended
 
-	ctx    context.Context // its cause is what the clients are told, unless the room has left
-	cancel context.CancelCauseFunc
-	killed context.Context // ends when the process may not use the rest of its StopTimeout
-	kill   context.CancelFunc
+	ctx    context.Context         // its cause is what the clients are told, unless the room has left
+	cancel context.CancelCauseFunc // only end calls it
+	killed context.Context         // ends when the process may not use the rest of its StopTimeout
+	kill   context.CancelFunc      // ends killed
 
-	mu        sync.Mutex
-	place     place
-	isCounted bool      // in servers.limits
-	listening *upstream // nil while no process listens
-	changed   chans.Signal
+	mu        sync.Mutex   // guards the fields below
+	place     place        // for whom the room counts; a creator's changes with the first client
+	isCounted bool         // place is taken in servers.limits; false once the match has ended
+	listening *upstream    // nil while no process listens
+	changed   chans.Signal // at each change of listening
 }
 
 // newMatch takes over a place from the limits of servers.
@@ -137,23 +138,28 @@ func (m *match) run(previous *match) {
 	if previous != nil {
 		<-previous.done
 	}
-	if !chans.Wait(m.ctx, m.mayStart) || m.servers.slots.Acquire(m.ctx, 1) != nil {
+	if !chans.Wait(m.ctx, m.mayStart) {
+		return
+	}
+	if err := m.servers.slots.Acquire(m.ctx, 1); err != nil {
 		return
 	}
 	defer m.servers.slots.Release(1)
 	for m.ctx.Err() == nil {
 		output := newProcessOutput(m.log)
 		hasListened, err := m.runProcess(output)
-		if cause := m.judge(hasListened, err, output.finish()); cause != nil {
+		cause := m.handleExit(hasListened, err, output.finish())
+		if cause != nil {
 			m.end(cause)
 		}
 		m.publish(nil)
 	}
 }
 
-// judge logs the end of a process, and returns the reason to end the match, or nil for a restart.
-func (m *match) judge(hasListened bool, err error, output string) error {
-	failures, id := &m.servers.failures, m.room.ID()
+// handleExit logs the end of a process, and returns the reason to end the match, or nil for a restart.
+func (m *match) handleExit(hasListened bool, err error, output string) error {
+	failures := &m.servers.failures
+	id := m.room.ID()
 	switch {
 	case m.ctx.Err() != nil:
 		m.log.Info("stopped a room's process", "reason", stopReason(m.ctx))
@@ -235,8 +241,9 @@ func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
 			cancel()
 		}
 	})
-	server.hang.patience.fixed = m.servers.hangWait
-	if !m.awaitListening(ctx, server) {
+	server.hang.limit.fixed = m.servers.hangWait
+	listens := m.awaitListening(ctx, server)
+	if !listens {
 		return false
 	}
 	m.log.Info("a room's process listens", "after", time.Since(began).Round(time.Millisecond))
@@ -280,7 +287,8 @@ func (m *match) explainBreak(ctx context.Context, server *upstream) (reason *sdk
 func (m *match) awaitThat(ctx context.Context, wanted func(*upstream) bool) (*upstream, error) {
 	for m.ctx.Err() == nil {
 		m.mu.Lock()
-		server, changed := m.listening, m.changed.Next()
+		server := m.listening
+		changed := m.changed.Next()
 		m.mu.Unlock()
 		if wanted(server) {
 			return server, nil

@@ -18,10 +18,10 @@ const (
 // processOutput logs the lines that one process writes, and keeps the last ones. It is not safe for concurrent use.
 type processOutput struct {
 	log     *slog.Logger
-	limit   *rate.Limiter
-	line    []byte // without its end so far
-	last    []string
-	skipped int // lines since the last one in the log
+	limit   *rate.Limiter // of the lines in the log
+	line    []byte        // without its end so far
+	last    []string      // at most keptOutputLines, oldest first, whether logged or not
+	skipped int           // lines since the last one in the log
 }
 
 func newProcessOutput(log *slog.Logger) *processOutput {
@@ -46,7 +46,8 @@ func (o *processOutput) endLine() {
 		return
 	}
 	o.last = append(o.last[max(len(o.last)+1-keptOutputLines, 0):], line)
-	if !o.limit.Allow() {
+	allowed := o.limit.Allow()
+	if !allowed {
 		o.skipped++
 		return
 	}

@@ -20,7 +20,7 @@ const (
 	// process starts.
 	firstPort    = 20000
 	portCount    = 10000
-	portAttempts = 100
+	maxPortTries = 100
 	// portCheckTimeout matters on Windows, which takes seconds to report a closed port.
 	portCheckTimeout = 20 * time.Millisecond
 	// listenPoll is the time between two connects to a process that starts. It adds to a cold join.
@@ -39,12 +39,14 @@ type portReservation struct {
 
 // reservePort finds a port that is free on host.
 func reservePort(host string) (r *portReservation, err error) {
-	for range portAttempts {
+	for range maxPortTries {
 		r = &portReservation{port: strconv.Itoa(firstPort + rand.N(portCount))}
-		if _, taken := reservedPorts.LoadOrStore(r.port, nil); taken {
+		_, taken := reservedPorts.LoadOrStore(r.port, nil)
+		if taken {
 			continue
 		}
-		if err = r.claim(host); err == nil {
+		err = r.claim(host)
+		if err == nil {
 			return r, nil
 		}
 		r.release()
@@ -54,7 +56,8 @@ func reservePort(host string) (r *portReservation, err error) {
 
 func (r *portReservation) claim(host string) (err error) {
 	if runtime.GOOS == "linux" {
-		if r.lock, err = net.Listen("unix", "@trunkline-port-"+r.port); err != nil {
+		r.lock, err = net.Listen("unix", "@trunkline-port-"+r.port)
+		if err != nil {
 			return err
 		}
 	}

@@ -44,7 +44,8 @@ type programTemplate struct {
 
 // fill returns the program for one start. The caller removes its TempFile, which has the data of the room's create.
 func (t programTemplate) fill(room *sdk.Room, port string, data []byte) (p supervisor.Program, err error) {
-	if p.Path, err = exec.LookPath(t.command[0]); err != nil {
+	p.Path, err = exec.LookPath(t.command[0])
+	if err != nil {
 		return p, err
 	}
 	// The usual form of an ID is text of the client's choice, such as "lobby".
@@ -52,7 +53,8 @@ func (t programTemplate) fill(room *sdk.Room, port string, data []byte) (p super
 	for _, arg := range t.command {
 		p.Args = append(p.Args, placeholders.Replace(arg))
 	}
-	if p.TempFile, err = writeTempFile(data); err != nil {
+	p.TempFile, err = writeTempFile(data)
+	if err != nil {
 		return p, fmt.Errorf("write the room's data: %w", err)
 	}
 	p.Env = slices.Concat(t.env, []string{
@@ -71,7 +73,8 @@ func writeTempFile(data []byte) (name string, err error) {
 		return "", err
 	}
 	_, err = file.Write(data)
-	if err = errors.Join(err, file.Close()); err != nil {
+	err = errors.Join(err, file.Close())
+	if err != nil {
 		_ = os.Remove(file.Name())
 	}
 	return file.Name(), err

@@ -26,13 +26,13 @@ type message struct {
 func (m message) totalCost() int64   { return int64(len(m.data) + messageOverhead) }
 func (m message) sessionCost() int64 { return min(m.totalCost(), maxQueuedPerSession) }
 
-// queue holds a session's messages until they are written to the server. It has one producer and one consumer.
+// queue keeps a session's messages until they are written to the server. It has one producer, and the relay takes them out.
 type queue struct {
-	sessionBudget, totalBudget *semaphore.Weighted
-	pushed                     chan struct{} // wakes the consumer
+	sessionBudget, totalBudget *semaphore.Weighted // each queued message has its cost in both
+	pushed                     chan struct{}       // wakes the relay
 
 	mu       sync.Mutex
-	messages []message
+	messages []message // oldest first; guarded by mu
 }
 
 func newQueue(totalBudget *semaphore.Weighted) *queue {
@@ -50,7 +50,7 @@ func (q *queue) push(ctx context.Context, m message) error {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if err := ctx.Err(); err != nil { // the consumer may have called discard already
+	if err := ctx.Err(); err != nil { // the relay may have called discard already
 		q.release(m)
 		return err
 	}
@@ -78,7 +78,7 @@ func (q *queue) pop() {
 
 // waitEmpty waits until the queued messages are gone. It returns false if messages remain when ctx ends.
 func (q *queue) waitEmpty(ctx context.Context) bool {
-	if q.sessionBudget.Acquire(ctx, maxQueuedPerSession) != nil {
+	if err := q.sessionBudget.Acquire(ctx, maxQueuedPerSession); err != nil {
 		_, pending := q.peek()
 		return !pending
 	}

@@ -49,21 +49,26 @@ var (
 
 // relay copies the messages of one session to and from the server.
 type relay struct {
+	// These are constant once run has begun.
 	agent       *Agent
 	session     *sdk.Session
-	roomServer  roomServer // the result of servers.enter
-	server      *upstream  // what roomServer has last found; nil before that
-	url         *url.URL
-	host        string // the client's header Host, or empty at /agent/
-	header      http.Header
-	upgrade     upgrade
-	reconnects  bool      // the client is closed when its server or agent changes
-	engineIO    string    // the parameter EIO of the agent's URL, for a Socket.IO client at /agent/
-	connectedAt time.Time // when the server first accepted the client
-	usesMarker  bool      // binary messages end with wire.BinaryMarker
-	usesControl bool      // the client's node understands control messages
-	queue       *queue
-	namespaces  namespaces
+	roomServer  roomServer  // the result of servers.enter
+	host        string      // the client's header Host, or empty at /agent/
+	header      http.Header // of each upgrade at the server
+	reconnects  bool        // the client is closed when its server or agent changes
+	engineIO    string      // the parameter EIO of the agent's URL, for a Socket.IO client at /agent/
+	usesMarker  bool        // binary messages end with wire.BinaryMarker
+	usesControl bool        // the client's node understands control messages
+
+	// The goroutine of run owns these.
+	server      *upstream // what roomServer has last found; nil before that
+	url         *url.URL  // where the relay dials server; it is replaced, never changed
+	upgrade     upgrade   // the client's handshake, and whether it has been answered
+	connectedAt time.Time // when the server first accepted the client, or zero
+
+	// The room's handlers and the relay's goroutines share these.
+	queue       *queue                     // the client's messages that are not written to the server yet
+	namespaces  namespaces                 // what a Socket.IO client has joined
 	conn        atomic.Pointer[serverConn] // nil while the server is disconnected
 	left        chan struct{}              // closed when the client has left, or has sent its close frame
 	ending      sdk.CloseError             // how it has done so; set before left is closed
@@ -71,22 +76,16 @@ type relay struct {
 	responded   chan struct{}              // signaled when a dial has reached the server
 	keepAlives  chan message               // the client's latest ping or pong, which bypasses the queue
 
-	ctx  context.Context
+	ctx  context.Context         // ends with the room, or by stop
 	stop context.CancelCauseFunc // a *sdk.CloseError as the cause is sent to the client
 }
 
 func (r *relay) enqueue(data []byte) {
-	var isBinary bool
-	switch kind, payload := wire.CutAgentControl(data); {
-	case kind == 0 || !r.usesControl:
-	case kind == wire.AgentClose:
-		r.awaitsReply.Store(true)
-		r.leave(parseClose(payload))
-		return
-	default:
-		chans.TrySend(r.keepAlives, message{ws.OpCode(kind), slices.Clone(payload)})
+	if kind, payload := wire.CutAgentControl(data); kind != 0 && r.usesControl {
+		r.handleControl(kind, payload)
 		return
 	}
+	var isBinary bool
 	if r.usesMarker {
 		data, isBinary = wire.CutBinaryMarker(data)
 	} else {
@@ -98,9 +97,19 @@ func (r *relay) enqueue(data []byte) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, fullQueueWait)
 	defer cancel()
-	if r.queue.push(ctx, m) != nil {
+	if err := r.queue.push(ctx, m); err != nil {
 		r.stop(errServerSlow)
 	}
+}
+
+// handleControl takes the client's close frame, ping or pong.
+func (r *relay) handleControl(kind wire.AgentControl, payload []byte) {
+	if kind == wire.AgentClose {
+		r.awaitsReply.Store(true)
+		r.leave(parseClose(payload))
+		return
+	}
+	chans.TrySend(r.keepAlives, message{ws.OpCode(kind), slices.Clone(payload)})
 }
 
 // leave ends the connection to the server after the queued messages. It runs in the room's handlers, and only its first call counts.
@@ -137,17 +146,26 @@ func (r *relay) run() {
 	r.stop(err)
 	r.queue.discard()
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
-	defer r.roomServer.leave(useOf(r.session.Room()), r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
+	kicked := ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)
+	defer r.roomServer.leave(useOf(r.session.Room()), r.roomTTL(kicked))
 	if ok {
 		r.warnOfSize(cause)
 		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
 		r.refuseUpgrade(cause)
-	}
-	for ok && !chans.IsClosed(r.left) && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
-		ok = chans.Sleep(r.session.Room().Context(), maxRetryDelay)
+		r.closeSession(cause)
 	}
 	if chans.IsClosed(r.left) && r.awaitsReply.Load() { // after Leave, the session may already have another relay
 		_ = r.session.Close(wire.CodeCloseReply, "") // if the tunnel is down, the node replies after a timeout
+	}
+}
+
+// closeSession closes the session, unless its client has left. While the tunnel is down, it keeps trying until the room ends.
+func (r *relay) closeSession(cause *sdk.CloseError) {
+	for !chans.IsClosed(r.left) {
+		err := r.session.Close(cause.Code, cause.Reason)
+		if !errors.Is(err, sdk.ErrDetached) || !chans.Sleep(r.session.Room().Context(), maxRetryDelay) {
+			return
+		}
 	}
 }
 
@@ -188,7 +206,8 @@ func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct
 // connectLoop keeps the session connected to the server. It returns a *sdk.CloseError if the client must be disconnected.
 func (r *relay) connectLoop() error {
 	client := clientKey{r.session.User(), r.session.ClientID()}
-	downSince, delay := r.agent.outages.resume(client), minRetryDelay
+	downSince := r.agent.outages.resume(client)
+	delay := minRetryDelay
 	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
 	for {
@@ -204,10 +223,14 @@ func (r *relay) connectLoop() error {
 		if err == nil {
 			connectedAt := time.Now()
 			r.connectedAt = cmp.Or(r.connectedAt, connectedAt)
-			if err = r.explainEnd(r.serve(conn, writeDelay, isRejoin)); time.Since(connectedAt) >= stableAfter {
-				downSince, delay = time.Now(), minRetryDelay
+			err = r.serve(conn, writeDelay, isRejoin)
+			err = r.explainEnd(err)
+			if time.Since(connectedAt) >= stableAfter {
+				downSince = time.Now()
+				delay = minRetryDelay
 			}
-			isRejoin, recovery = true, r.server.health.recovered.Next()
+			isRejoin = true
+			recovery = r.server.health.recovered.Next()
 		}
 		if _, final := errors.AsType[*sdk.CloseError](err); final {
 			return err
@@ -222,7 +245,8 @@ func (r *relay) connectLoop() error {
 		if r.ctx.Err() != nil || r.finished() {
 			return nil
 		}
-		if delay = min(2*delay, maxRetryDelay); !r.reconnects && !r.upgrade.isPending { // otherwise the queue starts with a new handshake
+		delay = min(2*delay, maxRetryDelay)
+		if !r.reconnects && !r.upgrade.isPending { // otherwise the queue starts with a new handshake
 			writeDelay = resumeDelay
 		}
 	}
@@ -298,8 +322,11 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	}
 	select {
 	case <-rejoined:
-		if chans.Sleep(r.ctx, writeDelay) && errors.Is(r.copyToServer(conn, readDone), os.ErrDeadlineExceeded) {
-			r.stop(errServerSlow)
+		if chans.Sleep(r.ctx, writeDelay) {
+			writeErr := r.copyToServer(conn, readDone)
+			if errors.Is(writeErr, os.ErrDeadlineExceeded) {
+				r.stop(errServerSlow)
+			}
 		}
 	case <-time.After(serverTimeout):
 		r.stop(errReconnectSocketIO)
@@ -359,7 +386,8 @@ func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
 			stopWarning()
 		}
 		if first && r.upgrade.paths == nil && r.engineIO == "" && isEngineIOOpen(m) { // a URL without EIO selects version 3
-			if r.namespaces.markUnknown(); isRejoin {
+			r.namespaces.markUnknown()
+			if isRejoin {
 				return errReconnectSocketIO
 			}
 		}

@@ -18,10 +18,10 @@ const (
 // server counts as the reply to the newest unanswered one, so that a message which needs none expires in a busy session too.
 // It is safe for concurrent use.
 type replyWatch struct {
-	mu         sync.Mutex
-	unanswered []time.Time // oldest first
-	lastAsked  time.Time
-	lastHeard  time.Time
+	mu         sync.Mutex  // guards all fields
+	unanswered []time.Time // when the messages without a reply were sent, oldest first; at most maxUnanswered
+	lastAsked  time.Time   // of the last message to the server, or zero
+	lastHeard  time.Time   // of the last message from it, or zero
 }
 
 // asked records a message to the server. Call it before the write, because the reply may be faster than the writer.

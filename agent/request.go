@@ -42,21 +42,21 @@ func (b *copyBuffers) Get() []byte {
 	return make([]byte, copyBufferSize)
 }
 
-// exchange passes one HTTP request to the server, outside the room's order.
+// exchange passes one HTTP request to the server, outside the room's order. The request's goroutine owns it.
 type exchange struct {
 	agent      *Agent
 	room       *sdk.Room
-	roomServer roomServer // the result of servers.enter
-	server     *upstream  // what roomServer has last found; nil before that
-	caller     sdk.Caller
-	paths      *pathMap
+	roomServer roomServer      // the result of servers.enter
+	server     *upstream       // what roomServer has last found; nil before that
+	caller     sdk.Caller      // as the node has identified it
+	paths      *pathMap        // translates the request's URL, and a redirect
 	leaving    <-chan struct{} // closed when the room begins to move
 	upload     *upload         // nil unless the body is streamed
 
-	answered bool
-	counted  bool     // in serverHealth.requests
-	upgrades []string // the header Upgrade of the response, which the proxy removes
-	roomTTL  time.Duration
+	answered bool          // the server has responded, so the exchange counts as one of its open connections
+	counted  bool          // in serverHealth.requests
+	upgrades []string      // the header Upgrade of the response, which the proxy removes
+	roomTTL  time.Duration // how long the request keeps its room; rejectedRoomTTL until the server shows otherwise
 }
 
 func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request, caller sdk.Caller) {
@@ -168,7 +168,9 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 // RoundTrip waits for a server that is down. It repeats only a request that has not reached the server, and GET and HEAD
 // without a streamed body.
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
-	a, ctx, start := x.agent, req.Context(), time.Now()
+	a := x.agent
+	ctx := req.Context()
+	start := time.Now()
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
 		isNew, err := x.findServer(req)
 		if err != nil {
@@ -187,12 +189,13 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err == nil {
 			x.server.health.responded()
 			x.upgrades = response.Header["Upgrade"]
-			x.answered, x.roomTTL = true, x.roomTTLAfter(req, response.StatusCode)
+			x.answered = true
+			x.roomTTL = x.roomTTLAfter(req, response.StatusCode)
 			return response, nil
 		}
 		if ctx.Err() != nil { // the server may still handle the request
 			x.roomTTL = doubtfulRoomTTL
-			x.server.hang.patience.noteCanceled(ctx, time.Since(start))
+			x.server.hang.limit.noteCanceled(ctx, time.Since(start))
 			return nil, context.Cause(ctx)
 		}
 		if x.server.hang.gaveUp.Load() && !isUnreached(err) { // the agent ends a room's process that hangs
@@ -209,7 +212,8 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if time.Since(start) >= a.cfg.ServerWait {
 			return nil, errServerUnreachable
 		}
-		if awaitRetry(ctx, delay, recovery); chans.IsClosed(x.leaving) || chans.IsClosed(a.stopping) {
+		awaitRetry(ctx, delay, recovery)
+		if chans.IsClosed(x.leaving) || chans.IsClosed(a.stopping) {
 			return nil, sdk.ErrUnhandled
 		}
 		if req.GetBody != nil {
@@ -259,7 +263,7 @@ func isEndless(req *http.Request, response *http.Response) bool {
 // attempt sends the request once, under the hang watch.
 func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 	s := x.server
-	defer s.hang.patience.beginRequest()()
+	defer s.hang.limit.beginRequest()()
 	if x.upload != nil {
 		x.upload.setWatch(s.hang)
 		return x.upload.roundTrip(s.transport, req)
@@ -300,7 +304,7 @@ func (x *exchange) leavesSoon(ctx context.Context, recovery <-chan struct{}) boo
 	return false
 }
 
-// withoutResponse returns an error for the log. The parser's errors quote the response, which may hold cookies.
+// withoutResponse returns an error for the log. The parser's errors quote the response, which may contain cookies.
 func withoutResponse(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op

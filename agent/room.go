@@ -22,13 +22,13 @@ const loginTime = time.Minute
 
 // roomUse is a Room.Data. It counts the room's sessions and requests, and releases the room when it is no longer needed.
 type roomUse struct {
-	timer   *time.Timer
+	timer   *time.Timer  // calls releaseIfIdle; restarted whenever users drops to 0
 	leaving chans.Signal // when a move begins
-	match   *match       // the latest, if rooms have processes; only for the room's handlers
+	match   *match       // the latest; nil until the room has had one; only for the room's handlers
 
-	mu        sync.Mutex
-	users     int // sessions and requests
-	keepUntil time.Time
+	mu        sync.Mutex // guards the fields below
+	users     int        // calls of begin without their end: sessions, requests, and a process that starts
+	keepUntil time.Time  // the room is not released earlier; zero until its first use has ended
 }
 
 // newRoomUse releases the room after doubtfulRoomTTL, unless a client comes.
@@ -42,12 +42,16 @@ func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
 
 // releaseIfIdle first stops the room's process, so that it has saved before another agent can start the next one.
 func releaseIfIdle(room *sdk.Room) {
-	switch use := useOf(room); {
-	case !use.isIdle():
-	case use.match != nil && !chans.IsClosed(use.match.done):
+	use := useOf(room)
+	if !use.isIdle() {
+		return
+	}
+	if use.match != nil && !chans.IsClosed(use.match.done) {
 		use.match.end(errRoomLeaves)
 		use.timer.Reset(rejectedRoomTTL)
-	case room.Release() != nil:
+		return
+	}
+	if err := room.Release(); err != nil {
 		use.timer.Reset(doubtfulRoomTTL)
 	}
 }
@@ -71,7 +75,8 @@ func (u *roomUse) end(ttl time.Duration) {
 	if until := time.Now().Add(ttl); until.After(u.keepUntil) {
 		u.keepUntil = until
 	}
-	if u.users--; u.users == 0 {
+	u.users--
+	if u.users == 0 {
 		u.timer.Reset(time.Until(u.keepUntil))
 	}
 }

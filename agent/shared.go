@@ -27,7 +27,7 @@ func newShared(cfg Config, setHealth func(sdk.Health)) (*shared, error) {
 	s := &shared{setHealth: setHealth, log: cfg.Backend.Log}
 	s.upstream = newUpstream(cfg.ServerURL, u, s.reportHealth, s.reportHang)
 	s.upstream.health.stopTime = cmp.Or(cfg.Backend.FinishWithin, tunnel.DefaultFinishTime)
-	s.upstream.hang.patience.fixed = cfg.HangWait
+	s.upstream.hang.limit.fixed = cfg.HangWait
 	return s, nil
 }
 

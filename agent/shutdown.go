@@ -41,18 +41,21 @@ func (a *Agent) flushAll() {
 	var flushes sync.WaitGroup
 	var closedAny atomic.Bool
 	for key := range a.activeRelays.Range {
-		r, undelivered := key.(*relay), errUndelivered
+		r := key.(*relay)
+		undelivered := errUndelivered
 		if r.reconnects {
 			undelivered = errUndeliveredRestart
 		}
 		flushes.Go(func() {
 			chans.Wait(ctx, r.awaitHandlers())
-			if r.flush(ctx, undelivered) {
+			closed := r.flush(ctx, undelivered)
+			if closed {
 				closedAny.Store(true)
 			}
 		})
 	}
-	if flushes.Wait(); closedAny.Load() {
+	flushes.Wait()
+	if closedAny.Load() {
 		time.Sleep(closeForwardDelay)
 	}
 }
@@ -71,7 +74,9 @@ func (r *relay) awaitHandlers() <-chan struct{} {
 // or errUnanswered. It reports whether the session is closed for any reason.
 func (r *relay) flush(ctx context.Context, undelivered *sdk.CloseError) (closed bool) {
 	empty := r.queue.waitEmpty(ctx)
-	if conn := r.conn.Load(); !empty || conn != nil && !conn.confirmWrites(ctx) {
+	conn := r.conn.Load()
+	delivered := empty && (conn == nil || conn.confirmWrites(ctx))
+	if !delivered {
 		r.agent.warn("closing a session before the server has confirmed all its messages; check the server", undelivered)
 		r.stop(undelivered)
 	} else if conn != nil && !r.awaitReplies(ctx, conn) {

@@ -38,14 +38,14 @@ var errReconnectSocketIO = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The 
 // namespaces records the CONNECT packets of a Socket.IO client. A client sends them only once per connection, so the agent
 // resends them to a restarted server.
 type namespaces struct {
-	mu             sync.Mutex
+	mu             sync.Mutex        // guards all fields
 	connectPackets map[string][]byte // by namespace
 	pendingAcks    map[string]bool   // server events that the client has not answered, by namespace and ID
-	exceededLimits bool
-	sawConnect     bool // the client has sent a CONNECT packet
-	unknownVariant bool // the session uses another version or parser
-	pendingReplies int
-	rejoined       chan struct{} // closed when pendingReplies reaches zero
+	exceededLimits bool              // a packet was not recorded, so the session cannot be restored
+	sawConnect     bool              // the client has sent a CONNECT packet
+	unknownVariant bool              // the session uses another version or parser
+	pendingReplies int               // resent CONNECT packets that the server has yet to answer
+	rejoined       chan struct{}     // closed when pendingReplies reaches zero
 }
 
 // parsePacket returns the prefix and the namespace of a packet such as `40/chat,{}`. The main namespace is empty.
@@ -97,6 +97,7 @@ func (n *namespaces) observeClient(m message) {
 	case prefix == packetDisconnect:
 		delete(n.connectPackets, string(namespace))
 	case prefix != packetConnect:
+		return
 	case len(m.data) > maxConnectPacket || len(n.connectPackets) == maxNamespaces:
 		n.exceededLimits = true
 	case n.connectPackets == nil:
@@ -109,23 +110,30 @@ func (n *namespaces) observeClient(m message) {
 func (n *namespaces) observeServer(m message) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	switch match := eventWithAckID.FindSubmatch(m.data); {
-	case match == nil || m.op != ws.OpText:
-	case len(match[1]) > maxAckKey || len(n.pendingAcks) == maxPendingAcks:
-		n.exceededLimits = true
-	case n.pendingAcks == nil:
-		n.pendingAcks = map[string]bool{string(match[1]): true}
-	default:
-		n.pendingAcks[string(match[1])] = true
+	if match := eventWithAckID.FindSubmatch(m.data); match != nil && m.op == ws.OpText {
+		n.expectAck(match[1])
 	}
 	prefix, namespace := parsePacket(m)
 	if prefix == packetDisconnect || prefix == packetConnectError {
 		delete(n.connectPackets, string(namespace))
 	}
 	if n.pendingReplies > 0 && (prefix == packetConnect || prefix == packetConnectError) {
-		if n.pendingReplies--; n.pendingReplies == 0 {
+		n.pendingReplies--
+		if n.pendingReplies == 0 {
 			close(n.rejoined)
 		}
+	}
+}
+
+// expectAck records an event that the client must answer. The caller holds n.mu.
+func (n *namespaces) expectAck(key []byte) {
+	switch {
+	case len(key) > maxAckKey || len(n.pendingAcks) == maxPendingAcks:
+		n.exceededLimits = true
+	case n.pendingAcks == nil:
+		n.pendingAcks = map[string]bool{string(key): true}
+	default:
+		n.pendingAcks[string(key)] = true
 	}
 }
 
@@ -137,7 +145,8 @@ func (n *namespaces) beginRejoin() (packets [][]byte, rejoined <-chan struct{}, 
 	if n.exceededLimits || len(n.pendingAcks) > 0 { // a restarted server reuses acknowledgement IDs
 		return nil, nil, errReconnectSocketIO
 	}
-	n.pendingReplies, n.rejoined = len(n.connectPackets), make(chan struct{})
+	n.pendingReplies = len(n.connectPackets)
+	n.rejoined = make(chan struct{})
 	if n.pendingReplies == 0 {
 		close(n.rejoined)
 	}

@@ -30,21 +30,22 @@ var (
 // upgrade answers a client that waits for its server's response. The relay's goroutine owns it. A session without a RequestHead
 // has the zero value.
 type upgrade struct {
-	flags      wire.RequestFlags
-	paths      *pathMap // nil at /agent/
-	offered    []string // subprotocols
-	extensions string   // the agent's offer; it asks for compression only if the client can get it
-	isPending  bool     // the client has no response yet
-	chosen     *string  // the subprotocol in this agent's response
-	deflates   bool     // the server has accepted compression
-	refusal    *websocket.Refusal
+	flags      wire.RequestFlags  // of the client's request
+	paths      *pathMap           // nil at /agent/
+	offered    []string           // subprotocols
+	extensions string             // the agent's offer; it asks for compression only if the client can get it
+	isPending  bool               // the client has no response yet
+	chosen     *string            // the subprotocol in this agent's response; nil until it has sent one
+	deflates   bool               // the server has accepted compression
+	refusal    *websocket.Refusal // the result of the last dial, if the client is to get it; or nil
 }
 
 // forwardUpgrade makes the relay's connections repeat the client's request.
 func (r *relay) forwardUpgrade(req *http.Request) {
 	r.upgrade = upgrade{flags: sdk.RequestFlags(req), isPending: !r.session.Resumed()}
 	for name := range strings.SplitSeq(strings.Join(req.Header[protocolHeader], ","), ",") {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			r.upgrade.offered = append(r.upgrade.offered, name)
 		}
 	}
@@ -55,7 +56,9 @@ func (r *relay) forwardUpgrade(req *http.Request) {
 		return
 	}
 	r.upgrade.paths = r.agent.mapPaths(r.url, req)
-	r.url, r.host, r.header = r.upgrade.paths.toServer(sdk.RequestTarget(req)), req.Host, req.Header
+	r.url = r.upgrade.paths.toServer(sdk.RequestTarget(req))
+	r.host = req.Host
+	r.header = req.Header
 	for _, name := range append(connectionHeaders, "Sec-Websocket-Version") {
 		delete(r.header, name)
 	}
@@ -107,7 +110,9 @@ func (r *relay) refuseUpgrade(failure *sdk.CloseError) {
 		_ = r.respond(http.StatusSwitchingProtocols, nil, append(u.offered, "")[0], nil) // the offer has fitted into a head
 		return
 	case u.refusal != nil:
-		if u.paths.rewriteLocation(u.refusal.Header); r.respond(u.refusal.Status, u.refusal.Header, "", u.refusal.Body) == nil {
+		u.paths.rewriteLocation(u.refusal.Header)
+		err := r.respond(u.refusal.Status, u.refusal.Header, "", u.refusal.Body)
+		if err == nil {
 			return
 		}
 		failure = errHeadersTooLong

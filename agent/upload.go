@@ -14,13 +14,13 @@ const maxSocketBuffers = 8 << 20
 
 // upload passes a streamed request body to the transport, and tells the hangWatch whether it waits for client or server.
 type upload struct {
-	body   io.ReadCloser
-	watch  *hangWatch
-	passed int64
-	began  time.Time
-	unbind func() bool // detaches the body from its connection; nil until there is one
+	body   io.ReadCloser // from the client
+	watch  *hangWatch    // of the server that the last attempt has used; nil before setWatch
+	passed int64         // bytes that the transport has read
+	began  time.Time     // when the request arrived
+	unbind func() bool   // detaches the body from its connection; nil until there is one
 
-	awaitsClient atomic.Bool
+	awaitsClient atomic.Bool  // Read is waiting for the body
 	readAt       atomic.Int64 // time since the watch's start at which the transport last got a part
 }
 
@@ -43,7 +43,7 @@ func (u *upload) roundTrip(transport *http.Transport, req *http.Request) (*http.
 	}
 	u.watch.noteAnswer()
 	body := u.watch.watch(response.Body, nil)
-	body.forget() // the response may be silent because the client is, so isStalled decides
+	body.forget() // the response may be silent because the client is, so isOverdue decides
 	response.Body = body
 	return response, nil
 }
@@ -92,8 +92,8 @@ func (u *upload) WriteTo(w io.Writer) (int64, error) { return copyBody(w, u) }
 // Close keeps the body for the next attempt. The SDK ends it with its request.
 func (u *upload) Close() error { return nil }
 
-// isStalled reports whether the upload has waited too long for a silent server.
-func (u *upload) isStalled() bool {
+// isOverdue reports whether the upload has waited too long for a silent server.
+func (u *upload) isOverdue() bool {
 	w := u.watch
-	return !u.awaitsClient.Load() && min(w.age(&u.readAt), w.age(&w.heardAt)) >= stallTime
+	return !u.awaitsClient.Load() && min(w.age(&u.readAt), w.age(&w.heardAt)) >= probeAfter
 }

@@ -12,11 +12,11 @@ import (
 
 // upstream is one server with what the agent knows of it: the server of all rooms, or one run of a room's process.
 type upstream struct {
-	url       string // like Config.ServerURL
-	host      string // of url, with its port if it has one
-	health    *serverHealth
-	hang      *hangWatch
-	transport *http.Transport
+	url       string          // like Config.ServerURL
+	host      string          // of url, with its port if it has one
+	health    *serverHealth   // whether it is down
+	hang      *hangWatch      // whether it has stopped answering
+	transport *http.Transport // for requests and probes; WebSockets do not use it
 }
 
 // newUpstream takes a URL as text and parsed. onHealth gets each change of the health, and onHang each result of the hang watch.

@@ -9,7 +9,7 @@ var giveWayMutants = []mutant{
 	{"a panic ends a move", "edge/owner/owner.go", "err = errPanicked })", "err = nil })", "edge", "PanicInAHandover"},
 	{"only loaded rooms widen an evacuation", "server/moves/evacuation.go", "case o.err == nil:", "case o.hasMoved:", "server/moves", "TargetIsNoBetter"},
 	{"a room that throws everywhere rests", "edge/owner/move_failure.go", "series.movedTo != 0", "false", "edge", "FailsEverywhere"},
-	{"a later request excuses no hang", "agent/patience.go", "began.Sub(silentSince) <= stallTime", "began != nil", "agent", "UntilItsRequestTimesOut"},
+	{"a later request excuses no hang", "agent/hang_limit.go", "began.Sub(silentSince) <= probeAfter", "began != nil", "agent", "UntilItsRequestTimesOut"},
 	{"a lost mount loads no room", "sdk/internal/commit/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
 	{"a failed write makes the check write", "sdk/internal/commit/monitor.go", "wrote = mustWrite || ", "wrote = mustWrite && ", "sdk/internal/commit", "HealthFollowsTheStore"},
 	{"only a probe shows a hang", "agent/hang.go", "return w.probe(ctx)", "return w.probe(ctx) && !chans.Sleep(ctx, probeTimeout/2)", "agent", "LongPollIsNoHang"},

@@ -54,16 +54,16 @@ func (c *child) wait() error {
 }
 
 func killSession(id int) {
-	isMember := func(pid int) bool {
+	isInSession := func(pid int) bool {
 		session, err := unix.Getsid(pid)
 		return err == nil && session == id
 	}
 	for _, pid := range allProcesses() {
-		if !isMember(pid) {
+		if !isInSession(pid) {
 			continue
 		}
 		process, _ := os.FindProcess(pid) // never fails on Linux; the handle does not follow the ID to another process
-		if isMember(pid) {
+		if isInSession(pid) {
 			_ = process.Kill()
 		}
 		_ = process.Release()

@@ -55,7 +55,8 @@ func supervise() (status int, err error) {
 		return 0, fmt.Errorf("become a subreaper: %w", err)
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
-	if r.program, err = startProgram(p); err != nil {
+	r.program, err = startProgram(p)
+	if err != nil {
 		return 0, fmt.Errorf("run %s: %w", p.Path, err)
 	}
 	abandoned := make(chan struct{})
@@ -63,7 +64,8 @@ func supervise() (status int, err error) {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		close(abandoned)
 	}()
-	if r.watch(abandoned) && p.TempFile != "" {
+	wasAbandoned := r.watch(abandoned)
+	if wasAbandoned && p.TempFile != "" {
 		_ = os.Remove(p.TempFile)
 	}
 	r.killAll()
@@ -95,7 +97,11 @@ type reaper struct {
 // watch returns when the remaining descendants must be killed, and reports whether abandoned is the cause. After a stop signal they
 // may outlast the program, because that may be a script that does not wait for its server.
 func (r *reaper) watch(abandoned <-chan struct{}) bool {
-	for isStopping := false; r.reap() && (isStopping || !r.hasExited); {
+	for isStopping := false; ; {
+		anyRemain := r.reap()
+		if !anyRemain || r.hasExited && !isStopping {
+			return false
+		}
 		if isStopping {
 			r.terminateAdopted()
 		}
@@ -110,7 +116,6 @@ func (r *reaper) watch(abandoned <-chan struct{}) bool {
 			isStopping = true
 		}
 	}
-	return false
 }
 
 // reap collects the children that have exited, and reports whether any remain.
@@ -143,7 +148,11 @@ func (r *reaper) terminateAdopted() {
 
 // killAll kills one generation after another, because the children of a killed process become this process's own.
 func (r *reaper) killAll() {
-	for r.reap() {
+	for {
+		anyRemain := r.reap()
+		if !anyRemain {
+			return
+		}
 		for _, pid := range children() {
 			_ = unix.Kill(pid, unix.SIGKILL)
 		}

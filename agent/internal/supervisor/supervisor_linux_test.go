@@ -145,13 +145,13 @@ func TestProgramEndsWithAKilledSupervisor(t *testing.T) {
 	}
 }
 
-// stalledWriter reports its first write, and blocks in it until the test ends.
-type stalledWriter struct {
+// blockedWriter reports its first write, and blocks in it until the test ends.
+type blockedWriter struct {
 	t       *testing.T
 	written chan struct{}
 }
 
-func (w stalledWriter) Write([]byte) (int, error) {
+func (w blockedWriter) Write([]byte) (int, error) {
 	close(w.written)
 	<-w.t.Context().Done()
 	return 0, io.ErrClosedPipe
@@ -160,7 +160,7 @@ func (w stalledWriter) Write([]byte) (int, error) {
 // Once the supervisor has been collected, its ID may name the session of a stranger. The end of the output comes later than that.
 func TestSessionOfADeadSupervisorEndsBeforeItsOutput(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGQUIT} {
-		w := stalledWriter{t, make(chan struct{})}
+		w := blockedWriter{t, make(chan struct{})}
 		tree, err := Start(program("script"), w)
 		if err != nil {
 			t.Fatal(err)

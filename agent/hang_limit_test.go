@@ -13,7 +13,7 @@ import (
 // withSilentServer runs f without Config.HangWait.
 func withSilentServer(t *testing.T, f func(t *testing.T, h *hangFixture)) {
 	withHangWatch(t, func(t *testing.T, h *hangFixture) {
-		h.patience.fixed = 0
+		h.limit.fixed = 0
 		h.hangs.Store(true)
 		f(t, h)
 	})
@@ -21,14 +21,14 @@ func withSilentServer(t *testing.T, f func(t *testing.T, h *hangFixture)) {
 
 // request is like exchange.attempt. end takes the cause for which the request ends without a response.
 func (h *hangFixture) request() (end func(cause error)) {
-	start, endRequest := time.Now(), h.patience.beginRequest()
+	start, endRequest := time.Now(), h.limit.beginRequest()
 	h.beginWait()
 	return func(cause error) {
 		ctx, cancel := context.WithCancelCause(context.Background())
 		cancel(cause)
 		h.endWait(false)
 		endRequest()
-		h.patience.noteCanceled(ctx, time.Since(start))
+		h.limit.noteCanceled(ctx, time.Since(start))
 	}
 }
 
@@ -62,7 +62,7 @@ func TestBlockedServerKeepsItsRoomsUntilItsRequestTimesOut(t *testing.T) {
 
 func TestHangWaitEndsARequestThatStillWaits(t *testing.T) {
 	withSilentServer(t, func(_ *testing.T, h *hangFixture) {
-		h.patience.fixed = 6 * time.Second
+		h.limit.fixed = 6 * time.Second
 		h.request()
 		h.expectAfter(7500*time.Millisecond, sdk.Degraded, sdk.Failed)
 	})

@@ -1,0 +1,73 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// defaultHangLimit is the default of the nodes' --request-timeout.
+const defaultHangLimit = time.Minute
+
+// hangLimit decides how long a server that answers nothing keeps its rooms. A server with one thread is just as silent during a slow
+// request or message, so by default it gets the time that a node gives a request. The agent is not told that time, but it sees
+// when a node ends a request. It is safe for concurrent use.
+type hangLimit struct {
+	fixed time.Duration // Config.HangWait, which replaces all other rules unless it is 0; constant
+
+	mu       sync.Mutex              // guards the fields below
+	requests map[*time.Time]struct{} // the start of each request that awaits its response
+	timeout  time.Duration           // how long a request had waited when its node gave up; 0 if none has since the last answer
+}
+
+// beginRequest precedes a request or an upgrade whose wait a node limits. The caller must call end after that wait.
+func (l *hangLimit) beginRequest() (end func()) {
+	began := new(time.Now())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.requests == nil {
+		l.requests = map[*time.Time]struct{}{}
+	}
+	l.requests[began] = struct{}{}
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.requests, began)
+	}
+}
+
+// noteCanceled learns the nodes' timeout from a request that has reached it. A client that leaves earlier teaches nothing.
+func (l *hangLimit) noteCanceled(request context.Context, waited time.Duration) {
+	if !errors.Is(context.Cause(request), context.DeadlineExceeded) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.timeout = max(l.timeout, waited)
+}
+
+// reset follows each answer of the server.
+func (l *hangLimit) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.timeout = 0
+}
+
+// allows reports whether a server that has been silent since the given time still keeps its rooms. A request that began after the
+// silence was noticed cannot be its cause, and a series of them would keep the rooms for ever.
+func (l *hangLimit) allows(silentSince time.Time) bool {
+	silence := time.Since(silentSince)
+	if l.fixed > 0 {
+		return silence < l.fixed
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for began := range l.requests {
+		if began.Sub(silentSince) <= probeAfter {
+			return true
+		}
+	}
+	return silence < min(cmp.Or(l.timeout, defaultHangLimit), defaultHangLimit)
+}
