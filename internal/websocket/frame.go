@@ -26,3 +26,36 @@ func AppendMasked(dst []byte, op ws.OpCode, payload []byte, mask [4]byte) []byte
 	ws.Cipher(dst[len(dst)-len(payload):], mask, 0)
 	return dst
 }
+
+// headerSize returns the size of the header that begins with b, as far as b shows it.
+func headerSize(b []byte) int {
+	if len(b) < 2 {
+		return 2
+	}
+	size := 2 + int(b[1]>>7)*4
+	switch b[1] & 0x7f {
+	case 126:
+		size += 2
+	case 127:
+		size += 8
+	}
+	return size
+}
+
+// parseHeader is ws.ReadHeader without its allocations. b is exactly one header.
+func parseHeader(b []byte) (ws.Header, error) {
+	h := ws.Header{Fin: b[0]&0x80 != 0, Rsv: b[0] >> 4 & 7, OpCode: ws.OpCode(b[0] & 0x0f), Masked: b[1]&0x80 != 0, Length: int64(b[1] & 0x7f)}
+	switch h.Length {
+	case 126:
+		h.Length = int64(binary.BigEndian.Uint16(b[2:]))
+	case 127:
+		h.Length = int64(binary.BigEndian.Uint64(b[2:]))
+	}
+	if h.Length < 0 {
+		return h, ws.ErrHeaderLengthMSB
+	}
+	if h.Masked {
+		h.Mask = [4]byte(b[len(b)-4:])
+	}
+	return h, nil
+}

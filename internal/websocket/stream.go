@@ -1,7 +1,6 @@
 package websocket
 
 import (
-	"bytes"
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
@@ -24,21 +23,27 @@ const maxFrame = 64 << 10
 // timeout can be repeated.
 type Stream struct {
 	net.Conn
-	side ws.State
+	side ws.State // ws.StateServerSide or ws.StateClientSide
+
+	// CheckFrame, if set before the first Read, replaces the checks of each frame's header. Its error ends the stream, and Read
+	// returns it as it is. It must limit the size of control frames.
+	CheckFrame func(h ws.Header) error
+	// PongInRead, if set before the first Read, makes Read itself answer each ping. It must be false below a pipe.Reader.
+	PongInRead bool
 
 	// The reading goroutine owns these fields.
 	r       io.Reader
 	state   ws.State  // side, and whether a message is unfinished
 	head    []byte    // the received part of the next header
-	frame   ws.Header // the current frame
+	frame   ws.Header // the current frame, or the last one if done equals its length
 	done    int64     // bytes of its payload that have been read
-	control []byte    // the payload of a control frame
-	err     error     // what has ended the stream
+	control []byte    // the received part of its payload, if it is a control frame
+	err     error     // what has ended the stream; nil until then
 
-	ping atomic.Pointer[[]byte] // the latest ping that has no answer yet
+	ping atomic.Pointer[[]byte] // the latest ping that has no answer yet; while it is set, a goroutine is about to answer
 
 	mu        sync.Mutex // serializes writes
-	sentClose bool
+	sentClose bool       // CloseWrite was called; guarded by mu
 }
 
 // NewStream returns the stream on an upgraded connection. It reads from r, which yields what has followed the handshake and then the
@@ -62,15 +67,30 @@ func (c *Stream) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
+// CloseFrame returns the payload of the close frame that has ended the stream, if one has. Only the reading goroutine may call it.
+func (c *Stream) CloseFrame() (payload []byte, ok bool) {
+	if c.frame.OpCode != ws.OpClose || c.done < c.frame.Length {
+		return nil, false
+	}
+	return c.control, true
+}
+
+// Truncated reports whether the input so far ends within a header or a control frame. Only the reading goroutine may call it.
+func (c *Stream) Truncated() bool {
+	return len(c.head) > 0 || len(c.control) > 0 && c.done < c.frame.Length
+}
+
 // decode moves the stream's bytes in b to the front, and returns their number.
 func (c *Stream) decode(b []byte) (n int) {
 	for rest := b; len(rest) > 0 && c.err == nil; {
 		if c.done == c.frame.Length {
-			c.head, rest = append(c.head, rest[0]), rest[1:]
+			c.head = append(c.head, rest[0])
+			rest = rest[1:]
 			if len(c.head) < headerSize(c.head) {
 				continue
 			}
-			if c.err = c.beginFrame(); c.err != nil {
+			c.err = c.beginFrame()
+			if c.err != nil {
 				break
 			}
 		}
@@ -78,33 +98,47 @@ func (c *Stream) decode(b []byte) (n int) {
 		if c.frame.Masked {
 			ws.Cipher(part, c.frame.Mask, int(c.done%4))
 		}
-		c.done, rest = c.done+int64(len(part)), rest[len(part):]
+		c.done += int64(len(part))
+		rest = rest[len(part):]
 		if !c.frame.OpCode.IsControl() {
 			n += copy(b[n:], part)
-		} else if c.control = append(c.control, part...); c.done == c.frame.Length {
-			c.handleControl()
+			continue
+		}
+		c.control = append(c.control, part...)
+		if c.done == c.frame.Length {
+			c.err = c.handleControl()
 		}
 	}
 	return n
 }
 
-// headerSize returns the size of the header that begins with b, as far as b shows it.
-func headerSize(b []byte) int {
-	if len(b) < 2 {
-		return 2
+// beginFrame makes the complete header in c.head the current frame.
+func (c *Stream) beginFrame() error {
+	h, err := c.checkedHeader()
+	if err != nil {
+		return err
 	}
-	size := 2 + int(b[1]>>7)*4
-	switch b[1] & 0x7f {
-	case 126:
-		size += 2
-	case 127:
-		size += 8
+	if !h.OpCode.IsControl() {
+		c.state = c.side
+		if !h.Fin {
+			c.state = c.side.Set(ws.StateFragmented)
+		}
 	}
-	return size
+	c.frame = h
+	c.done = 0
+	c.head = c.head[:0]
+	c.control = nil
+	return nil
 }
 
-func (c *Stream) beginFrame() error {
-	h, err := ws.ReadHeader(bytes.NewReader(c.head))
+func (c *Stream) checkedHeader() (ws.Header, error) {
+	h, err := parseHeader(c.head)
+	if c.CheckFrame != nil {
+		if err != nil {
+			return h, err
+		}
+		return h, c.CheckFrame(h)
+	}
 	if err == nil {
 		err = ws.CheckHeader(h, c.state)
 	}
@@ -112,29 +146,45 @@ func (c *Stream) beginFrame() error {
 		err = errors.New("got text, want binary")
 	}
 	if err != nil {
-		return fmt.Errorf("read WebSocket frame: %w", err)
+		return h, fmt.Errorf("read WebSocket frame: %w", err)
 	}
-	if !h.OpCode.IsControl() {
-		if c.state = c.side; !h.Fin {
-			c.state = c.side.Set(ws.StateFragmented)
-		}
+	return h, nil
+}
+
+// handleControl handles a complete control frame. An error ends the stream.
+func (c *Stream) handleControl() error {
+	switch {
+	case c.frame.OpCode == ws.OpClose:
+		return io.EOF
+	case c.frame.OpCode == ws.OpPing && c.PongInRead:
+		return c.WriteFrame(ws.OpPong, c.control)
+	case c.frame.OpCode == ws.OpPing:
+		c.pongLater(c.control)
 	}
-	c.frame, c.done, c.head, c.control = h, 0, c.head[:0], nil
 	return nil
 }
 
-func (c *Stream) handleControl() {
-	switch payload := c.control; {
-	case c.frame.OpCode == ws.OpClose:
-		c.err = io.EOF
-	case c.frame.OpCode == ws.OpPing && c.ping.Swap(&payload) == nil:
-		// A failed write closes the socket, which waits for the callback of a pipe.Reader. So the reader must not write.
-		go func() {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			_ = c.send(c.appendFrame(pipe.TakeBuffer(ws.MaxHeaderSize), ws.OpPong, *c.ping.Swap(nil))) // the next Read fails too
-		}()
+// pongLater answers the latest ping from another goroutine. A failed write closes the socket, which waits for the callback of a
+// pipe.Reader, so such a reader must not write.
+func (c *Stream) pongLater(payload []byte) {
+	unanswered := c.ping.Swap(&payload)
+	if unanswered != nil {
+		return
 	}
+	go func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		latest := c.ping.Swap(nil)
+		_ = c.send(c.appendFrame(pipe.TakeBuffer(ws.MaxHeaderSize), ws.OpPong, *latest)) // the next Read fails too
+	}()
+}
+
+// WriteFrame sends one unfragmented frame of any size, for a peer that minds the boundaries of messages.
+func (c *Stream) WriteFrame(op ws.OpCode, payload []byte) error {
+	b := c.appendFrame(pipe.TakeBuffer(len(payload)+ws.MaxHeaderSize), op, payload)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.send(b)
 }
 
 // Write sends p with one write to the connection.

@@ -113,3 +113,19 @@ func FuzzReadDoesNotDependOnChunks(f *testing.F) {
 		}
 	})
 }
+
+func FuzzHeaderIsParsedAsByTheLibrary(f *testing.F) {
+	for _, header := range []string{"8200", "f18101020304", "027e0100", "89fe010001020304", "827f0000000100000000", "827f8000000000000000"} {
+		f.Add(testenv.Unhex(header))
+	}
+	f.Fuzz(func(t *testing.T, input []byte) {
+		size := headerSize(input)
+		if len(input) < size {
+			return
+		}
+		want, wantErr := ws.ReadHeader(bytes.NewReader(input))
+		if got, err := parseHeader(input[:size]); err != wantErr || err == nil && got != want {
+			t.Errorf("got %+v, %v; want %+v, %v", got, err, want, wantErr)
+		}
+	})
+}

@@ -97,7 +97,7 @@ func (t *quicTransport) openSocket() (*quic.Transport, error) {
 }
 
 func (t *quicTransport) Receive(b []byte) ([]byte, error) {
-	b, err := readSome(t.stream, t.stream, b)
+	b, err := receive(t.stream, b)
 	t.requestPing()
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.ErrorMessage != "" {
 		err = fmt.Errorf("QUIC connection closed: %s", closed.ErrorMessage)

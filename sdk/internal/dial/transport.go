@@ -126,7 +126,7 @@ type tcpTransport struct{ net.Conn }
 // OverConn returns the transport that writes its frames to nc as they are.
 func OverConn(nc net.Conn) Transport { return &tcpTransport{nc} }
 
-func (t *tcpTransport) Receive(b []byte) ([]byte, error) { return readSome(t.Conn, t.Conn, b) }
+func (t *tcpTransport) Receive(b []byte) ([]byte, error) { return receive(t.Conn, b) }
 func (t *tcpTransport) Send(b []byte) error              { return writeAll(t.Conn, b) }
 func (t *tcpTransport) ExtendWriteDeadline() error       { return extendWriteDeadline(t.Conn) }
 func (t *tcpTransport) Datagrams() Datagrams             { return nil }
@@ -139,10 +139,16 @@ type socket interface {
 	SetWriteDeadline(t time.Time) error
 }
 
-func readSome(r io.Reader, s socket, b []byte) ([]byte, error) {
-	if err := s.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
+// receive reads from s with a new deadline, and appends the bytes to b.
+func receive(s socket, b []byte) ([]byte, error) {
+	if err := extendReadDeadline(s); err != nil {
 		return b, err
 	}
+	return appendRead(b, s)
+}
+
+// appendRead reads once from r, and appends the bytes to b. It returns an error only without bytes.
+func appendRead(b []byte, r io.Reader) ([]byte, error) {
 	if cap(b)-len(b) < max(minRead, cap(b)/2) {
 		b = append(make([]byte, 0, 2*max(cap(b), minRead)), b...)
 	}
@@ -155,6 +161,10 @@ func readSome(r io.Reader, s socket, b []byte) ([]byte, error) {
 		b = append(make([]byte, 0, 2*cap(b)), b...)
 	}
 	return b, err
+}
+
+func extendReadDeadline(s socket) error {
+	return s.SetReadDeadline(time.Now().Add(readTimeout))
 }
 
 func extendWriteDeadline(s socket) error {

@@ -11,16 +11,13 @@ import (
 
 // One process may run thousands of clients, so a read buffer is large only if the input has been.
 func TestClientReadBufferGrowsWithItsInput(t *testing.T) {
-	nc, peer := net.Pipe()
-	defer nc.Close()
-	defer peer.Close()
-	b, err := readSome(strings.NewReader("small"), nc, nil)
+	b, err := appendRead(nil, strings.NewReader("small"))
 	if err != nil || cap(b) > 1<<10 {
 		t.Errorf("a small message has a buffer of %d bytes (error: %v)", cap(b), err)
 	}
 	flood := bytes.NewReader(make([]byte, 1<<20))
 	for range 16 {
-		b, err = readSome(flood, nc, b[:0])
+		b, err = appendRead(b[:0], flood)
 	}
 	if err != nil || len(b) < 32<<10 || len(b) > 64<<10 {
 		t.Errorf("a read of a flood returns %d bytes (error: %v)", len(b), err)

@@ -3,16 +3,14 @@ package dial
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/gobwas/ws"
 
@@ -28,13 +26,33 @@ const (
 
 // wsTransport is a WebSocket with the native subprotocol.
 type wsTransport struct {
-	tcpTransport
-	closeError func(code wire.Code, reason string) error
-	r          io.Reader
-	remaining  int64 // unread payload bytes of the current frame
+	tcpTransport // the connection below stream
+	stream       *websocket.Stream
+	closeError   func(code wire.Code, reason string) error // builds the error for a close frame with a code
+}
 
-	mu  sync.Mutex // serializes writes of messages and pongs
-	out []byte
+// timedConn gives each read and write of a WebSocket its own deadline, so that pings count as input and pongs have time to leave.
+type timedConn struct {
+	net.Conn
+	r *bufio.Reader // yields what has followed the handshake, and then the input of Conn
+}
+
+func (c *timedConn) Read(p []byte) (int, error) {
+	if err := extendReadDeadline(c.Conn); err != nil {
+		return 0, err
+	}
+	n, err := c.r.Read(p)
+	if n > 0 { // the next read fails again, and until then the frames may have a better reason
+		return n, nil
+	}
+	return 0, err
+}
+
+func (c *timedConn) Write(p []byte) (int, error) {
+	if err := writeAll(c.Conn, p); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // connectWebSocket connects to the node at u, whose path is the prefix of a proxy. If nothing is served under that path, it
@@ -56,61 +74,52 @@ func (d *Dialer) connectWebSocket(ctx context.Context, u *url.URL, options webso
 		conn.Conn.Close()
 		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s; check that the address belongs to a Trunkline node", u, subprotocol)
 	}
-	return &wsTransport{tcpTransport: tcpTransport{conn.Conn}, closeError: d.CloseError, r: bufio.NewReader(conn.Reader)}, nil
+	return d.overWebSocket(conn.Conn, conn.Reader), nil
+}
+
+// overWebSocket returns the transport on an upgraded connection, whose input r yields.
+func (d *Dialer) overWebSocket(nc net.Conn, r io.Reader) Transport {
+	timed := &timedConn{nc, bufio.NewReader(r)}
+	stream := websocket.NewStream(timed, timed, ws.StateClientSide)
+	stream.CheckFrame = checkFrame
+	stream.PongInRead = true
+	return &wsTransport{tcpTransport{nc}, stream, d.CloseError}
+}
+
+func checkFrame(h ws.Header) error {
+	switch {
+	case h.Masked:
+		return errors.New("read from node: WebSocket frames from a server must not be masked")
+	case h.Rsv != 0:
+		return fmt.Errorf("read from node: WebSocket frame has reserved bits %03b set", h.Rsv)
+	case h.OpCode.IsControl() && h.Length > ws.MaxControlFramePayloadSize:
+		return fmt.Errorf("read from node: WebSocket control frame of %d bytes exceeds the limit of %d", h.Length, ws.MaxControlFramePayloadSize)
+	case h.OpCode == ws.OpText:
+		return errors.New("read from node: got a WebSocket text message, want binary")
+	case h.Length > maxWSRead:
+		return fmt.Errorf("read from node: WebSocket frame of %d bytes exceeds the limit of %d", h.Length, maxWSRead)
+	}
+	return nil
 }
 
 // Receive appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames.
 func (t *wsTransport) Receive(b []byte) ([]byte, error) {
-	for t.remaining == 0 {
-		if err := t.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
-			return b, err
-		}
-		h, err := ws.ReadHeader(t.r)
-		if err != nil {
-			return b, err
-		}
-		switch {
-		case h.Masked:
-			return b, errors.New("read from node: WebSocket frames from a server must not be masked")
-		case h.Rsv != 0:
-			return b, fmt.Errorf("read from node: WebSocket frame has reserved bits %03b set", h.Rsv)
-		case h.OpCode.IsControl():
-			if err := t.handleControl(h); err != nil {
-				return b, err
-			}
-		case h.OpCode == ws.OpText:
-			return b, errors.New("read from node: got a WebSocket text message, want binary")
-		case h.Length > maxWSRead:
-			return b, fmt.Errorf("read from node: WebSocket frame of %d bytes exceeds the limit of %d", h.Length, maxWSRead)
-		default:
-			t.remaining = h.Length
-		}
+	b, err := appendRead(b, t.stream)
+	if err != io.EOF {
+		return b, err
 	}
-	before := len(b)
-	b, err := readSome(io.LimitReader(t.r, t.remaining), t.Conn, b)
-	t.remaining -= int64(len(b) - before)
-	return b, err
-}
-
-func (t *wsTransport) handleControl(h ws.Header) error {
-	if h.Length > ws.MaxControlFramePayloadSize {
-		return fmt.Errorf("read from node: WebSocket control frame of %d bytes exceeds the limit of %d", h.Length, ws.MaxControlFramePayloadSize)
+	if t.stream.Truncated() {
+		return b, io.ErrUnexpectedEOF
 	}
-	payload := make([]byte, h.Length)
-	if _, err := io.ReadFull(t.r, payload); err != nil {
-		return err
+	payload, ok := t.stream.CloseFrame()
+	if !ok {
+		return b, io.EOF
 	}
-	switch h.OpCode {
-	case ws.OpPing:
-		return t.writeFrame(ws.OpPong, payload)
-	case ws.OpClose:
-		_ = t.writeFrame(ws.OpClose, payload[:min(len(payload), 2)])
-		if len(payload) < 2 {
-			return io.EOF
-		}
-		return t.closeError(wire.Code(binary.BigEndian.Uint16(payload)), string(payload[2:]))
+	_ = t.stream.WriteFrame(ws.OpClose, payload[:min(len(payload), 2)])
+	if len(payload) < 2 {
+		return b, io.EOF
 	}
-	return nil
+	return b, t.closeError(wire.Code(binary.BigEndian.Uint16(payload)), string(payload[2:]))
 }
 
 // Send sends b as one or more WebSocket messages. It never splits a native frame across messages.
@@ -127,20 +136,10 @@ func (t *wsTransport) Send(b []byte) error {
 			}
 			n += size
 		}
-		if err := t.writeFrame(ws.OpBinary, b[:n]); err != nil {
+		if err := t.stream.WriteFrame(ws.OpBinary, b[:n]); err != nil {
 			return err
 		}
 		b = b[n:]
 	}
 	return nil
-}
-
-// writeFrame writes one WebSocket frame. It masks the payload, as RFC 6455 requires of clients.
-func (t *wsTransport) writeFrame(op ws.OpCode, payload []byte) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var mask [4]byte
-	rand.Read(mask[:])
-	t.out = websocket.AppendMasked(t.out[:0], op, payload, mask)
-	return writeAll(t.Conn, t.out)
 }
