@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// A read buffer starts at minBuffer, which is large enough for any datagram. The buffer doubles whenever a read fills
-	// it, but grows beyond maxBuffer only to fit a single large message.
+	// A read buffer starts at minBuffer, which is large enough for any datagram. The buffer doubles whenever a read nearly
+	// fills it, but grows beyond maxBuffer only to fit a single large message.
 	minBuffer = 2 << 10
 	maxBuffer = 64 << 10
 	// maxMessage is a node's default limit on message size, in bytes.
@@ -34,7 +34,7 @@ type conn struct {
 
 	buf       []byte
 	unread    []byte // the part of buf that is not parsed yet
-	full      bool   // whether the last read filled buf
+	full      bool   // whether the last read nearly filled buf; a webSocketStream drops headers, and so never fills it
 	fragments []byte // payload received so far for a fragmented WebSocket message
 
 	out     []byte // queued frames
@@ -96,7 +96,8 @@ func (c *conn) fill() error {
 	}
 	kept := copy(c.buf, c.unread)
 	n, err := c.nc.Read(c.buf[kept:])
-	c.unread, c.full = c.buf[:kept+n], kept+n == len(c.buf)
+	c.unread = c.buf[:kept+n]
+	c.full = kept+n > len(c.buf)*3/4
 	if n > 0 {
 		return nil
 	}
@@ -166,9 +167,11 @@ func (c *conn) nextFrame(f *wire.Frame) (bool, error) {
 // readFrame is like nextFrame, but waits for the frame.
 func (c *conn) readFrame(f *wire.Frame) error {
 	for {
-		if ok, err := c.nextFrame(f); ok || err != nil {
+		ok, err := c.nextFrame(f)
+		if ok || err != nil {
 			return err
-		} else if err := c.fill(); err != nil {
+		}
+		if err := c.fill(); err != nil {
 			return err
 		}
 	}

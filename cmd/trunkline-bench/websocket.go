@@ -1,10 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/url"
@@ -36,36 +36,31 @@ func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	if t.transport.legacy {
 		return nc, nil
 	}
-	messages := newConn(nc, true)
+	var input io.Reader = nc
 	if early != nil { // only NATS sends frames before the client does
-		messages.unread, _ = early.Peek(early.Buffered())
+		input = io.MultiReader(io.LimitReader(early, int64(early.Buffered())), nc)
 	}
-	return &webSocketStream{Conn: nc, messages: messages}, nil
+	stream := websocket.NewStream(nc, input, ws.StateClientSide)
+	stream.PongInRead = true
+	return webSocketStream{stream}, nil
 }
 
-// webSocketStream adapts a WebSocket to a byte stream. Each write becomes one binary message.
-type webSocketStream struct {
-	net.Conn
-	messages *conn
-	unread   bytes.Buffer
-}
+// webSocketStream is a byte stream in which each write becomes one binary message, and a close frame an sdk.CloseError.
+type webSocketStream struct{ *websocket.Stream }
 
-func (s *webSocketStream) Read(p []byte) (int, error) {
-	for s.unread.Len() == 0 {
-		err := s.messages.receive(func(message []byte) error {
-			s.unread.Write(message)
-			return nil
-		})
-		if err != nil {
-			return 0, err
-		}
+func (s webSocketStream) Read(p []byte) (int, error) {
+	n, err := s.Stream.Read(p)
+	if payload, isClosed := s.CloseFrame(); isClosed && err != nil {
+		code, reason := ws.ParseCloseFrameData(payload)
+		err = closeError(int(code), reason)
 	}
-	return s.unread.Read(p)
+	return n, err
 }
 
-func (s *webSocketStream) Write(p []byte) (int, error) { return len(p), s.messages.send(p) }
+func (s webSocketStream) Write(p []byte) (int, error) { return len(p), s.WriteFrame(ws.OpBinary, p) }
 
-// parseWebSocket calls handle for each complete message in the buffer and responds to pings.
+// parseWebSocket calls handle for each complete message in the buffer and responds to pings. It serves the Hathora protocol and the
+// baseline server, which need the boundaries of messages that a websocket.Stream drops.
 func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 	for {
 		f, n, err := splitFrame(c.unread)
@@ -82,6 +77,7 @@ func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 		case f.Header.OpCode == ws.OpPing:
 			err = c.write(appendClientFrame(nil, ws.OpPong, f.Payload))
 		case f.Header.OpCode == ws.OpPong:
+			continue
 		case !f.Header.Fin:
 			c.fragments = append(c.fragments, f.Payload...)
 		case f.Header.OpCode == ws.OpContinuation:
@@ -105,18 +101,21 @@ func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 	f.Header.Fin = b[0]&0x80 != 0
 	f.Header.OpCode = ws.OpCode(b[0] & 0x0f)
 	masked := b[1]&0x80 != 0
-	size, at := uint64(b[1]&0x7f), 2
+	size := uint64(b[1] & 0x7f)
+	at := 2
 	switch size {
 	case 126:
 		if len(b) < 4 {
 			return f, 0, nil
 		}
-		size, at = uint64(binary.BigEndian.Uint16(b[2:])), 4
+		size = uint64(binary.BigEndian.Uint16(b[2:]))
+		at = 4
 	case 127:
 		if len(b) < 10 {
 			return f, 0, nil
 		}
-		size, at = binary.BigEndian.Uint64(b[2:]), 10
+		size = binary.BigEndian.Uint64(b[2:])
+		at = 10
 	}
 	if size > maxMessage {
 		return f, 0, fmt.Errorf("WebSocket frame of %d bytes exceeds the 1 MiB limit", size)
