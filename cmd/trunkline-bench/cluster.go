@@ -88,11 +88,14 @@ func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
 	defer e.group.Kill() // nodes that stop together would each wait for the others
 	otherLoad := trackOtherLoad()
 	defer func() { r.OtherLoad = otherLoad() }()
-	nodes, err := startRegionalCluster(ctx, e, binaryPath(c.Binary), r.Nodes)
-	if err != nil {
+	nodes := new(servedCluster)
+	if err := nodes.start(ctx, e, binaryPath(c.Binary), r.Nodes, regionalFlags); err != nil {
 		return err
 	}
-	m := &clusterMeasurement{regionalCluster: nodes, result: r, duration: c.Duration}
+	if err := nodes.findLeader(ctx); err != nil {
+		return err
+	}
+	m := &clusterMeasurement{servedCluster: nodes, result: r, duration: c.Duration}
 	if err := m.measureEmpty(ctx); err != nil {
 		return err
 	}
@@ -118,7 +121,7 @@ func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
 
 // clusterMeasurement runs the phases of the benchmark on one cluster.
 type clusterMeasurement struct {
-	*regionalCluster
+	*servedCluster
 	result   *clusterResult
 	duration time.Duration
 	token    string
@@ -153,7 +156,8 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 	m.result.add("idle CPU of a follower with a backend, ms/s", 1e3*idle.followerCPU/idle.seconds)
 	// A node's first login opens its connections to all others, which a busy cluster has already.
 	for i := range m.nodes {
-		if m.token, err = m.logIn(ctx, i); err != nil {
+		m.token, err = m.logIn(ctx, i)
+		if err != nil {
 			return fmt.Errorf("log in: %w", err)
 		}
 	}
@@ -208,18 +212,20 @@ func (m *clusterMeasurement) measureSteady(ctx context.Context, d time.Duration)
 }
 
 // addElections reports the number of Raft terms since the last call, or since the cluster has formed.
-func (m *clusterMeasurement) addElections(ctx context.Context, name string) (err error) {
+func (m *clusterMeasurement) addElections(ctx context.Context, name string) error {
 	before := m.term
-	if err = m.findLeader(ctx); err == nil {
-		m.result.add(name, m.term-before)
+	if err := m.findLeader(ctx); err != nil {
+		return err
 	}
-	return err
+	m.result.add(name, m.term-before)
+	return nil
 }
 
 // sendAtRate starts each request on schedule, however long the earlier ones take. It stops at the first error.
 func sendAtRate(ctx context.Context, count, perSecond int, request func(context.Context, int) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
-	start, interval := time.Now(), time.Second/time.Duration(perSecond)
+	start := time.Now()
+	interval := time.Second / time.Duration(perSecond)
 	for i := 0; i < count && chans.Sleep(groupCtx, time.Until(start.Add(time.Duration(i)*interval))); i++ {
 		group.Go(func() error { return request(groupCtx, i) })
 	}

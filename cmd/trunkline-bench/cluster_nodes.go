@@ -1,13 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -16,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Each node has its own loopback address, and listens on these ports.
+// In the benchmark `cluster`, each node has its own loopback address, and listens on these ports.
 const (
 	clientPort = ":7080"
 	tunnelPort = ":7147"
@@ -29,50 +27,35 @@ const (
 	maxClusterNodes = 250
 )
 
-// regionalCluster is a cluster of `trunkline serve` processes in five regions, with their data on disk. The regions are only
-// labels: loopback adds no delay.
-type regionalCluster struct {
+// servedCluster is a cluster of `trunkline serve` processes with their data on disk, and one app.
+type servedCluster struct {
 	nodes  []*process.Dev
-	secret string
+	secret string // of the app
 	client *http.Client
-	leader *process.Dev // set by findLeader, like term
-	term   float64
+	leader *process.Dev // nil before findLeader
+	term   float64      // the Raft term at the last findLeader
 }
 
-func startRegionalCluster(ctx context.Context, e *environment, binary string, size int) (*regionalCluster, error) {
-	e.group.Trunkline = binary
-	key, err := e.group.CreateKeyFile(ctx, e.dir, "bench")
-	if err != nil {
-		return nil, err
+// start launches the nodes. flags returns those of node i, including its addresses.
+func (c *servedCluster) start(ctx context.Context, e *environment, binary string, size int, flags func(i int) []string) (err error) {
+	c.secret = rand.Text()
+	c.client = &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}
+	c.nodes, err = e.launch(ctx, clusterPlan{binary: binary, size: size, serve: true, disk: true, flags: flags})
+	return err
+}
+
+// regionalFlags spreads the nodes over five regions. The regions are only labels: loopback adds no delay.
+func regionalFlags(i int) []string {
+	ip := fmt.Sprintf("127.0.1.%d", i+1)
+	return []string{
+		"--region", fmt.Sprintf("region-%d", i%regions+1), "--profile=multi-region", "--bind-addr", ip, "--advertise-addr", ip,
+		"--client-addr", clientPort, "--tunnel-addr", tunnelPort, "--admin-addr", ip + adminPort, "--node-addr", nodePort,
+		"--apps=open", "--limit-logins-per-ip=10000", "--drain=1ms",
 	}
-	c := &regionalCluster{secret: rand.Text(), client: &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}}
-	for i := range size {
-		name, ip := fmt.Sprintf("node-%d", i+1), fmt.Sprintf("127.0.1.%d", i+1)
-		args := []string{
-			"serve", "--node-id", name, "--region", fmt.Sprintf("region-%d", i%regions+1), "--profile=multi-region",
-			"--data-dir", filepath.Join(e.dir, name), "--key-file", key, "--bind-addr", ip, "--advertise-addr", ip,
-			"--client-addr", clientPort, "--tunnel-addr", tunnelPort, "--admin-addr", ip + adminPort, "--node-addr", nodePort,
-			"--tls=off", "--apps=open", "--limit-logins-per-ip=10000", "--pprof", "--log-level=warn", "--drain=1ms",
-		}
-		if i > 0 {
-			args = append(args, "--join", c.nodes[0].Node)
-		}
-		p, err := e.group.Start(ctx, process.Command{Name: name, Path: binary, Args: args})
-		if err != nil {
-			return nil, err
-		}
-		ports := process.Ports{Client: ip + clientPort, Tunnel: ip + tunnelPort, Admin: ip + adminPort, Node: ip + nodePort}
-		c.nodes = append(c.nodes, &process.Dev{Process: p, Ports: ports})
-		// Nodes start one at a time. They all dial from 127.0.0.1, and a node limits the handshakes from one address.
-		if err := process.WaitForCluster(ctx, c.nodes); err != nil {
-			return nil, cmp.Or(c.checkRunning(), fmt.Errorf("%w; output of %s: %s", err, name, p.Tail()))
-		}
-	}
-	return c, c.findLeader(ctx)
 }
 
 // attachBackends runs one native backend for each node, in this process, until stop is called.
-func (c *regionalCluster) attachBackends(ctx context.Context) (stop func(), err error) {
+func (c *servedCluster) attachBackends(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	stop = func() { cancel(); running.Wait() }
@@ -99,12 +82,12 @@ func (c *regionalCluster) attachBackends(ctx context.Context) (stop func(), err 
 }
 
 // api returns the API for request i. Requests go to all nodes in turn.
-func (c *regionalCluster) api(i int) sdk.API {
+func (c *servedCluster) api(i int) sdk.API {
 	return sdk.API{URL: "http://" + c.nodes[i%len(c.nodes)].Client, App: wire.AppIDOf(c.secret).String(), HTTPClient: c.client}
 }
 
 // findLeader records the current leader and its Raft term.
-func (c *regionalCluster) findLeader(ctx context.Context) error {
+func (c *servedCluster) findLeader(ctx context.Context) error {
 	return retry(ctx, setupTimeout, func() error {
 		for _, n := range c.nodes {
 			metrics, err := process.Get(ctx, "http://"+n.Admin+"/metrics")
@@ -112,7 +95,8 @@ func (c *regionalCluster) findLeader(ctx context.Context) error {
 				return fmt.Errorf("%w; output of the node: %s", err, n.Tail())
 			}
 			if numberAfter(metrics, "\ntrunkline_raft_leading ") == 1 {
-				c.leader, c.term = n, numberAfter(metrics, "\ntrunkline_raft_term ")
+				c.leader = n
+				c.term = numberAfter(metrics, "\ntrunkline_raft_term ")
 				return nil
 			}
 		}
@@ -129,7 +113,7 @@ type counters struct {
 }
 
 // read returns the counters without a request to any node.
-func (c *regionalCluster) read(ctx context.Context) (out counters, err error) {
+func (c *servedCluster) read(ctx context.Context) (out counters, err error) {
 	external, fromLeader, err := tcpBytes(ctx, c.leader.PID())
 	if err != nil {
 		return out, err
@@ -139,30 +123,23 @@ func (c *regionalCluster) read(ctx context.Context) (out counters, err error) {
 	if err != nil {
 		return out, err
 	}
-	out.clusterBytes, out.leaderBytes = all-external, fromLeader
+	out.clusterBytes = all - external
+	out.leaderBytes = fromLeader
 	for _, n := range c.nodes {
 		var u usage
-		if u.addProcess(fmt.Sprint(n.PID())); n == c.leader {
+		u.addProcess(fmt.Sprint(n.PID()))
+		if n == c.leader {
 			out.leaderCPU = u.cpuSeconds
 			continue
 		}
 		out.followerCPU += u.cpuSeconds / float64(len(c.nodes)-1)
 		out.followerMemory += u.memoryBytes / float64(len(c.nodes)-1)
 	}
-	return out, c.checkRunning()
-}
-
-func (c *regionalCluster) checkRunning() error {
-	for _, n := range c.nodes {
-		if !n.Running() {
-			return fmt.Errorf("the node at %s has exited: %s", n.Node, n.Tail())
-		}
-	}
-	return nil
+	return out, checkRunning(c.nodes)
 }
 
 // during returns how the counters change while work runs.
-func (c *regionalCluster) during(ctx context.Context, work func() error) (counters, error) {
+func (c *servedCluster) during(ctx context.Context, work func() error) (counters, error) {
 	before, err := c.read(ctx)
 	if err != nil {
 		return counters{}, err

@@ -70,7 +70,8 @@ func (r *crowdResult) addTimes(name string, times []time.Duration) {
 
 // expectNone adds a figure that fails the benchmark unless it is zero.
 func (r *crowdResult) expectNone(name string, n int) {
-	if r.add(name, float64(n)); n > 0 {
+	r.add(name, float64(n))
+	if n > 0 {
 		r.failures = append(r.failures, fmt.Errorf("%s: %d", name, n))
 	}
 }
@@ -116,7 +117,7 @@ func (c *crowdCommand) measure(ctx context.Context, r *crowdResult) error {
 	m := &crowdMeasurement{crowdCommand: c, crowdCluster: crowdCluster{env: e}, result: r}
 	defer m.printWarnings()
 	if err := m.setUp(ctx); err != nil {
-		return fmt.Errorf("set up: %w", errors.Join(err, m.checkRunning()))
+		return fmt.Errorf("set up: %w", errors.Join(err, checkRunning(m.nodes)))
 	}
 	before, err := m.health(ctx)
 	if err != nil {
@@ -158,7 +159,7 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 	if m.Nodes == 0 {
 		m.Nodes = max(needed+1, 3)
 	}
-	if err := m.startNodes(ctx, binaryPath(m.Binary), m.Nodes); err != nil {
+	if err := m.startWithApp(ctx, binaryPath(m.Binary), m.Nodes); err != nil {
 		return err
 	}
 	if err := m.startBackends(ctx, int(m.Conns)); err != nil {
@@ -185,7 +186,9 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 
 // play measures the cluster without a fault.
 func (m *crowdMeasurement) play(ctx context.Context) error {
-	otherLoad, start, before := trackOtherLoad(), time.Now(), m.nodeUsage()
+	otherLoad := trackOtherLoad()
+	start := time.Now()
+	before := m.nodeUsage()
 	load := trackLoad(busySeconds)
 	var ownBefore, ownAfter usage
 	ownBefore.addProcess("self")
@@ -201,7 +204,8 @@ func (m *crowdMeasurement) play(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	after, seconds := m.nodeUsage(), time.Since(start).Seconds()
+	after := m.nodeUsage()
+	seconds := time.Since(start).Seconds()
 	ownAfter.addProcess("self")
 	m.result.OtherLoad = otherLoad()
 	m.result.add("play: share of all processors in use, %", 100*load())

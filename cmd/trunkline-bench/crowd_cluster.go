@@ -2,13 +2,11 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,7 +26,7 @@ const oneThread = "GOMAXPROCS=1"
 
 // crowdCluster has the processes of the benchmark.
 type crowdCluster struct {
-	regionalCluster
+	servedCluster
 	env      *environment
 	backends []*process.Process
 	clients  []clientProcess
@@ -39,36 +37,15 @@ type clientProcess struct {
 	orders net.Conn
 }
 
-// startNodes starts `trunkline serve` with default timeouts, and creates the app. The only raised limit is the share of a node's
+// startWithApp starts the nodes with default timeouts, and creates the app. The only raised limit is the share of a node's
 // file descriptors that one app may use.
-func (c *crowdCluster) startNodes(ctx context.Context, binary string, size int) error {
-	c.secret, c.env.group.Trunkline = rand.Text(), binary
-	c.client = &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}
-	key, err := c.env.group.CreateKeyFile(ctx, c.env.dir, "bench")
-	if err != nil {
-		return err
+func (c *crowdCluster) startWithApp(ctx context.Context, binary string, size int) error {
+	flags := []string{"--bind-addr=127.0.0.1", "--advertise-addr=127.0.0.1", "--limit-conns-per-app=0"}
+	for _, port := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
+		flags = append(flags, "--"+port+"-addr=127.0.0.1:0")
 	}
-	for i := range size {
-		name := fmt.Sprintf("node-%d", i+1)
-		portsFile := filepath.Join(c.env.dir, name+".json")
-		args := append([]string{
-			"serve", "--node-id", name, "--data-dir", filepath.Join(c.env.dir, name), "--key-file", key, "--advertise-addr=127.0.0.1",
-			"--tls=off", "--limit-conns-per-app=0", "--pprof", "--log-level=warn",
-		}, process.DevArgs(portsFile)[1:]...)
-		if i > 0 {
-			args = append(args, "--join", c.nodes[0].Node)
-		}
-		n := new(process.Dev)
-		if n.Process, err = c.env.group.Start(ctx, process.Command{Name: name, Path: binary, Args: args}); err != nil {
-			return err
-		}
-		c.nodes = append(c.nodes, n)
-		if err = retry(ctx, setupTimeout, func() (err error) { n.Ports, err = process.ReadPorts(portsFile); return err }); err == nil {
-			err = process.WaitForCluster(ctx, c.nodes)
-		}
-		if err != nil {
-			return fmt.Errorf("start %s: %w; output: %s", name, err, n.Tail())
-		}
+	if err := c.start(ctx, c.env, binary, size, func(int) []string { return flags }); err != nil {
+		return err
 	}
 	operator, err := admin.NewClient(c.nodes[0].Admin, "", nil)
 	if err == nil {
@@ -188,8 +165,11 @@ func (c *crowdCluster) orderEach(order func(i int) crowdOrder) (crowdReport, err
 
 func (r *crowdReport) add(other crowdReport) {
 	r.RoundTrips = append(r.RoundTrips, other.RoundTrips...)
-	r.Returns, r.Pauses = append(r.Returns, other.Returns...), append(r.Pauses, other.Pauses...)
-	r.Sent, r.Lost, r.Repeated = r.Sent+other.Sent, r.Lost+other.Lost, r.Repeated+other.Repeated
+	r.Returns = append(r.Returns, other.Returns...)
+	r.Pauses = append(r.Pauses, other.Pauses...)
+	r.Sent += other.Sent
+	r.Lost += other.Lost
+	r.Repeated += other.Repeated
 	r.Retried += other.Retried
 	if r.Disconnects == nil {
 		r.Disconnects = map[string]int{}

@@ -50,13 +50,13 @@ type server struct {
 	pids       []int // empty if --target selects a remote node
 }
 
-// startCluster starts the nodes and waits for them to form a cluster. Backends connect to the first node and clients to the
+// startCluster launches `trunkline dev` nodes as the server under test. Backends connect to the first node and clients to the
 // last, so that every message crosses a link if there are several nodes.
 func (e *environment) startCluster(ctx context.Context, binary string, size int, disk bool, flags ...string) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	e.group.Trunkline = binary
-	nodes, err := e.group.StartNodes(ctx, e.dir, size, disk, append(flags, "--pprof", "--log-level=warn", "--drain=1ms")...)
+	flags = append(flags, "--drain=1ms")
+	nodes, err := e.launch(ctx, clusterPlan{binary: binary, size: size, disk: disk, flags: func(int) []string { return flags }})
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +65,6 @@ func (e *environment) startCluster(ctx context.Context, binary string, size int,
 	for _, n := range nodes {
 		s.pids = append(s.pids, n.PID())
 		s.adminURLs = append(s.adminURLs, "http://"+n.Admin)
-	}
-	if err := process.WaitForCluster(ctx, nodes); err != nil {
-		return nil, err
 	}
 	s.tls, err = clientTLS(last.CAFile, "localhost")
 	return s, err
@@ -93,7 +90,8 @@ func (e *environment) startApp(ctx context.Context, s *server, tr transport, bac
 
 // startAgent runs `trunkline agent` for a new app, and returns the app's secret.
 func (e *environment) startAgent(ctx context.Context, s *server, args ...string) (*process.Process, sdk.Secret, error) {
-	secret, secretFile := rand.Text(), filepath.Join(e.dir, "app.secret")
+	secret := rand.Text()
+	secretFile := filepath.Join(e.dir, "app.secret")
 	if err := os.WriteFile(secretFile, []byte(secret), 0o600); err != nil {
 		return nil, "", err
 	}
