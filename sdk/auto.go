@@ -3,6 +3,7 @@ package sdk
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -26,25 +27,21 @@ const (
 	maxRegions          = 64
 )
 
-// measureRegions looks for a nearer region in the background. The returned function ends the search and stores the result in
-// c.nearest.
-func (c *Client) measureRegions(ctx context.Context, addr string) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	found := make(chan string, 1)
-	go func() { found <- c.findNearest(ctx, addr) }()
-	return func() {
-		cancel()
-		c.nearest = <-found
-	}
+// regionFinder finds the nearest region for ClientConfig.Auto. It is safe for concurrent use.
+type regionFinder struct {
+	dialer *dial.Dialer // for its TLS configuration
+	log    *slog.Logger
+	known  regionList // all that a node has listed, which the homeFinder also probes
 }
 
 // findFirstNode returns the address for the first join, so that a new room starts in the client's region. It returns "" if no
 // address answers in time.
-func (c *Client) findFirstNode(ctx context.Context) string {
+func (r *regionFinder) findFirstNode(ctx context.Context, configured []string) string {
 	ctx, cancel := context.WithTimeout(ctx, firstMeasureTimeout)
 	defer cancel()
-	for addrs := c.cfg.Addrs; len(addrs) > 0 && ctx.Err() == nil; addrs = addrs[1:] {
-		if addr, ok := dial.Staggered(ctx, addrs, c.nearestFrom, func(string) {}); ok {
+	for addrs := configured; len(addrs) > 0 && ctx.Err() == nil; addrs = addrs[1:] {
+		addr, ok := dial.Staggered(ctx, addrs, r.nearestFrom, func(string) {})
+		if ok {
 			return addr
 		}
 	}
@@ -52,8 +49,9 @@ func (c *Client) findFirstNode(ctx context.Context) string {
 }
 
 // findNearest returns the address of a node in the nearest region, or "" if the client should stay at addr.
-func (c *Client) findNearest(ctx context.Context, addr string) string {
-	if nearest, ok := c.nearestFrom(ctx, addr); ok && nearest != addr {
+func (r *regionFinder) findNearest(ctx context.Context, addr string) string {
+	nearest, ok := r.nearestFrom(ctx, addr)
+	if ok && nearest != addr {
 		return nearest
 	}
 	return ""
@@ -61,25 +59,25 @@ func (c *Client) findNearest(ctx context.Context, addr string) string {
 
 // nearestFrom asks the node at addr for the regions, and returns the one that answers first. It returns addr if that is this
 // region, or if no region is about as fast as addr was.
-func (c *Client) nearestFrom(ctx context.Context, addr string) (nearest string, ok bool) {
+func (r *regionFinder) nearestFrom(ctx context.Context, addr string) (nearest string, ok bool) {
 	u, err := url.Parse(addr)
 	if err != nil {
 		return "", false
 	}
 	began := time.Now()
-	list, err := c.fetchRegions(ctx, u)
+	list, err := r.fetchRegions(ctx, u)
 	if err != nil {
-		c.cfg.Log.Debug("cannot measure the regions", "addr", addr, "err", err)
+		r.log.Debug("cannot measure the regions", "addr", addr, "err", err)
 		return "", false
 	}
-	c.regions.add(list)
+	r.known.add(list)
 	ctx, cancel := context.WithTimeout(ctx, time.Since(began)+measureGrace)
 	defer cancel()
 	answered := make(chan *url.URL, len(list))
 	var probes sync.WaitGroup
 	for _, at := range list {
 		probes.Go(func() {
-			if _, err := c.fetchRegions(ctx, at); err == nil {
+			if _, err := r.fetchRegions(ctx, at); err == nil {
 				answered <- at
 				cancel()
 			}
@@ -99,7 +97,7 @@ func (c *Client) nearestFrom(ctx context.Context, addr string) (nearest string, 
 // is missing from the list while it restarts. It is safe for concurrent use.
 type regionList struct {
 	mu    sync.Mutex
-	addrs []string
+	addrs []string // at most maxRegions different URLs, the most recently listed last; guarded by mu
 }
 
 func (r *regionList) add(urls []*url.URL) {
@@ -118,8 +116,8 @@ func (r *regionList) list() []string {
 }
 
 // fetchRegions queries the node at u and returns the address of one node in each region.
-func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, err error) {
-	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: c.dialer.TLSFor(u)}}
+func (r *regionFinder) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, err error) {
+	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: r.dialer.TLSFor(u)}}
 	defer client.CloseIdleConnections() // also cancels an unfinished dial
 	var list []struct {
 		Host string
@@ -130,10 +128,11 @@ func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range list {
-		host, prefix := net.JoinHostPort(strings.Trim(r.Host, "[]"), strconv.Itoa(int(r.Port))), pathPrefix(u)
-		if r.Path != nil {
-			prefix = *r.Path
+	for _, region := range list {
+		host := net.JoinHostPort(strings.Trim(region.Host, "[]"), strconv.Itoa(int(region.Port)))
+		prefix := pathPrefix(u)
+		if region.Path != nil {
+			prefix = *region.Path
 		}
 		if at, err := url.Parse(u.Scheme + "://" + host + prefix); err == nil {
 			nodes = append(nodes, at)

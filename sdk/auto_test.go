@@ -45,10 +45,10 @@ func TestTheNearestRegionIsPreferred(t *testing.T) {
 	}
 	far, near := startRegion(t, measureTimeout/3, list), startRegion(t, 0, list)
 	hosts = []string{far, near}
-	if got := autoClient(t, "ws://"+far).findNearest(t.Context(), "ws://"+far); got != "ws://"+near {
+	if got := autoClient(t, "ws://"+far).regions.findNearest(t.Context(), "ws://"+far); got != "ws://"+near {
 		t.Errorf("a client at the far region prefers %q", got)
 	}
-	if got := autoClient(t, "ws://"+near).findNearest(t.Context(), "ws://"+near); got != "" {
+	if got := autoClient(t, "ws://"+near).regions.findNearest(t.Context(), "ws://"+near); got != "" {
 		t.Errorf("a client at the near region prefers %q", got)
 	}
 }
@@ -56,7 +56,7 @@ func TestTheNearestRegionIsPreferred(t *testing.T) {
 func TestAClientBeginsWithThePreferredRegion(t *testing.T) {
 	first, second := newFakeNode(t, true), newFakeNode(t, true)
 	c := autoClient(t, first.addr())
-	c.nearest = second.addr()
+	c.search.preferred = second.addr()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- c.Run(ctx) }()
@@ -71,7 +71,7 @@ func TestAClientBeginsWithThePreferredRegion(t *testing.T) {
 func TestANodeWithoutRegionsChangesNothing(t *testing.T) {
 	for _, answer := range []string{"nonsense", `{"code":"not_found"}`, "[]", `[{"host":"x","port":123456}]`, strings.Repeat("[", maxResponse+1)} {
 		addr := "ws://" + startRegion(t, 0, func() string { return answer })
-		if got := autoClient(t, addr).findNearest(t.Context(), addr); got != "" {
+		if got := autoClient(t, addr).regions.findNearest(t.Context(), addr); got != "" {
 			t.Errorf("%.20q leads to %q", answer, got)
 		}
 	}
@@ -93,7 +93,7 @@ func TestRegionsKeepTheirPrefixAndBrackets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes, err := autoClient(t, "ws://"+u.Host).fetchRegions(t.Context(), u)
+	nodes, err := autoClient(t, "ws://"+u.Host).regions.fetchRegions(t.Context(), u)
 	if want := "[ws://[2001:db8::1]:80/my%20edge ws://[2001:db8::2]:80 ws://eu:81/eu]"; err != nil || fmt.Sprint(nodes) != want {
 		t.Errorf("got %v, %v, want %s", nodes, err, want)
 	}

@@ -55,7 +55,7 @@ func TestNoPortHintAfterAWebSocketUpgrade(t *testing.T) {
 	}
 	failed := make(chan error, 1)
 	go func() {
-		_, err := c.connect(t.Context(), c.cfg.Addrs[0])
+		_, err := c.join.connect(t.Context(), c.cfg.Addrs[0])
 		failed <- err
 	}()
 	node.nextClient(t).nc.Close()

@@ -12,9 +12,9 @@ import (
 	"net"
 	"net/url"
 	"strings"
-	"sync"
-	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -56,7 +56,7 @@ type ClientConfig struct {
 	Region string
 	// Token authenticates the user. It is ignored if TokenSource is set.
 	Token string
-	// TokenSource returns the user's token. It is called before each connection attempt, and from another goroutine when the
+	// TokenSource returns the user's token. It is called before each try to connect, and from another goroutine when the
 	// token is about to expire. Calls do not overlap.
 	//
 	// Return the same token until renew is true, which means that the token was rejected or is about to expire. If the node
@@ -126,74 +126,35 @@ type Gap struct {
 	Certain bool
 }
 
-const (
-	defaultKeep = 1 << 20
-	// sentSpace is the size of a client's send buffer beyond ClientConfig.Keep.
-	sentSpace = 32 << 20
-	// messageOverhead is the number of bytes that each message uses in the send buffer in addition to its payload.
-	messageOverhead = 64
-)
-
 // ErrFull means that the send buffer is full, because the connection or the backend is slow or down.
 var ErrFull = errors.New("send buffer is full; wait with Client.Flush, or raise ClientConfig.Keep")
 
 // Client is a connection to one room that reconnects automatically. Create one with [NewClient].
 type Client struct {
-	cfg        ClientConfig
-	app        wire.AppID
-	id         wire.ClientID
-	dialer     dial.Dialer
-	nodes      dial.Nodes[dial.Transport]
-	hasOwnDial bool
-	regions    regionList
+	// NewClient sets these two, and they never change.
+	cfg    ClientConfig // with its defaults, except for Dial and TLS
+	dialer dial.Dialer
 
-	lastReceived atomic.Uint64 // sequence number of the last received message
-	waiting      atomic.Uint32 // a wire.WaitReason
+	// These parts guard their own state.
+	queue   sendQueue    // the messages to the backend, until it has acknowledged them
+	receive receiver     // the messages from the backend, and the callbacks that report them
+	tokens  tokenKeeper  // the user's token
+	regions regionFinder // the measurements of ClientConfig.Auto
 
-	tokenMu   sync.Mutex // serializes the calls of TokenSource
-	user      string     // user ID in the last token from TokenSource, if known; guarded by tokenMu
-	lastToken string     // from TokenSource; guarded by tokenMu
-
-	// Owned by the goroutine that calls Run, or by a running nodeSearch or homeFinder.
-	everConnected bool
-	refusing      []string // the addresses that were reached since the last join, and have not kept the client
-	tokenRejected bool     // the node rejected the most recent token
-	nearest       string   // address in a nearer region to try next, if any
-
-	// callbackMu serializes OnMessage and OnGap between the stream and datagram readers.
-	callbackMu     sync.Mutex
-	lastUnreliable uint64 // highest unreliable sequence number on this connection; guarded by callbackMu
-
-	mu           sync.Mutex
-	pending      []pendingMessage // unacknowledged messages, oldest first
-	pendingBytes int              // size of pending, including messageOverhead
-	nextUnsent   int              // index of the first pending message that this connection has not sent
-	seq          uint64           // sequence number of the last message passed to Send
-	lastSent     uint64           // sequence number of the last message that any connection has sent
-	unsentBytes  int              // the part of pendingBytes after lastSent
-	completed    uint64           // sequence number of the last message that was acknowledged or reported lost
-	awaited      uint64           // sequence number of the last message that Flush has waited for
-	announced    uint64           // the first message that a pending connection expects, or 0
-	out          *outbox          // nil while disconnected
-	stopped      bool
-	// flushed wakes Flush when completed or stopped changes.
-	flushed sync.Cond
+	// These parts find the next connection. They belong to the goroutine of Run, which lends them to at most one other goroutine:
+	// that of home while a connection is served, or that of search after a GoAway.
+	join   joiner     // one dial and handshake
+	search nodeSearch // the tries after a connection has ended
+	home   homeFinder // the return to a nearer node
 }
-
-// pendingMessage is an outgoing message that the backend has not acknowledged yet.
-type pendingMessage struct {
-	seq  uint64
-	data []byte
-}
-
-func (m *pendingMessage) size() int { return len(m.data) + messageOverhead }
 
 // NewClient validates the configuration and returns a client. Call [Client.Run] to connect.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if err := cfg.applyDeprecated(); err != nil {
 		return nil, err
 	}
-	cfg.Addrs, cfg.App = usertext.List(cfg.Addrs), cleanText(cfg.App)
+	cfg.Addrs = usertext.List(cfg.Addrs)
+	cfg.App = cleanText(cfg.App)
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("sdk: ClientConfig.Addrs is empty; add a node's URL, such as wss://edge.example.com")
 	}
@@ -230,18 +191,32 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
-	hasOwnDial := cfg.Dial != nil
-	if !hasOwnDial {
-		cfg.Dial = new(net.Dialer).DialContext
-	}
-	c := &Client{cfg: cfg, app: app, hasOwnDial: hasOwnDial}
+	return assembleClient(cfg, app), nil
+}
+
+// assembleClient connects the parts of a client whose configuration is valid.
+func assembleClient(cfg ClientConfig, app wire.AppID) *Client {
+	c := &Client{cfg: cfg}
 	c.dialer = dial.Dialer{
 		App: cfg.App, TLS: dial.TLSOrDefault(cfg.TLS, cfg.RootCAs), TCP: cfg.Dial, QUICTokens: dial.NewTokenStore(), CloseError: newCloseError,
 	}
-	c.nodes.Connect = c.dialer.Connect
-	c.flushed.L = &c.mu
-	rand.Read(c.id[:])
-	return c, nil
+	if cfg.Dial == nil {
+		c.dialer.TCP = new(net.Dialer).DialContext
+	}
+	c.queue.init(cfg.Keep)
+	c.receive = receiver{cfg: &c.cfg}
+	c.tokens = tokenKeeper{fixed: cfg.Token, source: cfg.TokenSource, log: cfg.Log}
+	c.regions = regionFinder{dialer: &c.dialer, log: cfg.Log}
+	c.join = joiner{cfg: &c.cfg, app: app, tokens: &c.tokens, queue: &c.queue, receive: &c.receive}
+	c.join.nodes.Connect = c.dialer.Connect
+	rand.Read(c.join.id[:])
+	c.search = nodeSearch{join: &c.join, retry: redial.New(cfg.Addrs, cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
+	c.home = homeFinder{cfg: &c.cfg, dialer: &c.dialer, regions: &c.regions.known, join: &c.join, queue: &c.queue}
+	return c
+}
+
+func newCloseError(code wire.Code, reason string) error {
+	return &CloseError{Code: code, Reason: reason}
 }
 
 func checkAddr(addr string) error {
@@ -249,14 +224,12 @@ func checkAddr(addr string) error {
 	if err != nil {
 		return fmt.Errorf("sdk: invalid address %q in ClientConfig.Addrs: %w", addr, err)
 	}
-	switch u.Scheme {
-	case "ws", "wss":
-	case "tcp", "tls", "quic":
-		if u.Port() == "" {
-			return fmt.Errorf("sdk: address %q has no port; use SCHEME://HOST:PORT", addr)
-		}
-	default:
+	needsPort := u.Scheme == "tcp" || u.Scheme == "tls" || u.Scheme == "quic"
+	if !needsPort && u.Scheme != "ws" && u.Scheme != "wss" {
 		return fmt.Errorf("sdk: address %q must begin with wss://, ws://, quic://, tls:// or tcp://", addr)
+	}
+	if needsPort && u.Port() == "" {
+		return fmt.Errorf("sdk: address %q has no port; use SCHEME://HOST:PORT", addr)
 	}
 	if u.Hostname() == "" {
 		return fmt.Errorf("sdk: address %q has no host; use SCHEME://HOST:PORT", addr)
@@ -272,23 +245,7 @@ func (c *Client) Send(data []byte) error {
 	if len(data) > c.cfg.MaxMessage {
 		return ErrTooBig
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stopped {
-		return ErrGone
-	}
-	size := len(data) + messageOverhead
-	if c.unsentBytes > 0 && c.unsentBytes+size > c.cfg.Keep || c.pendingBytes+size-sentSpace > c.cfg.Keep {
-		return ErrFull
-	}
-	c.seq++
-	c.pending = append(c.pending, pendingMessage{c.seq, append([]byte(nil), data...)})
-	c.pendingBytes += size
-	c.unsentBytes += size
-	if c.out != nil {
-		c.out.wake()
-	}
-	return nil
+	return c.queue.add(data)
 }
 
 // SendUnreliable sends a message that may be lost, such as a position update. The message is never resent and skips the
@@ -300,152 +257,13 @@ func (c *Client) SendUnreliable(data []byte) error {
 	if len(data) > min(c.cfg.MaxMessage, wire.MaxFragment) {
 		return ErrTooBig
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stopped {
-		return ErrGone
-	}
-	if c.out != nil {
-		c.out.sendUnreliable(data)
-	}
-	return nil
+	return c.queue.sendUnreliable(data)
 }
 
 // Flush waits until all messages sent so far are acknowledged or reported to OnGap as lost. It returns ctx.Err() if ctx is
 // done first, and [ErrGone] if Run returns first. Do not call it from a callback, because callbacks block the processing of
 // acknowledgements.
-func (c *Client) Flush(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.flushed.Broadcast()
-	})
-	defer stop()
-	c.mu.Lock()
-	last := c.seq
-	c.awaited = last
-	c.mu.Unlock()
-	c.askForAck()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for ; c.completed < last; c.flushed.Wait() {
-		if c.stopped {
-			return ErrGone
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
+func (c *Client) Flush(ctx context.Context) error { return c.queue.flush(ctx) }
 
-// askForAck tells the backend that the client waits for the acknowledgement of c.awaited, so that it does not wait for its SaveEvery.
-// It does nothing if that has arrived. Each new connection and each heartbeat repeats the call, because the room may have moved.
-func (c *Client) askForAck() {
-	c.mu.Lock()
-	out, awaited, isPending := c.out, c.awaited, c.completed < c.awaited
-	c.mu.Unlock()
-	if out != nil && isPending {
-		out.sendControl(&wire.Frame{Type: wire.Heartbeat, Index: awaited})
-	}
-}
-
-// markCompleted records that the messages up to seq are acknowledged or reported lost, and wakes Flush. The caller holds c.mu.
-func (c *Client) markCompleted(seq uint64) {
-	c.completed = max(c.completed, seq)
-	c.flushed.Broadcast()
-}
-
-// markSent records that a message has left, or need not leave. The caller holds c.mu.
-func (c *Client) markSent(m *pendingMessage) {
-	if m.seq > c.lastSent {
-		c.lastSent = m.seq
-		c.unsentBytes -= m.size()
-	}
-}
-
-// dropOldest removes the first n messages from the send buffer. The caller holds c.mu.
-func (c *Client) dropOldest(n int) {
-	for i := range n {
-		c.markSent(&c.pending[i])
-		c.pendingBytes -= c.pending[i].size()
-		c.pending[i] = pendingMessage{}
-	}
-	c.pending = c.pending[n:]
-	c.nextUnsent = max(c.nextUnsent-n, 0)
-}
-
-// handleAck drops the pending messages up to seq that were sent on this connection. Messages that still await a resend stay
-// queued even if acknowledged, because the node requires consecutive sequence numbers. So do those that a pending connection
-// expects.
-func (c *Client) handleAck(seq uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.announced == 0 {
-		c.dropOldest(c.countUpTo(seq, c.nextUnsent))
-	}
-	c.markCompleted(seq)
-}
-
-// startAt drops the pending messages before seq, and queues the rest for sending on a new connection.
-func (c *Client) startAt(seq uint64) {
-	c.mu.Lock()
-	c.announced = 0
-	c.dropOldest(c.countUpTo(seq-1, len(c.pending)))
-	c.markCompleted(seq - 1)
-	c.mu.Unlock()
-	c.resendFrom(seq)
-}
-
-// countUpTo counts the messages in c.pending[:limit] whose sequence number is at most seq. The caller holds c.mu.
-func (c *Client) countUpTo(seq uint64, limit int) (n int) {
-	for n < limit && c.pending[n].seq <= seq {
-		n++
-	}
-	return n
-}
-
-// markDisconnected marks all pending messages as unsent, so that the client resends them after it reconnects.
-func (c *Client) markDisconnected() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.out, c.nextUnsent = nil, 0
-}
-
-// resendFrom queues message seq and all later messages for resending. It returns false if message seq is no longer in the
-// send buffer.
-func (c *Client) resendFrom(seq uint64) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if seq < c.firstSeqLocked() {
-		return false
-	}
-	c.nextUnsent = c.countUpTo(seq-1, len(c.pending))
-	if c.out != nil {
-		c.out.wake()
-	}
-	return true
-}
-
-// announceNext returns the first message for a new connection. The client keeps the messages from there on until startAt or
-// withdrawNext, even if the current connection acknowledges them.
-func (c *Client) announceNext() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.announced = c.firstSeqLocked()
-	return c.announced
-}
-
-func (c *Client) withdrawNext() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.announced = 0
-}
-
-// firstSeqLocked returns the sequence number of the oldest pending message, or of the next message if none is pending.
-func (c *Client) firstSeqLocked() uint64 {
-	if len(c.pending) > 0 {
-		return c.pending[0].seq
-	}
-	return c.seq + 1
-}
+// Waiting returns why the room handles no messages, or wire.NotWaiting. It is safe for concurrent use. See ClientConfig.OnWaiting.
+func (c *Client) Waiting() wire.WaitReason { return wire.WaitReason(c.receive.waiting.Load()) }

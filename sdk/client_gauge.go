@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 )
 
 // probeResult is what a probe has found out about a node. rtt counts only if the node is ready.
@@ -23,32 +24,35 @@ type probeResult struct {
 // gaugeKey identifies the clients that reach a node in the same way.
 type gaugeKey struct {
 	target nodeTarget
-	tls    *tls.Config
-	roots  *x509.CertPool
-	dialer *Client // nil unless the client has its own Dial
+	tls    *tls.Config    // ClientConfig.TLS
+	roots  *x509.CertPool // ClientConfig.RootCAs
+	dialer *dial.Dialer   // nil unless the client has its own Dial, and therefore shares no gauge
 }
 
 // nodeGauge probes one node for all clients of the process.
 type nodeGauge struct {
-	users int // guarded by sharedGauges.mu
-	dial  func(ctx context.Context, network, addr string) (net.Conn, error)
-	url   *url.URL
-	http  *http.Transport
+	users int // the sets that have the gauge, which is in sharedGauges while there are any; guarded by sharedGauges.mu
 
-	turn     chan struct{} // holds a value while a client uses the fields below
-	probedAt time.Time
-	last     probeResult
+	// These fields never change.
+	dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	url  *url.URL
+	http *http.Transport
+
+	turn     chan struct{} // has a value while a client uses the fields below
+	probedAt time.Time     // the end of the last complete probe; zero before the first
+	last     probeResult   // of that probe
 }
 
 var sharedGauges struct {
 	mu  sync.Mutex
-	all map[gaugeKey]*nodeGauge
+	all map[gaugeKey]*nodeGauge // nil before the first gauge; guarded by mu
 }
 
-// gaugeSet has the gauges that one client uses.
+// gaugeSet has the gauges that one client uses during one search. One goroutine owns it.
 type gaugeSet struct {
-	c    *Client
-	used map[gaugeKey]*nodeGauge
+	cfg    *ClientConfig           // for the keys
+	dialer *dial.Dialer            // for new gauges
+	used   map[gaugeKey]*nodeGauge // each counts this set among its users until release; nil before the first
 }
 
 // read returns a recent result for each target.
@@ -64,9 +68,9 @@ func (s *gaugeSet) read(ctx context.Context, targets []nodeTarget) []probeResult
 }
 
 func (s *gaugeSet) acquire(target nodeTarget) *nodeGauge {
-	key := gaugeKey{target: target, tls: s.c.cfg.TLS, roots: s.c.cfg.RootCAs}
-	if s.c.hasOwnDial {
-		key.dialer = s.c
+	key := gaugeKey{target: target, tls: s.cfg.TLS, roots: s.cfg.RootCAs}
+	if s.cfg.Dial != nil {
+		key.dialer = s.dialer
 	}
 	if g := s.used[key]; g != nil {
 		return g
@@ -81,10 +85,11 @@ func (s *gaugeSet) acquire(target nodeTarget) *nodeGauge {
 	}
 	g := sharedGauges.all[key]
 	if g == nil {
-		g = newNodeGauge(s.c, target)
+		g = newNodeGauge(s.dialer, target)
 	}
 	g.users++
-	sharedGauges.all[key], s.used[key] = g, g
+	sharedGauges.all[key] = g
+	s.used[key] = g
 	return g
 }
 
@@ -101,17 +106,17 @@ func (s *gaugeSet) release() {
 	}
 }
 
-func newNodeGauge(c *Client, target nodeTarget) *nodeGauge {
+func newNodeGauge(dialer *dial.Dialer, target nodeTarget) *nodeGauge {
 	u, _ := url.Parse(target.origin) // NewClient or fetchRegions has parsed it before
-	dial := c.cfg.Dial
+	dialTCP := dialer.TCP
 	g := &nodeGauge{url: u, turn: make(chan struct{}, 1)}
 	g.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if target.at.IsValid() {
 			addr = target.at.String()
 		}
-		return dial(ctx, network, addr)
+		return dialTCP(ctx, network, addr)
 	}
-	g.http = &http.Transport{DialContext: g.dial, TLSClientConfig: c.dialer.TLSFor(u), IdleConnTimeout: 2 * homing.Interval}
+	g.http = &http.Transport{DialContext: g.dial, TLSClientConfig: dialer.TLSFor(u), IdleConnTimeout: 2 * homing.Interval}
 	return g
 }
 
@@ -128,7 +133,8 @@ func (g *nodeGauge) read(ctx context.Context) probeResult {
 	}
 	result := g.probe(ctx)
 	if ctx.Err() == nil {
-		g.probedAt, g.last = time.Now(), result
+		g.probedAt = time.Now()
+		g.last = result
 	}
 	return result
 }

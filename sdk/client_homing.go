@@ -10,15 +10,16 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 )
 
 // sdk/js/client/homing.js does the same for the JavaScript client.
 const (
 	// nearEnough is the round trip below which a client sends no probes.
 	nearEnough = 20 * time.Millisecond
-	// A client waits longer than a backend for a node to prove itself, by clientPatience and a random part of clientSpread.
-	clientPatience = 5 * time.Second
-	clientSpread   = 12 * time.Second
+	// A client waits longer than a backend for a node to prove itself, by clientExtraWait and a random part of clientSpread.
+	clientExtraWait = 5 * time.Second
+	clientSpread    = 12 * time.Second
 	// homeSearch is how long a client waits for nodes that are down, and longHomeSearch how long if it has had a nearer node.
 	homeSearch     = 10 * time.Minute
 	longHomeSearch = 24 * time.Hour
@@ -34,16 +35,22 @@ type nodeTarget struct {
 
 // homeFinder takes a client to the nearest of its nodes. One goroutine uses it at a time.
 type homeFinder struct {
-	c       *Client
-	backoff homing.Backoff
-	home    formerNode
+	// These fields never change.
+	cfg     *ClientConfig // for Addrs, StayAtNode, Log and the gauges
+	dialer  *dial.Dialer  // for the gauges
+	regions *regionList   // further candidates
+	join    *joiner       // opens the connection of a trial
+	queue   *sendQueue    // has the outbox of the current connection, and keeps messages for a trial
+
+	backoff homing.Backoff // grows with each return that has failed or not lasted
+	former  formerNode     // zero until the first connection has ended
 }
 
 // formerNode describes the nearest of a client's earlier connections.
 type formerNode struct {
-	target nodeTarget
-	remote netip.AddrPort
-	rtt    time.Duration // 0 before the first connection has ended
+	target nodeTarget     // how it was dialed
+	remote netip.AddrPort // the address that answered
+	rtt    time.Duration  // its shortest round trip; 0 before the first connection has ended
 }
 
 func (n formerNode) isAt(t nodeTarget) bool {
@@ -53,7 +60,7 @@ func (n formerNode) isAt(t nodeTarget) bool {
 // start looks for a nearer node in the background, and closes conn once such a node has the session. The returned function ends the
 // search, and returns the new connection or nil. It may be called again.
 func (h *homeFinder) start(ctx context.Context, conn *connection) (stop func() *connection) {
-	if h.c.cfg.StayAtNode {
+	if h.cfg.StayAtNode {
 		return func() *connection { return nil }
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -68,8 +75,8 @@ func (h *homeFinder) start(ctx context.Context, conn *connection) (stop func() *
 	return sync.OnceValue(func() *connection {
 		cancel()
 		next := <-found
-		if h.home.rtt == 0 || conn.leastRTT < h.home.rtt {
-			h.home = formerNode{conn.target, conn.remote, conn.leastRTT}
+		if h.former.rtt == 0 || conn.leastRTT < h.former.rtt {
+			h.former = formerNode{conn.target, conn.remote, conn.leastRTT}
 		}
 		if next == nil {
 			h.backoff.Lost(time.Now())
@@ -81,9 +88,10 @@ func (h *homeFinder) start(ctx context.Context, conn *connection) (stop func() *
 // search returns a connection to a nearer node, or nil if ctx has ended or there is no reason to keep looking.
 func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
 	var survey homing.Survey[nodeTarget]
-	gauges := gaugeSet{c: h.c}
+	gauges := gaugeSet{cfg: h.cfg, dialer: h.dialer}
 	defer gauges.release()
-	began, wait := time.Now(), h.drawWait()
+	began := time.Now()
+	wait := h.drawWait()
 	for pause := homing.FirstDelay(); conn.leastRTT >= nearEnough && chans.Sleep(ctx, pause); pause = homing.Interval {
 		if age := time.Since(began); age > longHomeSearch || age > homeSearch && !h.isDisplaced(conn) {
 			return nil
@@ -93,12 +101,13 @@ func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
 		if !ok {
 			continue
 		}
-		next, err := h.c.tryMove(ctx, conn, target)
+		t := trial{join: h.join, queue: h.queue, current: conn}
+		next, err := t.run(ctx, target)
 		if err == nil {
 			h.backoff.Returned(time.Now())
 			return next
 		}
-		h.c.cfg.Log.Debug("staying at "+conn.addr+", although another node is nearer", "err", err)
+		h.cfg.Log.Debug("staying at "+conn.addr+", although another node is nearer", "err", err)
 		h.backoff.Failed()
 		survey.Record(time.Now(), target, false, 0)
 		wait = h.drawWait()
@@ -108,17 +117,17 @@ func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
 
 // isDisplaced reports whether the client has had a nearer node than that of conn.
 func (h *homeFinder) isDisplaced(conn *connection) bool {
-	return h.home.rtt > 0 && homing.Nearer(h.home.rtt, conn.leastRTT)
+	return h.former.rtt > 0 && homing.Nearer(h.former.rtt, conn.leastRTT)
 }
 
 // isMissed reports whether target has led to a nearer node than that of conn. Such a target is never written off as far: the node
 // may be busy after its restart, and a name may lead there again.
 func (h *homeFinder) isMissed(conn *connection, target nodeTarget) bool {
-	return h.isDisplaced(conn) && h.home.isAt(target)
+	return h.isDisplaced(conn) && h.former.isAt(target)
 }
 
 func (h *homeFinder) drawWait() time.Duration {
-	return h.backoff.Wait() + clientPatience + rand.N(clientSpread)
+	return h.backoff.Wait() + clientExtraWait + rand.N(clientSpread)
 }
 
 // candidates returns the other nodes that the client knows.
@@ -128,7 +137,7 @@ func (h *homeFinder) candidates(conn *connection) (targets []nodeTarget) {
 			targets = append(targets, t)
 		}
 	}
-	for _, addr := range slices.Concat(h.c.cfg.Addrs, h.c.regions.list()) {
+	for _, addr := range slices.Concat(h.cfg.Addrs, h.regions.list()) {
 		add(nodeTarget{origin: addr})
 	}
 	if learned := conn.learned.Load(); learned != nil {
@@ -147,8 +156,8 @@ func (h *homeFinder) probe(ctx context.Context, conn *connection, survey *homing
 	due := survey.Due(now, h.candidates(conn), conn.leastRTT)
 	due = slices.DeleteFunc(due, survey.IsPlainlyFar) // unlike backends, clients are too many to keep probing
 	movable := len(due) > 0
-	for range ownSamples {
-		movable = movable && h.c.askMovable(ctx, conn)
+	for i := 0; i < ownSamples && movable; i++ {
+		movable = conn.askMovable(ctx, h.queue.attached())
 	}
 	results := make([]probeResult, len(due))
 	if movable && conn.leastRTT >= nearEnough {

@@ -276,7 +276,8 @@ func TestClientsOfAProcessShareTheirProbes(t *testing.T) {
 	addr := strings.Replace(node.URL, "http", "ws", 1)
 	var clients sync.WaitGroup
 	for range 20 {
-		gauges := gaugeSet{c: autoClient(t, addr)}
+		c := autoClient(t, addr)
+		gauges := gaugeSet{cfg: &c.cfg, dialer: &c.dialer}
 		defer gauges.release()
 		clients.Go(func() { gauges.read(t.Context(), []nodeTarget{{origin: addr}}) })
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -13,22 +13,21 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// writeBatch is the target size of a write in bytes. Messages are not split across batches, so a batch can be larger.
-const writeBatch = 64 << 10
+// heartbeatInterval lets a quiet client notice a silent node, and reconnect, within a backend's default RejoinWait.
+const heartbeatInterval = 6 * time.Second
 
-// outbox queues and writes the outgoing frames of one connection.
+// outbox writes the outgoing frames of one connection. It keeps those that end with the connection, and takes the reliable messages
+// from queue.
 type outbox struct {
-	c     *Client
+	queue *sendQueue
 	t     dial.Transport
-	ready chan struct{}
-	// renewing is true during a token renewal, so that renewals never overlap.
-	renewing atomic.Bool
-	watch    silenceWatch
+	ready chan struct{} // has a value if writeLoop may have something new to write
+	watch silenceWatch
 
-	mu               sync.Mutex
-	controlFrames    []byte
-	unreliableFrames []byte
-	seq              uint64 // sequence number of the last unreliable message
+	mu               sync.Mutex // guards the fields below
+	controlFrames    []byte     // whole frames that wait for the next batch
+	unreliableFrames []byte     // likewise; emptied when a message would take it beyond maxUnreliableBytes
+	seq              uint64     // number of the last unreliable message; each connection starts at 1
 }
 
 func (o *outbox) wake() {
@@ -47,14 +46,8 @@ func (o *outbox) sendControl(f *wire.Frame) {
 // because the node may have nothing to say until then.
 func (o *outbox) sendHeartbeat() time.Duration {
 	o.sendControl(&wire.Frame{Type: wire.Heartbeat})
-	o.c.askForAck()
-	o.c.mu.Lock()
-	defer o.c.mu.Unlock()
-	largest := 0
-	for _, m := range o.c.pending[:o.c.nextUnsent] {
-		largest = max(largest, len(m.data))
-	}
-	return time.Duration(largest) * time.Second / slowestUpload
+	o.queue.askForAck()
+	return time.Duration(o.queue.largestSent()) * time.Second / slowestUpload
 }
 
 // sendUnreliable sends data as a datagram if possible, and otherwise queues it for the stream. If the queue is full, data
@@ -64,29 +57,17 @@ func (o *outbox) sendUnreliable(data []byte) {
 	defer o.mu.Unlock()
 	o.seq++
 	f := wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: o.seq, Payload: data}
-	if d := o.t.Datagrams(); d != nil && d.SendDatagram(&f) {
-		return
+	if d := o.t.Datagrams(); d != nil {
+		fits := d.SendDatagram(&f)
+		if fits {
+			return
+		}
 	}
 	if len(o.unreliableFrames)+len(data) > maxUnreliableBytes {
 		o.unreliableFrames = o.unreliableFrames[:0]
 	}
 	o.unreliableFrames = wire.AppendFrame(o.unreliableFrames, &f)
 	o.wake()
-}
-
-// renewToken gets a new token from TokenSource and sends it to the node on the open connection.
-func (o *outbox) renewToken(ctx context.Context) {
-	defer o.renewing.Store(false)
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	token, err := o.c.fetchToken(ctx, true)
-	if err != nil {
-		o.c.cfg.Log.Warn("cannot renew the token", "err", err)
-		return
-	}
-	if len(token) <= wire.MaxToken {
-		o.sendControl(&wire.Frame{Type: wire.Token, Payload: []byte(token)})
-	}
 }
 
 // writeLoop writes queued frames and heartbeats, and returns once ended is closed. If ctx is canceled, it sends a Close
@@ -97,11 +78,15 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	var b []byte
 	for {
 		var hasMessages bool
-		if b, hasMessages = o.nextBatch(b[:0]); hasMessages && o.watch.use(true) {
-			beat.Reset(heartbeatInterval) // a lone message tests the connection as well
+		b, hasMessages = o.nextBatch(b[:0])
+		if hasMessages {
+			lone := o.watch.use(true)
+			if lone { // it tests the connection as well
+				beat.Reset(heartbeatInterval)
+			}
 		}
 		if len(b) > 0 {
-			if o.t.Send(b) != nil {
+			if err := o.t.Send(b); err != nil {
 				o.t.Close()
 				<-ended
 				return
@@ -129,42 +114,19 @@ func (o *outbox) nextBatch(b []byte) (_ []byte, hasMessages bool) {
 	o.mu.Lock()
 	hasMessages = len(o.unreliableFrames) > 0
 	b = append(append(b, o.controlFrames...), o.unreliableFrames...)
-	o.controlFrames, o.unreliableFrames = o.controlFrames[:0], o.unreliableFrames[:0]
+	o.controlFrames = o.controlFrames[:0]
+	o.unreliableFrames = o.unreliableFrames[:0]
 	o.mu.Unlock()
-	c := o.c
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.nextUnsent < len(c.pending) && len(b) < writeBatch {
-		b, hasMessages = appendMessage(b, &c.pending[c.nextUnsent]), true
-		c.markSent(&c.pending[c.nextUnsent])
-		c.nextUnsent++
-	}
-	return b, hasMessages
+	before := len(b)
+	b = o.queue.appendUnsent(b)
+	return b, hasMessages || len(b) > before
 }
 
-// appendMessage appends a message as one or more Data frames.
-func appendMessage(b []byte, m *pendingMessage) []byte {
-	f := wire.Frame{Type: wire.Data, Seq: m.seq, Payload: m.data}
-	if len(m.data) <= wire.MaxFragment {
-		return wire.AppendFrame(b, &f)
-	}
-	f.Flags, f.Size = wire.More, uint32(len(m.data))
-	rest := m.data
-	for len(rest) > wire.MaxFragment {
-		f.Payload, rest = rest[:wire.MaxFragment], rest[wire.MaxFragment:]
-		b = wire.AppendFrame(b, &f)
-		f.Flags |= wire.Cont
-	}
-	f.Flags &^= wire.More
-	f.Payload = rest
-	return wire.AppendFrame(b, &f)
-}
-
-// frameReader splits a transport's byte stream into frames.
+// frameReader splits a transport's byte stream into frames. One goroutine uses it at a time.
 type frameReader struct {
 	t     dial.Transport
-	buf   []byte
-	used  int
+	buf   []byte        // received bytes
+	used  int           // length of the part of buf that is decoded
 	watch *silenceWatch // nil during the handshake
 }
 
@@ -183,10 +145,17 @@ func (in *frameReader) fill() error {
 	return nil
 }
 
+// unread puts whole frames back in front of the input.
+func (in *frameReader) unread(frames []byte) {
+	in.buf = slices.Concat(frames, in.buf[in.used:])
+	in.used = 0
+}
+
 func (in *frameReader) readHello() (wire.Hello, error) {
 	for {
 		h, n, err := wire.ParseHello(in.buf[in.used:])
-		if in.used += n; n > 0 || err != nil {
+		in.used += n
+		if n > 0 || err != nil {
 			return h, err
 		}
 		if err := in.fill(); err != nil {
@@ -199,7 +168,8 @@ func (in *frameReader) readHello() (wire.Hello, error) {
 func (in *frameReader) readFrame(f *wire.Frame) error {
 	for {
 		n, err := f.DecodeFirst(in.buf[in.used:])
-		if in.used += n; n > 0 || err != nil {
+		in.used += n
+		if n > 0 || err != nil {
 			return err
 		}
 		if err := in.fill(); err != nil {

@@ -225,7 +225,7 @@ func TestClientRejectsAnInvalidHandshake(t *testing.T) {
 			}()
 			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
-			if conn, err := c.connect(ctx, n.addr()); conn != nil || err == nil {
+			if conn, err := c.join.connect(ctx, n.addr()); conn != nil || err == nil {
 				t.Fatalf("connection: %v, %v", conn, err)
 			}
 		})
@@ -255,27 +255,6 @@ func TestClientConfigIsChecked(t *testing.T) {
 	}
 }
 
-// After a reconnect, an acknowledgement can cover messages that the client has not resent yet. The client must still resend
-// them, because the node requires consecutive sequence numbers.
-func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
-	c := &Client{cfg: ClientConfig{Keep: 1 << 20, MaxMessage: 100}}
-	for range 5 {
-		if err := c.Send([]byte("x")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.startAt(2)
-	c.nextUnsent = 2 // mark messages 2 and 3 as sent
-	c.handleAck(4)
-	if c.nextUnsent != 0 || len(c.pending) != 2 || c.pending[0].seq != 4 {
-		t.Errorf("kept %v, the next is at %d", c.pending, c.nextUnsent)
-	}
-	c.startAt(6)
-	if len(c.pending) != 0 || c.pendingBytes != 0 {
-		t.Errorf("kept %v, %d bytes", c.pending, c.pendingBytes)
-	}
-}
-
 func TestClientRepeatsMoreThanKeep(t *testing.T) {
 	n, j := newFakeNode(t, false), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 3 * (messageOverhead + 1)})
@@ -293,30 +272,13 @@ func TestClientRepeatsMoreThanKeep(t *testing.T) {
 	}
 }
 
-func TestSentMessagesAreBoundedAndNeverDropped(t *testing.T) {
-	c := &Client{cfg: ClientConfig{Keep: defaultKeep, MaxMessage: maxMessage}}
-	out, message := &outbox{c: c}, make([]byte, 1<<20-messageOverhead)
-	accepted := 0
-	for ; accepted < 100 && c.Send(message) == nil; accepted++ {
-		out.nextBatch(nil)
-	}
-	if err := c.Send(message); !errors.Is(err, ErrFull) || accepted != 33 || len(c.pending) != accepted {
-		t.Fatalf("accepted %d messages, kept %d, and then got %v", accepted, len(c.pending), err)
-	}
-	c.handleAck(2)
-	c.markDisconnected()
-	if first, second := c.Send(message), c.Send(message); first != nil || !errors.Is(second, ErrFull) {
-		t.Errorf("while disconnected, got %v and %v; want space for Keep bytes", first, second)
-	}
-}
-
 func TestClientLogsLossesThatNoCallbackReports(t *testing.T) {
 	var log strings.Builder
 	c, err := NewClient(ClientConfig{Addrs: []string{"ws://" + refusingAddr}, App: testApp, Room: "5", Log: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.reportGap(Gap{Lost: 7})
+	c.receive.reportGap(Gap{Lost: 7})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := errors.Join(c.Send(nil), c.Send(nil), c.Run(ended)); err != nil {

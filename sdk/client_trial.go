@@ -4,16 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/homing"
-	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// This file tries a second connection while the first one works. If anything goes wrong, the first one simply continues.
 
 const (
 	// trialTimeout is how long a connection has to prove itself after the node has accepted it.
@@ -21,8 +17,8 @@ const (
 	trialPoll    = 25 * time.Millisecond
 	// trialSamples is the number of round trips of which one must be shorter than those of the first connection.
 	trialSamples = 3
-	// maxHeld limits the bytes that a connection on trial holds back.
-	maxHeld = 2 * maxMessage
+	// maxDeferred limits the bytes that a trial defers.
+	maxDeferred = 2 * maxMessage
 )
 
 // movableAnswer is a node's reply to the heartbeat with the number seq.
@@ -49,17 +45,16 @@ func (conn *connection) passAnswer(f *wire.Frame) {
 	conn.answers <- movableAnswer{f.Seq, f.Size == wire.Movable}
 }
 
-// askMovable asks the current node whether the session could continue elsewhere without loss, and measures the round trip.
-func (c *Client) askMovable(ctx context.Context, conn *connection) bool {
-	c.mu.Lock()
-	out := c.out
-	c.mu.Unlock()
+// askMovable asks the current node whether the session could continue elsewhere without loss, and measures the round trip. out
+// is the connection's outbox, or nil if it is not being served.
+func (conn *connection) askMovable(ctx context.Context, out *outbox) bool {
 	if out == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	question, began := conn.nextQuestion(), time.Now()
+	question := conn.nextQuestion()
+	began := time.Now()
 	out.sendControl(question)
 	for {
 		select {
@@ -74,58 +69,70 @@ func (c *Client) askMovable(ctx context.Context, conn *connection) bool {
 	}
 }
 
-// tryMove returns a connection to target that is nearer than current, and can replace it without loss.
-func (c *Client) tryMove(ctx context.Context, current *connection, target nodeTarget) (*connection, error) {
-	current.delaysAcks.Store(true) // the backend must keep what the new node asks for
-	next, err := c.connectWith(ctx, target.origin, c.currentToken(), func(ctx context.Context, origin string) dial.Result[dial.Transport] {
-		return c.nodes.DialOne(ctx, origin, target.at)
-	})
-	if err == nil {
-		err = c.runTrial(ctx, next, current.leastRTT)
+// heartbeatAck returns the reply to a node's heartbeat, which acknowledges the messages up to seq unless a trial runs.
+func (conn *connection) heartbeatAck(seq uint64) *wire.Frame {
+	if conn.delaysAcks.Load() {
+		seq = 0
 	}
-	if err != nil {
-		current.delaysAcks.Store(false)
-		c.withdrawNext()
-		c.dropCompleted()
-		return nil, err
-	}
-	return next, nil
+	return &wire.Frame{Type: wire.HeartbeatAck, Seq: seq}
 }
 
-// runTrial waits until the backend has the session on conn, and closes conn if that fails.
-func (c *Client) runTrial(ctx context.Context, conn *connection, currentRTT time.Duration) error {
+// trial tries a second connection while the first one works. If anything goes wrong, the first one simply continues. The goroutine
+// of the homeFinder owns it.
+type trial struct {
+	join    *joiner
+	queue   *sendQueue
+	current *connection
+
+	next     *connection // nil until its node has accepted it; the trial is its only reader
+	deferred []byte      // the frames of next that its reader gets once it has replaced current
+}
+
+// run returns a connection to target that is nearer than the current one, and can replace it without loss.
+func (t *trial) run(ctx context.Context, target nodeTarget) (_ *connection, err error) {
+	t.current.delaysAcks.Store(true) // the backend must keep what the new node asks for
+	t.next, err = t.join.connectTo(ctx, target)
+	if err == nil {
+		err = t.confirm(ctx)
+	}
+	if err != nil {
+		t.current.delaysAcks.Store(false)
+		t.queue.withdraw()
+		t.queue.dropCompleted()
+		return nil, err
+	}
+	return t.next, nil
+}
+
+// confirm waits until the backend has the session on t.next, and closes that if it fails.
+func (t *trial) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { conn.t.Close() })
-	t := trial{conn: conn}
-	err := t.run(ctx, currentRTT)
-	if !stop() {
-		err = fmt.Errorf("wait for the backend at %s: %w", conn.addr, ctx.Err())
+	stop := context.AfterFunc(ctx, func() { t.next.t.Close() })
+	err := t.measure(ctx)
+	inTime := stop()
+	if !inTime {
+		err = fmt.Errorf("wait for the backend at %s: %w", t.next.addr, ctx.Err())
 	}
-	if err == nil && !c.isAnnounced() {
+	if err == nil && !t.queue.isAnnounced() {
 		err = errors.New("the backend has given up messages that the new node expects")
 	}
 	if err != nil {
-		conn.t.Close()
+		t.next.t.Close()
 		return err
 	}
-	conn.in.buf, conn.in.used = slices.Concat(t.held, conn.in.buf[conn.in.used:]), 0
+	t.next.in.unread(t.deferred)
 	return nil
 }
 
-// trial holds back the frames of a second connection.
-type trial struct {
-	conn *connection
-	held []byte
-}
-
-func (t *trial) run(ctx context.Context, currentRTT time.Duration) error {
+// measure asks until the session is movable at the new node. It fails if that node is no nearer.
+func (t *trial) measure(ctx context.Context) error {
 	for samples := 0; samples < trialSamples; {
 		movable, err := t.ask()
 		if err != nil {
 			return err
 		}
-		if movable && homing.Nearer(t.conn.leastRTT, currentRTT) {
+		if movable && homing.Nearer(t.next.leastRTT, t.current.leastRTT) {
 			return nil
 		}
 		if movable {
@@ -135,51 +142,31 @@ func (t *trial) run(ctx context.Context, currentRTT time.Duration) error {
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("the round trip to %s is %v, which is no gain", t.conn.addr, t.conn.leastRTT)
+	return fmt.Errorf("the round trip to %s is %v, which is no gain", t.next.addr, t.next.leastRTT)
 }
 
-// ask is like Client.askMovable for a connection that has no reader yet.
+// ask is like connection.askMovable for a connection that has no reader yet.
 func (t *trial) ask() (movable bool, err error) {
+	conn := t.next
 	began := time.Now()
-	if err := t.conn.t.Send(wire.AppendFrame(nil, t.conn.nextQuestion())); err != nil {
+	question := conn.nextQuestion()
+	if err := conn.t.Send(wire.AppendFrame(nil, question)); err != nil {
 		return false, err
 	}
-	for len(t.held) < maxHeld {
+	for len(t.deferred) < maxDeferred {
 		var f wire.Frame
-		if err := t.conn.in.readFrame(&f); err != nil {
+		if err := conn.in.readFrame(&f); err != nil {
 			return false, err
 		}
 		switch {
 		case f.Type == wire.HeartbeatAck:
-			t.conn.leastRTT = min(t.conn.leastRTT, time.Since(began))
+			conn.leastRTT = min(conn.leastRTT, time.Since(began))
 			return f.Size == wire.Movable, nil
 		case f.Type == wire.Gap || f.Type == wire.GoAway || f.Type == wire.Close:
-			return false, fmt.Errorf("%s has sent a %v frame", t.conn.addr, f.Type)
+			return false, fmt.Errorf("%s has sent a %v frame", conn.addr, f.Type)
 		case f.Type != wire.Data || f.Flags&wire.Unreliable == 0: // an unreliable message would be stale
-			t.held = wire.AppendFrame(t.held, &f)
+			t.deferred = wire.AppendFrame(t.deferred, &f)
 		}
 	}
-	return false, fmt.Errorf("%s has sent %d bytes without an answer", t.conn.addr, len(t.held))
-}
-
-// isAnnounced reports whether the client still keeps the messages that a pending connection expects.
-func (c *Client) isAnnounced() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.announced != 0
-}
-
-// dropCompleted drops the acknowledged messages that were kept for a pending connection.
-func (c *Client) dropCompleted() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.dropOldest(c.countUpTo(c.completed, c.nextUnsent))
-}
-
-// heartbeatAck returns the reply to a node's heartbeat, which acknowledges the messages up to seq unless a trial runs.
-func (conn *connection) heartbeatAck(seq uint64) *wire.Frame {
-	if conn.delaysAcks.Load() {
-		seq = 0
-	}
-	return &wire.Frame{Type: wire.HeartbeatAck, Seq: seq}
+	return false, fmt.Errorf("%s has sent %d bytes without an answer", conn.addr, len(t.deferred))
 }

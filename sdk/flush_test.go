@@ -42,11 +42,11 @@ func TestFlushWaitsUntilAllMessagesAreAcknowledged(t *testing.T) {
 			t.Fatal(err)
 		}
 		waits(flushed)
-		c.startAt(1)
-		c.nextUnsent = 4 // mark all messages as sent
-		c.handleAck(2)
+		c.queue.startAt(1)
+		c.queue.nextUnsent = 4 // mark all messages as sent
+		c.queue.acknowledge(2)
 		waits(flushed)
-		c.handleAck(3)
+		c.queue.acknowledge(3)
 		if err := <-flushed; err != nil {
 			t.Errorf("after the acknowledgement: %v", err)
 		}
@@ -76,14 +76,14 @@ func TestFlushWaitsForMessagesBeyondKeep(t *testing.T) {
 		if err := c.Send([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		(&outbox{c: c}).nextBatch(nil)
+		c.queue.appendUnsent(nil)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := c.Flush(ended); !errors.Is(err, context.Canceled) {
 		t.Errorf("before the acknowledgement: %v", err)
 	}
-	c.handleAck(2)
+	c.queue.acknowledge(2)
 	if err := c.Flush(t.Context()); err != nil {
 		t.Errorf("after the acknowledgement: %v", err)
 	}

@@ -52,8 +52,8 @@ func TestTokenFromAFileIsCleaned(t *testing.T) {
 	}))
 	defer server.Close()
 	for _, text := range savedFiles {
-		client := &Client{cfg: ClientConfig{Token: text}}
-		if got, _ := client.fetchToken(t.Context(), false); got != "s3cr3t" {
+		tokens := tokenKeeper{fixed: text}
+		if got, _ := tokens.fetch(t.Context(), false); got != "s3cr3t" {
 			t.Errorf("the client sends %q", got)
 		}
 		if got, err := (API{URL: server.URL, App: testApp, HTTPClient: server.Client()}).Create(t.Context(), text, nil); got != "Bearer s3cr3t" {

@@ -110,7 +110,7 @@ func TestClientSendsAndGetsUnreliableMessages(t *testing.T) {
 
 // When the queue of unreliable messages is full, the client drops the old messages and keeps the newest.
 func TestNewestUnreliableMessageOfAClientWins(t *testing.T) {
-	o := &outbox{c: &Client{}, t: dial.OverConn(nil), ready: make(chan struct{}, 1)}
+	o := &outbox{queue: new(sendQueue), t: dial.OverConn(nil), ready: make(chan struct{}, 1)}
 	for i := range 200 {
 		o.sendUnreliable(append(make([]byte, 1000), byte(i)))
 	}

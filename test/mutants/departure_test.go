@@ -28,8 +28,8 @@ var departureMutants = []mutant{
 	{"a node can refuse a probe", "tunnel/probe.go", "!c.cfg.CanRegister()", "false", "sdk", "HearsALeader"},
 	{"a node without a leader refuses a probe", "edge/owner/listen.go", " && r.env.Gate.HearsLeader()", "", "edge", "RefusesAProbe"},
 	{"a client keeps its connection after GoAway", "sdk/client_run.go", "\t\t\tonGoAway()", "\t\t\treturn errGoAway", "sdk", "ClientKeepsItsConnection"},
-	{"a client keeps the messages that it has announced", "sdk/client.go", "c.announced == 0", "true", "sdk", "ClientKeepsItsConnection"},
-	{"a known gap sets no count back", "sdk/client_run.go", "known := conn.renumbered", "known := false && conn.renumbered", "sdk", "RoomMovesMeanwhile"},
+	{"a client keeps the messages that it has announced", "sdk/client_queue.go", "q.announced == 0", "true", "sdk", "ClientKeepsItsConnection"},
+	{"a known gap sets no count back", "sdk/client_receive.go", "known := renumbered", "known := false && renumbered", "sdk", "RoomMovesMeanwhile"},
 	{"a client leaves a silent node", "sdk/client_run.go", "out.watch.onSilent = func() { t.Close() }", "", "sdk", "LeavesASilentNode"},
 	{"a backend with rooms retries often", "sdk/backoff.go", "if b.urgent {", "if false {", "sdk", "RetriesOften"},
 }
@@ -39,6 +39,6 @@ var learningMutants = []mutant{
 	{"an SDK behind a proxy learns nothing", "internal/nodelist/nodelist.go", "slices.Contains(own, reached)", "len(own) > 0", "internal/nodelist", "TheScope"},
 	{"TLS verifies the configured name", "tunnel/dial.go", "config.ServerName, a.Host)", "config.ServerName, nc.RemoteAddr().(*net.TCPAddr).IP.String())", "sdk", "TLSVerifiesTheConfigured"},
 	{"a learned node cannot stop a backend", "sdk/backend_nodes.go", "case isPermanentRejection(err):", "case false:", "sdk", "RejectionByALearned"},
-	{"a learned node cannot stop a client", "sdk/client_run.go", "c.mayBeAnotherCluster(err)", "false", "sdk", "RejectionByALearned"},
+	{"a learned node cannot stop a client", "sdk/client_join.go", "j.mayBeAnotherCluster(err)", "false", "sdk", "RejectionByALearned"},
 	{"FixedAddrs learns nothing", "sdk/backend_nodes.go", "!b.cfg.FixedAddrs", "true", "sdk", "FixedAddrs"},
 }

@@ -1,0 +1,285 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/redial"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// connection is a transport that a node has accepted.
+type connection struct {
+	// These fields do not change after the handshake.
+	t        dial.Transport
+	in       *frameReader
+	addr     string         // the node's URL, with its IP address as the host if it is a learned one
+	origin   string         // the configured address that has led to the node
+	remote   netip.AddrPort // the address that has answered
+	target   nodeTarget     // how to dial the same node again
+	dialTime time.Duration
+	seen     uint64 // the last received message when the client sent Connect
+	reply    *wire.ConnectedBody
+	features wire.Features // of the node
+
+	// renumbered is set until the first Gap, if the previous connection has begun another backend's numbering since Connect. The
+	// reader owns it.
+	renumbered bool
+	renewing   atomic.Bool                      // a token renewal runs, so that no second one starts
+	learned    atomic.Pointer[[]netip.AddrPort] // the node's latest list of nodes; nil before the first
+	delaysAcks atomic.Bool                      // heartbeats acknowledge no messages, because a second connection is on trial
+	answers    chan movableAnswer               // has the latest answer to a question that askMovable has not taken
+
+	// The homeFinder owns these fields.
+	questions uint64        // number of the last question whether the session is movable
+	leastRTT  time.Duration // the shortest of dialTime and the round trips of the questions
+}
+
+// nodeSearch finds a client's next connection. One goroutine uses it at a time.
+type nodeSearch struct {
+	join      *joiner
+	retry     *redial.Schedule // the next address and the delay before it
+	logged    loglimit.Limiter // the warnings about each address since the last success
+	preferred string           // an address in a nearer region at which the next run begins, or ""
+}
+
+// run tries one address after another until a node accepts the client. It fails if ctx ends, or a close code forbids a retry.
+func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
+	cfg := s.join.cfg
+	if s.preferred != "" {
+		s.retry.Prefer(s.preferred, cfg.Addrs)
+		s.preferred = ""
+	}
+	for {
+		addr, wait := s.retry.Next(redial.MaxDelay)
+		if !chans.Sleep(ctx, wait) {
+			return nil, ctx.Err()
+		}
+		conn, err := s.join.connect(ctx, addr)
+		if err == nil {
+			s.logged.Reset()
+			return conn, nil
+		}
+		if ctx.Err() != nil {
+			return nil, err
+		}
+		mayRetry := s.recordFailure(err)
+		if !mayRetry {
+			return nil, err
+		}
+		mayLog := s.logged.Allow("connect", addr)
+		if mayLog {
+			cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", dial.AddCertHint(err))
+		}
+	}
+}
+
+// recordFailure adjusts the backoff to err. If the token was rejected and TokenSource is set, the client retries once with a new token.
+func (s *nodeSearch) recordFailure(err error) (mayRetry bool) {
+	closed, ok := errors.AsType[*CloseError](err)
+	if !ok {
+		return true
+	}
+	policy := closed.Code.Reconnect()
+	if tokens := s.join.tokens; closed.Code.NewToken() && tokens.mayReplace() {
+		tokens.rejected = true
+		policy = wire.ReconnectNow
+		s.retry.Reset()
+	}
+	s.retry.Follow(policy)
+	return policy != wire.ReconnectNever
+}
+
+// joiner dials a node and joins the room there. One goroutine connects at a time.
+type joiner struct {
+	// These fields never change.
+	cfg     *ClientConfig
+	app     wire.AppID
+	id      wire.ClientID // random; by it, the backend recognizes the session on each connection
+	tokens  *tokenKeeper
+	queue   *sendQueue // announces the first message that a new connection sends
+	receive *receiver  // knows the last message that has arrived
+
+	nodes dial.Nodes[dial.Transport] // the learned and the avoided nodes; safe for concurrent use
+
+	everConnected bool // a connection has been served, so that each later one resumes the session
+	// reached has the configured address of the last served connection, and those that have answered a dial since. When the client
+	// dials again, none of them has kept it.
+	reached []string
+}
+
+// connect joins the room at addr, or at another node if addr is silent.
+func (j *joiner) connect(ctx context.Context, addr string) (*connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	token, err := j.tokens.fetch(ctx, j.tokens.rejected)
+	if err != nil {
+		return nil, fmt.Errorf("get token from TokenSource: %w", err)
+	}
+	d := j.dialStaggered(ctx, addr)
+	if d.Err != nil {
+		return nil, addPortHint(addr, d.Err)
+	}
+	return j.joinOver(ctx, d, token)
+}
+
+// connectTo joins the room at target and nowhere else, with the token that the session has.
+func (j *joiner) connectTo(ctx context.Context, target nodeTarget) (*connection, error) {
+	token := j.tokens.current()
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	d := j.nodes.DialOne(ctx, target.origin, target.at)
+	if d.Err != nil {
+		return nil, addPortHint(target.origin, d.Err)
+	}
+	return j.joinOver(ctx, d, token)
+}
+
+// dialStaggered connects to addr, or to another configured address while addr is silent. A node that opens a connection only to
+// refuse it must not keep overtaking a slower one, so it is dialed only in its turn.
+func (j *joiner) dialStaggered(ctx context.Context, addr string) dial.Result[dial.Transport] {
+	others := slices.DeleteFunc(slices.Clone(j.cfg.Addrs), func(a string) bool { return a == addr || slices.Contains(j.reached, a) })
+	if !j.cfg.InOrder {
+		rand.Shuffle(len(others), func(a, b int) { others[a], others[b] = others[b], others[a] })
+	}
+	d := j.nodes.DialStaggered(ctx, addr, others)
+	if d.Err == nil && !slices.Contains(j.reached, d.Origin) {
+		j.reached = append(j.reached, d.Origin)
+	}
+	return d
+}
+
+// joinOver joins the room over an open transport, and closes the transport if that fails.
+func (j *joiner) joinOver(ctx context.Context, d dial.Result[dial.Transport], token string) (*connection, error) {
+	t := d.Conn
+	conn := &connection{
+		t: t, in: &frameReader{t: t}, addr: nodeURL(d), origin: d.Origin, remote: d.Remote, target: nodeTarget{origin: d.Origin},
+		dialTime: d.Took, seen: j.receive.last.Load(), answers: make(chan movableAnswer, 1), leastRTT: d.Took,
+	}
+	if d.Learned {
+		conn.target.at = d.Remote
+	}
+	stop := context.AfterFunc(ctx, func() { t.Close() })
+	err := j.handshake(conn, token)
+	inTime := stop()
+	if !inTime && err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
+		t.Close()
+		j.queue.withdraw()
+		return nil, j.refusedBy(d, err)
+	}
+	return conn, nil
+}
+
+// nodeURL returns the URL of the node that a dial has reached.
+func nodeURL(d dial.Result[dial.Transport]) string {
+	u, err := url.Parse(d.Origin)
+	if err != nil || !d.Learned {
+		return d.Origin
+	}
+	u.Host = d.Remote.String()
+	return u.String()
+}
+
+// handshake sends the hello and the Connect frame, and stores the node's response in conn.
+func (j *joiner) handshake(conn *connection, token string) error {
+	next := j.queue.announce()
+	body := wire.ConnectBody{
+		App: j.app, Client: j.id, Next: next, Seen: conn.seen, Room: []byte(j.cfg.Room), Token: []byte(token),
+		Version: []byte(j.cfg.Version), BackendVersion: []byte(j.cfg.BackendVersion),
+	}
+	if !j.everConnected {
+		body.Region = []byte(j.cfg.Region)
+	}
+	if err := body.Check(); err != nil {
+		return fmt.Errorf("build connect request: %w", err)
+	}
+	f := wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}
+	if j.everConnected {
+		f.Flags = wire.Resumed
+	}
+	ours := wire.OurHello()
+	ours.Features |= wire.FeatureWaiting | wire.FeatureLateAcks
+	if !j.cfg.FixedAddrs {
+		ours.Features |= wire.FeatureNodes
+	}
+	if err := conn.t.Send(wire.AppendFrame(wire.AppendHello(nil, ours), &f)); err != nil {
+		return err
+	}
+	theirs, err := conn.in.readHello()
+	if err != nil {
+		return err
+	}
+	if err := conn.in.readFrame(&f); err != nil {
+		return err
+	}
+	switch f.Type {
+	case wire.Close:
+		return &CloseError{Code: f.Code, Reason: string(f.Payload)}
+	case wire.Connected:
+		if err := ours.Check(theirs); err != nil {
+			return err
+		}
+		conn.features = theirs.Features
+		conn.reply = new(wire.ConnectedBody)
+		return conn.reply.Decode(f.Payload)
+	}
+	return fmt.Errorf("read handshake reply: got %v frame, want %v", f.Type, wire.Connected)
+}
+
+// refusedBy records a failed handshake, and returns its error.
+func (j *joiner) refusedBy(d dial.Result[dial.Transport], err error) error {
+	if mayWorkElsewhere(err) {
+		j.nodes.Avoid(d.Remote)
+	}
+	if d.Learned {
+		if j.mayBeAnotherCluster(err) {
+			j.nodes.Forget(d.Remote)
+			err = errors.New(err.Error()) // hide the close code, which would stop the client
+		}
+		return fmt.Errorf("connect to the learned node %s: %w", d.Remote, err)
+	}
+	if strings.HasPrefix(d.Origin, "ws") { // the upgrade has succeeded, so the port is correct
+		return err
+	}
+	return addPortHint(d.Origin, err)
+}
+
+// mayWorkElsewhere reports whether another node might accept a client whose handshake has failed with err.
+func mayWorkElsewhere(err error) bool {
+	closed, ok := errors.AsType[*CloseError](err)
+	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere || closed.Code == wire.CodeTryLater
+}
+
+// mayBeAnotherCluster reports whether err is a final refusal that a cluster without this app would give. Such a cluster may have
+// a learned address by now.
+func (j *joiner) mayBeAnotherCluster(err error) bool {
+	closed, ok := errors.AsType[*CloseError](err)
+	return ok && (closed.Code == wire.CodeUnknownApp || closed.Code == wire.CodeBadToken && !j.tokens.mayReplace())
+}
+
+// addPortHint adds a hint to a connection error that is probably caused by a wrong port.
+func addPortHint(addr string, err error) error {
+	isWrongPort := dial.SuggestsWrongPort(err)
+	if closed, ok := errors.AsType[*CloseError](err); ok {
+		// Code 1006 means that the WebSocket upgrade was rejected by an HTTP server other than a node.
+		isWrongPort = closed.Code == wire.CodeProtocol || closed.Code == 1006
+	}
+	if !isWrongPort {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, dial.PortHint(addr))
+}

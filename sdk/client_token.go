@@ -1,0 +1,76 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"log/slog"
+	"strings"
+	"sync"
+)
+
+// tokenKeeper supplies a client's tokens.
+type tokenKeeper struct {
+	// These fields never change.
+	fixed  string                                                // ClientConfig.Token, as given
+	source func(ctx context.Context, renew bool) (string, error) // nil if the client has only the fixed token
+	log    *slog.Logger
+
+	// rejected is true from a node's rejection of a token from source until the next connection is served. It belongs to the
+	// goroutine that uses the joiner.
+	rejected bool
+
+	mu   sync.Mutex // serializes the calls of source, and guards the fields below
+	last string     // the last token from source; "" before the first
+	user string     // the user ID in last; "" if it has none
+}
+
+// fetch returns the token for a connection or a renewal.
+func (k *tokenKeeper) fetch(ctx context.Context, renew bool) (string, error) {
+	if k.source == nil {
+		return cleanText(k.fixed), nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	token, err := k.source(ctx, renew)
+	if err != nil {
+		return "", err
+	}
+	token = cleanText(token)
+	user := tokenUserID(token)
+	if user != "" && k.user != "" && user != k.user {
+		k.log.Warn("TokenSource returned a token for another user, so resent messages may be handled twice")
+	}
+	k.user = user
+	k.last = token
+	return token, nil
+}
+
+// current returns the session's token without calling source.
+func (k *tokenKeeper) current() string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return cmp.Or(k.last, cleanText(k.fixed))
+}
+
+// mayReplace reports whether a rejected token deserves a try with a new one. There is one such try in a row.
+func (k *tokenKeeper) mayReplace() bool { return k.source != nil && !k.rejected }
+
+// tokenUserID returns the user ID in a token, or "" if there is none. It does not verify the token.
+func tokenUserID(token string) string {
+	parts := strings.Split(token, ".")
+	if len(parts) != 3 {
+		return ""
+	}
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	if err != nil {
+		return ""
+	}
+	var claims struct {
+		User    string `json:"id"`
+		Subject string `json:"sub"` // set in tokens from IssueToken
+	}
+	_ = json.Unmarshal(payload, &claims)
+	return cmp.Or(claims.Subject, claims.User)
+}
