@@ -13,7 +13,7 @@ import (
 // maxUrgentBackoff replaces redial.MaxDelay while a backend has rooms, because their clients are waiting.
 const maxUrgentBackoff = 500 * time.Millisecond
 
-// backoff is a backend's schedule of connection attempts, and their timeout.
+// backoff is a backend's schedule of dials, and their timeout.
 type backoff struct {
 	*redial.Schedule
 	// timeout doubles after each failed round, up to dialTimeout, in case the network or DNS is slow.
@@ -29,7 +29,7 @@ func newBackoff(addrs []string, inOrder bool) *backoff {
 // next returns the next address and the delay before dialing it.
 func (b *backoff) next() (addr string, wait time.Duration) {
 	if b.RoundOver() {
-		if !b.urgent || !b.reached { // otherwise the network is fine, and a dead address must not hold up each round for longer
+		if !b.urgent || !b.reached { // otherwise the network is fine, and a dead address must not delay each round for longer
 			b.timeout = min(2*b.timeout, dialTimeout)
 		}
 		b.reached = false
@@ -48,7 +48,7 @@ func (b *backoff) recordDial(err error) {
 }
 
 // adaptTimeout sets the dial timeout to twice the duration of a successful dial, clamped between initialDialTimeout and
-// dialTimeout. A backend on a slow network can then reconnect on its first attempt.
+// dialTimeout. A backend on a slow network can then reconnect with its first dial.
 func (b *backoff) adaptTimeout(took time.Duration) {
 	b.timeout = min(max(2*took, initialDialTimeout), dialTimeout)
 }

@@ -13,7 +13,7 @@ func TestSlowPathGetsMoreTimeToConnect(t *testing.T) {
 	for i, want := range []time.Duration{3, 3, 6, 6, 10, 10, 10} {
 		b.next()
 		if want *= time.Second; b.timeout != want {
-			t.Errorf("attempt %d: %v, want %v", i, b.timeout, want)
+			t.Errorf("dial %d: %v, want %v", i, b.timeout, want)
 		}
 	}
 	for took, want := range map[time.Duration]time.Duration{0: 3, 4: 8, 9: 10} {

@@ -20,6 +20,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// The client's parts and their files:
+//   - Client (client_run.go) serves one connection after another, and passes each frame to its part.
+//   - sendQueue (client_queue.go) keeps outgoing messages, and receiver (client_receive.go) delivers incoming ones.
+//   - outbox and frameReader (client_io.go) write and read one connection, which a silenceWatch (silence.go) watches.
+//   - joiner (client_join.go) opens a connection with a token from tokenKeeper (client_token.go), and nodeSearch retries that.
+//   - regionFinder (auto.go) chooses the region for ClientConfig.Auto.
+//   - homeFinder (client_homing.go) returns to a nearer node. It probes with a gaugeSet (client_gauge.go), and moves with a trial
+//     (client_trial.go).
+//   - Package internal/dial has the transports, and chooses among the learned nodes.
+
 // ClientConfig configures a client. The callbacks OnMessage, OnConnected, OnGap, OnWaiting and OnDisconnected are optional.
 // They run one at a time and finish before [Client.Run] returns.
 type ClientConfig struct {

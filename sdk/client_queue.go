@@ -107,7 +107,8 @@ func appendMessage(b []byte, m *pendingMessage) []byte {
 	f.Size = uint32(len(m.data))
 	rest := m.data
 	for len(rest) > wire.MaxFragment {
-		f.Payload, rest = rest[:wire.MaxFragment], rest[wire.MaxFragment:]
+		f.Payload = rest[:wire.MaxFragment]
+		rest = rest[wire.MaxFragment:]
 		b = wire.AppendFrame(b, &f)
 		f.Flags |= wire.Cont
 	}

@@ -37,13 +37,13 @@ type silenceWatch struct {
 	heard   atomic.Bool // a read has returned since the last tick
 	reading atomic.Bool // the reader waits for the node, and not for a callback
 
-	mu        sync.Mutex
+	mu        sync.Mutex    // guards the fields below, and the calls of ping
 	timer     *time.Timer   // nil while the connection is idle
-	ticksLeft int           // until the connection counts as idle
-	patience  time.Duration // time left for the answer, or 0 if no heartbeat is pending
-	lastUse   time.Time
-	replyDue  bool // the last message was lone
-	stopped   bool
+	ticksLeft int           // until the connection counts as idle, which it does at 0 or below
+	answerIn  time.Duration // time left for the answer, or 0 if no heartbeat is pending
+	lastUse   time.Time     // of the last message that has found used false; zero before the first
+	replyDue  bool          // the last message was lone
+	stopped   bool          // the node was found silent, or stop was called; no timer starts again
 }
 
 // read reads from t, and records that the node has been heard. w may be nil.
@@ -66,13 +66,18 @@ func (w *silenceWatch) use(sending bool) (lone bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	quiet := time.Since(w.lastUse) > watchTicks*silenceTick
-	lone, isReply := sending && quiet, !sending && !quiet && w.replyDue
-	w.lastUse, w.replyDue = time.Now(), lone
+	lone = sending && quiet
+	isReply := !sending && !quiet && w.replyDue
+	w.lastUse = time.Now()
+	w.replyDue = lone
 	if isReply {
 		return false
 	}
-	if lone && w.heard.Swap(false) { // earlier input answers a heartbeat, but not this message
-		w.patience = 0
+	if lone {
+		heard := w.heard.Swap(false)
+		if heard { // earlier input answers a heartbeat, but not this message
+			w.answerIn = 0
+		}
 	}
 	w.used.Store(!lone)
 	w.startLocked()
@@ -84,8 +89,9 @@ func (w *silenceWatch) probe() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.startLocked()
-	if extra := w.ping(); w.patience == 0 {
-		w.patience = answerTimeout + extra
+	extra := w.ping()
+	if w.answerIn == 0 {
+		w.answerIn = answerTimeout + extra
 	}
 }
 
@@ -93,7 +99,8 @@ func (w *silenceWatch) startLocked() {
 	if w.timer == nil && !w.stopped && w.onSilent != nil {
 		w.heard.Store(false)
 		w.timer = time.AfterFunc(silenceTick, func() {
-			if w.tick() {
+			silent := w.tick()
+			if silent {
 				w.onSilent()
 			}
 		})
@@ -110,21 +117,24 @@ func (w *silenceWatch) tick() (silent bool) {
 	if w.stopped {
 		return false
 	}
-	if w.ticksLeft--; w.used.Swap(false) {
+	w.ticksLeft--
+	used := w.used.Swap(false)
+	if used {
 		w.ticksLeft = watchTicks
 	}
+	heard := w.heard.Swap(false)
 	switch {
-	case w.heard.Swap(false) || !w.reading.Load():
-		w.patience = 0
-	case w.patience == 0:
-		w.patience = answerTimeout + w.ping()
-	case w.patience < silenceTick*3/2:
+	case heard || !w.reading.Load():
+		w.answerIn = 0
+	case w.answerIn == 0:
+		w.answerIn = answerTimeout + w.ping()
+	case w.answerIn < silenceTick*3/2:
 		w.stopped = true
 		return true
 	default:
-		w.patience -= silenceTick
+		w.answerIn -= silenceTick
 	}
-	if w.ticksLeft > 0 || w.patience > 0 {
+	if w.ticksLeft > 0 || w.answerIn > 0 {
 		w.timer.Reset(silenceTick)
 	} else {
 		w.timer = nil
@@ -139,6 +149,7 @@ func (w *silenceWatch) stop() (silent bool) {
 	if w.timer != nil {
 		w.timer.Stop()
 	}
-	silent, w.stopped = w.stopped, true
+	silent = w.stopped
+	w.stopped = true
 	return silent
 }

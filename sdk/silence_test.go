@@ -127,7 +127,7 @@ func TestReaderThatWaitsForTheCPUIsNoSilence(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	gaveUp := 0
 	for range 100 {
-		w := &silenceWatch{patience: silenceTick, timer: time.NewTimer(time.Hour)}
+		w := &silenceWatch{answerIn: silenceTick, timer: time.NewTimer(time.Hour)}
 		w.reading.Store(true)
 		go w.heard.Store(true)
 		if w.tick() {

@@ -64,7 +64,7 @@ func (c *crowdCluster) startBackends(ctx context.Context, users int) error {
 		return err
 	}
 	leader := slices.Index(c.nodes, c.leader)
-	c.nodes[0], c.nodes[leader] = c.leader, c.nodes[0]
+	c.nodes[0], c.nodes[leader] = c.nodes[leader], c.nodes[0]
 	for i := range crowdBackends {
 		args := []string{"crowd-backend", fmt.Sprint(i), tallies}
 		for j := range c.nodes {

@@ -2,7 +2,7 @@
 // nodes. It compares them with a bare echo server, HAProxy, nginx, Caddy, NATS, Socket.IO or another Trunkline binary.
 //
 // Each benchmark prints a table with one row per configuration. Every round measures each configuration with fresh processes
-// on loopback. Nodes are ordinary `trunkline dev` processes, or `trunkline serve` in the benchmark `cluster`. Their CPU time and
+// on loopback. Nodes are ordinary `trunkline dev` processes, or `trunkline serve` in `cluster` and `crowd`. Their CPU time and
 // memory are reported only on Linux. The benchmark `world` runs `trunkline serve` in the network namespaces of package world instead.
 //
 // A benchmark fails if a connection closes, or if a reliable message is lost, corrupted or

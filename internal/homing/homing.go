@@ -1,6 +1,8 @@
 // Package homing decides when an SDK returns to a nearer node: which nodes it probes, and how long one must have been ready.
 // sdk/js/backend/homing.js has the same rules.
 //
+// [Survey] (survey.go) has the results of one connection's probes, and [Backoff] (homing.go) the wait before the next return.
+//
 // The package has no I/O and no clock, and starts no goroutines. Its types are not safe for concurrent use.
 package homing
 
@@ -31,7 +33,7 @@ func FirstDelay() time.Duration { return Interval/2 + rand.N(Interval) }
 
 // Backoff keeps an SDK from following a node that flaps. It outlives the SDK's connections. The zero value is ready for use.
 type Backoff struct {
-	doublings  int
+	doublings  int       // of steadyTime, since the last return that has lasted; at most maxDoublings
 	returnedAt time.Time // zero unless the current connection is the result of a return
 }
 
@@ -46,11 +48,12 @@ func (b *Backoff) Failed() { b.doublings = min(b.doublings+1, maxDoublings) }
 
 // Lost records that the connection has ended for another reason than a return.
 func (b *Backoff) Lost(now time.Time) {
-	switch {
-	case b.returnedAt.IsZero():
-	case now.Sub(b.returnedAt) < lastingTime:
+	if b.returnedAt.IsZero() {
+		return
+	}
+	if now.Sub(b.returnedAt) < lastingTime {
 		b.Failed()
-	default:
+	} else {
 		b.doublings = 0
 	}
 	b.returnedAt = time.Time{}

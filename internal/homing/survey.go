@@ -18,17 +18,17 @@ const (
 
 // Survey has what one connection's probes have found out about other nodes. A is a node's address. The zero value is ready for use.
 type Survey[A comparable] struct {
-	nodes map[A]*candidate
-	own   time.Duration // the round trip to the current node
+	nodes map[A]*candidate // exactly the addresses of the last call to Due
+	own   time.Duration    // the round trip to the current node at that call
 }
 
 type candidate struct {
-	roundTrips []time.Duration // of the last successful probes
+	roundTrips []time.Duration // of the last successful probes, at most samples; not empty if ready
 	ready      bool            // in the last probe
 	wasDown    bool            // in any probe, so that it may be busy after a restart
 	far        bool            // it is measured, and no nearer than the current node
 	since      time.Time       // the last change of ready or far
-	probedAt   time.Time
+	probedAt   time.Time       // zero before the first probe
 }
 
 func (c *candidate) pause() time.Duration {
@@ -69,7 +69,9 @@ func (s *Survey[A]) Record(now time.Time, addr A, ready bool, roundTrip time.Dur
 		far = !Nearer(slices.Min(c.roundTrips), s.own)
 	}
 	if ready != c.ready || far != c.far || c.since.IsZero() {
-		c.ready, c.far, c.since = ready, far, now
+		c.ready = ready
+		c.far = far
+		c.since = now
 	}
 	c.wasDown = c.wasDown || !ready
 	c.probedAt = now
@@ -98,7 +100,9 @@ func (s *Survey[A]) Choice(own, wait time.Duration) (addr A, roundTrip time.Dura
 			continue
 		}
 		if least := slices.Min(c.roundTrips); Nearer(least, own) && least < roundTrip {
-			addr, roundTrip, ok = a, least, c.probedAt.Sub(c.since) >= wait
+			addr = a
+			roundTrip = least
+			ok = c.probedAt.Sub(c.since) >= wait
 		}
 	}
 	return addr, roundTrip, ok

@@ -70,7 +70,7 @@ type Options struct {
 	ReadRefusal bool
 }
 
-// Conn is an upgraded connection. Read its frames from Reader, which may hold the first ones already.
+// Conn is an upgraded connection. Read its frames from Reader, which may have the first ones already.
 type Conn struct {
 	net.Conn
 	Reader   io.Reader
@@ -112,7 +112,8 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 func Upgrade(ctx context.Context, nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
 	conn, err := upgrade(nc, u, o)
-	if !stop() {
+	inTime := stop()
+	if !inTime {
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -179,7 +180,8 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 		if status/100 != 1 {
 			return nil, StatusError(status)
 		}
-		if header, err := readHeader(r); err != nil || status == http.StatusSwitchingProtocols {
+		header, err := readHeader(r)
+		if err != nil || status == http.StatusSwitchingProtocols {
 			return header, err
 		}
 	}
@@ -187,7 +189,8 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 
 // readRefusal reads a response after its status line.
 func readRefusal(status int, r io.Reader) *Refusal {
-	refusal, line := &Refusal{Status: status}, fmt.Sprintf("HTTP/1.1 %d\r\n", status)
+	refusal := &Refusal{Status: status}
+	line := fmt.Sprintf("HTTP/1.1 %d\r\n", status)
 	response, err := http.ReadResponse(bufio.NewReader(io.MultiReader(strings.NewReader(line), r)), nil)
 	if err != nil {
 		return refusal
@@ -203,10 +206,12 @@ func readRefusal(status int, r io.Reader) *Refusal {
 
 // readHeader ignores empty values and lines without a colon. A continuation line becomes a value of its own.
 func readHeader(r *bufio.Reader) (http.Header, error) {
-	header, name := http.Header{}, ""
+	header := http.Header{}
+	name := ""
 	for {
 		line, err := r.ReadString('\n')
-		if line = strings.TrimRight(line, "\r\n"); err != nil || line == "" {
+		line = strings.TrimRight(line, "\r\n")
+		if err != nil || line == "" {
 			return header, err
 		}
 		if line[0] != ' ' && line[0] != '\t' { // otherwise the line continues the previous field
@@ -225,7 +230,8 @@ func splitList(lists ...string) []string {
 
 // checkResponse applies RFC 6455 §4.1, and returns the chosen subprotocol.
 func checkResponse(header http.Header, key string, o Options) (protocol string, err error) {
-	accept, protocol := sha1.Sum([]byte(key+acceptSuffix)), append(splitList(header.Values("Sec-WebSocket-Protocol")...), "")[0]
+	accept := sha1.Sum([]byte(key + acceptSuffix))
+	protocol = append(splitList(header.Values("Sec-WebSocket-Protocol")...), "")[0]
 	switch {
 	case !hasToken(header, "Upgrade", "websocket"):
 		err = HandshakeError("the header Upgrade must be websocket")

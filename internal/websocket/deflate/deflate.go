@@ -20,7 +20,7 @@ const (
 
 	// level is a compromise: a tunnel's reader compresses small messages, but lower levels miss many repeats in JSON.
 	level = 5
-	// maxCached lets a Cache hold the pieces of the largest message.
+	// maxCached lets a Cache keep the pieces of the largest message.
 	maxCached = wire.MaxMessage / MaxPiece
 	// cacheTime is how long a Cache keeps a piece at most.
 	cacheTime = 10 * time.Second
@@ -88,7 +88,8 @@ func (c *Cache) findOrAdd(key pieceKey) *piece {
 func (c *Cache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pieces, c.order = nil, nil
+	c.pieces = nil
+	c.order = nil
 }
 
 func deflate(content []byte) []byte {

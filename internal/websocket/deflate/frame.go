@@ -35,7 +35,7 @@ type Frame struct {
 // AppendPiece appends the next MaxPiece bytes of Content to a buffer of package pipe.
 //
 // The header states the frame's length, so the first call compresses all pieces. The Frame keeps none of them, so that a slow client
-// holds no memory. If the Cache has lost one by its turn, it is compressed again. ok is false if that has changed its length, in which
+// uses no memory. If the Cache has lost one by its turn, it is compressed again. ok is false if that has changed its length, in which
 // case the connection is unusable.
 func (f *Frame) AppendPiece(dst []byte) (_ []byte, ok bool) {
 	size := min(len(f.Content), MaxPiece)

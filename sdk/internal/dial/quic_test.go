@@ -69,7 +69,7 @@ func newQUICNode(t *testing.T) *quicNode {
 	return n
 }
 
-// Each migration attempt takes one of the few connection IDs that the node has issued. A failed attempt must release its ID.
+// Each try to migrate takes one of the few connection IDs that the node has issued. A failed try must release its ID.
 func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
@@ -149,7 +149,7 @@ func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 	}
 }
 
-// Each short outage triggers a migration attempt, which opens a socket. A client that has reached maxSockets must still wait
+// Each short outage triggers a try to migrate, which opens a socket. A client that has reached maxSockets must still wait
 // for the full timeout before it disconnects.
 func TestQUICClientWithoutFurtherSocketsStillWaitsForItsNode(t *testing.T) {
 	t.Parallel()
