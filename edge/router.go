@@ -1,4 +1,4 @@
-// Package edge paths messages between clients and backends.
+// Package edge forwards messages between clients and backends.
 //
 // A [Router] assembles four parts:
 //
