@@ -10,15 +10,6 @@ import (
 
 var refusalNoLease = &client.Refusal{Code: wire.CodeTryLater, Reason: "The node has lost contact with its cluster; connect to another node"}
 
-// hasPermit reports whether this node may pass the room's frames. If not, a later Sweep reconciles all rooms.
-func (r *Room) hasPermit() bool {
-	held := r.permit.Held()
-	if !held {
-		r.registry.leaseWasMissing.Store(true)
-	}
-	return held
-}
-
 // sweepLease starts the rooms' holds after the lease has expired, and ends them after a renewal.
 func (g *Registry) sweepLease() {
 	if missing := !g.env.Lease.Held(); g.leaseWasMissing.Swap(missing) || missing {
@@ -36,4 +27,13 @@ func (s *Session) mustWaitForLease(a *SendState) bool {
 	}
 	a.Space = s.room.permit.Expired()
 	return a.Space != nil
+}
+
+// checkPermit reports whether this node may pass the room's frames. If not, it has a later Sweep reconcile all rooms.
+func (r *Room) checkPermit() (permitted bool) {
+	permitted = r.permit.Held()
+	if !permitted {
+		r.registry.leaseWasMissing.Store(true)
+	}
+	return permitted
 }

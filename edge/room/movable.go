@@ -6,7 +6,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // before the answer.
 func (s *Session) IsMovable() (movable bool) {
 	s.room.Update(func() {
-		runs := s.room.notice.told == wire.NotWaiting
+		runs := s.room.outage.Told() == wire.NotWaiting
 		movable = runs && s.closeReason == nil && s.accepted && s.toClient.IsInStep()
 	})
 	return movable

@@ -17,25 +17,55 @@ import (
 // This file keeps a room's sessions connected to a backend. Its functions stand in the order of a failover: the room drops its
 // path, is placed again, opens a new path, reopens each session and resends the messages in flight.
 
-// reconcile takes one step toward making the room match the table and the backend's tunnel. Callers repeat it until it
-// returns false.
+// reconcile takes one step toward making the room match the table and the backend's tunnel, and reports whether there was one.
 //
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.
-func (r *Room) reconcile() bool {
+func (r *Room) reconcile() (stepped bool) {
+	if r.removed {
+		return false
+	}
 	row := r.registry.Row(r.Key)
+	dropped := r.dropEnded(row)
+	if dropped {
+		return true
+	}
+	ready := r.path != nil && r.path.Ready()
+	if ready {
+		ready = r.checkPermit()
+	}
+	expired := r.limitHold(ready)
+	if expired {
+		return true
+	}
+	switch {
+	case r.path == nil && r.HasClients() && !r.frozen:
+		return r.findBackend(row)
+	case r.subscribed:
+		r.setSubscribed(false)
+	case ready && len(r.joining) > 0:
+		r.admitNext(row)
+	case !r.HasClients() && r.Hosted == nil && !r.placing && !r.frozen && !r.lingers:
+		r.registry.remove(r, row)
+	default:
+		return false
+	}
+	return true
+}
+
+func (r *Room) reconcileFully() {
+	for stepped := true; stepped; {
+		stepped = r.reconcile()
+	}
+}
+
+// dropEnded is the step of reconcile that lets go of what is stale or unused: the hosted room, the path, the backend's previous
+// tunnel, and the sessions that end with their backend.
+func (r *Room) dropEnded(row Row) (stepped bool) {
 	staleHosted := r.Hosted != nil && r.Hosted.Stale(row)
 	stalePath := r.path != nil && r.path.Stale(row)
-	ready := r.path != nil && r.path.Ready() && r.hasPermit()
-	unbound := r.path == nil && r.HasClients() && !r.frozen
-	held := len(r.sessions)+len(r.requests) > 0 && !ready
-
+	sessionsLackPath := r.path == nil && len(r.sessions) > 0
 	switch {
-	case r.removed:
-		return false
-
-	// Drop the path or the hosted room if it is stale or unused. Subscribe first, so that the room still sees backend changes
-	// afterward.
-	case (staleHosted || stalePath) && !r.subscribed:
+	case (staleHosted || stalePath) && !r.subscribed: // first, so that the room still sees backend changes afterward
 		r.setSubscribed(true)
 	case staleHosted || r.Hosted != nil && r.Hosted.Idle():
 		r.Hosted.End()
@@ -43,39 +73,33 @@ func (r *Room) reconcile() bool {
 		r.gracefulShutdown = r.path.ShuttingDown()
 		r.path.Close()
 		r.path = nil
-
 	case r.Hosted != nil && r.Hosted.TunnelChanged():
 		r.Hosted.SwitchTunnel()
-
-	case r.path == nil && len(r.sessions) > 0 && r.endedWithBackend():
+	case sessionsLackPath && r.endedWithBackend():
 		r.closeSessions(Refusal(wire.CodeRoomNotFound))
-	case r.path == nil && len(r.sessions) > 0 && r.backendEnded() && r.closeReconnectingClients():
-
-	// Limit how long sessions wait for a backend.
-	case held && (r.heldSince.IsZero() || r.holdStart().Before(r.heldSince)):
-		r.heldSince = r.holdStart()
-	case held && time.Since(r.heldSince) >= r.env.Config.Hold:
-		r.expireHold()
-	case !held && !r.heldSince.IsZero():
-		r.endHold()
-
-	// Find a backend. tryOpenPath runs again after the room subscribes, in case a backend attached just before the
-	// subscription.
-	case unbound && r.tryOpenPath(row):
-	case unbound != r.subscribed:
-		r.setSubscribed(unbound)
-	case unbound && !row.Placed() && r.hasOnlyNeedlessWakes():
-		r.CloseAll(Refusal(wire.CodeRoomNotFound))
-	case unbound && !row.Placed() && !r.placing && !r.placeTried:
-		r.startPlacement(r.placeRequest())
-
-	case ready && len(r.joining) > 0:
-		r.admitNext(row)
-	case !r.HasClients() && r.Hosted == nil && !r.placing && !r.frozen && !r.lingers:
-		r.resetTimer()
-		r.registry.remove(r, row)
+	case sessionsLackPath && r.backendEnded():
+		return r.closeReconnectingClients()
 	default:
-		r.resetTimer()
+		return false
+	}
+	return true
+}
+
+// findBackend is the step of reconcile for a room that has clients and no path. It tries to open one again after the room has
+// subscribed, in case a backend attached just before the subscription.
+func (r *Room) findBackend(row Row) (stepped bool) {
+	opened := r.tryOpenPath(row)
+	if opened {
+		return true
+	}
+	switch {
+	case !r.subscribed:
+		r.setSubscribed(true)
+	case !row.Placed() && r.hasOnlyNeedlessWakes():
+		r.CloseAll(Refusal(wire.CodeRoomNotFound))
+	case !row.Placed() && !r.placing && !r.placeTried:
+		r.startPlacement(r.placeRequest())
+	default:
 		return false
 	}
 	return true
@@ -157,15 +181,17 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 
 // tryOpenPath opens a path to the backend in row and moves the sessions to it. It returns false if no path is available yet.
 func (r *Room) tryOpenPath(row Row) bool {
-	r.backingOff = row == r.row && time.Now().Before(r.retryAt)
-	if !row.Placed() || row.Pending || r.backingOff {
+	allowed := r.backoff.Allows(row == r.row, time.Now())
+	if !allowed || !row.Placed() || row.Pending {
 		return false
 	}
-	if r.path = r.registry.backends.Path(r, row); r.path == nil {
+	r.path = r.registry.backends.Path(r, row)
+	if r.path == nil {
 		return false
 	}
 	previous := r.row
-	r.row, r.stuckSince = row, time.Time{}
+	r.row = row
+	r.stuckSince = time.Time{}
 	for _, s := range slices.Clone(r.sessions) {
 		if refusal := s.checkBackend(row); refusal != nil {
 			s.Close(refusal.Code, refusal.Reason)
@@ -180,6 +206,9 @@ func (r *Room) tryOpenPath(row Row) bool {
 	}
 	return true
 }
+
+// BackOff delays the next try to open a path, with exponential backoff. A change of the room's row cancels the delay.
+func (r *Room) BackOff() { r.backoff.Extend(time.Now()) }
 
 // reopenUpgrade opens a session that awaits its response head as a new one, if it may still wait.
 func (s *Session) reopenUpgrade() {

@@ -119,15 +119,9 @@ type Room struct {
 
 	gracefulShutdown bool // the previous path's backend announced its shutdown
 
-	timer      *time.Timer
-	heldSince  time.Time // when the sessions lost their backend
 	stuckSince time.Time // when the backend stopped accepting messages
-	retryAt    time.Time // end of the backoff
-	backoff    time.Duration
-	backingOff bool // the room waits for retryAt before it opens a path
-
-	pause  pause
-	notice waitNotice
+	backoff    backoff
+	outage     outage
 
 	flushes  []Flusher // flushed after Update unlocks the room
 	deferred []func()  // called after Update unlocks the room
@@ -146,10 +140,9 @@ func (r *Room) updateAndUnlock(change func()) {
 	if change != nil {
 		change()
 	}
-	for r.reconcile() {
-	}
-	r.measurePause()
-	r.reportWait()
+	r.reconcileFully()
+	r.observeOutage()
+	r.setTimer()
 }
 
 func (r *Room) unlockAndFlush() {
@@ -170,8 +163,8 @@ func (r *Room) closeAfterPanic() {
 	if r.Hosted != nil {
 		r.Hosted.KickAll(wire.CodeInternal, wire.CodeInternal.Reason())
 	}
-	for r.reconcile() {
-	}
+	r.reconcileFully()
+	r.setTimer()
 }
 
 // FlushLater schedules f to be flushed after the current Update unlocks the room.

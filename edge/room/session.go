@@ -85,8 +85,8 @@ func (s *Session) enter() {
 	r := s.room
 	r.addSession(s)
 	s.out.Registered() // the client must receive this confirmation before the backend's first message
-	if r.notice.told != wire.NotWaiting {
-		s.tellWait()
+	if r.outage.Told() != wire.NotWaiting {
+		r.tellWaitTo(s.out)
 	}
 	if s.Info.Resumed && s.usesSDK {
 		s.applyCrashes()
@@ -197,10 +197,8 @@ func (s *Session) remove(why *client.Refusal) {
 	}
 	s.closeReason = why
 	s.room.removeSession(s)
-	if r := s.room; s.held && r.isServed(s) { // the room's hold lasts until its first session is served
-		r.report(Hold{Until: time.Now(), Next: r.row.Epoch}, s.out)
-	} else if s.held {
-		r.report(Hold{Until: time.Now()}, s.out)
+	if s.held {
+		s.room.reportLeave(s)
 	}
 	chans.Wake(s.wake)
 	code := why.Code

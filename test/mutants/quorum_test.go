@@ -12,5 +12,5 @@ var quorumMutants = []mutant{
 	{"a paused broadcast blocks no link", "edge/room/batch.go", "if !b.permit.Held() {\n\t\t\treturn false", "if !b.permit.Wait(b.Env.Done()) {\n\t\t\treturn false", "edge", "Quorum"},
 	{"postponed frames are limited", "edge/bridge/lease.go", "case f.later.full():", "case false:", "edge", "FloodOfAPausedApp"},
 	{"a serving app's silent backend keeps its tunnel", "edge/owner/silence.go", "servesWithoutQuorum ||", "false && servesWithoutQuorum ||", "edge", "Quorum"},
-	{"a client learns of a lost quorum", "edge/room/wait.go", "!r.hasPermit()", "false", "edge", "LearnsOfANodeWithout"},
+	{"a client learns of a lost quorum", "edge/room/outage.go", "case !permitted:", "case !permitted && false:", "edge", "LearnsOfANodeWithout"},
 }
