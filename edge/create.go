@@ -70,15 +70,15 @@ func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, 
 		}
 		if timeout == nil {
 			timeout = time.After(r.env.Config.BackendWait)
-			r.rooms.Subscribe(q.App, changed)
-			defer r.rooms.Unsubscribe(q.App, changed)
+			r.rooms.Waiters.Subscribe(q.App, changed)
+			defer r.rooms.Waiters.Unsubscribe(q.App, changed)
 			continue // a backend may have attached before the subscription
 		}
 		select {
 		case <-changed:
 		case <-backoff:
 		case <-timeout:
-			r.rooms.NoteRejection(q.App)
+			r.rooms.Waiters.NoteRejection(q.App)
 			return 0, api.ErrNoBackend
 		case <-ctx.Done():
 			return 0, ctx.Err()

@@ -315,7 +315,7 @@ func TestCreateWithoutABackendEndsInTime(t *testing.T) {
 		if err != api.ErrNoBackend || time.Since(start) != w.r.env.Config.BackendWait {
 			t.Errorf("%v after %v", err, time.Since(start))
 		}
-		if len(w.r.rooms.Subscribers(wire.AppIDOf(secret))) != 0 {
+		if len(w.r.rooms.Waiters.Subscribers(wire.AppIDOf(secret))) != 0 {
 			t.Error("the create still waits")
 		}
 	})

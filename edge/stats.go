@@ -98,4 +98,4 @@ func (r *Router) Collect(emit metrics.Emit) {
 type Demand = room.Demand
 
 // Demand returns the demand of each app that has any on this node.
-func (r *Router) Demand() map[wire.AppID]Demand { return r.rooms.Demand() }
+func (r *Router) Demand() map[wire.AppID]Demand { return r.rooms.Waiters.Demand() }

@@ -109,7 +109,7 @@ func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 		return
 	}
 	r.bridge.Reconcile(id)
-	for _, s := range r.rooms.Subscribers(app) {
+	for _, s := range r.rooms.Waiters.Subscribers(app) {
 		s.BackendsChanged()
 	}
 	if live {

@@ -1,42 +1,41 @@
 package room
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the rules for plain WebSocket clients. docs/reference/protocols.md describes their control messages.
+// This file has the rules for plain WebSocket clients, whose backend is usually an agent. docs/reference/protocols.md describes
+// their control messages.
 
-// The registry remembers the mode of each agent, for sessions that end before they have received the agent's hello.
-const (
-	maxAgentModes = 100_000
-	agentModeTTL  = 24 * time.Hour
-)
-
-// agentPeer is what a session knows about its agent. The fields are used without the room's lock.
+// An agentPeer is what the session of a plain WebSocket client knows about its backend. Other sessions have a nil agentPeer, for
+// which each method gives the answer that changes nothing. The methods do not require the room's lock.
+//
+// A client may begin with an upgrade that the backend answers. Until then it is never resumed, and the state machine of a request
+// decides on it.
 type agentPeer struct {
-	backend  atomic.Uint64
-	mode     atomic.Uint32
+	modes  *agentModes // shared by all sessions of the node; never changes
+	app    wire.AppID  // never changes
+	atRoom bool        // the client came to /room/ or to an app's host; never changes
+
+	backend  atomic.Uint64                    // the wire.BackendID on which the session has last opened; 0 before
+	mode     atomic.Uint32                    // that backend's wire.AgentMode; 0 unless it is an agent that has sent a hello
 	upgrade  atomic.Pointer[delivery.Request] // nil unless the client awaits its response head
 	unmarked atomic.Bool                      // that head lacks wire.ResponseMarked, so no later message is a control message
-	atRoom   bool                             // the client came to /room/ or to an app's host
 }
 
-// agentPath is the key of a mode, because an agent's default differs between /agent/ and the other paths.
-type agentPath struct {
-	app     wire.AppID
-	backend wire.BackendID
-	atRoom  bool
-}
-
-func newAgentPeer(q *client.JoinRequest) *agentPeer {
-	p := &agentPeer{atRoom: cameToRoom(q)}
+// newAgentPeer returns nil unless the transport is wire.AgentTransport.
+func newAgentPeer(q *client.JoinRequest, modes *agentModes) *agentPeer {
+	if q.Transport != wire.AgentTransport {
+		return nil
+	}
+	p := &agentPeer{modes: modes, app: q.App, atRoom: cameToRoom(q)}
 	p.upgrade.Store(q.Fate)
 	return p
 }
@@ -47,7 +46,7 @@ func cameToRoom(q *client.JoinRequest) bool {
 	return head.Decode(q.Request) == nil && head.Flags&wire.RequestAgentPath == 0
 }
 
-// knownMode returns 0 unless the session's backend is an agent that has sent its hello. p may be nil.
+// knownMode returns 0 unless the session's backend is an agent that has sent its hello.
 func (p *agentPeer) knownMode() wire.AgentMode {
 	if p == nil {
 		return 0
@@ -55,43 +54,151 @@ func (p *agentPeer) knownMode() wire.AgentMode {
 	return wire.AgentMode(p.mode.Load())
 }
 
-// meet prepares the session for the room's current backend.
-func (p *agentPeer) meet(r *Room) {
-	if id := r.row.Backend; p.backend.Swap(uint64(id)) != uint64(id) {
-		mode, _ := r.registry.agentModes.Get(agentPath{r.App, id, p.atRoom})
-		p.mode.Store(uint32(mode))
+// meet prepares the session for the backend on which it is about to open.
+func (p *agentPeer) meet(backend wire.BackendID) {
+	if p == nil {
+		return
+	}
+	previous := wire.BackendID(p.backend.Swap(uint64(backend)))
+	if previous != backend {
+		p.mode.Store(uint32(p.modes.get(agentKey{p.app, backend, p.atRoom})))
 	}
 }
 
-// consumeHello reports whether a message from the backend is the agent's hello, which the client must not receive.
-func (p *agentPeer) consumeHello(r *Room, message []byte) bool {
+// receive reports whether a message from the backend goes on to the client. The agent's hello does not. The first other reliable
+// message ends an upgrade, and none precedes it.
+func (p *agentPeer) receive(message []byte, unreliable bool) (passes bool) {
+	return p == nil || p.inspect(message, unreliable)
+}
+
+// inspect is apart from receive, so that the compiler inlines the case of other clients.
+func (p *agentPeer) inspect(message []byte, unreliable bool) (passes bool) {
 	kind, payload := wire.CutAgentControl(message)
-	if kind != wire.AgentHello || p.unmarked.Load() {
+	switch {
+	case kind == wire.AgentHello && !p.unmarked.Load():
+		p.mode.Store(uint32(payload[0]))
+		p.modes.add(agentKey{p.app, wire.BackendID(p.backend.Load()), p.atRoom}, wire.AgentMode(payload[0]))
+		return false
+	case !p.isUpgrading():
+		return true
+	case unreliable:
 		return false
 	}
-	p.mode.Store(uint32(payload[0]))
-	r.registry.agentModes.Add(agentPath{r.App, wire.BackendID(p.backend.Load()), p.atRoom}, wire.AgentMode(payload[0]), agentModeTTL)
+	var head wire.ResponseHead
+	_, _ = head.Cut(message) // the client port rejects a malformed head
+	p.unmarked.Store(head.Flags&wire.ResponseMarked == 0)
+	p.upgrade.Store(nil)
 	return true
 }
 
+// takesDatagrams reports whether the client's unreliable messages may pass. A backend that is no agent would mistake a control
+// message for the client's.
+func (p *agentPeer) takesDatagrams() bool { return p == nil || p.knownMode() != 0 }
+
 // isCloseWithoutAgent reports whether message is from PassClose, and the room has since moved to a backend that has sent no hello.
-// That backend might take the message for the client's. It learns of the close from Leave instead. p may be nil.
+// That backend might take the message for the client's. It learns of the close from Leave instead.
 func (p *agentPeer) isCloseWithoutAgent(message []byte) bool {
 	kind, _ := wire.CutAgentControl(message)
 	return kind == wire.AgentClose && p != nil && !p.unmarked.Load() && p.knownMode() == 0
 }
 
+// isUpgrading reports whether the client awaits its response head.
+func (p *agentPeer) isUpgrading() bool { return p.pendingUpgrade() != nil }
+
+func (p *agentPeer) pendingUpgrade() *delivery.Request {
+	if p == nil {
+		return nil
+	}
+	return p.upgrade.Load()
+}
+
+// noteOpened records that the session is open on a tunnel. An upgrade has no body, so the backend can act on it at once.
+func (p *agentPeer) noteOpened() {
+	if fate := p.pendingUpgrade(); fate != nil {
+		fate.Opened()
+		fate.Sent()
+	}
+}
+
+// interrupt records the loss of the session's tunnel or path, and reports whether that ends the session.
+func (p *agentPeer) interrupt() (ends bool) {
+	fate := p.pendingUpgrade()
+	if fate == nil {
+		return false
+	}
+	verdict := fate.Interrupted()
+	return verdict == delivery.End
+}
+
+// previousBackend is what a session knows about the backend that its room has left.
+type previousBackend struct {
+	live           bool // it has released the room
+	stoppedInOrder bool // it has announced its shutdown
+	wasUnreachable bool // its acknowledgements may have been lost with its owner node
+}
+
+// forbidsResend reports whether the previous agent's server may have unacknowledged messages, which a resend would duplicate. An
+// agent acknowledges every message that it took before it releases the room or stops in order.
+func (p *agentPeer) forbidsResend(previous previousBackend) bool {
+	leftCleanly := previous.live || previous.stoppedInOrder && p.knownMode() != 0
+	return p != nil && (previous.wasUnreachable || !leftCleanly)
+}
+
+// opensAsNew reports whether the next backend can treat the session as new. It is untouched if no message has passed either way.
+func (p *agentPeer) opensAsNew(untouched bool) bool { return p != nil && untouched }
+
+// mustReconnect reports whether the next agent would close the session.
+func (p *agentPeer) mustReconnect(untouched bool) bool {
+	return p.knownMode() == wire.AgentReconnects && !untouched
+}
+
 // codeForClient replaces the node's codes that mean "reconnect", because libraries such as y-websocket treat 4400 to 4499
-// as final. p may be nil.
+// as final.
 func (p *agentPeer) codeForClient(code wire.Code) wire.Code {
-	switch {
-	case p.knownMode() != wire.AgentReconnects, p.isUpgrading():
-	case code == wire.CodeUndelivered:
+	if p.knownMode() != wire.AgentReconnects || p.isUpgrading() {
+		return code
+	}
+	switch code {
+	case wire.CodeUndelivered:
 		return wire.CodeRestart
-	case code == wire.CodeSlow:
+	case wire.CodeSlow:
 		return wire.CodeTryLater
 	}
 	return code
+}
+
+// kickReason returns the reason for a close by the backend. Only a plain WebSocket client can get an empty one.
+func (p *agentPeer) kickReason(code wire.Code, reason string) string {
+	if p == nil && reason == "" {
+		return code.Reason()
+	}
+	return reason
+}
+
+// endingOfUpgraded replaces the codes with which a later backend refuses the head of a WebSocket that is already open.
+func (p *agentPeer) endingOfUpgraded(why *client.Refusal) *client.Refusal {
+	if !p.isUpgrading() && (why.Code == wire.CodeUnhandled || why.Code == wire.CodeNoRequests) {
+		return &client.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
+	}
+	return why
+}
+
+// ending returns how the client's connection has ended, for the session's Close frame, or nil if the backend need not know.
+func (p *agentPeer) ending(out client.Out) *tunnel.Ending {
+	ender, ok := out.(client.Ender)
+	if p == nil || !ok {
+		return nil
+	}
+	code, reason := ender.Ending()
+	return &tunnel.Ending{Code: code, Reason: reason}
+}
+
+// forClient returns the session with the methods that its kind of client calls.
+func (s *Session) forClient() client.Session {
+	if s.agent == nil {
+		return s
+	}
+	return agentSession{s}
 }
 
 // agentSession is what Join returns for a session with an agentPeer. It adds the methods that only such a client calls.
@@ -104,7 +211,8 @@ func (s agentSession) AwaitAgent() bool {
 	for s.agent.knownMode() == 0 {
 		a := SendState{timeout: time.Until(deadline)}
 		r.Lock()
-		accepted, why := s.accepted, s.closeReason
+		accepted := s.accepted
+		why := s.closeReason
 		s.prepareWait(&a)
 		r.Unlock()
 		switch {
@@ -125,45 +233,48 @@ func (s agentSession) AwaitAgent() bool {
 
 // PassClose implements client.ClosePasser.
 func (s agentSession) PassClose(payload []byte) bool {
-	return s.agent.knownMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(SendState))
-}
-
-// leftCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the
-// room or stopped in order. Otherwise its server may have unacknowledged messages, and a resend would duplicate them.
-func (p *agentPeer) leftCleanly(r *Room, previous Row) bool {
-	_, live := r.env.LiveBackend(previous.Backend)
-	return live || r.gracefulShutdown && p.knownMode() != 0
-}
-
-// closeReconnectingClients closes the clients that the next agent would close anyway, and reports whether there were any.
-// A hold would only let them send messages that no server receives.
-func (r *Room) closeReconnectingClients() (closedAny bool) {
-	for _, s := range slices.Backward(r.sessions) { // a close moves only the last session
-		if s.agent.knownMode() == wire.AgentReconnects && !s.isUntouched() {
-			s.Close(wire.CodeRestart, "The agent has ended; reconnect")
-			closedAny = true
-		}
+	if s.agent.knownMode() == 0 {
+		return false
 	}
-	return closedAny
+	return s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(SendState))
 }
 
-// admissionWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
-// hold that it has missed. It may return with HTTP requests, as Socket.IO does.
-func (r *Room) admissionWait(q *client.JoinRequest) time.Duration {
-	g := r.registry
+const (
+	maxAgentModes = 100_000
+	agentModeTTL  = 24 * time.Hour
+)
+
+// agentModes remembers the mode of each agent, for sessions that end before they have received the agent's hello. It is safe for
+// concurrent use.
+type agentModes struct {
+	known env.Expiring[agentKey, wire.AgentMode]
+}
+
+// agentKey is the key of a mode, because an agent's default differs between /agent/ and the other URLs.
+type agentKey struct {
+	app     wire.AppID
+	backend wire.BackendID
+	atRoom  bool
+}
+
+func (m *agentModes) init(e *env.Env) {
+	m.known.Limit = maxAgentModes
+	m.known.ShareBy(e, func(k agentKey) wire.AppID { return k.app })
+}
+
+func (m *agentModes) add(key agentKey, mode wire.AgentMode) { m.known.Add(key, mode, agentModeTTL) }
+
+// get returns 0 for a backend that has sent no hello.
+func (m *agentModes) get(key agentKey) wire.AgentMode {
+	mode, _ := m.known.Get(key)
+	return mode
+}
+
+// mayBeReconnecting reports whether q may come from a client that had to reconnect because the given agent has ended. Such a
+// client may return with HTTP requests, as Socket.IO does.
+func (m *agentModes) mayBeReconnecting(q *client.JoinRequest, backend wire.BackendID) bool {
 	isPlain := q.Transport == wire.AgentTransport || q.Transport == wire.HTTPTransport
-	if mode, _ := g.agentModes.Get(agentPath{r.App, g.Row(r.Key).Backend, cameToRoom(q)}); isPlain && mode == wire.AgentReconnects {
-		return max(g.env.Config.Hold, g.env.Config.BackendWait)
-	}
-	return g.env.Config.BackendWait
+	return isPlain && m.get(agentKey{q.App, backend, cameToRoom(q)}) == wire.AgentReconnects
 }
 
-// ending returns how the client's connection has ended, for the session's Close frame. p may be nil, and so is the result then.
-func (p *agentPeer) ending(out client.Out) *tunnel.Ending {
-	ender, ok := out.(client.Ender)
-	if p == nil || !ok {
-		return nil
-	}
-	code, reason := ender.Ending()
-	return &tunnel.Ending{Code: code, Reason: reason}
-}
+func (m *agentModes) sweep() { m.known.Sweep() }

@@ -3,7 +3,6 @@ package room
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,8 +39,8 @@ type Output struct {
 type Batch struct {
 	Env *env.Env
 
-	permit            lease.Permit
-	outputs           []*Output
+	permit            lease.Permit  // of the app that all outputs belong to
+	outputs           []*Output     // those with unflushed bytes, each once
 	acksDue           []*Session    // clients without an SDK, for which Flush acknowledges
 	messages, bytes   int           // delivered to single users of large rooms since the last flush
 	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
@@ -76,13 +75,23 @@ func (b *Batch) RecordDelivery(payload []byte, recipients int) {
 // Flush flushes all outputs, or leaves some to the background. The caller reads on meanwhile, so a client's next messages
 // can join the same write. Flush blocks while the node has no permit. The caller must hold no lock.
 func (b *Batch) Flush() {
-	for !b.TryFlush() && b.permit.Wait(b.Env.Done()) {
+	for {
+		flushed := b.TryFlush()
+		if flushed || !b.permit.Wait(b.Env.Done()) {
+			return
+		}
 	}
 }
 
 // TryFlush is like Flush, but returns false instead of waiting for the permit.
 func (b *Batch) TryFlush() bool {
-	if b.background != nil && !b.limitReadAhead() || len(b.outputs) > 0 && !b.permit.Held() {
+	if b.background != nil {
+		permitted := b.limitReadAhead()
+		if !permitted {
+			return false
+		}
+	}
+	if len(b.outputs) > 0 && !b.permit.Held() {
 		return false
 	}
 	inline, later := b.splitOutputs()
@@ -91,7 +100,10 @@ func (b *Batch) TryFlush() bool {
 	}
 	flushOutputs(inline)
 	clear(b.outputs)
-	b.outputs, b.messages, b.bytes, b.hasLargeBroadcast = b.outputs[:0], 0, 0, false
+	b.outputs = b.outputs[:0]
+	b.messages = 0
+	b.bytes = 0
+	b.hasLargeBroadcast = false
 	for _, s := range b.acksDue {
 		s.Received(s.toClient.Delivered())
 	}
@@ -147,10 +159,12 @@ func (b *Batch) limitReadAhead() bool {
 
 // flushInBackground flushes outputs in a new goroutine, after the previous background flush has finished.
 func (b *Batch) flushInBackground(outputs []*Output) {
-	previous, done := b.background, make(chan struct{})
+	previous := b.background
+	done := make(chan struct{})
 	b.background = done
 	if previous == nil {
-		b.readAhead, b.longestQueue = 0, 0
+		b.readAhead = 0
+		b.longestQueue = 0
 	}
 	b.Env.Go(func(context.Context) {
 		defer close(done)
@@ -178,46 +192,4 @@ func flushOutputs(outputs []*Output) {
 			deadline = o.Throttle(deadline)
 		}
 	}
-}
-
-// Channels maps the channel numbers of one tunnel or flow to values. It is safe for concurrent use.
-type Channels[T any] struct {
-	mu   sync.Mutex
-	last uint32
-	open map[uint32]*T
-}
-
-// Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add only allocates a number.
-func (c *Channels[T]) Add(v *T) uint32 { return c.AddWithSuffix(v, 0, 0) }
-
-// AddWithSuffix is like Add, for a number whose lowest bits are suffix.
-func (c *Channels[T]) AddWithSuffix(v *T, suffix uint32, bits int) (n uint32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for n == 0 || c.open[n] != nil {
-		c.last++
-		n = c.last<<bits | suffix
-	}
-	if c.open == nil {
-		c.open = make(map[uint32]*T)
-	}
-	if v != nil {
-		c.open[n] = v
-	}
-	return n
-}
-
-// Remove frees a channel number.
-func (c *Channels[T]) Remove(n uint32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.open, n)
-}
-
-// Get returns the value stored under channel number n, or nil.
-func (c *Channels[T]) Get(n uint32) *T {
-	c.mu.Lock()
-	v := c.open[n]
-	c.mu.Unlock()
-	return v
 }

@@ -75,7 +75,9 @@ type appSender struct {
 }
 
 func (l *InFlightLog) init(e *env.Env) {
-	l.env, l.crashes.Limit, l.reported.Limit = e, maxCrashedClients, maxCrashedClients
+	l.env = e
+	l.crashes.Limit = maxCrashedClients
+	l.reported.Limit = maxCrashedClients
 	l.crashes.ShareBy(e, func(k appSender) wire.AppID { return k.app })
 }
 
@@ -151,7 +153,11 @@ func (s *Session) applyCrashes() {
 	loss, then := s.toBackend.Drop(drop, s.clientKind())
 	s.applyToBackend(loss)
 	s.applyToBackend(then)
-	if loss.Action == delivery.Gap && r.env.MayLog("dropped", r.App.String()) {
+	if loss.Action != delivery.Gap {
+		return
+	}
+	mayLog := r.env.MayLog("dropped", r.App.String())
+	if mayLog {
 		r.AfterUnlock(func() {
 			r.env.Log.Warn("dropping a message: three backends died while handling it", "app", r.App.String(), "room", r.ID.String())
 		})

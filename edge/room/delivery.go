@@ -1,28 +1,14 @@
 package room
 
-import "github.com/trunkline-edge/trunkline/internal/delivery"
+import (
+	"context"
 
-// This file passes the events of paths and clients to a session's two state machines.
+	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/wire"
+)
 
-func (s *Session) clientKind() delivery.Client {
-	if s.usesSDK {
-		return delivery.SDK
-	}
-	return delivery.Plain
-}
-
-// acks reports whether the row's backend confirms sessions and messages. Without that, no session resumes and nothing is resent.
-func (r Row) acks() bool { return r.Native }
-
-func (r Row) backendKind() delivery.Backend {
-	if r.acks() {
-		return delivery.Native
-	}
-	return delivery.Legacy
-}
-
-// ResendToBackend resends the client's messages, starting at sequence number first.
-func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.Rewind(first)) }
+// This file passes the events of paths and clients to a session's two state machines, and carries out their decisions. It begins
+// with the session's part in a failover: it loses its path, reopens on the next one, and resends the messages in flight.
 
 // PathLost records that the session's path to a peer has ended.
 func (s *Session) PathLost(how delivery.Loss) {
@@ -34,6 +20,184 @@ func (s *Session) PathLost(how delivery.Loss) {
 	s.Pause()
 }
 
+// moveTo moves the session to the room's new path. previous is the table row for which the old path was opened.
+func (s *Session) moveTo(row, previous Row) {
+	switch refusal := s.checkBackend(row); {
+	case refusal != nil:
+		s.Close(refusal.Code, refusal.Reason)
+	case s.agent.isUpgrading():
+		s.reopenUpgrade()
+	default:
+		s.reopen(previous)
+	}
+}
+
+// reopenUpgrade opens a session that awaits its response head as a new one, if it may still wait.
+func (s *Session) reopenUpgrade() {
+	s.Interrupted()
+	if s.closeReason == nil {
+		s.startOver()
+		s.open(nil)
+	}
+}
+
+// reopen resumes the session. Each of its steps may close it instead.
+func (s *Session) reopen(previous Row) {
+	r := s.room
+	moved := previous.Epoch != r.row.Epoch
+	_, live := r.env.LiveBackend(previous.Backend)
+	left := previousBackend{live: live, stoppedInOrder: r.gracefulShutdown, wasUnreachable: s.toClient.WasUnreachable()}
+	fate := delivery.Repeatable
+	if !previous.acks() {
+		fate = delivery.Written
+	} else if moved && s.agent.forbidsResend(left) {
+		fate = delivery.Unrepeatable
+	}
+	s.applyToBackend(s.toBackend.Settle(fate))
+	if s.closeReason != nil {
+		return
+	}
+	if moved && !left.stoppedInOrder && !left.live {
+		s.noteCrash(previous)
+	}
+	s.applyCrashes()
+	if s.closeReason == nil {
+		s.applyToBackend(s.toBackend.Retry())
+	}
+	s.applyToClient(s.toClient.Reopen(r.row.backendKind(), moved))
+	if s.closeReason != nil {
+		return
+	}
+	s.Info.Resumed = !moved || !s.agent.opensAsNew(s.isUntouched())
+	if old := s.channel; moved {
+		old.Close(wire.CodeGoingAway)
+		s.open(nil)
+	} else {
+		s.open(old)
+		old.Discard()
+	}
+}
+
+// isUntouched reports whether no message has passed in either direction.
+func (s *Session) isUntouched() bool {
+	first, _ := s.toBackend.InFlight()
+	return first == 1 && s.toClient.Delivered() == 0
+}
+
+// applyToBackend carries out a decision about the client's messages.
+func (s *Session) applyToBackend(d delivery.Decision) {
+	switch {
+	case d.Action == delivery.Resend && s.usesSDK:
+		s.out.Repeat(d.From)
+		s.room.FlushLater(s.out)
+	case d.Action == delivery.Resend:
+		s.startResend(d.From)
+	case d.Action == delivery.Gap:
+		s.out.Lost(d.From, d.To)
+		s.room.FlushLater(s.out)
+	case d.Action == delivery.Close:
+		s.closeUndelivered()
+	}
+}
+
+// applyToClient carries out a decision about the backend's messages.
+func (s *Session) applyToClient(d delivery.Decision) {
+	switch d.Action {
+	case delivery.Resend:
+		s.channel.Repeat(d.From)
+		s.room.env.Stats.ResentToClients.Add(d.To - d.From)
+	case delivery.Gap:
+		s.out.Gap(d.From, d.To)
+		s.room.FlushLater(s.out)
+	case delivery.Close:
+		s.closeUndelivered()
+	}
+}
+
+func (s *Session) closeUndelivered() { s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason()) }
+
+// startResend resends the kept messages in the background, starting at first. It closes the session if one of them is missing.
+func (s *Session) startResend(first uint64) {
+	wasRunning := s.kept.resendDone() != nil
+	count, ok := s.kept.beginResend(first)
+	if !ok {
+		s.closeUndelivered()
+		return
+	}
+	s.room.env.Stats.ResentToBackends.Add(uint64(count))
+	if wasRunning {
+		return
+	}
+	if s.wake != nil {
+		close(s.wake) // a blocked reader now waits for the resend's end, which leaves the next channel to resend
+		s.wake = nil
+	}
+	s.room.env.Go(s.resend)
+}
+
+// resend sends the queued messages to the backend, with the same backpressure as Down.
+func (s *Session) resend(ctx context.Context) {
+	for a := new(SendState); ctx.Err() == nil; {
+		conn, finished := s.resendNext(a)
+		switch {
+		case finished:
+			return
+		case conn != nil:
+			conn.Flush()
+			*a = SendState{}
+		case a.Refusal != nil:
+			s.room.Update(func() { s.close(a.Refusal) })
+		default:
+			s.waitToRetry(a, false)
+		}
+	}
+}
+
+// resendNext tries once to send the first queued message. After a send, it returns the connection to flush.
+func (s *Session) resendNext(a *SendState) (conn Flusher, finished bool) {
+	s.room.Lock()
+	defer s.room.Unlock()
+	message, ok := s.kept.nextToResend()
+	if !ok || s.closeReason != nil || s.agent.isCloseWithoutAgent(message) {
+		s.kept.endResend()
+		return nil, true
+	}
+	downlink := s.channel.Downlink()
+	a.Space = s.room.permit.Expired()
+	sent := false
+	if a.Space == nil {
+		sent = s.send(downlink, message, a)
+	}
+	if !sent {
+		s.prepareWait(a)
+		return nil, false
+	}
+	s.kept.resent()
+	if downlink.NoAcks {
+		s.kept.dropThrough(s.toBackend.Next() - 1)
+	}
+	return downlink.Conn, false
+}
+
+// awaitResend blocks while the node resends the client's messages. The caller must not hold the room's lock.
+func (s *Session) awaitResend() {
+	if s.usesSDK {
+		return
+	}
+	s.room.Lock()
+	done := s.kept.resendDone()
+	s.room.Unlock()
+	if done != nil {
+		select {
+		case <-done:
+		case <-s.room.env.Done():
+		}
+	}
+}
+
+// ResendToBackend resends the client's messages, starting at sequence number first.
+func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.Rewind(first)) }
+
 // OwnerChanged is called when the session opens on a peer that did not have its previous channel.
 func (s *Session) OwnerChanged() { s.toClient.OwnerChanged() }
 
@@ -43,8 +207,40 @@ func (s *Session) ChannelReady() {
 	s.applyToClient(s.toClient.ChannelReady())
 }
 
+// Sequence is called with next, the number of the channel's next message. The backend can resend from first.
+func (s *Session) Sequence(next, first uint64) {
+	loss, then := s.toClient.Sequence(next, first)
+	s.applyToClient(loss)
+	s.applyToClient(then)
+}
+
 // Gap is called when the backend or the owner node reports that the client may have missed messages.
 func (s *Session) Gap() { s.applyToClient(s.toClient.Missed()) }
+
+// Lost tells the client that the backend has given up message seq. A client without an SDK can learn that only from a close code.
+// The backend may repeat the notice, which the client gets once. Callers use Room.Update.
+func (s *Session) Lost(b *Batch, seq uint64) {
+	if first, _ := s.toBackend.InFlight(); seq < first || s.closeReason != nil {
+		return
+	}
+	if s.usesSDK {
+		s.out.Lost(seq, seq+1)
+		b.Add(&s.output)
+	}
+	s.Acked(b, seq) // before the room is unlocked, because the client cannot resend the message any more
+	if !s.usesSDK {
+		s.closeUndelivered()
+	}
+}
+
+// AckNow passes on a client's request for a prompt acknowledgement. It is only a hint, so a session without a backend drops it.
+func (s *Session) AckNow(seq uint64) {
+	s.room.Update(func() {
+		if s.closeReason == nil {
+			s.channel.AckNow(seq)
+		}
+	})
+}
 
 // sweepsPerQuestion spaces the heartbeats that ask an SDK client for an acknowledgement. Each costs as much as a message and its
 // reply, and frees less than 32 KiB.
@@ -52,12 +248,17 @@ const sweepsPerQuestion = 4
 
 // Sweep acknowledges the messages of a quiet session, so that the backend can free them.
 func (s *Session) Sweep() {
-	switch s.sweeps++; {
-	case s.usesSDK && s.sweeps%sweepsPerQuestion != 1:
-	case !s.toClient.Tick():
-	case s.usesSDK:
+	s.sweeps++
+	if s.usesSDK && s.sweeps%sweepsPerQuestion != 1 {
+		return
+	}
+	ackDue := s.toClient.Tick()
+	if !ackDue {
+		return
+	}
+	if s.usesSDK {
 		_ = s.out.Heartbeat()
-	default:
+	} else {
 		s.Received(s.toClient.Delivered())
 	}
 }
@@ -68,7 +269,11 @@ func (s *Session) Received(seq uint64) {
 		return
 	}
 	s.room.Update(func() {
-		if s.closeReason == nil && s.toClient.Acked(seq) == delivery.Send {
+		if s.closeReason != nil {
+			return
+		}
+		action := s.toClient.Acked(seq)
+		if action == delivery.Send {
 			s.channel.Ack(seq)
 			s.leaveFlushToReader()
 		}
@@ -76,7 +281,7 @@ func (s *Session) Received(seq uint64) {
 }
 
 // leaveFlushToReader lets an acknowledgement share the write of the reader's turn. Only an SDK client's reader calls Received.
-// It needs the permit, because mustWaitForLease takes a pending flush as proof of one.
+// It needs the permit, because missingLease takes a pending flush as proof of one.
 func (s *Session) leaveFlushToReader() {
 	r := s.room
 	if s.usesSDK && len(r.flushes) == 1 && (s.unflushed == r.flushes[0] || s.unflushed == nil && r.permit.Held()) {

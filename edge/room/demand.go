@@ -9,6 +9,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// maxPlacements is the maximum number of concurrent placements per app. The limit keeps one app's failover from delaying
+// other apps.
+const maxPlacements = 64
+
 // RejectionMemory is how long Demand.Rejected stays set. It outlasts the polling interval of an autoscaler, which would miss most
 // waits of a few seconds.
 const RejectionMemory = 2 * time.Minute
@@ -21,47 +25,95 @@ type Demand struct {
 	Rejected bool `json:"rejected,omitempty"` // a wait has ended without a backend within RejectionMemory
 }
 
-// rejections remembers when each app last lost a client for lack of a backend.
-type rejections struct {
-	mu   sync.Mutex
-	last map[wire.AppID]time.Time
+// A Subscriber is notified when the backends of an app change.
+type Subscriber interface {
+	// BackendsChanged is called after a backend of the app attaches, detaches, moves or is marked as gone.
+	BackendsChanged()
 }
 
-// recent returns the apps with a rejection within RejectionMemory, and forgets the others.
-func (r *rejections) recent() []wire.AppID {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	maps.DeleteFunc(r.last, func(_ wire.AppID, at time.Time) bool { return time.Since(at) >= RejectionMemory })
-	return slices.Collect(maps.Keys(r.last))
+// A waitingRoom is a Subscriber that is a room. Any other is a create.
+type waitingRoom interface {
+	playersWithoutBackend() (n int, waits bool)
+}
+
+// Waiters knows the rooms and creates that wait for a backend, and the apps whose clients have waited in vain. It is safe for
+// concurrent use.
+type Waiters struct {
+	isApp      func(wire.AppID) bool // whether the table has the app; never changes
+	rejections rejections
+
+	mu    sync.Mutex
+	byApp map[wire.AppID]*waitList // has an entry only while the app has a subscriber
+}
+
+type waitList struct {
+	subscribers map[Subscriber]struct{}
+	placements  chan struct{} // semaphore that enforces maxPlacements
+}
+
+func (w *Waiters) init(isApp func(wire.AppID) bool) {
+	w.isApp = isApp
+	w.byApp = make(map[wire.AppID]*waitList)
+}
+
+// Subscribe registers s for changes to the app's backends.
+func (w *Waiters) Subscribe(app wire.AppID, s Subscriber) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byApp[app] == nil {
+		w.byApp[app] = &waitList{make(map[Subscriber]struct{}), make(chan struct{}, maxPlacements)}
+	}
+	w.byApp[app].subscribers[s] = struct{}{}
+}
+
+// Unsubscribe stops notifying s. The caller must have subscribed s to the app.
+func (w *Waiters) Unsubscribe(app wire.AppID, s Subscriber) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	subscribers := w.byApp[app].subscribers
+	delete(subscribers, s)
+	if len(subscribers) == 0 {
+		delete(w.byApp, app)
+	}
+}
+
+// Subscribers returns a snapshot of the app's subscribers.
+func (w *Waiters) Subscribers(app wire.AppID) []Subscriber {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if list := w.byApp[app]; list != nil {
+		return slices.Collect(maps.Keys(list.subscribers))
+	}
+	return nil
+}
+
+// placementSlots returns the semaphore that limits an app's concurrent placements. The app must have a subscriber.
+func (w *Waiters) placementSlots(app wire.AppID) chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.byApp[app].placements
 }
 
 // NoteRejection records that a join, session or create of the app has waited for a backend in vain.
-func (g *Registry) NoteRejection(app wire.AppID) {
-	if _, known := g.env.Table.App(app); !known { // the table bounds the map
-		return
+func (w *Waiters) NoteRejection(app wire.AppID) {
+	if w.isApp(app) { // the table bounds the map
+		w.rejections.add(app)
 	}
-	r := &g.rejections
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.last == nil {
-		r.last = make(map[wire.AppID]time.Time)
-	}
-	r.last[app] = time.Now()
 }
 
 // Demand returns the demand of each app that has any on this node. The caller must not hold a room's lock.
-func (g *Registry) Demand() map[wire.AppID]Demand {
+func (w *Waiters) Demand() map[wire.AppID]Demand {
 	all := make(map[wire.AppID]Demand)
-	for _, app := range g.rejections.recent() {
+	for _, app := range w.rejections.recent() {
 		all[app] = Demand{Rejected: true}
 	}
-	g.mu.Lock()
-	apps := slices.Collect(maps.Keys(g.waiting))
-	g.mu.Unlock()
+	w.mu.Lock()
+	apps := slices.Collect(maps.Keys(w.byApp))
+	w.mu.Unlock()
 	for _, app := range apps {
 		d := all[app]
-		for _, s := range g.Subscribers(app) {
-			if r, isRoom := s.(*Room); !isRoom {
+		for _, s := range w.Subscribers(app) {
+			if r, isRoom := s.(waitingRoom); !isRoom {
 				d.Creates++
 			} else if n, waits := r.playersWithoutBackend(); waits {
 				d.Rooms++
@@ -75,18 +127,27 @@ func (g *Registry) Demand() map[wire.AppID]Demand {
 	return all
 }
 
-// playersWithoutBackend locks the room. waits is also true if only requests wait. A placed room counts as load of its backend,
-// even while that backend is unreachable.
-func (r *Room) playersWithoutBackend() (n int, waits bool) {
-	r.Lock()
-	defer r.Unlock()
-	if r.registry.Row(r.Key).Placed() {
-		return 0, false
+var _ waitingRoom = (*Room)(nil)
+
+// rejections remembers when each app last lost a client for lack of a backend.
+type rejections struct {
+	mu   sync.Mutex
+	last map[wire.AppID]time.Time
+}
+
+func (r *rejections) add(app wire.AppID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.last == nil {
+		r.last = make(map[wire.AppID]time.Time)
 	}
-	for _, s := range r.joining {
-		if !s.Info.Kind.IsRequest() {
-			n++
-		}
-	}
-	return n + len(r.sessions), r.HasClients()
+	r.last[app] = time.Now()
+}
+
+// recent returns the apps with a rejection within RejectionMemory, and forgets the others.
+func (r *rejections) recent() []wire.AppID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.last, func(_ wire.AppID, at time.Time) bool { return time.Since(at) >= RejectionMemory })
+	return slices.Collect(maps.Keys(r.last))
 }

@@ -46,7 +46,8 @@ func (g *Isolator) beginTurn() bool {
 	if time.Since(g.lastTurn) >= isolationRest {
 		g.spent = 0
 	}
-	g.lastTurn, g.gaveUp = time.Now(), g.spent >= maxIsolation
+	g.lastTurn = time.Now()
+	g.gaveUp = g.spent >= maxIsolation
 	return !g.gaveUp
 }
 

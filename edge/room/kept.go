@@ -19,18 +19,19 @@ const (
 	lengthSize    = 4
 )
 
-// keptMessages keeps consecutive messages until the backend acknowledges them. It is safe for concurrent use.
+// keptMessages keeps consecutive messages until the backend acknowledges them, and queues those that the node resends. The methods
+// for a resend require the room's lock, and the others are safe for concurrent use.
 type keptMessages struct {
-	out client.Out // charged for the buffer
+	out client.Out // charged for the buffer; never changes
 
 	mu          sync.Mutex
 	buf         []byte // pooled, and nil while empty; buf[head:] has each message after its length
-	head        int
+	head        int    // offset of the oldest message
 	first, next uint64 // sequence numbers of the oldest message and of the next one
 
 	// The room's lock guards these fields.
-	queue    [][]byte      // the messages that await their resend
-	finished chan struct{} // closed when the queue is empty; nil unless Session.resend is running
+	queue    [][]byte      // copies of the messages that await their resend
+	finished chan struct{} // closed by endResend; nil unless a resend is running
 }
 
 // add keeps a copy of message seq, and drops the oldest messages above MaxKept.
@@ -38,7 +39,8 @@ func (k *keptMessages) add(seq uint64, payload []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if seq != k.next {
-		k.head, k.first = len(k.buf), seq
+		k.head = len(k.buf)
+		k.first = seq
 	}
 	size := lengthSize + len(payload)
 	for k.head < len(k.buf) && len(k.buf)-k.head+size > MaxKept {
@@ -47,7 +49,8 @@ func (k *keptMessages) add(seq uint64, payload []byte) {
 	if rest := k.buf[k.head:]; cap(k.buf)-len(k.buf) < size {
 		k.setBuffer(append(pipe.TakeBuffer(2*len(rest)+size), rest...))
 	}
-	k.buf, k.next = append(binary.BigEndian.AppendUint32(k.buf, uint32(len(payload))), payload...), seq+1
+	k.buf = append(binary.BigEndian.AppendUint32(k.buf, uint32(len(payload))), payload...)
+	k.next = seq + 1
 }
 
 // dropThrough frees the messages up to seq.
@@ -73,7 +76,8 @@ func (k *keptMessages) setBuffer(buf []byte) {
 		k.out.Charge(change)
 	}
 	pipe.ReturnBuffer(k.buf)
-	k.buf, k.head = buf, 0
+	k.buf = buf
+	k.head = 0
 }
 
 // copyFrom returns the messages from sequence number seq on. It returns false if that message was dropped.
@@ -85,20 +89,42 @@ func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 	}
 	for rest := bytes.Clone(k.buf[k.head:]); len(rest) > 0; {
 		end := lengthSize + int(binary.BigEndian.Uint32(rest))
-		messages, rest = append(messages, rest[lengthSize:end]), rest[end:]
+		messages = append(messages, rest[lengthSize:end])
+		rest = rest[end:]
 	}
 	return messages[seq-k.first:], true
 }
 
-// awaitResend blocks while the node resends the client's messages. The caller must not hold the room's lock.
-func (s *Session) awaitResend() {
-	s.room.Lock()
-	finished := s.kept.finished
-	s.room.Unlock()
-	if finished != nil {
-		select {
-		case <-finished:
-		case <-s.room.env.Done():
-		}
+// beginResend queues the messages from first on, in place of those that a running resend has left. If message first was dropped, it
+// empties the queue and returns false.
+func (k *keptMessages) beginResend(first uint64) (count int, ok bool) {
+	k.queue, ok = k.copyFrom(first)
+	if ok && k.finished == nil {
+		k.finished = make(chan struct{})
 	}
+	return len(k.queue), ok
+}
+
+// resendDone returns a channel that is closed at the end of the running resend, or nil if there is none. k may be nil.
+func (k *keptMessages) resendDone() <-chan struct{} {
+	if k == nil {
+		return nil
+	}
+	return k.finished
+}
+
+// nextToResend returns the first queued message, which stays queued until resent is called.
+func (k *keptMessages) nextToResend() (message []byte, ok bool) {
+	if len(k.queue) == 0 {
+		return nil, false
+	}
+	return k.queue[0], true
+}
+
+func (k *keptMessages) resent() { k.queue = k.queue[1:] }
+
+func (k *keptMessages) endResend() {
+	close(k.finished)
+	k.queue = nil
+	k.finished = nil
 }

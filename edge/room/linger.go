@@ -1,31 +1,29 @@
 package room
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 // lingerTime is how long a room keeps its path and its hosted room after a request has begun, so that the next request finds them.
 const lingerTime = time.Second
 
-// Linger keeps the room, its path and its hosted room for lingerTime, or until the next Sweep after that.
-func (r *Room) Linger() {
-	if !r.lingers {
-		r.lingers = true
-		r.registry.lingering.Store(r, time.Now())
-	}
+// A lingerer is a room that is kept without clients.
+type lingerer interface{ endLinger() }
+
+// lingeringRooms ends each room's lingering in time. It is safe for concurrent use, also under a room's lock.
+type lingeringRooms struct {
+	since sync.Map // maps each lingerer to the time.Time at which it began
 }
 
-// Lingers reports whether a request has used the room recently.
-func (r *Room) Lingers() bool { return r.lingers }
+func (l *lingeringRooms) add(room lingerer, now time.Time) { l.since.Store(room, now) }
 
-// pathLingers reports whether a path without clients stays open. A peer does not report that such a path is stale.
-func (r *Room) pathLingers(row Row) bool {
-	return r.lingers && row.Assigns(r.row.Backend, r.row.Epoch) && row.Node == r.row.Node
-}
-
-func (g *Registry) endLingering() {
-	for key, since := range g.lingering.Range {
-		if r := key.(*Room); time.Since(since.(time.Time)) >= lingerTime {
-			g.lingering.Delete(r)
-			r.Update(func() { r.lingers = false })
+// sweep ends the rooms that have lingered for lingerTime. The caller must not hold a room's lock.
+func (l *lingeringRooms) sweep(now time.Time) {
+	for room, since := range l.since.Range {
+		if now.Sub(since.(time.Time)) >= lingerTime {
+			l.since.Delete(room)
+			room.(lingerer).endLinger()
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -71,75 +72,101 @@ func (l *Downlink) tooBig(payload []byte) bool {
 	return l.MaxMessage > 0 && len(payload) > l.MaxMessage
 }
 
-// SendState is the retry state of one message across calls to Room.Admit.
+// SendState is the retry state of one message across calls to Room.Admit. It belongs to the goroutine that sends the message.
 type SendState struct {
-	Since   time.Time       // when the message started waiting for space
+	Since   time.Time       // when the message started waiting for space; zero while it waits for anything else
 	Refusal *client.Refusal // if not nil, the caller must close the session
 	Space   <-chan struct{} // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
 
-	wake             <-chan struct{}
-	timeout          time.Duration // how long to wait before the next attempt, or 0 for no limit
-	isolation        *Isolator     // where the message needs a turn before the next attempt
-	awaitedIsolation *Isolator     // where the message has already waited
+	wake             <-chan struct{} // the caller's events; nil while the message waits behind a resend
+	timeout          time.Duration   // how long to wait before the next try, or 0 for no limit
+	isolation        *Isolator       // where the message needs a turn before the next try, or nil
+	awaitedIsolation *Isolator       // where the message has already waited, or nil
 }
 
 // Down forwards a client's message to the backend. It blocks while the backend is unreachable or slow, which applies
 // backpressure to the client.
 func (s *Session) Down(payload []byte) error {
 	var a SendState
-	for !s.trySend(payload, &a) {
+	for {
+		sent := s.trySend(payload, &a)
+		if sent {
+			return nil
+		}
 		if why := a.Refusal; why != nil {
 			s.room.Update(func() { s.remove(why) })
 			s.closeConnection(why) // close the connection here, because the caller does not know the close code
 			return errClosed
 		}
 		s.Flush()
-		if !s.waitToRetry(&a, true) {
+		retry := s.waitToRetry(&a, true)
+		if !retry {
 			return client.ErrConnectionLost
 		}
 	}
-	return nil
 }
 
-// trySend locks the room and makes one attempt to send the message. If it returns false, a.Refusal tells whether the
-// message can never be sent. Otherwise a later attempt may succeed.
+// trySend locks the room and tries once to send the message. If it returns false, a.Refusal tells whether the message can never
+// be sent. Otherwise a later try may succeed.
 func (s *Session) trySend(payload []byte, a *SendState) bool {
 	r := s.room
 	r.Lock()
 	defer r.Unlock()
 	downlink := s.channel.Downlink()
-	switch {
-	case s.closeReason != nil:
+	if s.closeReason != nil {
 		a.Refusal = s.closeReason
-	case s.kept != nil && s.kept.finished != nil:
-		a.Space, a.wake = s.kept.finished, nil // the resent messages come first
+		s.prepareWait(a)
 		return false
-	case s.mustWaitForLease(a):
-	case downlink != nil && s.usesSDK && s.out.RepeatPending():
-		return true // drop the message, because the client is about to resend it
-	case s.send(downlink, payload, a):
-		s.unflushed = downlink.Conn
-		if s.usesSDK && downlink.NoAcks {
-			s.ackDue = s.toBackend.Next() - 1
-		}
-		return true
 	}
-	s.prepareWait(a)
-	return false
+	if done := s.kept.resendDone(); done != nil { // the resent messages come first
+		a.Space = done
+		a.wake = nil
+		return false
+	}
+	if renewed := s.missingLease(); renewed != nil {
+		a.Space = renewed
+		s.prepareWait(a)
+		return false
+	}
+	if downlink != nil && s.usesSDK && s.out.RepeatPending() {
+		return true // drop the message, because the client is about to resend it
+	}
+	sent := s.send(downlink, payload, a)
+	if !sent {
+		s.prepareWait(a)
+		return false
+	}
+	s.unflushed = downlink.Conn
+	if s.usesSDK && downlink.NoAcks {
+		s.ackDue = s.toBackend.Next() - 1
+	}
+	return true
+}
+
+// missingLease returns nil if the session's next message may pass, and otherwise a channel that is closed when this node's lease
+// is renewed. It reads the clock once for all messages between two flushes.
+func (s *Session) missingLease() <-chan struct{} {
+	if s.unflushed != nil {
+		return nil
+	}
+	return s.room.permit.Expired()
 }
 
 // send queues a message for the backend, unless the message must wait.
 func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
-	r, seq := s.room, s.toBackend.Next()
+	r := s.room
+	seq := s.toBackend.Next()
 	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.acks() && a.awaitedIsolation != r.path.Isolation() {
-		a.isolation, a.timeout = r.path.Isolation(), r.env.Config.Hold
+		a.isolation = r.path.Isolation()
+		a.timeout = r.env.Config.Hold
 		return false
 	}
-	if !r.Admit(downlink, payload, a) {
+	admitted := r.Admit(downlink, payload, a)
+	if !admitted {
 		return false
 	}
 	s.toBackend.Sent(seq)
-	if s.kept != nil && s.kept.finished == nil && r.row.acks() { // keep the message before its acknowledgement can arrive
+	if !s.usesSDK && s.kept.resendDone() == nil && r.row.acks() { // keep the message before its acknowledgement can arrive
 		s.kept.add(seq, payload)
 	}
 	s.channel.Send(seq, payload, false)
@@ -152,7 +179,8 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
 		stats.WaitsForBackend.Add(1)
-		a.Since, a.Space = time.Time{}, nil
+		a.Since = time.Time{}
+		a.Space = nil
 		return false
 	}
 	if downlink.tooBig(payload) {
@@ -160,7 +188,8 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
 		a.Refusal = &client.Refusal{Code: wire.CodeTooBig, Reason: reason}
 		return false
 	}
-	if a.Space = downlink.Admit(len(payload)); a.Space == nil {
+	a.Space = downlink.Admit(len(payload))
+	if a.Space == nil {
 		r.stuckSince = time.Time{}
 		stats.FramesDown.Add(1)
 		return true
@@ -169,9 +198,11 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
 	stats.WaitsForSpace.Add(1)
 	now := time.Now()
 	if downlink.InDebugger != nil && downlink.InDebugger() {
-		a.Since, r.stuckSince = now, now
+		a.Since = now
+		r.stuckSince = now
 	}
-	a.Since, r.stuckSince = cmp.Or(a.Since, now), cmp.Or(r.stuckSince, now)
+	a.Since = cmp.Or(a.Since, now)
+	r.stuckSince = cmp.Or(r.stuckSince, now)
 	a.timeout = r.env.Config.Hold - min(now.Sub(a.Since), now.Sub(r.stuckSince))
 	if a.timeout <= 0 {
 		a.Refusal = &client.Refusal{Code: wire.CodeTryLater, Reason: StuckReason, ByBackend: true}
@@ -201,7 +232,8 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 		case <-heartbeat:
 			s.room.env.Slots.Pass()
 			s.heartbeatDue = time.Now().Add(heartbeatInterval)
-			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets a player's message
+			err := s.out.Heartbeat()
+			if err != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets a player's message
 				return false
 			}
 			continue
@@ -218,7 +250,9 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 		if a.Since.IsZero() && a.isolation == nil { // a hold ends for many clients at once; an isolated message is timed
 			s.room.env.Slots.Pass()
 		}
-		a.Space, a.isolation, a.timeout = nil, nil, 0
+		a.Space = nil
+		a.isolation = nil
+		a.timeout = 0
 		return true
 	}
 }
@@ -234,21 +268,24 @@ func (s *Session) nextHeartbeat() <-chan time.Time {
 
 // Flush writes the messages that Down has queued, and acknowledges them if the backend does not.
 func (s *Session) Flush() {
-	if conn := s.TakeUnflushed(); conn != nil {
+	conn := s.TakeUnflushed()
+	if conn != nil {
 		conn.Flush()
 	}
 }
 
 // TakeUnflushed is like Flush, but returns the connection to flush, or nil.
 func (s *Session) TakeUnflushed() (conn Flusher) {
-	conn, s.unflushed = s.unflushed, nil
+	conn = s.unflushed
+	s.unflushed = nil
 	if s.ackDue == 0 {
 		return conn
 	}
 	if conn != nil { // a message that the node acknowledges itself must have left the node
 		conn.Flush()
 	}
-	if s.out.Acked(s.ackDue) {
+	queued := s.out.Acked(s.ackDue)
+	if queued {
 		s.out.Flush()
 	}
 	s.ackDue = 0
@@ -260,7 +297,7 @@ func (s *Session) TakeUnflushed() (conn Flusher) {
 func (s *Session) QueueDatagram(payload []byte) Flusher {
 	s.room.Lock()
 	defer s.room.Unlock()
-	if s.agent != nil && s.agent.knownMode() == 0 { // any other backend would mistake a control message for the client's
+	if !s.agent.takesDatagrams() {
 		return nil
 	}
 	return s.room.SendUnreliable(s.channel, payload)
@@ -289,14 +326,16 @@ func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 // deliver queues a message, by reference if shared is not nil.
 func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unreliable bool) {
 	if !unreliable {
-		switch d := s.toClient.Message(); d.Action {
+		d := s.toClient.Message()
+		switch d.Action {
 		case delivery.Skip:
 			return
 		case delivery.Gap:
 			s.out.Gap(d.From, d.To)
 		}
 	}
-	if s.agent != nil && (s.agent.consumeHello(s.room, payload) || !s.agent.passes(payload, unreliable)) {
+	passes := s.agent.receive(payload, unreliable)
+	if !passes {
 		return
 	}
 	if shared != nil {
@@ -304,12 +343,13 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unrelia
 	} else {
 		s.out.Deliver(payload, unreliable)
 	}
-	switch {
-	case unreliable || !s.toClient.Queued(len(payload)):
-	case s.usesSDK:
-		s.out.RequestAck()
-	default:
-		b.acksDue = append(b.acksDue, s)
+	if !unreliable {
+		ackDue := s.toClient.Queued(len(payload))
+		if ackDue && s.usesSDK {
+			s.out.RequestAck()
+		} else if ackDue {
+			b.acksDue = append(b.acksDue, s)
+		}
 	}
 	b.addMessage(&s.output, len(payload))
 }
@@ -323,10 +363,11 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 	if isNew {
 		s.isolation.End()
 	}
-	if s.kept != nil {
+	if !s.usesSDK {
 		s.kept.dropThrough(seq)
 	}
-	if s.out.Acked(seq) {
+	queued := s.out.Acked(seq)
+	if queued {
 		b.Add(&s.output)
 	}
 }
@@ -344,4 +385,29 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 		}
 	}
 	return head != nil
+}
+
+// ToAll queues a message for every accepted session, skipping the session with channel number except. It returns the number
+// of recipients.
+func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
+	var shared *pipe.Shared
+	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
+		shared = r.env.Memory.Share(r.memoryConsumer(), payload)
+		defer shared.Release()
+	}
+	for _, s := range r.sessions {
+		if s.accepted && s.Info.Channel != except && !s.agent.isUpgrading() {
+			s.deliver(b, payload, shared, unreliable)
+			n++
+		}
+	}
+	return n
+}
+
+// memoryConsumer returns the consumer of the room's broadcasts. It looks the app up in the table only once.
+func (r *Room) memoryConsumer() ratelimit.Consumer {
+	if !r.consumer.Has(ratelimit.Room) {
+		r.consumer = r.env.Consumer(r.App).InRoom(uint64(r.ID))
+	}
+	return r.consumer
 }

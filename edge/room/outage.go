@@ -296,7 +296,7 @@ func (r *Room) expireHold() {
 		r.closeSessions(refusalNoLease)
 		return
 	}
-	r.registry.NoteRejection(r.App)
+	r.registry.Waiters.NoteRejection(r.App)
 	mayLog := r.env.MayLog("hold", r.App.String())
 	if mayLog {
 		r.AfterUnlock(func() {

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -9,13 +10,19 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file keeps a room's sessions connected to a backend. Its functions stand in the order of a failover: the room drops its
-// path, is placed again, opens a new path, reopens each session and resends the messages in flight.
+// This file keeps a room's clients connected to a backend. Its functions stand in the order of a failover: the room drops its
+// path, is placed again, and opens a new path. delivery.go continues with each session's part.
+
+func (r *Room) reconcileFully() {
+	for stepped := true; stepped; {
+		stepped = r.reconcile()
+	}
+}
 
 // reconcile takes one step toward making the room match the table and the backend's tunnel, and reports whether there was one.
 //
@@ -52,12 +59,6 @@ func (r *Room) reconcile() (stepped bool) {
 	return true
 }
 
-func (r *Room) reconcileFully() {
-	for stepped := true; stepped; {
-		stepped = r.reconcile()
-	}
-}
-
 // dropEnded is the step of reconcile that lets go of what is stale or unused: the hosted room, the path, the backend's previous
 // tunnel, and the sessions that end with their backend.
 func (r *Room) dropEnded(row Row) (stepped bool) {
@@ -85,6 +86,35 @@ func (r *Room) dropEnded(row Row) (stepped bool) {
 	return true
 }
 
+// pathLingers reports whether a path without clients stays open. A peer does not report that such a path is stale.
+func (r *Room) pathLingers(row Row) bool {
+	return r.lingers && row.Assigns(r.row.Backend, r.row.Epoch) && row.Node == r.row.Node
+}
+
+// endedWithBackend reports whether the backend of the room's sessions has ended, in an app whose rooms end with their backend.
+func (r *Room) endedWithBackend() bool {
+	app, _ := r.env.Table.App(r.App)
+	return app.Settings.RoomsEndWithBackend && r.backendEnded()
+}
+
+// backendEnded reports whether the backend of the room's last path is gone for good.
+func (r *Room) backendEnded() bool {
+	_, live := r.env.LiveBackend(r.row.Backend)
+	return !live || r.gracefulShutdown
+}
+
+// closeReconnectingClients closes the clients that the next agent would close anyway, and reports whether there were any.
+// A hold would only let them send messages that no server receives.
+func (r *Room) closeReconnectingClients() (closedAny bool) {
+	for _, s := range slices.Backward(r.sessions) { // a close moves only the last session
+		if s.agent.mustReconnect(s.isUntouched()) {
+			s.Close(wire.CodeRestart, "The agent has ended; reconnect")
+			closedAny = true
+		}
+	}
+	return closedAny
+}
+
 // findBackend is the step of reconcile for a room that has clients and no path. It tries to open one again after the room has
 // subscribed, in case a backend attached just before the subscription.
 func (r *Room) findBackend(row Row) (stepped bool) {
@@ -105,24 +135,13 @@ func (r *Room) findBackend(row Row) (stepped bool) {
 	return true
 }
 
-// endedWithBackend reports whether the backend of the room's sessions has ended, in an app whose rooms end with their backend.
-func (r *Room) endedWithBackend() bool {
-	app, _ := r.env.Table.App(r.App)
-	return app.Settings.RoomsEndWithBackend && r.backendEnded()
-}
-
-// backendEnded reports whether the backend of the room's last path is gone for good.
-func (r *Room) backendEnded() bool {
-	_, live := r.env.LiveBackend(r.row.Backend)
-	return !live || r.gracefulShutdown
-}
-
 func (r *Room) setSubscribed(on bool) {
-	r.subscribed, r.placeTried = on, false
+	r.subscribed = on
+	r.placeTried = false
 	if on {
-		r.registry.Subscribe(r.App, r)
+		r.registry.Waiters.Subscribe(r.App, r)
 	} else {
-		r.registry.Unsubscribe(r.App, r)
+		r.registry.Waiters.Unsubscribe(r.App, r)
 	}
 }
 
@@ -131,12 +150,66 @@ func (r *Room) BackendsChanged() {
 	r.Update(func() { r.placeTried = false })
 }
 
+// hasOnlyNeedlessWakes reports whether only wakes wait for a room that has lost its reminder, as after a failed create. They would
+// load what the backend is about to delete.
+func (r *Room) hasOnlyNeedlessWakes() bool {
+	hasClient := len(r.sessions) > 0 ||
+		slices.ContainsFunc(r.requests, func(q *Request) bool { return q.Info.Kind != tunnel.Wake }) ||
+		slices.ContainsFunc(r.joining, func(n newcomer) bool { return n.Info.Kind != tunnel.Wake })
+	if hasClient {
+		return false
+	}
+	_, hasReminder := r.env.Table.Reminder(r.App, r.ID)
+	return !hasReminder
+}
+
+// placeRequest describes the room and those who wait for it on this node.
+func (r *Room) placeRequest() placement.PlaceRequest {
+	q := placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, Version: r.versionToPlace(), KeepRemoved: true}
+	if len(r.sessions) > 0 {
+		q.Asker = placement.ReturningPlayer
+	}
+	for _, n := range r.joining {
+		q.Home = cmp.Or(q.Home, n.home)
+		q.Asker = max(q.Asker, askerOf(n.caller))
+	}
+	return q
+}
+
+func askerOf(c *caller) placement.Asker {
+	switch {
+	case c.Info.Kind.IsRequest():
+		return placement.NoPlayer
+	case c.Info.Resumed:
+		return placement.ReturningPlayer
+	}
+	return placement.NewPlayer
+}
+
+// versionToPlace returns the version that the room's next backend must have, or "" for any version.
+func (r *Room) versionToPlace() string {
+	var sessions, newcomers []string
+	for _, s := range r.sessions {
+		sessions = append(sessions, s.requiredVersion())
+	}
+	for _, q := range r.requests {
+		newcomers = append(newcomers, q.requiredVersion())
+	}
+	for _, c := range r.joining {
+		newcomers = append(newcomers, c.requiredVersion())
+	}
+	hasBackend := func(version string) bool { return r.env.Table.HasVersion(r.App, version) }
+	return chooseVersion(sessions, newcomers, r.registry.Versions.Kept(r.Key), hasBackend)
+}
+
 // startPlacement asks the cluster for a backend in the background.
 func (r *Room) startPlacement(q placement.PlaceRequest) {
-	r.placing, r.placeTried = true, true
-	slots := r.registry.placementSlots(r.App)
+	r.placing = true
+	r.placeTried = true
+	slots := r.registry.Waiters.placementSlots(r.App)
 	r.env.Go(func(ctx context.Context) {
-		again, refusal := false, Refusal(wire.CodeInternal) // these values apply if r.place panics
+		again := false
+		refusal := Refusal(wire.CodeInternal) // both values apply if r.place panics
 		defer r.Update(func() {
 			r.placing = false
 			if again {
@@ -170,7 +243,8 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 		return false, &client.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its room limit"}
 	}
 	r.env.Stats.ProposalsFailed.Add(1)
-	if r.env.MayLog("place", r.App.String()) {
+	mayLog := r.env.MayLog("place", r.App.String())
+	if mayLog {
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
 	if _, sessions := r.NameAndSessions(); sessions > 0 { // the hold limits the retries
@@ -193,13 +267,7 @@ func (r *Room) tryOpenPath(row Row) bool {
 	r.row = row
 	r.stuckSince = time.Time{}
 	for _, s := range slices.Clone(r.sessions) {
-		if refusal := s.checkBackend(row); refusal != nil {
-			s.Close(refusal.Code, refusal.Reason)
-		} else if s.agent.isUpgrading() {
-			s.reopenUpgrade()
-		} else {
-			s.reopen(previous)
-		}
+		s.moveTo(row, previous)
 	}
 	for _, q := range slices.Clone(r.requests) {
 		q.reopen(row)
@@ -209,151 +277,3 @@ func (r *Room) tryOpenPath(row Row) bool {
 
 // BackOff delays the next try to open a path, with exponential backoff. A change of the room's row cancels the delay.
 func (r *Room) BackOff() { r.backoff.Extend(time.Now()) }
-
-// reopenUpgrade opens a session that awaits its response head as a new one, if it may still wait.
-func (s *Session) reopenUpgrade() {
-	s.Interrupted()
-	if s.closeReason == nil {
-		s.startOver()
-		s.open(nil)
-	}
-}
-
-// reopen moves the session to the room's new path. previous is the table row for which the old path was opened.
-func (s *Session) reopen(previous Row) {
-	r, fate := s.room, delivery.Repeatable
-	moved := previous.Epoch != r.row.Epoch
-	if !previous.acks() {
-		fate = delivery.Written
-	} else if moved && s.agent != nil && (s.toClient.WasUnreachable() || !s.agent.leftCleanly(r, previous)) {
-		fate = delivery.Unrepeatable
-	}
-	if s.applyToBackend(s.toBackend.Settle(fate)); s.closeReason != nil {
-		return
-	}
-	if moved && !r.gracefulShutdown {
-		if _, live := r.env.LiveBackend(previous.Backend); !live { // a live backend has released the room, and has not crashed
-			s.noteCrash(previous)
-		}
-	}
-	if s.applyCrashes(); s.closeReason == nil {
-		s.applyToBackend(s.toBackend.Retry())
-	}
-	if s.applyToClient(s.toClient.Reopen(r.row.backendKind(), moved)); s.closeReason != nil {
-		return
-	}
-	s.Info.Resumed = !(moved && s.agent != nil && s.isUntouched())
-	if old := s.channel; moved {
-		old.Close(wire.CodeGoingAway)
-		s.open(nil)
-	} else {
-		s.open(old)
-		old.Discard()
-	}
-}
-
-func (s *Session) open(previous Channel) {
-	s.accepted = false
-	if s.agent != nil {
-		s.agent.meet(s.room)
-	}
-	s.openChannel(s, s.toBackend.Next(), previous)
-	s.tellRoundTrip()
-}
-
-// applyToBackend carries out a decision about the client's messages.
-func (s *Session) applyToBackend(d delivery.Decision) {
-	switch {
-	case d.Action == delivery.Resend && s.usesSDK:
-		s.out.Repeat(d.From)
-		s.room.FlushLater(s.out)
-	case d.Action == delivery.Resend:
-		s.startResend(d.From)
-	case d.Action == delivery.Gap:
-		s.out.Lost(d.From, d.To)
-		s.room.FlushLater(s.out)
-	case d.Action == delivery.Close:
-		s.closeUndelivered()
-	}
-}
-
-// applyToClient carries out a decision about the backend's messages.
-func (s *Session) applyToClient(d delivery.Decision) {
-	switch d.Action {
-	case delivery.Resend:
-		s.channel.Repeat(d.From)
-		s.room.env.Stats.ResentToClients.Add(d.To - d.From)
-	case delivery.Gap:
-		s.out.Gap(d.From, d.To)
-		s.room.FlushLater(s.out)
-	case delivery.Close:
-		s.closeUndelivered()
-	}
-}
-
-func (s *Session) closeUndelivered() { s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason()) }
-
-// startResend resends the kept messages in the background, starting at first. It closes the session if one of them is missing.
-func (s *Session) startResend(first uint64) {
-	k, ok := s.kept, false
-	if k.queue, ok = k.copyFrom(first); !ok {
-		s.closeUndelivered()
-		return
-	}
-	s.room.env.Stats.ResentToBackends.Add(uint64(len(k.queue)))
-	if k.finished != nil {
-		return
-	}
-	k.finished = make(chan struct{})
-	if s.wake != nil {
-		close(s.wake) // a blocked reader now waits for k.finished, which leaves the next channel to resend
-		s.wake = nil
-	}
-	s.room.env.Go(s.resend)
-}
-
-// resend sends the queued messages to the backend, with the same backpressure as Down.
-func (s *Session) resend(ctx context.Context) {
-	for a := new(SendState); ctx.Err() == nil; {
-		conn, finished := s.resendNext(a)
-		switch {
-		case finished:
-			return
-		case conn != nil:
-			conn.Flush()
-			*a = SendState{}
-		case a.Refusal != nil:
-			s.room.Update(func() { s.close(a.Refusal) })
-		default:
-			s.waitToRetry(a, false)
-		}
-	}
-}
-
-// resendNext makes one attempt to send the first queued message. After a send, it returns the connection to flush.
-func (s *Session) resendNext(a *SendState) (conn Flusher, finished bool) {
-	s.room.Lock()
-	defer s.room.Unlock()
-	k := s.kept
-	if len(k.queue) == 0 || s.closeReason != nil || s.agent.isCloseWithoutAgent(k.queue[0]) {
-		close(k.finished)
-		k.queue, k.finished = nil, nil
-		return nil, true
-	}
-	downlink := s.channel.Downlink()
-	if a.Space = s.room.permit.Expired(); a.Space != nil || !s.send(downlink, k.queue[0], a) {
-		s.prepareWait(a)
-		return nil, false
-	}
-	if k.queue = k.queue[1:]; downlink.NoAcks {
-		k.dropThrough(s.toBackend.Next() - 1)
-	}
-	return downlink.Conn, false
-}
-
-// Sequence is called with next, the number of the channel's next message. The backend can resend from first.
-func (s *Session) Sequence(next, first uint64) {
-	loss, then := s.toClient.Sequence(next, first)
-	s.applyToClient(loss)
-	s.applyToClient(then)
-}

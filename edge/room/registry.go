@@ -9,17 +9,12 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
 	shardBits = 6
-	// maxPlacements is the maximum number of concurrent placements per app. The limit keeps one app's failover from delaying
-	// other apps.
-	maxPlacements = 64
-	maxDenied     = 100_000
-	burstSeconds  = 4
+	maxDenied = 100_000
 )
 
 // Backends connects rooms to backends. Callers hold the room's lock.
@@ -30,39 +25,27 @@ type Backends interface {
 	RoomRemoved(key Key, row Row)
 }
 
-// A Subscriber is notified when the backends of an app change.
-type Subscriber interface {
-	// BackendsChanged is called after a backend of the app attaches, detaches, moves or is marked as gone.
-	BackendsChanged()
-}
-
-// Registry has the rooms of a node. It is safe for concurrent use.
+// Registry has the rooms of a node, and what they share. It is safe for concurrent use: each part has its own lock, and the other
+// fields never change once the registry is in use.
 type Registry struct {
 	// OnHold receives each wait for a backend, as edge.Deps.OnHold describes. It may be nil.
 	OnHold   func(Hold)
+	Waiters  Waiters     // the rooms and creates that wait for a backend
+	Versions Versions    // the version that a room without a backend waits for
 	InFlight InFlightLog // finds a message that crashes backends which cannot be traced
-	Spare    SpareRooms
-	Crashes  crashes.Log
-	Versions Versions
+	Crashes  crashes.Log // finds a room that crashes traced backends
 
-	env        *env.Env
-	backends   Backends
-	shards     [1 << shardBits]shard
-	lastConn   atomic.Uint64
-	denied     env.Expiring[Key, struct{}]
-	agentModes env.Expiring[agentPath, wire.AgentMode]
-	lingering  sync.Map // maps each *Room that lingers to the time since when
-	rejections rejections
+	env      *env.Env
+	backends Backends
+	shards   [1 << shardBits]shard // each room that is not removed is in the shard of its ID
 
-	leaseWasMissing atomic.Bool // a room may be waiting for this node's lease
+	denied     env.Expiring[Key, struct{}] // rooms whose backend has recently said that they do not exist
+	newRooms   newRoomLimits
+	agentModes agentModes
+	lingering  lingeringRooms
 
-	// These buckets limit the rate of joins to rooms that are not in the table, because each such join costs a commit.
-	perAddr ratelimit.AddrBuckets
-	perUser *ratelimit.Buckets[appUser]
-	perApp  *ratelimit.Buckets[wire.AppID]
-
-	mu      sync.Mutex
-	waiting map[wire.AppID]*waitList
+	lastConn        atomic.Uint64 // the highest wire.ConnID.Seq that a caller has got
+	leaseWasMissing atomic.Bool   // the last Sweep, or a room since then, has found no lease, so a room may be waiting for it
 }
 
 type shard struct {
@@ -70,34 +53,21 @@ type shard struct {
 	rooms map[Key]*Room
 }
 
-type appUser struct {
-	app  wire.AppID
-	user string
-}
-
-type waitList struct {
-	subscribers map[Subscriber]struct{}
-	placements  chan struct{} // semaphore that enforces maxPlacements
-}
-
 // NewRegistry returns an empty Registry.
 func NewRegistry(e *env.Env, backends Backends) *Registry {
-	rate := e.Config.UnknownRate
-	g := &Registry{
-		env:      e,
-		backends: backends,
-		perAddr:  ratelimit.NewAddrBuckets(rate.PerAddr, int(burstSeconds*rate.PerAddr)),
-		perUser:  ratelimit.NewBuckets[appUser](rate.PerUser, int(burstSeconds*rate.PerUser)),
-		perApp:   ratelimit.NewBuckets[wire.AppID](rate.PerApp, int(burstSeconds*rate.PerApp)),
-		waiting:  make(map[wire.AppID]*waitList),
-	}
-	g.InFlight.init(e)
+	g := &Registry{env: e, backends: backends}
+	g.Waiters.init(func(app wire.AppID) bool {
+		_, known := e.Table.App(app)
+		return known
+	})
 	g.Versions.init(e)
-	g.Spare = SpareRooms{table: e.Table, taken: make(map[wire.AppID]*ratelimit.Tally)}
-	g.Crashes.Backends, g.Crashes.OnAccused = tableBackends{e}, g.logAccused
-	g.denied.Limit, g.agentModes.Limit = maxDenied, maxAgentModes
+	g.InFlight.init(e)
+	g.Crashes.Backends = tableBackends{e}
+	g.Crashes.OnAccused = g.logAccused
+	g.denied.Limit = maxDenied
 	g.denied.ShareBy(e, func(k Key) wire.AppID { return k.App })
-	g.agentModes.ShareBy(e, func(p agentPath) wire.AppID { return p.app })
+	g.newRooms.init(&e.Config, e.Table)
+	g.agentModes.init(e)
 	for i := range g.shards {
 		g.shards[i].rooms = make(map[Key]*Room)
 	}
@@ -172,49 +142,26 @@ func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.De
 // Sweep deletes the expired entries of the registry's tables. It also applies changes of the node's lease.
 func (g *Registry) Sweep() {
 	g.sweepLease()
-	g.endLingering()
+	g.lingering.sweep(time.Now())
 	g.denied.Sweep()
 	g.InFlight.sweep()
 	g.Crashes.Sweep(time.Now())
-	g.agentModes.Sweep()
+	g.agentModes.sweep()
 	g.Versions.sweep()
 	g.env.VersionUse.Sweep()
 }
 
-// Subscribe registers s for changes to the app's backends.
-func (g *Registry) Subscribe(app wire.AppID, s Subscriber) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.waiting[app] == nil {
-		g.waiting[app] = &waitList{make(map[Subscriber]struct{}), make(chan struct{}, maxPlacements)}
+// sweepLease starts the rooms' holds after the lease has expired, and ends them after a renewal.
+//
+// Without its lease, a node cannot know whether its table is current. Its rooms then behave as if their backends were unreachable,
+// unless their app serves without a quorum.
+func (g *Registry) sweepLease() {
+	missing := !g.env.Lease.Held()
+	wasMissing := g.leaseWasMissing.Swap(missing)
+	if !missing && !wasMissing {
+		return
 	}
-	g.waiting[app].subscribers[s] = struct{}{}
-}
-
-// Unsubscribe stops notifying s. The caller must have subscribed s to the app.
-func (g *Registry) Unsubscribe(app wire.AppID, s Subscriber) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	subscribers := g.waiting[app].subscribers
-	delete(subscribers, s)
-	if len(subscribers) == 0 {
-		delete(g.waiting, app)
+	for _, r := range g.All() {
+		r.Update(nil)
 	}
-}
-
-// Subscribers returns a snapshot of the app's subscribers: the rooms and Create calls that are waiting for a backend.
-func (g *Registry) Subscribers(app wire.AppID) []Subscriber {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if list := g.waiting[app]; list != nil {
-		return slices.Collect(maps.Keys(list.subscribers))
-	}
-	return nil
-}
-
-// placementSlots returns the semaphore that limits an app's concurrent placements. The app must have a subscriber.
-func (g *Registry) placementSlots(app wire.AppID) chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.waiting[app].placements
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -15,39 +14,16 @@ import (
 // NoRequestsReason accompanies wire.CodeNoRequests if the backend's SDK or agent is too old.
 const NoRequestsReason = "The room's backend is too old for HTTP requests and for WebSockets at /room/; upgrade its SDK or agent"
 
-var (
-	refusalOldCluster = &client.Refusal{
-		Code: wire.CodeNoRequests, Reason: "Requests to rooms need feature level 3; " + placement.LevelAdvice,
-	}
-	refusalLegacyBackend = &client.Refusal{
-		Code: wire.CodeNoRequests, Reason: "The room's backend has a Hathora SDK, which takes no requests; upgrade it to a Trunkline SDK",
-	}
-)
-
 // Request is one attempt at an HTTP request. It is no player, and is never resumed. It reports what happens to its channel to
 // the request's state machine. The methods that implement client.Attempt must be called without the room's lock.
 type Request struct {
 	caller
 
-	responder client.Responder
-	fate      *delivery.Request // used only until the attempt has ended
-	sent      uint64            // number of the body's last message
+	responder client.Responder  // gets the response and the attempt's end; never changes
+	fate      *delivery.Request // used under the room's lock, and only until the attempt has ended
+	sent      uint64            // number of the body's last message, or 0; guarded by the room's lock
 
-	unflushed Flusher // the connection that the next Flush must write to; owned by the caller of Send
-}
-
-// Request begins an attempt at a request. It waits up to Config.BackendWait for a backend.
-func (g *Registry) Request(ctx context.Context, join *client.JoinRequest, to client.Responder) (*Request, *client.Refusal) {
-	if refusal := g.checkJoin(join); refusal != nil {
-		return nil, refusal
-	}
-	q := &Request{responder: to, fate: join.Fate}
-	g.describe(&q.caller, join)
-	q.output.To = to
-	if refusal := g.admit(ctx, newcomer{&q.caller, join.Home, q.enter}, join); refusal != nil {
-		return nil, refusal
-	}
-	return q, nil
+	unflushed Flusher // the connection that the next Flush must write to, or nil; owned by the caller of Send
 }
 
 func (q *Request) enter() {
@@ -77,7 +53,11 @@ func (q *Request) reopen(row Row) {
 // Send implements client.Attempt.
 func (q *Request) Send(ctx context.Context, message []byte) bool {
 	var a SendState
-	for !q.trySend(message, &a) {
+	for {
+		sent := q.trySend(message, &a)
+		if sent {
+			return true
+		}
 		if why := a.Refusal; why != nil {
 			// The backend has not got this message, so the refusal is not its answer to one.
 			q.room.Update(func() { q.end(&client.Refusal{Code: why.Code, Reason: why.Reason}) })
@@ -99,7 +79,6 @@ func (q *Request) Send(ctx context.Context, message []byte) bool {
 		}
 		a.timeout = 0
 	}
-	return true
 }
 
 func (q *Request) trySend(message []byte, a *SendState) bool {
@@ -112,7 +91,11 @@ func (q *Request) trySend(message []byte, a *SendState) bool {
 	}
 	downlink := q.channel.Downlink()
 	a.Space = r.permit.Expired()
-	if a.Space != nil || !r.Admit(downlink, message, a) {
+	admitted := false
+	if a.Space == nil {
+		admitted = r.Admit(downlink, message, a)
+	}
+	if !admitted {
 		q.prepareWait(a)
 		return false
 	}
@@ -172,7 +155,11 @@ func (q *Request) ChannelReady() {
 
 // Interrupted implements Endpoint.
 func (q *Request) Interrupted() {
-	if q.closeReason == nil && q.fate.Interrupted() == delivery.End {
+	if q.closeReason != nil {
+		return
+	}
+	verdict := q.fate.Interrupted()
+	if verdict == delivery.End {
 		q.end(Refusal(wire.CodeUndelivered))
 	}
 }

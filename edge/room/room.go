@@ -7,6 +7,28 @@
 // Every event goes through [Room.Update], which applies the change and then calls reconcile. Only reconcile opens and closes
 // paths, requests placements and removes rooms.
 //
+// # Parts
+//
+// These files follow a client from its join to a failover:
+//
+//   - admission.go: a session or request waits for a ready path, and gets its channel. caller.go has what both share.
+//   - session.go and request.go: their life in the room. wake.go has the request that loads a room for its alarm.
+//   - message.go: a message in either direction. A [Batch], in batch.go, flushes those to the clients.
+//   - reconcile.go: the room drops its path, is placed again and opens a new one.
+//   - delivery.go: a session moves to the new path, and carries out what package delivery decides.
+//   - operator.go: bans, and what an operator does to sessions.
+//
+// The other files each have a type that owns its state:
+//
+//   - Of a room: outage times the hold and tells who waits why, backoff spaces rejected paths, and userIndex (users.go) finds a
+//     user's sessions.
+//   - Of a session: agentPeer (agent.go) has the rules for plain WebSocket clients, and keptMessages (kept.go) the messages that
+//     the node may have to resend.
+//   - Of the [Registry]: [Waiters] (demand.go) knows what waits for a backend, [Versions] (version.go) which version it waits
+//     for, newRoomLimits (new_rooms.go) who may add a room, and lingeringRooms (linger.go) which rooms await another request.
+//   - Of a tunnel or flow: [Stalls] and [Channels].
+//   - crashes.go, crash_log.go and isolation.go find what crashes backends.
+//
 // # Locking
 //
 // Each room has one lock, which also guards the room's state in packages owner and bridge. Forwarding a message therefore
@@ -25,6 +47,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -46,6 +70,16 @@ func (r Row) Placed() bool { return r.Backend != 0 && !r.Free }
 // Assigns reports whether the row assigns the room to the given backend and epoch.
 func (r Row) Assigns(id wire.BackendID, epoch wire.Epoch) bool {
 	return r.Placed() && r.Backend == id && r.Epoch == epoch
+}
+
+// acks reports whether the row's backend confirms sessions and messages. Without that, no session resumes and nothing is resent.
+func (r Row) acks() bool { return r.Native }
+
+func (r Row) backendKind() delivery.Backend {
+	if r.acks() {
+		return delivery.Native
+	}
+	return delivery.Legacy
 }
 
 // A Path connects a room to its backend for one epoch. Callers hold the room's lock.
@@ -87,44 +121,47 @@ type HostedRoom interface {
 	End()
 }
 
-// Room is this node's state for one room. It exists while the room has sessions, joins, a hosted room or a pending row change.
+// Room is this node's state for one room. It exists while the room has clients, is hosted here, lingers or awaits a change of its row.
 type Room struct {
+	// These fields never change.
 	Key
+	env      *env.Env
+	permit   lease.Permit // this node's right to pass the app's frames
+	registry *Registry
+
+	// The lock guards all fields below.
 	sync.Mutex
 
 	// Hosted is nil unless this node is the room's owner node.
 	Hosted HostedRoom
 
-	env      *env.Env
-	permit   lease.Permit
-	registry *Registry
-	consumer ratelimit.Consumer // see memoryConsumer
-	name     string             // empty if clients address the room by ID
-	removed  bool               // the room has left the registry
+	name     string             // empty until a join has named the room, and if clients address it by ID
+	consumer ratelimit.Consumer // whom the room's broadcasts count against; zero until the first large one
+	frozen   bool               // the row is being removed, so the room opens no path
+	lingers  bool               // a request has begun recently; set while the room is in Registry.lingering
+	removed  bool               // the room has left the registry; nothing joins it any more, and reconcile does nothing
 
-	joining  []newcomer // oldest first
-	sessions []*Session
-	requests []*Request          // the HTTP requests that have a channel
-	users    map[string]*Session // head of each user's list of sessions
+	// Each client is in one of the three lists.
+	joining  []newcomer // those without a channel, oldest first
+	sessions []*Session // in any order; each is at its index
+	requests []*Request // likewise
+	users    userIndex  // the sessions that have a user
 
-	path       Path // nil while the room has no backend to send to
-	row        Row  // the row that the latest path was opened for
-	frozen     bool // the row is being removed
-	subscribed bool // the registry notifies the room of backend changes
-	lingers    bool // see Linger
-	placing    bool
-	placeTried bool // a placement has started since the last join, and since the backends last changed
+	path               Path       // nil while the room has no backend to send to
+	row                Row        // the row that the latest path was opened for; zero before the first path
+	gracefulShutdown   bool       // the backend of the path that was closed last had announced its shutdown
+	stuckSince         time.Time  // when the path's backend stopped accepting messages; zero after it has accepted one
+	versionRecordedFor wire.Epoch // the latest epoch for which a proposal to require the row's version has started, or 0
 
-	versionRecordedFor wire.Epoch // latest epoch for which recordRequiredVersion has started a proposal
+	subscribed bool    // the room is in Registry.Waiters; between Updates, it then has clients, has no path and is not frozen
+	placing    bool    // a goroutine is asking the cluster for a backend
+	placeTried bool    // one has started since the last join, and since the app's backends last changed
+	backoff    backoff // delays the next path after the owner node has rejected one
+	outage     outage  // times the wait for a backend, and has the room's only timer
 
-	gracefulShutdown bool // the previous path's backend announced its shutdown
-
-	stuckSince time.Time // when the backend stopped accepting messages
-	backoff    backoff
-	outage     outage
-
+	// Both lists are empty outside Update.
 	flushes  []Flusher // flushed after Update unlocks the room
-	deferred []func()  // called after Update unlocks the room
+	deferred []func()  // called after those flushes
 }
 
 // Update locks the room, calls the optional change function, and reconciles the room. After unlocking the room, Update runs
@@ -146,8 +183,10 @@ func (r *Room) updateAndUnlock(change func()) {
 }
 
 func (r *Room) unlockAndFlush() {
-	flushes, deferred := r.flushes, r.deferred
-	r.flushes, r.deferred = nil, nil
+	flushes := r.flushes
+	deferred := r.deferred
+	r.flushes = nil
+	r.deferred = nil
 	r.Unlock()
 	for _, f := range flushes {
 		r.env.CallWithRecover(f.Flush)
@@ -176,6 +215,41 @@ func (r *Room) FlushLater(f Flusher) {
 
 // AfterUnlock schedules f to run after the current Update unlocks the room.
 func (r *Room) AfterUnlock(f func()) { r.deferred = append(r.deferred, f) }
+
+// checkPermit reports whether this node may pass the room's frames. If not, it has a later Sweep reconcile all rooms.
+func (r *Room) checkPermit() (permitted bool) {
+	permitted = r.permit.Held()
+	if !permitted {
+		r.registry.leaseWasMissing.Store(true)
+	}
+	return permitted
+}
+
+func (r *Room) addSession(s *Session) {
+	s.index = len(r.sessions)
+	r.sessions = append(r.sessions, s)
+	s.chargeHead(1)
+	r.users.add(s)
+}
+
+func (r *Room) removeSession(s *Session) {
+	s.chargeHead(-1)
+	r.sessions = without(r.sessions, s)
+	r.users.remove(s)
+}
+
+// HasClients reports whether any client of this node has joined the room or is waiting to join.
+func (r *Room) HasClients() bool { return len(r.sessions)+len(r.requests)+len(r.joining) > 0 }
+
+// WakeReaders makes every blocked call of Session.Down or Request.Send in the room retry its message.
+func (r *Room) WakeReaders() {
+	for _, s := range r.sessions {
+		chans.Wake(s.wake)
+	}
+	for _, q := range r.requests {
+		chans.Wake(q.wake)
+	}
+}
 
 // CloseAll closes the sessions of this node's clients and rejects the waiting joins.
 func (r *Room) CloseAll(why *client.Refusal) {
@@ -206,8 +280,19 @@ func (r *Room) Unfreeze(refusal *client.Refusal) {
 	}
 }
 
-// HasClients reports whether any client of this node has joined the room or is waiting to join.
-func (r *Room) HasClients() bool { return len(r.sessions)+len(r.requests)+len(r.joining) > 0 }
+// Linger keeps the room, its path and its hosted room for lingerTime, or until the next Sweep after that.
+func (r *Room) Linger() {
+	if !r.lingers {
+		r.lingers = true
+		r.registry.lingering.add(r, time.Now())
+	}
+}
+
+// Lingers reports whether a request has used the room recently.
+func (r *Room) Lingers() bool { return r.lingers }
+
+// endLinger locks the room.
+func (r *Room) endLinger() { r.Update(func() { r.lingers = false }) }
 
 // SetNameFromJoin sets the room's name from an encoded wire.JoinBody, unless the room is already named.
 func (r *Room) SetNameFromJoin(join []byte) {
@@ -226,6 +311,22 @@ func (r *Room) NameAndSessions() (name string, sessions int) {
 	r.Lock()
 	defer r.Unlock()
 	return r.name, len(r.sessions)
+}
+
+// playersWithoutBackend locks the room. waits is also true if only requests wait. A placed room counts as load of its backend,
+// even while that backend is unreachable.
+func (r *Room) playersWithoutBackend() (n int, waits bool) {
+	r.Lock()
+	defer r.Unlock()
+	if r.registry.Row(r.Key).Placed() {
+		return 0, false
+	}
+	for _, s := range r.joining {
+		if !s.Info.Kind.IsRequest() {
+			n++
+		}
+	}
+	return n + len(r.sessions), r.HasClients()
 }
 
 // Refusal returns a refusal with the default reason for code.

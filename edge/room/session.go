@@ -1,7 +1,6 @@
 package room
 
 import (
-	"context"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
@@ -15,59 +14,38 @@ import (
 type Session struct {
 	caller
 
-	out     client.Out
-	usesSDK bool  // the client can resend messages and handle gaps
-	sweeps  uint8 // calls of Sweep, which alone uses it
+	// These fields never change.
+	out     client.Out    // the client's connection
+	agent   *agentPeer    // nil unless the transport is wire.AgentTransport
+	kept    *keptMessages // nil for an SDK client
+	usesSDK bool          // the client can resend messages and handle gaps
 
-	roundTrip uint32 // the microseconds that the backend should know, or 0
+	sweeps uint8 // calls of Sweep, which alone uses it
 
-	agent *agentPeer // nil unless the transport is wire.AgentTransport
-
-	accepted     bool     // set once the backend accepts the session; only accepted sessions receive broadcasts
+	// The room's lock guards these fields.
+	accepted     bool     // the backend has accepted the current channel; only accepted sessions receive broadcasts
 	everAccepted bool     // some backend has accepted the session, so its join is complete
-	held         bool     // Registry.OnHold has reported that the session waits
-	next         *Session // the same user's next session
+	held         bool     // Registry.OnHold has reported that the session waits, and not yet that the wait has ended
+	roundTrip    uint32   // the client's round trip in microseconds, which each backend learns; 0 until it is measured
+	next         *Session // the same user's next older session in Room.users, or nil
+	unreported   []crash  // the crashes that are missing from Registry.InFlight, oldest first
 
-	toBackend  delivery.ToBackend
-	toClient   delivery.ToClient
-	kept       *keptMessages // nil for an SDK client
-	unreported []crash       // the crashes that are missing from Registry.Crashes
-	isolation  Isolation
+	// The room's lock guards these state machines, except for their lock-free methods.
+	toBackend delivery.ToBackend // the client's messages
+	toClient  delivery.ToClient  // the backend's messages
+
+	isolation Isolation // the turn of a suspect message; safe for concurrent use
 
 	// Only the goroutine that reads from the client uses these fields.
-	unflushed    Flusher   // the connection that the next Flush must write to
-	heartbeatDue time.Time // when a waiting reader sends its next heartbeat
+	unflushed    Flusher   // the connection that the next Flush must write to, or nil
+	heartbeatDue time.Time // when a waiting reader sends its next heartbeat; zero until it first waits
 	ackDue       uint64    // sequence number to acknowledge on behalf of the backend, or 0
 }
 
-// Join adds a client to its room. It waits up to Config.BackendWait for a backend.
-func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Session, *client.Refusal) {
-	if refusal := g.checkJoin(q); refusal != nil {
-		return nil, refusal
-	}
-	s := g.newSession(q)
-	start, stats := time.Now(), &g.env.Stats
-	if refusal := g.admit(ctx, newcomer{&s.caller, q.Home, s.enter}, q); refusal != nil {
-		stats.JoinsRefused.Add(1)
-		return nil, refusal
-	}
-	s.out.Flush()
-	stats.Sessions.Add(1)
-	stats.Joins.Add(1)
-	stats.JoinTime.Observe(time.Since(start))
-	if s.agent != nil {
-		return agentSession{s}, nil
-	}
-	return s, nil
-}
-
-func (g *Registry) newSession(q *client.JoinRequest) *Session {
-	s := &Session{out: q.Out, usesSDK: q.Native}
-	g.describe(&s.caller, q)
+// newSession returns a session that Registry.describe must complete.
+func newSession(q *client.JoinRequest, modes *agentModes) *Session {
+	s := &Session{out: q.Out, usesSDK: q.Native, agent: newAgentPeer(q, modes)}
 	s.output.To = q.Out
-	if q.Transport == wire.AgentTransport {
-		s.agent = newAgentPeer(q)
-	}
 	numbering := delivery.Unnumbered
 	if q.Resumed && !q.Resumes {
 		numbering = delivery.Uncounted
@@ -78,6 +56,13 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 		s.kept = &keptMessages{out: q.Out}
 	}
 	return s
+}
+
+func (s *Session) clientKind() delivery.Client {
+	if s.usesSDK {
+		return delivery.SDK
+	}
+	return delivery.Plain
 }
 
 // enter completes the join.
@@ -95,21 +80,23 @@ func (s *Session) enter() {
 	s.open(nil)
 }
 
+func (s *Session) open(previous Channel) {
+	s.accepted = false
+	s.agent.meet(s.room.row.Backend)
+	s.openChannel(s, s.toBackend.Next(), previous)
+	s.tellRoundTrip()
+}
+
 // Accepted subscribes the session to the room's broadcasts. It is called once the backend has accepted the session.
 func (s *Session) Accepted(*Batch) {
-	s.accepted, s.everAccepted = true, true
+	s.accepted = true
+	s.everAccepted = true
 	s.applyToClient(s.toClient.Accepted())
 	chans.Wake(s.wake) // for AwaitAgent
 }
 
 // EverAccepted reports whether a backend has accepted the session.
 func (s *Session) EverAccepted() bool { return s.everAccepted }
-
-// isUntouched reports whether no message has passed in either direction. The next agent can treat such a session as new.
-func (s *Session) isUntouched() bool {
-	first, _ := s.toBackend.InFlight()
-	return first == 1 && s.toClient.Delivered() == 0
-}
 
 // Pause is called when the session loses its tunnel or path.
 func (s *Session) Pause() {
@@ -119,7 +106,8 @@ func (s *Session) Pause() {
 
 // Interrupted implements Endpoint. Only an upgrade cannot resume.
 func (s *Session) Interrupted() {
-	if s.agent.losesUpgrade() {
+	ends := s.agent.interrupt()
+	if ends {
 		s.closeUndelivered()
 	}
 }
@@ -136,12 +124,34 @@ func (s *Session) Resume() {
 	chans.Wake(s.wake)
 }
 
+// RoundTripChanged passes the client's new round trip to its backend, and keeps it for the next one.
+func (s *Session) RoundTripChanged(micros uint32) {
+	s.room.Update(func() {
+		s.roundTrip = micros
+		s.tellRoundTrip()
+	})
+}
+
+func (s *Session) tellRoundTrip() {
+	if s.roundTrip != 0 && s.closeReason == nil {
+		s.channel.RoundTrip(s.roundTrip)
+	}
+}
+
+// IsMovable implements client.Mover. It takes the room's lock, so that a gap which the backend's count has revealed is queued
+// before the answer.
+func (s *Session) IsMovable() (movable bool) {
+	s.room.Update(func() {
+		runs := s.room.outage.Told() == wire.NotWaiting
+		movable = runs && s.closeReason == nil && s.accepted && s.toClient.IsInStep()
+	})
+	return movable
+}
+
 // Leave ends the session after the client has disconnected. If an SDK client may resume, the backend keeps its session.
 func (s *Session) Leave(mayResume bool) {
 	s.Flush()
-	if s.kept != nil {
-		s.awaitResend()
-	}
+	s.awaitResend()
 	s.room.Update(func() {
 		code := wire.CodeNormal
 		if mayResume && s.canResume() {
@@ -162,12 +172,9 @@ func (s *Session) Close(code wire.Code, reason string) {
 	s.close(&client.Refusal{Code: s.agent.codeForClient(code), Reason: reason})
 }
 
-// Kick is like Close, but records the backend as the cause. Only a client at /agent/ can get an empty reason.
+// Kick is like Close, but records the backend as the cause.
 func (s *Session) Kick(code wire.Code, reason string) {
-	if reason == "" && s.agent == nil {
-		reason = code.Reason()
-	}
-	s.close(&client.Refusal{Code: code, Reason: reason, ByBackend: true})
+	s.close(&client.Refusal{Code: code, Reason: s.agent.kickReason(code, reason), ByBackend: true})
 }
 
 func (s *Session) close(why *client.Refusal) {
@@ -210,55 +217,9 @@ func (s *Session) remove(why *client.Refusal) {
 	}
 }
 
-// hasUser reports whether the session is in Room.users. A route with the server's own login has clients without a user.
-func (s *Session) hasUser() bool { return s.Info.User != "" || s.Info.Kind == tunnel.Player }
-
 // chargeHead counts a large head against the memory budget, or with sign -1 releases it. A WebSocket keeps its head for the next backend.
 func (s *Session) chargeHead(sign int) {
 	if size := len(s.Info.Join); s.Info.Kind == tunnel.Upgrade && size > unchargedSize {
 		s.out.Charge(sign * size)
-	}
-}
-
-func (r *Room) addSession(s *Session) {
-	s.index = len(r.sessions)
-	r.sessions = append(r.sessions, s)
-	s.chargeHead(1)
-	if !s.hasUser() {
-		return
-	}
-	if r.users == nil {
-		r.users = make(map[string]*Session)
-	}
-	s.next = r.users[s.Info.User]
-	r.users[s.Info.User] = s
-}
-
-func (r *Room) removeSession(s *Session) {
-	s.chargeHead(-1)
-	r.sessions = without(r.sessions, s)
-	if !s.hasUser() {
-		return
-	}
-	head := r.users[s.Info.User]
-	at := &head
-	for *at != s {
-		at = &(*at).next
-	}
-	*at = s.next
-	if head == nil {
-		delete(r.users, s.Info.User)
-	} else {
-		r.users[s.Info.User] = head
-	}
-}
-
-// WakeReaders makes every blocked call of Session.Down or Request.Send in the room retry its message.
-func (r *Room) WakeReaders() {
-	for _, s := range r.sessions {
-		chans.Wake(s.wake)
-	}
-	for _, q := range r.requests {
-		chans.Wake(q.wake)
 	}
 }

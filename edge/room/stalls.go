@@ -20,7 +20,7 @@ type Stall struct {
 // concurrent use, also under a room's lock.
 type Stalls struct {
 	mu    sync.Mutex
-	rooms map[wire.RoomID]Stall
+	rooms map[wire.RoomID]Stall // has no entry whose reason is wire.NotWaiting
 }
 
 // Set records a stall, or its end if the reason is wire.NotWaiting. It reports whether the room needs an Update.

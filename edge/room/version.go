@@ -1,21 +1,44 @@
 package room
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// This file decides which version a room's backend must have. A client may name one, and a room keeps the version that it has
+// required for a while after it has lost its backend.
+
 const reasonVersionsDisabled = "Backend versions need feature level 2; " + placement.LevelAdvice
 
-// ReasonOtherStore explains why a room waits although its app has backends.
-const ReasonOtherStore = "No backend has the room's store; correct the backends' store, or run 'trunkline apps adopt-store'"
+// namedVersion is the backend version that a client has named. It is safe for concurrent use.
+type namedVersion struct {
+	text    string // empty if the client has named none; never changes
+	inQuery bool   // it came as a query parameter, which counts only in an app that uses versions; never changes
+	// ignored is set once the client has reached a backend without a requirement. It then gets none if its app begins to use versions.
+	ignored atomic.Bool
+}
+
+// requiredVersion returns the version that the client's backend must have, or "" for any. It does not require the room's lock.
+func (c *caller) requiredVersion() string {
+	named := &c.version
+	if r := c.room; named.ignored.Load() || named.inQuery && !r.env.VersionUse.Applies(r.App, r.ID) {
+		return ""
+	}
+	return named.text
+}
 
 // checkVersion returns a refusal if the client requires another version than the backend in row has.
 func (c *caller) checkVersion(row Row) *client.Refusal {
@@ -30,77 +53,162 @@ func (c *caller) checkVersion(row Row) *client.Refusal {
 	return &client.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
 }
 
-// noBackendRefusal explains why c has waited in vain for a backend. It does not require the room's lock.
-func (c *caller) noBackendRefusal() *client.Refusal {
-	if !c.room.env.Lease.Held() {
-		return refusalNoLease
+// settleVersion is called when the client reaches a backend.
+func (c *caller) settleVersion() {
+	if c.requiredVersion() == "" {
+		c.version.ignored.Store(true)
+		return
 	}
-	refusal, r := Refusal(wire.CodeNoBackend), c.room
-	required := c.requiredVersion()
-	switch kept := r.registry.Versions.Kept(r.Key); {
-	case r.env.Table.AwaitsStore(r.App, r.ID):
-		refusal.Reason = ReasonOtherStore
-	case kept.Version != "" && kept.Version != required && (kept.ForPlayers || required == ""):
-		refusal.Reason = kept.Reason()
-	case required != "":
-		refusal.Reason = fmt.Sprintf("No backend with version %q is reachable; start such a backend or update the client", required)
+	if r := c.room; !r.row.VersionRequired && r.versionRecordedFor != r.row.Epoch {
+		r.versionRecordedFor = r.row.Epoch
+		r.registry.recordRequiredVersion(r, r.row.Epoch)
 	}
-	return refusal
-}
-
-// versionToPlace returns the version that the room's next backend must have, or "" for any version.
-func (r *Room) versionToPlace() string {
-	requiresVersion := func(c *caller) bool { return c.requiredVersion() != "" }
-	for _, s := range r.sessions {
-		if requiresVersion(&s.caller) {
-			return s.requiredVersion()
-		}
-	}
-	var newcomers []*caller
-	for _, q := range r.requests {
-		newcomers = append(newcomers, &q.caller)
-	}
-	for _, c := range r.joining {
-		newcomers = append(newcomers, c.caller)
-	}
-	kept := r.registry.Versions.Kept(r.Key)
-	if kept.ForPlayers || !slices.ContainsFunc(newcomers, requiresVersion) {
-		return kept.Version
-	}
-
-	// A join that requires a version without backends must not block the room's other clients.
-	othersWait := len(r.sessions) > 0
-	for _, s := range newcomers {
-		switch {
-		case !requiresVersion(s):
-			othersWait = true
-		case r.env.Table.HasVersion(r.App, s.requiredVersion()):
-			return s.requiredVersion()
-		}
-	}
-	if othersWait {
-		return kept.Version
-	}
-	return newcomers[0].requiredVersion()
 }
 
 // recordRequiredVersion sets Row.VersionRequired in the background, so that other nodes keep the room's version in a failover.
-func (r *Room) recordRequiredVersion() {
-	epoch := r.row.Epoch
-	if r.row.VersionRequired || r.versionRecordedFor == epoch {
-		return
-	}
-	r.versionRecordedFor = epoch
-	r.env.Go(func(ctx context.Context) {
+func (g *Registry) recordRequiredVersion(r *Room, epoch wire.Epoch) {
+	g.env.Go(func(ctx context.Context) {
 		for {
-			err := r.env.Placer.RequireVersion(ctx, r.App, r.ID, epoch)
+			err := g.env.Placer.RequireVersion(ctx, r.App, r.ID, epoch)
 			if err == nil || errors.Is(err, placement.ErrStale) {
 				return
 			}
-			r.env.LogFailedProposal("require version", r.App, r.ID, err)
-			if !chans.Sleep(ctx, maxBackoff) || r.registry.Find(r.Key) != r {
+			g.env.LogFailedProposal("require version", r.App, r.ID, err)
+			if !chans.Sleep(ctx, maxBackoff) || g.Find(r.Key) != r {
 				return
 			}
 		}
+	})
+}
+
+// chooseVersion returns the version that a room's next backend must have, or "" for any. sessions and newcomers have what each of
+// them requires, where "" is any version. Requests count as newcomers. hasBackend reports whether a backend has a version.
+func chooseVersion(sessions, newcomers []string, kept KeptVersion, hasBackend func(version string) bool) string {
+	if required := cmp.Or(sessions...); required != "" {
+		return required
+	}
+	if kept.ForPlayers || cmp.Or(newcomers...) == "" {
+		return kept.Version
+	}
+	for _, required := range newcomers {
+		if required != "" && hasBackend(required) {
+			return required
+		}
+	}
+	// A join that requires a version without backends must not block the room's other clients.
+	othersWait := len(sessions) > 0 || slices.Contains(newcomers, "")
+	if othersWait {
+		return kept.Version
+	}
+	return newcomers[0]
+}
+
+// sweepInterval is how often the router calls Registry.Sweep.
+const sweepInterval = time.Second
+
+// KeptVersion is the version that a room without a backend waits for. The zero value means any version.
+type KeptVersion struct {
+	Version string
+	// ForPlayers means that clients of some node may be waiting for the room, so no newcomer may require another version.
+	ForPlayers bool
+	// Lapses is when the room stops waiting. It is zero while a backend with the version takes rooms.
+	Lapses time.Time
+}
+
+// Reason explains the wait to a client or an operator.
+func (k KeptVersion) Reason() string {
+	return fmt.Sprintf("The room is waiting for a backend with version %q; try again later", k.Version)
+}
+
+// Versions decides for how long the version that a room has required still applies. The table has no clock, so each node
+// counts from when it saw a backend leave. It is safe for concurrent use.
+type Versions struct {
+	env     *env.Env
+	started time.Time // when this node began to watch the backends; never changes
+
+	mu        sync.Mutex
+	goneSince map[wire.BackendID]time.Time // backends that are gone but still have rows
+	seenUntil map[appVersion]time.Time     // versions that have had a backend within Config.Hold
+}
+
+type appVersion struct {
+	app     wire.AppID
+	version string
+}
+
+func (v *Versions) init(e *env.Env) {
+	v.env = e
+	v.started = time.Now()
+	v.goneSince = make(map[wire.BackendID]time.Time)
+	v.seenUntil = make(map[appVersion]time.Time)
+}
+
+// Kept returns the version that the next backend of a room must have, unless a newcomer requires another.
+func (v *Versions) Kept(key Key) KeptVersion {
+	table := v.env.Table
+	hold := v.env.Config.Hold
+	row, hasRow := table.Lookup(key.App, key.ID)
+	needs := table.Needs(key.App, key.ID)
+	if !needs.Required || hasRow && !row.Free {
+		return KeptVersion{}
+	}
+	playersLeave := time.UnixMilli(needs.ReservedUntil) // no session waits longer than Config.Hold
+	if hasRow {
+		playersLeave = v.NoteBackendGone(row.Backend).Add(hold)
+	}
+	kept := KeptVersion{Version: needs.Version, ForPlayers: time.Now().Before(playersLeave)}
+	if table.HasVersion(key.App, needs.Version) {
+		return kept
+	}
+	kept.Lapses = v.missingSince(appVersion{key.App, needs.Version}).Add(hold)
+	if kept.ForPlayers && playersLeave.After(kept.Lapses) {
+		kept.Lapses = playersLeave
+	}
+	if !time.Now().Before(kept.Lapses) {
+		return KeptVersion{}
+	}
+	return kept
+}
+
+// NoteBackendGone records that a backend is gone. It returns the time of the first such call for the backend.
+func (v *Versions) NoteBackendGone(id wire.BackendID) time.Time {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.goneSince[id].IsZero() {
+		v.goneSince[id] = time.Now()
+	}
+	return v.goneSince[id]
+}
+
+// missingSince returns since when a version has had no backend. This node knows nothing of the time before its start.
+func (v *Versions) missingSince(version appVersion) time.Time {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if until, ok := v.seenUntil[version]; ok {
+		return until
+	}
+	return v.started
+}
+
+// NoteBackend records that a backend's version is available until the next sweep.
+func (v *Versions) NoteBackend(b placement.Backend) {
+	if b.Version == "" || b.Gone || b.Draining {
+		return
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.seenUntil[appVersion{b.App, b.Version}] = time.Now().Add(sweepInterval)
+}
+
+func (v *Versions) sweep() {
+	for _, b := range v.env.Table.AllBackends() {
+		v.NoteBackend(b)
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	maps.DeleteFunc(v.seenUntil, func(_ appVersion, until time.Time) bool { return time.Since(until) >= v.env.Config.Hold })
+	maps.DeleteFunc(v.goneSince, func(id wire.BackendID, _ time.Time) bool {
+		_, inTable := v.env.Table.Backend(id)
+		return !inTable
 	})
 }

@@ -5,12 +5,10 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -24,7 +22,8 @@ var (
 
 // Wake has a backend load the room, with one request that carries wire.RequestWake. It returns the epoch in which the room was loaded.
 func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *client.Refusal) {
-	result, fate := make(wakeResult, 1), &delivery.Request{Idempotence: delivery.Safe}
+	result := make(wakeResult, 1)
+	fate := &delivery.Request{Idempotence: delivery.Safe}
 	q, why := g.Request(ctx, &client.JoinRequest{App: key.App, Room: key.ID, Transport: wire.HTTPTransport, Request: wakeHead, Fate: fate}, result)
 	if why != nil {
 		return 0, why
@@ -44,19 +43,6 @@ func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *client.Refus
 	return q.Info.Epoch, why
 }
 
-// hasOnlyNeedlessWakes reports whether only wakes wait for a room that has lost its reminder, as after a failed create. They would
-// load what the backend is about to delete.
-func (r *Room) hasOnlyNeedlessWakes() bool {
-	hasClient := len(r.sessions) > 0 ||
-		slices.ContainsFunc(r.requests, func(q *Request) bool { return q.Info.Kind != tunnel.Wake }) ||
-		slices.ContainsFunc(r.joining, func(n newcomer) bool { return n.Info.Kind != tunnel.Wake })
-	if hasClient {
-		return false
-	}
-	_, hasReminder := r.env.Table.Reminder(r.App, r.ID)
-	return !hasReminder
-}
-
 // wakeResult is the client.Responder of a wake. It takes the response's head or the request's end, whichever comes first. Nil
 // stands for success.
 type wakeResult chan *client.Refusal
@@ -71,5 +57,7 @@ func (w wakeResult) Deliver(message []byte) {
 }
 
 func (w wakeResult) End(why *client.Refusal) { chans.TrySend(w, why) }
-func (wakeResult) Acked(uint64)              {}
-func (wakeResult) Flush()                    {}
+
+func (wakeResult) Acked(uint64) {}
+
+func (wakeResult) Flush() {}

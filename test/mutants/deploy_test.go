@@ -9,7 +9,7 @@ var deployMutants = []mutant{
 	{"no wake runs during a creation", "server/alarms/room.go", "row.Pending && isPlaced(row)", "false", "server/alarms", "DuringItsCreation"},
 	{"a reminder keeps the version", "placement/needs.go", "hasRow || hasReminder || last", "hasRow || last", "edge", "WakeKeepsTheVersion"},
 	{"a reload keeps the version", "edge/owner/release.go", "if hasSessions {", "if hasSessions && false {", "edge", "ReloadAfterAnException"},
-	{"a kept version lapses", "edge/room/kept_version.go", "!time.Now().Before(kept.Lapses)", "false", "edge", "LapsesAfterTheHold"},
+	{"a kept version lapses", "edge/room/version.go", "!time.Now().Before(kept.Lapses)", "false", "edge", "LapsesAfterTheHold"},
 	{"a client may change a resting room's version", "edge/room/version.go", "if kept.ForPlayers ||", "if kept.Version != \"\" ||", "edge", "ClientChangesTheVersion"},
 	{"revoked keys stay revoked", "cluster/voters.go", "!info.Revoked {\n\t\treturn nil", "!info.Revoked || true {\n\t\treturn nil", "server", "RevokedNodeRenews"},
 }

@@ -13,7 +13,7 @@ import (
 type mutant struct{ rule, file, code, replacement, pkg, run string }
 
 var mutants = []mutant{
-	{"a client's message waits for the node's lease", "edge/room/message.go", "s.mustWaitForLease(a)", "false", "edge", "Lease"},
+	{"a client's message waits for the node's lease", "edge/room/message.go", "renewed != nil {", "renewed != nil && false {", "edge", "Lease"},
 	{"an unreliable message needs the node's lease", "edge/room/message.go", "!r.permit.Held()", "false", "edge", "Lease"},
 	{"a flush to clients waits for the node's lease", "edge/room/batch.go", "> 0 && !b.permit.Held()", "< 0", "edge", "Lease"},
 	{"a background flush waits for the node's lease", "edge/room/batch.go", "!b.permit.Wait(b.Env.Done())", "false", "edge", "Lease"},

@@ -1,0 +1,257 @@
+package room
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file admits a session or a request. Its functions stand in the order of a join: the caller is checked, queued on its room,
+// and waits there until reconcile has a ready path and gives it a channel.
+
+var (
+	refusalNoLease    = &client.Refusal{Code: wire.CodeTryLater, Reason: "The node has lost contact with its cluster; connect to another node"}
+	refusalOldCluster = &client.Refusal{
+		Code: wire.CodeNoRequests, Reason: "Requests to rooms need feature level 3; " + placement.LevelAdvice,
+	}
+	refusalLegacyBackend = &client.Refusal{
+		Code: wire.CodeNoRequests, Reason: "The room's backend has a Hathora SDK, which takes no requests; upgrade it to a Trunkline SDK",
+	}
+)
+
+// ReasonOtherStore explains why a room waits although its app has backends.
+const ReasonOtherStore = "No backend has the room's store; correct the backends' store, or run 'trunkline apps adopt-store'"
+
+// newcomer is a caller that waits for a ready path.
+type newcomer struct {
+	*caller
+	home  string // the region that the client has named
+	enter func() // adds the caller to its room, and opens its channel
+}
+
+// Join adds a client to its room. It waits up to Config.BackendWait for a backend.
+func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Session, *client.Refusal) {
+	if refusal := g.checkJoin(q); refusal != nil {
+		return nil, refusal
+	}
+	s := newSession(q, &g.agentModes)
+	g.describe(&s.caller, q)
+	start := time.Now()
+	stats := &g.env.Stats
+	refusal := g.admit(ctx, newcomer{&s.caller, q.Home, s.enter}, q)
+	if refusal != nil {
+		stats.JoinsRefused.Add(1)
+		return nil, refusal
+	}
+	s.out.Flush()
+	stats.Sessions.Add(1)
+	stats.Joins.Add(1)
+	stats.JoinTime.Observe(time.Since(start))
+	return s.forClient(), nil
+}
+
+// Request begins an attempt at a request. It waits up to Config.BackendWait for a backend.
+func (g *Registry) Request(ctx context.Context, join *client.JoinRequest, to client.Responder) (*Request, *client.Refusal) {
+	if refusal := g.checkJoin(join); refusal != nil {
+		return nil, refusal
+	}
+	q := &Request{responder: to, fate: join.Fate}
+	g.describe(&q.caller, join)
+	q.output.To = to
+	refusal := g.admit(ctx, newcomer{&q.caller, join.Home, q.enter}, join)
+	if refusal != nil {
+		return nil, refusal
+	}
+	return q, nil
+}
+
+// checkJoin returns a refusal if the room is known not to exist, or if the cluster is too old for q.
+func (g *Registry) checkJoin(q *client.JoinRequest) *client.Refusal {
+	if _, denied := g.denied.Get(Key{q.App, q.Room}); denied {
+		return Refusal(wire.CodeRoomNotFound)
+	}
+	if q.BackendVersion != "" && g.env.Table.Level() < placement.VersionsLevel {
+		return &client.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}
+	}
+	if len(q.Request) > 0 && g.env.Table.Level() < placement.RequestsLevel {
+		return refusalOldCluster
+	}
+	return nil
+}
+
+// describe fills in a new caller.
+func (g *Registry) describe(c *caller, q *client.JoinRequest) {
+	body := wire.JoinBody{
+		Room: []byte(q.RoomName), Name: []byte(q.Name), Data: q.Data, Transport: []byte(q.Transport),
+		RTTMs: uint32(q.RTT.Milliseconds()), Version: []byte(q.Version), Request: q.Request, RoomRules: q.RoomRules,
+	}
+	if q.Addr.IsValid() {
+		body.Addr = []byte(q.Addr.WithZone("").String())
+	}
+	if q.Transport == wire.AgentTransport {
+		body.Version = []byte(wire.AgentControlVersion)
+	}
+	c.version.text = q.BackendVersion
+	c.version.inQuery = q.VersionInQuery
+	c.Info = tunnel.Session{
+		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed, Kind: tunnel.KindOf(&body),
+		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
+	}
+	if len(q.Request) > 0 {
+		c.Info.Join = body.Append(make([]byte, 0, 128+len(q.Data)+len(q.Request)))
+	} else {
+		c.Info.Join = bytes.Clone(body.Append(make([]byte, 0, 128))) // the clone drops the spare capacity
+	}
+	if q.Client == (wire.ClientID{}) {
+		_, _ = rand.Read(c.Info.Client[:]) // never fails
+	}
+}
+
+// admit adds a caller to its room, and waits until it has a channel.
+func (g *Registry) admit(ctx context.Context, c newcomer, q *client.JoinRequest) *client.Refusal {
+	g.Update(Key{q.App, q.Room}, func(r *Room) {
+		c.room = r
+		c.closeReason = r.enqueue(c, q)
+	})
+	return c.awaitAdmission(ctx, q)
+}
+
+// enqueue makes c wait for a ready path, unless its user is banned or it would add a room beyond the limits.
+func (r *Room) enqueue(c newcomer, q *client.JoinRequest) *client.Refusal {
+	g := r.registry
+	// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
+	if refusal := g.CheckBan(q.App, q.User); refusal != nil {
+		return refusal
+	}
+	addsRoom := !r.HasClients() && !r.placing && g.Row(r.Key).Backend == 0
+	if addsRoom && c.Info.Kind != tunnel.Wake {
+		allowed := g.newRooms.take(q, r.env.Consumer(q.App), time.Now())
+		if !allowed {
+			r.env.Stats.JoinsRateLimited.Add(1)
+			return &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
+		}
+	}
+	r.joining = append(r.joining, c)
+	r.placeTried = false // this client may need another version, or the leader no longer keeps free rooms after a recovery
+	return nil
+}
+
+// awaitAdmission blocks until reconcile admits c, or returns the reason why the join failed. The caller must not
+// hold the room's lock.
+func (c *caller) awaitAdmission(ctx context.Context, q *client.JoinRequest) (refusal *client.Refusal) {
+	r := c.room
+	r.Lock()
+	if c.channel != nil {
+		r.Unlock()
+		return nil
+	}
+	wake := make(chan struct{}, 1)
+	c.wake = wake
+	refusal = c.closeReason
+	r.Unlock()
+	if refusal != nil {
+		return refusal
+	}
+	if q.Out != nil {
+		q.Out.Waiting()
+	}
+	select {
+	case <-wake:
+	case <-time.After(r.admissionWait(q)):
+		r.env.Stats.JoinsTimedOut.Add(1)
+		r.registry.Waiters.NoteRejection(r.App)
+		refusal = c.noBackendRefusal()
+	case <-ctx.Done():
+		refusal = Refusal(wire.CodeGoingAway)
+	case <-r.env.Done():
+		refusal = Refusal(wire.CodeRestart)
+	}
+	r.env.Slots.Pass() // a backend that attaches wakes all its joins at once
+	r.Update(func() {
+		if c.channel != nil {
+			refusal = nil
+			return
+		}
+		refusal = cmp.Or(c.closeReason, refusal)
+		r.joining = slices.DeleteFunc(r.joining, func(other newcomer) bool { return other.caller == c })
+	})
+	return refusal
+}
+
+// admissionWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
+// hold that it has missed. It does not require the room's lock.
+func (r *Room) admissionWait(q *client.JoinRequest) time.Duration {
+	if g := r.registry; g.agentModes.mayBeReconnecting(q, g.Row(r.Key).Backend) {
+		return max(r.env.Config.Hold, r.env.Config.BackendWait)
+	}
+	return r.env.Config.BackendWait
+}
+
+// noBackendRefusal explains why c has waited in vain for a backend. It does not require the room's lock.
+func (c *caller) noBackendRefusal() *client.Refusal {
+	if !c.room.env.Lease.Held() {
+		return refusalNoLease
+	}
+	refusal := Refusal(wire.CodeNoBackend)
+	r := c.room
+	required := c.requiredVersion()
+	switch kept := r.registry.Versions.Kept(r.Key); {
+	case r.env.Table.AwaitsStore(r.App, r.ID):
+		refusal.Reason = ReasonOtherStore
+	case kept.Version != "" && kept.Version != required && (kept.ForPlayers || required == ""):
+		refusal.Reason = kept.Reason()
+	case required != "":
+		refusal.Reason = fmt.Sprintf("No backend with version %q is reachable; start such a backend or update the client", required)
+	}
+	return refusal
+}
+
+func (r *Room) rejectJoins(why *client.Refusal) {
+	for _, c := range r.joining {
+		c.closeReason = why
+		chans.Wake(c.wake)
+	}
+	r.joining = nil
+}
+
+// admitNext admits the oldest newcomer, or rejects it if the backend cannot serve it.
+func (r *Room) admitNext(row Row) {
+	if row.Backend != r.row.Backend { // a path to a peer can outlive its row
+		row = r.row
+	}
+	c := r.joining[0]
+	r.joining[0] = newcomer{}
+	if len(r.joining) == 1 {
+		r.joining = r.joining[:0] // keeps the capacity
+	} else {
+		r.joining = r.joining[1:]
+	}
+	c.closeReason = c.checkBackend(row)
+	if c.closeReason != nil {
+		chans.Wake(c.wake)
+		return
+	}
+	r.SetNameFromJoin(c.Info.Join)
+	c.enter()
+}
+
+// checkBackend returns a refusal if the backend in row cannot serve the caller. Only the owner node knows a native backend's features.
+func (c *caller) checkBackend(row Row) *client.Refusal {
+	switch {
+	case c.Info.Kind != tunnel.Player && !row.Native:
+		return refusalLegacyBackend
+	case c.Info.Kind == tunnel.StreamedRequest && !c.room.path.StreamsBodies():
+		return &client.Refusal{Code: wire.CodeNoProxy}
+	}
+	return c.checkVersion(row)
+}

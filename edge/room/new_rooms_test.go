@@ -1,0 +1,43 @@
+package room
+
+import (
+	"net/http"
+	"net/netip"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type noRoomLimit struct{}
+
+func (noRoomLimit) RoomsLeft(wire.AppID, wire.RoomID) (int, int, bool) { return 0, 0, true }
+
+func TestEachLimitOfNewRoomsAllowsItsBurst(t *testing.T) {
+	server := (&wire.RequestHead{Flags: wire.RequestServer, Method: []byte(http.MethodGet)}).Append(nil)
+	far, loopback := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.1")
+	for name, c := range map[string]struct {
+		q    client.JoinRequest
+		want int
+	}{
+		"user":     {client.JoinRequest{Addr: far, User: "ann"}, 1 * burstSeconds},
+		"address":  {client.JoinRequest{Addr: far}, 2 * burstSeconds},
+		"server":   {client.JoinRequest{Addr: far, User: "ann", Request: server}, 3 * burstSeconds},
+		"loopback": {client.JoinRequest{Addr: loopback, User: "ann"}, 100},
+	} {
+		var limits newRoomLimits
+		limits.init(&env.Config{ExemptLoopback: true, UnknownRate: env.UnknownRate{PerUser: 1, PerAddr: 2, PerApp: 3}}, noRoomLimit{})
+		got := 0
+		for range 100 {
+			allowed := limits.take(&c.q, ratelimit.AppConsumer(c.q.App, true), t0)
+			if allowed {
+				got++
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: %d joins have passed, want %d", name, got, c.want)
+		}
+	}
+}
