@@ -52,7 +52,7 @@ type request struct {
 // A link's reader serves many rooms and must not block, so a separate goroutine drains the backlog. The peer regains a
 // message's flow-control credit only when the message leaves the backlog. Credit is per room, so other rooms are unaffected.
 type backlog struct {
-	wake chan struct{}
+	wake chan struct{} // makes drain try its request again; never changes
 
 	mu     sync.Mutex
 	queue  []request       // a goroutine runs drain while the queue is not empty
@@ -66,7 +66,8 @@ func (rr *remoteRoom) handleOrEnqueue(q request) {
 	behind := len(rr.queue) > 0 && (q.session == nil || q.session.backlog.Load() > 0)
 	rr.mu.Unlock()
 	if !behind {
-		if done, _ := rr.tryHandle(&q, &rr.in.unflushed); done {
+		done, _ := rr.tryHandle(&q, &rr.in.unflushed)
+		if done {
 			return
 		}
 	}
@@ -76,12 +77,16 @@ func (rr *remoteRoom) handleOrEnqueue(q request) {
 func (rr *remoteRoom) enqueue(q request) {
 	in := rr.in
 	in.unflushed.flush() // send pending acknowledgements now, so that drain cannot overtake them
-	q.payload, q.queuedAt = slices.Clone(q.payload), time.Now()
+	q.payload = slices.Clone(q.payload)
+	q.queuedAt = time.Now()
 	in.charge(len(q.payload), 1)
 	rr.mu.Lock()
-	if s := q.session; s != nil && s.backlog.Add(1)%pauseThreshold == 0 && !s.info.Kind.IsRequest() { // a pause would end an upload
-		s.pauseRequested = true
-		rr.uplink.Pause(s.channel)
+	if s := q.session; s != nil {
+		queued := s.backlog.Add(1)
+		if queued%pauseThreshold == 0 && !s.info.Kind.IsRequest() { // a pause would end an upload
+			s.pauseRequested = true
+			rr.uplink.Pause(s.channel)
+		}
 	}
 	rr.queue = append(rr.queue, q)
 	first := len(rr.queue) == 1
@@ -100,11 +105,15 @@ func (rr *remoteRoom) dequeue() (next request, ok bool) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
 	rr.in.charge(-len(rr.queue[0].payload), -1)
-	if s := rr.queue[0].session; s != nil && s.backlog.Add(-1) == 0 && s.pauseRequested {
-		s.pauseRequested = false
-		rr.uplink.Resume(s.channel)
+	if s := rr.queue[0].session; s != nil {
+		queued := s.backlog.Add(-1)
+		if queued == 0 && s.pauseRequested {
+			s.pauseRequested = false
+			rr.uplink.Resume(s.channel)
+		}
 	}
-	rr.queue[0], rr.queue = request{}, rr.queue[1:]
+	rr.queue[0] = request{}
+	rr.queue = rr.queue[1:]
 	if len(rr.queue) == 0 {
 		rr.queue = nil
 		return request{}, false
@@ -152,7 +161,7 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	rr.in.far.Flush()
 }
 
-// tryHandle attempts a request without blocking. If done is false, the caller must try again when the retry channel or rr.wake
+// tryHandle tries a request without blocking. If done is false, the caller must try again when the retry channel or rr.wake
 // fires.
 func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <-chan struct{}) {
 	switch s := q.session; {
@@ -161,9 +170,9 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	case q.kind == requestDrained:
 		rr.confirmDrains()
 	case q.kind == requestData:
-		attempt := room.SendState{Since: q.queuedAt}
-		done = s.forward(q.seq, q.payload, &attempt, f)
-		return done, attempt.Space
+		state := room.SendState{Since: q.queuedAt}
+		done = s.forward(q.seq, q.payload, &state, f)
+		return done, state.Space
 	case q.kind == requestClose:
 		f.flush()
 		ending := &tunnel.Ending{Code: q.code, Reason: string(q.payload)}
@@ -172,30 +181,44 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 			s.Kick(ending.Code, "")
 		})
 	default:
-		key, ours, retry := rr.checkTable(q)
-		switch {
-		case retry != nil:
-			return false, retry
-		case q.kind == requestCreate:
-			rr.create(key, ours, q)
-		case !ours || !s.join(key):
-			rr.reject()
-			rr.close()
-		}
+		retry = rr.openOrCreate(q)
 	}
-	return true, nil
+	return retry == nil, retry
+}
+
+// openOrCreate handles the requests that need the table's consent. A non-nil retry means that the table lags.
+func (rr *remoteRoom) openOrCreate(q *request) (retry <-chan struct{}) {
+	key, ours, retry := rr.checkTable(q)
+	if retry != nil {
+		return retry
+	}
+	if q.kind == requestCreate {
+		rr.create(key, ours, q)
+		return nil
+	}
+	joined := false
+	if ours {
+		joined = q.session.join(key)
+	}
+	if !joined {
+		rr.reject()
+		rr.close()
+	}
+	return nil
 }
 
 // checkTable reports whether the table assigns the room to the flow's backend on this node. A non-nil retry means that the
 // local table lags, and the caller should check again once retry fires. After tableTimeout, checkTable gives up and reports
 // false.
 func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-chan struct{}) {
-	in, e := rr.in, rr.in.env
+	in := rr.in
+	e := rr.in.env
 	if rr.epoch.Generation() != e.Table.Generation() {
 		e.Stats.StaleEpochs.Add(1)
 		return key, false, nil
 	}
-	changed, index := e.Table.Changed(), e.Table.Index()
+	changed := e.Table.Changed()
+	index := e.Table.Index()
 	entry, live := e.LiveBackend(in.target.Backend)
 	key = room.Key{App: entry.App, ID: rr.id}
 	row := in.bridge.rooms.Row(key)
@@ -209,6 +232,7 @@ func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-c
 			retry = changed
 		}
 	case !live || entry.Node != e.Node:
+		return key, false, nil
 	case !row.Assigns(entry.ID, rr.epoch):
 		e.Stats.StaleEpochs.Add(1)
 	default:

@@ -8,8 +8,22 @@
 // The bridge never trusts a peer's view of the table. If the owner node's table lags behind the peer's, the peer's request
 // waits. If the table contradicts the request, the owner node replies NOT_OWNER and the room retries with backoff.
 //
+// # Parts
+//
+//   - On the client's node, outbound.go has a flow's life and its frames, and path.go a room and a session on that flow.
+//     reopenings (reopen.go) spaces the replacements of a broken flow.
+//   - On the owner node, inbound.go forwards a flow's messages, and remote.go has the peer's rooms and sessions. What cannot pass
+//     at once waits in a room's backlog (backlog.go).
+//   - create.go and move.go each have both ends of one exchange. remoteCreates watches the rooms that peers are creating.
+//   - notice.go has the messages outside any flow. Those of wait.go tell a flow's announcedWaits why its rooms wait.
+//   - gatedFlow and postponed (lease.go) stop an app's frames while the node has no permit for it.
+//
+// # Locking
+//
 // The lock of a room.Room guards the room's paths, channels and remote sessions. Code may take the package's other locks while
 // holding a room's lock, but never the reverse.
+//
+// # Goroutines
 //
 // Link readers call rooms and tunnels directly. Background goroutines drain backlogs, clean up ended flows, run deferred
 // flushes and wait for the node's lease. The router's Env owns these goroutines.
@@ -38,6 +52,10 @@ const (
 	// unreachableAfter is how long a link must be disconnected before its peer counts as unreachable.
 	unreachableAfter = time.Second
 	probeTimeout     = time.Second
+	// aheadInterval is how often the node replaces links that were open ahead and have ended.
+	aheadInterval = 10 * time.Second
+	// lanesLevel is the feature level from which a node knows the extra lanes of links, and quiet links.
+	lanesLevel = 5
 )
 
 var errCut = errors.New("flow exceeded its queue limit")
@@ -52,29 +70,31 @@ type Deps struct {
 
 // Bridge has the flows of a node. It implements owner.Remote and is safe for concurrent use.
 type Bridge struct {
-	reopenings reopenings
-
+	// Links carries the flows and notices. It never changes.
 	Links *link.Links
 	// OnNotice handles the notices of other kinds than the bridge's own. It must be set before the Bridge is used.
 	OnNotice func(from wire.LeaseID, notice []byte)
 
-	env    *env.Env
-	deps   Deps
-	rooms  *room.Registry
-	owner  *owner.Owner
-	name   string         // this node's name, which stays the same across leases
-	leases []wire.LeaseID // the peers at the last call of NodesChanged
+	// These fields never change.
+	env   *env.Env
+	deps  Deps
+	rooms *room.Registry
+	owner *owner.Owner
+	name  string // this node's name, which stays the same across leases
 
-	openedAhead time.Time // when Sweep last opened links ahead
+	leases      []wire.LeaseID // the peers at the last call of NodesChanged, which alone uses it
+	openedAhead time.Time      // when Sweep, which alone uses it, last opened links ahead
 
-	peersChanged chans.Signal // at each lease change or call of OnNotice
-	postponed    postponed
-	inbound      sync.Map // set of *Inbound
-	creates      sync.Map // rooms that peers are creating here; maps room.Key to *remoteCreate
+	// These parts are safe for concurrent use.
+	peersChanged chans.Signal  // at each lease change or call of OnNotice
+	inbound      sync.Map      // set of each *Inbound that has not ended
+	postponed    postponed     // the events of flows that wait for this node's lease
+	reopenings   reopenings    // the delay before a broken flow is replaced
+	creates      remoteCreates // the pending rooms that peers are creating here
 
 	mu          sync.Mutex
-	outbound    map[wire.BackendID]*Outbound
-	unreachable []wire.LeaseID
+	outbound    map[wire.BackendID]*Outbound // a broken flow stays until it may be replaced
+	unreachable []wire.LeaseID               // the peers that the last Sweep found unreachable
 }
 
 // New returns a Bridge. The caller must call Links.Run on the result.
@@ -93,13 +113,8 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 		in := b.Accept(from, backend, gen, flow)
 		return &gatedFlow{flowReceiver: in, permit: in.permit, later: &b.postponed}
 	}
-	onNotice := func(from wire.LeaseID, notice []byte) {
-		if !b.handleWait(from, notice) && !b.handleStalls(from, notice) {
-			b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
-		}
-	}
 	b.Links = link.New(link.Default(), link.Deps{
-		Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, KnowsLanes: b.knowsLanes,
+		Self: e.Node, Dial: dial, Accept: accept, OnNotice: b.receiveNotice, KnowsLanes: b.knowsLanes,
 		OnStale: e.Tunnel.Counters.CountStale, Memory: e.Memory, Log: e.Log,
 	})
 	return b
@@ -121,6 +136,12 @@ func (b *Bridge) peers() (peers []wire.LeaseID) {
 		}
 	}
 	return peers
+}
+
+// knowsLanes asks for the peer's own level, because the cluster's follows only an hour after an upgrade.
+func (b *Bridge) knowsLanes(node wire.LeaseID) bool {
+	peer, _ := b.env.Table.Lease(node)
+	return peer.Level >= lanesLevel
 }
 
 // IsOnlyNode implements owner.Remote.
@@ -205,9 +226,40 @@ func (b *Bridge) Sweep() {
 	for _, out := range b.Outbound() {
 		out.sweep(slices.Contains(unreachable, out.node))
 	}
-	for key := range b.creates.Range {
-		b.RowChanged(key.(room.Key))
+	for key := range b.creates.keys {
+		b.RowChanged(key)
 	}
+}
+
+// openAhead opens a link that players are likely to need: one to a backend of another region. Within a region, a handshake
+// takes too little time to be worth an idle connection.
+func (b *Bridge) openAhead(entry *placement.Backend) {
+	self, _ := b.env.Table.Lease(b.env.Node)
+	peer, _ := b.env.Table.Lease(entry.Node)
+	if entry.Gone || peer.Region == self.Region || !b.IsPeer(entry.Node) {
+		return
+	}
+	b.Links.OpenAhead(entry.Node, entry.ID)
+	if !b.IsPeer(entry.Node) { // NodesChanged may have missed the new link
+		b.Links.End(entry.Node)
+	}
+}
+
+func (b *Bridge) openAllAhead() {
+	if time.Since(b.openedAhead) < aheadInterval {
+		return
+	}
+	b.openedAhead = time.Now()
+	for _, entry := range b.env.Table.AllBackends() {
+		b.openAhead(&entry)
+	}
+}
+
+// Find returns the flow to a backend, or nil.
+func (b *Bridge) Find(id wire.BackendID) *Outbound {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.outbound[id]
 }
 
 // Outbound returns a snapshot of the flows to peers.

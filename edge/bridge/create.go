@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"cmp"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
@@ -41,16 +42,45 @@ func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Cod
 	out.creates.Finish(id, epoch, cmp.Or(code, wire.CodeTryLater))
 }
 
-// remoteCreate tracks a room that a peer is creating on one of this node's backends, until its pending row is confirmed or removed.
+// remoteCreate is a room that a peer is creating on one of this node's backends. Its fields never change.
 type remoteCreate struct {
 	room    *remoteRoom
-	tunnel  *owner.Tunnel
+	tunnel  *owner.Tunnel // the one that has got the room
 	started time.Time
+}
+
+// remoteCreates has each remoteCreate until its pending row is confirmed or removed. Rows are pending only below
+// placement.FinalCreateLevel. It is safe for concurrent use.
+type remoteCreates struct {
+	byKey sync.Map // maps room.Key to *remoteCreate
+}
+
+// add returns false if the room is already being created.
+func (cs *remoteCreates) add(key room.Key, c *remoteCreate) bool {
+	_, duplicate := cs.byKey.LoadOrStore(key, c)
+	return !duplicate
+}
+
+// find returns nil unless the room is being created.
+func (cs *remoteCreates) find(key room.Key) *remoteCreate {
+	value, _ := cs.byKey.Load(key)
+	c, _ := value.(*remoteCreate)
+	return c
+}
+
+// remove returns true for only one of its callers.
+func (cs *remoteCreates) remove(key room.Key, c *remoteCreate) bool {
+	return cs.byKey.CompareAndDelete(key, c)
+}
+
+func (cs *remoteCreates) keys(yield func(room.Key) bool) {
+	cs.byKey.Range(func(key, _ any) bool { return yield(key.(room.Key)) })
 }
 
 // NewRoom passes a peer's new room to the backend.
 func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
-	if rr := in.findOrAddRoom(id, epoch); rr != nil {
+	rr := in.findOrAddRoom(id, epoch)
+	if rr != nil {
 		rr.handleOrEnqueue(request{kind: requestCreate, user: string(user), payload: data})
 	} else {
 		in.far.Uplink(id, epoch).Refuse(wire.CodeTryLater, "")
@@ -60,7 +90,11 @@ func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) 
 func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 	b := rr.in.bridge
 	t := b.owner.Tunnel(rr.in.target.Backend)
-	if t == nil || !ours || !b.admitCreate(key, &remoteCreate{rr, t, time.Now()}) {
+	admitted := false
+	if t != nil && ours {
+		admitted = b.admitCreate(key, &remoteCreate{rr, t, time.Now()})
+	}
+	if !admitted {
 		rr.replyToCreate(wire.CodeNoBackend)
 		return
 	}
@@ -72,8 +106,7 @@ func (b *Bridge) admitCreate(key room.Key, c *remoteCreate) bool {
 	if !b.rooms.Row(key).Pending {
 		return b.env.Table.Level() >= placement.FinalCreateLevel
 	}
-	_, duplicate := b.creates.LoadOrStore(key, c)
-	return !duplicate
+	return b.creates.add(key, c)
 }
 
 func (rr *remoteRoom) replyToCreate(code wire.Code) {
@@ -102,20 +135,20 @@ func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 // it tells the backend to drop the room. If the peer has disconnected and does not return in time, it confirms the room on
 // the peer's behalf.
 func (b *Bridge) RowChanged(key room.Key) {
-	value, ok := b.creates.Load(key)
-	if !ok {
+	c := b.creates.find(key)
+	if c == nil {
 		return
 	}
-	c, row := value.(*remoteCreate), b.rooms.Row(key)
-	switch {
+	row := b.rooms.Row(key)
+	switch in := c.room.in; {
 	case !row.Assigns(c.tunnel.Backend, c.room.epoch):
-		if b.creates.CompareAndDelete(key, c) {
+		removed := b.creates.remove(key, c)
+		if removed {
 			c.tunnel.Disown(key.ID, c.room.epoch)
 		}
 	case !row.Pending:
-		b.creates.CompareAndDelete(key, c)
-	case !c.room.in.ended.Load():
-	case !b.IsPeer(c.room.in.node) || time.Since(c.started) > b.env.Config.AcceptWait+reopenTimeout:
+		b.creates.remove(key, c)
+	case in.ended.Load() && (!b.IsPeer(in.node) || time.Since(c.started) > b.env.Config.AcceptWait+reopenTimeout):
 		b.owner.ConfirmRow(key, row.Epoch) // the peer will not finish the create, but the backend has the room
 	}
 }

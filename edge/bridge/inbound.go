@@ -28,30 +28,31 @@ const (
 
 // Inbound is a flow from a peer to a backend on this node. It implements link.Receiver and tunnel.FarHandler.
 type Inbound struct {
+	// These fields never change.
 	bridge *Bridge
 	env    *env.Env
-	permit lease.Permit
-	node   wire.LeaseID
+	permit lease.Permit   // this node's right to pass the frames of the backend's app
+	node   wire.LeaseID   // the peer
 	target owner.TunnelID // the backend and generation that the peer named when it opened the flow
 	flow   meteredFlow
 	far    *tunnel.Far
-	output room.Output
-	ended  atomic.Bool
+	output room.Output // far, as a room.Batch flushes and throttles it
 
+	ended           atomic.Bool   // Ended has begun; the sessions remain for up to reopenTimeout
 	lastSeq         atomic.Uint64 // sequence number of the last ToSession message; the peer uses it to reassemble fragments
-	backlogBytes    atomic.Int64
-	backlogRequests atomic.Int64
+	backlogBytes    atomic.Int64  // the payloads in the backlogs of all rooms
+	backlogRequests atomic.Int64  // the requests in them
 
-	unflushed      pendingFlush // used only by the link's reader
-	ackTimer       *time.Timer
-	ackScheduled   atomic.Bool
-	flushScheduled atomic.Bool
+	ackTimer       *time.Timer // calls flushAcks; never changes
+	ackScheduled   atomic.Bool // that timer is running
+	flushScheduled atomic.Bool // the goroutine of flushSoon has yet to flush
 
-	announcedStalls []roomStall // used only by Bridge.AnnounceStalls
+	unflushed       pendingFlush // what the next Flush must write; used only by the link's reader
+	announcedStalls []roomStall  // the stalls that the peer has last been told of; used only by Bridge.AnnounceStalls
 
 	mu       sync.Mutex
-	rooms    map[wire.RoomID]*remoteRoom
-	sessions map[uint32]*remoteSession // by channel
+	rooms    map[wire.RoomID]*remoteRoom // the latest epoch of each room that the peer has not released
+	sessions map[uint32]*remoteSession   // by channel; may belong to a room that has left rooms
 }
 
 // Receive handles a batch of frames from the peer.
@@ -70,12 +71,20 @@ func (in *Inbound) session(channel uint32) *remoteSession {
 // Data forwards a client's message to the backend. It queues a reliable message in the room's backlog if the backend cannot
 // accept it yet.
 func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
-	var attempt room.SendState
-	switch s := in.session(channel); {
-	case s == nil:
-	case unreliable:
+	s := in.session(channel)
+	if s == nil {
+		return
+	}
+	if unreliable {
 		s.forwardUnreliable(payload)
-	case s.backlog.Load() > 0 || !s.forward(seq, payload, &attempt, &in.unflushed):
+		return
+	}
+	done := false
+	if s.backlog.Load() == 0 {
+		var state room.SendState
+		done = s.forward(seq, payload, &state, &in.unflushed)
+	}
+	if !done {
 		s.parent.enqueue(request{kind: requestData, session: s, seq: seq, payload: payload})
 	}
 }
@@ -83,12 +92,15 @@ func (in *Inbound) Data(channel uint32, seq uint64, payload []byte, unreliable b
 // forward tries to send a message to the backend, and returns false if the message must wait. Once the message is sent or
 // dropped, the peer regains the message's flow-control credit.
 func (s *remoteSession) forward(seq uint64, payload []byte, a *room.SendState, f *pendingFlush) bool {
-	if r := s.room.Load(); r != nil && !s.trySend(r, seq, payload, a, f) {
-		why := a.Refusal
-		if why == nil {
-			return false
+	if r := s.room.Load(); r != nil {
+		done := s.trySend(r, seq, payload, a, f)
+		if !done {
+			why := a.Refusal
+			if why == nil {
+				return false
+			}
+			r.Update(func() { s.Kick(why.Code, why.Reason) })
 		}
-		r.Update(func() { s.Kick(why.Code, why.Reason) })
 	}
 	s.parent.uplink.Consumed(len(payload))
 	return true
@@ -97,14 +109,22 @@ func (s *remoteSession) forward(seq uint64, payload []byte, a *room.SendState, f
 func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.SendState, f *pendingFlush) bool {
 	r.Lock()
 	defer r.Unlock()
-	if !s.joined || s.hosted.ShouldDrop(seq) || len(payload) == 0 && s.hosted.AwaitBody() {
+	if !s.joined || s.hosted.ShouldDrop(seq) {
 		return true
 	}
-	if a.Space = s.hosted.AwaitTurn(seq); a.Space != nil {
+	if len(payload) == 0 {
+		deferred := s.hosted.AwaitBody()
+		if deferred {
+			return true
+		}
+	}
+	a.Space = s.hosted.AwaitTurn(seq)
+	if a.Space != nil {
 		return false
 	}
 	downlink := s.hosted.Downlink()
-	if !r.Admit(downlink, payload, a) {
+	admitted := r.Admit(downlink, payload, a)
+	if !admitted {
 		return false
 	}
 	s.hosted.Send(seq, payload, false)
@@ -116,14 +136,16 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 }
 
 func (s *remoteSession) forwardUnreliable(payload []byte) {
-	in, r := s.parent.in, s.room.Load()
+	in := s.parent.in
+	r := s.room.Load()
 	if r == nil {
 		in.env.Stats.DroppedNotReady.Add(1)
 		return
 	}
 	r.Lock()
 	defer r.Unlock()
-	if conn := r.SendUnreliable(s.hosted, payload); conn != nil {
+	conn := r.SendUnreliable(s.hosted, payload)
+	if conn != nil {
 		in.unflushed.addTunnel(conn)
 	}
 }
@@ -185,14 +207,20 @@ func (f *pendingFlush) flush() {
 		a.session.parent.uplink.AckSoon(a.session.channel, a.seq)
 		f.acks[i].session = nil
 	}
-	f.tunnels, f.acks = f.tunnels[:0], f.acks[:0]
+	f.tunnels = f.tunnels[:0]
+	f.acks = f.acks[:0]
 }
 
 // Flush writes the queued frames to the backend and the peer. If only acknowledgements are queued for the peer, they wait
 // for ackDelay.
 func (in *Inbound) Flush() {
 	in.unflushed.flush()
-	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {
+	acksRemain := in.far.FlushUrgent()
+	if !acksRemain {
+		return
+	}
+	wasScheduled := in.ackScheduled.Swap(true)
+	if !wasScheduled {
 		in.ackTimer.Reset(ackDelay)
 	}
 }
@@ -270,7 +298,8 @@ func (in *Inbound) throttle(deadline time.Time) time.Time {
 
 // flushSoon flushes the flow in the background, so that the control frames of many sessions share a write.
 func (in *Inbound) flushSoon() {
-	if in.flushScheduled.Swap(true) {
+	wasScheduled := in.flushScheduled.Swap(true)
+	if wasScheduled {
 		return
 	}
 	in.env.Go(func(context.Context) {
@@ -278,4 +307,27 @@ func (in *Inbound) flushSoon() {
 		in.far.Flush()
 		in.throttle(time.Time{})
 	})
+}
+
+// RoundTrip implements tunnel.FarHandler.
+func (in *Inbound) RoundTrip(channel, micros uint32) {
+	s := in.session(channel)
+	if s == nil {
+		return
+	}
+	s.hosted.KeepRoundTrip(micros) // the session's Open may still wait in the backlog
+	if r := s.room.Load(); r != nil {
+		r.Update(func() { s.hosted.RoundTrip(micros) })
+	}
+}
+
+// AckNow implements tunnel.FarHandler.
+func (in *Inbound) AckNow(channel uint32, seq uint64) {
+	s := in.session(channel)
+	if s == nil {
+		return
+	}
+	if r := s.room.Load(); r != nil {
+		r.Update(func() { s.hosted.AckNow(seq) })
+	}
 }

@@ -59,7 +59,11 @@ func (f *gatedFlow) Receive(batch []byte) error {
 }
 
 func (f *gatedFlow) Flush() {
-	if f.queued.Load() > 0 || !f.TryFlush() {
+	flushed := false
+	if f.queued.Load() == 0 {
+		flushed = f.TryFlush()
+	}
+	if !flushed {
 		f.postpone(0, f.flowReceiver.Flush)
 	}
 }
@@ -89,13 +93,13 @@ func (f *gatedFlow) fail(err error) {
 // postponed keeps the events of all links that wait for this node's lease. One goroutine runs them in order.
 type postponed struct {
 	env    *env.Env
-	active atomic.Bool // the goroutine is running
-	bytes  atomic.Int64
+	active atomic.Bool  // the goroutine is running
+	bytes  atomic.Int64 // the sizes of the events that have not finished
 
 	mu         sync.Mutex
-	events     []postponedEvent
-	drained    chan struct{} // closed when the goroutine ends
-	keepsLinks bool          // an app needs the links' readers while the node has no lease
+	events     []postponedEvent // oldest first; empty unless active is set
+	drained    chan struct{}    // closed when the goroutine ends
+	keepsLinks bool             // an app needs the links' readers while the node has no lease
 }
 
 type postponedEvent struct {
@@ -112,11 +116,14 @@ func (p *postponed) add(size int, run func()) {
 	p.bytes.Add(e.size)
 	p.mu.Lock()
 	p.events = append(p.events, e)
-	if !p.active.Swap(true) {
-		p.drained, p.keepsLinks = make(chan struct{}), p.env.Table.AnyAppServesWithoutQuorum()
+	wasActive := p.active.Swap(true)
+	if !wasActive {
+		p.drained = make(chan struct{})
+		p.keepsLinks = p.env.Table.AnyAppServesWithoutQuorum()
 		p.env.Go(p.drain)
 	}
-	drained, keepsLinks := p.drained, p.keepsLinks
+	drained := p.drained
+	keepsLinks := p.keepsLinks
 	p.mu.Unlock()
 
 	var leaseEnds <-chan time.Time
@@ -131,7 +138,11 @@ func (p *postponed) add(size int, run func()) {
 }
 
 func (p *postponed) drain(context.Context) {
-	for events := p.take(); events != nil; events = p.take() {
+	for {
+		events := p.take()
+		if events == nil {
+			return
+		}
 		for i, e := range events {
 			p.env.CallWithRecover(e.run)
 			p.bytes.Add(-e.size)
@@ -144,7 +155,9 @@ func (p *postponed) drain(context.Context) {
 func (p *postponed) take() (events []postponedEvent) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if events, p.events = p.events, nil; events == nil {
+	events = p.events
+	p.events = nil
+	if events == nil {
 		p.active.Store(false)
 		close(p.drained)
 	}

@@ -8,9 +8,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/crashes"
-
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/crashes"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -34,6 +33,19 @@ func (b *Bridge) FlushFlow(entry *placement.Backend) bool {
 		out.near.Flush()
 	}
 	return true
+}
+
+// receiveNotice is called by a link's reader. A reason to wait applies at once, and any other notice in order with the frames.
+func (b *Bridge) receiveNotice(from wire.LeaseID, notice []byte) {
+	if backend, reason, ok := decodeWait(notice); ok {
+		b.handleWait(from, backend, reason)
+		return
+	}
+	if backend, entries, ok := decodeStalls(notice); ok {
+		b.handleStalls(from, backend, entries)
+		return
+	}
+	b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
 }
 
 // HandleNotice handles a notice from a peer without blocking.

@@ -2,103 +2,369 @@ package bridge
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file handles the frames of a flow on the client's node.
+// This file has a flow on the client's node: first how it opens and ends, and then the frames that it receives.
+
+const (
+	// lastFramesWait is how long a flow stays open after its backend is gone, or at most after it has changed its node.
+	lastFramesWait = time.Second
+	responsePoll   = 5 * time.Millisecond
+	// idleTimeout is how long an unused flow stays open.
+	idleTimeout = 30 * time.Second
+)
+
+const (
+	flowOpen   = iota
+	flowBroken // the peer, the link or the memory budget ended the flow
+	flowClosed // the backend has moved, or the flow was idle
+)
 
 // Outbound is a flow from this node to a backend on a peer. It implements link.Receiver, tunnel.NearSink and owner.Creator.
 type Outbound struct {
-	Process owner.Process
-	Backend wire.BackendID
-
+	// These fields never change.
+	Process  owner.Process
+	Backend  wire.BackendID
 	bridge   *Bridge
-	protocol owner.Protocol
+	protocol owner.Protocol // the special cases of the backend's kind
 	env      *env.Env
-	node     wire.LeaseID
-	level    uint16        // the highest feature level that the peer knows
-	gen      atomic.Uint32 // generation of the backend's latest tunnel to the peer
+	node     wire.LeaseID // the backend's owner node when the flow opened
+	level    uint16       // the highest feature level that this peer knows
 
-	opened chan struct{} // closed once flow and near are set
+	opened chan struct{} // closed once flow and near are set; they never change afterward
 	flow   meteredFlow
 	near   *tunnel.Near
+	done   chan struct{} // closed when the flow has shut down
 
-	channels  room.Channels[channel]
-	creates   owner.PendingCreates
-	isolation *room.Isolator
-	done      chan struct{}
+	// These parts are safe for concurrent use.
+	channels  room.Channels[channel] // those that are open, on a path that is open
+	creates   owner.PendingCreates   // the creates that await the backend's answer
+	waits     announcedWaits         // why the backend's rooms wait, as far as the peer has said
+	isolation *room.Isolator         // the turns of suspect messages
 
-	state             atomic.Int32 // flowOpen, flowBroken or flowClosed
-	peerUnreachable   atomic.Bool
-	shuttingDown      atomic.Bool // the backend has announced its shutdown
-	gone              atomic.Bool // the table has marked the backend as gone
-	moved             atomic.Bool // the table has the backend on another node
-	hasBlockedClients atomic.Bool // a client waits for the link to reconnect
+	state             atomic.Int32  // flowOpen, and then for good flowBroken or flowClosed
+	gen               atomic.Uint32 // generation of the backend's latest tunnel to the peer
+	peerUnreachable   atomic.Bool   // the last sweep has found the link disconnected for unreachableAfter
+	hasBlockedClients atomic.Bool   // a client waits for the link to reconnect; cleared by Resumed
 
-	wait   atomic.Pointer[announcedWait]
-	stalls room.Stalls
+	// These flags are never cleared.
+	shuttingDown atomic.Bool // the backend has announced its shutdown
+	gone         atomic.Bool // the table has marked the backend as gone
+	moved        atomic.Bool // the table has the backend on another node, and closeAfterResponses has started
 
-	lastUsed time.Time // guarded by Bridge.mu
+	lastUsed time.Time // the last Connect, or the last sweep that found a path; guarded by Bridge.mu
 
 	mu              sync.Mutex
-	paths           map[wire.RoomID]*path
+	paths           map[wire.RoomID]*path      // those that have not finished closing
 	pendingReleases map[wire.RoomID]wire.Epoch // rooms with no path, to be released once their queued frames are sent
 
 	// Only the link's reader uses these fields.
-	batch    room.Batch
-	lastPath *path
+	batch    room.Batch // the clients that have unflushed messages
+	lastPath *path      // the result of lockRoom's last lookup; may be nil or closed
 }
 
-// channel is one session or request on an Outbound flow. It implements room.Channel.
-type channel struct {
-	path   *path
-	client room.Endpoint
-	info   *tunnel.Session
-	number uint32
-	next   uint64      // sequence number of the client's next message
-	ready  atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
-	closed bool
-}
-
-// Downlink implements room.Channel. It returns nil while the link is disconnected, so that messages are not queued for a
-// peer that may be dead.
-func (c *channel) Downlink() *room.Downlink {
-	out := c.path.out
-	isDraining := c.path.draining && !c.info.Kind.ContinuesUpload(c.next)
-	if !c.ready.Load() || isDraining || !out.flow.Connected() && out.awaitLink() {
+// Connect returns the flow to a backend on a peer, and opens the flow if necessary. It returns nil if the backend is not on
+// a peer, or if the previous flow is still closing.
+func (b *Bridge) Connect(id wire.BackendID) *Outbound {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	entry, live := b.env.LiveBackend(id) // read under the lock, so that Reconcile cannot miss a flow to the previous node
+	if !live || !b.IsPeer(entry.Node) || b.env.Stopped() {
 		return nil
 	}
-	return &c.path.downlink
-}
-
-// Send implements room.Channel.
-func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
-	if !unreliable {
-		c.next = seq + 1
+	if b.outbound[id] == nil {
+		b.outbound[id] = b.openFlow(&entry)
 	}
-	c.path.downlink.Data(c.info, seq, payload, unreliable)
+	out := b.outbound[id]
+	if !out.isOpenTo(entry.Node) {
+		return nil
+	}
+	out.lastUsed = time.Now()
+	return out
 }
 
-// Ack implements room.Channel.
-func (c *channel) Ack(seq uint64) {
-	if p := c.path; !p.closed.Load() {
-		p.downlink.Ack(c.info, seq)
-		p.room.FlushLater(p.downlink.Conn)
+func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
+	out := &Outbound{
+		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.NewBatch(b.env, entry.App),
+		opened: make(chan struct{}), done: make(chan struct{}), isolation: room.NewIsolator(),
+		paths: make(map[wire.RoomID]*path), pendingReleases: make(map[wire.RoomID]wire.Epoch),
+	}
+	defer close(out.opened)
+	out.protocol = b.owner.ProtocolOf(out.Process)
+	out.gen.Store(uint32(entry.Gen))
+	gated := &gatedFlow{flowReceiver: out, permit: b.env.Permit(entry.App), later: &b.postponed}
+	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, gated), func() { out.Ended(errCut) })
+	out.flow.memory.SetConsumer(b.env.Consumer(entry.App))
+	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
+	// The peer's own level counts, because the cluster's follows only an hour after an upgrade.
+	peer, _ := b.env.Table.Lease(entry.Node)
+	out.level = peer.Level
+	if peer.Level >= placement.EntrancesLevel {
+		out.near.AllowRoomRules()
+	}
+	if peer.Level >= placement.RoundTripsLevel {
+		out.near.AllowRoundTrips()
+	}
+	b.env.Stats.OutboundFlows.Add(1)
+	return out
+}
+
+func (out *Outbound) isOpenTo(node wire.LeaseID) bool {
+	return out.node == node && out.state.Load() == flowOpen
+}
+
+// Path returns a path from r to its backend on a peer, or nil if no flow is available. The caller must hold r's lock.
+func (b *Bridge) Path(r *room.Room, row room.Row) room.Path {
+	out := b.Connect(row.Backend)
+	if out == nil {
+		return nil
+	}
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	p := &path{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
+	p.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
+	out.paths[r.ID] = p
+	// Send pending leave notifications first. Each one briefly reopens an old session, which would otherwise displace the
+	// same client's new session.
+	if out.protocol.Traits().Sessions {
+		b.owner.Leaves.SendUnsent(out.Process, &r.ID, owner.TunnelID{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
+			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), row.Gen, out.addChannel(s.Room, nil), s)
+			r.FlushLater(out.near)
+		})
+	}
+	return p
+}
+
+// addChannel returns a new channel number, from which the link can tell the room's strand. c may be nil.
+func (out *Outbound) addChannel(id wire.RoomID, c *channel) uint32 {
+	return out.channels.AddWithSuffix(c, link.Strand(id), link.StrandBits)
+}
+
+// SendLeaves implements owner.Remote.
+func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session) {
+	if len(sessions) == 0 {
+		return
+	}
+	out := b.Connect(entry.ID)
+	if out != nil {
+		for _, s := range sessions {
+			out.mu.Lock() // keeps leaveIfUnused from ending the downlink between OPEN and CLOSE
+			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), entry.Gen, out.addChannel(s.Room, nil), &s)
+			out.pendingReleases[s.Room] = s.Epoch
+			out.mu.Unlock()
+		}
+		out.near.Flush()
 	}
 }
 
-// Repeat implements room.Channel.
-func (c *channel) Repeat(first uint64) {
-	c.path.downlink.Repeat(c.info, first)
-	c.path.room.FlushLater(c.path.downlink.Conn)
+// Reconcile updates the flow to a backend after a table change. It closes the flow if the backend has moved or is gone.
+func (b *Bridge) Reconcile(id wire.BackendID) {
+	out := b.Find(id)
+	entry, live := b.env.LiveBackend(id)
+	b.openAhead(&entry)
+	if out == nil {
+		return
+	}
+	switch {
+	case !live:
+		out.backendGone()
+	case entry.Node == out.node && !out.gone.Load():
+		out.gen.Store(uint32(entry.Gen))
+	case entry.Node != out.node && b.IsPeer(out.node) && out.awaitsResponses():
+		alreadyMoved := out.moved.Swap(true)
+		if !alreadyMoved {
+			b.env.Go(out.closeAfterResponses)
+		}
+	default:
+		out.close()
+	}
+}
+
+func (out *Outbound) backendGone() {
+	alreadyGone := out.gone.Swap(true)
+	if alreadyGone {
+		return
+	}
+	rooms := len(out.Rooms())
+	out.bridge.owner.LogGone(out.Process, out.Backend, rooms)
+	if rooms > 0 && out.protocol.Traits().Acks && out.bridge.IsPeer(out.node) {
+		out.env.Go(out.closeAfterLastFrames)
+	} else {
+		out.close()
+	}
+}
+
+// closeAfterLastFrames closes the flow to a backend that is gone. The table's change can overtake the backend's last messages,
+// acknowledgements and goodbye. The rooms need not wait for the flow's end, because NOT_OWNER follows those frames.
+func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
+	chans.Sleep(ctx, lastFramesWait)
+	out.close()
+}
+
+// closeAfterResponses closes the flow to a backend that has changed its node. The table's change can overtake the end of a response,
+// which the backend cannot send again.
+func (out *Outbound) closeAfterResponses(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lastFramesWait)
+	defer cancel()
+	for out.awaitsResponses() {
+		if !chans.Sleep(ctx, responsePoll) {
+			break
+		}
+	}
+	out.close()
+	out.env.BackendChanged(out.Process.App, out.Backend)
+}
+
+// awaitsResponses reports whether the flow carries a request, and can still deliver its response.
+func (out *Outbound) awaitsResponses() bool {
+	out.mu.Lock()
+	paths := slices.Collect(maps.Values(out.paths))
+	out.mu.Unlock()
+	return out.flow.Connected() && slices.ContainsFunc(paths, (*path).hasRequest)
+}
+
+func (out *Outbound) close() {
+	wasOpen := out.state.CompareAndSwap(flowOpen, flowClosed)
+	out.unregister()
+	if wasOpen {
+		out.shutDown(link.ErrLeaseEnded)
+	} else {
+		out.updateRooms() // the shutdown of a broken flow may still be running
+	}
+}
+
+// Ended handles a broken flow. The flow's rooms wait for a moment, and then open a new flow.
+func (out *Outbound) Ended(err error) {
+	wasOpen := out.state.CompareAndSwap(flowOpen, flowBroken)
+	if !wasOpen {
+		return
+	}
+	out.env.Stats.FlowsBroken.Add(1)
+	if errors.Is(err, errCut) {
+		out.env.Stats.FlowsCut.Add(1)
+	}
+	out.env.Go(func(ctx context.Context) {
+		<-out.opened
+		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
+		out.shutDown(err)
+		out.bridge.owner.Leaves.MarkUnsent(out.Process, nil)
+		delay := out.bridge.reopenings.delayAfter(out.Backend, err)
+		if chans.Sleep(ctx, delay) {
+			out.unregister()
+			out.env.BackendChanged(out.Process.App, out.Backend)
+		}
+	})
+}
+
+// shutDown closes the flow. It closes the rooms' paths first, so that no client sends into a closed flow.
+func (out *Outbound) shutDown(err error) {
+	out.updateRooms()
+	out.near.FlushNow()
+	out.flow.Close()
+	out.near.Fail(err)
+	_ = out.flow.memory.Close()
+	close(out.done)
+	out.env.Stats.OutboundFlows.Add(-1)
+}
+
+func (out *Outbound) unregister() {
+	b := out.bridge
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.outbound[out.Backend] == out {
+		delete(b.outbound, out.Backend)
+	}
+}
+
+// sweep records whether the peer is reachable, releases unused rooms, and closes the flow if it is idle.
+func (out *Outbound) sweep(unreachable bool) {
+	out.expireWaits()
+	wasUnreachable := out.peerUnreachable.Swap(unreachable)
+	if wasUnreachable != unreachable {
+		out.updateRooms()
+	}
+	out.mu.Lock()
+	leaving := maps.Clone(out.pendingReleases)
+	used := len(out.paths) > 0
+	out.mu.Unlock()
+	for id, epoch := range leaving {
+		out.leaveIfUnused(id, epoch)
+	}
+	out.near.Flush()
+
+	b := out.bridge
+	b.mu.Lock()
+	if used {
+		out.lastUsed = time.Now()
+	}
+	idle := time.Since(out.lastUsed) > idleTimeout && b.outbound[out.Backend] == out
+	if idle {
+		delete(b.outbound, out.Backend)
+	}
+	b.mu.Unlock()
+	if idle {
+		out.close()
+	}
+}
+
+// leaveIfUnused tells the owner node to release a room that no longer has a path on this flow. If the room still has queued
+// frames, the next sweep tries again.
+func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	done := out.paths[id] != nil || out.state.Load() != flowOpen
+	if !done {
+		done = out.near.Leave(id, epoch)
+	}
+	if done {
+		delete(out.pendingReleases, id)
+	} else {
+		out.pendingReleases[id] = epoch
+	}
+}
+
+// Rooms returns a snapshot of the rooms that use the flow.
+func (out *Outbound) Rooms() (rooms []*room.Room) {
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	for _, p := range out.paths {
+		rooms = append(rooms, p.room)
+	}
+	return rooms
+}
+
+func (out *Outbound) path(id wire.RoomID) *path {
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	return out.paths[id]
+}
+
+func (out *Outbound) updateRooms() {
+	for _, r := range out.Rooms() {
+		r.Update(nil)
+	}
+}
+
+func (out *Outbound) updateRoom(id wire.RoomID) {
+	if p := out.path(id); p != nil {
+		p.room.Update(nil)
+	}
 }
 
 // Receive handles a batch of frames from the owner node.
@@ -115,7 +381,8 @@ func (out *Outbound) Flush() {
 
 // TryFlush is like Flush, but returns false instead of waiting for the permit.
 func (out *Outbound) TryFlush() bool {
-	if !out.batch.TryFlush() {
+	flushed := out.batch.TryFlush()
+	if !flushed {
 		return false
 	}
 	out.near.Flush()
@@ -131,9 +398,16 @@ func (out *Outbound) Writable() {
 	}
 }
 
+// awaitLink makes Resumed update the flow's rooms. It reports whether the link is still disconnected.
+func (out *Outbound) awaitLink() bool {
+	out.hasBlockedClients.Store(true)
+	return !out.flow.Connected() // check again, because Resumed may have run before the flag was set
+}
+
 // Resumed wakes the clients that were waiting for the link to reconnect.
 func (out *Outbound) Resumed() {
-	if out.hasBlockedClients.Swap(false) {
+	hadBlockedClients := out.hasBlockedClients.Swap(false)
+	if hadBlockedClients {
 		for _, r := range out.Rooms() {
 			r.Update(r.WakeReaders)
 		}
@@ -158,7 +432,8 @@ func (out *Outbound) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []by
 		return
 	}
 	defer r.Unlock()
-	if r.ToUser(&out.batch, user, payload) {
+	hasSessions := r.ToUser(&out.batch, user, payload)
+	if hasSessions {
 		out.batch.RecordDelivery(payload, 1)
 	} else {
 		out.env.Stats.DroppedNoSession.Add(1)
@@ -167,11 +442,14 @@ func (out *Outbound) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []by
 
 // ToAll forwards a broadcast to this node's sessions in the room.
 func (out *Outbound) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
-	if r := out.lockRoom(id, epoch); r != nil {
-		defer r.Unlock()
-		out.env.Stats.Broadcasts.Add(1)
-		out.batch.RecordDelivery(payload, r.ToAll(&out.batch, except, payload, unreliable))
+	r := out.lockRoom(id, epoch)
+	if r == nil {
+		return
 	}
+	defer r.Unlock()
+	out.env.Stats.Broadcasts.Add(1)
+	recipients := r.ToAll(&out.batch, except, payload, unreliable)
+	out.batch.RecordDelivery(payload, recipients)
 }
 
 // lockRoom locks and returns a room on this flow. If the room has no open path at this epoch, it counts a dropped frame and
@@ -197,12 +475,6 @@ func (out *Outbound) lockRoom(id wire.RoomID, epoch wire.Epoch) *room.Room {
 	return nil
 }
 
-func (out *Outbound) path(id wire.RoomID) *path {
-	out.mu.Lock()
-	defer out.mu.Unlock()
-	return out.paths[id]
-}
-
 // Acked forwards an acknowledgement to the client. It also resumes a paused channel.
 func (out *Outbound) Acked(number uint32, seq uint64) {
 	c := out.channels.Get(number)
@@ -220,11 +492,6 @@ func (out *Outbound) Resume(number uint32) {
 	if c := out.channels.Get(number); c != nil && (!c.ready.Load() || c.info.Kind.SendsEarly()) {
 		out.updateChannel(number, (*channel).resume)
 	}
-}
-
-func (c *channel) resume() {
-	c.ready.Store(true)
-	c.client.ChannelReady()
 }
 
 // updateChannel calls change inside Room.Update, unless the channel has closed.
@@ -280,13 +547,19 @@ func (out *Outbound) Sequence(number uint32, next, first uint64) {
 	out.updateSession(number, func(s *room.Session) { s.Sequence(next, first) })
 }
 
+// Lost implements tunnel.NearSink.
+func (out *Outbound) Lost(number uint32, seq uint64) {
+	out.updateSession(number, func(s *room.Session) { s.Lost(&out.batch, seq) })
+}
+
 // CloseSession disconnects a client that the owner node has removed.
 func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) {
 	out.updateChannel(number, func(c *channel) {
 		if !c.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			out.env.Stats.Kicks.Add(1)
 		}
-		p, rooms := c.path, out.bridge.rooms
+		p := c.path
+		rooms := out.bridge.rooms
 		// Fall back to the path's copy of the row, because the owner node may have removed the row already.
 		s, isSession := c.client.(*room.Session)
 		knowsRoom := out.protocol.Traits().Acks && isSession && s.EverAccepted() // the row's confirmation may still be on its way

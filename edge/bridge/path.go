@@ -1,310 +1,32 @@
 package bridge
 
 import (
-	"context"
-	"errors"
-	"maps"
-	"slices"
 	"sync/atomic"
-	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file opens and closes outbound flows, and the paths and channels on them.
-
-const (
-	// lastFramesWait is how long a flow stays open after its backend is gone, or at most after it has changed its node.
-	lastFramesWait = time.Second
-	responsePoll   = 5 * time.Millisecond
-	// idleTimeout is how long an unused flow stays open.
-	idleTimeout = 30 * time.Second
-)
-
-const (
-	flowOpen   = iota
-	flowBroken // the peer, the link or the memory budget ended the flow
-	flowClosed // the backend has moved, or the flow was idle
-)
-
-// Connect returns the flow to a backend on a peer, and opens the flow if necessary. It returns nil if the backend is not on
-// a peer, or if the previous flow is still closing.
-func (b *Bridge) Connect(id wire.BackendID) *Outbound {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	entry, live := b.env.LiveBackend(id) // read under the lock, so that Reconcile cannot miss a flow to the previous node
-	if !live || !b.IsPeer(entry.Node) || b.env.Stopped() {
-		return nil
-	}
-	if b.outbound[id] == nil {
-		b.outbound[id] = b.openFlow(&entry)
-	}
-	out := b.outbound[id]
-	if !out.isOpenTo(entry.Node) {
-		return nil
-	}
-	out.lastUsed = time.Now()
-	return out
-}
-
-func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
-	out := &Outbound{
-		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.NewBatch(b.env, entry.App),
-		opened: make(chan struct{}), done: make(chan struct{}), isolation: room.NewIsolator(),
-		paths: make(map[wire.RoomID]*path), pendingReleases: make(map[wire.RoomID]wire.Epoch),
-	}
-	defer close(out.opened)
-	out.protocol = b.owner.ProtocolOf(out.Process)
-	out.gen.Store(uint32(entry.Gen))
-	gated := &gatedFlow{flowReceiver: out, permit: b.env.Permit(entry.App), later: &b.postponed}
-	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, gated), func() { out.Ended(errCut) })
-	out.flow.memory.SetConsumer(b.env.Consumer(entry.App))
-	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
-	// The peer's own level counts, because the cluster's follows only an hour after an upgrade.
-	peer, _ := b.env.Table.Lease(entry.Node)
-	out.level = peer.Level
-	if peer.Level >= placement.EntrancesLevel {
-		out.near.AllowRoomRules()
-	}
-	if peer.Level >= placement.RoundTripsLevel {
-		out.near.AllowRoundTrips()
-	}
-	b.env.Stats.OutboundFlows.Add(1)
-	return out
-}
-
-// addChannel returns a new channel number, from which the link can tell the room's strand. c may be nil.
-func (out *Outbound) addChannel(id wire.RoomID, c *channel) uint32 {
-	return out.channels.AddWithSuffix(c, link.Strand(id), link.StrandBits)
-}
-
-func (out *Outbound) isOpenTo(node wire.LeaseID) bool {
-	return out.node == node && out.state.Load() == flowOpen
-}
-
-// Find returns the flow to a backend, or nil.
-func (b *Bridge) Find(id wire.BackendID) *Outbound {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.outbound[id]
-}
-
-// Reconcile updates the flow to a backend after a table change. It closes the flow if the backend has moved or is gone.
-func (b *Bridge) Reconcile(id wire.BackendID) {
-	out := b.Find(id)
-	entry, live := b.env.LiveBackend(id)
-	b.openAhead(&entry)
-	if out == nil {
-		return
-	}
-	switch {
-	case live && entry.Node == out.node && !out.gone.Load():
-		out.gen.Store(uint32(entry.Gen))
-	case live && entry.Node != out.node && b.IsPeer(out.node) && out.awaitsResponses():
-		if !out.moved.Swap(true) {
-			b.env.Go(out.closeAfterResponses)
-		}
-	case live:
-		out.close()
-	case !out.gone.Swap(true):
-		rooms := len(out.Rooms())
-		b.owner.LogGone(out.Process, id, rooms)
-		if rooms > 0 && out.protocol.Traits().Acks && b.IsPeer(out.node) {
-			b.env.Go(out.closeAfterLastFrames)
-		} else {
-			out.close()
-		}
-	}
-}
-
-// closeAfterLastFrames closes the flow to a backend that is gone. The table's change can overtake the backend's last messages,
-// acknowledgements and goodbye. The rooms need not wait for the flow's end, because NOT_OWNER follows those frames.
-func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
-	chans.Sleep(ctx, lastFramesWait)
-	out.close()
-}
-
-// closeAfterResponses closes the flow to a backend that has changed its node. The table's change can overtake the end of a response,
-// which the backend cannot send again.
-func (out *Outbound) closeAfterResponses(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, lastFramesWait)
-	defer cancel()
-	for out.awaitsResponses() {
-		if !chans.Sleep(ctx, responsePoll) {
-			break
-		}
-	}
-	out.close()
-	out.env.BackendChanged(out.Process.App, out.Backend)
-}
-
-// awaitsResponses reports whether the flow carries a request, and can still deliver its response.
-func (out *Outbound) awaitsResponses() bool {
-	out.mu.Lock()
-	paths := slices.Collect(maps.Values(out.paths))
-	out.mu.Unlock()
-	return out.flow.Connected() && slices.ContainsFunc(paths, (*path).hasRequest)
-}
-
-// hasRequest locks the room.
-func (p *path) hasRequest() bool {
-	p.room.Lock()
-	defer p.room.Unlock()
-	for c := range p.channels {
-		if c.info.Kind.IsRequest() {
-			return true
-		}
-	}
-	return false
-}
-
-func (out *Outbound) close() {
-	wasOpen := out.state.CompareAndSwap(flowOpen, flowClosed)
-	out.unregister()
-	if wasOpen {
-		out.shutDown(link.ErrLeaseEnded)
-	} else {
-		out.updateRooms() // the shutdown of a broken flow may still be running
-	}
-}
-
-// Ended handles a broken flow. The flow's rooms wait for a moment, and then open a new flow.
-func (out *Outbound) Ended(err error) {
-	if !out.state.CompareAndSwap(flowOpen, flowBroken) {
-		return
-	}
-	out.env.Stats.FlowsBroken.Add(1)
-	if errors.Is(err, errCut) {
-		out.env.Stats.FlowsCut.Add(1)
-	}
-	out.env.Go(func(ctx context.Context) {
-		<-out.opened
-		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
-		out.shutDown(err)
-		out.bridge.owner.Leaves.MarkUnsent(out.Process, nil)
-		if chans.Sleep(ctx, out.bridge.reopenings.delayAfter(out.Backend, err)) {
-			out.unregister()
-			out.env.BackendChanged(out.Process.App, out.Backend)
-		}
-	})
-}
-
-// shutDown closes the flow. It closes the rooms' paths first, so that no client sends into a closed flow.
-func (out *Outbound) shutDown(err error) {
-	out.updateRooms()
-	out.near.FlushNow()
-	out.flow.Close()
-	out.near.Fail(err)
-	_ = out.flow.memory.Close()
-	close(out.done)
-	out.env.Stats.OutboundFlows.Add(-1)
-}
-
-func (out *Outbound) unregister() {
-	b := out.bridge
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.outbound[out.Backend] == out {
-		delete(b.outbound, out.Backend)
-	}
-}
-
-// Rooms returns a snapshot of the rooms that use the flow.
-func (out *Outbound) Rooms() (rooms []*room.Room) {
-	out.mu.Lock()
-	defer out.mu.Unlock()
-	for _, p := range out.paths {
-		rooms = append(rooms, p.room)
-	}
-	return rooms
-}
-
-func (out *Outbound) updateRooms() {
-	for _, r := range out.Rooms() {
-		r.Update(nil)
-	}
-}
-
-// sweep records whether the peer is reachable, releases unused rooms, and closes the flow if it is idle.
-func (out *Outbound) sweep(unreachable bool) {
-	out.expireWait()
-	if out.peerUnreachable.Swap(unreachable) != unreachable {
-		out.updateRooms()
-	}
-	out.mu.Lock()
-	leaving, used := maps.Clone(out.pendingReleases), len(out.paths) > 0
-	out.mu.Unlock()
-	for id, epoch := range leaving {
-		out.leaveIfUnused(id, epoch)
-	}
-	out.near.Flush()
-
-	b := out.bridge
-	b.mu.Lock()
-	if used {
-		out.lastUsed = time.Now()
-	}
-	idle := time.Since(out.lastUsed) > idleTimeout && b.outbound[out.Backend] == out
-	if idle {
-		delete(b.outbound, out.Backend)
-	}
-	b.mu.Unlock()
-	if idle {
-		out.close()
-	}
-}
-
-// leaveIfUnused tells the owner node to release a room that no longer has a path on this flow. If the room still has queued
-// frames, the next sweep tries again.
-func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
-	out.mu.Lock()
-	defer out.mu.Unlock()
-	if out.paths[id] != nil || out.state.Load() != flowOpen || out.near.Leave(id, epoch) {
-		delete(out.pendingReleases, id)
-	} else {
-		out.pendingReleases[id] = epoch
-	}
-}
+// This file has a room and its sessions on an outbound flow.
 
 // path is one room on an Outbound flow. It implements room.Path.
 type path struct {
+	// These fields never change.
 	out      *Outbound
 	room     *room.Room
-	row      room.Row
+	row      room.Row // the row that the path was opened for
 	downlink room.Downlink
-	channels map[*channel]struct{}
-	rejected bool // the peer has replied NOT_OWNER
-	draining bool // the clients' messages wait, because the room is moving
-	closed   atomic.Bool
-}
 
-// Path returns a path from r to its backend on a peer, or nil if no flow is available. The caller must hold r's lock.
-func (b *Bridge) Path(r *room.Room, row room.Row) room.Path {
-	out := b.Connect(row.Backend)
-	if out == nil {
-		return nil
-	}
-	out.mu.Lock()
-	defer out.mu.Unlock()
-	p := &path{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
-	p.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
-	out.paths[r.ID] = p
-	// Send pending leave notifications first. Each one briefly reopens an old session, which would otherwise displace the
-	// same client's new session.
-	if out.protocol.Traits().Sessions {
-		b.owner.Leaves.SendUnsent(out.Process, &r.ID, owner.TunnelID{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
-			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), row.Gen, out.addChannel(s.Room, nil), s)
-			r.FlushLater(out.near)
-		})
-	}
-	return p
+	closed atomic.Bool // Close has begun; written under the room's lock
+
+	// The room's lock guards these fields.
+	channels map[*channel]struct{} // those that are not closed
+	rejected bool                  // the peer has replied NOT_OWNER, so the path is stale
+	draining bool                  // the clients' messages wait, because the room is moving
 }
 
 func (p *path) Ready() bool { return !p.out.peerUnreachable.Load() }
@@ -321,8 +43,38 @@ func (p *path) Stale(row room.Row) bool {
 	return p.rejected || p.out.state.Load() != flowOpen || !p.Ready() && !row.Assigns(p.row.Backend, p.row.Epoch)
 }
 
+// WaitReason implements room.Path.
+func (p *path) WaitReason() wire.WaitReason {
+	if !p.out.flow.Connected() {
+		stillDown := p.out.awaitLink()
+		if stillDown {
+			return wire.WaitNoLink
+		}
+	}
+	if reason := p.out.waits.ofBackend(); reason != wire.NotWaiting {
+		return reason
+	}
+	if p.draining {
+		return wire.WaitMoving
+	}
+	return p.out.waits.ofRoom(p.room.ID, p.row.Epoch)
+}
+
+// hasRequest locks the room.
+func (p *path) hasRequest() bool {
+	p.room.Lock()
+	defer p.room.Unlock()
+	for c := range p.channels {
+		if c.info.Kind.IsRequest() {
+			return true
+		}
+	}
+	return false
+}
+
 func (p *path) Open(e room.Endpoint, previous room.Channel) room.Channel {
-	out, info := p.out, e.Description()
+	out := p.out
+	info := e.Description()
 	c := &channel{path: p, client: e, info: info, next: info.Next}
 	s, isSession := e.(*room.Session)
 	if old, ok := previous.(*channel); isSession && (!ok || old.path.out.node != out.node) {
@@ -330,7 +82,8 @@ func (p *path) Open(e room.Endpoint, previous room.Channel) room.Channel {
 	}
 	c.number = out.addChannel(p.room.ID, c)
 	p.channels[c] = struct{}{}
-	info.Channel, info.Gen = c.number, wire.Gen(out.gen.Load())
+	info.Channel = c.number
+	info.Gen = wire.Gen(out.gen.Load())
 	out.protocol.AddSession(out.Process, info)
 	p.downlink.Open(info)
 	if info.Kind.SendsEarly() {
@@ -348,7 +101,8 @@ func (p *path) Close() {
 	for c := range p.channels {
 		out.channels.Remove(c.number)
 		var loss delivery.Loss
-		if c.ready.Swap(false) || out.state.Load() == flowBroken { // a broken flow may also have lost messages to a paused session
+		wasReady := c.ready.Swap(false)
+		if wasReady || out.state.Load() == flowBroken { // a broken flow may also have lost messages to a paused session
 			loss |= delivery.InTransit
 		}
 		if out.peerUnreachable.Load() { // the backend reports only recent losses, and such a peer may have lost older messages
@@ -366,19 +120,96 @@ func (p *path) Close() {
 	p.room.FlushLater(out.near)
 }
 
+// channel is one session or request on an Outbound flow. It implements room.Channel.
+type channel struct {
+	// These fields never change.
+	path   *path
+	client room.Endpoint
+	info   *tunnel.Session // the client's own description
+	number uint32          // its key in Outbound.channels
+
+	ready atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
+
+	// The room's lock guards these fields.
+	next   uint64 // sequence number of the client's next message
+	closed bool   // Close or Discard has taken the channel off its path
+}
+
+// Downlink implements room.Channel. It returns nil while the link is disconnected, so that messages are not queued for a
+// peer that may be dead.
+func (c *channel) Downlink() *room.Downlink {
+	p := c.path
+	if !c.ready.Load() || p.draining && !c.info.Kind.ContinuesUpload(c.next) {
+		return nil
+	}
+	if !p.out.flow.Connected() {
+		stillDown := p.out.awaitLink()
+		if stillDown {
+			return nil
+		}
+	}
+	return &p.downlink
+}
+
+// Send implements room.Channel.
+func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
+	if !unreliable {
+		c.next = seq + 1
+	}
+	c.path.downlink.Data(c.info, seq, payload, unreliable)
+}
+
+// Ack implements room.Channel.
+func (c *channel) Ack(seq uint64) {
+	if p := c.path; !p.closed.Load() {
+		p.downlink.Ack(c.info, seq)
+		p.room.FlushLater(p.downlink.Conn)
+	}
+}
+
+// Repeat implements room.Channel.
+func (c *channel) Repeat(first uint64) {
+	c.path.downlink.Repeat(c.info, first)
+	c.path.room.FlushLater(c.path.downlink.Conn)
+}
+
+// RoundTrip implements room.Channel.
+func (c *channel) RoundTrip(micros uint32) {
+	if p := c.path; !p.closed.Load() {
+		p.downlink.RoundTrip(c.info, micros)
+		p.room.FlushLater(p.downlink.Conn)
+	}
+}
+
+// AckNow implements room.Channel.
+func (c *channel) AckNow(seq uint64) {
+	if p := c.path; !p.closed.Load() {
+		p.downlink.AckNow(c.info, seq)
+		p.room.FlushLater(p.downlink.Conn)
+	}
+}
+
+func (c *channel) resume() {
+	c.ready.Store(true)
+	c.client.ChannelReady()
+}
+
 // Close implements room.Channel.
 func (c *channel) Close(code wire.Code) {
+	wasOpen := c.remove()
+	if !wasOpen {
+		return
+	}
 	out := c.path.out
-	switch {
-	case !c.remove():
-	case c.path.closed.Load() || out.state.Load() != flowOpen:
+	if c.path.closed.Load() || out.state.Load() != flowOpen {
 		if code != wire.CodeAbnormal { // otherwise the backend ends the session if the client does not resume it
 			out.bridge.owner.Leaves.Later(c.path.room, out.Process, c.info)
 		}
-	default: // the owner node needs a CLOSE for every session, even if the user has other sessions
-		out.protocol.Leave(out.Process, c.info, owner.TunnelID{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
-		c.sendClose(code)
+		return
 	}
+	// The owner node needs a CLOSE for every session, even if the user has other sessions.
+	out.protocol.Leave(out.Process, c.info, owner.TunnelID{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
+	c.sendClose(code)
 }
 
 func (c *channel) sendClose(code wire.Code) {
@@ -388,7 +219,8 @@ func (c *channel) sendClose(code wire.Code) {
 
 // Discard implements room.Channel.
 func (c *channel) Discard() {
-	if out := c.path.out; c.remove() {
+	wasOpen := c.remove()
+	if out := c.path.out; wasOpen {
 		out.protocol.Forget(out.Process, c.info)
 	}
 }
@@ -403,20 +235,4 @@ func (c *channel) remove() bool {
 	delete(c.path.channels, c)
 	c.path.out.channels.Remove(c.number)
 	return true
-}
-
-// SendLeaves implements owner.Remote.
-func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session) {
-	if len(sessions) == 0 {
-		return
-	}
-	if out := b.Connect(entry.ID); out != nil {
-		for _, s := range sessions {
-			out.mu.Lock() // keeps leaveIfUnused from ending the downlink between OPEN and CLOSE
-			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), entry.Gen, out.addChannel(s.Room, nil), &s)
-			out.pendingReleases[s.Room] = s.Epoch
-			out.mu.Unlock()
-		}
-		out.near.Flush()
-	}
 }

@@ -24,38 +24,42 @@ const reopenTimeout = 2 * time.Second
 
 // remoteRoom has a peer's sessions in one room, for one epoch. It implements owner.Audience.
 type remoteRoom struct {
-	in       *Inbound
-	id       wire.RoomID
-	epoch    wire.Epoch
-	uplink   tunnel.Uplink
-	sessions map[uint32]*remoteSession // guarded by Inbound.mu
-	closed   atomic.Bool
+	// These fields never change.
+	in     *Inbound
+	id     wire.RoomID
+	epoch  wire.Epoch
+	uplink tunnel.Uplink
+
+	sessions map[uint32]*remoteSession // by channel; guarded by Inbound.mu
+	closed   atomic.Bool               // the room was released, rejected or lost; the peer's next request gets a new remoteRoom
 	backlog
 
 	// The room's lock guards these fields.
-	room     *room.Room
-	hosted   *owner.HostedRoom
-	users    map[string]int // joined sessions per user
-	accepted int            // sessions that receive broadcasts
-	handover bool           // the peer will reopen the sessions on the backend's new node
+	room     *room.Room        // nil until the first session has joined
+	hosted   *owner.HostedRoom // likewise; it has this audience while users is not empty
+	users    map[string]int    // joined sessions per user; has no zero
+	accepted int               // sessions that receive broadcasts
+	handover bool              // the peer will reopen the sessions on the backend's new node
 }
 
 // remoteSession is the proxy for a session on a peer. It implements owner.Client.
 type remoteSession struct {
-	parent         *remoteRoom
-	channel        uint32 // the session's channel number on the flow
-	hosted         *owner.HostedSession
+	// These fields never change.
+	parent  *remoteRoom
+	channel uint32 // the session's channel number on the flow
+	hosted  *owner.HostedSession
+
 	room           atomic.Pointer[room.Room] // nil until the session's OPEN has passed checkTable
 	backlog        atomic.Int32              // number of this session's requests in the room's backlog
 	pauseRequested bool                      // the peer was asked to pause the client; guarded by backlog.mu
 
 	// The room's lock guards these fields.
-	info     tunnel.Session
-	joined   bool
-	accepted bool
-	paused   bool // Pause has been called at least once
-	numbered bool // the backend has stated its count, so the peer may acknowledge
-	ackIndex int  // index of the session's latest entry in pendingFlush.acks
+	info     tunnel.Session // what the peer's OPEN has said
+	joined   bool           // the session is in its hosted room, and counts in parent.users
+	accepted bool           // it receives broadcasts, and counts in parent.accepted
+	paused   bool           // Pause has been called at least once
+	numbered bool           // the backend has stated its count, so the peer may acknowledge
+	ackIndex int            // index of the session's latest entry in pendingFlush.acks
 }
 
 // Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
@@ -67,7 +71,8 @@ func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen,
 	in.permit = b.env.BackendPermit(backend)
 	in.flow = b.newMeteredFlow(flow, in.Cut)
 	in.far = tunnel.NewFar(in.flow, b.env.Tunnel)
-	in.output.To, in.output.Throttle = in.far, in.throttle
+	in.output.To = in.far
+	in.output.Throttle = in.throttle
 	in.ackTimer = time.AfterFunc(time.Hour, in.flushAcks)
 	in.ackTimer.Stop()
 	b.inbound.Store(in, nil)
@@ -80,7 +85,8 @@ func (in *Inbound) Cut() { in.Ended(errCut) }
 
 // Ended releases the flow's resources. The flow's sessions are removed after reopenTimeout, or earlier if the peer's lease ends.
 func (in *Inbound) Ended(err error) {
-	if in.ended.Swap(true) {
+	alreadyEnded := in.ended.Swap(true)
+	if alreadyEnded {
 		return
 	}
 	if errors.Is(err, errCut) {
@@ -151,7 +157,8 @@ func (in *Inbound) Open(info tunnel.Session) {
 	s := &remoteSession{parent: rr, channel: info.Channel, info: info}
 	s.hosted = in.bridge.owner.NewSession(&s.info, s)
 	in.mu.Lock()
-	in.sessions[s.channel], rr.sessions[s.channel] = s, s
+	in.sessions[s.channel] = s
+	rr.sessions[s.channel] = s
 	in.mu.Unlock()
 	rr.handleOrEnqueue(request{kind: requestOpen, session: s})
 }
@@ -186,7 +193,8 @@ func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
 
 // reject sends NOT_OWNER, which makes the peer look up the room again. The caller must call close afterwards.
 func (rr *remoteRoom) reject() {
-	if !rr.closed.Swap(true) { // mark the room closed first, so that the peer's retry gets a new remoteRoom
+	wasClosed := rr.closed.Swap(true) // first, so that the peer's retry gets a new remoteRoom
+	if !wasClosed {
 		rr.in.sendNotOwner(rr.id, rr.epoch)
 	}
 }
@@ -231,7 +239,8 @@ func (s *remoteSession) lostCode() wire.Code {
 
 // join adds the session to its hosted room. It returns false if this node is not the room's owner node.
 func (s *remoteSession) join(key room.Key) (joined bool) {
-	rr, b := s.parent, s.parent.in.bridge
+	rr := s.parent
+	b := s.parent.in.bridge
 	b.rooms.Update(key, func(r *room.Room) {
 		s.room.Store(r) // store before reading rr.closed, so that a concurrent close finds the session
 		hosted := b.owner.HostedRoom(r, rr.in.target.Backend, rr.epoch)
@@ -239,10 +248,12 @@ func (s *remoteSession) join(key room.Key) (joined bool) {
 			return
 		}
 		if len(rr.users) == 0 {
-			rr.room, rr.hosted = r, hosted
+			rr.room = r
+			rr.hosted = hosted
 			hosted.AddAudience(rr)
 		}
-		joined, s.joined = true, true
+		joined = true
+		s.joined = true
 		rr.users[s.info.User]++
 		s.countSession(1)
 		r.SetNameFromJoin(s.info.Join)
@@ -259,7 +270,8 @@ func (s *remoteSession) leave(code wire.Code) {
 	rr := s.parent
 	s.joined = false
 	s.setAccepted(false)
-	if rr.users[s.info.User]--; rr.users[s.info.User] == 0 {
+	rr.users[s.info.User]--
+	if rr.users[s.info.User] == 0 {
 		delete(rr.users, s.info.User)
 	}
 	if len(rr.users) == 0 {
@@ -370,4 +382,15 @@ func (s *remoteSession) Kick(code wire.Code, reason string) {
 	s.parent.uplink.CloseSession(s.channel, s.parent.in.lastSeq.Load()+1, code, reason)
 	s.parent.in.flushSoon()
 	s.unregister()
+}
+
+// lostLevel is the feature level from which all nodes accept the frame Lost on a flow.
+const lostLevel = 4
+
+// Lost implements owner.Client.
+func (s *remoteSession) Lost(b *room.Batch, seq uint64) {
+	if in := s.parent.in; in.env.Table.Level() >= lostLevel {
+		s.parent.uplink.Lost(s.channel, seq)
+		b.Add(&in.output)
+	}
 }

@@ -20,11 +20,11 @@ const (
 	overflowMemory = 3 * maxReopenDelay
 )
 
-// reopenings spaces the attempts to replace a flow that keeps overflowing. Each attempt reopens all sessions and resends their
+// reopenings spaces the replacements of a flow that keeps overflowing. Each one reopens all sessions and resends their
 // messages, which can break the flow again. It is safe for concurrent use.
 type reopenings struct {
 	mu        sync.Mutex
-	overflows map[wire.BackendID]overflow
+	overflows map[wire.BackendID]overflow // the latest of each backend; nil before the first
 }
 
 type overflow struct {

@@ -2,29 +2,44 @@ package bridge
 
 import (
 	"encoding/binary"
+	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file passes a backend's reason to wait from its owner node to the nodes of its clients. The notice is
+// This file passes the reasons to wait from an owner node to the nodes of its clients: that of a whole backend, and the stalls of
+// single rooms. The notices are
 //
-//	wait  u8 4 | u64 backend | u32 reason
-
-const noticeWait byte = 4
+//	wait    u8 4 | u64 backend | u32 reason
+//	stalls  u8 6 | u64 backend | repeated: u64 room, u64 epoch, u32 reason
+//
+// The second needs no feature level, because it changes nothing but what clients are told. An older node counts it as invalid, and
+// drops it.
 
 const (
-	waitSize = 13
-	// waitLevel is the feature level from which all nodes know the notice.
+	noticeWait   byte = 4
+	noticeStalls byte = 6
+)
+
+const (
+	waitSize     = 13
+	stallsHeader = 9
+	stallSize    = 20
+	// waitLevel is the feature level from which all nodes know the notice "wait".
 	waitLevel = 3
 	// waitTTL ends a wait whose last notice was lost. The owner node repeats the notice several times per second.
 	waitTTL = 3 * time.Second
 )
 
-// announcedWait is the content of the latest "wait" notice for a flow.
-type announcedWait struct {
-	reason wire.WaitReason
-	at     time.Time
+// roomStall is one entry of the notice "stalls".
+type roomStall struct {
+	room   wire.RoomID
+	epoch  wire.Epoch
+	reason wire.WaitReason // wire.NotWaiting ends the stall
 }
 
 // AnnounceWait tells the peers with a flow to a backend of this node why its rooms wait.
@@ -39,41 +54,119 @@ func (b *Bridge) AnnounceWait(id wire.BackendID, reason wire.WaitReason) {
 	}
 }
 
-// handleWait reports whether the notice is a "wait" notice.
-func (b *Bridge) handleWait(from wire.LeaseID, notice []byte) bool {
-	id, reason, ok := decodeWait(notice)
-	if out := b.Find(id); ok && out != nil && out.node == from {
-		if previous := out.wait.Swap(&announcedWait{reason, time.Now()}); previous == nil || previous.reason != reason {
-			out.updateRooms()
+// AnnounceStalls tells each peer which of its clients' rooms stand still, and which have gone on since the last call. One goroutine
+// must call it several times within waitTTL.
+func (b *Bridge) AnnounceStalls() {
+	for _, in := range b.Inbound() {
+		backend := in.target.Backend
+		news := in.nextStalls(b.owner.Stalls(backend))
+		if len(news) == 0 || !b.IsPeer(in.node) {
+			continue
+		}
+		for part := range slices.Chunk(news, (link.MaxNotice-stallsHeader)/stallSize) {
+			b.Notify(in.node, backend, appendStalls(nil, backend, part))
 		}
 	}
-	return ok
 }
 
-func (out *Outbound) expireWait() {
-	out.expireStalls()
-	if w := out.wait.Load(); w != nil && time.Since(w.at) > waitTTL && out.wait.CompareAndSwap(w, nil) {
+// nextStalls returns the entries for the flow's peer, given the stalls of all the backend's rooms.
+func (in *Inbound) nextStalls(stalls map[wire.RoomID]room.Stall) (news []roomStall) {
+	for _, old := range in.announcedStalls {
+		if stalls[old.room].Epoch != old.epoch {
+			news = append(news, roomStall{old.room, old.epoch, wire.NotWaiting})
+		}
+	}
+	ends := len(news)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for id, stall := range stalls {
+		if in.rooms[id] != nil {
+			news = append(news, roomStall{id, stall.Epoch, stall.Reason})
+		}
+	}
+	in.announcedStalls = news[ends:]
+	return news
+}
+
+// handleWait applies a notice "wait".
+func (b *Bridge) handleWait(from wire.LeaseID, backend wire.BackendID, reason wire.WaitReason) {
+	out := b.Find(backend)
+	if out == nil || out.node != from {
+		return
+	}
+	changed := out.waits.setBackend(reason, time.Now())
+	if changed {
 		out.updateRooms()
 	}
 }
 
-// WaitReason implements room.Path.
-func (p *path) WaitReason() wire.WaitReason {
-	switch w := p.out.wait.Load(); {
-	case !p.out.flow.Connected() && p.out.awaitLink():
-		return wire.WaitNoLink
-	case w != nil && w.reason != wire.NotWaiting:
-		return w.reason
-	case p.draining:
-		return wire.WaitMoving
+// handleStalls applies a notice "stalls".
+func (b *Bridge) handleStalls(from wire.LeaseID, backend wire.BackendID, entries []roomStall) {
+	out := b.Find(backend)
+	if out == nil || out.node != from {
+		return
 	}
-	return p.out.stalls.Get(p.room.ID, p.row.Epoch).Reason
+	for _, e := range entries {
+		changed := out.waits.setRoom(e, time.Now())
+		if changed {
+			out.updateRoom(e.room)
+		}
+	}
 }
 
-// awaitLink makes Resumed update the flow's rooms. It reports whether the link is still disconnected.
-func (out *Outbound) awaitLink() bool {
-	out.hasBlockedClients.Store(true)
-	return !out.flow.Connected() // check again, because Resumed may have run before the flag was set
+// expireWaits ends the waits whose last notice was lost.
+func (out *Outbound) expireWaits() {
+	rooms, all := out.waits.expire(time.Now())
+	for _, id := range rooms {
+		out.updateRoom(id)
+	}
+	if all {
+		out.updateRooms()
+	}
+}
+
+// announcedWaits keeps what the owner node has said about one backend within waitTTL. It is safe for concurrent use, also under a
+// room's lock.
+type announcedWaits struct {
+	backend atomic.Pointer[announcedWait] // nil before the first notice "wait", and after the latest has expired
+	stalls  room.Stalls
+}
+
+// announcedWait is the content of the latest "wait" notice for a flow.
+type announcedWait struct {
+	reason wire.WaitReason
+	at     time.Time
+}
+
+// setBackend records the backend's reason, and reports whether its rooms need an Update.
+func (w *announcedWaits) setBackend(reason wire.WaitReason, now time.Time) (changed bool) {
+	previous := w.backend.Swap(&announcedWait{reason, now})
+	return previous == nil || previous.reason != reason
+}
+
+// setRoom records a stall or its end, and reports whether the room needs an Update.
+func (w *announcedWaits) setRoom(e roomStall, now time.Time) (changed bool) {
+	return w.stalls.Set(e.room, room.Stall{Epoch: e.epoch, Reason: e.reason, At: now})
+}
+
+func (w *announcedWaits) ofBackend() wire.WaitReason {
+	if latest := w.backend.Load(); latest != nil {
+		return latest.reason
+	}
+	return wire.NotWaiting
+}
+
+func (w *announcedWaits) ofRoom(id wire.RoomID, epoch wire.Epoch) wire.WaitReason {
+	return w.stalls.Get(id, epoch).Reason
+}
+
+// expire forgets what is older than waitTTL. It returns the rooms whose stall has ended, and whether the backend's wait has.
+func (w *announcedWaits) expire(now time.Time) (rooms []wire.RoomID, all bool) {
+	rooms = w.stalls.Expire(func(_ wire.RoomID, stall room.Stall) bool { return now.Sub(stall.At) > waitTTL })
+	if latest := w.backend.Load(); latest != nil && now.Sub(latest.at) > waitTTL {
+		all = w.backend.CompareAndSwap(latest, nil)
+	}
+	return rooms, all
 }
 
 func appendWait(b []byte, id wire.BackendID, reason wire.WaitReason) []byte {
@@ -86,4 +179,26 @@ func decodeWait(b []byte) (id wire.BackendID, reason wire.WaitReason, ok bool) {
 		return 0, 0, false
 	}
 	return wire.BackendID(binary.BigEndian.Uint64(b[1:])), wire.WaitReason(binary.BigEndian.Uint32(b[9:])), true
+}
+
+func appendStalls(b []byte, backend wire.BackendID, entries []roomStall) []byte {
+	be := binary.BigEndian
+	b = be.AppendUint64(append(b, noticeStalls), uint64(backend))
+	for _, e := range entries {
+		b = be.AppendUint64(b, uint64(e.room))
+		b = be.AppendUint64(b, uint64(e.epoch))
+		b = be.AppendUint32(b, uint32(e.reason))
+	}
+	return b
+}
+
+func decodeStalls(b []byte) (backend wire.BackendID, entries []roomStall, ok bool) {
+	if len(b) < stallsHeader || b[0] != noticeStalls || (len(b)-stallsHeader)%stallSize != 0 {
+		return 0, nil, false
+	}
+	be := binary.BigEndian
+	for e := range slices.Chunk(b[stallsHeader:], stallSize) {
+		entries = append(entries, roomStall{wire.RoomID(be.Uint64(e)), wire.Epoch(be.Uint64(e[8:])), wire.WaitReason(be.Uint32(e[16:]))})
+	}
+	return wire.BackendID(be.Uint64(b[1:])), entries, true
 }

@@ -10,5 +10,5 @@ var keyMutants = []mutant{
 	{"a key outlives its room", "sdk/store/store.go", "Requests: w.inherited}\n\tw.seal", "Requests: nil}\n\tw.seal", "sdk/store", "KeysOfADeletedRoom"},
 	{"a 503 that changes the room is remembered", "sdk/request_keys.go", "|| !st.IsUnchangedSince(q.before)", "", "test/scripts", "TestScripts/keys/.*503/go"},
 	{"the sender of a failed message is told", "sdk/session_events.go", "s.reportLost(e.seq)", "", "test/scripts", "TestScripts/sessions/.*told_without/go"},
-	{"an older node gets no Lost frame", "edge/bridge/lost.go", "in.env.Table.Level() >= lostLevel", "true", "edge", "OlderNodeGetsOnly"},
+	{"an older node gets no Lost frame", "edge/bridge/remote.go", "in.env.Table.Level() >= lostLevel", "true", "edge", "OlderNodeGetsOnly"},
 }

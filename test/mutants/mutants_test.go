@@ -18,7 +18,7 @@ var mutants = []mutant{
 	{"a flush to clients waits for the node's lease", "edge/room/batch.go", "> 0 && !b.permit.Held()", "< 0", "edge", "Lease"},
 	{"a background flush waits for the node's lease", "edge/room/batch.go", "!b.permit.Wait(b.Env.Done())", "false", "edge", "Lease"},
 	{"a flow to a backend waits for the node's lease", "edge/bridge/bridge.go", "permit: in.permit, ", "", "edge", "Lease"},
-	{"a flow from a backend waits for the node's lease", "edge/bridge/path.go", "permit: b.env.Permit(entry.App), ", "", "edge", "Lease"},
+	{"a flow from a backend waits for the node's lease", "edge/bridge/outbound.go", "permit: b.env.Permit(entry.App), ", "", "edge", "Lease"},
 	{"a tunnel waits for the node's lease", "tunnel/receive.go", "!c.cfg.NodeLease.Wait(c.done)", "false", "tunnel", "Lease"},
 	{"a broadcast needs the room's epoch", "edge/owner/message.go", "epoch != h.epoch", "false", "edge", "OnAnotherNodeIsServed|Stray|Stale"},
 
