@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/bridge"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -17,11 +18,23 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// This file creates rooms. Every create takes the same steps: it commits a row, sends the room to the row's backend, and removes
+// the row again if that fails. The cluster's feature level decides on the rest:
+//
+//	                       from placement.FinalCreateLevel   below that level
+//	the row begins         firm                              pending, so that no client can join
+//	the backend accepts    nothing is left to do             confirmPending
+//	the create fails       Placer.Abandon                    removePending
+//
+// The level may rise during a create. So the row itself says whether it needs a confirmation, and each try to remove it reads the
+// level again.
+
 const (
-	createAttempts = 3
+	// triesPerRound limits the rows that a create commits before it gives up or waits for a backend.
+	triesPerRound = 3
 	// maxUnanswered limits the backends that get one create and do not answer, because its handler may crash them.
 	maxUnanswered = 3
-	// createBackoff is the pause between attempts while a backend is in the table but has no tunnel.
+	// createBackoff is the pause between rounds while a backend is in the table but has no tunnel.
 	createBackoff = 100 * time.Millisecond
 )
 
@@ -33,35 +46,38 @@ var (
 	errSilent = errors.New("backend did not answer in time")
 )
 
-// CheckBan returns an [api.BanError] if the user is banned from the app.
-func (r *Router) CheckBan(app wire.AppID, user string) error {
-	if refusal := r.rooms.CheckBan(app, user); refusal != nil {
-		return api.BanError(refusal.Reason)
-	}
-	return nil
+// roomCreator creates rooms on the backends of any node. It is safe for concurrent use, and its fields never change.
+type roomCreator struct {
+	env     *env.Env
+	rooms   *room.Registry
+	owner   *owner.Owner   // leads to the backends on this node
+	bridge  *bridge.Bridge // leads to the others
+	lobbies *lobbyStore
 }
 
-// Create creates a room and returns its ID once a backend has accepted the room. If the app has no backend, Create waits up
-// to Config.BackendWait for one to attach.
-//
-// Callers can test for the errors that [api.Rooms] lists.
-func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
-	if err := r.CheckBan(q.App, q.User); err != nil {
-		return 0, err
-	}
-	if q.BackendVersion != "" && r.env.Table.Level() < placement.VersionsLevel {
+// newRoom is the row that one try has committed.
+type newRoom struct {
+	placement.Placed
+	app wire.AppID
+}
+
+// Create tries rounds of backends until one accepts the room. While the app has no usable backend, it waits up to
+// Config.BackendWait for one.
+func (c *roomCreator) Create(ctx context.Context, q *api.CreateRequest) (wire.RoomID, error) {
+	if q.BackendVersion != "" && c.env.Table.Level() < placement.VersionsLevel {
 		return 0, api.ErrVersionsDisabled
 	}
 	start := time.Now()
 	changed := make(backendSignal, 1)
 	var timeout <-chan time.Time
-	unanswered := 0
+	var failures createFailures
 	for {
 		var backoff <-chan time.Time
-		switch id, err := r.tryBackends(ctx, &q, &unanswered); {
+		id, err := c.tryBackends(ctx, q, &failures)
+		switch {
 		case err == nil:
-			r.env.Stats.Creates.Add(1)
-			r.env.Stats.CreateTime.Observe(time.Since(start))
+			c.env.Stats.Creates.Add(1)
+			c.env.Stats.CreateTime.Observe(time.Since(start))
 			return id, nil
 		case errors.Is(err, errNoTunnel):
 			backoff = time.After(createBackoff)
@@ -69,20 +85,20 @@ func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, 
 			return 0, err
 		}
 		if timeout == nil {
-			timeout = time.After(r.env.Config.BackendWait)
-			r.rooms.Waiters.Subscribe(q.App, changed)
-			defer r.rooms.Waiters.Unsubscribe(q.App, changed)
+			timeout = time.After(c.env.Config.BackendWait)
+			c.rooms.Waiters.Subscribe(q.App, changed)
+			defer c.rooms.Waiters.Unsubscribe(q.App, changed)
 			continue // a backend may have attached before the subscription
 		}
 		select {
 		case <-changed:
 		case <-backoff:
 		case <-timeout:
-			r.rooms.Waiters.NoteRejection(q.App)
+			c.rooms.Waiters.NoteRejection(q.App)
 			return 0, api.ErrNoBackend
 		case <-ctx.Done():
 			return 0, ctx.Err()
-		case <-r.env.Done():
+		case <-c.env.Done():
 			return 0, api.ErrBusy
 		}
 	}
@@ -93,109 +109,170 @@ type backendSignal chan struct{}
 
 func (s backendSignal) BackendsChanged() { chans.Wake(s) }
 
-// tryBackends tries up to createAttempts times to create the room. Each attempt commits a row with a new room ID,
-// and avoids the backend of the previous attempt. It adds the attempts without an answer to unanswered.
-func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest, unanswered *int) (wire.RoomID, error) {
-	if r.env.Draining.Load() {
+// tryBackends runs one round. Each of its tries commits a row with a new room ID, and avoids the backend of the previous try.
+func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, failures *createFailures) (wire.RoomID, error) {
+	if c.env.Draining.Load() {
 		return 0, api.ErrBusy
 	}
-	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region), Version: q.BackendVersion}
-	request.Home = cmp.Or(q.Home, r.lobbyHome(q))
-	failure := errNoTunnel // Create retries on this error; an attempt that reaches a backend overwrites it
-	for range createAttempts {
-		placed, err := r.env.Placer.Create(ctx, request)
+	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, c.env.Config.Region), Version: q.BackendVersion}
+	request.Home = cmp.Or(q.Home, c.lobbyHome(q))
+	failures.beginRound()
+	for {
+		placed, err := c.env.Placer.Create(ctx, request)
 		if errors.Is(err, placement.ErrTooManyRooms) {
 			return 0, api.ErrTooManyRooms
 		} else if err != nil {
 			return 0, fmt.Errorf("place new room: %w", err)
 		}
-		if err = r.completeCreate(ctx, placed, q); err == nil {
+		err = c.completeCreate(ctx, newRoom{placed, q.App}, q)
+		if err == nil {
 			return placed.Room, nil
 		} else if ctx.Err() != nil {
 			return 0, ctx.Err()
 		}
-		r.env.Stats.CreatesRetried.Add(1)
-		if errors.Is(err, errEnded) || errors.Is(err, errSilent) {
-			*unanswered++
-		}
-		if *unanswered == maxUnanswered {
-			return 0, api.ErrNoBackend
-		}
-		if request.Avoid == placed.Backend && errors.Is(err, errNoTunnel) {
-			return 0, err // the app has no other backend
-		}
-		if errors.Is(err, api.ErrTooBig) {
-			failure = err
-		} else if errors.Is(failure, errNoTunnel) && !errors.Is(err, errNoTunnel) {
-			failure = api.ErrNoBackend
+		c.env.Stats.CreatesRetried.Add(1)
+		if err := failures.add(placed.Backend, err); err != nil {
+			return 0, err
 		}
 		request.Avoid = placed.Backend
 	}
-	return 0, failure
+}
+
+// createFailures decides when one create stops trying, and with which error.
+type createFailures struct {
+	unanswered int // tries of all rounds that a backend may have got, and has not answered
+
+	// These fields describe the current round.
+	tries       int            // that have failed; at most triesPerRound
+	lastBackend wire.BackendID // of the latest one, or 0
+	result      error          // what the round ends with; errNoTunnel until a backend has been reached
+}
+
+func (f *createFailures) beginRound() {
+	*f = createFailures{unanswered: f.unanswered, result: errNoTunnel}
+}
+
+// add records a failed try. It returns nil if another follows, and otherwise the round's error. Only errNoTunnel leads to
+// another round.
+func (f *createFailures) add(backend wire.BackendID, err error) error {
+	if errors.Is(err, errEnded) || errors.Is(err, errSilent) {
+		f.unanswered++
+	}
+	if f.unanswered == maxUnanswered {
+		return api.ErrNoBackend
+	}
+	if backend == f.lastBackend && errors.Is(err, errNoTunnel) {
+		return err // the app has no other backend
+	}
+	if errors.Is(err, api.ErrTooBig) {
+		f.result = err
+	} else if errors.Is(f.result, errNoTunnel) && !errors.Is(err, errNoTunnel) {
+		f.result = api.ErrNoBackend
+	}
+	f.lastBackend = backend
+	f.tries++
+	if f.tries == triesPerRound {
+		return f.result
+	}
+	return nil
 }
 
 // lobbyHome returns the region of a lobby if it counts as a named home. Hathora's clients must send a region, so it does not if the
 // cluster lacks that region, or if the app's rooms follow their players.
-func (r *Router) lobbyHome(q *api.CreateRequest) string {
+func (c *roomCreator) lobbyHome(q *api.CreateRequest) string {
 	if q.Region == "" {
 		return ""
 	}
-	app, _ := r.env.Table.App(q.App)
-	isKnown := slices.ContainsFunc(r.env.Table.NodeInfos(), func(n placement.NodeInfo) bool { return n.Region == q.Region })
+	app, _ := c.env.Table.App(q.App)
+	isKnown := slices.ContainsFunc(c.env.Table.NodeInfos(), func(n placement.NodeInfo) bool { return n.Region == q.Region })
 	if !isKnown || app.Settings.FollowPlayers {
 		return ""
 	}
 	return q.Region
 }
 
-// completeCreate sends a new room to its backend. On failure it removes the room's row.
-func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
-	isPending := r.rooms.Row(room.Key{App: q.App, ID: placed.Room}).Pending
-	backend, err := r.findCreator(placed.Backend), errNoTunnel
+// completeCreate sends a new room to its backend. On failure it takes the room back, and removes its row.
+func (c *roomCreator) completeCreate(ctx context.Context, n newRoom, q *api.CreateRequest) error {
+	isPending := c.rooms.Row(room.Key{App: n.app, ID: n.Room}).Pending
+	backend := c.connect(n.Backend)
+	err := errNoTunnel
 	if backend != nil {
-		err = r.sendRoom(ctx, backend, placed, q)
+		err = c.sendRoom(ctx, backend, n, q)
 	}
 	if err == nil && isPending {
-		err = r.confirm(ctx, placed, q)
+		err = c.confirmPending(ctx, n, q.BackendVersion)
 	}
 	if err == nil {
 		if q.Lobby != nil {
-			r.lobbies.add(q.App, placed.Room, *q.Lobby)
+			c.lobbies.add(n.app, n.Room, *q.Lobby)
 		}
 		return nil
 	}
-	if t := r.owner.Tunnel(placed.Backend); t != nil { // the owner node does this for a remote backend
-		t.Conn.CancelCreate(placed.Room, placed.Epoch)
+	if t := c.owner.Tunnel(n.Backend); t != nil { // the owner node does this for a remote backend
+		t.Conn.CancelCreate(n.Room, n.Epoch)
 	}
 	if backend != nil {
-		backend.Disown(placed.Room, placed.Epoch)
+		backend.Disown(n.Room, n.Epoch)
 	}
-	r.rollBack(q.App, placed)
+	c.rollBack(n)
 	return err
 }
 
-// confirm makes a pending row firm. From placement.FinalCreateLevel on, a create's row is firm from the start.
-func (r *Router) confirm(ctx context.Context, placed placement.Placed, q *api.CreateRequest) error {
-	if q.BackendVersion != "" {
-		if err := r.env.Placer.RequireVersion(ctx, q.App, placed.Room, placed.Epoch); err != nil {
-			return err
-		}
+// connect returns the tunnel or flow that leads to a backend, or nil if this node cannot reach the backend.
+func (c *roomCreator) connect(id wire.BackendID) owner.Creator {
+	if t := c.owner.Tunnel(id); t != nil {
+		return t
 	}
-	return r.env.Placer.Confirm(ctx, q.App, placed.Room, placed.Epoch)
+	out := c.bridge.Connect(id)
+	if out == nil {
+		return nil
+	}
+	return out
+}
+
+// sendRoom sends a new room to its backend and waits for the reply.
+func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n newRoom, q *api.CreateRequest) error {
+	reply := make(chan wire.Code, 1)
+	backend.Create(n.Room, n.Epoch, q.User, q.Data, func(code wire.Code) { reply <- code })
+	select {
+	case code := <-reply:
+		return errorOfReply(code)
+	case <-time.After(c.env.Config.AcceptWait):
+		c.env.Stats.CreatesTimedOut.Add(1)
+		return errSilent
+	case <-backend.Done():
+		return errEnded
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func errorOfReply(code wire.Code) error {
+	switch code {
+	case 0:
+		return nil
+	case wire.CodeNoBackend:
+		return errNoTunnel
+	case owner.CodeTunnelEnded:
+		return errEnded
+	case wire.CodeTooBig:
+		return api.ErrTooBig
+	}
+	return errRefused
 }
 
 // rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. It keeps
 // retrying temporary failures in the background, because the leader never cleans up the pending rows of a live node.
-func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
+func (c *roomCreator) rollBack(n newRoom) {
 	done := make(chan struct{})
-	r.env.Go(func(ctx context.Context) {
+	c.env.Go(func(ctx context.Context) {
 		defer close(done)
 		for {
-			err := r.removeNewRoom(ctx, app, placed)
+			err := c.removeRow(ctx, n)
 			if err == nil {
 				return
 			}
-			r.env.LogFailedProposal("release", app, placed.Room, err)
+			c.env.LogFailedProposal("release", n.app, n.Room, err)
 			temporary := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, placement.ErrUnknown)
 			if !temporary || !chans.Sleep(ctx, createBackoff) {
 				return
@@ -204,86 +281,39 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	})
 	select {
 	case <-done:
-	case <-time.After(r.env.Config.AcceptWait):
-	case <-r.env.Done():
+	case <-time.After(c.env.Config.AcceptWait):
+	case <-c.env.Done():
 	}
 }
 
-// removeNewRoom removes a row together with the reminder that the backend may have pinned by now. The row may be confirmed, because a
-// proposal can commit even if it returns an error. Unlike Remove, Rest and Release also delete confirmed rows.
-func (r *Router) removeNewRoom(ctx context.Context, app wire.AppID, placed placement.Placed) error {
-	if r.env.Table.Level() >= placement.FinalCreateLevel {
-		return r.env.Placer.Abandon(ctx, app, placed.Room, placed.Epoch)
+// removeRow removes a row together with the reminder that the backend may have pinned by now.
+func (c *roomCreator) removeRow(ctx context.Context, n newRoom) error {
+	if c.env.Table.Level() < placement.FinalCreateLevel {
+		return c.removePending(ctx, n)
 	}
-	_, reminded := r.env.Table.Reminder(app, placed.Room)
-	if b, known := r.env.Table.Backend(placed.Backend); known && reminded {
-		if err := r.env.Placer.Rest(ctx, app, placed.Room, placed.Epoch, b.Gen, 0); !errors.Is(err, placement.ErrStale) {
+	return c.env.Placer.Abandon(ctx, n.app, n.Room, n.Epoch)
+}
+
+// The rest of this file serves only a cluster below placement.FinalCreateLevel.
+
+// confirmPending makes a pending row firm, and first records that it requires its version if the create has named one.
+func (c *roomCreator) confirmPending(ctx context.Context, n newRoom, version string) error {
+	if version != "" {
+		if err := c.env.Placer.RequireVersion(ctx, n.app, n.Room, n.Epoch); err != nil {
 			return err
 		}
 	}
-	return r.env.Placer.Release(ctx, app, placed.Room, placed.Epoch)
+	return c.env.Placer.Confirm(ctx, n.app, n.Room, n.Epoch)
 }
 
-// findCreator returns the tunnel or flow that leads to a backend, or nil if this node cannot reach the backend.
-func (r *Router) findCreator(id wire.BackendID) owner.Creator {
-	if t := r.owner.Tunnel(id); t != nil {
-		return t
-	}
-	if out := r.bridge.Connect(id); out != nil {
-		return out
-	}
-	return nil
-}
-
-// sendRoom sends a new room to its backend and waits for the reply.
-func (r *Router) sendRoom(ctx context.Context, backend owner.Creator, placed placement.Placed, q *api.CreateRequest) error {
-	reply := make(chan wire.Code, 1)
-	backend.Create(placed.Room, placed.Epoch, q.User, q.Data, func(code wire.Code) { reply <- code })
-	select {
-	case code := <-reply:
-		switch code {
-		case 0:
-			return nil
-		case wire.CodeNoBackend:
-			return errNoTunnel
-		case owner.CodeTunnelEnded:
-			return errEnded
-		case wire.CodeTooBig:
-			return api.ErrTooBig
+// removePending does the work of Placer.Abandon with older commands. The row may be firm by now, because a proposal can commit
+// even if it returns an error. Unlike Remove, Rest and Release also delete firm rows.
+func (c *roomCreator) removePending(ctx context.Context, n newRoom) error {
+	_, reminded := c.env.Table.Reminder(n.app, n.Room)
+	if b, known := c.env.Table.Backend(n.Backend); known && reminded {
+		if err := c.env.Placer.Rest(ctx, n.app, n.Room, n.Epoch, b.Gen, 0); !errors.Is(err, placement.ErrStale) {
+			return err
 		}
-	case <-time.After(r.env.Config.AcceptWait):
-		r.env.Stats.CreatesTimedOut.Add(1)
-		return errSilent
-	case <-backend.Done():
-		return errEnded
-	case <-ctx.Done():
-		return ctx.Err()
 	}
-	return errRefused
-}
-
-// IsJoinable reports whether clients may join a room. It returns false only while a pending row awaits its confirmation.
-func (r *Router) IsJoinable(app wire.AppID, id wire.RoomID) bool {
-	return !r.rooms.Row(room.Key{App: app, ID: id}).Pending
-}
-
-// ForClients adapts the Router to client.Router. The adapter converts the errors of Create to close codes.
-func (r *Router) ForClients() client.Router { return clientRouter{r} }
-
-type clientRouter struct{ *Router }
-
-func (c clientRouter) Create(ctx context.Context, q client.CreateRequest) (wire.RoomID, *client.Refusal) {
-	switch id, err := c.Router.Create(ctx, api.CreateRequest{App: q.App, User: q.User, Data: q.Data}); {
-	case err == nil:
-		return id, nil
-	case errors.Is(err, api.ErrNoBackend):
-		return 0, room.Refusal(wire.CodeNoBackend)
-	case errors.Is(err, api.ErrTooManyRooms):
-		return 0, room.Refusal(wire.CodeTryLater)
-	case errors.Is(err, api.ErrTooBig):
-		return 0, &client.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
-	case errors.As(err, new(api.BanError)):
-		return 0, &client.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
-	}
-	return 0, room.Refusal(wire.CodeInternal)
+	return c.env.Placer.Release(ctx, n.app, n.Room, n.Epoch)
 }

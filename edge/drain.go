@@ -3,9 +3,13 @@ package edge
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -34,3 +38,42 @@ func (r *Router) RedirectTunnel(ctx context.Context, id wire.BackendID, how owne
 		t.Redirect(ctx, how)
 	}
 }
+
+// Drain is the last step of a shutdown. It rejects new clients and tunnels, and sends all remaining clients and native
+// backends elsewhere at once.
+func (r *Router) Drain() {
+	r.env.Draining.Store(true)
+	r.env.Stopping.Store(true)
+	r.sendAllElsewhere()
+}
+
+func (r *Router) sendAllElsewhere() {
+	for _, conn := range r.owner.Conns() {
+		conn.GoAway()
+	}
+	for _, rm := range r.rooms.All() {
+		rm.Update(func() { rm.CloseAll(refusalDraining) })
+	}
+}
+
+// DetachBackends sends native backends and clients to other nodes, and waits until the leases from this node have ended. The
+// node must have given up its own lease, which had the given time left.
+func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
+	r.sendAllElsewhere()
+	if len(r.owner.Backends()) > 0 { // includes backends with a broken tunnel, which may not have noticed yet
+		chans.Sleep(ctx, min(r.env.Config.Grace, left*11/10))
+	}
+}
+
+// Ready returns an error if the node is draining.
+func (r *Router) Ready() error {
+	if r.env.Draining.Load() {
+		return errDraining
+	}
+	return nil
+}
+
+var (
+	errDraining     = errors.New("the node is draining")
+	refusalDraining = &client.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
+)

@@ -8,22 +8,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Lobbies returns up to limit of the app's public lobbies that were created on this node, newest first. An empty region
-// matches all regions.
-func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
-	return r.lobbies.listPublic(app, region, limit)
-}
-
 // lobbyStore keeps the lobbies created on this node, oldest first. It removes the lobbies of ended rooms lazily, when the
 // app's lobbies are listed or the store is full.
 type lobbyStore struct {
-	maxWeight  int
-	roomExists func(wire.AppID, wire.RoomID) bool
+	maxWeight  int                                // Config.MaxLobbies; never changes
+	roomExists func(wire.AppID, wire.RoomID) bool // whether the table has the room; never changes
 
 	mu          sync.Mutex
-	byApp       map[wire.AppID][]api.Lobby
-	appWeight   map[wire.AppID]int
-	totalWeight int
+	byApp       map[wire.AppID][]api.Lobby // has no empty list
+	appWeight   map[wire.AppID]int         // the lobbyWeight of each list
+	totalWeight int                        // their sum
 }
 
 // lobbyWeight returns how much the given lobbies count against Config.MaxLobbies. Each lobby counts as 1, plus 1 per 256 bytes of
@@ -36,7 +30,9 @@ func lobbyWeight(list ...api.Lobby) (n int) {
 }
 
 func (l *lobbyStore) init(limit int, exists func(wire.AppID, wire.RoomID) bool) {
-	l.maxWeight, l.roomExists, l.byApp = limit, exists, make(map[wire.AppID][]api.Lobby)
+	l.maxWeight = limit
+	l.roomExists = exists
+	l.byApp = make(map[wire.AppID][]api.Lobby)
 	l.appWeight = make(map[wire.AppID]int)
 }
 
@@ -80,7 +76,9 @@ func (l *lobbyStore) pruneLocked(app wire.AppID) []api.Lobby {
 func (l *lobbyStore) replaceLocked(app wire.AppID, kept []api.Lobby) {
 	size := lobbyWeight(kept...)
 	l.totalWeight += size - l.appWeight[app]
-	if l.byApp[app], l.appWeight[app] = kept, size; size == 0 {
+	l.byApp[app] = kept
+	l.appWeight[app] = size
+	if size == 0 {
 		delete(l.byApp, app)
 		delete(l.appWeight, app)
 	}

@@ -7,9 +7,12 @@
 //   - Package bridge connects the sessions of one node to the backends of another.
 //   - Package hathora adapts the other three to legacy backends.
 //
-// The Router itself creates rooms, passes table changes to the parts and exports their metrics. It reads the table and
-// proposes changes through a [Placer]. It never chooses a backend. It stores no application data except lobbies and messages
-// that are in transit or unacknowledged.
+// In this package, roomCreator (create.go) creates rooms, and lobbyStore (lobbies.go) lists them. The Router passes table changes to
+// the parts (watch.go), answers for single rooms (rooms.go) and exports metrics (stats.go). It sends clients and backends elsewhere
+// when the node stops (drain.go) or has lost its cluster (departure.go).
+//
+// The Router reads the table and proposes changes through a [Placer]. It never chooses a backend. It stores no application data
+// except lobbies and messages that are in transit or unacknowledged.
 //
 // [New] starts no goroutines. [Router.Run] owns the goroutines of all parts, and returns after they have ended.
 package edge
@@ -18,7 +21,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -37,11 +39,6 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
-)
-
-var (
-	errDraining     = errors.New("the node is draining")
-	refusalDraining = &client.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
 )
 
 // Deps has the dependencies of a Router. Placer, Log and Tunnel are required.
@@ -79,16 +76,19 @@ type Hold = room.Hold
 
 // Router is the data plane of one node. It implements api.Rooms and is safe for concurrent use.
 type Router struct {
+	// The parts never change after New, and each is safe for concurrent use.
 	env     *env.Env
 	rooms   *room.Registry
 	owner   *owner.Owner
 	bridge  *bridge.Bridge
 	hathora *hathora.Protocol
+	creator roomCreator
 	lobbies lobbyStore
 	changed changedBackends
 
+	// Only Run and its goroutines use these fields.
 	startIndex    uint64              // the table's index when New was called
-	startBackends []placement.Backend // the table's backends when New was called
+	startBackends []placement.Backend // the table's backends when New was called; nil once Run has started their grace periods
 }
 
 // New validates cfg and returns a Router.
@@ -99,8 +99,11 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e := env.New(cfg, deps.Placer, deps.Log)
 	r := &Router{env: e, startIndex: e.Table.Index(), startBackends: e.Table.AllBackends()}
 	r.changed.wake = make(chan struct{}, 1)
-	e.Tunnel, e.Memory, e.BackendChanged = deps.Tunnel, deps.Memory, r.changed.add
-	e.Lease, e.Tunnel.BackendLease = deps.Lease, cfg.BackendLease()
+	e.Tunnel = deps.Tunnel
+	e.Memory = deps.Memory
+	e.BackendChanged = r.changed.add
+	e.Lease = deps.Lease
+	e.Tunnel.BackendLease = cfg.BackendLease()
 	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
 	e.Tunnel.Traces = true
 	e.Slots = deps.Slots
@@ -114,10 +117,15 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.owner = owner.New(e, r.rooms)
 
 	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe})
-	r.owner.Remote, r.owner.OnAttached, r.owner.Follow = r.bridge, deps.OnAttached, deps.Follow
+	r.owner.Remote = r.bridge
+	r.owner.OnAttached = deps.OnAttached
+	r.owner.Follow = deps.Follow
 	r.owner.Targets = deps.Targets
 	r.hathora = hathora.New(e, r.rooms, &r.owner.Leaves, r.bridge)
-	r.owner.Legacy, r.owner.RoomsEnd, r.bridge.OnNotice = r.hathora, r.hathora.RoomsEnd, r.hathora.HandleNotice
+	r.owner.Legacy = r.hathora
+	r.owner.RoomsEnd = r.hathora.RoomsEnd
+	r.bridge.OnNotice = r.hathora.HandleNotice
+	r.creator = roomCreator{env: e, rooms: r.rooms, owner: r.owner, bridge: r.bridge, lobbies: &r.lobbies}
 	return r, nil
 }
 
@@ -197,7 +205,12 @@ func (r *Router) AdoptTunnel(nc net.Conn) { r.owner.Adopt(nc) }
 
 // ServeLink attaches an incoming connection from a peer to its link. It closes the connection if the handshake fails.
 func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) {
-	if err := r.bridge.Links.Serve(ctx, nc, from); err != nil && ctx.Err() == nil && r.env.MayLog("link", "") {
+	err := r.bridge.Links.Serve(ctx, nc, from)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	mayLog := r.env.MayLog("link", "")
+	if mayLog {
 		r.env.Log.Warn("link connection refused", "node", uint64(from), "err", err)
 	}
 }
@@ -207,38 +220,4 @@ func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) 
 func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen wire.Gen) bool {
 	t := r.owner.Tunnel(backend)
 	return t != nil && t.Gen == gen && !t.Conn.IsQuiet() && t.Conn.Probe(ctx) == nil
-}
-
-// Drain is the last step of a shutdown. It rejects new clients and tunnels, and sends all remaining clients and native
-// backends elsewhere at once.
-func (r *Router) Drain() {
-	r.env.Draining.Store(true)
-	r.env.Stopping.Store(true)
-	r.sendAllElsewhere()
-}
-
-func (r *Router) sendAllElsewhere() {
-	for _, conn := range r.owner.Conns() {
-		conn.GoAway()
-	}
-	for _, rm := range r.rooms.All() {
-		rm.Update(func() { rm.CloseAll(refusalDraining) })
-	}
-}
-
-// DetachBackends sends native backends and clients to other nodes, and waits until the leases from this node have ended. The
-// node must have given up its own lease, which had the given time left.
-func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
-	r.sendAllElsewhere()
-	if len(r.owner.Backends()) > 0 { // includes backends with a broken tunnel, which may not have noticed yet
-		chans.Sleep(ctx, min(r.env.Config.Grace, left*11/10))
-	}
-}
-
-// Ready returns an error if the node is draining.
-func (r *Router) Ready() error {
-	if r.env.Draining.Load() {
-		return errDraining
-	}
-	return nil
 }

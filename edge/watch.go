@@ -14,12 +14,15 @@ import (
 
 // watch waits for changes to the table, tunnels and flows, and applies them one at a time until ctx is canceled.
 func (r *Router) watch(ctx context.Context) {
-	table, index := r.env.Table, r.startIndex
+	table := r.env.Table
+	index := r.startIndex
 	var changes []placement.Change
 	for {
-		next, latest := table.Changed(), table.Index()
+		next := table.Changed()
+		latest := table.Index()
 		var complete bool
-		if changes, complete = table.Changes(index, changes[:0]); !complete {
+		changes, complete = table.Changes(index, changes[:0])
+		if !complete {
 			r.env.CallWithRecover(r.reconcileAll)
 		}
 		for i := range changes {
@@ -105,7 +108,8 @@ func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 	// sessions have reopened there.
 	entry, live := r.env.LiveBackend(id)
 	r.rooms.Versions.NoteBackend(entry)
-	if !r.owner.Reconcile(id) {
+	settled := r.owner.Reconcile(id)
+	if !settled {
 		return
 	}
 	r.bridge.Reconcile(id)
@@ -120,10 +124,10 @@ func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 
 // changedBackends is the set of backends that Router.watch has yet to reconcile.
 type changedBackends struct {
-	wake chan struct{}
+	wake chan struct{} // tells watch of each addition; never changes
 
 	mu   sync.Mutex
-	apps map[wire.BackendID]wire.AppID
+	apps map[wire.BackendID]wire.AppID // the app of each backend; nil while there is none
 }
 
 func (c *changedBackends) add(app wire.AppID, id wire.BackendID) {

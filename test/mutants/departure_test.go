@@ -20,7 +20,7 @@ var departureMutants = []mutant{
 	{"a node without a quorum stays ready", "server/drain/departure.go", "out != nil && out.PeerIsRenewed", "out != nil", "server/drain", "Departure"},
 	{"a cut-off node keeps the clients that it can serve", "server/drain/departure.go", "slices.Contains(out.Reached, ownerNode)", "slices.Contains(out.Reached, 0)", "server/drain", "Departure"},
 	{"a dropped-out node refuses clients", "edge/router.go", "!r.Admits(q.App, q.Room)", "false", "edge", "CutOffNodeTakes"},
-	{"a dropped-out node refuses tunnels", "edge/internal/env/gate.go", " && e.Gate.AdmitsTunnel()", "", "edge", "CutOffNodeTakes"},
+	{"a dropped-out node refuses tunnels", "edge/internal/env/env.go", " && e.Gate.AdmitsTunnel()", "", "edge", "CutOffNodeTakes"},
 	{"a serving app's clients stay with their backend", "edge/departure.go", "local && r.env.Table.ServesWithoutQuorum(app)", "false", "edge", "StayWithTheirBackend"},
 	{"a cut-off node asks only backends that probe", "edge/departure.go", "(!onlyProbing || tunnel.Probes(t.Conn))", "true", "edge", "CannotProbe"},
 	{"only a client that keeps its connection is asked", "edge/client/drain.go", "c.leavesSafely() && ", "", "edge/client", "IsAskedToLeave"},

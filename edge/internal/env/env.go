@@ -22,7 +22,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Env has the dependencies and goroutines that the parts of one router share.
+// Env has the dependencies and goroutines that the parts of one router share. It is safe for concurrent use. The router sets
+// the exported fields before it runs, and only the counters and flags change afterward.
 type Env struct {
 	Config Config
 	Tunnel tunnel.Config
@@ -33,7 +34,7 @@ type Env struct {
 	Table  *placement.Table
 	Node   wire.LeaseID    // this node's lease
 	Lease  *lease.Deadline // the end of this node's lease; nil means never
-	Gate   Gate
+	Gate   Gate            // never nil
 	Stats  metrics.Edge
 
 	VersionUse VersionUse
@@ -45,12 +46,12 @@ type Env struct {
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
 
-	logged loglimit.Limiter
+	logged loglimit.Limiter // the state of MayLog
 
-	mu     sync.Mutex // prevents Go from starting a goroutine after Stop
-	ctx    context.Context
+	mu     sync.Mutex      // prevents Go from starting a goroutine after Stop
+	ctx    context.Context // canceled by Stop
 	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	wg     sync.WaitGroup // the goroutines of Go
 }
 
 // New returns an Env that uses placer's table and lease.
@@ -131,3 +132,26 @@ func (e *Env) LiveBackend(id wire.BackendID) (placement.Backend, bool) {
 	entry, ok := e.Table.Backend(id)
 	return entry, ok && !entry.Gone
 }
+
+// AdmitsTunnel reports whether the node takes new tunnels.
+func (e *Env) AdmitsTunnel() bool { return !e.Draining.Load() && e.Gate.AdmitsTunnel() }
+
+// Gate turns clients and backends away from a node that has dropped out of its cluster. Its methods must not block.
+type Gate interface {
+	// AdmitsClient reports whether the node takes a client. ownerNode is the owner node of the client's room, or 0 if this
+	// node cannot pass the room's messages.
+	AdmitsClient(ownerNode wire.LeaseID) bool
+	// AdmitsTunnel reports whether the node takes a registration.
+	AdmitsTunnel() bool
+	// HearsLeader reports whether a registration is likely to commit at once.
+	HearsLeader() bool
+}
+
+// openGate admits everyone.
+type openGate struct{}
+
+func (openGate) AdmitsClient(wire.LeaseID) bool { return true }
+
+func (openGate) AdmitsTunnel() bool { return true }
+
+func (openGate) HearsLeader() bool { return true }

@@ -19,12 +19,15 @@ type Expiring[K comparable, V any] struct {
 	appOf func(K) wire.AppID // nil unless apps share the map
 
 	mu      sync.Mutex
-	entries map[K]entry[V]
-	perApp  ratelimit.Quota[wire.AppID]
+	entries map[K]entry[V]              // at most Limit, including expired ones; nil before the first
+	perApp  ratelimit.Quota[wire.AppID] // counts the entries of each app, if apps share the map
 }
 
 // ShareBy gives each app a [ratelimit.Share] of the map. It must be called before the map is used.
-func (e *Expiring[K, V]) ShareBy(env *Env, appOf func(K) wire.AppID) { e.env, e.appOf = env, appOf }
+func (e *Expiring[K, V]) ShareBy(env *Env, appOf func(K) wire.AppID) {
+	e.env = env
+	e.appOf = appOf
+}
 
 type entry[V any] struct {
 	value   V
@@ -76,7 +79,8 @@ func (e *Expiring[K, V]) Take(k K) V {
 func (e *Expiring[K, V]) TakeAll() map[K]V {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	all, now := make(map[K]V), time.Now()
+	all := make(map[K]V)
+	now := time.Now()
 	for k, x := range e.entries {
 		if now.Before(x.expires) {
 			all[k] = x.value

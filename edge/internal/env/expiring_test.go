@@ -18,7 +18,8 @@ func TestExpiringIsBoundedAndFreesExpiredEntries(t *testing.T) {
 		if _, ok := e.Get(1); ok {
 			t.Error("Get returned an expired entry")
 		}
-		if e.Sweep(); len(e.entries) != 0 {
+		e.Sweep()
+		if len(e.entries) != 0 {
 			t.Errorf("%d entries are left", len(e.entries))
 		}
 	})

@@ -18,8 +18,12 @@ func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, 
 func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ...any) {
 	attrs = append([]any{"command", command, "app", app.String(), "err", err}, attrs...)
 	failed := e.CountFailedProposal(err)
+	warn := false
+	if failed {
+		warn = e.MayLog("proposal "+command, app.String())
+	}
 	switch {
-	case failed && e.MayLog("proposal "+command, app.String()):
+	case warn:
 		e.Log.Warn("a change of the table failed", attrs...)
 	case !e.Stopped():
 		e.Log.Debug("proposal was not applied", attrs...)

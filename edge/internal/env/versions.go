@@ -19,7 +19,7 @@ type VersionUse struct {
 	table *placement.Table
 
 	mu       sync.Mutex
-	lastSeen map[wire.AppID]time.Time
+	lastSeen map[wire.AppID]time.Time // the last Sweep at which each app had a backend with a version
 }
 
 // Applies reports whether the app has had a backend with a version lately, or the room's last backend had one.
@@ -32,7 +32,8 @@ func (v *VersionUse) Applies(app wire.AppID, room wire.RoomID) bool {
 
 // Sweep notes the apps that have a backend with a version now, and forgets those that have had none for versionMemory.
 func (v *VersionUse) Sweep() {
-	backends, now := v.table.AllBackends(), time.Now()
+	backends := v.table.AllBackends()
+	now := time.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, b := range backends {

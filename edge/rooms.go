@@ -1,0 +1,127 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/crashes"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has what the node's APIs ask of single rooms. Each method passes the question to the part that knows.
+
+// ReasonOtherStore explains why a room waits although its app has backends.
+const ReasonOtherStore = room.ReasonOtherStore
+
+// CheckBan returns an [api.BanError] if the user is banned from the app.
+func (r *Router) CheckBan(app wire.AppID, user string) error {
+	if refusal := r.rooms.CheckBan(app, user); refusal != nil {
+		return api.BanError(refusal.Reason)
+	}
+	return nil
+}
+
+// Create creates a room and returns its ID once a backend has accepted the room. If the app has no backend, Create waits up
+// to Config.BackendWait for one to attach.
+//
+// Callers can test for the errors that [api.Rooms] lists.
+func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
+	if err := r.CheckBan(q.App, q.User); err != nil {
+		return 0, err
+	}
+	return r.creator.Create(ctx, &q)
+}
+
+// ForClients adapts the Router to client.Router. The adapter converts the errors of Create to close codes.
+func (r *Router) ForClients() client.Router { return clientRouter{r} }
+
+type clientRouter struct{ *Router }
+
+func (c clientRouter) Create(ctx context.Context, q client.CreateRequest) (wire.RoomID, *client.Refusal) {
+	id, err := c.Router.Create(ctx, api.CreateRequest{App: q.App, User: q.User, Data: q.Data})
+	switch {
+	case err == nil:
+		return id, nil
+	case errors.Is(err, api.ErrNoBackend):
+		return 0, room.Refusal(wire.CodeNoBackend)
+	case errors.Is(err, api.ErrTooManyRooms):
+		return 0, room.Refusal(wire.CodeTryLater)
+	case errors.Is(err, api.ErrTooBig):
+		return 0, &client.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
+	case errors.As(err, new(api.BanError)):
+		return 0, &client.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
+	}
+	return 0, room.Refusal(wire.CodeInternal)
+}
+
+// IsJoinable reports whether clients may join a room. It returns false only while a pending row awaits its confirmation.
+func (r *Router) IsJoinable(app wire.AppID, id wire.RoomID) bool {
+	return !r.rooms.Row(room.Key{App: app, ID: id}).Pending
+}
+
+// Lobbies returns up to limit of the app's public lobbies that were created on this node, newest first. An empty region
+// matches all regions.
+func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
+	return r.lobbies.listPublic(app, region, limit)
+}
+
+// Wake has a backend load a room for its alarm, and returns the epoch in which it was loaded.
+func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire.Epoch, *client.Refusal) {
+	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
+}
+
+// ReportedAlarm returns the alarm that a room has reported to this node, or nil. It is in Unix milliseconds, or 0 for no alarm.
+func (r *Router) ReportedAlarm(app wire.AppID, id wire.RoomID) *int64 {
+	return r.owner.ReportedAlarm(room.Key{App: app, ID: id})
+}
+
+// ListSessions describes a room's sessions on this node.
+func (r *Router) ListSessions(app wire.AppID, id wire.RoomID) []client.SessionInfo {
+	return r.rooms.ListSessions(room.Key{App: app, ID: id})
+}
+
+// DisconnectSession closes one session for an operator, and reports whether this node had the session.
+func (r *Router) DisconnectSession(app wire.AppID, id wire.RoomID, sessionID uint64) bool {
+	return r.rooms.DisconnectSession(room.Key{App: app, ID: id}, sessionID)
+}
+
+// CloseRoom closes a room's sessions on this node for an operator, and returns their number. The backend keeps the room.
+func (r *Router) CloseRoom(app wire.AppID, id wire.RoomID) int {
+	return r.rooms.CloseRoom(room.Key{App: app, ID: id})
+}
+
+// Wait returns why a room stands still, as far as this node knows. detail is the backend's own explanation, or empty.
+func (r *Router) Wait(app wire.AppID, id wire.RoomID) (reason wire.WaitReason, detail string) {
+	key := room.Key{App: app, ID: id}
+	if stall := r.owner.Stall(key); stall.Reason != wire.NotWaiting {
+		return stall.Reason, stall.Detail
+	}
+	return r.rooms.Find(key).ToldWait(), ""
+}
+
+// UsesVersions reports whether the query parameter backendVersion counts in a request to a room.
+func (r *Router) UsesVersions(app wire.AppID, room wire.RoomID) bool {
+	return r.env.VersionUse.Applies(app, room)
+}
+
+// KeptVersion is the version that a room without a backend waits for.
+type KeptVersion = room.KeptVersion
+
+// KeptVersion returns the zero value if any version may take the room.
+func (r *Router) KeptVersion(app wire.AppID, id wire.RoomID) KeptVersion {
+	return r.rooms.Versions.Kept(room.Key{App: app, ID: id})
+}
+
+// CrashCase returns what this node knows of a room's part in the crashes of backends.
+func (r *Router) CrashCase(app wire.AppID, id wire.RoomID) crashes.Case {
+	return r.rooms.Crashes.Lookup(app, id, time.Now())
+}
+
+// CrashingRooms returns the records of the rooms that have recently crashed backends, by app.
+func (r *Router) CrashingRooms() map[wire.AppID][]crashes.Record {
+	return r.rooms.Crashes.Guilty(time.Now())
+}
