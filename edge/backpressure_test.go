@@ -141,7 +141,7 @@ func TestClientThatLeavesWakesNoOther(t *testing.T) {
 
 // A peer stops reading while a backend keeps sending. The owner node closes the flow, and the peer later reopens its
 // sessions.
-func TestFlowToAStalledNodeIsCutAndReopened(t *testing.T) {
+func TestFlowToABlockedNodeIsCutAndReopened(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
 		ann := w[1].join(secret, 7, "ann")

@@ -15,7 +15,7 @@ import (
 )
 
 // runCrashingBackend runs a legacy backend that crashes on a SUBSCRIBE for any room listed in fatal. The backend restarts
-// 1.5 s after each crash. The returned counter holds the number of crashes.
+// 1.5 s after each crash. The returned counter has the number of crashes.
 func (w *testNode) runCrashingBackend(name string, fatal ...string) *atomic.Int32 {
 	deaths := new(atomic.Int32)
 	w.r.env.Go(func(ctx context.Context) {

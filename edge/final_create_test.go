@@ -128,7 +128,7 @@ func TestWakeDoesNotBringBackARoomWhoseCreateHasFailed(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		c.backend.features |= wire.FeatureAlarms
 		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.(*owner.Tunnel).PinReminder(c.row.Room, c.row.Epoch) })
-		go c.edge.r.Wake(c.edge.ctx, room7.App, c.row.Room) // a held reminder is due at once
+		go c.edge.r.Wake(c.edge.ctx, room7.App, c.row.Room) // a pinned reminder is due at once
 		synctest.Wait()
 		c.home.fromBackend(c.backend, func(s tunnel.Sink) { s.RoomRefused(c.row.Room, c.row.Epoch, wire.CodeTryLater, nil) })
 		time.Sleep(time.Second)

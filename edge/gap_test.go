@@ -221,9 +221,9 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 	})
 }
 
-// A flow stalls, and then the backend attaches to another node. The client's node must report a gap, because the backend
+// A flow is blocked, and then the backend attaches to another node. The client's node must report a gap, because the backend
 // cannot know which messages its former owner node failed to forward.
-func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
+func TestClientsGetAGapAfterAFlowWasBlocked(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Native, secret, "s1")
 		ann, bob := w[1].joinSDK(secret, 7, "ann"), w[1].join(secret, 7, "bob")

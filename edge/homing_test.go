@@ -16,7 +16,7 @@ func (m *moveFixture) pauseRequests() <-chan bool {
 	return answer
 }
 
-func TestPauseWaitsForOverlappingRequestsAndHoldsNewOnes(t *testing.T) {
+func TestPauseWaitsForOverlappingRequestsAndDelaysNewOnes(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.post("ann")
 		first, answer := m.channel, m.pauseRequests()
@@ -53,7 +53,7 @@ func TestPauseEndsNoLongRequestAndDelaysNoOther(t *testing.T) {
 	})
 }
 
-func TestPauseThatHasHeldRequestsInVainIsNotRepeatedSoon(t *testing.T) {
+func TestPauseThatHasDelayedRequestsInVainIsNotRepeatedSoon(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		// Each request ends when the next has begun, as long polls do that another player's POST answers.
 		holdsInVain := func() bool {
@@ -67,14 +67,14 @@ func TestPauseThatHasHeldRequestsInVainIsNotRepeatedSoon(t *testing.T) {
 			return time.Since(began) > time.Second
 		}
 		m.post("ann")
-		holds := 0
+		pauses := 0
 		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); elapse(2 * time.Second) {
 			if holdsInVain() {
-				holds++
+				pauses++
 			}
 		}
-		if holds < 2 || holds > 4 {
-			t.Errorf("the node has held new requests %d times in two minutes, want 2 to 4", holds)
+		if pauses < 2 || pauses > 4 {
+			t.Errorf("the node has delayed new requests %d times in two minutes, want 2 to 4", pauses)
 		}
 	})
 }

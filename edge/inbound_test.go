@@ -30,8 +30,8 @@ func newInboundFlow(owner, other *testNode, entry placement.Backend) *bridge.Inb
 	return owner.r.bridge.Accept(other.placer.node, entry.ID, entry.Gen, nullFlow{})
 }
 
-// hostRoom7 places room 7 on a new backend, and returns a peer's flow to that backend.
-func hostRoom7(owner, other *testNode, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inbound, row placement.Row) {
+// placeRoom7 places room 7 on a new backend, and returns a peer's flow to that backend.
+func placeRoom7(owner, other *testNode, kind tunnel.Kind) (b *fakeTunnel, in *bridge.Inbound, row placement.Row) {
 	b = owner.attachBackend(kind, secret, "s1")
 	app := wire.AppIDOf(secret)
 	entry := owner.r.env.Table.Backends(app)[0]
@@ -52,7 +52,7 @@ func remoteSessionCount(w *testNode) int64 { return w.r.env.Stats.RemoteSessions
 // leave no state behind.
 func TestRemoteSessionDoesNotEnterARoomThatHasMoved(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		_, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		_, in, row := placeRoom7(w[0], w[1], tunnel.Legacy)
 		w[0].r.rooms.Update(room7, func(*room.Room) {
 			go in.Open(sessionInfo(row, 1, "ann"))
 			for range 100 {
@@ -72,7 +72,7 @@ func TestRemoteSessionDoesNotEnterARoomThatHasMoved(t *testing.T) {
 
 func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		b, in, row := placeRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
 		in.NewRoom(7, row.Epoch, []byte("ann"), nil) // the room already exists
 		awaitRoomLoad()
@@ -85,7 +85,7 @@ func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
 
 func TestPeerCannotReplaceAnotherNodesSession(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
-		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		b, in, row := placeRoom7(w[0], w[1], tunnel.Legacy)
 		entry := w[0].r.env.Table.Backends(wire.AppIDOf(secret))[0]
 		mean := newInboundFlow(w[0], w[2], entry)
 		in.Open(sessionInfo(row, 1, "ann"))
@@ -102,7 +102,7 @@ func TestPeerCannotReplaceAnotherNodesSession(t *testing.T) {
 
 func TestUnusedFlowsLeaveNothingBehind(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		_, in, _ := hostRoom7(w[0], w[1], tunnel.Legacy)
+		_, in, _ := placeRoom7(w[0], w[1], tunnel.Legacy)
 		synctest.Wait()
 		before := runtime.NumGoroutine()
 		in.Ended(link.ErrLeaseEnded)
@@ -115,7 +115,7 @@ func TestUnusedFlowsLeaveNothingBehind(t *testing.T) {
 
 func TestLeavesNoticeIsIgnoredForNativeBackends(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b, _, row := hostRoom7(w[0], w[1], tunnel.Native)
+		b, _, row := placeRoom7(w[0], w[1], tunnel.Native)
 		notice := leaveNotice(row.Backend)
 		w[0].r.bridge.HandleNotice(w[1].placer.node, notice)
 		synctest.Wait()
@@ -139,7 +139,7 @@ func TestNoticesOfAnotherNodeAreBounded(t *testing.T) {
 // A session's backlog is flushed and acknowledged before the link's reader can forward the session's next message.
 func TestBacklogIsFlushedBeforeLaterMessages(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		b, in, row := placeRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
 		in.Open(sessionInfo(row, 2, "bob"))
 		awaitRoomLoad()
@@ -157,7 +157,7 @@ func TestBacklogIsFlushedBeforeLaterMessages(t *testing.T) {
 	})
 }
 
-func TestStaleRowGetsNoRoute(t *testing.T) {
+func TestStaleRowGetsNoPath(t *testing.T) {
 	withCluster(t, 1, nil, func(_ *testCluster, w []*testNode) {
 		app := wire.AppIDOf(secret)
 		b1, b2 := w[0].attachBackend(tunnel.Native, secret, "s1"), w[0].attachBackend(tunnel.Native, secret, "s2")
@@ -169,7 +169,7 @@ func TestStaleRowGetsNoRoute(t *testing.T) {
 		synctest.Wait()
 		w[0].r.rooms.Update(room7, func(rm *room.Room) {
 			if w[0].r.owner.Path(rm, room.Row(row)) != nil {
-				t.Error("got a route for a stale row")
+				t.Error("got a path for a stale row")
 			}
 		})
 		b1.takeFrames()
@@ -220,7 +220,7 @@ func TestLinkToANodeWhoseLeaseHasEndedIsClosed(t *testing.T) {
 
 func TestBackendDropsARoomThatAnUnreachableNodeRolledBack(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
-		b, in, _ := hostRoom7(w[0], w[1], tunnel.Native)
+		b, in, _ := placeRoom7(w[0], w[1], tunnel.Native)
 		app := wire.AppIDOf(secret)
 		entry := w[0].r.env.Table.Backends(app)[0]
 		w[1].placer.apply(&placement.Create{App: app, Room: 8, Backend: entry.ID, Mode: placement.PendingRow})
@@ -275,7 +275,7 @@ func TestClientWithALongBacklogIsPaused(t *testing.T) {
 // so it must notify the new owner node that the user left.
 func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)
+		b, in, row := placeRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
 		checkReceived(t, "backend", b.takeFrames(), "open 7 ann")
 		in.Ended(link.ErrLeaseEnded)

@@ -17,12 +17,12 @@ func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 	l.init(most, lives)
 	add := func(app string, room int) {
 		l.add(wire.AppIDOf(app), wire.RoomID(room), api.Lobby{Visibility: "public"})
-		held := 0
+		kept := 0
 		for _, list := range l.byApp {
-			held += len(list)
+			kept += len(list)
 		}
-		if held != l.totalWeight || held > most {
-			t.Fatalf("after room %d: %d lobbies are held, %d counted, at most %d are allowed", room, held, l.totalWeight, most)
+		if kept != l.totalWeight || kept > most {
+			t.Fatalf("after room %d: %d lobbies are kept, %d counted, at most %d are allowed", room, kept, l.totalWeight, most)
 		}
 	}
 	for i := range 10 * most { // each lobby has its own app and ends immediately
@@ -51,12 +51,12 @@ func TestConfigsOfLobbiesAreBounded(t *testing.T) {
 	l.add(wire.AppIDOf("small"), 1, api.Lobby{Visibility: "public", InitialConfig: []byte(`{"capacity":4}`)})
 	for i := range 10 * most {
 		l.add(wire.AppIDOf("large"), wire.RoomID(i), api.Lobby{Visibility: "public", InitialConfig: make([]byte, api.MaxLobbyConfig)})
-		held := 0
+		kept := 0
 		for _, lobby := range l.byApp[wire.AppIDOf("large")] {
-			held += len(lobby.InitialConfig)
+			kept += len(lobby.InitialConfig)
 		}
-		if held > 256*most {
-			t.Fatalf("the lobbies of one app hold %d bytes", held)
+		if kept > 256*most {
+			t.Fatalf("the lobbies of one app keep %d bytes", kept)
 		}
 	}
 	if got := l.listPublic(wire.AppIDOf("small"), "", most); len(got) != 1 || string(got[0].InitialConfig) != `{"capacity":4}` {

@@ -125,8 +125,8 @@ func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 		w[0].r.bridge.Inbound()[0].Data(channel, 1, make([]byte, 256<<10), false) // stays in the backlog, because the backend has no tunnel
 		other := w[0].r.env.Memory.Reserve(w[0].r.env.Consumer(wire.AppID{1}), -1, nil)
 		own := w[0].r.env.Memory.Reserve(w[0].r.env.Consumer(app), -1, nil)
-		if !other.GrowTo(350<<10) || own.GrowTo(200<<10) { // with its backlog, the app would hold more than the other
-			t.Error("the app has displaced one that holds less")
+		if !other.GrowTo(350<<10) || own.GrowTo(200<<10) { // with its backlog, the app would use more than the other
+			t.Error("the app has displaced one that uses less")
 		}
 		ann.leave()
 	})

@@ -115,7 +115,7 @@ func TestMoveLosesNothingOfAClientWithoutSDK(t *testing.T) {
 		result := m.start(0)
 		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) {
 			s.ToSession(m.channel, 1, []byte("last reply"), false)
-			s.Acked(m.channel, 1) // must not end the hold
+			s.Acked(m.channel, 1) // must not let the messages pass
 		})
 		ann.send("two")
 		m.join(plainJoin, "bob")

@@ -73,12 +73,12 @@ func TestCreateThatIsGivenUpLeavesNoReminderAndIsCanceled(t *testing.T) {
 		table := home.placer.table
 		first := table.Rooms(room7.App, 0, 1)[0]
 		home.fromBackend(b, func(s tunnel.Sink) { s.(*owner.Tunnel).PinReminder(first.Room, first.Epoch) })
-		if _, held := table.Reminder(room7.App, first.Room); !held {
+		if _, pinned := table.Reminder(room7.App, first.Room); !pinned {
 			t.Fatal("the new room has no reminder")
 		}
 		b.takeFrames()
 		time.Sleep(edge.r.env.Config.AcceptWait + time.Second)
-		if _, held := table.Reminder(room7.App, first.Room); held {
+		if _, pinned := table.Reminder(room7.App, first.Room); pinned {
 			t.Error("the reminder has outlived the creation")
 		}
 		if got, want := b.takeFrames(), fmt.Sprintf("cancel %s", first.Room); !strings.Contains(got, want) {

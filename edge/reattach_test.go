@@ -13,9 +13,9 @@ import (
 )
 
 // reattach registers the first backend again, on a new tunnel to the given node.
-func (m *moveFixture) reattach(node *testNode, attempt wire.Gen, holds ...tunnel.KeptRoom) *fakeTunnel {
+func (m *moveFixture) reattach(node *testNode, attempt wire.Gen, kept ...tunnel.KeptRoom) *fakeTunnel {
 	tun := newFakeTunnel(tunnel.Native)
-	reg := &tunnel.Registration{Kind: tunnel.Native, Secret: secret, BackendName: "s0", Named: true, Attempt: attempt, KeptRooms: holds}
+	reg := &tunnel.Registration{Kind: tunnel.Native, Secret: secret, BackendName: "s0", Named: true, Attempt: attempt, KeptRooms: kept}
 	copy(reg.Incarnation[:], "s0-incarnation")
 	node.r.env.Go(func(ctx context.Context) { node.r.owner.ServeTunnel(ctx, reg, tun, fakeAddr{}) })
 	synctest.Wait()

@@ -227,7 +227,7 @@ func TestRoomsWithoutABackendAreLogged(t *testing.T) {
 	}
 }
 
-// A room is released and placed again while one node still holds a kicked client's connection. The backend then attaches to
+// A room is released and placed again while one node still has a kicked client's connection. The backend then attaches to
 // that node, which must serve the room's new epoch.
 func TestClientIsServedWhereARoomIsKnownByItsOldEpoch(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
@@ -269,7 +269,7 @@ func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
 
 // Placements are slow, and a backend with many rooms dies. Another app's new room must not wait behind the rooms that are
 // moving.
-func TestManyRoomsThatMoveHoldUpNoOtherApp(t *testing.T) {
+func TestManyRoomsThatMoveDelayNoOtherApp(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		const rooms = 3000
 		other := "another secret"

@@ -72,13 +72,13 @@ func TestReleaseBeforeTheCreateIsConfirmedIsAnswered(t *testing.T) {
 
 func TestReleaseIsNotRepeatedForABackendThatIsGone(t *testing.T) {
 	withReminders(t, func(_ *testing.T, m reminderFixture) {
-		m.hold()
+		m.pin()
 		m.placer.leaderless.Store(true)
 		m.rest(5000)
 		m.placer.apply(&placement.MarkGone{Backend: m.ids[0], Gen: m.row().Gen})
 		m.placer.leaderless.Store(false)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		m.expectReminder("held")
+		m.expectReminder("pinned")
 	})
 }

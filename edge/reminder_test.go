@@ -19,7 +19,7 @@ func (f *fakeTunnel) AnswerPin(id wire.RoomID, _ wire.Epoch, refusal string) {
 	if reason, _, _ := strings.Cut(refusal, ";"); reason != "" {
 		f.record("refused %s: %s", id, reason)
 	} else {
-		f.record("held %s", id)
+		f.record("pinned %s", id)
 	}
 }
 
@@ -41,7 +41,7 @@ func (m reminderFixture) send(frames func(*owner.Tunnel)) {
 	m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { frames(s.(*owner.Tunnel)) })
 }
 
-func (m reminderFixture) hold() { m.send(func(s *owner.Tunnel) { s.PinReminder(7, m.epoch) }) }
+func (m reminderFixture) pin() { m.send(func(s *owner.Tunnel) { s.PinReminder(7, m.epoch) }) }
 
 func (m reminderFixture) rest(at int64) {
 	m.send(func(s *owner.Tunnel) {
@@ -50,7 +50,7 @@ func (m reminderFixture) rest(at int64) {
 	})
 }
 
-// expectReminder takes "none", "held" or a time.
+// expectReminder takes "none", "pinned" or a time.
 func (m reminderFixture) expectReminder(want string) {
 	m.t.Helper()
 	r, ok := m.placer.table.Reminder(room7.App, 7)
@@ -58,7 +58,7 @@ func (m reminderFixture) expectReminder(want string) {
 	if !ok {
 		got = "none"
 	} else if r.Held() {
-		got = "held"
+		got = "pinned"
 	}
 	if got != want {
 		m.t.Errorf("got the reminder %s, want %s", got, want)
@@ -75,9 +75,9 @@ func TestRemindersCostTwoEntriesForEachLoad(t *testing.T) {
 			}
 		})
 		m.backends[0].takeFrames()
-		m.hold()
-		m.expect(0, "held 7")
-		m.expectReminder("held")
+		m.pin()
+		m.expect(0, "pinned 7")
+		m.expectReminder("pinned")
 		if at := m.nodes[0].r.ReportedAlarm(room7.App, 7); at == nil || *at != 9999 {
 			t.Errorf("got the report %v, want 9999", at)
 		}
@@ -87,7 +87,7 @@ func TestRemindersCostTwoEntriesForEachLoad(t *testing.T) {
 		if n := m.placer.table.Index() - before; n != 2 {
 			t.Errorf("got %d log entries, want 2", n)
 		}
-		m.hold()
+		m.pin()
 		m.expect(0, "not-owner 7")
 		m.expectReminder("9999")
 	})
@@ -96,16 +96,16 @@ func TestRemindersCostTwoEntriesForEachLoad(t *testing.T) {
 func TestReminderIsEchoedAfterItsCommitAndBeforeTheRelease(t *testing.T) {
 	withReminders(t, func(_ *testing.T, m reminderFixture) {
 		m.placer.leaderless.Store(true)
-		m.hold()
+		m.pin()
 		m.placer.leaderless.Store(false)
 		m.placer.electionEnd.Store(new(time.Now().Add(time.Second)))
-		m.hold()
+		m.pin()
 		m.rest(5000)
-		m.hold()
+		m.pin()
 		m.expect(0, "")
 		time.Sleep(time.Second)
 		synctest.Wait()
-		m.expect(0, "held 7; released 7")
+		m.expect(0, "pinned 7; released 7")
 		m.expectReminder("5000")
 	})
 }
@@ -116,38 +116,38 @@ func TestLateReleaseCannotPostponeTheReminderOfALoadedRoom(t *testing.T) {
 		set := placement.SetApp{App: app.ID, Expect: app.Version, Secrets: app.Secrets}
 		set.Settings.ServeWithoutQuorum = true // the room of any other app would stay frozen
 		m.placer.apply(set.Command())
-		m.hold()
+		m.pin()
 		m.placer.leaderless.Store(true)
 		m.rest(5000)
 		m.placer.leaderless.Store(false)
-		m.hold() // the backend has loaded the room again
-		m.expect(0, "held 7; not-owner 7; held 7")
+		m.pin() // the backend has loaded the room again
+		m.expect(0, "pinned 7; not-owner 7; pinned 7")
 		m.placer.apply(m.placer.lateRest.Load())
-		m.expectReminder("held")
+		m.expectReminder("pinned")
 	})
 }
 
-func TestReminderStaysHeldUnlessAlarmRestPrecedesTheRelease(t *testing.T) {
+func TestReminderStaysPinnedUnlessAlarmRestPrecedesTheRelease(t *testing.T) {
 	withReminders(t, func(_ *testing.T, m reminderFixture) {
 		m.send(func(s *owner.Tunnel) { s.AlarmRest(7, m.epoch, 5000) })
-		m.hold()
+		m.pin()
 		m.send(func(s *owner.Tunnel) { s.AlarmRest(7, m.epoch-1, 5000) })
 		m.release(0, 0)
-		m.expect(0, "held 7; released 7")
-		m.expectReminder("held")
+		m.expect(0, "pinned 7; released 7")
+		m.expectReminder("pinned")
 	})
 }
 
-func TestReminderStaysHeldDuringAMove(t *testing.T) {
+func TestReminderStaysPinnedDuringAMove(t *testing.T) {
 	withReminders(t, func(t *testing.T, m reminderFixture) {
-		m.hold()
+		m.pin()
 		m.send(func(s *owner.Tunnel) { s.AlarmReport(7, m.epoch, 5000) })
 		result := m.start(0)
 		m.rest(5000)
 		m.expectResult(result, "<nil>")
-		m.hold()
-		m.expect(0, "held 7; store 7; released 7; not-owner 7")
-		m.expectReminder("held")
+		m.pin()
+		m.expect(0, "pinned 7; store 7; released 7; not-owner 7")
+		m.expectReminder("pinned")
 		if at := m.nodes[1].r.ReportedAlarm(room7.App, 7); at != nil {
 			t.Errorf("the report %d has outlived its epoch", *at)
 		}
@@ -157,7 +157,7 @@ func TestReminderStaysHeldDuringAMove(t *testing.T) {
 func TestReminderIsRefusedBelowItsFeatureLevel(t *testing.T) {
 	withMove(t, func(_ *testing.T, move *moveFixture) {
 		m := reminderFixture{move, move.nodes[0].placer, move.row().Epoch}
-		m.hold()
+		m.pin()
 		m.rest(5000)
 		m.expect(0, "refused 7: alarms need feature level 3; released 7")
 		m.expectReminder("none")

@@ -243,7 +243,7 @@ func TestSafeRequestCrossesALinkOnce(t *testing.T) {
 		if m.clients == m.nodes[0] {
 			return
 		}
-		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.Tunnel.AskToLeave) // the owner node holds requests, and sends no Resume
+		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.Tunnel.AskToLeave) // the owner node delays requests, and sends no Resume
 		get, post := m.join(getRequest, "ann"), m.join(httpRequest, "bob")
 		get.send("")
 		post.send("")

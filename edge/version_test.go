@@ -128,7 +128,7 @@ func TestRequiredVersionNeedsItsFeatureLevel(t *testing.T) {
 	})
 }
 
-// The client's node sees the release before the owner node does, so the route outlives the room's row.
+// The client's node sees the release before the owner node does, so the path outlives the room's row.
 func TestJoinDuringAReleaseKeepsItsVersion(t *testing.T) {
 	withRollout(t, func(w []*testNode, _ *fakeTunnel) {
 		defer w[1].joinVersion("ann", "1").leave()

@@ -20,8 +20,8 @@
 //
 // The other files each have a type that owns its state:
 //
-//   - Of a room: outage times the hold and tells who waits why, backoff spaces rejected paths, and userIndex (users.go) finds a
-//     user's sessions.
+//   - Of a room: outage times the wait for a backend and reports it, backoff spaces rejected paths, and userIndex (users.go)
+//     finds a user's sessions.
 //   - Of a session: agentPeer (agent.go) has the rules for plain WebSocket clients, and keptMessages (kept.go) the messages that
 //     the node may have to resend.
 //   - Of the [Registry]: [Waiters] (demand.go) knows what waits for a backend, [Versions] (version.go) which version it waits

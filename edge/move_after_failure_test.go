@@ -86,7 +86,7 @@ func TestRoomThatFailsToLoadTriesEachBackendOnce(t *testing.T) {
 	})
 }
 
-func TestDeliberateRefusalIsNotPassedOn(t *testing.T) {
+func TestDeliberateRefusalMovesNoRoom(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeRoomNotFound, 4100, 4600} {
 		withTargets(t, func(t *testing.T, m *moveFixture) {
 			ann := m.join(plainJoin, "ann")
@@ -117,7 +117,7 @@ func (s slowTargets) HandOver(ctx context.Context, h owner.Handover) error {
 	return s.moveFixture.HandOver(ctx, h)
 }
 
-func TestMadeUpRoomThatWasPassedOnLeavesNoRow(t *testing.T) {
+func TestMadeUpRoomThatMovedAfterAFailureLeavesNoRow(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeRoomNotFound, wire.CodeInternal} {
 		withTargets(t, func(t *testing.T, m *moveFixture) {
 			m.nodes[0].placer.apply(&placement.Release{App: room7.App, Room: 7, Epoch: m.row().Epoch})
