@@ -18,6 +18,7 @@ import { HOLD } from "./codec.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
 import { Patience } from "./homing.js";
+import { LimitedWarning } from "./limited-warning.js";
 import { DEGRADED } from "./monitor.js";
 import { NodeDialer, waitAtMost } from "./nodes.js";
 import { DialError } from "./outbound.js";
@@ -186,8 +187,7 @@ export class Backend {
   #tunnel;
   /** The newest connection, which may still be registering. @type {Tunnel | undefined} */
   #newest;
-  /** @type {Map<string, number>} */
-  #quietUntil = new Map();
+  #failureWarning = new LimitedWarning(FAILURE_LOG_INTERVAL_MS);
   #settling = Promise.resolve();
   /** @type {Promise<void> | undefined} */
   #closing;
@@ -287,7 +287,7 @@ export class Backend {
       reachedNode ||= Boolean(dialed) || "code" in error && error.code === "ECONNRESET" || error instanceof DialError && Boolean(error.status);
       failures = attached ? 0 : failures + 1;
       if (attached) {
-        this.#quietUntil.clear();
+        this.#failureWarning.reset();
         log.warn(`trunkline: detached from ${address}, reconnecting: ${error.message}`);
       } else this.#warnOfFailure(address, `cannot attach to ${address}, retrying: ${explain(error, address, this.#plain)}`);
       if (failures % targets.length) continue;
@@ -303,9 +303,7 @@ export class Backend {
 
   /** Logs at most one failure per address and minute. @param {string} address @param {string} message */
   #warnOfFailure(address, message) {
-    if (performance.now() < (this.#quietUntil.get(address) ?? 0)) return;
-    this.#quietUntil.set(address, performance.now() + FAILURE_LOG_INTERVAL_MS);
-    this.#router.log.warn(`trunkline: ${message}`);
+    this.#failureWarning.write(() => this.#router.log.warn(`trunkline: ${message}`), address);
   }
 
   /** @param {Tunnel} tunnel @param {string} address */

@@ -336,6 +336,8 @@ export class Committer {
   #warn(action, error) {
     const { store, rejectedCommits, log } = this.#router;
     const isRetry = store?.hasThrown(error) && !this.#stored.abandoned && this.#room.phase !== "gone";
-    (isRetry ? rejectedCommits : log).warn(`trunkline: ${action} room ${this.#room.api.id}: ${error}`);
+    const line = `trunkline: ${action} room ${this.#room.api.id}: ${error}`;
+    if (isRetry) rejectedCommits.write((skipped) => log.warn(skipped ? `${line} (and ${skipped} similar warnings)` : line));
+    else log.warn(line);
   }
 }

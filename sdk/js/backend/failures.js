@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError, warnOnce } from "./checks.js";
+import { LimitedWarning } from "./limited-warning.js";
 import { RecentKeys } from "./recent.js";
 import { catchRejections } from "./rejections.js";
 /** @import { Session } from "./api.js" */
@@ -33,7 +34,7 @@ const nameOf = (handler) => handler === "do" || handler === "every" ? `room.${ha
 export class Failures {
   #room;
   #router;
-  /** @type {RecentKeys | undefined} */
+  /** It is undefined until the room has a line to limit. @type {LimitedWarning | undefined} */
   #logged;
 
   /** @param {RoomState} room @param {Router} router */
@@ -151,9 +152,7 @@ export class Failures {
   /** @param {string} event @param {unknown} error */
   #logLimited(event, error) {
     const key = `${event} ${error instanceof Error ? error.message : ""}`;
-    this.#logged ??= new RecentKeys(LOG_INTERVAL_MS);
-    if (this.#logged.has(key) || this.#logged.size >= MAX_LOGGED) return;
-    this.#logged.add(key);
-    this.#router.log.error(`trunkline: ${event}:`, error);
+    this.#logged ??= new LimitedWarning(LOG_INTERVAL_MS, MAX_LOGGED);
+    this.#logged.write(() => this.#router.log.error(`trunkline: ${event}:`, error), key);
   }
 }

@@ -1,27 +1,33 @@
-/** @import { Log } from "./backend.js" */
+import { RecentKeys } from "./recent.js";
 
-const INTERVAL_MS = 10_000;
-
-/** One kind of warning that many rooms may cause at once. It lets one line pass per interval, and counts the rest. */
+/** One kind of line in the log that may be caused very often. It lets one line per key and interval pass, and counts the rest. */
 export class LimitedWarning {
-  #log;
-  #quietUntil = 0;
+  /** The keys whose last line is less than an interval old. */
+  #recent;
+  #maxKeys;
+  /** The lines of all keys that were dropped since the last one has passed. */
   #skipped = 0;
 
-  /** @param {Log} log */
-  constructor(log) {
-    this.#log = log;
+  /** @param {number} intervalMs @param {number} [maxKeys] how many different keys may have a line in one interval */
+  constructor(intervalMs, maxKeys = Infinity) {
+    this.#recent = new RecentKeys(intervalMs);
+    this.#maxKeys = maxKeys;
   }
 
-  /** @param {string} line */
-  warn(line) {
-    const now = performance.now();
-    if (now < this.#quietUntil) {
+  /** Calls `print` at once, unless the line must be dropped. @param {(skipped: number) => void} print */
+  write(print, key = "") {
+    if (this.#recent.has(key) || this.#recent.size >= this.#maxKeys) {
       this.#skipped++;
       return;
     }
-    this.#log.warn(this.#skipped ? `${line} (and ${this.#skipped} similar warnings)` : line);
-    this.#quietUntil = now + INTERVAL_MS;
+    const skipped = this.#skipped;
     this.#skipped = 0;
+    this.#recent.add(key);
+    print(skipped);
+  }
+
+  /** Lets the next line of each key pass. */
+  reset() {
+    this.#recent.clear();
   }
 }

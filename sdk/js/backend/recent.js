@@ -26,6 +26,10 @@ export class RecentKeys {
     this.#ends.set(key, performance.now() + this.#lifetime);
   }
 
+  clear() {
+    this.#ends.clear();
+  }
+
   #dropExpired() {
     for (const key of this.#ends.keys()) {
       if (this.has(key)) return;

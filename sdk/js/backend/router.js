@@ -19,6 +19,8 @@ import { Uplink } from "./uplink.js";
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;
 
+const REJECTED_COMMITS_LOG_INTERVAL_MS = 10_000;
+
 /** Holds the backend's rooms, and passes each frame to its room. */
 export class Router {
   /** @type {Map<bigint, RoomState>} */
@@ -45,7 +47,7 @@ export class Router {
     this.lease = new Lease(limits.grace, (change) => logGraceChange(log, change));
     this.stalls = new Stalls(log);
     /** A store that fails does so for all rooms. */
-    this.rejectedCommits = new LimitedWarning(log);
+    this.rejectedCommits = new LimitedWarning(REJECTED_COMMITS_LOG_INTERVAL_MS);
   }
 
   get sessionCount() {

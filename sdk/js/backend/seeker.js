@@ -5,6 +5,7 @@ import { encodeProbe } from "./bodies.js";
 import { HEARTBEAT_ACK, HELLO } from "./codec.js";
 import { Exchange } from "./exchange.js";
 import { INTERVAL_MS, NEAR_MS, Survey, firstDelay, isNearer } from "./homing.js";
+import { LimitedWarning } from "./limited-warning.js";
 import { waitAtMost } from "./nodes.js";
 /** @import { Duplex } from "node:stream" */
 /** @import { Log } from "./backend.js" */
@@ -67,7 +68,7 @@ export class Seeker {
   #learned = [];
   /** Whether a request was open between the last two rounds. */
   #hadRequests = false;
-  #quietUntil = 0;
+  #postponedWarning = new LimitedWarning(POSTPONED_LOG_INTERVAL_MS);
 
   /** @param {SeekerContext} context @param {{ tunnel: Tunnel, address: string, dialed?: Dialed }} current */
   constructor(context, { tunnel, address, dialed }) {
@@ -169,9 +170,9 @@ export class Seeker {
   async #pauseRequests(nearer, signal) {
     const tunnel = this.#tunnel;
     const paused = tunnel.canPause ? await waitUnlessAborted(PAUSE_MS, signal, tunnel.pauseRequests()) : !this.#hadRequests && !tunnel.sawRequests;
-    if (paused === false && performance.now() >= this.#quietUntil) {
-      this.#quietUntil = performance.now() + POSTPONED_LOG_INTERVAL_MS;
-      this.#context.log.warn(`trunkline: staying at ${this.#address} while requests or streams are open, although ${nearer} is nearer`);
+    if (paused === false) {
+      const line = `trunkline: staying at ${this.#address} while requests or streams are open, although ${nearer} is nearer`;
+      this.#postponedWarning.write(() => this.#context.log.warn(line));
     }
     return Boolean(paused);
   }

@@ -1,4 +1,5 @@
 import { FEATURE_STALLS, STALL } from "./bodies.js";
+import { LimitedWarning } from "./limited-warning.js";
 /** @import { Log } from "./backend.js" */
 /** @import { Lease } from "./lease.js" */
 /** @import { RoomState } from "./room.js" */
@@ -113,7 +114,7 @@ export class Stalls {
         this.#report(room, stall);
       }
     }
-    this.#log.write(now, stalled);
+    this.#log.write(stalled);
     if (this.#rooms.size || this.#log.hasPending) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
@@ -145,8 +146,7 @@ function tell(tunnel, { id, epoch }, cause) {
 class StallLog {
   /** @type {Map<Cause, { count: number, rooms: string[] }>} */
   #pending = new Map();
-  /** @type {Map<Cause, number>} */
-  #quietUntil = new Map();
+  #limit = new LimitedWarning(LOG_INTERVAL_MS);
   /** Whether it has warned, and has not said since then that all rooms go on. */
   #warned = false;
   #log;
@@ -168,18 +168,19 @@ class StallLog {
     this.#pending.set(cause, line);
   }
 
-  /** Writes the lines that are due. @param {number} now @param {number} stalled the number of rooms that now stand still */
-  write(now, stalled) {
-    for (const [cause, { count, rooms }] of this.#pending) {
-      if (now < (this.#quietUntil.get(cause) ?? 0)) continue;
-      this.#pending.delete(cause);
-      this.#quietUntil.set(cause, now + LOG_INTERVAL_MS);
-      this.#warned = true;
-      const subject = count === 1 ? `room ${rooms[0]} is` : `${count} rooms, such as ${rooms.join(", ")}, are`;
-      this.#log.warn(`trunkline: ${subject} waiting (${cause.reason}): ${cause.text}`);
-    }
+  /** Writes the lines that are due. @param {number} stalled the number of rooms that now stand still */
+  write(stalled) {
+    for (const [cause, line] of this.#pending) this.#limit.write(() => this.#warn(cause, line), cause.text);
     if (!this.#warned || stalled) return;
     this.#warned = false;
     this.#log.info("trunkline: no room is waiting any more");
+  }
+
+  /** @param {Cause} cause @param {{ count: number, rooms: string[] }} line */
+  #warn(cause, { count, rooms }) {
+    this.#pending.delete(cause);
+    this.#warned = true;
+    const subject = count === 1 ? `room ${rooms[0]} is` : `${count} rooms, such as ${rooms.join(", ")}, are`;
+    this.#log.warn(`trunkline: ${subject} waiting (${cause.reason}): ${cause.text}`);
   }
 }

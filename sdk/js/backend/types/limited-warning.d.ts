@@ -1,10 +1,10 @@
-/** @import { Log } from "./backend.js" */
-import type { Log } from "./backend.js";
-/** One kind of warning that many rooms may cause at once. It lets one line pass per interval, and counts the rest. */
+/** One kind of line in the log that may be caused very often. It lets one line per key and interval pass, and counts the rest. */
 export declare class LimitedWarning {
     #private;
-    /** @param {Log} log */
-    constructor(log: Log);
-    /** @param {string} line */
-    warn(line: string): void;
+    /** @param {number} intervalMs @param {number} [maxKeys] how many different keys may have a line in one interval */
+    constructor(intervalMs: number, maxKeys?: number);
+    /** Calls `print` at once, unless the line must be dropped. @param {(skipped: number) => void} print */
+    write(print: (skipped: number) => void, key?: string): void;
+    /** Lets the next line of each key pass. */
+    reset(): void;
 }

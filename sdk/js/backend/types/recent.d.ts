@@ -8,4 +8,5 @@ export declare class RecentKeys {
     has(key: string): boolean;
     /** Adds a key, or renews it. @param {string} key */
     add(key: string): void;
+    clear(): void;
 }
