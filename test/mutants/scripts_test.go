@@ -14,7 +14,7 @@ import (
 
 var scriptMutants = []mutant{
 	{"load waits for the lease after the store's open", "room.js", `if (await this.awaitLease() !== "loading") return;`, "", "", "start/load.*open"},
-	{"leave waits for the lease", "members.js", `await room.awaitLease() !== "active"`, `room.phase !== "active"`, "", "sessions/leave_waits"},
+	{"leave waits for the lease", "sessions.js", `await room.awaitLease() !== "active"`, `room.phase !== "active"`, "", "sessions/leave_waits"},
 	{"a failed creation is deleted", "discard.js", "await commits.delete()", "undefined", "", "start/create_is_canceled"},
 	{"the caller with the most loses first", "key-budget.js", "this.#shares.get(entry.caller) === largest", "true", "", "keys/anonymous"},
 	{"an exception undoes no keyed request", "room.js", "this.stored?.checkpointDue ||", "", "", "keys/.*shares_its_commit"},
@@ -24,7 +24,7 @@ var scriptMutants = []mutant{
 
 	{"a commit confirms only what it has captured", "commits.js", "(this.#waiters.peek()?.change ?? Infinity) <= commit.change", "this.#waiters.length", "", "commits/.*only_what"},
 	{"a room is saved only as far as its commit", "stored.js", "this.saved = change;", "this.saved = this.changes;", "", "commits/.*only_what"},
-	{"an acknowledgement has the number at its commit", "members.js", "session.lastSaved = last;", "session.lastSaved = session.lastHandled;", "", "commits/.*only_what"},
+	{"an acknowledgement has the number at its commit", "sessions.js", "session.lastSaved = last;", "session.lastSaved = session.lastHandled;", "", "commits/.*only_what"},
 	{"a release waits for the commit in flight", "commits.js", "async save() {\n    await this.#flight?.catch(ignore);", "async save() {\n    if (this.#flight) return;", "", "commits/a_(release|move|deletion)_waits"},
 	{"a failed handler waits for the commit in flight", "commits.js", "await this.#flight?.catch(ignore); // the checkpoint", "// the checkpoint", "", "commits/a_failed_handler"},
 	{"a failed handler undoes no alarm", "alarm.js", "if (!room.deletion) await stored.takeCheckpoint();", "", "", "commits/.*undoes_no_alarm"},

@@ -41,7 +41,7 @@ export class Room {
 
   /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */
   get sessions() {
-    return [...this.#state.members.present.keys()];
+    return [...this.#state.sessions.present.keys()];
   }
 
   /** The time of the room's alarm in Unix milliseconds, or null. It is null inside the handler `alarm`, until that sets the next. */
@@ -67,7 +67,7 @@ export class Room {
     const { except, unreliable = false } = options;
     warnUnknownKeys("broadcast", options, BROADCAST_OPTIONS);
     if (except && !(except instanceof Session)) throw new TypeError("except must be one session, such as the argument of a handler");
-    return this.#state.members.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
+    return this.#state.sessions.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
   }
 
   /**
@@ -155,6 +155,6 @@ export class Session {
 
   /** Disconnects the client after the messages sent so far. See `CloseError` for the codes. */
   close(code = 1000, reason = "") {
-    this.#state.room.members.closeSession(this.#state, new CloseError(code, reason));
+    this.#state.room.sessions.closeSession(this.#state, new CloseError(code, reason));
   }
 }

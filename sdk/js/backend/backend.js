@@ -470,7 +470,7 @@ export class Backend {
         else this.#nodes.learn(target, []);
         tunnel.setFinishTime(router.limits.finishWithin);
         router.resume(tunnel);
-        rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.members.expire()), router.limits.rejoinWait);
+        rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.sessions.expire()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
         this.#warnIfGraceIsIgnored(tunnel, address);
         this.#onAttached();

@@ -18,13 +18,13 @@ export class Deletion {
   constructor(room, router) {
     this.#room = room;
     this.#router = router;
-    this.#present = [...room.members.present.values()];
+    this.#present = [...room.sessions.present.values()];
   }
 
   closeSessions() {
     // A session that a deleted room has passed on is resumed too, but the store does not have the room in which it arrives.
-    const { members, wasStored } = this.#room, returning = [...members.sessions.values()].filter((session) => wasStored && session.resumed);
-    for (const session of [...this.#present, ...returning]) members.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
+    const { sessions, wasStored } = this.#room, returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed);
+    for (const session of [...this.#present, ...returning]) sessions.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }
 
   /** Keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one else. */
@@ -38,7 +38,7 @@ export class Deletion {
   }
 
   get #mustLeave() {
-    const { uplink, requests, members } = this.#room;
-    return uplink.ended || this.#router.stopping || requests.size > 0 || [...members.sessions.values()].some((session) => !session.closed);
+    const { uplink, requests, sessions } = this.#room;
+    return uplink.ended || this.#router.stopping || requests.size > 0 || [...sessions.byKey.values()].some((session) => !session.closed);
   }
 }

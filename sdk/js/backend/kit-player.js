@@ -22,7 +22,7 @@ const show = (data) => isUtf8(data) ? quote(String(data)) : inspect(data);
 /** The players of one test. It knows when the backend has caught up with their connections. */
 export class Roster {
   /** @type {{ user: string, session: ClientSession }[]} */
-  #members = [];
+  #players = [];
   #connectedUsers;
 
   /** @param {() => string[]} connectedUsers returns the user of each session that the handlers know to be connected */
@@ -32,20 +32,20 @@ export class Roster {
 
   /** @param {string} user @param {ClientSession} session */
   add(user, session) {
-    this.#members.push({ user, session });
+    this.#players.push({ user, session });
   }
 
   /** Reports whether the handlers have seen each join, drop and leave of a user, or else of all players. @param {string} [only] */
   isSettled(only) {
     const seen = this.#connectedUsers();
-    return this.#members.filter(({ user }) => only === undefined || user === only).every(({ user, session }) => {
-      const connected = this.#members.filter((other) => other.user === user && other.session.status === "connected");
+    return this.#players.filter(({ user }) => only === undefined || user === only).every(({ user, session }) => {
+      const connected = this.#players.filter((other) => other.user === user && other.session.status === "connected");
       return session.status !== "connecting" && connected.length === seen.filter((other) => other === user).length;
     });
   }
 
   dropAll() {
-    for (const { session } of this.#members) session.drop();
+    for (const { session } of this.#players) session.drop();
   }
 }
 

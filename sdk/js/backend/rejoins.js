@@ -62,7 +62,7 @@ export class Rejoins {
   connected() {
     if (!this.#router.handlers.rejoined || !this.#missing && !this.#done) return undefined;
     const players = new Set(this.#missing);
-    for (const session of this.#room.members.present.values()) {
+    for (const session of this.#room.sessions.present.values()) {
       session.player ??= playerOf(session);
       if (session.connected) players.add(session.player);
     }

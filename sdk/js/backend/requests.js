@@ -98,7 +98,7 @@ export class RoomRequests {
   async settleForRelease(ms) {
     for (let left = ms; left > 0 && !this.#isSettled(); left -= LAST_WAIT_MS) {
       await this.settle(Math.min(left, LAST_WAIT_MS));
-      if (this.#waiting.size || this.#room.members.sessions.size) return;
+      if (this.#waiting.size || this.#room.sessions.byKey.size) return;
     }
   }
 

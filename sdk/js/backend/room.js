@@ -9,7 +9,7 @@ import { Deletion } from "./deletion.js";
 import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
-import { RoomMembers } from "./members.js";
+import { Sessions } from "./sessions.js";
 import { Queue } from "./queue.js";
 import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
@@ -71,8 +71,8 @@ export class RoomState {
     this.stored = router.store && new StoredRoom(this, router, router.store);
     /** @type {Committer | undefined} */
     this.commits = this.stored && new Committer(this, this.stored, router);
-    /** @type {RoomMembers} */
-    this.members = new RoomMembers(this, router);
+    /** @type {Sessions} */
+    this.sessions = new Sessions(this, router);
     /** @type {Rejoins} */
     this.rejoins = new Rejoins(this, router);
     /** @type {Failures} */
@@ -90,7 +90,7 @@ export class RoomState {
   }
 
   get empty() {
-    return !this.members.sessions.size && !this.requests.size;
+    return !this.sessions.byKey.size && !this.requests.size;
   }
 
   get canSend() {
@@ -295,7 +295,7 @@ export class RoomState {
 
   #sendRelease() {
     this.requests.end(); // the node repeats each request that is still open at the release
-    for (const session of this.members.sessions.values()) session.channels.forEach((channel) => channel.acknowledge());
+    for (const session of this.sessions.byKey.values()) session.channels.forEach((channel) => channel.acknowledge());
     if (this.deletion && !this.stored?.abandoned) this.reminder.reportDeletion();
     if (this.stored?.settled && !this.#moving) this.reminder.rest(); // otherwise the reminder stays due, and loads the room again
     this.reminder.stop();
@@ -327,7 +327,7 @@ export class RoomState {
         return this.stored?.abandoned && this.release(); // the room could never commit again
       }
       if (!isActive()) return;
-      this.members.reportHandled();
+      this.sessions.reportHandled();
       this.#moving = true;
       this.release();
     });
@@ -336,7 +336,7 @@ export class RoomState {
   /** Detaches the room from a closed tunnel. Only an active room survives. */
   suspend() {
     if (this.phase !== "active") return this.evict();
-    this.members.suspend();
+    this.sessions.suspend();
     this.uplink.end();
     this.requests.closeAll();
   }

@@ -52,7 +52,7 @@ export class Router {
 
   get sessionCount() {
     let count = 0;
-    for (const room of this.rooms.values()) count += room.members.sessions.size;
+    for (const room of this.rooms.values()) count += room.sessions.byKey.size;
     return count;
   }
 
@@ -62,17 +62,17 @@ export class Router {
     if (channel instanceof Exchange) return channel.handle(frame);
     switch (frame.type) {
       case DATA:
-        return channel?.session.room.members.receive(channel, frame);
+        return channel?.session.room.sessions.receive(channel, frame);
       case OPEN:
         return this.#open(tunnel, frame);
       case HANDLED:
-        return this.#findOrLoad(tunnel, frame).members.recordHandled(frame);
+        return this.#findOrLoad(tunnel, frame).sessions.recordHandled(frame);
       case ROOM_STORE:
         return this.#move(tunnel, frame);
       case NEW_ROOM:
         return this.#create(tunnel, frame);
       case CLOSE:
-        if (channel) return channel.session.room.members.channelClosed(channel, frame.code === ABNORMAL);
+        if (channel) return channel.session.room.sessions.channelClosed(channel, frame.code === ABNORMAL);
         return tunnel.send({ type: CLOSE, channel: frame.channel, code: 1000 }); // the channel's room has ended
       case CREDIT:
         return this.rooms.get(frame.room)?.uplink.addCredit(frame.size);
@@ -86,9 +86,9 @@ export class Router {
       case TRACE:
         return this.#trace(frame);
       case ROUND_TRIP:
-        return channel?.session.room.members.roundTrip(channel, frame.size);
+        return channel?.session.room.sessions.roundTrip(channel, frame.size);
       case ACK_NOW:
-        return channel?.session.room.members.ackNow(channel.session, frame.seq);
+        return channel?.session.room.sessions.ackNow(channel.session, frame.seq);
       case ACK:
         return channel?.session.sent.ack(frame.seq);
       case REPEAT: // a task waits until the room's queue has space
@@ -105,7 +105,7 @@ export class Router {
     for (const room of this.rooms.values()) {
       room.uplink = new Uplink(tunnel, room.id);
       room.reminder.resume();
-      room.members.resume();
+      room.sessions.resume();
     }
   }
 
@@ -165,7 +165,7 @@ export class Router {
     const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame, join.head?.wake);
     if (join.roomName && !room.name) room.setName(join.roomName);
     if (join.head && join.info.transport === "http") room.requests.open(frame, join, join.head);
-    else room.members.open(frame, join);
+    else room.sessions.open(frame, join);
   }
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */

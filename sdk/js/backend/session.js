@@ -210,7 +210,7 @@ export class Channel {
     sent.kept.toArray().slice(seq - sent.first).forEach((payload, i) => this.send(seq + i, payload));
     if (from >= seq || this.session.closed) return;
     this.session.gap = true;
-    this.session.room.members.queueReconnect(this);
+    this.session.room.sessions.queueReconnect(this);
   }
 
   /** Resends the messages that the node may lack. Call it before `close`, because the node's Repeat would arrive too late. */

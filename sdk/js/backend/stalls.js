@@ -84,7 +84,7 @@ export class Stalls {
 
   /** Records that a leaving room serves its sessions no more, until it is gone. An empty room keeps nobody waiting. @param {RoomState} room */
   beginRelease(room) {
-    if (room.members.sessions.size) this.#begin(room, CAUSES.release);
+    if (room.sessions.byKey.size) this.#begin(room, CAUSES.release);
   }
 
   /** @param {RoomState} room @param {Cause} cause */

@@ -240,7 +240,7 @@ export class StoredRoom {
 
   /** Drops the oldest clients without a session if there are too many. Restored clients may still be reconnecting, so they all fit. */
   #handledMessages() {
-    const { sessions } = this.#room.members, limit = Math.max(this.#restored, MAX_ENDED_CLIENTS + sessions.size);
+    const sessions = this.#room.sessions.byKey, limit = Math.max(this.#restored, MAX_ENDED_CLIENTS + sessions.size);
     for (const client of this.#handled.keys()) if (this.#handled.size > limit && !sessions.has(client)) this.#handled.delete(client);
     return [...this.#handled].map(([client, seq]) => ({ client, seq }));
   }

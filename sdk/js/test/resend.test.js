@@ -89,7 +89,7 @@ test("a client resumes with an earlier message than its lost channel", async () 
   await f.open("ann", 1, RESUMED, 3);
   f.router.handle(f.tunnel, { type: CLOSE, channel: 1, code: 1006 });
   await f.open("ann", 2, RESUMED);
-  const [session] = f.room.members.sessions.values();
+  const [session] = f.room.sessions.byKey.values();
   assert.equal(session.channel?.id, 2);
   assert.equal(session.resumeTimer, undefined);
 });

@@ -4,7 +4,7 @@ import { Committer } from "./commits.js";
 import { Deletion } from "./deletion.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
-import { RoomMembers } from "./members.js";
+import { Sessions } from "./sessions.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
@@ -29,8 +29,8 @@ export declare class RoomState {
     stored: StoredRoom | undefined;
     /** @type {Committer | undefined} */
     commits: Committer | undefined;
-    /** @type {RoomMembers} */
-    members: RoomMembers;
+    /** @type {Sessions} */
+    sessions: Sessions;
     /** @type {Rejoins} */
     rejoins: Rejoins;
     /** @type {Failures} */

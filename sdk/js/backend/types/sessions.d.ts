@@ -10,10 +10,10 @@ export type FailedMessage = {
     close?: CloseError;
 };
 /** The sessions of one room. It turns their frames into tasks of the room. */
-export declare class RoomMembers {
+export declare class Sessions {
     #private;
-    /** The newest session of each client. @type {Map<string, SessionState>} */
-    sessions: Map<string, SessionState>;
+    /** The newest session of each client, by `sessionKey`. @type {Map<string, SessionState>} */
+    byKey: Map<string, SessionState>;
     /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
     present: Map<Session, SessionState>;
     /** @param {RoomState} room @param {Router} router */

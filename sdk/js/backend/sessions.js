@@ -36,9 +36,9 @@ const splitSessionKey = (key) => ({ client: Buffer.from(key.slice(0, 32), "hex")
 const isThenable = (value) => typeof value?.then === "function";
 
 /** The sessions of one room. It turns their frames into tasks of the room. */
-export class RoomMembers {
-  /** The newest session of each client. @type {Map<string, SessionState>} */
-  sessions = new Map();
+export class Sessions {
+  /** The newest session of each client, by `sessionKey`. @type {Map<string, SessionState>} */
+  byKey = new Map();
   /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
   present = new Map();
 
@@ -68,9 +68,9 @@ export class RoomMembers {
   /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
   open(frame, { roomName, userName, info, head }) {
     const user = String(frame.user), key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
-    let session = this.sessions.get(key);
+    let session = this.byKey.get(key);
     if (!session || session.closed) {
-      this.sessions.set(key, session = new SessionState(this.#room, key, user, info));
+      this.byKey.set(key, session = new SessionState(this.#room, key, user, info));
       session.api.joinedByID = !roomName;
       session.api.request = head?.toRequest();
       session.resumed = resumed;
@@ -321,7 +321,7 @@ export class RoomMembers {
   /** @param {SessionState} session */
   #endSession(session) {
     const { key, connection, lastHandled } = session;
-    if (this.sessions.get(key) === session) this.sessions.delete(key);
+    if (this.byKey.get(key) === session) this.byKey.delete(key);
     this.#suspended.delete(session);
     if (session.joined) remember(this.#ended, key, { connection, lastHandled });
     session.closed = true;
@@ -393,13 +393,13 @@ export class RoomMembers {
     const { uplink, id: room, epoch } = this.#room;
     /** @type {Map<string, { lastHandled: number }>} */
     const clients = new Map(this.#ended); // oldest first, because the node keeps the end of a long list
-    for (const [key, session] of this.sessions) if (session.joined) remember(clients, key, session);
+    for (const [key, session] of this.byKey) if (session.joined) remember(clients, key, session);
     for (const [key, { lastHandled: index }] of clients) if (index) uplink.send({ type: HANDLED, room, epoch, index, ...splitSessionKey(key) });
   }
 
   /** Call it when the room's tunnel has closed. */
   suspend() {
-    for (const session of this.sessions.values()) {
+    for (const session of this.byKey.values()) {
       if (!session.resumeTimer) this.#suspended.add(session);
       session.channel = undefined;
       session.channels = [];
