@@ -115,7 +115,7 @@ export class RoomAlarm {
     if (this.current && this.#ready) await this.#run(this.current, stored);
   }
 
-  /** Calls the handler. One checkpoint holds its changes and the end of the alarm. @param {Alarm} alarm @param {StoredRoom} stored */
+  /** Calls the handler. One checkpoint has its changes and the end of the alarm. @param {Alarm} alarm @param {StoredRoom} stored */
   async #run(alarm, stored) {
     const room = this.#room;
     this.current = undefined;

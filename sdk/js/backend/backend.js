@@ -17,7 +17,7 @@ import { CloseError, HANDLER_NAMES, MAX_MESSAGE, checkInteger, checkKeys, checkT
 import { HOLD } from "./codec.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
-import { Patience } from "./homing.js";
+import { Backoff } from "./homing.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { DEGRADED } from "./monitor.js";
 import { NodeDialer, waitAtMost } from "./nodes.js";
@@ -181,7 +181,7 @@ export class Backend {
   #fixedNodes;
   #stayAtNode;
   #region;
-  #patience = new Patience();
+  #returnBackoff = new Backoff();
   #stop = new AbortController();
   /** @type {Tunnel | undefined} */
   #tunnel;
@@ -253,7 +253,7 @@ export class Backend {
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
     const committed = waitAtMost(FINISH_MS, Promise.race([this.#router.commitRooms(), this.#tunnel?.closed]));
-    this.#router.intake = "held";
+    this.#router.intake = "paused";
     const lastWait = Math.max(Math.min(LAST_WAIT_MS, stopAt - performance.now()), 0);
     const rested = waitAtMost(FINISH_MS, this.#router.restEmptyRooms()), settled = this.#router.settleRequests(lastWait);
     await Promise.all([committed, settled, rested, waitAtMost(FINISH_MS, settled.then(flush))]);
@@ -292,7 +292,7 @@ export class Backend {
       } else this.#warnOfFailure(address, `cannot attach to ${address}, retrying: ${explain(error, address, this.#plain)}`);
       if (failures % targets.length) continue;
       const urgent = this.#router.rooms.size > 0;
-      // After a node was reached, the network is fine, and a dead address must not hold up each round for longer.
+      // After a node was reached, the network is fine, and a dead address must not delay each round for longer.
       if (attached) timeout = MIN_ATTACH_MS;
       else if (!urgent || !reachedNode) timeout = Math.min(2 * timeout, MAX_ATTACH_MS);
       reachedNode = false;
@@ -326,7 +326,7 @@ export class Backend {
       if (!next) break;
       current = next;
     }
-    this.#patience.lost(performance.now());
+    this.#returnBackoff.lost(performance.now());
     const attached = await current.tunnel.opened, error = await current.tunnel.closed;
     if (!attached || current.tunnel.silent) this.#nodes.avoid(current.dialed);
     return { ...current, attached, error };
@@ -339,7 +339,7 @@ export class Backend {
    */
   async #awaitReplacement(current, targets) {
     const seeker = new Seeker({
-      targets, nodes: this.#nodes, region: this.#region, patience: this.#patience, stayAtNode: this.#stayAtNode, stopped: this.#stop.signal,
+      targets, nodes: this.#nodes, region: this.#region, backoff: this.#returnBackoff, stayAtNode: this.#stayAtNode, stopped: this.#stop.signal,
       log: this.#router.log,
     }, current);
     for (;;) {
@@ -351,7 +351,7 @@ export class Backend {
       this.#nodes.avoid(current.dialed);
       const next = await this.#replace(current.tunnel, targets);
       if (!next) continue;
-      this.#patience.lost(performance.now());
+      this.#returnBackoff.lost(performance.now());
       return next;
     }
   }
@@ -365,7 +365,7 @@ export class Backend {
       if (this.#stop.signal.aborted) return void node.socket.destroy();
       const next = this.#register(node, node.origin, { timeout: MIN_ATTACH_MS, old, roundTrip: node.roundTrip });
       if (await next.tunnel.opened) {
-        this.#patience.returned(performance.now());
+        this.#returnBackoff.returned(performance.now());
         return next;
       }
       const error = await next.tunnel.closed, isRejected = error instanceof CloseError && error.code in REJECTIONS;

@@ -76,9 +76,9 @@ const FEATURE_LEAVE = 1024;
 
 /** The last Hold entry has this room ID, and numbers the registration. The cluster then rejects an abandoned registration. */
 const ATTEMPT_ROOM = 2n ** 64n - 1n;
-/** The entry before it has this room ID if the backend has a store, and holds the store's ID. */
+/** The entry before it has this room ID if the backend has a store, and its epoch is the store's ID. */
 const STORE_ROOM = ATTEMPT_ROOM - 1n;
-/** The entry before those has this room ID if the backend asks for a grace period, and holds its milliseconds. */
+/** The entry before those has this room ID if the backend asks for a grace period, and its epoch is that time in milliseconds. */
 const GRACE_ROOM = STORE_ROOM - 1n;
 /** Backends can share this counter, because the numbers only need to increase. */
 let attempts = 0n;
@@ -108,12 +108,12 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, savesRoo
     | (takesNodeRegion ? FEATURE_NODE_REGION : 0));
   const parts = [hello, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
 
-  const holds = Buffer.alloc(16 * rooms.length);
+  const entries = Buffer.alloc(16 * rooms.length);
   rooms.forEach(({ id, epoch }, i) => {
-    holds.writeBigUInt64BE(id, 16 * i);
-    holds.writeBigUInt64BE(epoch, 16 * i + 8);
+    entries.writeBigUInt64BE(id, 16 * i);
+    entries.writeBigUInt64BE(epoch, 16 * i + 8);
   });
-  for (let at = 0; at < holds.length; at += FRAGMENT) parts.push(encode({ type: HOLD, payload: holds.subarray(at, at + FRAGMENT) }));
+  for (let at = 0; at < entries.length; at += FRAGMENT) parts.push(encode({ type: HOLD, payload: entries.subarray(at, at + FRAGMENT) }));
   return Buffer.concat(parts);
 }
 

@@ -5,7 +5,7 @@ const MAX_OBSOLETE_FILES = 256;
 
 /**
  * A room's bucket that deletes in the background, so that no acknowledgement waits for that. Fencing depends on the order of a room's
- * deletions but not on their time, so a failed deletion holds up the later ones until it is repeated.
+ * deletions but not on their time, so a failed deletion delays the later ones until it is repeated.
  * @implements {Bucket}
  */
 export class Cleaner {

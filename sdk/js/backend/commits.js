@@ -278,7 +278,7 @@ export class Committer {
 
   /** @param {Commit} commit */
   async #write({ state }) {
-    if (state.alarm && !sameAlarm(state.alarm, this.#stored.committed.alarm)) await this.#room.reminder.hold();
+    if (state.alarm && !sameAlarm(state.alarm, this.#stored.committed.alarm)) await this.#room.reminder.pin();
     await this.#stored.writer.commit(state);
   }
 

@@ -69,7 +69,7 @@ export class Exchange {
     return body ?? Buffer.alloc(0);
   }
 
-  /** Holds the response that `send` will send. @param {Reply} reply */
+  /** Keeps the response that `send` will send. @param {Reply} reply */
   prepare(reply) {
     this.reply = reply;
     if (this.ended) reply.cancel();

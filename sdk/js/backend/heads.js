@@ -2,7 +2,7 @@
 
 /** The flags of a request's head. */
 const OWN_HOST = 1, ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32, EXTENDED = 128;
-/** The flag of a response whose first message holds the whole body. */
+/** The flag of a response whose first message has the whole body. */
 const WHOLE = 1;
 const MAX_HEAD = 20 << 10, FIXED_SIZE = 5;
 

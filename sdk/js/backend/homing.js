@@ -23,7 +23,7 @@ export const isNearer = (a, b) => b - a > Math.max(NEAR_MS, b / 5);
 export const firstDelay = () => INTERVAL_MS * (0.5 + Math.random());
 
 /** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
-export class Patience {
+export class Backoff {
   #doublings = 0;
   /** It is undefined unless the current tunnel is the result of a return. @type {number | undefined} */
   #returnedAt;

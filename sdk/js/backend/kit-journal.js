@@ -65,7 +65,7 @@ export class Journal {
   }
 
   /**
-   * Resolves when a condition holds. It rejects after the timeout, or as soon as a handler has failed.
+   * Resolves when a condition is true. It rejects after the timeout, or as soon as a handler has failed.
    * @param {string} what completes "waiting for" @param {() => unknown} condition
    */
   async until(what, condition) {

@@ -21,14 +21,14 @@ export function refuseHiddenLocation(location, bucket) {
   return {
     ...bucket,
     async create(folder, name, data) {
-      if (folder === ID_FOLDER && name === ID_NAME && !await holdsStore(bucket)) throw new SetupError(refusal);
+      if (folder === ID_FOLDER && name === ID_NAME && !await hasStore(bucket)) throw new SetupError(refusal);
       return bucket.create(folder, name, data);
     },
   };
 }
 
 /** @param {Bucket} bucket */
-async function holdsStore(bucket) {
+async function hasStore(bucket) {
   if (await bucket.read(ID_FOLDER, ID_NAME)) return true;
   const folders = await bucket.folders?.().catch((error) => {
     if (error.code !== "ENOENT") throw error;

@@ -111,7 +111,7 @@ export class StoreMonitor {
   /** Precedes the opening of a room, and throws if the bucket is no longer the store of the start. @param {string} room */
   async confirmID(room) {
     await this.#identity?.confirm(this, room).catch((error) => {
-      this.#suspect();
+      this.#checkWithWrite();
       throw error;
     });
   }
@@ -179,7 +179,7 @@ export class StoreMonitor {
     });
   }
 
-  #suspect() {
+  #checkWithWrite() {
     this.#mustWrite = true;
     this.#endPause();
   }
@@ -240,7 +240,7 @@ export class StoreMonitor {
     /** @type {Promise<never>} */
     const hung = new Promise((_, reject) => {
       timer = setInterval(() => {
-        this.#suspect();
+        this.#checkWithWrite();
         const limit = this.#health.failedChecks > failedChecks ? HUNG_CALL_MS : MAX_CALL_MS;
         if (performance.now() - start >= limit) reject(new HangError());
       }, CHECK_INTERVAL_MS).unref();
@@ -251,7 +251,7 @@ export class StoreMonitor {
       return result;
     } catch (cause) {
       const error = toError(cause);
-      this.#suspect();
+      this.#checkWithWrite();
       this.#errors.set(error, kind);
       throw error;
     } finally {
@@ -271,5 +271,5 @@ export class StoreMonitor {
   }
 }
 
-/** A bucket may throw a string, which no WeakMap can hold. @param {unknown} thrown @returns {object} */
+/** A bucket may throw a string, which cannot be the key of a WeakMap. @param {unknown} thrown @returns {object} */
 const toError = (thrown) => typeof thrown === "object" && thrown ? thrown : new Error(String(thrown));

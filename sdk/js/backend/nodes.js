@@ -117,7 +117,7 @@ class Search {
   }
 }
 
-/** Dials the learned nodes in the background, so that unreachable ones do not hold up the configured addresses. */
+/** Dials the learned nodes in the background, so that unreachable ones do not delay the configured addresses. */
 export class NodeDialer {
   #dialer;
   /** The configured address that has led to the learned ones. @type {Target | undefined} */
@@ -210,10 +210,10 @@ export class NodeDialer {
   async #awaitSearch(/** @type {boolean} */ reachedAvoided) {
     const missed = this.#search?.missed, search = this.#startSearch();
     // After a connection has merely broken, the dial does not wait at all.
-    const patience = missed ? SEARCH_MS : reachedAvoided ? AVOID_WAIT_MS : this.#avoided.length && HEAD_START_MS;
-    if (patience && !search.awaited) {
+    const waitMs = missed ? SEARCH_MS : reachedAvoided ? AVOID_WAIT_MS : this.#avoided.length && HEAD_START_MS;
+    if (waitMs && !search.awaited) {
       search.awaited = true;
-      await waitAtMost(patience, search.settled);
+      await waitAtMost(waitMs, search.settled);
     }
     return search.take();
   }

@@ -116,17 +116,17 @@ function checkArguments(pool, options) {
  */
 class StatementQueue {
   #free;
-  #patienceMs;
+  #timeoutMs;
   #succeededAt = -Infinity;
   /** @type {Queue<{ since: number, resolve(value?: unknown): void, reject(error: Error): void }>} */
   #waiters = new Queue();
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
 
-  /** @param {number} connections @param {number} patienceMs */
-  constructor(connections, patienceMs) {
+  /** @param {number} connections @param {number} timeoutMs */
+  constructor(connections, timeoutMs) {
     this.#free = connections;
-    this.#patienceMs = patienceMs;
+    this.#timeoutMs = timeoutMs;
   }
 
   /** @template T @param {() => Promise<T>} statement @returns {Promise<T>} */
@@ -154,12 +154,12 @@ class StatementQueue {
   #expire() {
     this.#timer = undefined;
     for (let oldest; (oldest = this.#waiters.peek());) {
-      const left = Math.max(oldest.since, this.#succeededAt) + this.#patienceMs - performance.now();
+      const left = Math.max(oldest.since, this.#succeededAt) + this.#timeoutMs - performance.now();
       if (left > 0) {
         this.#timer = setTimeout(() => this.#expire(), left).unref();
         return;
       }
-      this.#waiters.shift()?.reject(new Error(`wait for a connection: no statement has succeeded for ${this.#patienceMs} ms`));
+      this.#waiters.shift()?.reject(new Error(`wait for a connection: no statement has succeeded for ${this.#timeoutMs} ms`));
     }
   }
 }

@@ -16,7 +16,7 @@ const MAGIC_SECTIONS = "TRS2", REQUESTS = 1, ALARM = 2;
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
 /**
  * The connected players are an extra entry of the failed messages, where it matches no message. An SDK of version 0.3.0 copies that
- * entry into its own commits, so the entry names the epoch for which it holds.
+ * entry into its own commits, so the entry names the epoch for which it is valid.
  */
 const CONNECTED_CLIENT = Buffer.from("connected player").toString("hex"), MAX_CONNECTED = 4000;
 

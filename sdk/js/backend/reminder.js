@@ -4,27 +4,27 @@ import { ALARM } from "./bodies.js";
 /** @import { RoomState } from "./room.js" */
 
 /** The kinds of Alarm frames. */
-export const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
-/** The pauses before the backend repeats a hold that has no answer, and one that the node has refused. */
+export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
+/** The pauses before the backend repeats a pin that has no answer, and one that the node has refused. */
 const REPEAT_MS = 2000, REFUSED_MS = 30_000;
 /** The shortest time between two reports. */
 const REPORT_MS = 250;
 
 /**
  * The backend's side of a room's reminder, with which the cluster loads the room for its alarm. While the store has an alarm, the
- * cluster must have a reminder that is not later. A held reminder is due at once, so it covers every alarm of a loaded room.
+ * cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers every alarm of a loaded room.
  */
 export class Reminder {
   /** Whether a node has sent the room a wake, which proves that the cluster has a reminder. */
   woken = false;
-  /** @type {"unused" | "asked" | "held" | "refused"} */
+  /** @type {"unused" | "asked" | "pinned" | "refused"} */
   #state = "unused";
   #room;
   #log;
   /** The time of the committed alarm, or 0. */
   #time = 0;
   /** @type {NodeJS.Timeout | undefined} */
-  #holdTimer;
+  #pinTimer;
   /** @type {NodeJS.Timeout | undefined} */
   #reportTimer;
   #onAnswer = () => {};
@@ -47,11 +47,11 @@ export class Reminder {
 
   /** Whether the store has an alarm for which the cluster may never load the room again. */
   get missing() {
-    return this.#time > 0 && this.#state !== "held";
+    return this.#time > 0 && this.#state !== "pinned";
   }
 
   /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only the commit in flight may call it. */
-  async hold() {
+  async pin() {
     this.#start();
     while (this.#state === "asked") {
       if (this.#room.phase === "gone") throw new Error("the room has left before the node confirmed its alarm");
@@ -67,13 +67,13 @@ export class Reminder {
     this.#report();
   }
 
-  /** Handles the node's answer to a hold. @param {Required<Frame>} frame */
+  /** Handles the node's answer to a pin. @param {Required<Frame>} frame */
   receive({ size: kind, payload }) {
-    if (this.#state === "unused" || this.#state === "held") return;
+    if (this.#state === "unused" || this.#state === "pinned") return;
     if (kind === REFUSED) this.#refused(String(payload));
-    if (kind !== HOLD) return;
-    this.#state = "held";
-    clearTimeout(this.#holdTimer);
+    if (kind !== PIN) return;
+    this.#state = "pinned";
+    clearTimeout(this.#pinTimer);
     this.#onAnswer();
   }
 
@@ -97,7 +97,7 @@ export class Reminder {
   }
 
   stop() {
-    clearTimeout(this.#holdTimer);
+    clearTimeout(this.#pinTimer);
     clearTimeout(this.#reportTimer);
     this.#onAnswer();
   }
@@ -111,14 +111,14 @@ export class Reminder {
   #ask() {
     if (this.#room.phase === "gone") return;
     if (!this.#room.uplink.tunnel.alarms) return this.#refused("the node does not support alarms; upgrade it");
-    this.#send(HOLD, 0);
+    this.#send(PIN, 0);
     this.#askAfter(this.#state === "asked" ? REPEAT_MS : REFUSED_MS);
   }
 
   /** @param {number} ms */
   #askAfter(ms) {
-    clearTimeout(this.#holdTimer);
-    this.#holdTimer = setTimeout(() => this.#ask(), ms).unref();
+    clearTimeout(this.#pinTimer);
+    this.#pinTimer = setTimeout(() => this.#ask(), ms).unref();
   }
 
   /** @param {string} reason */

@@ -58,7 +58,7 @@ export class RoomWriter {
    * disconnect them. If another backend works, the node takes the room once this one has failed.
    * @param {AbortSignal} signal aborts when the room leaves
    */
-  async openPatiently(signal) {
+  async openWithRetries(signal) {
     const bucket = this.#bucket, wasHealthy = !bucket.health;
     for (let attempt = 1; ; attempt++) {
       try {
@@ -76,7 +76,7 @@ export class RoomWriter {
     return this.#write((writer) => writer.commit(state));
   }
 
-  /** Resolves when the room's files are gone, because they hold its data. @param {Buffer} keys */
+  /** Resolves when the room's files are gone, because they contain its data. @param {Buffer} keys */
   async delete(keys) {
     await this.#write((writer) => writer.delete(keys));
     await this.cleaner.drain();

@@ -21,13 +21,13 @@ const ABNORMAL = 1006;
 
 const REJECTED_COMMITS_LOG_INTERVAL_MS = 10_000;
 
-/** Holds the backend's rooms, and passes each frame to its room. */
+/** Has the backend's rooms, and passes each frame to its room. */
 export class Router {
   /** @type {Map<bigint, RoomState>} */
   rooms = new Map();
   /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
   stopping = false;
-  /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
+  /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "paused" | "refused"} */
   intake = "open";
   /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
   unsavableRooms = new Map();
@@ -121,7 +121,7 @@ export class Router {
 
   /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} ms */
   async settleRequests(ms) {
-    this.intake = "held";
+    this.intake = "paused";
     await Promise.all([...this.rooms.values()].filter((room) => room.requests.size).map((room) => room.requests.settle(ms)));
     this.intake = "refused";
     for (const room of this.rooms.values()) room.requests.refuseWaiting();

@@ -4,12 +4,12 @@
 export const SAVE_INTERVAL_MS = 1000;
 /**
  * The size of a client's messages at which the option `saveEvery` yields. Each counts MESSAGE_COST bytes more. The smallest send buffers
- * of the clients hold four times as much.
+ * of the clients are four times as large.
  */
 const MAX_UNSAVED = 16 << 10, MESSAGE_COST = 64;
 /**
  * The limit for the size of a client's messages that the room has handled but not committed. It is half of the smallest default send
- * buffer, which must also hold the client's next message. The clients that use UDP have much smaller buffers.
+ * buffer, which must also have space for the client's next message. The clients that use UDP have much smaller buffers.
  */
 const MAX_LEAD = 512 << 10, MAX_LEAD_OVER_UDP = 32 << 10;
 /**

@@ -10,7 +10,7 @@ import { waitAtMost } from "./nodes.js";
 /** @import { Duplex } from "node:stream" */
 /** @import { Log } from "./backend.js" */
 /** @import { Target } from "./dial.js" */
-/** @import { Patience } from "./homing.js" */
+/** @import { Backoff } from "./homing.js" */
 /** @import { Dialed, NodeDialer } from "./nodes.js" */
 /** @import { BackendRegion } from "./region.js" */
 /** @import { Tunnel } from "./tunnel.js" */
@@ -33,7 +33,7 @@ const ANSWER_START = HELLO.length + 5;
  * @property {Target[]} targets
  * @property {NodeDialer} nodes
  * @property {BackendRegion} region
- * @property {Patience} patience
+ * @property {Backoff} backoff
  * @property {boolean} stayAtNode
  * @property {AbortSignal} stopped
  * @property {Log} log
@@ -76,7 +76,7 @@ export class Seeker {
     this.#tunnel = tunnel;
     this.#address = address;
     this.#dialed = dialed;
-    this.#wait = context.patience.wait();
+    this.#wait = context.backoff.wait();
   }
 
   /**
@@ -99,10 +99,10 @@ export class Seeker {
 
   /** Records that the node from `find` has not taken the backend. @param {string} address @param {Error} error */
   failed(address, error) {
-    const { patience, log } = this.#context;
-    patience.failed();
+    const { backoff, log } = this.#context;
+    backoff.failed();
     this.#survey = new Survey();
-    this.#wait = patience.wait();
+    this.#wait = backoff.wait();
     log.warn(`trunkline: cannot move to the nearer node ${address}, retrying in ${Math.round(this.#wait / 1000)} s: ${error.message}`);
   }
 

@@ -3,10 +3,10 @@ import { Deliveries } from "./window.js";
 /** How long an unreliable message may wait to be sent. */
 const MAX_WAIT_MS = 100;
 /** How long a near tunnel may take to catch up after a burst. A far one gets two and a half round trips, for TCP's slow start. */
-const MIN_PATIENCE_MS = 250;
-/** How long a tunnel gets no patience after it was behind, or after a drop. */
+const MIN_CATCH_UP_MS = 250;
+/** How long a tunnel gets no time to catch up after it was behind, or after a drop. */
 const STRICT_MS = 5000;
-/** How long a verdict holds, so that the messages of one tick pass or are dropped together. */
+/** How long a verdict lasts, so that the messages of one tick pass or are dropped together. */
 const VERDICT_MS = 20;
 /** The least time and the fewest bytes between two heartbeats that the filter asks for. */
 const PROBE_MS = 50, PROBE_BYTES = 2 << 10;
@@ -95,6 +95,6 @@ export class StaleFilter {
   /** It goes by the last heartbeat but one instead of the clock, because answers are not read while a handler blocks the process. */
   #isBehind() {
     const waited = (this.#heartbeats.at(-2)?.at ?? 0) - this.#heartbeats[0].at;
-    return waited > this.roundTrip + Math.max(MIN_PATIENCE_MS, 2.5 * this.roundTrip);
+    return waited > this.roundTrip + Math.max(MIN_CATCH_UP_MS, 2.5 * this.roundTrip);
   }
 }

@@ -95,7 +95,7 @@ export async function readName(bucket, folder, files) {
   return String(data);
 }
 
-/** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
+/** The file store/id contains the store's ID as 8 hexadecimal digits and a newline. */
 export const ID_FOLDER = "store", ID_NAME = "id";
 /** @param {number} id */
 export const formatID = (id) => Buffer.from(`${id.toString(16).padStart(8, "0")}\n`);

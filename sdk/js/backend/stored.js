@@ -78,7 +78,7 @@ export class StoredRoom {
 
   /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
   async open(clientsWait) {
-    const room = this.#room, opening = clientsWait ? this.writer.openPatiently(room.lifetime.signal) : this.writer.open();
+    const room = this.#room, opening = clientsWait ? this.writer.openWithRetries(room.lifetime.signal) : this.writer.open();
     const state = await this.#router.stalls.during(room, CAUSES.open, opening);
     this.committed = state;
     this.#latest = this.#started = { state, change: 0 };

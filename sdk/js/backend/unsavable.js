@@ -3,7 +3,7 @@ import { CAUSES } from "./stalls.js";
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "./router.js" */
 
-/** @typedef {{ name: string, skip: () => void }} Suspect a message, join or request, and how to keep it from the reloaded room */
+/** @typedef {{ name: string, skip: () => void }} Input a message, join or request, and how to keep it from the reloaded room */
 /** @typedef {Map<string, number>} Candidates each client's last message that may have made `save` fail */
 
 /** How long a reloaded room searches. Its clients resend their messages at once. */
@@ -13,7 +13,7 @@ const MEMORY_MS = 60_000;
 
 /**
  * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
- * calls `save` before and after each. One is guilty if `save` has worked just before it, and never again until the room gives up.
+ * calls `save` before and after each. One is the cause if `save` has worked just before it, and never again until the room gives up.
  * sdk/room_unsavable.go is its twin.
  */
 export class UnsavableSearch {
@@ -24,8 +24,8 @@ export class UnsavableSearch {
   /** For the reloaded room. It is undefined unless the last `save` has failed. @type {Candidates | undefined} */
   #next;
   #timing = false;
-  /** @type {Suspect | undefined} */
-  #suspect;
+  /** The input before which `save` has worked, while it has not worked since. @type {Input | undefined} */
+  #cause;
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
@@ -35,7 +35,7 @@ export class UnsavableSearch {
 
   /** Whether the room must pass its joins and requests to `watch`. */
   get on() {
-    return this.#candidates !== undefined && !this.#suspect && performance.now() - this.#room.acceptedAt < SEARCH_MS;
+    return this.#candidates !== undefined && !this.#cause && performance.now() - this.#room.acceptedAt < SEARCH_MS;
   }
 
   /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
@@ -50,15 +50,15 @@ export class UnsavableSearch {
     if (this.#candidates) log.warn(`trunkline: room ${id} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
   }
 
-  /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Suspect} suspect */
-  async watch(task, suspect) {
+  /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Input} input */
+  async watch(task, input) {
     const room = this.#room;
     void this.#timeInbox();
     room.stored?.markChanged(); // an earlier checkpoint would not show that `save` works now
-    if (await room.stored?.tryCheckpoint()) this.#suspect = suspect;
+    if (await room.stored?.tryCheckpoint()) this.#cause = input;
     await room.awaitLease();
     await task();
-    if (this.#suspect && await room.stored?.tryCheckpoint()) this.#suspect = undefined;
+    if (this.#cause && await room.stored?.tryCheckpoint()) this.#cause = undefined;
   }
 
   /** Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. */
@@ -72,7 +72,7 @@ export class UnsavableSearch {
   /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
   checkContent(content) {
     if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
-    this.#suspect = undefined;
+    this.#cause = undefined;
     this.#next = undefined;
     return content;
   }
@@ -86,10 +86,10 @@ export class UnsavableSearch {
 
   /** Call it when the room has been abandoned because it cannot be saved. */
   gaveUp() {
-    const { api } = this.#room, suspect = this.#suspect;
-    this.#suspect = undefined;
-    if (suspect) this.#router.log.error(`trunkline: skipping ${suspect.name} in room ${api.id}, because the room cannot be saved after it`);
-    suspect?.skip();
+    const { api } = this.#room, cause = this.#cause;
+    this.#cause = undefined;
+    if (cause) this.#router.log.error(`trunkline: skipping ${cause.name} in room ${api.id}, because the room cannot be saved after it`);
+    cause?.skip();
     const { unsavableRooms } = this.#router, { id } = api, candidates = this.saveFailed();
     unsavableRooms.set(id, candidates);
     setTimeout(() => unsavableRooms.get(id) === candidates && unsavableRooms.delete(id), MEMORY_MS).unref();

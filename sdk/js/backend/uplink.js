@@ -22,7 +22,7 @@ const MAX_QUEUED = 64 << 20;
  * arrive, so that a message larger than the window can complete.
  * @param {number} size
  */
-const withheld = (size) => Math.min(size, WINDOW / 2);
+const keptCredit = (size) => Math.min(size, WINDOW / 2);
 
 /**
  * An encoded frame with its cost in credit. `messageSize` is 0 except in a first fragment. `instead` is sent if the queue is dropped.
@@ -129,7 +129,7 @@ export class Uplink {
     if (this.#sendingSize) {
       this.#deliveries ??= new Deliveries();
       const window = this.#deliveries.windowAfter(size, this.tunnel.stale.roundTrip);
-      this.#messageOverdraft = Math.max(window - withheld(this.#sendingSize), 0);
+      this.#messageOverdraft = Math.max(window - keptCredit(this.#sendingSize), 0);
     }
     if (this.#queue.length) this.tunnel.scheduleFlush();
   }
@@ -153,7 +153,7 @@ export class Uplink {
       throw new Error(`the fragments of a message total ${partial.received} bytes, want ${partial.size}`);
     }
     partial.parts.push(Buffer.from(payload));
-    this.#returnCredit(Math.min(payload.length, partial.received - withheld(partial.received)));
+    this.#returnCredit(Math.min(payload.length, partial.received - keptCredit(partial.received)));
     if (flags & MORE) return;
     this.#partial = undefined;
     return Buffer.concat(partial.parts);
@@ -161,7 +161,7 @@ export class Uplink {
 
   /** Gives the node back the credit for a reliable message. @param {number} size */
   consume(size) {
-    this.#returnCredit(withheld(size) + OVERHEAD);
+    this.#returnCredit(keptCredit(size) + OVERHEAD);
   }
 
   /** Drops the queued frames and ignores further frames. Queued Close frames are still sent, because they free their channels. */

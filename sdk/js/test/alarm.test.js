@@ -5,7 +5,7 @@ import { openStore, serve } from "../backend/backend.js";
 import { ALARM, ROOM_STORE } from "../backend/bodies.js";
 import { now } from "../backend/lease.js";
 import { STATE, decodeRecord, encodeRecord } from "../backend/record.js";
-import { HOLD, REFUSED } from "../backend/reminder.js";
+import { PIN, REFUSED } from "../backend/reminder.js";
 import { CLOSE, NOT_OWNER } from "../codec.js";
 import { START, World } from "./alarms.js";
 import { memoryBucket } from "./node.js";
@@ -29,17 +29,17 @@ test("a record with an alarm has the golden bytes", () => {
   assert.throws(() => encodeRecord(STATE, 7n, 3, { alarm: { time: 0, retries: 0 } }), /invalid alarm/);
 });
 
-test("no alarm is committed before its hold, and the room rests after its last commit", async (t) => {
+test("no alarm is committed before its pin, and the room rests after its last commit", async (t) => {
   const { world, backend, room } = await joined(t);
   world.echoes = false;
   const response = await backend.request(setTo(50_000));
   await world.pass(2000);
-  assert.deepEqual([world.take(), response.now.status], [["hold", "hold"], undefined]);
+  assert.deepEqual([world.take(), response.now.status], [["pin", "pin"], undefined]);
   backend.router.rooms.get(2n).suspend();
   await world.pass(2000);
   backend.router.resume(backend.tunnel);
-  assert.deepEqual(world.take(), ["hold"]);
-  await backend.receive({ type: ALARM, size: HOLD });
+  assert.deepEqual(world.take(), ["pin"]);
+  await backend.receive({ type: ALARM, size: PIN });
   for (const ms of [60_000, 70_000]) await backend.request(setTo(ms));
   await world.pass(250);
   assert.deepEqual([world.reports, room.alarm], [[70_000], START + 70_000]);
@@ -47,7 +47,7 @@ test("no alarm is committed before its hold, and the room rests after its last c
   assert.deepEqual(world.take(), ["commit 0 @50000", "commit 0 @60000", "commit 0 @70000", "commit 0 @80000", "rest 80000", "release"]);
 });
 
-test("the wait for a hold ends without a commit when the room is evicted or the backend stops", async (t) => {
+test("the wait for a pin ends without a commit when the room is evicted or the backend stops", async (t) => {
   const world = new World(t), released = [];
   world.echoes = false;
   for (const end of [(backend) => backend.receive({ type: NOT_OWNER }), (backend) => backend.router.evictAll()]) {
@@ -57,11 +57,11 @@ test("the wait for a hold ends without a commit when the room is evicted or the 
     await backend.message((room) => (room.data = 5, setTo(9000)(room)));
     await end(backend);
     await world.pass(2000);
-    assert.deepEqual([world.take(), released.splice(0)], [["hold"], [1]]);
+    assert.deepEqual([world.take(), released.splice(0)], [["pin"], [1]]);
   }
 });
 
-test("after a refused hold, the room commits, stays loaded and asks again", async (t) => {
+test("after a refused pin, the room commits, stays loaded and asks again", async (t) => {
   const world = new World(t), backend = world.backend({}, { releaseAfter: 1000 });
   world.echoes = false;
   await backend.request(setTo(900_000));
@@ -69,9 +69,9 @@ test("after a refused hold, the room commits, stays loaded and asks again", asyn
   assert.match(world.log, /fires only while the room is loaded: the level is too low/);
   world.echoes = true;
   await world.pass(29_000);
-  assert.deepEqual(world.take(), ["commit 0", "hold", "commit 0 @900000"]);
+  assert.deepEqual(world.take(), ["commit 0", "pin", "commit 0 @900000"]);
   await world.pass(2000);
-  assert.deepEqual(world.take(), ["hold", "rest 900000", "release"]);
+  assert.deepEqual(world.take(), ["pin", "rest 900000", "release"]);
 });
 
 test("a room does not rest after a commit with an unknown result", async (t) => {
@@ -84,7 +84,7 @@ test("a room does not rest after a commit with an unknown result", async (t) => 
   backend.router.rooms.get(2n).api.setAlarm(START + 9000);
   await backend.receive({ type: ROOM_STORE }); // a move makes a single try
   await backend.message(assert.fail);
-  assert.deepEqual(world.take(), ["hold", "commit 0 @90000", "commit 0 @9000", "release"]);
+  assert.deepEqual(world.take(), ["pin", "commit 0 @90000", "commit 0 @9000", "release"]);
 });
 
 test("a room that moves commits its alarm, and does not rest", async (t) => {
@@ -93,7 +93,7 @@ test("a room that moves commits its alarm, and does not rest", async (t) => {
   await backend.receive({ type: ROOM_STORE });
   room.setAlarm(START + 5000);
   await world.pass(10_000);
-  assert.deepEqual(world.take(), ["hold", "commit 0 @9000", "release"]);
+  assert.deepEqual(world.take(), ["pin", "commit 0 @9000", "release"]);
   assert.match(world.log, /has left, so setAlarm has no effect/);
 });
 
@@ -103,7 +103,7 @@ test("an alarm fires once, on time by the wall clock, and only under the lease",
   await world.pass(2500);
   assert.deepEqual(seen, []);
   await world.pass(1);
-  assert.deepEqual([seen, world.take()], [[[0, null, { retries: 0 }]], ["hold", "commit 0 @2501", "commit 1"]]);
+  assert.deepEqual([seen, world.take()], [[[0, null, { retries: 0 }]], ["pin", "commit 0 @2501", "commit 1"]]);
 
   await backend.message(setTo(5000));
   const clock = t.mock.method(Date, "now", () => START);
@@ -144,7 +144,7 @@ test("setAlarm works in load, in save, and in a timer during a commit", async (t
   const { create } = world.bucket;
   world.bucket.create = (...args) => (room.setAlarm(START + 70_000), create(...args));
   await backend.message((room) => room.release());
-  assert.deepEqual(world.take().slice(0, 2), ["hold", "commit x @50000"]);
+  assert.deepEqual(world.take().slice(0, 2), ["pin", "commit x @50000"]);
   assert.equal((await openStore(memoryBucket(world.files), "2", 9n)).state.alarm.time, START + 70_000);
   assert.equal(world.log, "");
 });
@@ -170,7 +170,7 @@ test("a wake loads a room, which rests again after its alarm", async (t) => {
   const backend = world.backend({ request: assert.fail, alarm: (room) => (room.data++, setTo(99_000)(room)) }, { releaseAfter: 100 });
   assert.equal((await backend.wake()).now.status, 204);
   await world.pass(2499);
-  assert.deepEqual(world.take(), ["hold"]);
+  assert.deepEqual(world.take(), ["pin"]);
   await world.pass(1);
   await world.pass(1000);
   assert.deepEqual(world.take(), ["commit 1 @99000", "rest 99000", "release"]);
@@ -201,7 +201,7 @@ test("a failing alarm runs seven times, and none of its changes is stored", asyn
     await world.backend(handlers).wake();
     await world.pass(Math.min(pause, 1000));
     const next = retries < 6 ? ` @${2 ** (retries + 2) * 1000 - 2000}${"!".repeat(retries + 1)}` : "";
-    assert.deepEqual(world.take(), ["hold", `commit 0${next}`, "release"]);
+    assert.deepEqual(world.take(), ["pin", `commit 0${next}`, "release"]);
   }
   await world.backend(handlers).wake();
   await world.pass(60_000);
@@ -217,7 +217,7 @@ test("a backend without the handler alarm keeps the room and its alarm", async (
   await backend.join();
   await backend.message((room) => room.data++);
   await world.pass(5000);
-  assert.deepEqual(world.take(), ["hold", "commit 1 @0"]);
+  assert.deepEqual(world.take(), ["pin", "commit 1 @0"]);
   assert.equal(world.log.match(/no handler alarm/g).length, 1);
 });
 
@@ -225,7 +225,7 @@ test("a failing alarm keeps the changes before it", async (t) => {
   const { world, room } = await joined(t, { alarm: () => assert.fail() });
   await room.do(() => (room.data = 7, setTo(10)(room)));
   await world.pass(10);
-  assert.deepEqual(world.take(), ["hold", "commit 7 @10", "commit 7 @2010!", "release"]);
+  assert.deepEqual(world.take(), ["pin", "commit 7 @10", "commit 7 @2010!", "release"]);
 });
 
 test("releaseAfter counts from the last session or request, despite wakes and room.do", async (t) => {
@@ -250,7 +250,7 @@ test("a backend that stops lets only its empty rooms rest", async (t) => {
   await backend.receive({ type: CLOSE, code: 1000 });
   const rested = backend.router.restEmptyRooms();
   await world.pass();
-  assert.deepEqual(world.take(), ["hold", "commit 0 @90000", "rest 90000", "release"]);
+  assert.deepEqual(world.take(), ["pin", "commit 0 @90000", "rest 90000", "release"]);
   await backend.receive({ type: NOT_OWNER });
   await rested;
 });

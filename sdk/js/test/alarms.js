@@ -4,14 +4,14 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { format } from "node:util";
 import { ALARM } from "../backend/bodies.js";
 import { STATE, decodeRecord } from "../backend/record.js";
-import { HOLD } from "../backend/reminder.js";
+import { PIN } from "../backend/reminder.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
 import { ANONYMOUS, WAKE, startRequests } from "./http.js";
 import { memoryBucket } from "./node.js";
 import { open } from "./router.js";
 
 export const START = 1_800_000_000_000;
-const KINDS = ["", "hold", "report", "rest"];
+const KINDS = ["", "pin", "report", "rest"];
 
 /** The store and the clock that a room's backends share. Times in `events` count from START. */
 export class World {
@@ -20,7 +20,7 @@ export class World {
   events = [];
   reports = [];
   log = "";
-  /** Whether the node echoes each hold. */
+  /** Whether the node echoes each pin. */
   echoes = true;
   #epoch = 0n;
 
@@ -73,7 +73,7 @@ export class World {
       if (kind === "report") this.reports.push(time);
       else if (kind) this.events.push(kind === "rest" ? `rest ${time}` : kind);
       else if (frame.type === ROOM_RELEASE) this.events.push("release");
-      if (kind === "hold" && this.echoes) queueMicrotask(() => receive({ type: ALARM, size: HOLD }));
+      if (kind === "pin" && this.echoes) queueMicrotask(() => receive({ type: ALARM, size: PIN }));
       return Array.prototype.push.call(frames, frame);
     };
     const then = async (result) => (await this.pass(), result);

@@ -7,13 +7,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { fetchRoom } from "../backend/backend.js";
-import { INTERVAL_MS, Patience, Survey } from "../backend/homing.js";
+import { Backoff, INTERVAL_MS, Survey } from "../backend/homing.js";
 import { BackendRegion } from "../backend/region.js";
 import { App, BINARY, startNode, until } from "./node.js";
 
 /** Runs rounds until a node is chosen, or for an hour. Each node maps a time to its round trip, or to undefined while it is not ready. */
 function survey(own, nodes) {
-  const results = new Survey(), wait = new Patience().wait();
+  const results = new Survey(), wait = new Backoff().wait();
   let probes = 0;
   for (let at = INTERVAL_MS; at < 3_600_000; at += INTERVAL_MS) {
     for (const address of results.due(at, Object.keys(nodes), own)) {
@@ -45,11 +45,11 @@ test("a node that is hardly nearer is not chosen, and is rarely probed", () => {
 
 test("each return that does not last doubles the wait", (t) => {
   t.mock.method(Math, "random", () => 0);
-  const patience = new Patience();
+  const backoff = new Backoff();
   const waits = [60, 60, 60, 60, 60, 60, 120].map((seconds) => {
-    patience.returned(0);
-    patience.lost(1000 * seconds);
-    return patience.wait() / 1000;
+    backoff.returned(0);
+    backoff.lost(1000 * seconds);
+    return backoff.wait() / 1000;
   });
   assert.deepEqual(waits, [14, 28, 56, 112, 224, 224, 7]);
 });

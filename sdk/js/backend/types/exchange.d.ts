@@ -49,7 +49,7 @@ export declare class Exchange {
     handle(frame: Required<Frame>): void;
     /** Returns the request's body, and gives the node back its credit. */
     takeBody(): Buffer;
-    /** Holds the response that `send` will send. @param {Reply} reply */
+    /** Keeps the response that `send` will send. @param {Reply} reply */
     prepare(reply: Reply): this;
     /** Sends the response. Its head, and a whole body, are queued before the call returns. */
     send(): void;

@@ -7,7 +7,7 @@ export declare const isNearer: (a: number, b: number) => boolean;
 /** Returns the time from a tunnel's start to its first round. It is random, because backends lose a node together. */
 export declare const firstDelay: () => number;
 /** Keeps a backend from following a node that flaps. It outlives the backend's tunnels. */
-export declare class Patience {
+export declare class Backoff {
     #private;
     /** Draws the time for which a node must have been ready before the next return. */
     wait(): number;

@@ -31,7 +31,7 @@ declare class Attempt {
     constructor(dialer: Dialer, origin: Target, timeout: number, at?: string);
     cancel(): void;
 }
-/** Dials the learned nodes in the background, so that unreachable ones do not hold up the configured addresses. */
+/** Dials the learned nodes in the background, so that unreachable ones do not delay the configured addresses. */
 export declare class NodeDialer {
     #private;
     /** @param {import("node:tls").ConnectionOptions} options */

@@ -5,10 +5,10 @@ import type { RoomState } from "./room.js";
 /** @import { Log } from "./backend.js" */
 /** @import { RoomState } from "./room.js" */
 /** The kinds of Alarm frames. */
-export declare const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
+export declare const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
 /**
  * The backend's side of a room's reminder, with which the cluster loads the room for its alarm. While the store has an alarm, the
- * cluster must have a reminder that is not later. A held reminder is due at once, so it covers every alarm of a loaded room.
+ * cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers every alarm of a loaded room.
  */
 export declare class Reminder {
     #private;
@@ -23,10 +23,10 @@ export declare class Reminder {
     /** Whether the store has an alarm for which the cluster may never load the room again. */
     get missing(): boolean;
     /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only the commit in flight may call it. */
-    hold(): Promise<void>;
+    pin(): Promise<void>;
     /** Records the alarm that the store has, after a load or a commit. */
     stored(time?: number): void;
-    /** Handles the node's answer to a hold. @param {Required<Frame>} frame */
+    /** Handles the node's answer to a pin. @param {Required<Frame>} frame */
     receive({ size: kind, payload }: Required<Frame>): void;
     /** Repeats on a new tunnel what the node may have lost with the old one. */
     resume(): void;

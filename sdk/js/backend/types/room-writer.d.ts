@@ -23,9 +23,9 @@ export declare class RoomWriter {
      * disconnect them. If another backend works, the node takes the room once this one has failed.
      * @param {AbortSignal} signal aborts when the room leaves
      */
-    openPatiently(signal: AbortSignal): Promise<State>;
+    openWithRetries(signal: AbortSignal): Promise<State>;
     /** @param {State} state */
     commit(state: State): Promise<void>;
-    /** Resolves when the room's files are gone, because they hold its data. @param {Buffer} keys */
+    /** Resolves when the room's files are gone, because they contain its data. @param {Buffer} keys */
     delete(keys: Buffer): Promise<void>;
 }

@@ -17,7 +17,7 @@ export type Limits = {
     saveEvery?: number;
     pauseAfter?: number;
 };
-/** Holds the backend's rooms, and passes each frame to its room. */
+/** Has the backend's rooms, and passes each frame to its room. */
 export declare class Router {
     #private;
     store: StoreMonitor | undefined;
@@ -33,8 +33,8 @@ export declare class Router {
     rooms: Map<bigint, RoomState>;
     /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
     stopping: boolean;
-    /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
-    intake: "open" | "held" | "refused";
+    /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "paused" | "refused"} */
+    intake: "open" | "paused" | "refused";
     /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
     unsavableRooms: Map<string, import("./unsavable.js").Candidates>;
     /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */

@@ -1,6 +1,6 @@
 import type { Log } from "./backend.js";
 import type { Target } from "./dial.js";
-import type { Patience } from "./homing.js";
+import type { Backoff } from "./homing.js";
 import type { Dialed, NodeDialer } from "./nodes.js";
 import type { BackendRegion } from "./region.js";
 import type { Tunnel } from "./tunnel.js";
@@ -15,7 +15,7 @@ export type SeekerContext = {
     targets: Target[];
     nodes: NodeDialer;
     region: BackendRegion;
-    patience: Patience;
+    backoff: Backoff;
     stayAtNode: boolean;
     stopped: AbortSignal;
     log: Log;

@@ -1,13 +1,13 @@
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "./router.js";
-export type Suspect = {
+export type Input = {
     name: string;
     skip: () => void;
 };
 export type Candidates = Map<string, number>;
 /**
  * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
- * calls `save` before and after each. One is guilty if `save` has worked just before it, and never again until the room gives up.
+ * calls `save` before and after each. One is the cause if `save` has worked just before it, and never again until the room gives up.
  * sdk/room_unsavable.go is its twin.
  */
 export declare class UnsavableSearch {
@@ -20,8 +20,8 @@ export declare class UnsavableSearch {
     watches(client: string, seq: number): boolean;
     /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */
     start(): void;
-    /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Suspect} suspect */
-    watch(task: Task, suspect: Suspect): Promise<void>;
+    /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Input} input */
+    watch(task: Task, input: Input): Promise<void>;
     /** Takes each result of `save`, and throws if no store would. @param {Buffer} content */
     checkContent(content: Buffer): Buffer;
     /** Notes the messages that precede the first failure in a row, and returns them. No later one can be its cause. */
