@@ -16,7 +16,7 @@ var jsMutants = []mutant{
 	{"JS: a lease ignores a wall clock that is set back", "sdk/js/backend/lease.js", "performance.now() < this.#monotonic", "true", "lease", "set back"},
 	{"JS: an opener seals the room", "sdk/js/backend/store.js", "name: recordName(last + 1)", "name: recordName(last + 2)", "store", "no stale commit"},
 	{"JS: an opener stops at a higher epoch", "sdk/js/backend/store.js", "newest.epoch > epoch", "false", "store", "no stale commit"},
-	{"JS: an opener's seal is the newest record", "sdk/js/backend/store.js", "older.pop() !== last + 1", "!older.pop()", "store", "no stale commit"},
+	{"JS: an opener's seal is the newest record", "sdk/js/backend/store.js", "highest !== last + 1", "!highest", "store", "no stale commit"},
 	{"JS: a commit needs a free number", "sdk/js/backend/store.js", "!stored ||", "", "store", "no stale commit"},
 	{"JS: a commit needs the writer's seal", "sdk/js/backend/store.js", "?.equals(this.#seal.data)", " && false", "store", "no stale commit"},
 	{"JS: a number gets only one content", "sdk/js/backend/store.js", "if (this.#pending)", "if (false)", "store", "lost response"},

@@ -108,7 +108,9 @@ export class RoomAlarm {
     }
     if (!stored || this.#left > 0) return this.schedule();
     room.commits?.hurry(); // each commit restarts the timer
-    if (!this.#ready || !await stored.tryCheckpoint()) return; // a failure of the handler must not lose earlier changes
+    if (!this.#ready) return;
+    const checkpoint = await stored.tryCheckpoint(); // a failure of the handler must not lose earlier changes
+    if (!checkpoint) return;
     await room.trace.begin("alarm", { index: stored.committed.alarm?.time });
     await room.awaitLease();
     if (this.#left > 0) return this.schedule();
@@ -124,7 +126,8 @@ export class RoomAlarm {
       try {
         await room.failures.call("alarm", () => this.#router.handlers.alarm?.(room.api, { retries: alarm.retries }));
       } catch (error) {
-        if (!await room.failures.report("alarm", error)) throw error;
+        const goesOn = await room.failures.report("alarm", error);
+        if (!goesOn) throw error;
       }
       room.trace.end();
       stored.requireWrite(); // the handler may have set the same time again

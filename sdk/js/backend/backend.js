@@ -278,7 +278,10 @@ export class Backend {
       const scale = 2 ** Math.floor(failures / targets.length);
       const { attached, address, dialed, error } = await this.#attach(targets, timeout);
       if (signal.aborted) return;
-      if (error instanceof CloseError && error.code === UNKNOWN_SECRET && this.#secret.advance()) continue;
+      if (error instanceof CloseError && error.code === UNKNOWN_SECRET) {
+        const hasAnother = this.#secret.advance();
+        if (hasAnother) continue;
+      }
       if (error instanceof CloseError && error.code in REJECTIONS) {
         // Another cluster may have a learned address by now, and must not stop the backend.
         if (dialed?.learned && !attached) this.#nodes.forget(dialed);
@@ -427,7 +430,8 @@ export class Backend {
    * @param {boolean} [probe] ask the node before registering
    */
   async #open(targets, timeout, old, probe) {
-    const target = targets[this.#attempts++ % targets.length];
+    const target = targets[this.#attempts % targets.length];
+    this.#attempts++;
     const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout);
     if (!(result instanceof Error) && !probe) await this.#settleRequests(old);
     return this.#register(result, target, { timeout, old, probe });

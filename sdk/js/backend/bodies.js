@@ -101,7 +101,8 @@ export const encodeProbe = () => Buffer.concat([encodeHello(FEATURES), encode({ 
 export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, takesNodeRegion, texts }, rooms) {
   const numbers = Buffer.alloc(16);
   const extra = (/** @type {bigint} */ id, value = 0) => value ? [{ id, epoch: BigInt(value) }] : [];
-  rooms = [...rooms, ...extra(GRACE_ROOM, grace), ...extra(STORE_ROOM, storeID), { id: ATTEMPT_ROOM, epoch: ++attempts }];
+  attempts++;
+  rooms = [...rooms, ...extra(GRACE_ROOM, grace), ...extra(STORE_ROOM, storeID), { id: ATTEMPT_ROOM, epoch: attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
   const hello = encodeHello(FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0) | (storeID ? FEATURE_FIND_ROOMS : 0)
@@ -139,7 +140,12 @@ export function decodeRegistered(payload) {
 export function decodeJoin(payload) {
   const body = Buffer.from(payload);
   let at = 0;
-  const readField = () => body.subarray(at + 2, at += 2 + body.readUInt16BE(at)), readText = () => String(readField());
+  const readField = () => {
+    const start = at + 2;
+    at = start + body.readUInt16BE(at);
+    return body.subarray(start, at);
+  };
+  const readText = () => String(readField());
   const [roomName, userName, data, address, transport] = Array.from({ length: 5 }, readText);
   const rtt = body.readUInt32BE(at);
   at += 4;

@@ -174,12 +174,15 @@ export class Committer {
 
   /** Resolves when the room's changes are committed, or when the room must end. */
   async saveWithRetries() {
-    if (!await this.#trySave()) await this.#stall(CAUSES.save, this.#retrySave());
+    const done = await this.#trySave();
+    if (!done) await this.#stall(CAUSES.save, this.#retrySave());
   }
 
   async #retrySave() {
-    do await sleep(SAVE_INTERVAL_MS);
-    while (!await this.#trySave());
+    for (let done = false; !done;) {
+      await sleep(SAVE_INTERVAL_MS);
+      done = await this.#trySave();
+    }
   }
 
   /** Resolves with false if a later attempt may commit what this one could not. */

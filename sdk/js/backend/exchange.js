@@ -140,6 +140,7 @@ export class Exchange {
   /** @param {Uint8Array} payload */
   #write(payload) {
     this.#window.sent(payload.length);
-    this.uplink.sendMessage({ type: DATA, flags: 0, channel: this.id, seq: ++this.#lastSent, payload });
+    this.#lastSent++;
+    this.uplink.sendMessage({ type: DATA, flags: 0, channel: this.id, seq: this.#lastSent, payload });
   }
 }

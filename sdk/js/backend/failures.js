@@ -62,14 +62,17 @@ export class Failures {
     this.#logLimited(`unhandled rejection in ${nameOf(handler)} of room ${room.api.id}`, error);
     if (handler === "error" || handler === "release") return;
     if (handler === "join") session?.close(1011);
-    room.enqueue(() => room.runsHandlers && this.#recoverFromRejection(handler, error, session));
+    room.enqueue(() => {
+      if (room.runsHandlers) return this.#recoverFromRejection(handler, error, session);
+    });
   }
 
   /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
   async #recoverFromRejection(handler, error, session) {
     const room = this.#room, key = `${room.id} ${handler}`;
     if (this.#router.handlers.error) room.stored?.markChanged();
-    if (await this.#ask(handler, error, session)) return;
+    const goesOn = await this.#ask(handler, error, session);
+    if (goesOn) return;
     if (handler === "request" && !room.stored) return; // as after its exception
     const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
     recentRejections.set(this.#router, recent);
@@ -99,7 +102,10 @@ export class Failures {
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async recover(handler, error, session) {
-    if (this.#router.handlers.error && await this.report(handler, error, session)) return true;
+    if (this.#router.handlers.error) {
+      const goesOn = await this.report(handler, error, session);
+      if (goesOn) return true;
+    }
     this.giveUp(handler, error);
     // These would throw again in the reloaded room without any client's doing. The release waits behind this task.
     if (handler === "every" || handler === "rejoined") await sleep(Math.max(this.#room.acceptedAt + MIN_ROOM_AGE_MS - performance.now(), 0));

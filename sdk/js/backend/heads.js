@@ -38,7 +38,11 @@ export class RequestHead {
   /** @param {Buffer} bytes */
   constructor(bytes) {
     let at = 1;
-    const [method, target, lines] = Array.from({ length: 3 }, () => bytes.subarray(at + 2, at += 2 + bytes.readUInt16BE(at)));
+    const [method, target, lines] = Array.from({ length: 3 }, () => {
+      const start = at + 2;
+      at = start + bytes.readUInt16BE(at);
+      return bytes.subarray(start, at);
+    });
     if (at !== bytes.length) throw new Error("the head of a request has the wrong length");
     this.ownHost = Boolean(bytes[0] & OWN_HOST);
     this.anonymous = Boolean(bytes[0] & ANONYMOUS);

@@ -94,7 +94,8 @@ export class Player {
     let found;
     await this.#journal.until(`${wanted} to ${quote(this.user)}`, () => {
       while (this.#read < this.#messages.length) {
-        const data = this.#messages[this.#read++];
+        const data = this.#messages[this.#read];
+        this.#read++;
         found = DECODERS[this.#format](data);
         if (match instanceof RegExp ? String(data).search(match) >= 0 : matches(found, match)) return true;
       }

@@ -90,7 +90,8 @@ export class StoreMonitor {
       this.#idle = !writes && !hasRooms();
       if (this.#idle) continue;
       this.#health.setDoubt(wasIdle && this.#requested);
-      this.#mustWrite = this.#requested = false;
+      this.#mustWrite = false;
+      this.#requested = false;
       const start = performance.now();
       try {
         await this.#check(writes);

@@ -81,7 +81,10 @@ class Search {
   async #run(connect, preferred, avoided) {
     const addresses = [...preferred, ...avoided];
     for (let next = 0, late = false; !this.ended && (next < addresses.length || this.#pending.size);) {
-      if (next < addresses.length && (next !== preferred.length || late || !this.#pending.size)) this.#pending.add(connect(addresses[next++]));
+      if (next < addresses.length && (next !== preferred.length || late || !this.#pending.size)) {
+        this.#pending.add(connect(addresses[next]));
+        next++;
+      }
       const results = [...this.#pending].map(async (attempt) => ({ attempt, result: await attempt.result }));
       const first = await waitAtMost(next === preferred.length ? AVOIDED_STAGGER_MS : STAGGER_MS, Promise.race(results));
       late = !first && next === preferred.length;
@@ -193,12 +196,14 @@ export class NodeDialer {
    * @returns {Promise<Dialed | Error>}
    */
   async dial(target, timeout) {
-    const attempt = this.#attempt = new Attempt(this.#dialer, target, timeout);
+    const attempt = new Attempt(this.#dialer, target, timeout);
+    this.#attempt = attempt;
     let own = await waitAtMost(HEAD_START_MS, attempt.result), found;
     if (!own) {
       const search = this.#startSearch();
       own = await Promise.race([attempt.result, search.settled]) ?? undefined;
-      if (!own && !(found = search.take())) own = await attempt.result;
+      if (!own) found = search.take();
+      if (!own && !found) own = await attempt.result;
     }
     if (own instanceof Error || own && this.#avoided.includes(own.remote)) found = await this.#awaitSearch(!(own instanceof Error));
     this.#attempt = undefined;
@@ -222,6 +227,7 @@ export class NodeDialer {
     if (this.#search && !this.#search.ended) return this.#search;
     const origin = /** @type {Target} */ (this.#origin), preferred = this.#learned.filter((address) => !this.#avoided.includes(address));
     const connect = (/** @type {string} */ at) => new Attempt(this.#dialer, origin, SEARCH_MS, at);
-    return this.#search = this.#stopped ? new Search(connect, [], []) : new Search(connect, preferred, this.#avoided);
+    this.#search = this.#stopped ? new Search(connect, [], []) : new Search(connect, preferred, this.#avoided);
+    return this.#search;
   }
 }

@@ -102,7 +102,8 @@ export function decodeRecord(data, folder) {
   const lists = [[], []];
   let at = HEADER_SIZE;
   for (const list of lists) {
-    if ((at += 4) > body.length) return;
+    at += 4;
+    if (at > body.length) return;
     for (let count = body.readUInt32BE(at - 4); count > 0; count--) {
       if (at + MESSAGE_SIZE > body.length) return;
       const end = at + MESSAGE_SIZE + body.readUInt16BE(at + 24);
@@ -111,14 +112,25 @@ export function decodeRecord(data, folder) {
     }
   }
   let requests, alarm;
-  for (let count = magic === MAGIC_SECTIONS ? body[at++] : 0, previous = 0; count > 0; count--) {
+  let sections = 0;
+  if (magic === MAGIC_SECTIONS) {
+    sections = body[at];
+    at++;
+  }
+  for (let previous = 0; sections > 0; sections--) {
     if (at + 5 > body.length) return;
-    const tag = body[at], section = body.subarray(at + 5, at += 5 + body.readUInt32BE(at + 1));
+    const tag = body[at], start = at + 5;
+    at = start + body.readUInt32BE(at + 1);
+    const section = body.subarray(start, at);
     if (tag > ALARM) throw tooNew();
     if (tag <= previous) return;
     previous = tag;
-    if (tag === REQUESTS) requests = section;
-    else if (!(alarm = decodeAlarm(section))) return;
+    if (tag === REQUESTS) {
+      requests = section;
+    } else {
+      alarm = decodeAlarm(section);
+      if (!alarm) return;
+    }
   }
   if (at > body.length || kind !== SEAL && kind !== STATE) return;
   const epoch = body.readBigUInt64BE(5), [handled, failed] = lists, connected = cutConnected(failed, epoch);

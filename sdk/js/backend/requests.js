@@ -90,7 +90,13 @@ export class RoomRequests {
   async settle(ms) {
     if (this.#isSettled()) return;
     let watcher = () => {};
-    await waitAtMost(ms, new Promise((resolve) => this.#watchers.add(watcher = () => this.#isSettled() && resolve(null))));
+    const settled = new Promise((resolve) => {
+      watcher = () => {
+        if (this.#isSettled()) resolve(null);
+      };
+    });
+    this.#watchers.add(watcher);
+    await waitAtMost(ms, settled);
     this.#watchers.delete(watcher);
   }
 
@@ -207,11 +213,15 @@ export class RoomRequests {
     const { stored, expiry } = this.#room, { head } = exchange, body = exchange.takeBody();
     const identity = stored && identify(head, caller, body), replayed = identity && stored.keyed.replay(identity);
     if (!replayed) stored?.markChanged();
-    let reply;
+    let reply = replayed;
     try {
-      reply = replayed ?? await this.#call(exchange.request = head.toRequest(body, exchange.signal), caller, head);
+      if (!reply) {
+        exchange.request = head.toRequest(body, exchange.signal);
+        reply = await this.#call(exchange.request, caller, head);
+      }
     } catch (error) {
-      if (!await this.#recover(exchange, error)) return undefined;
+      const goesOn = await this.#recover(exchange, error);
+      if (!goesOn) return undefined;
       if (!head.anonymous) expiry.admitRequest();
       if (identity) stored.addKeyed(identity, failedReply()); // the room keeps the changes, so it must keep the key
       return failedReply();
@@ -251,8 +261,9 @@ export class RoomRequests {
       return goesOn;
     }
     const clientLeft = exchange.signal.aborted && error === exchange.signal.reason;
-    if (clientLeft || await failures.report("request", error)) return true;
-    failures.log("request", error);
-    return false;
+    if (clientLeft) return true;
+    const goesOn = await failures.report("request", error);
+    if (!goesOn) failures.log("request", error);
+    return goesOn;
   }
 }

@@ -9,12 +9,12 @@ import { Deletion } from "./deletion.js";
 import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
-import { Sessions } from "./sessions.js";
 import { Queue } from "./queue.js";
 import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { LAST_WAIT_MS, RoomRequests } from "./requests.js";
+import { Sessions } from "./sessions.js";
 import { CAUSES } from "./stalls.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
@@ -135,7 +135,7 @@ export class RoomState {
 
   async #runTasks() {
     let sliceEnd = performance.now() + TIME_SLICE_MS;
-    for (let task; (task = this.#inbox.shift());) {
+    for (let task = this.#inbox.shift(); task; task = this.#inbox.shift()) {
       if (this.uplink.congested) await this.#router.stalls.during(this, CAUSES.congestion, this.uplink.drained());
       if (this.commits?.behind) await this.commits.catchUp();
       if (this.stored?.checkpointDue || this.requests.isKeyed(task)) this.requests.before = await this.stored?.tryCheckpoint();
@@ -161,7 +161,9 @@ export class RoomState {
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
+    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health) return;
+    this.#heartbeatsInTask++;
+    if (this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
   }
 

@@ -149,7 +149,9 @@ export class Router {
   async commitRooms() {
     for (const room of this.rooms.values()) this.stalls.beginRelease(room);
     await Promise.all([...this.rooms.values()].filter((room) => room.commits).map((room) => {
-      room.enqueue(() => room.phase === "active" && room.commits?.saveWithRetries());
+      room.enqueue(() => {
+        if (room.phase === "active") return room.commits?.saveWithRetries();
+      });
       return room.idle();
     }));
   }
@@ -200,7 +202,8 @@ export class Router {
 
   /** @param {Required<Frame>} frame */
   #trace(frame) {
-    if (logPostponement(frame, this.log)) return;
+    const logged = logPostponement(frame, this.log);
+    if (logged) return;
     const room = this.#find(frame);
     if (room) room.trace.receive(frame);
     else this.#earlyTraces.set(frame.room, [...this.#earlyTraces.get(frame.room) ?? [], frame]);

@@ -64,7 +64,8 @@ export class SessionState {
   addChannel(channel) {
     clearTimeout(this.resumeTimer);
     this.resumeTimer = undefined;
-    if (this.channels.push(channel) > MAX_CHANNELS) this.channels.shift()?.close(1001);
+    this.channels.push(channel);
+    if (this.channels.length > MAX_CHANNELS) this.channels.shift()?.close(1001);
     // A lower first number marks a late Open from the client's previous node, unless all other channels have closed.
     if (!this.channel || this.channels.length === 1 || channel.firstSeq >= this.channel.firstSeq) this.#useChannel(channel);
   }
@@ -83,7 +84,11 @@ export class SessionState {
   send(payload, unreliable) {
     const { channel } = this;
     if (this.closed || !this.room.canSend) return false;
-    if (unreliable) return Boolean(channel?.send(++channel.lastUnreliable, payload, UNRELIABLE));
+    if (unreliable) {
+      if (!channel) return false;
+      channel.lastUnreliable++;
+      return Boolean(channel.send(channel.lastUnreliable, payload, UNRELIABLE));
+    }
     this.sent.add(payload, this.room.keepLimit);
     for (const each of this.channels) each.send(this.sent.last, payload);
     return true;
@@ -130,7 +135,8 @@ export class Channel {
     this.session = session;
     this.id = open.channel;
     this.connection = `${open.node}/${open.conn}`;
-    this.firstSeq = this.#nextSeq = open.seq;
+    this.firstSeq = open.seq;
+    this.#nextSeq = open.seq;
     uplink.channels.add(this);
     uplink.tunnel.channels.set(this.id, this);
   }
@@ -166,7 +172,8 @@ export class Channel {
   /** Sends the scheduled acknowledgement, if any. */
   acknowledge() {
     const { tunnel } = this.uplink;
-    if (!tunnel.unacknowledged.delete(this) || this.closeSent) return;
+    const wasScheduled = tunnel.unacknowledged.delete(this);
+    if (!wasScheduled || this.closeSent) return;
     if (tunnel.features & FEATURE_OUTCOMES) this.#sendLost();
     tunnel.send({ type: ACK, channel: this.id, seq: this.session.lastCompleted });
   }

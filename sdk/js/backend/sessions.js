@@ -70,7 +70,8 @@ export class Sessions {
     const user = String(frame.user), key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
     let session = this.byKey.get(key);
     if (!session || session.closed) {
-      this.byKey.set(key, session = new SessionState(this.#room, key, user, info));
+      session = new SessionState(this.#room, key, user, info);
+      this.byKey.set(key, session);
       session.api.joinedByID = !roomName;
       session.api.request = head?.toRequest();
       session.resumed = resumed;
@@ -93,7 +94,10 @@ export class Sessions {
       return this.closeSession(session, pendingClose);
     }
     channel.start();
-    if (!session.joined) return this.#room.enqueue(channel.joinTask = () => this.#joinWatched(channel, resumed));
+    if (!session.joined) {
+      channel.joinTask = () => this.#joinWatched(channel, resumed);
+      return this.#room.enqueue(channel.joinTask);
+    }
     channel.accept();
     this.queueReconnect(channel);
   }
@@ -163,7 +167,9 @@ export class Sessions {
     if (!message) return;
     const size = message.length;
     if (!(flags & UNRELIABLE)) {
-      if (channel.closeSent || !channel.checkSequence(seq)) return channel.uplink.consume(size);
+      if (channel.closeSent) return channel.uplink.consume(size);
+      const accepted = channel.checkSequence(seq);
+      if (!accepted) return channel.uplink.consume(size);
       return this.#room.enqueue(() => this.#handleWatched(channel, message, seq).then(() => channel.uplink.consume(size)));
     }
     if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
@@ -189,7 +195,8 @@ export class Sessions {
     const skipped = trace.skips(session.key, seq);
     if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq }, session.resumed);
     if (!this.#isCurrent(channel) || !session.joined) return;
-    const isNew = (stored ? stored.admit(session, seq) : !seq || seq > session.lastHandled) && !skipped;
+    const admitted = stored ? stored.admit(session, seq) : !seq || seq > session.lastHandled;
+    const isNew = admitted && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
     const running = isNew ? this.#callMessage(session, message, seq) : undefined;
     const closeError = running && await running;
@@ -257,7 +264,9 @@ export class Sessions {
     if (!silent) session.rtt = micros / 1000;
     if (silent === channel.silent) return;
     channel.silent = silent;
-    this.#room.enqueue(() => this.#isCurrent(channel) && channel === session.channel && this.#setConnected(session, !silent));
+    this.#room.enqueue(() => {
+      if (this.#isCurrent(channel) && channel === session.channel) return this.#setConnected(session, !silent);
+    });
   }
 
   /** Closes a session after the acknowledgement of its handled messages. @param {SessionState} session @param {CloseError} error */
@@ -280,9 +289,7 @@ export class Sessions {
       if (session.channel !== channel) return;
       if (!mayResume || !session.joined || session.closed) return this.#endSession(session);
       session.channel = undefined;
-      const timer = session.resumeTimer = setTimeout(() => {
-        this.#room.enqueue(() => session.resumeTimer === timer && this.#endSession(session));
-      }, this.#router.limits.rejoinWait).unref();
+      this.#endUnlessResumed(session);
       return this.#setConnected(session, false);
     };
     const missedClose = mayResume && this.#pendingCloses.get(session.key)?.code !== 1006; // the node's reply repeats the code
@@ -293,6 +300,15 @@ export class Sessions {
     if (!joinTask || session.hasMessages || this.present.has(session.api) || this.#room.backlog < BACKLOG) return this.#room.enqueue(finish);
     this.#room.dequeue(joinTask);
     finish();
+  }
+
+  /** @param {SessionState} session */
+  #endUnlessResumed(session) {
+    const end = () => {
+      if (session.resumeTimer === timer) return this.#endSession(session);
+    };
+    const timer = setTimeout(() => this.#room.enqueue(end), this.#router.limits.rejoinWait).unref();
+    session.resumeTimer = timer;
   }
 
   /** @param {SessionState} session @param {CloseError} error */
@@ -315,7 +331,9 @@ export class Sessions {
   #rememberClose({ key, sent }, error) {
     remember(this.#pendingCloses, key, error);
     this.#lastMessages.set(key, sent);
-    setTimeout(() => this.#lastMessages.get(key) === sent && this.#lastMessages.delete(key), this.#router.limits.rejoinWait).unref();
+    setTimeout(() => {
+      if (this.#lastMessages.get(key) === sent) this.#lastMessages.delete(key);
+    }, this.#router.limits.rejoinWait).unref();
   }
 
   /** @param {SessionState} session */
@@ -332,7 +350,8 @@ export class Sessions {
 
   /** @param {SessionState} session */
   async #leave(session) {
-    if (!this.present.delete(session.api)) return;
+    const wasPresent = this.present.delete(session.api);
+    if (!wasPresent) return;
     session.connected = false;
     this.#room.rejoins.changed();
     this.#room.commits?.left(session.key);
@@ -373,7 +392,8 @@ export class Sessions {
       }
     }
     if (this.#room.uplink.ended) return !unreliable;
-    const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : ++this.#lastBroadcast;
+    if (!unreliable) this.#lastBroadcast++;
+    const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : this.#lastBroadcast;
     // A frame can exclude one channel, so the session's other channels leave the room's broadcasts for that frame.
     const older = !unreliable && excluded?.joined && this.#room.uplink.tunnel.resumes ? excluded.channels.slice(0, -1) : [];
     for (const each of older) this.#room.uplink.send({ type: SEQUENCE, channel: each.id, seq: 0, index: 0 });
@@ -409,7 +429,10 @@ export class Sessions {
   /** Call it when the room has a new tunnel. */
   resume() {
     const { uplink } = this.#room;
-    if (this.#suspended.size) setTimeout(() => uplink.ended || this.#forEachMissing((session) => this.#setConnected(session, false)), RESUME_MS).unref();
+    if (!this.#suspended.size) return;
+    setTimeout(() => {
+      if (!uplink.ended) this.#forEachMissing((session) => this.#setConnected(session, false));
+    }, RESUME_MS).unref();
   }
 
   /** Ends the sessions that have not resumed on the current tunnel. */
@@ -420,6 +443,10 @@ export class Sessions {
   /** Queues a task for each session that has not resumed on the current tunnel. @param {(session: SessionState) => unknown} task */
   #forEachMissing(task) {
     const { uplink } = this.#room;
-    for (const session of this.#suspended) this.#room.enqueue(() => !uplink.ended && !session.channel && task(session));
+    for (const session of this.#suspended) {
+      this.#room.enqueue(() => {
+        if (!uplink.ended && !session.channel) return task(session);
+      });
+    }
   }
 }

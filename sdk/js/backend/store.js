@@ -149,12 +149,14 @@ export async function openStore(bucket, room, epoch) {
     const current = newest.kind === SEAL ? newest.base : last;
     const { requests } = /** @type {State} */ (current ? {} : newest.state); // the keys of a deleted room pass from seal to seal
     const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16), requests }) };
-    if (!await bucket.create(folder, seal.name, seal.data)) continue;
+    const sealed = await bucket.create(folder, seal.name, seal.data);
+    if (!sealed) continue;
     // Equal bytes could pass for a retry of the first write.
     const overwrites = !checked.has(bucket) && await bucket.create(folder, seal.name, encodeRecord(SEAL, epoch, current, {}));
     const files = await bucket.list(folder), older = recordNumbers(files);
+    const highest = older.pop();
     // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
-    if (older.pop() !== last + 1) continue;
+    if (highest !== last + 1) continue;
     if (overwrites) throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
     const loaded = current ? await read(current) : { kind: STATE, state: requests ? { requests } : {} };
     if (loaded?.kind !== STATE) continue;
@@ -208,7 +210,8 @@ export class Writer {
       if (this.#deleting) throw new Error(`commit ${this.#folder}: the room was deleted; open it again`);
       if (state.name && !this.#named) await this.#createName(state.name); // first, so that a crash never leaves the content without it
       await this.#finishPending();
-      await this.#create(this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state));
+      this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state);
+      await this.#create(this.#pending);
     });
   }
 
@@ -220,7 +223,8 @@ export class Writer {
   delete(requests) {
     return this.#exclusively("delete", async () => {
       this.#deleting = true;
-      const files = this.#obsolete ??= await this.#createTombstone(requests);
+      this.#obsolete ??= await this.#createTombstone(requests);
+      const files = this.#obsolete;
       for (; files.length; files.shift()) await this.#bucket.delete(this.#folder, files[0]);
     });
   }
@@ -249,7 +253,8 @@ export class Writer {
   async #createTombstone(requests) {
     await this.#finishPending();
     const files = await this.#bucket.list(this.#folder), records = recordNumbers(files).filter((number) => number < this.#numbers.next);
-    await this.#create(this.#pending = encodeRecord(SEAL, this.#epoch, 0, { content: Buffer.from(TOMBSTONE), requests }));
+    this.#pending = encodeRecord(SEAL, this.#epoch, 0, { content: Buffer.from(TOMBSTONE), requests });
+    await this.#create(this.#pending);
     return [...records.map(recordName), ...files.filter((file) => isNameFile(file) || file.startsWith(TEMP_PREFIX))];
   }
 

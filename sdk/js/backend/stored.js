@@ -81,7 +81,8 @@ export class StoredRoom {
     const room = this.#room, opening = clientsWait ? this.writer.openWithRetries(room.lifetime.signal) : this.writer.open();
     const state = await this.#router.stalls.during(room, CAUSES.open, opening);
     this.committed = state;
-    this.#latest = this.#started = { state, change: 0 };
+    this.#started = { state, change: 0 };
+    this.#latest = this.#started;
     this.keyed = new KeyedRequests(state.requests);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;

@@ -55,10 +55,13 @@ export class UnsavableSearch {
     const room = this.#room;
     void this.#timeInbox();
     room.stored?.markChanged(); // an earlier checkpoint would not show that `save` works now
-    if (await room.stored?.tryCheckpoint()) this.#cause = input;
+    const before = await room.stored?.tryCheckpoint();
+    if (before) this.#cause = input;
     await room.awaitLease();
     await task();
-    if (this.#cause && await room.stored?.tryCheckpoint()) this.#cause = undefined;
+    if (!this.#cause) return;
+    const after = await room.stored?.tryCheckpoint();
+    if (after) this.#cause = undefined;
   }
 
   /** Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. */
@@ -92,6 +95,8 @@ export class UnsavableSearch {
     cause?.skip();
     const { unsavableRooms } = this.#router, { id } = api, candidates = this.saveFailed();
     unsavableRooms.set(id, candidates);
-    setTimeout(() => unsavableRooms.get(id) === candidates && unsavableRooms.delete(id), MEMORY_MS).unref();
+    setTimeout(() => {
+      if (unsavableRooms.get(id) === candidates) unsavableRooms.delete(id);
+    }, MEMORY_MS).unref();
   }
 }

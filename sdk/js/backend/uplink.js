@@ -97,7 +97,9 @@ export class Uplink {
   sendMessage(frame) {
     const { flags, payload } = frame, size = payload.length;
     if (flags & UNRELIABLE) {
-      if (this.tunnel.unsentBytes >= 2 * HIGH_WATER || this.tunnel.wouldBeStale()) return false;
+      if (this.tunnel.unsentBytes >= 2 * HIGH_WATER) return false;
+      const stale = this.tunnel.wouldBeStale();
+      if (stale) return false;
       this.tunnel.send(frame);
     } else if (size <= FRAGMENT) {
       this.send(frame, size + OVERHEAD);
@@ -168,7 +170,7 @@ export class Uplink {
   end() {
     this.ended = true;
     for (const channel of this.channels) channel.unregister();
-    for (let outgoing; (outgoing = this.#queue.shift());) {
+    for (let outgoing = this.#queue.shift(); outgoing; outgoing = this.#queue.shift()) {
       if (outgoing.instead) this.tunnel.send(outgoing.instead);
       else if (outgoing.bytes[TYPE_OFFSET] === CLOSE) this.tunnel.write(outgoing.bytes);
     }
