@@ -13,7 +13,7 @@ import (
 var roomFrames = map[string]wire.Frame{
 	"create":   {Type: wire.NewRoom, Seq: 1},
 	"move":     {Type: wire.RoomStore},
-	"held":     {Type: wire.Alarm, Size: uint32(wire.AlarmHold)},
+	"pinned":   {Type: wire.Alarm, Size: uint32(wire.AlarmHold)},
 	"cancel":   {Type: wire.RoomRefuse, Code: wire.CodeTryLater},
 	"released": {Type: wire.RoomReleased},
 	"evict":    {Type: wire.NotOwner},
@@ -26,7 +26,7 @@ func (s *scenario) runNode(words []string) {
 	verb, name, n := words[0], words[1], s.tunnel
 	number, _ := strconv.ParseUint(words[2], 10, 64)
 	switch verb {
-	case "create", "move", "held":
+	case "create", "move", "pinned":
 		s.sendToRoom(roomFrames[verb])
 	case "cancel", "released", "evict":
 		n.update(func() { clear(n.channels) })

@@ -43,7 +43,7 @@ type fakeTunnel struct {
 	channels    map[uint32]*channel
 	lastChannel uint32
 	noLease     bool
-	holdEpoch   wire.Epoch // of the last AlarmHold
+	pinEpoch    wire.Epoch // of the last AlarmHold
 	failed      []string   // the handlers of all TraceFailed frames
 }
 
@@ -162,9 +162,9 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 
 func (n *fakeTunnel) handleAlarm(f *wire.Frame) {
 	switch kind := wire.AlarmKind(f.Size); {
-	case kind == wire.AlarmHold && f.Epoch != n.holdEpoch:
-		n.holdEpoch = f.Epoch
-		n.events.add("reminder", "hold") // it may overtake the room's other frames
+	case kind == wire.AlarmHold && f.Epoch != n.pinEpoch:
+		n.pinEpoch = f.Epoch
+		n.events.add("reminder", "pin") // it may overtake the room's other frames
 	case kind == wire.AlarmDeleted:
 		n.events.add("room", "deleted")
 	case kind == wire.AlarmRest && f.Index == 0:

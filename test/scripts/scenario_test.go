@@ -217,12 +217,12 @@ func (s *scenario) expectLog(text string) {
 func (s *scenario) runStore(text string) {
 	switch verb, kind, _ := strings.Cut(text, " "); {
 	case verb == "waits":
-		testenv.Receive(s.t, s.store.waits, "%s: no call is held", s.step.position)
+		testenv.Receive(s.t, s.store.waits, "%s: no call is blocked", s.step.position)
 	case verb == "resume":
 		select {
 		case s.store.resume <- struct{}{}:
 		case <-time.After(stepTimeout):
-			s.fail("no call is held")
+			s.fail("no call is blocked")
 		}
 	case verb == "becomes":
 		s.await(func() string { return s.store.describe(s.t) }, kind)
@@ -240,7 +240,7 @@ func (s *scenario) runStore(text string) {
 		}
 	case verb == "fence":
 		s.store.fence(s.t)
-	case (verb == "hold" || verb == "fail" || verb == "lose") && (kind == "open" || kind == "commit" || kind == "delete"):
+	case (verb == "block" || verb == "fail" || verb == "lose") && (kind == "open" || kind == "commit" || kind == "delete"):
 		s.store.inject(verb, kind)
 	default:
 		s.fail("unknown step; see README.md")

@@ -16,11 +16,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// fakeStore holds files in memory, and injects a script's faults into the calls for its room.
+// fakeStore has files in memory, and injects a script's faults into the calls for its room.
 type fakeStore struct {
 	mu     sync.Mutex
 	files  map[string][]byte // by "folder/name"
-	faults map[string]string // "hold", "fail" or "lose", for the next "open", "commit" or "delete"
+	faults map[string]string // "block", "fail" or "lose", for the next "open", "commit" or "delete"
 
 	waits, resume chan struct{}
 	settled       chan struct{} // closed when a backend has confirmed the first commit, by reading its seal
@@ -62,7 +62,7 @@ func (s *fakeStore) takeFault(c call) string {
 	return s.faults[kind]
 }
 
-// answer is like apply, but with faults. A held call fails when crashed is closed.
+// answer is like apply, but with faults. A blocked call fails when crashed is closed.
 func (s *fakeStore) answer(c call, crashed <-chan struct{}) reply {
 	switch s.takeFault(c) {
 	case "fail":
@@ -70,7 +70,7 @@ func (s *fakeStore) answer(c call, crashed <-chan struct{}) reply {
 	case "lose":
 		s.apply(c)
 		return reply{Error: "the script loses the response"}
-	case "hold":
+	case "block":
 		s.waits <- struct{}{}
 		select {
 		case <-s.resume:
