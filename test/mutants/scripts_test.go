@@ -25,7 +25,7 @@ var scriptMutants = []mutant{
 	{"a commit confirms only what it has captured", "commits.js", "(this.#waiters.peek()?.change ?? Infinity) <= commit.change", "this.#waiters.length", "", "commits/.*only_what"},
 	{"a room is saved only as far as its commit", "stored.js", "this.saved = change;", "this.saved = this.changes;", "", "commits/.*only_what"},
 	{"an acknowledgement has the number at its commit", "sessions.js", "session.lastSaved = last;", "session.lastSaved = session.lastHandled;", "", "commits/.*only_what"},
-	{"a release waits for the commit in flight", "commits.js", "async save() {\n    await this.#flight?.catch(ignore);", "async save() {\n    if (this.#flight) return;", "", "commits/a_(release|move|deletion)_waits"},
+	{"a release waits for the commit in flight", "commits.js", "await this.#stall(CAUSES.save, this.#flight)?.catch(ignore);", "if (this.#flight) return;", "", "commits/a_(release|move|deletion)_waits"},
 	{"a failed handler waits for the commit in flight", "commits.js", "await this.#flight?.catch(ignore); // the checkpoint", "// the checkpoint", "", "commits/a_failed_handler"},
 	{"a failed handler undoes no alarm", "alarm.js", "if (!room.deletion) await stored.takeCheckpoint();", "", "", "commits/.*undoes_no_alarm"},
 	{"an alarm waits for the commit of its last run", "alarm.js", " && this.#ranAt <= (stored?.saved ?? 0)", "", "", "commits/.*runs_again"},
