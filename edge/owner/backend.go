@@ -2,7 +2,6 @@ package owner
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -94,15 +92,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e.BackendChanged(b.App, b.id)
 	e.Stats.TunnelsEnded.Add(reason, 1)
 	b.logger().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", b.shuttingDown.Load())
-	switch {
-	case e.Stopped() || !b.isCurrent(t.Gen):
-	case b.shuttingDown.Load() || !t.named: // the backend will not reconnect under this name
-		b.markGone(ctx, t.Gen)
-	case lostRooms: // nothing is left that a grace period could keep
-		b.markGone(ctx, t.Gen)
-	case !e.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
-		b.startGrace(t.Gen, t.CurrentGrace())
-	}
+	b.owner.graceKeeper.tunnelEnded(ctx, t, lostRooms)
 }
 
 // graceFor returns the grace period of a tunnel. A backend can only shorten it. The table does not record that, so a grace
@@ -114,58 +104,6 @@ func (b *backend) graceFor(asked time.Duration) time.Duration {
 	return min(asked, b.Grace)
 }
 
-// startGrace marks the backend as gone after grace, unless the backend has started to register again. A silent backend may
-// keep its rooms for longer; see awaitReplacement.
-func (b *backend) startGrace(gen wire.Gen, grace time.Duration) {
-	e := b.owner.env
-	// A grace period can start just before a registered tunnel attaches. It must not count for the end of that tunnel, because
-	// the lease from the tunnel would outlast it.
-	ended := b.endedTunnels.Load()
-	b.runningGraces.Add(1)
-	e.Go(func(ctx context.Context) {
-		defer b.runningGraces.Add(-1)
-		// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
-		if err := e.Placer.Barrier(ctx); err != nil {
-			e.ReportProposal("start grace", b.App, err, "backend", uint64(b.id))
-			return
-		}
-		end := time.Now().Add(grace + b.owner.graceAfterOutage())
-		b.awaitReplacement(ctx, gen)
-		if chans.Sleep(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() && b.endedTunnels.Load() == ended {
-			b.markGone(ctx, gen)
-		}
-	})
-}
-
-// outageGrace extends the grace period after this node had no lease. Backends leave such a node, and back off while no node
-// accepts them.
-const outageGrace = 10 * time.Second
-
-// graceAfterOutage returns the part of outageGrace that has yet to pass.
-func (o *Owner) graceAfterOutage() time.Duration {
-	if at := o.withoutLeaseAt.Load(); at != nil {
-		return max(outageGrace-time.Since(*at), 0)
-	}
-	return 0
-}
-
-func (b *backend) isDisconnected() bool {
-	return b.tunnel.Load() == nil && !b.owner.registrar.isRegistering(b.Process)
-}
-
-// markGone marks the backend as gone in the table, which frees its rooms to move to other backends.
-func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
-	e := b.owner.env
-	switch err := e.Placer.EndBackend(ctx, b.id, gen, b.endReason()); {
-	case err == nil:
-		e.Stats.BackendsGone.Add(1)
-	case errors.Is(err, placement.ErrStale): // the backend has just registered again
-	case ctx.Err() == nil:
-		e.Stats.ProposalsFailed.Add(1)
-		b.logger().Error("marking a backend as gone failed; retrying", "err", err)
-	}
-}
-
 func (b *backend) endReason() placement.EndReason {
 	switch {
 	case b.shuttingDown.Load():
@@ -174,35 +112,4 @@ func (b *backend) endReason() placement.EndReason {
 		return placement.EndSilent
 	}
 	return placement.EndDisconnected
-}
-
-// StartGracesAfterRestart starts a grace period for each backend that was attached before this node restarted. If the node
-// has peers, it skips backends attached under another lease, because they expire with that lease.
-func (o *Owner) StartGracesAfterRestart(entries []placement.Backend) {
-	alone := o.Remote.IsOnlyNode()
-	for _, entry := range entries {
-		if !alone && entry.Node != o.env.Node {
-			continue
-		}
-		if b := o.findOrAdd(entry.ID); b != nil {
-			b.startGrace(entry.Gen, b.Grace)
-		}
-	}
-}
-
-// startMissingGraces ensures that every detached backend has a grace period running. A failed commit can leave a backend
-// without a grace period, and its rooms would then never move.
-func (o *Owner) startMissingGraces() {
-	if o.env.Stopping.Load() {
-		return
-	}
-	for _, id := range o.env.Table.BackendsAt(o.env.Node) {
-		b := o.findOrAdd(id)
-		if b == nil || !b.isDisconnected() || b.runningGraces.Load() > 0 {
-			continue
-		}
-		if entry, ok := o.env.LiveBackend(id); ok && entry.Node == o.env.Node {
-			b.startGrace(entry.Gen, b.Grace+time.Second) // the extra second gives a newly registered tunnel time to attach
-		}
-	}
 }

@@ -21,7 +21,9 @@ type Creator interface {
 const CodeTunnelEnded = wire.CodeInternal
 
 // PendingCreates tracks the Create calls that are waiting for a backend's reply. It is safe for concurrent use.
-type PendingCreates struct{ callbacks sync.Map }
+type PendingCreates struct {
+	callbacks sync.Map // from wire.Held to func(wire.Code); an entry leaves before it is called
+}
 
 // Add registers done to be called when the backend accepts or rejects the room.
 func (c *PendingCreates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
@@ -47,19 +49,22 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 		done(wire.CodeNoBackend)
 		return
 	}
-	if !t.tracer.admit(id, epoch, nil).allowsFrame() {
+	cleared := t.tracer.admit(id, epoch, nil)
+	if !cleared.allowsFrame() {
 		done(wire.CodeTryLater)
 		return
 	}
 	if !t.row(id).Pending {
-		a, report := assignment{t.key(id), epoch}, done
-		if !t.owner.Creations.begin(t, a) {
+		a := assignment{t.key(id), epoch}
+		begun := t.owner.Creations.begin(&t.backendConn, a)
+		if !begun {
 			done(wire.CodeTryLater)
 			return
 		}
+		report := done
 		done = func(code wire.Code) {
 			if code == 0 {
-				t.owner.Creations.accept(t, a)
+				t.owner.Creations.accept(t.Gen, a)
 			}
 			report(code)
 		}
@@ -81,7 +86,8 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 // asked to drop the room.
 func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	t.owner.mover.noteLoaded(t, id, epoch)
-	if !t.creates.Finish(id, epoch, 0) && !t.row(id).Assigns(t.Backend, epoch) {
+	wasCreating := t.creates.Finish(id, epoch, 0)
+	if !wasCreating && !t.isAssigned(id, epoch) {
 		t.Disown(id, epoch)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -13,12 +14,15 @@ import (
 // Creations follows each created room of this node's backends from the commit of its firm row until the backend accepts it. Meanwhile
 // the room takes no session and does not move. If its creator never finishes, Creations removes the row. It is safe for concurrent use.
 type Creations struct {
-	owner *Owner
+	// These fields are constant.
+	env   *env.Env
+	rooms *room.Registry
+	rows  *rowKeeper
 
-	waiting atomic.Int32 // the number of entries whose room waits, so that other rooms need no lock
+	waiting atomic.Int32 // the number of entries whose room waits, so that other rooms need no lock; changed under mu
 
 	mu      sync.Mutex
-	entries map[assignment]*creation
+	entries map[assignment]*creation // guarded by mu, as are the values; none is both committed and accepted
 }
 
 type assignment struct {
@@ -28,41 +32,44 @@ type assignment struct {
 
 // creation has the events of one create. The commit and the backend's answer may be noticed in either order.
 type creation struct {
-	gen       wire.Gen // another tunnel of the backend may accept the room unseen
-	since     time.Time
-	committed bool
-	waits     bool // the backend has been sent the room, and has not accepted it
-	accepted  bool
+	gen       wire.Gen  // another tunnel of the backend may accept the room unseen
+	since     time.Time // of the first event
+	committed bool      // the table has the firm row
+	waits     bool      // the backend has been sent the room, and has not accepted it
+	accepted  bool      // the backend has the room
 }
 
 // NoteCommit records that a create has committed a firm row for the tunnel of generation gen.
 func (c *Creations) NoteCommit(key room.Key, epoch wire.Epoch, gen wire.Gen) {
-	if row := c.owner.rooms.Row(key); row.Node == c.owner.env.Node && row.Gen == gen {
+	if row := c.rooms.Row(key); row.Node == c.env.Node && row.Gen == gen {
 		c.update(assignment{key, epoch}, gen, func(e *creation) { e.committed = true })
 	}
 }
 
 // begin makes the room wait for its backend's answer. It reports false if the room has begun to leave that backend.
-func (c *Creations) begin(t *Tunnel, a assignment) bool {
-	c.update(a, t.Gen, func(e *creation) { e.waits = true })
+func (c *Creations) begin(conn *backendConn, a assignment) bool {
+	c.update(a, conn.Gen, func(e *creation) { e.waits = true })
 	isLeaving := false
-	if r := c.owner.rooms.Find(a.Key); r != nil {
+	if r := c.rooms.Find(a.Key); r != nil {
 		r.Update(func() {
 			h := hostedRoomOf(r)
 			isLeaving = r.Frozen() || h != nil && h.move != nil
 		})
 	}
-	return !isLeaving && t.row(a.ID).Assigns(t.Backend, a.epoch)
+	return !isLeaving && conn.isAssigned(a.ID, a.epoch)
 }
 
 // accept lets the room's sessions through. The caller must not hold the room's lock.
-func (c *Creations) accept(t *Tunnel, a assignment) {
-	c.update(a, t.Gen, func(e *creation) { e.waits, e.accepted = false, true })
+func (c *Creations) accept(gen wire.Gen, a assignment) {
+	c.update(a, gen, func(e *creation) {
+		e.waits = false
+		e.accepted = true
+	})
 	c.reconcile(a.Key)
 }
 
 func (c *Creations) reconcile(key room.Key) {
-	if r := c.owner.rooms.Find(key); r != nil {
+	if r := c.rooms.Find(key); r != nil {
 		r.Update(nil)
 	}
 }
@@ -110,25 +117,28 @@ func (c *Creations) sweep() {
 	for _, a := range ended {
 		c.reconcile(a.Key)
 	}
-	o := c.owner
 	for _, a := range unfinished {
-		o.proposeOnce(proposal{command: "abandon", key: a.Key, epoch: a.epoch}, func(ctx context.Context) error {
-			err := o.env.Placer.Abandon(ctx, a.App, a.ID, a.epoch)
-			if err == nil && o.env.MayLog("abandon", a.App.String()) {
-				o.env.Log.Info("removed a new room whose create was never finished", "app", a.App.String(), "room", a.ID.String())
+		c.rows.proposeOnce(proposal{command: "abandon", key: a.Key, epoch: a.epoch}, func(ctx context.Context) error {
+			err := c.env.Placer.Abandon(ctx, a.App, a.ID, a.epoch)
+			if err != nil {
+				return err
 			}
-			return err
+			mayLog := c.env.MayLog("abandon", a.App.String())
+			if mayLog {
+				c.env.Log.Info("removed a new room whose create was never finished", "app", a.App.String(), "room", a.ID.String())
+			}
+			return nil
 		})
 	}
 }
 
 // takeOld removes the entries that have ended. The unfinished ones stay until their row is gone.
 func (c *Creations) takeOld() (ended, unfinished []assignment) {
-	cfg := &c.owner.env.Config
+	cfg := &c.env.Config
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for a, e := range c.entries {
-		row := c.owner.rooms.Row(a.Key)
+		row := c.rooms.Row(a.Key)
 		isOld := time.Since(e.since) > 2*cfg.AcceptWait+cfg.TentativeTTL
 		switch {
 		case !row.Placed() || row.Epoch != a.epoch || row.Gen != e.gen || isOld && !e.committed:

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file moves rooms to the region of their users, for apps with AppSettings.FollowPlayers. A room with a named home stays.
-
-// failedFollowDelay multiplies Config.FollowAfter after a failed move, because each attempt may pause the room.
+// failedFollowDelay multiplies Config.FollowAfter after a failed move, because each try may pause the room.
 const failedFollowDelay = 10
 
 // ErrNoTarget is returned by Owner.Follow if the region has no backend for the room.
@@ -26,77 +26,75 @@ type FollowRequest struct {
 	Region string
 }
 
-// majority records the other region that has most of a room's users. The room's lock guards the fields.
-type majority struct {
-	region  string    // empty if no other region has a clear majority
-	due     time.Time // when the majority will have lasted for Config.FollowAfter
-	retryAt time.Time // the earliest attempt after a failed move
+// A follower moves rooms to the region of their users, for apps with AppSettings.FollowPlayers. A room with a named home stays.
+// It is safe for concurrent use.
+type follower struct {
+	// These fields are constant.
+	env      *env.Env
+	deps     *Deps
+	backends *backendSet
+
+	checking ratelimit.Quota[wire.AppID] // has its own lock; 1 for each app with a running check
 }
 
-// followPlayers starts one check for each app that allows it, unless the app's last check is still moving a room. Sweep calls
-// it, so a node starts at most one such move per app and second.
-func (o *Owner) followPlayers() {
-	if o.Follow == nil {
+// sweep starts one check for each app that allows it, unless the app's last check is still moving a room. So a node starts at most
+// one such move per app and second.
+func (f *follower) sweep() {
+	if f.deps.Follow == nil {
 		return
 	}
 	backends := map[wire.AppID][]*backend{}
-	for _, b := range o.backendSet.all() {
-		if app, _ := o.env.Table.App(b.App); app.Settings.FollowPlayers {
+	for _, b := range f.backends.all() {
+		if app, _ := f.env.Table.App(b.App); app.Settings.FollowPlayers {
 			backends[b.App] = append(backends[b.App], b)
 		}
 	}
 	for app, list := range backends {
-		if o.following.Acquire(app, 1) {
-			o.env.Go(func(ctx context.Context) {
-				defer o.following.Release(app)
-				o.moveOneRoom(ctx, o.roomsToFollow(list))
-			})
+		isFree := f.checking.Acquire(app, 1)
+		if !isFree {
+			continue
 		}
+		f.env.Go(func(ctx context.Context) {
+			defer f.checking.Release(app)
+			due := f.observeRooms(list)
+			f.moveOneRoom(ctx, due)
+		})
 	}
 }
 
-// roomsToFollow updates the majority of each room, and returns the rooms that are due to move.
-func (o *Owner) roomsToFollow(backends []*backend) map[*HostedRoom]string {
+// observeRooms updates the majority of each room, and returns the rooms that are due to move, with their regions.
+func (f *follower) observeRooms(backends []*backend) map[*HostedRoom]string {
 	due := map[*HostedRoom]string{}
 	for _, b := range backends {
-		entry, _ := o.env.LiveBackend(b.id)
+		entry, _ := f.env.LiveBackend(b.id)
 		t := b.tunnel.Load()
 		canMove := t != nil && tunnel.SavesRooms(t.Conn)
 		for _, h := range b.allRooms() {
-			isNamed := o.env.Table.Home(b.App, h.room.ID).Source == placement.HomeNamed
+			isNamed := f.env.Table.Home(b.App, h.room.ID).Source == placement.HomeNamed
 			h.room.Lock()
-			region, now := h.majorityRegion(), time.Now()
+			region := majorityRegion(usersByRegion(h.sessions))
 			if region == entry.Region || !canMove || isNamed || h.tentative.Load() {
 				region = ""
 			}
-			if m := &h.majority; m.region != region {
-				m.region, m.due = region, now.Add(o.env.Config.FollowAfter)
-			} else if region != "" && !now.Before(m.due) && !now.Before(m.retryAt) {
+			isDue := h.majority.observe(region, time.Now(), f.env.Config.FollowAfter)
+			h.room.Unlock()
+			if isDue {
 				due[h] = region
 			}
-			h.room.Unlock()
 		}
 	}
 	return due
 }
 
-// majorityRegion returns the region of at least two thirds of the room's users, or "".
-func (h *HostedRoom) majorityRegion() string {
-	counts, total := h.usersByRegion()
-	if most := regionWithMost(counts); 3*counts[most] >= 2*total {
-		return most
-	}
-	return ""
-}
-
 // moveOneRoom tries to move the first room that has a target. The other rooms stay due.
-func (o *Owner) moveOneRoom(ctx context.Context, due map[*HostedRoom]string) {
+func (f *follower) moveOneRoom(ctx context.Context, due map[*HostedRoom]string) {
 	for h, region := range due {
-		err := o.Follow(ctx, FollowRequest{h.room.Key, h.epoch, region})
+		err := f.deps.Follow(ctx, FollowRequest{h.room.Key, h.epoch, region})
 		if err == nil {
 			return
 		}
-		noTarget, delay := errors.Is(err, ErrNoTarget), o.env.Config.FollowAfter
+		noTarget := errors.Is(err, ErrNoTarget)
+		delay := f.env.Config.FollowAfter
 		if !noTarget {
 			delay *= failedFollowDelay
 		}
@@ -106,9 +104,39 @@ func (o *Owner) moveOneRoom(ctx context.Context, due map[*HostedRoom]string) {
 		if noTarget {
 			continue
 		}
-		if app := h.room.App.String(); ctx.Err() == nil && o.env.MayLog("follow", app) {
-			o.env.Log.Warn("a room failed to follow its players", "app", app, "room", h.room.ID.String(), "region", region, "err", err)
+		if ctx.Err() != nil {
+			return
+		}
+		app := h.room.App.String()
+		mayLog := f.env.MayLog("follow", app)
+		if mayLog {
+			f.env.Log.Warn("a room failed to follow its players", "app", app, "room", h.room.ID.String(), "region", region, "err", err)
 		}
 		return
 	}
+}
+
+// majorityRegion returns the region of at least two thirds of a room's users, or "".
+func majorityRegion(counts map[string]int, total int) string {
+	if most := regionWithMost(counts); 3*counts[most] >= 2*total {
+		return most
+	}
+	return ""
+}
+
+// majority records the other region that has most of a room's users. The room's lock guards the fields.
+type majority struct {
+	region  string    // empty if no other region has a clear majority
+	due     time.Time // when the majority will have lasted for Config.FollowAfter
+	retryAt time.Time // the earliest try after a failed move, or zero
+}
+
+// observe records the region that has the majority now, and reports whether the room is due to move there.
+func (m *majority) observe(region string, now time.Time, after time.Duration) (isDue bool) {
+	if m.region != region {
+		m.region = region
+		m.due = now.Add(after)
+		return false
+	}
+	return region != "" && !now.Before(m.due) && !now.Before(m.retryAt)
 }

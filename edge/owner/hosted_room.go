@@ -243,3 +243,14 @@ func (h *HostedRoom) isMoving() bool {
 	defer h.room.Unlock()
 	return h.move != nil
 }
+
+// WaitReason implements room.Path.
+func (l localPath) WaitReason() wire.WaitReason {
+	if reason := wire.WaitReason(l.hosted.backend.reportedWait.Load()); reason != wire.NotWaiting {
+		return reason
+	}
+	if l.hosted.move != nil {
+		return wire.WaitMoving
+	}
+	return l.hosted.backend.stall(l.hosted.room.ID, l.hosted.epoch).Reason
+}

@@ -162,7 +162,7 @@ func (s *HostedSession) Open(sendFrame bool) {
 		if lease, ok := h.tunnel.env.Table.Lease(s.info.Conn.Node); ok {
 			s.info.Region = lease.Region
 		}
-		h.notePlayer(s)
+		h.owner.players.noteSession(s)
 		h.owner.mover.sendHandover(h)
 		h.driver.Sending()
 		h.downlink.Open(s.info)
@@ -252,7 +252,7 @@ func (s *HostedSession) remove() bool {
 	}
 	if h.sessions[s.key()] == s {
 		delete(h.sessions, s.key())
-		h.notePlayer(s)
+		h.owner.players.noteSession(s)
 	}
 	if s.filter != nil {
 		s.filter.Release()

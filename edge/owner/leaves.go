@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -22,17 +23,21 @@ const (
 // Leaves keeps the leave notifications that backends have yet to receive. Each backend's Departures decides which to add, and
 // how long to keep them. Leaves is safe for concurrent use.
 type Leaves struct {
-	owner *Owner
+	// These fields are constant.
+	env        *env.Env
+	deps       *Deps
+	backends   *backendSet
+	protocolOf func(Process) Protocol
 
 	mu      sync.Mutex
-	ledgers map[Process]*ledger
+	ledgers map[Process]*ledger // guarded by mu, as are the values; sweep removes the empty ones
 }
 
-// ledger holds the notifications for one backend process.
+// ledger has the notifications for one backend process.
 type ledger struct {
 	rooms   map[wire.RoomID]map[leaveKey]*Leave // has no empty entry
 	loading map[wire.RoomID]bool                // rooms whose notifications stay queued
-	count   int
+	count   int                                 // of the notifications in rooms; at most maxLeaves
 }
 
 type leaveKey struct {
@@ -57,7 +62,8 @@ func (q *Leaves) ledgerOf(p Process) *ledger {
 
 func (l *ledger) remove(id wire.RoomID, key leaveKey) {
 	delete(l.rooms[id], key)
-	if l.count--; len(l.rooms[id]) == 0 {
+	l.count--
+	if len(l.rooms[id]) == 0 {
 		delete(l.rooms, id)
 	}
 }
@@ -66,7 +72,8 @@ func (l *ledger) remove(id wire.RoomID, key leaveKey) {
 func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo TunnelID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l, key := q.ledgerOf(p), leaveKey{s.User, s.Conn}
+	l := q.ledgerOf(p)
+	key := leaveKey{s.User, s.Conn}
 	if l.rooms[s.Room][key] != nil || l.count >= maxLeaves {
 		return
 	}
@@ -81,7 +88,8 @@ func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo TunnelID) {
 func (q *Leaves) Cancel(p Process, id wire.RoomID, user string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if l, key := q.ledgers[p], (leaveKey{user: user}); l != nil && l.rooms[id][key] != nil {
+	key := leaveKey{user: user}
+	if l := q.ledgers[p]; l != nil && l.rooms[id][key] != nil {
 		l.remove(id, key)
 	}
 }
@@ -91,14 +99,15 @@ func (q *Leaves) Later(r *room.Room, p Process, s *tunnel.Session) {
 	if s.Kind.IsRequest() { // a request ends with its channel
 		return
 	}
-	q.owner.ProtocolOf(p).QueueLeave(p, s)
+	q.protocolOf(p).QueueLeave(p, s)
 	r.AfterUnlock(func() { q.Send(p, &r.ID) })
 }
 
 func (q *Leaves) setLoading(p Process, id wire.RoomID, loading bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if l := q.ledgerOf(p); loading {
+	l := q.ledgerOf(p)
+	if loading {
 		l.loading[id] = true
 	} else {
 		delete(l.loading, id)
@@ -123,7 +132,8 @@ func (q *Leaves) filter(p Process, onlyRoom *wire.RoomID, keep func(*Leave) bool
 			continue
 		}
 		for key, lv := range leaves {
-			if !keep(lv) {
+			isKept := keep(lv)
+			if !isKept {
 				l.remove(id, key)
 			}
 		}
@@ -142,19 +152,19 @@ func (q *Leaves) MarkUnsent(p Process, onlyRoom *wire.RoomID) {
 // Send sends the pending leave notifications to p, if p is reachable. If onlyRoom is not nil, it skips other rooms.
 // The caller must not hold any lock.
 func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
-	o := q.owner
-	entry, ok := lookupProcess(o.env.Table, p)
+	entry, ok := lookupProcess(q.env.Table, p)
 	if !ok {
 		return
 	}
-	if t := o.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
-		if q.queueOn(t, onlyRoom) {
+	if t := q.backends.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
+		queued := q.queueOn(t, onlyRoom)
+		if queued {
 			t.Conn.Flush()
 		}
-	} else if o.Remote.Reachable(&entry) {
+	} else if q.deps.Remote.Reachable(&entry) {
 		var sessions []tunnel.Session
 		q.SendUnsent(p, onlyRoom, TunnelID{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
-		o.ProtocolOf(p).Relay(&entry, sessions)
+		q.protocolOf(p).Relay(&entry, sessions)
 	}
 }
 
@@ -174,7 +184,7 @@ func (q *Leaves) queueOn(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
 // SendUnsent calls send, with q.mu held, for each leave notification that the given tunnel must carry. If onlyRoom is not nil,
 // it skips other rooms.
 func (q *Leaves) SendUnsent(p Process, onlyRoom *wire.RoomID, to TunnelID, send func(*tunnel.Session)) {
-	protocol := q.owner.ProtocolOf(p)
+	protocol := q.protocolOf(p)
 	q.filter(p, onlyRoom, func(lv *Leave) bool {
 		due, keep := protocol.Offer(p, lv, to)
 		if due {
@@ -198,12 +208,12 @@ func (q *Leaves) sweep() {
 	q.mu.Unlock()
 	now := time.Now()
 	for i, p := range pending {
-		entry, live := lookupProcess(q.owner.env.Table, p)
-		if live && q.owner.Remote.IsPeer(entry.Node) && !q.owner.Remote.Reachable(&entry) {
+		entry, live := lookupProcess(q.env.Table, p)
+		if live && q.deps.Remote.IsPeer(entry.Node) && !q.deps.Remote.Reachable(&entry) {
 			q.MarkUnsent(p, nil) // the link may end before it delivers the notifications
 		}
 		q.Send(p, nil)
-		useful := live || !q.owner.ProtocolOf(p).Traits().Sessions && i < maxLedgers // such a backend may return with its users
+		useful := live || !q.protocolOf(p).Traits().Sessions && i < maxLedgers // such a backend may return with its users
 		q.filter(p, nil, func(lv *Leave) bool { return useful && now.Sub(lv.Since) < leaveTTL })
 	}
 }

@@ -3,6 +3,7 @@ package owner
 import (
 	"context"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -10,36 +11,42 @@ import (
 )
 
 // native is the Protocol of the backends that speak package wire. They track their sessions and rooms themselves, so the node
-// remembers only the sessions that end while a backend is unreachable.
-type native struct{ o *Owner }
+// remembers only the sessions that end while a backend is unreachable. Its fields are constant.
+type native struct {
+	env    *env.Env
+	rooms  *room.Registry
+	deps   *Deps
+	leaves *Leaves
+}
 
-func (n native) Traits() Traits {
-	return Traits{Acks: true, Sessions: true, Epochs: true, Heartbeats: true, Grace: n.o.env.Config.Grace}
+func (n *native) Traits() Traits {
+	return Traits{Acks: true, Sessions: true, Epochs: true, Heartbeats: true, Grace: n.env.Config.Grace}
 }
 
 // RefusesTakeover is always false, because the incarnation proves that both tunnels belong to one process.
-func (native) RefusesTakeover(context.Context, Process, func() bool) bool { return false }
+func (*native) RefusesTakeover(context.Context, Process, func() bool) bool { return false }
 
-func (native) Drive(t *Tunnel, _ Process, _ bool) Driver        { return nativeTunnel{t} }
-func (native) NewFilter(wire.BackendID, *tunnel.Session) Filter { return nil }
-func (native) AddSession(Process, *tunnel.Session)              {}
-func (native) Leave(Process, *tunnel.Session, TunnelID) bool    { return true }
-func (native) Forget(Process, *tunnel.Session)                  {}
+func (*native) Drive(t *Tunnel, _ Process, _ bool) Driver        { return nativeTunnel{t} }
+func (*native) NewFilter(wire.BackendID, *tunnel.Session) Filter { return nil }
+func (*native) AddSession(Process, *tunnel.Session)              {}
+func (*native) Leave(Process, *tunnel.Session, TunnelID) bool    { return true }
+func (*native) Forget(Process, *tunnel.Session)                  {}
 
-func (n native) QueueLeave(p Process, s *tunnel.Session) {
-	if row := n.o.rooms.Row(room.Key{App: p.App, ID: s.Room}); row.Placed() && row.Epoch == s.Epoch {
-		n.o.Leaves.Add(p, s, TunnelID{})
+func (n *native) QueueLeave(p Process, s *tunnel.Session) {
+	if row := n.rooms.Row(room.Key{App: p.App, ID: s.Room}); row.Placed() && row.Epoch == s.Epoch {
+		n.leaves.Add(p, s, TunnelID{})
 	}
 }
 
-func (n native) Offer(p Process, lv *Leave, to TunnelID) (send, keep bool) {
-	return n.o.rooms.Row(room.Key{App: p.App, ID: lv.Session.Room}).Assigns(to.Backend, lv.Session.Epoch), false
+func (n *native) Offer(p Process, lv *Leave, to TunnelID) (send, keep bool) {
+	return n.rooms.Row(room.Key{App: p.App, ID: lv.Session.Room}).Assigns(to.Backend, lv.Session.Epoch), false
 }
 
-func (n native) Relay(entry *placement.Backend, sessions []tunnel.Session) {
-	n.o.Remote.SendLeaves(entry, sessions)
+func (n *native) Relay(entry *placement.Backend, sessions []tunnel.Session) {
+	n.deps.Remote.SendLeaves(entry, sessions)
 }
 
+// nativeTunnel is the Driver of a native backend.
 type nativeTunnel struct{ t *Tunnel }
 
 func (nativeTunnel) Confirmed()           {}
@@ -47,8 +54,11 @@ func (nativeTunnel) Attached()            {}
 func (nativeTunnel) Creating(wire.RoomID) {}
 
 func (n nativeTunnel) SendLeave(s *tunnel.Session) {
-	if n.t.tracer.admit(s.Room, s.Epoch, s).allowsFrame() {
-		CloseLate(n.t.Conn.Downlink(s.Room, s.Epoch), n.t.Gen, n.t.channels.Add(nil), s)
+	cleared := n.t.tracer.admit(s.Room, s.Epoch, s)
+	if cleared.allowsFrame() {
+		downlink := n.t.Conn.Downlink(s.Room, s.Epoch)
+		channel := n.t.channels.Add(nil)
+		CloseLate(downlink, n.t.Gen, channel, s)
 	}
 }
 
@@ -57,7 +67,8 @@ func (nativeTunnel) DriveRoom(h *HostedRoom, _ *room.Room, _ wire.Epoch, _ tunne
 }
 
 func (n nativeTunnel) Ended(string) bool {
-	t, orderly := n.t, n.t.backend.shuttingDown.Load()
+	t := n.t
+	orderly := t.backend.shuttingDown.Load()
 	if t.env.Stopping.Load() || t.superseded.Load() {
 		return false
 	}
@@ -68,6 +79,7 @@ func (n nativeTunnel) Ended(string) bool {
 	return false
 }
 
+// nativeRoom is the RoomDriver of a native backend.
 type nativeRoom struct{ h *HostedRoom }
 
 func (n nativeRoom) Start() {
@@ -87,7 +99,9 @@ func (nativeRoom) Stop() {}
 // CloseLate ends a session that was open on an earlier connection. It reopens the session first, because a CLOSE frame
 // must refer to an open channel.
 func CloseLate(downlink tunnel.Downlink, gen wire.Gen, channel uint32, s *tunnel.Session) {
-	s.Gen, s.Channel, s.Resumed = gen, channel, true
+	s.Gen = gen
+	s.Channel = channel
+	s.Resumed = true
 	downlink.Open(s)
 	downlink.Close(s, s.Next, wire.CodeGoingAway)
 }

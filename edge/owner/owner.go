@@ -28,7 +28,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -98,40 +97,51 @@ type Deps struct {
 type Owner struct {
 	Deps
 
-	backendSet // the backends that have attached, and their tunnels
-	registrar  // accepts and registers tunnels
-	rowKeeper  // confirms and removes rows
-	mover      // moves rooms away, and receives them
+	// The exported methods of these parts are the Owner's.
+	backendSet   // has the backends that have attached, and their tunnels
+	registrar    // accepts and registers tunnels
+	graceKeeper  // ends the backends that do not return
+	rowKeeper    // confirms and removes rows
+	mover        // moves rooms away, and receives them
+	waitReporter // says why rooms wait
 
 	Leaves    Leaves    // the leave notifications that backends have yet to receive
 	Creations Creations // the new rooms that backends have yet to accept
 
-	env   *env.Env       // constant
-	rooms *room.Registry // constant
-	// lastSerial is the serial of the newest HostedSession, or 0 before the first. It only rises.
-	lastSerial     atomic.Uint64
-	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
+	replacements replacementSearch // finds a backend that can run the rooms of a silent one
+	follower     follower          // moves rooms to their players
+	players      playerRegions     // records where those players are
+	native       native            // the Protocol of native backends
 
-	players   playerRegions
-	following ratelimit.Quota[wire.AppID] // apps with a running check of followPlayers
+	env        *env.Env       // constant
+	rooms      *room.Registry // constant
+	lastSerial atomic.Uint64  // of the newest HostedSession, or 0 before the first; it only rises
 }
 
 // New returns an Owner with no backends.
 func New(e *env.Env, rooms *room.Registry) *Owner {
 	o := &Owner{env: e, rooms: rooms}
+	deps := &o.Deps
+	backends := &o.backendSet
+
 	o.backendSet = backendSet{env: e, newBackend: o.newBackend, byID: make(map[wire.BackendID]*backend)}
-	o.rowKeeper = rowKeeper{env: e, rooms: rooms, deps: &o.Deps, tentative: make(map[room.Key]time.Time)}
 	o.registrar = registrar{
-		env: e, deps: &o.Deps, backends: &o.backendSet, protocolOf: o.ProtocolOf, newTunnel: o.newTunnel,
+		env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, newTunnel: o.newTunnel,
 		limits: newTunnelLimits(&e.Config), conns: make(map[tunnel.Tunnel]struct{}),
 	}
+	o.replacements = replacementSearch{env: e, rooms: rooms, deps: deps, backends: backends, traitsOf: o.TraitsOf}
+	o.graceKeeper = graceKeeper{env: e, deps: deps, backends: backends, replacements: &o.replacements, isRegistering: o.registrar.isRegistering}
+	o.rowKeeper = rowKeeper{env: e, rooms: rooms, deps: deps, tentative: make(map[room.Key]time.Time)}
 	o.mover = mover{
-		env: e, rooms: rooms, deps: &o.Deps, backends: &o.backendSet, hostedRoom: o.HostedRoom,
+		env: e, rooms: rooms, deps: deps, backends: backends, hostedRoom: o.HostedRoom,
 		handovers: newHandovers(), arrivals: newArrivals(), tried: newTriedBackends(e), failures: newHandlerFailures(),
 	}
-	o.Leaves.owner, o.Leaves.ledgers = o, make(map[Process]*ledger)
-	o.Creations.owner, o.Creations.entries = o, make(map[assignment]*creation)
-	o.players.owner = o
+	o.waitReporter = waitReporter{env: e, rooms: rooms, backends: backends}
+	o.Leaves = Leaves{env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, ledgers: make(map[Process]*ledger)}
+	o.Creations = Creations{env: e, rooms: rooms, rows: &o.rowKeeper, entries: make(map[assignment]*creation)}
+	o.follower = follower{env: e, deps: deps, backends: backends}
+	o.players = playerRegions{env: e, backends: backends}
+	o.native = native{env: e, rooms: rooms, deps: deps, leaves: &o.Leaves}
 	return o
 }
 
@@ -154,6 +164,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	}
 	c := &t.backendConn
 	t.reminders = reminders{conn: c}
+	t.stalls = stallReports{conn: c}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
 	t.releaser = releaser{conn: c, rooms: o.rooms, rows: &o.rowKeeper, reminders: &t.reminders, failures: &t.failures}
 	t.tracer.init(t, len(reg.KeptRooms) > 0)
@@ -164,11 +175,11 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 // lets rooms follow their players. The router calls it once per second.
 func (o *Owner) Sweep() {
 	if !o.env.Lease.Held() {
-		o.withoutLeaseAt.Store(new(time.Now()))
+		o.graceKeeper.noteOutage(time.Now())
 	}
 	o.rowKeeper.sweep()
-	o.startMissingGraces()
-	o.followPlayers()
+	o.graceKeeper.startMissing()
+	o.follower.sweep()
 	o.players.sweep()
 	o.Creations.sweep()
 	o.Leaves.sweep()
@@ -223,7 +234,7 @@ func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int) {
 // ProtocolOf returns the protocol of a backend process.
 func (o *Owner) ProtocolOf(p Process) Protocol {
 	if p.Native {
-		return native{o}
+		return &o.native
 	}
 	return o.Legacy
 }

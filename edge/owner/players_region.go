@@ -5,25 +5,27 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // playerRegions records in the table where most players of each room are, so that any node can place the room near them after a
 // failover or a deploy. It does nothing in a cluster with one region. It is safe for concurrent use.
 type playerRegions struct {
-	owner *Owner
+	env      *env.Env    // constant
+	backends *backendSet // constant
 
-	isOn      atomic.Bool // the cluster has several regions, and placement.HomesLevel
-	proposing atomic.Bool
+	isOn      atomic.Bool // at the last sweep, the cluster had several regions, and placement.HomesLevel
+	proposing atomic.Bool // a proposal is being committed; only sweep sets it
 
 	mu      sync.Mutex
-	changed map[*HostedRoom]struct{} // the hosted rooms whose players have come or gone since they were counted
+	changed map[*HostedRoom]struct{} // guarded by mu; the rooms whose players have come or gone since they were counted; may be nil
 }
 
-// notePlayer is called when a session has come or gone.
-func (h *HostedRoom) notePlayer(s *HostedSession) {
+// noteSession is called when a session has come or gone.
+func (p *playerRegions) noteSession(s *HostedSession) {
 	if !s.info.Kind.IsRequest() {
-		h.owner.players.noteChange(h)
+		p.noteChange(s.hosted)
 	}
 }
 
@@ -42,9 +44,9 @@ func (p *playerRegions) noteChange(h *HostedRoom) {
 
 // sweep commits the homes that have changed, in one proposal at a time.
 func (p *playerRegions) sweep() {
-	o := p.owner
-	isOn := o.env.Table.Level() >= placement.HomesLevel && o.env.Table.SpansRegions()
-	if wasOn := p.isOn.Swap(isOn); isOn && !wasOn {
+	isOn := p.env.Table.Level() >= placement.HomesLevel && p.env.Table.SpansRegions()
+	wasOn := p.isOn.Swap(isOn)
+	if isOn && !wasOn {
 		p.noteAll()
 	}
 	if p.proposing.Load() {
@@ -55,13 +57,13 @@ func (p *playerRegions) sweep() {
 		return
 	}
 	p.proposing.Store(true)
-	o.env.Go(func(ctx context.Context) {
+	p.env.Go(func(ctx context.Context) {
 		defer p.proposing.Store(false)
-		err := o.env.Placer.SetHomes(ctx, changes)
+		err := p.env.Placer.SetHomes(ctx, changes)
 		if err == nil {
 			return
 		}
-		o.env.LogFailedProposal("set home", changes[0].App, changes[0].Room, err)
+		p.env.LogFailedProposal("set home", changes[0].App, changes[0].Room, err)
 		for _, h := range rooms {
 			p.noteChange(h)
 		}
@@ -69,7 +71,7 @@ func (p *playerRegions) sweep() {
 }
 
 func (p *playerRegions) noteAll() {
-	for _, b := range p.owner.backendSet.all() {
+	for _, b := range p.backends.all() {
 		for _, h := range b.allRooms() {
 			p.noteChange(h)
 		}
@@ -83,12 +85,12 @@ func (p *playerRegions) count() (rooms []*HostedRoom, changes []placement.SetHom
 	p.changed = nil
 	p.mu.Unlock()
 	for h := range changed {
-		home := p.owner.env.Table.Home(h.room.App, h.room.ID)
+		home := p.env.Table.Home(h.room.App, h.room.ID)
 		if home.Source != placement.HomeOfPlayers {
 			continue
 		}
 		h.room.Lock()
-		counts, _ := h.usersByRegion()
+		counts, _ := usersByRegion(h.sessions)
 		h.room.Unlock()
 		if most := regionWithMost(counts); counts[most] > counts[home.Region] && most != "" {
 			rooms = append(rooms, h)
@@ -108,15 +110,15 @@ func regionWithMost(counts map[string]int) (most string) {
 	return most
 }
 
-// usersByRegion counts the room's users. A user counts once, with the newest session. A session without a user counts as a user of its
+// usersByRegion counts a room's users. A user counts once, with the newest session. A session without a user counts as a user of its
 // own. The caller must hold the room's lock.
-func (h *HostedRoom) usersByRegion() (counts map[string]int, total int) {
+func usersByRegion(sessions map[sessionKey]*HostedSession) (counts map[string]int, total int) {
 	type player struct {
 		user   string
 		serial uint64
 	}
-	newest := make(map[player]*HostedSession, len(h.sessions))
-	for _, s := range h.sessions {
+	newest := make(map[player]*HostedSession, len(sessions))
+	for _, s := range sessions {
 		p := player{user: s.info.User}
 		if p.user == "" {
 			p.serial = s.serial

@@ -4,11 +4,13 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,73 +27,79 @@ const (
 	replacementTimeout = time.Second
 )
 
-// watchSilence decides when the tunnel of a silent backend stays open. It must precede Conn.Run.
-func (t *Tunnel) watchSilence() {
-	if t.Conn.Kind() != tunnel.Native {
-		return
-	}
-	if t.env.Config.WaitForDebugger {
-		t.debug = new(debugWait)
-		t.debug.heard(t.env.Table)
-	}
-	t.Conn.KeepIfSilent(func() bool {
-		canRegister := t.env.Lease.Held() && t.env.Gate.HearsLeader()
-		servesWithoutQuorum := !canRegister && t.env.Permit(t.backend.App).Exempt()
-		return servesWithoutQuorum || t.awaitsDebugger()
-	})
+// A replacementSearch looks for a backend that can run the rooms of a silent one. Its fields are constant.
+type replacementSearch struct {
+	env      *env.Env
+	rooms    *room.Registry
+	deps     *Deps
+	backends *backendSet
+	traitsOf func(*placement.Backend) Traits
 }
 
-// awaitReplacement blocks while a silent backend has rooms that no other backend can run. It returns at the end of the hold, or
+// await blocks while a silent backend has rooms that no other backend can run. It returns at the end of the hold, or
 // once the backend has reattached.
 //
 // Backends on one machine pause and continue together. So if the replacement has only just appeared, the silent backend gets
 // another grace period to follow it.
-func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
-	e, since := b.owner.env, b.silentSince.Load()
+func (r *replacementSearch) await(ctx context.Context, b *backend, gen wire.Gen) {
+	e := r.env
+	since := b.silentSince.Load()
 	if since == nil {
 		return
 	}
 	ctx, cancel := context.WithDeadline(ctx, since.Add(e.Config.Hold))
 	defer cancel()
-	for waited := false; ctx.Err() == nil; chans.Sleep(ctx, replacementPoll) {
+	waited := false
+	for ctx.Err() == nil {
 		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 || b.tunnel.Load() != nil {
 			return
 		}
 		e.Placer.Report(b.id, wire.LoadDegraded, 0) // new rooms go to other backends meanwhile
-		var others []placement.Candidate
-		if !b.owner.RoomsEnd(b.App) {
-			others = b.replacements()
-		}
-		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-		for _, other := range others[:min(len(others), maxProbes)] {
-			if b.owner.responds(ctx, other.ID) {
-				if waited {
-					chans.Sleep(ctx, e.Config.Grace)
-				}
-				return
+		found := r.probeSome(ctx, b)
+		if found {
+			if waited {
+				chans.Sleep(ctx, e.Config.Grace)
 			}
+			return
 		}
 		if !waited {
 			waited = true
 			b.logger().Warn("a silent backend keeps its rooms, because no other backend can run them", "hold", e.Config.Hold)
 		}
+		chans.Sleep(ctx, replacementPoll)
 	}
 }
 
-// replacements returns the other backends that the table allows to take b's rooms.
-func (b *backend) replacements() []placement.Candidate {
-	all := slices.DeleteFunc(b.owner.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || c.Draining })
+// probeSome reports whether one of up to maxProbes random candidates responds.
+func (r *replacementSearch) probeSome(ctx context.Context, b *backend) bool {
+	if r.deps.RoomsEnd(b.App) {
+		return false
+	}
+	others := r.candidates(b)
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	for _, other := range others[:min(len(others), maxProbes)] {
+		responded := r.responds(ctx, other.ID)
+		if responded {
+			return true
+		}
+	}
+	return false
+}
+
+// candidates returns the other backends that the table allows to take b's rooms.
+func (r *replacementSearch) candidates(b *backend) []placement.Candidate {
+	all := slices.DeleteFunc(r.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || c.Draining })
 	if len(all) == 0 {
 		return nil
 	}
-	version := b.requiredVersion()
+	version := r.requiredVersion(b)
 	return slices.DeleteFunc(all, func(c placement.Candidate) bool { return version != "" && c.Version != version })
 }
 
 // requiredVersion returns the backend's version if all its rooms in use require it, and otherwise "".
-func (b *backend) requiredVersion() (version string) {
+func (r *replacementSearch) requiredVersion(b *backend) (version string) {
 	for _, h := range b.allRooms() {
-		row := b.owner.rooms.Row(h.room.Key)
+		row := r.rooms.Row(h.room.Key)
 		if !row.VersionRequired {
 			return ""
 		}
@@ -102,16 +110,45 @@ func (b *backend) requiredVersion() (version string) {
 
 // responds reports whether a backend answers a heartbeat. Backends on one machine often pause together. If it has no
 // heartbeats, its entry in the table suffices.
-func (o *Owner) responds(ctx context.Context, id wire.BackendID) bool {
-	entry, live := o.env.LiveBackend(id)
-	if !live || !o.TraitsOf(&entry).Heartbeats {
+func (r *replacementSearch) responds(ctx context.Context, id wire.BackendID) bool {
+	entry, live := r.env.LiveBackend(id)
+	if !live || !r.traitsOf(&entry).Heartbeats {
 		return live
 	}
-	if o.Remote.IsPeer(entry.Node) {
-		return o.Remote.MayRespond(ctx, &entry)
+	if r.deps.Remote.IsPeer(entry.Node) {
+		return r.deps.Remote.MayRespond(ctx, &entry)
 	}
 	ctx, cancel := context.WithTimeout(ctx, replacementTimeout)
 	defer cancel()
-	t := o.Tunnel(id)
-	return t != nil && t.Conn.Probe(ctx) == nil
+	t := r.backends.Tunnel(id)
+	if t == nil {
+		return false
+	}
+	err := t.Conn.Probe(ctx)
+	return err == nil
+}
+
+// debugWait implements Config.WaitForDebugger for one tunnel. The tunnel of a silent backend stays open, so its sessions
+// wait without a hold. A backend that has attached since the silence began ends the wait: the developer has started it instead.
+// It is safe for concurrent use.
+type debugWait struct {
+	heardAt atomic.Uint64 // the table's index at the backend's last heartbeat
+	stopped atomic.Bool   // the backend has been silent since that heartbeat
+}
+
+// heard records a heartbeat at an index of the table.
+func (d *debugWait) heard(index uint64) {
+	d.heardAt.Store(index)
+	d.stopped.Store(false)
+}
+
+// noteSilence reports whether the silence has just begun.
+func (d *debugWait) noteSilence() (isNew bool) { return !d.stopped.Swap(true) }
+
+// isStopped reports whether the node is waiting for the backend.
+func (d *debugWait) isStopped() bool { return d.stopped.Load() }
+
+// isReplaced reports whether a candidate has attached since the last heartbeat. A backend's ID is the index of its first registration.
+func (d *debugWait) isReplaced(candidates []placement.Candidate) bool {
+	return slices.ContainsFunc(candidates, func(c placement.Candidate) bool { return uint64(c.ID) > d.heardAt.Load() })
 }

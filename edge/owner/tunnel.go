@@ -28,7 +28,7 @@ type Tunnel struct {
 	named        bool // the backend chose its own name, so it is recognized when it reconnects
 	maxMessage   int  // 0 if the backend did not state a limit
 	channels     room.Channels[HostedSession]
-	stalls       room.Stalls
+	stalls       stallReports
 	debug        *debugWait // nil without Config.WaitForDebugger
 	superseded   atomic.Bool
 	tracer       tracer
@@ -228,7 +228,9 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 
 // Load publishes the backend's reported utilization and session count as a hint for placement.
 func (t *Tunnel) Load(load tunnel.Load) {
-	t.debug.heard(t.env.Table)
+	if t.debug != nil {
+		t.debug.heard(t.env.Table.Index())
+	}
 	t.logHealth(load.Permille)
 	t.tracer.heard()
 	t.env.Placer.Report(t.Backend, load.Permille, load.Sessions)
@@ -298,5 +300,42 @@ func (t *Tunnel) handlerFailed(failed failure) {
 	isNews := t.failures.propose(failed)
 	if isNews {
 		t.owner.mover.handlerFailed(t, failed)
+	}
+}
+
+// watchSilence decides when the tunnel of a silent backend stays open. It must precede Conn.Run.
+func (t *Tunnel) watchSilence() {
+	if t.Conn.Kind() != tunnel.Native {
+		return
+	}
+	if t.env.Config.WaitForDebugger {
+		t.debug = new(debugWait)
+		t.debug.heard(t.env.Table.Index())
+	}
+	t.Conn.KeepIfSilent(func() bool {
+		canRegister := t.env.Lease.Held() && t.env.Gate.HearsLeader()
+		servesWithoutQuorum := !canRegister && t.env.Permit(t.backend.App).Exempt()
+		if servesWithoutQuorum {
+			return true
+		}
+		if t.debug == nil {
+			return false
+		}
+		isNew := t.debug.noteSilence()
+		if isNew {
+			t.logger().Warn("a backend is silent, as at a breakpoint; its clients wait until it continues or another backend attaches")
+		}
+		return !t.debug.isReplaced(t.owner.replacements.candidates(t.backend))
+	})
+}
+
+// Stalled records that a room stands still, or goes on, and tells its clients of a change.
+func (t *Tunnel) Stalled(id wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string) {
+	changed := t.stalls.set(id, room.Stall{Epoch: epoch, Reason: reason, Detail: detail, At: time.Now()})
+	if !changed {
+		return
+	}
+	if h := t.backend.hostedRoom(id); h != nil {
+		h.room.Update(nil)
 	}
 }

@@ -8,7 +8,7 @@ var graceMutants = []mutant{
 	{"a backend knows its lease at an older node", "tunnel/lease.go", "l.longest = min(l.longest, leaseLimit(grace))", "", "tunnel", "ShrinksWithTheGrace"},
 	{"a backend cannot lengthen its grace", "edge/owner/backend.go", "min(asked, b.Grace)", "asked", "edge", "OnlyShorten"},
 	{"a backend that asks for nothing has the node's grace", "edge/owner/backend.go", "asked == 0", "false", "edge", "OnlyShorten"},
-	{"a short grace runs to its end", "edge/owner/backend.go", "b.startGrace(t.Gen, t.CurrentGrace())", "b.startGrace(t.Gen, t.CurrentGrace()*9/10)", "edge", "OnlyShorten"},
+	{"a short grace runs to its end", "edge/owner/graces.go", "g.startGrace(b, t.Gen, t.CurrentGrace())", "g.startGrace(b, t.Gen, t.CurrentGrace()*9/10)", "edge", "OnlyShorten"},
 	{"a shorter grace cuts the lease", "tunnel/lease.go", "change.To < change.From", "false", "tunnel", "GraceFollows"},
 	{"a node's grace follows its grants", "edge/owner/tunnel.go", "t.grace.Store(int64(t.backend.graceFor(asked)))", "", "edge", "ChangedGrace"},
 	{"JS: a backend shortens an older node's grants", "sdk/js/backend/tunnel.js", "Math.min(size, lease.longest)", "size", "grace", "older node"},

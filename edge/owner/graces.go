@@ -1,0 +1,130 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// outageGrace extends the grace period after this node had no lease. Backends leave such a node, and back off while no node
+// accepts them.
+const outageGrace = 10 * time.Second
+
+// A graceKeeper runs the grace period of each backend that has lost its tunnel to this node, and marks it as gone at the end. It is
+// safe for concurrent use.
+type graceKeeper struct {
+	// These fields are constant.
+	env           *env.Env
+	deps          *Deps
+	backends      *backendSet
+	replacements  *replacementSearch
+	isRegistering func(Process) bool // reports whether a registration of the process is being committed
+
+	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease, or nil
+}
+
+// tunnelEnded decides what becomes of a backend whose tunnel t has ended.
+func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool) {
+	b := t.backend
+	if g.env.Stopped() || !b.isCurrent(t.Gen) {
+		return
+	}
+	switch {
+	case b.shuttingDown.Load() || !t.named: // the backend will not reconnect under this name
+		g.markGone(ctx, b, t.Gen)
+	case lostRooms: // nothing is left that a grace period could keep
+		g.markGone(ctx, b, t.Gen)
+	case !g.env.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
+		g.startGrace(b, t.Gen, t.CurrentGrace())
+	}
+}
+
+// startGrace marks the backend as gone after grace, unless the backend has started to register again. A silent backend may
+// keep its rooms for longer, while it has no replacement.
+func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration) {
+	// A grace period can start just before a registered tunnel attaches. It must not count for the end of that tunnel, because
+	// the lease from the tunnel would outlast it.
+	ended := b.endedTunnels.Load()
+	b.runningGraces.Add(1)
+	g.env.Go(func(ctx context.Context) {
+		defer b.runningGraces.Add(-1)
+		// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
+		if err := g.env.Placer.Barrier(ctx); err != nil {
+			g.env.ReportProposal("start grace", b.App, err, "backend", uint64(b.id))
+			return
+		}
+		end := time.Now().Add(grace + g.afterOutage(time.Now()))
+		g.replacements.await(ctx, b, gen)
+		expired := chans.Sleep(ctx, time.Until(end))
+		if expired && b.isCurrent(gen) && g.isDisconnected(b) && b.endedTunnels.Load() == ended {
+			g.markGone(ctx, b, gen)
+		}
+	})
+}
+
+// noteOutage records that this node has no lease.
+func (g *graceKeeper) noteOutage(now time.Time) { g.withoutLeaseAt.Store(&now) }
+
+// afterOutage returns the part of outageGrace that has yet to pass.
+func (g *graceKeeper) afterOutage(now time.Time) time.Duration {
+	if at := g.withoutLeaseAt.Load(); at != nil {
+		return max(outageGrace-now.Sub(*at), 0)
+	}
+	return 0
+}
+
+func (g *graceKeeper) isDisconnected(b *backend) bool {
+	return b.tunnel.Load() == nil && !g.isRegistering(b.Process)
+}
+
+// markGone marks the backend as gone in the table, which frees its rooms to move to other backends.
+func (g *graceKeeper) markGone(ctx context.Context, b *backend, gen wire.Gen) {
+	err := g.env.Placer.EndBackend(ctx, b.id, gen, b.endReason())
+	if err == nil {
+		g.env.Stats.BackendsGone.Add(1)
+		return
+	}
+	hasRegisteredAgain := errors.Is(err, placement.ErrStale)
+	if !hasRegisteredAgain && ctx.Err() == nil {
+		g.env.Stats.ProposalsFailed.Add(1)
+		b.logger().Error("marking a backend as gone failed; retrying", "err", err)
+	}
+}
+
+// StartGracesAfterRestart starts a grace period for each backend that was attached before this node restarted. If the node
+// has peers, it skips backends attached under another lease, because they expire with that lease.
+func (g *graceKeeper) StartGracesAfterRestart(entries []placement.Backend) {
+	alone := g.deps.Remote.IsOnlyNode()
+	for _, entry := range entries {
+		if !alone && entry.Node != g.env.Node {
+			continue
+		}
+		b := g.backends.findOrAdd(entry.ID)
+		if b != nil {
+			g.startGrace(b, entry.Gen, b.Grace)
+		}
+	}
+}
+
+// startMissing ensures that every detached backend has a grace period running. A failed commit can leave a backend
+// without a grace period, and its rooms would then never move.
+func (g *graceKeeper) startMissing() {
+	if g.env.Stopping.Load() {
+		return
+	}
+	for _, id := range g.env.Table.BackendsAt(g.env.Node) {
+		b := g.backends.findOrAdd(id)
+		if b == nil || !g.isDisconnected(b) || b.runningGraces.Load() > 0 {
+			continue
+		}
+		if entry, ok := g.env.LiveBackend(id); ok && entry.Node == g.env.Node {
+			g.startGrace(b, entry.Gen, b.Grace+time.Second) // the extra second gives a newly registered tunnel time to attach
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package owner
+
+import (
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A waitReporter says why the rooms of this node's backends wait. The reason is one of the whole backend, or else a room's stall.
+// Its fields are constant.
+type waitReporter struct {
+	env      *env.Env
+	rooms    *room.Registry
+	backends *backendSet
+}
+
+// ReportWaits passes each backend's reason to wait to its rooms on this node, and to announce for the other nodes. It repeats
+// the call of announce for as long as the backend waits.
+func (w *waitReporter) ReportWaits(announce func(wire.BackendID, wire.WaitReason)) {
+	for _, b := range w.backends.all() {
+		if t := b.tunnel.Load(); t != nil {
+			t.stalls.forgetFormerRooms()
+		}
+		reason := w.reasonOf(b)
+		previous := wire.WaitReason(b.reportedWait.Swap(uint32(reason)))
+		if reason != previous {
+			b.updateRooms()
+		}
+		if reason != previous || reason != wire.NotWaiting {
+			announce(b.id, reason)
+		}
+	}
+}
+
+// reasonOf returns why all rooms of the backend wait.
+func (w *waitReporter) reasonOf(b *backend) wire.WaitReason {
+	switch t := b.tunnel.Load(); {
+	case !w.env.Permit(b.App).Held():
+		return wire.WaitNoQuorum
+	case t != nil && t.Conn.IsQuiet(), t == nil && b.silentSince.Load() != nil:
+		return wire.WaitSilentBackend
+	case t == nil:
+		return wire.WaitNoBackend
+	case t.Conn.IsBlocked():
+		return wire.WaitCongested
+	}
+	return wire.NotWaiting
+}
+
+// Stalls returns the rooms of a backend that stand still.
+func (w *waitReporter) Stalls(id wire.BackendID) map[wire.RoomID]room.Stall {
+	t := w.backends.Tunnel(id)
+	if t == nil {
+		return nil
+	}
+	return t.stalls.rooms.All()
+}
+
+// Stall returns why a room stands still, if its backend is attached to this node. A reason of the whole backend comes first, because
+// the backend's last report may then be outdated.
+func (w *waitReporter) Stall(key room.Key) room.Stall {
+	row := w.rooms.Row(key)
+	b := w.backends.find(row.Backend)
+	if b == nil || row.Node != w.env.Node {
+		return room.Stall{}
+	}
+	if reason := wire.WaitReason(b.reportedWait.Load()); reason != wire.NotWaiting {
+		return room.Stall{Reason: reason}
+	}
+	return b.stall(key.ID, row.Epoch)
+}
+
+func (b *backend) stall(id wire.RoomID, epoch wire.Epoch) room.Stall {
+	if t := b.tunnel.Load(); t != nil {
+		return t.stalls.rooms.Get(id, epoch)
+	}
+	return room.Stall{}
+}
+
+// stallReports keeps a backend's reports of rooms that stand still. They end with their tunnel, and the backend repeats them on the
+// next. It is safe for concurrent use.
+type stallReports struct {
+	conn  *backendConn // constant
+	rooms room.Stalls  // only rooms that were assigned to the backend at their report, which bounds the memory
+}
+
+// set records a report, and returns whether it is news. It ignores a room that the backend does not have.
+func (s *stallReports) set(id wire.RoomID, stall room.Stall) (changed bool) {
+	if !s.conn.isAssigned(id, stall.Epoch) {
+		return false
+	}
+	return s.rooms.Set(id, stall)
+}
+
+func (s *stallReports) forgetFormerRooms() {
+	s.rooms.Expire(func(id wire.RoomID, stall room.Stall) bool { return !s.conn.isAssigned(id, stall.Epoch) })
+}
