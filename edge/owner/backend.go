@@ -16,27 +16,29 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// backend holds the state of a backend that has attached to this node. The state persists across tunnels until the table
-// marks the backend as gone.
+// backend is the state of a backend that has attached to this node. The state persists across tunnels until the table
+// marks the backend as gone. It is safe for concurrent use.
 type backend struct {
+	// These fields are constant.
 	Process
 	Traits
-	protocol      Protocol
-	owner         *Owner
-	id            wire.BackendID
-	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
-	runningGraces atomic.Int32
-	endedTunnels  atomic.Uint32
-	reportedWait  atomic.Uint32 // the wire.WaitReason at the last call of ReportWaits
-	shuttingDown  atomic.Bool   // the backend has announced its shutdown
+	protocol Protocol
+	owner    *Owner
+	id       wire.BackendID
+
+	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached; the next one waits until this one has ended
+	runningGraces atomic.Int32           // the grace periods that have started and not ended
+	endedTunnels  atomic.Uint32          // only rises; a grace period counts only if it has not changed since its start
+	reportedWait  atomic.Uint32          // the wire.WaitReason at the last call of ReportWaits
+	shuttingDown  atomic.Bool            // the backend has announced its shutdown; cleared when a tunnel attaches
 	// silentSince is when the node closed the last tunnel, because the backend stopped sending or reading. It is nil if that
 	// tunnel ended otherwise.
 	silentSince atomic.Pointer[time.Time]
 
-	departed env.Expiring[room.Sender, room.InFlight] // see noteDeparture
+	departed env.Expiring[room.Sender, room.InFlight] // the unacknowledged messages of closed sessions; has its own lock
 
 	mu    sync.Mutex
-	rooms map[wire.RoomID]*HostedRoom
+	rooms map[wire.RoomID]*HostedRoom // guarded by mu; an entry changes only under its room's lock too
 }
 
 func (b *backend) allRooms() []*HostedRoom {
@@ -62,10 +64,9 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	b.owner.Leaves.queueOn(t, nil) // must precede reopening the sessions, or a leave could follow the user's new join
-	for !b.tunnel.CompareAndSwap(nil, t) {
-		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.closeForTakeover(ctx)) {
-			return false
-		}
+	replaced := b.replaceTunnel(ctx, t)
+	if !replaced {
+		return false
 	}
 	b.shuttingDown.Store(false)
 	if !b.isCurrent(t.Gen) { // check after the swap, because an earlier Reconcile call could not see t
@@ -77,12 +78,34 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	return true
 }
 
+// replaceTunnel closes older tunnels until t has their place. It returns false if a newer one has it, or if ctx ends.
+func (b *backend) replaceTunnel(ctx context.Context, t *Tunnel) bool {
+	for {
+		swapped := b.tunnel.CompareAndSwap(nil, t)
+		if swapped {
+			return true
+		}
+		old := b.tunnel.Load()
+		if old == nil {
+			continue
+		}
+		if old.Gen > t.Gen {
+			return false
+		}
+		ended := old.closeForTakeover(ctx)
+		if !ended {
+			return false
+		}
+	}
+}
+
 // detach pauses the backend's rooms after tunnel t has ended. It starts the grace period if the backend may reconnect.
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
 	e.CallWithRecover(t.Flush)
 	lostRooms := t.driver.Ended(reason)
-	if b.silentSince.Store(nil); reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
+	b.silentSince.Store(nil)
+	if reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
 		b.silentSince.Store(new(time.Now()))
 	}
 	b.endedTunnels.Add(1)
@@ -112,4 +135,11 @@ func (b *backend) endReason() placement.EndReason {
 		return placement.EndSilent
 	}
 	return placement.EndDisconnected
+}
+
+// hostedRoom returns the backend's room of that ID in any epoch, or nil.
+func (b *backend) hostedRoom(id wire.RoomID) *HostedRoom {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.rooms[id]
 }

@@ -63,7 +63,8 @@ func (l *handledList) add(h tunnel.Handled) {
 // AcceptHandover keeps a list until the room's first session opens on the backend q.To. It fails unless that backend has a
 // tunnel to this node and the required store.
 func (mv *mover) AcceptHandover(q Handover) error {
-	switch t := mv.backends.Tunnel(q.To); {
+	t := mv.backends.Tunnel(q.To)
+	switch {
 	case t == nil || t.backend.App != q.App:
 		return errTargetDetached
 	case q.Store != 0 && t.store == 0:

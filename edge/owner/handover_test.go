@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -35,4 +36,25 @@ func TestHandoversAreLimitedPerAppAndExpire(t *testing.T) {
 			t.Errorf("bytes after the lists have expired: %v", s.appBytes)
 		}
 	})
+}
+
+func TestAHandledListKeepsItsNewestEntries(t *testing.T) {
+	const half = maxHandledBytes/2 - handledOverhead
+	for name, c := range map[string]struct{ sizes, want []int }{
+		"all fit":               {[]int{half, half}, []int{half, half}},
+		"the oldest goes":       {[]int{1, half, half}, []int{half, half}},
+		"a large one ousts two": {[]int{1, 2, 2*half + handledOverhead}, []int{2*half + handledOverhead}},
+	} {
+		var l handledList
+		for _, size := range c.sizes {
+			l.add(tunnel.Handled{User: strings.Repeat("u", size)})
+		}
+		var got []int
+		for _, h := range l.entries {
+			got = append(got, len(h.User))
+		}
+		if !slices.Equal(got, c.want) || l.bytes != maxHandledBytes {
+			t.Errorf("%s: users of %v in %d bytes, want %v in %d", name, got, l.bytes, c.want, maxHandledBytes)
+		}
+	}
 }

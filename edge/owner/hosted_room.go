@@ -11,31 +11,35 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// HostedRoom connects one room to its backend's tunnel for one epoch. It implements room.HostedRoom. Its exported methods require the
-// room's lock.
+// HostedRoom connects one room to its backend's tunnel for one epoch. It implements room.HostedRoom. Its methods require the room's
+// lock, unless they say otherwise.
 type HostedRoom struct {
-	owner     *Owner
-	room      *room.Room
-	backend   *backend
-	epoch     wire.Epoch
-	tentative atomic.Bool // the backend has not confirmed the room yet
-	ended     atomic.Bool
+	// These fields are constant.
+	owner   *Owner
+	room    *room.Room
+	backend *backend
+	epoch   wire.Epoch
 
-	requestPauses atomic.Int32 // see finisher
+	// These fields need no lock.
+	tentative     atomic.Bool  // the backend has not confirmed the room yet; never set again
+	ended         atomic.Bool  // End has run, so neither the room nor the backend refers to the HostedRoom; never cleared
+	requestPauses atomic.Int32 // the room opens no request while it is above 0; only a requestWaiter changes it
 
-	tunnel    *Tunnel        // nil while the sessions are paused
-	downlink  *room.Downlink // nil while the sessions are paused
-	driver    RoomDriver     // nil while the sessions are paused
-	loading   bool           // see SetLoading
-	sessions  map[sessionKey]*HostedSession
-	audiences []Audience // one per peer that has sessions in the room
-	local     bool       // this node's own sessions have a path through the hosted room
+	// The room's lock guards the other fields. These three are set together, and are nil while the sessions are paused.
+	tunnel   *Tunnel        // differs from the backend's current one only until the room has reconciled
+	downlink *room.Downlink // the room's frames on that tunnel
+	driver   RoomDriver     // opens the sessions on that tunnel
 
-	move       *move   // not nil while the room moves on command
-	saveSentOn *Tunnel // the tunnel that carried an unanswered SaveRoom
-	handedOver bool    // sendHandover has run
-	majority   majority
-	probation  probation
+	sessions   map[sessionKey]*HostedSession // of all nodes; has no closed one, and is nil after End
+	audiences  []Audience                    // one for each peer that has sessions in the room
+	loading    bool                          // the driver waits for the backend to load the room; false without a tunnel
+	local      bool                          // this node's own sessions have a path to the room
+	handedOver bool                          // the backend has got the list of its predecessor, if there was one; never cleared
+
+	move       *move     // nil unless the room is moving
+	saveSentOn *Tunnel   // the tunnel that carried an unanswered SaveRoom, or nil; outlasts a move that times out
+	majority   majority  // zero unless the app's rooms follow their players
+	probation  probation // zero unless a session waits for its try on the tunnel
 }
 
 func hostedRoomOf(r *room.Room) *HostedRoom {
@@ -43,8 +47,8 @@ func hostedRoomOf(r *room.Room) *HostedRoom {
 	return h
 }
 
-// HostedRoom returns r's hosted room, creating it if necessary. It returns nil unless the table assigns the room to the given backend and
-// epoch on this node. The caller must hold r's lock.
+// HostedRoom returns r's hosted room, creating it if necessary. It returns nil unless the table assigns the room to the given
+// backend and epoch on this node. The caller must hold r's lock.
 func (o *Owner) HostedRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *HostedRoom {
 	row := o.rooms.Row(r.Key)
 	if !row.Assigns(id, epoch) || row.Node != o.env.Node {
@@ -69,7 +73,7 @@ func (o *Owner) HostedRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) *H
 	return h
 }
 
-// Stale implements room.HostedRoom. If the backend has moved to another node, the hosted room becomes stale only once the old tunnel has
+// Stale implements room.HostedRoom. If the backend has moved to another node, h becomes stale only once the old tunnel has
 // ended. Clients therefore receive the old tunnel's messages before those of the new tunnel.
 func (h *HostedRoom) Stale(row room.Row) bool {
 	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
@@ -115,7 +119,9 @@ func (h *HostedRoom) leaveTunnel() {
 	}
 	h.driver.Stop()
 	h.probation.stop()
-	h.tunnel, h.downlink, h.driver = nil, nil, nil
+	h.tunnel = nil
+	h.downlink = nil
+	h.driver = nil
 	h.cancelMove(errDetached)
 }
 
@@ -253,4 +259,16 @@ func (l localPath) WaitReason() wire.WaitReason {
 		return wire.WaitMoving
 	}
 	return l.hosted.backend.stall(l.hosted.room.ID, l.hosted.epoch).Reason
+}
+
+// confirmRow records in the table that the backend has the room, if the row is still tentative. It does not require the
+// room's lock.
+func (h *HostedRoom) confirmRow() {
+	if !h.tentative.Load() { // spares most messages a write
+		return
+	}
+	wasTentative := h.tentative.Swap(false)
+	if wasTentative {
+		h.owner.ConfirmRow(h.room.Key, h.epoch)
+	}
 }

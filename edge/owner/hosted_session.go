@@ -45,24 +45,26 @@ const (
 	sessionClosed
 )
 
-// HostedSession holds the owner node's state for one session. It implements room.Channel. All methods require the room's lock.
+// HostedSession is the owner node's state of one session or request. It implements room.Channel. Its methods require the room's lock,
+// unless they say otherwise, and that lock guards the fields that name no other rule.
 type HostedSession struct {
-	info   *tunnel.Session
+	// These fields are constant after HostedRoom.Add.
+	info   *tunnel.Session // each Open updates the value
 	client Client
 	hosted *HostedRoom
-	filter Filter // may be nil
-	serial uint64 // orders sessions by creation
+	filter Filter // nil if the backend detects duplicates itself
+	serial uint64 // unique on this node, and higher for a later session
 
-	state       sessionState
-	announced   bool          // the session was open on this or an earlier tunnel
-	bodyPending bool          // see AwaitBody
-	roundTrip   atomic.Uint32 // see KeepRoundTrip
-	response    responseProgress
-	toBackend   delivery.ToBackend
+	state       sessionState       // sessionLoading and sessionOpen imply that the room has a tunnel
+	announced   bool               // the session was open on this or an earlier tunnel; never cleared
+	bodyPending bool               // the request's empty body has arrived before Open, which sends it
+	roundTrip   atomic.Uint32      // the client's last round trip in microseconds, or 0; needs no lock
+	response    responseProgress   // zero unless the session is a request; needs no lock
+	toBackend   delivery.ToBackend // which of the client's messages are in flight; its Acked needs no lock
 
-	onProbation bool  // the session is open, but its messages wait; see probation
-	turn        *turn // nil until a suspect message has waited on the current tunnel
-	isolation   room.Isolation
+	onProbation bool           // the session is open, but its messages wait until the room's probation ends
+	turn        *turn          // nil until a suspect message has waited on the current tunnel
+	isolation   room.Isolation // has the tunnel's semaphore while such a message is in flight; needs no lock
 }
 
 // memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
@@ -74,8 +76,7 @@ type sessionKey struct {
 
 func (s *HostedSession) key() sessionKey { return sessionKey{s.info.Conn, s.info.Client} }
 
-// NewSession returns a session to pass to HostedRoom.Add. The session retains info and updates it each time the session opens on a
-// tunnel.
+// NewSession returns a session to pass to HostedRoom.Add. It retains info, and updates it each time it opens on a tunnel.
 func (o *Owner) NewSession(info *tunnel.Session, c Client) *HostedSession {
 	s := &HostedSession{info: info, client: c, serial: o.lastSerial.Add(1)}
 	s.toBackend.Start(info.Next)
@@ -83,16 +84,19 @@ func (o *Owner) NewSession(info *tunnel.Session, c Client) *HostedSession {
 }
 
 // Add adds s to the room, and announces s to the backend as soon as possible. If a node has opened the same session twice,
-// the newer session replaces the older one.
+// the newer one replaces the older.
 func (h *HostedRoom) Add(s *HostedSession) {
-	s.hosted, s.filter = h, h.backend.protocol.NewFilter(h.backend.id, s.info)
+	s.hosted = h
+	s.filter = h.backend.protocol.NewFilter(h.backend.id, s.info)
 	h.backend.protocol.AddSession(h.backend.Process, s.info)
-	first, duplicate := len(h.sessions) == 0, h.sessions[s.key()]
+	first := len(h.sessions) == 0
+	duplicate := h.sessions[s.key()]
 	if duplicate != nil && duplicate.serial > s.serial {
 		s.closeSuperseded()
 		return
 	}
-	if h.sessions[s.key()] = s; s.info.Kind.IsRequest() {
+	h.sessions[s.key()] = s
+	if s.info.Kind.IsRequest() {
 		h.room.Linger()
 	}
 	if h.tunnel != nil && !h.loading && h.move == nil {
@@ -103,8 +107,8 @@ func (h *HostedRoom) Add(s *HostedSession) {
 	}
 }
 
-// closeSuperseded removes s after a newer session has replaced it. It queues no leave notification, because the session
-// continues with the newer session.
+// closeSuperseded removes s after a newer one of the same connection has replaced it. It queues no leave notification, because
+// the client stays.
 func (s *HostedSession) closeSuperseded() {
 	if s.state != sessionOpen {
 		s.Discard()
@@ -120,7 +124,7 @@ func (s *HostedSession) User() string { return s.info.User }
 // Returns reports whether the session, or an earlier one of its client, has been open before.
 func (s *HostedSession) Returns() bool { return s.info.Resumed || s.announced }
 
-// IsWaiting reports whether the session has yet to be opened on the hosted room's tunnel.
+// IsWaiting reports whether the session has yet to be opened on its room's tunnel.
 func (s *HostedSession) IsWaiting() bool { return s.state == sessionWaiting }
 
 // Loaded forwards the messages of a session that has waited for its room to load.
@@ -130,13 +134,17 @@ func (s *HostedSession) Loaded() {
 	}
 }
 
-// Open opens the session's session on the hosted room's tunnel. If sendFrame is false, the backend is not told.
+// Open opens the session on its room's tunnel. If sendFrame is false, the backend is not told.
 func (s *HostedSession) Open(sendFrame bool) {
 	h := s.hosted
-	if s.info.Kind != tunnel.Player && !s.mayOpenExchange() {
-		return
+	if s.info.Kind != tunnel.Player {
+		mayOpen := s.mayOpenExchange()
+		if !mayOpen {
+			return
+		}
 	}
-	if !s.passCrashCheck() {
+	isCleared := s.passCrashCheck()
+	if !isCleared {
 		return
 	}
 	if s.announced {
@@ -146,8 +154,10 @@ func (s *HostedSession) Open(sendFrame bool) {
 			return
 		}
 	}
-	s.announced, s.state = true, sessionLoading
-	s.info.Gen, s.info.Next = h.tunnel.Gen, s.toBackend.Next()
+	s.announced = true
+	s.state = sessionLoading
+	s.info.Gen = h.tunnel.Gen
+	s.info.Next = s.toBackend.Next()
 	if h.backend.Sessions {
 		s.info.Channel = h.tunnel.channels.Add(s)
 		if s.info.Resumed {
@@ -159,20 +169,26 @@ func (s *HostedSession) Open(sendFrame bool) {
 		s.resume()
 	}
 	if sendFrame {
-		if lease, ok := h.tunnel.env.Table.Lease(s.info.Conn.Node); ok {
-			s.info.Region = lease.Region
-		}
-		h.owner.players.noteSession(s)
-		h.owner.mover.sendHandover(h)
-		h.driver.Sending()
-		h.downlink.Open(s.info)
-		h.downlink.RoundTrip(s.info, s.roundTrip.Load())
-		if s.bodyPending {
-			s.Send(1, nil, false)
-		}
-		if !s.info.Kind.IsRequest() || s.bodyPending { // a request shares a write with its body
-			h.room.FlushLater(h.downlink.Conn)
-		}
+		s.sendOpen()
+	}
+}
+
+// sendOpen tells the backend of the session.
+func (s *HostedSession) sendOpen() {
+	h := s.hosted
+	if lease, ok := h.tunnel.env.Table.Lease(s.info.Conn.Node); ok {
+		s.info.Region = lease.Region
+	}
+	h.owner.players.noteSession(s)
+	h.owner.mover.sendHandover(h)
+	h.driver.Sending()
+	h.downlink.Open(s.info)
+	h.downlink.RoundTrip(s.info, s.roundTrip.Load())
+	if s.bodyPending {
+		s.Send(1, nil, false)
+	}
+	if !s.info.Kind.IsRequest() || s.bodyPending { // a request shares a write with its body
+		h.room.FlushLater(h.downlink.Conn)
 	}
 }
 
@@ -181,8 +197,11 @@ func (s *HostedSession) Open(sendFrame bool) {
 func (s *HostedSession) reportLosses() {
 	if !s.hosted.backend.Acks {
 		s.client.Gap()
-	} else if d := s.toBackend.Retry(); d.Action == delivery.Resend {
-		s.client.ResendToBackend(d.From)
+		return
+	}
+	decision := s.toBackend.Retry()
+	if decision.Action == delivery.Resend {
+		s.client.ResendToBackend(decision.From)
 	}
 }
 
@@ -218,15 +237,25 @@ func (s *HostedSession) Kick(code wire.Code, reason string) {
 
 // Close implements room.Channel.
 func (s *HostedSession) Close(code wire.Code) {
-	h, wasOpen := s.hosted, s.state == sessionOpen
+	h := s.hosted
+	b := h.backend
 	defer h.owner.env.Recover(nil) // a panic here must not close the room's other sessions
-	switch b := h.backend; {
-	case !s.remove():
-	case b.Sessions && !s.Returns(): // the backend never saw the session
-	case !wasOpen && code == wire.CodeAbnormal: // the backend ends the session if the client does not resume it
-	case !wasOpen || h.loading || h.tunnel.defersLeaves.Load():
+	if s.state == sessionClosed {
+		return
+	}
+	wasOpen := s.isOpen()
+	s.remove()
+	neverOpened := b.Sessions && !s.Returns()
+	mayResume := !wasOpen && code == wire.CodeAbnormal // the backend ends the session if the client does not resume it
+	if neverOpened || mayResume {
+		return
+	}
+	if !wasOpen || h.loading || h.tunnel.defersLeaves.Load() {
 		h.owner.Leaves.Later(h.room, b.Process, s.info)
-	case b.protocol.Leave(b.Process, s.info, h.tunnel.TunnelID):
+		return
+	}
+	mustSend := b.protocol.Leave(b.Process, s.info, h.tunnel.TunnelID)
+	if mustSend {
 		h.driver.Sending()
 		h.downlink.Close(s.info, s.toBackend.Next(), code)
 		h.room.FlushLater(h.downlink.Conn)
@@ -235,17 +264,15 @@ func (s *HostedSession) Close(code wire.Code) {
 
 // Discard implements room.Channel.
 func (s *HostedSession) Discard() {
-	if s.remove() {
+	if s.state != sessionClosed {
+		s.remove()
 		s.hosted.backend.protocol.Forget(s.hosted.backend.Process, s.info)
 	}
 }
 
-// remove takes the session out of its hosted room. It returns false if the session was already closed.
-func (s *HostedSession) remove() bool {
+// remove takes the session out of its room, and marks it as closed. It must run only once.
+func (s *HostedSession) remove() {
 	h := s.hosted
-	if s.state == sessionClosed {
-		return false
-	}
 	if h.backend.Sessions && s.state == sessionOpen {
 		h.tunnel.channels.Remove(s.info.Channel)
 		s.noteDeparture()
@@ -258,7 +285,6 @@ func (s *HostedSession) remove() bool {
 		s.filter.Release()
 	}
 	s.state = sessionClosed
-	return true
 }
 
 func (s *HostedSession) isOpen() bool { return s.state == sessionOpen }

@@ -18,7 +18,7 @@ type Audience interface {
 	ToAll(b *room.Batch, except Client, payload []byte, unreliable bool) int
 	// Evict is called when the hosted room has ended. The audience must close or discard its sessions.
 	Evict()
-	// Drain makes the peer hold its clients' messages. The channel is closed once the peer's last message has been forwarded.
+	// Drain makes the peer pause its clients' messages. The channel is closed once the peer's last message has been forwarded.
 	Drain() <-chan struct{}
 	// Resume cancels Drain.
 	Resume()
@@ -44,8 +44,12 @@ func (s *HostedSession) ShouldDrop(seq uint64) bool {
 // Send implements room.Channel.
 func (s *HostedSession) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
-		if s.toBackend.Sent(seq); s.filter != nil && s.filter.IsDuplicate(seq) {
-			return
+		s.toBackend.Sent(seq)
+		if s.filter != nil {
+			isDuplicate := s.filter.IsDuplicate(seq)
+			if isDuplicate {
+				return
+			}
 		}
 	}
 	if s.info.Kind.IsRequest() {
@@ -81,7 +85,8 @@ func (t *Tunnel) Acked(channel uint32, seq uint64) {
 		s.client.Acked(&t.batch, seq)
 		return
 	}
-	if action, isNew := s.toBackend.Acked(seq); action == delivery.Send {
+	action, isNew := s.toBackend.Acked(seq)
+	if action == delivery.Send {
 		if isNew {
 			s.isolation.End()
 		}
@@ -179,20 +184,6 @@ func (t *Tunnel) lockRoom(id wire.RoomID, epoch wire.Epoch) *HostedRoom {
 	return h
 }
 
-func (b *backend) hostedRoom(id wire.RoomID) *HostedRoom {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.rooms[id]
-}
-
-// confirmRow records in the table that the backend has the room, if the row is still tentative. It does not require the
-// room's lock.
-func (h *HostedRoom) confirmRow() {
-	if h.tentative.Load() && h.tentative.Swap(false) {
-		h.owner.ConfirmRow(h.room.Key, h.epoch)
-	}
-}
-
 // dropStrayFrame handles a frame for a room without sessions. Such frames are expected just after the last session has left.
 func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 	row := t.row(id)
@@ -213,4 +204,24 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 // Lost tells a client that the backend has given up one of its messages.
 func (t *Tunnel) Lost(channel uint32, seq uint64) {
 	t.updateSession(channel, func(s *HostedSession) { s.client.Lost(&t.batch, seq) })
+}
+
+// AckNow implements room.Channel.
+func (s *HostedSession) AckNow(seq uint64) {
+	if h := s.hosted; s.state == sessionOpen {
+		h.downlink.AckNow(s.info, seq)
+		h.room.FlushLater(h.downlink.Conn)
+	}
+}
+
+// KeepRoundTrip records the client's round trip, which follows each later Open of the session. It needs no lock.
+func (s *HostedSession) KeepRoundTrip(micros uint32) { s.roundTrip.Store(micros) }
+
+// RoundTrip implements room.Channel.
+func (s *HostedSession) RoundTrip(micros uint32) {
+	s.KeepRoundTrip(micros)
+	if h := s.hosted; s.state == sessionOpen {
+		h.downlink.RoundTrip(s.info, micros)
+		h.room.FlushLater(h.downlink.Conn)
+	}
 }

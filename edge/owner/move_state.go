@@ -2,13 +2,11 @@ package owner
 
 // moveState is how far one move has come. It has no lock and no clock.
 //
-//	draining --saveAsked--> saving --forceBegun--> forcing
-//	    |                   |    |                  |   |
-//	    |                   |    '---roomReleased---)---'--> released
-//	    |                   |                       |            | transferEnded
-//	    '-------------------'------moveCanceled-----'--------> ended
+//	draining --> saving --> forcing --> released --> ended
+//	               '-----------------------^
 //
-// A move on command begins with draining. A move after a failure begins with saving, because its backend takes no more messages.
+// A move on command begins with draining. A move after a failure begins with saving, so its messages wait at once. A move that is
+// canceled goes from any state before released straight to ended.
 //
 // Invariants:
 //   - A move is decided once: it is either released or canceled.

@@ -1,18 +1,36 @@
 // Package owner serves the backends that have a tunnel to this node.
 //
-// It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
-// A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
-// [Leaves] notifies a backend of the sessions that ended while it was unreachable. [Owner.Move] moves a room to another backend.
-// [Creations] holds a new room until its backend has accepted it. The package also records the region of each room's players, and for
-// apps that allow it, finds the rooms that should follow them.
+// Four types carry the messages. The [Owner] (owner.go) connects the parts below. A [Tunnel] (tunnel.go) is one connection of a
+// backend (backend.go). A [HostedRoom] (hosted_room.go) connects one room to that tunnel, and each session or request in it is a
+// [HostedSession] (hosted_session.go, request.go), whichever node its client is on. message.go is the path between them.
 //
-// What differs between kinds of backends lies behind [Protocol].
+// A node has one of each of these parts:
+//   - backendSet (backend_set.go) has the backends that have attached.
+//   - registrar (listen.go, register.go) accepts tunnels within their limits (tunnel_limits.go), and chooses their region (region.go).
+//   - graceKeeper (graces.go) ends a backend that does not return. A silent one first waits for replacementSearch (silence.go).
+//   - rowKeeper (rows.go) confirms tentative rows, and removes unused ones.
+//   - [Creations] (creations.go) lets a new room wait until its backend has accepted it (create.go).
+//   - mover (move.go) moves a room to another backend, through the states of move_state.go. It also starts a move after a failure
+//     (move_failure.go), and receives rooms (handover.go, arrival.go).
+//   - [Leaves] (leaves.go) notifies a backend of the sessions that ended while it was unreachable.
+//   - waitReporter (waits.go) says why rooms wait.
+//   - playerRegions (players_region.go) records the region of each room's players, and follower (follow.go) moves rooms there.
+//
+// Each tunnel has one of each of these, which know it only as a backendConn (backend_conn.go):
+//   - reminders (reminders.go) keeps the table's reminders in step with the rooms' alarms.
+//   - releaser (release.go) removes the rows of unloaded rooms.
+//   - failureReports (failures.go) commits the failures of handlers.
+//   - stopper (stopper.go) prepares a planned end. Like a move, it waits for requests with a requestWaiter (request_waiter.go), by
+//     the rules of stop_time.go.
+//
+// tracer.go, suspects.go, probation.go and refusals.go find a room that crashes its backends. What differs between kinds of backends
+// lies behind [Protocol] (protocol.go, native.go).
 //
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].
 //
-// The lock of a room.Room guards its Host and sessions. Code may take the package's other locks while holding a room's lock, but
-// never the reverse.
+// The lock of a room.Room guards its HostedRoom, with its sessions and its move. Code may take the package's other locks while
+// holding a room's lock, but never the reverse.
 //
 // Each tunnel has one goroutine. Other goroutines wait for grace periods to expire and proposals to commit. The router's Env
 // owns all of these goroutines.

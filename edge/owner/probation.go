@@ -12,7 +12,7 @@ type probation struct {
 	timer *time.Timer // nil unless a session waits
 }
 
-// start makes the hosted room's sessions go on at the given time.
+// start makes the room's sessions go on at the given time.
 func (p *probation) start(h *HostedRoom, tryAt time.Time) {
 	if p.timer != nil {
 		return
@@ -39,9 +39,12 @@ func (p *probation) end(h *HostedRoom) {
 		switch {
 		case s.state == sessionWaiting && h.move == nil:
 			s.Open(true)
-		case s.state == sessionOpen && s.onProbation && s.passCrashCheck():
-			s.resume()
-			h.room.FlushLater(h.downlink.Conn)
+		case s.state == sessionOpen && s.onProbation:
+			isCleared := s.passCrashCheck()
+			if isCleared {
+				s.resume()
+				h.room.FlushLater(h.downlink.Conn)
+			}
 		}
 	}
 }
@@ -54,7 +57,7 @@ func (p *probation) stop() {
 	}
 }
 
-// passCrashCheck reports whether the session may be open on its hosted room's tunnel. If not, it waits or has been closed.
+// passCrashCheck reports whether the session may be open on its room's tunnel. If not, it waits or has been closed.
 func (s *HostedSession) passCrashCheck() bool {
 	h := s.hosted
 	c := h.tunnel.tracer.admit(h.room.ID, h.epoch, s.info)

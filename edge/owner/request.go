@@ -23,8 +23,8 @@ func (requestClient) ResendToBackend(uint64)   {}
 func (requestClient) Gap()                     {}
 func (requestClient) Sequence(_, _ uint64)     {}
 
-// mayOpenExchange reports whether a session with a RequestHead can be opened on its hosted room's tunnel. If not, the session waits or
-// has been closed.
+// mayOpenExchange reports whether a session with a RequestHead can be opened on its room's tunnel. If not, it waits or has been
+// closed.
 func (s *HostedSession) mayOpenExchange() bool {
 	h := s.hosted
 	if s.info.Kind == tunnel.Wake && !tunnel.SupportsAlarms(h.tunnel.Conn) {

@@ -25,7 +25,8 @@ func (s *HostedSession) inFlight() room.InFlight {
 // merge combines the ranges of two sessions of one client. An old that is zero or from another epoch has no effect.
 func merge(old, f room.InFlight) room.InFlight {
 	if old.Epoch == f.Epoch {
-		f.First, f.Last = max(f.First, old.First), max(f.Last, old.Last)
+		f.First = max(f.First, old.First)
+		f.Last = max(f.Last, old.Last)
 	}
 	return f
 }
@@ -33,8 +34,10 @@ func merge(old, f room.InFlight) room.InFlight {
 // noteDeparture keeps the unacknowledged messages of a session that closes, because its client may resend them.
 func (s *HostedSession) noteDeparture() {
 	if _, count := s.toBackend.InFlight(); count > 0 {
-		f, departed := s.inFlight(), &s.hosted.backend.departed
-		departed.Add(f.Sender, merge(departed.Take(f.Sender), f), departedTTL)
+		f := s.inFlight()
+		departed := &s.hosted.backend.departed
+		earlier := departed.Take(f.Sender)
+		departed.Add(f.Sender, merge(earlier, f), departedTTL)
 	}
 }
 
@@ -84,7 +87,8 @@ func (s *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
 	}
 	if s.turn == nil || s.turn.seq != seq {
 		s.turn = &turn{seq, make(chan struct{})}
-		t, ready := s.hosted.tunnel, s.turn.ready
+		t := s.hosted.tunnel
+		ready := s.turn.ready
 		t.env.Go(func(ctx context.Context) {
 			defer close(ready)
 			select {

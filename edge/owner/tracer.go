@@ -63,7 +63,9 @@ func (x *tracer) admit(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (res
 	if c.TraceFor == 0 {
 		return result
 	}
-	t, now, call := x.tunnel, time.Now(), callOf(s)
+	t := x.tunnel
+	now := time.Now()
+	call := callOf(s)
 	if c.Refuses(call, t.Backend, t.Version, now) {
 		result.refusal = fmt.Sprintf("The room's handler %q has crashed its backends; try again later", c.Guilty[0].Handler)
 		return result
@@ -74,7 +76,8 @@ func (x *tracer) admit(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (res
 	isSender := s != nil && c.PostponesMessages(room.SenderOf(s))
 	tryAt := c.TryAt(x.upSince)
 	if (c.Postpones(call) || isSender) && now.Before(tryAt) && !t.env.Config.NameCrashesOnly {
-		result.tryAt, result.onlyMessages = tryAt, !c.Postpones(call)
+		result.tryAt = tryAt
+		result.onlyMessages = !c.Postpones(call)
 	}
 	if !result.allowsFrame() {
 		x.addWaiting(id)
@@ -115,7 +118,8 @@ func (x *tracer) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
 
 // announcePostponement tells the backend why a room's suspect does not arrive.
 func (x *tracer) announcePostponement(id wire.RoomID, epoch wire.Epoch, tryAt time.Time) {
-	handler, wait := x.lookup(id).Suspect.Handler, max(time.Until(tryAt), 0)
+	handler := x.lookup(id).Suspect.Handler
+	wait := max(time.Until(tryAt), 0)
 	x.sender.SendTrace(tunnel.Trace{Kind: wire.TracePostponed, Room: id, Epoch: epoch, Code: uint16(handler), Index: uint64(wait.Milliseconds())})
 }
 
@@ -128,7 +132,8 @@ func (x *tracer) callIn(f tunnel.Trace) crashes.Call {
 	case c.Handler == wire.HandlerAlarm:
 		c.Index = f.Index
 	case c.Handler == wire.HandlerMessage && f.Index != 0:
-		c.Index, c.Source = f.Index, room.SenderOf(&tunnel.Session{Room: f.Room, Client: f.Client, User: f.User})
+		c.Index = f.Index
+		c.Source = room.SenderOf(&tunnel.Session{Room: f.Room, Client: f.Client, User: f.User})
 	case c.Handler == wire.HandlerRequest:
 		if s := x.tunnel.channels.Get(uint32(f.Index)); s != nil && s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake {
 			return callOf(s.info)
@@ -137,17 +142,20 @@ func (x *tracer) callIn(f tunnel.Trace) crashes.Call {
 	return c
 }
 
-// Traced implements tunnel.TraceReceiver.
+// Traced handles a Trace frame.
 func (t *Tunnel) Traced(f tunnel.Trace) {
-	switch x := &t.tracer; {
-	case x.sender == nil:
-	case f.Kind == wire.TraceFailed:
+	x := &t.tracer
+	if x.sender == nil {
+		return
+	}
+	switch f.Kind {
+	case wire.TraceFailed:
 		t.handlerFailed(failure{f.Room, f.Epoch, wire.Handler(f.Code)})
-	case f.Kind == wire.TraceStart:
+	case wire.TraceStart:
 		x.started(f)
-	case f.Kind == wire.TraceEnd:
+	case wire.TraceEnd:
 		x.ended(f.Room)
-	case f.Kind == wire.TraceAsk: // an older node has made the room ask, before the backend came here
+	case wire.TraceAsk: // an older node has made the room ask, before the backend came here
 		x.sender.SendTrace(tunnel.Trace{Kind: wire.TraceGoOn, Room: f.Room, Epoch: f.Epoch})
 		t.Conn.Flush()
 	}
@@ -211,7 +219,8 @@ func (x *tracer) judgeCrash() []crashes.Record {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if end.At.Sub(x.heardAt) > maxRenewalGap {
-		end.At, end.Blocked = x.heardAt, true
+		end.At = x.heardAt
+		end.Blocked = true
 	}
 	return x.trace.Crash(end, x.lookup)
 }

@@ -12,34 +12,39 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Tunnel is one registered connection of a backend. It implements tunnel.Sink. Only the connection's
-// reader may call their methods.
+// Tunnel is one registered connection of a backend. It implements tunnel.Sink: it forwards messages (message.go), and leaves the
+// other frames to its parts. Only the connection's reader may call the methods of tunnel.Sink.
 type Tunnel struct {
-	backendConn
-	reminders
-	releaser
-	stopper
+	// The exported methods and fields of these parts are the Tunnel's. Each part guards its own state.
+	backendConn // names the backend, and answers it
+	reminders   // keeps the table's reminders in step with the rooms' alarms
+	releaser    // removes the rows of unloaded rooms
+	stopper     // lets requests finish before a planned end
 
-	RemoteAddr   string
-	grace        atomic.Int64
-	owner        *Owner
-	backend      *backend
-	driver       Driver
-	named        bool // the backend chose its own name, so it is recognized when it reconnects
-	maxMessage   int  // 0 if the backend did not state a limit
-	channels     room.Channels[HostedSession]
-	stalls       stallReports
-	debug        *debugWait // nil without Config.WaitForDebugger
-	superseded   atomic.Bool
-	tracer       tracer
-	failures     failureReports
-	isolation    *room.Isolator
-	defersLeaves atomic.Bool // see DeferLeaves
+	failures failureReports // commits the failures of handlers
+	stalls   stallReports   // has the rooms that stand still
+	tracer   tracer         // finds a room that crashes its backends
+
+	// These fields are constant before any room uses the tunnel.
+	RemoteAddr string
+	owner      *Owner
+	backend    *backend       // nil until bind
+	driver     Driver         // nil until bind
+	named      bool           // the backend chose its own name, so it is recognized when it reconnects
+	maxMessage int            // 0 if the backend did not state a limit
+	debug      *debugWait     // nil unless the backend is native, and Config.WaitForDebugger is set
+	isolation  *room.Isolator // lets one suspect message at a time reach the backend
+
+	// Any goroutine may use these fields.
+	channels     room.Channels[HostedSession] // the open sessions; an entry changes only under its room's lock
+	grace        atomic.Int64                 // the time.Duration for which the rooms outlast the tunnel; at most the backend's Traits.Grace
+	superseded   atomic.Bool                  // this node has closed the tunnel for a newer one, so its end is no crash; never cleared
+	defersLeaves atomic.Bool                  // leave notifications stay in Leaves, because their users may yet return from a peer
 
 	// Only the goroutine that reads the tunnel uses these fields.
-	batch    room.Batch
-	health   string      // see wire.HealthOf
-	lastRoom *HostedRoom // caches the last lookup, because consecutive frames usually address the same room
+	batch    room.Batch  // the output that waits for Flush
+	health   string      // wire.HealthOf the last load report; empty for a healthy backend
+	lastRoom *HostedRoom // the last lookup, because consecutive frames usually address the same room; may be nil or ended
 }
 
 // bind gives t its backend, once the registration is committed. grace is what the backend has asked for, and moved reports whether
@@ -50,12 +55,13 @@ func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool)
 	t.grace.Store(int64(b.graceFor(grace)))
 	o := t.owner
 	t.stopper = stopper{conn: &t.backendConn, deps: &o.Deps, rooms: b.allRooms, lastSerial: o.lastSerial.Load, move: o.mover.Move}
-	t.driver = b.protocol.Drive(t, b.Process, moved)
+	t.driver = b.protocol.Drive(t, t.process, moved)
 }
 
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
-func (t *Tunnel) run(ctx context.Context, holds []tunnel.KeptRoom) {
-	b, reason := t.backend, tunnel.ReasonPanic
+func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
+	b := t.backend
+	reason := tunnel.ReasonPanic
 	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.CurrentGrace())
 	defer func() { b.detach(ctx, t, reason) }()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
@@ -64,13 +70,14 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.KeptRoom) {
 	}
 	t.watchSilence()
 	t.Conn.Confirm(b.id, t.Gen)
-	for _, h := range holds {
-		if !KeepsRoom(placement.Row(t.row(h.Room)), b.id, h.Epoch) {
-			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
+	for _, k := range kept {
+		if !KeepsRoom(placement.Row(t.row(k.Room)), b.id, k.Epoch) {
+			t.Conn.Downlink(k.Room, k.Epoch).NotOwner()
 		}
 	}
 	t.driver.Confirmed()
-	if !b.attach(ctx, t) {
+	attached := b.attach(ctx, t)
+	if !attached {
 		if _, live := t.env.LiveBackend(b.id); live {
 			t.closeSuperseded()
 		} else {
@@ -82,25 +89,26 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.KeptRoom) {
 	reason = tunnel.ReasonOf(t.Conn.Run(ctx, t))
 }
 
-// KeepsRoom reports whether a returning backend may continue a room that it holds in the given epoch.
+// KeepsRoom reports whether a returning backend may continue a room that it has kept in the given epoch.
 //
 // The backend has a newer epoch than the row if the cluster has lost its table. It would then ignore the node's frames as stale.
 // It has an older epoch if it has reclaimed a free row. That copy would ignore a later move, which names the row's epoch.
-func KeepsRoom(row placement.Row, id wire.BackendID, held wire.Epoch) bool {
-	return row.Backend == id && row.Epoch == held
+func KeepsRoom(row placement.Row, id wire.BackendID, kept wire.Epoch) bool {
+	return row.Backend == id && row.Epoch == kept
 }
 
 // IsCurrent reports whether the backend's rooms use t.
 func (t *Tunnel) IsCurrent() bool { return t.owner.Tunnel(t.Backend) == t }
 
 // DeferLeaves starts or stops keeping the tunnel's leave notifications in Leaves.
-func (t *Tunnel) DeferLeaves(hold bool) { t.defersLeaves.Store(hold) }
+func (t *Tunnel) DeferLeaves(defers bool) { t.defersLeaves.Store(defers) }
 
 // Isolation returns the semaphore that serializes retries after a crash of the backend.
 func (t *Tunnel) Isolation() chan struct{} { return t.isolation.Turn }
 
 func (t *Tunnel) closeSuperseded() {
-	if !t.superseded.Swap(true) {
+	wasSuperseded := t.superseded.Swap(true)
+	if !wasSuperseded {
 		t.env.Stats.Takeovers.Add(1)
 	}
 	t.Conn.Close(wire.CodeTakenOver.String())
@@ -242,20 +250,24 @@ func (t *Tunnel) logHealth(permille uint32) {
 		return
 	}
 	t.health = health
+	mayLog := t.env.MayLog("health "+health, t.backend.Name)
+	if !mayLog {
+		return
+	}
 	switch {
-	case !t.env.MayLog("health "+health, t.backend.Name):
 	case health == "":
-		t.backend.logger().Info("a backend is healthy again")
+		t.logger().Info("a backend is healthy again")
 	case permille == wire.LoadDegraded: // also a backend that stops
-		t.backend.logger().Info("a backend asks for no new rooms; its own log has the cause")
+		t.logger().Info("a backend asks for no new rooms; its own log has the cause")
 	default:
-		t.backend.logger().Warn("a backend cannot serve rooms, and gives way to healthy ones; its own log has the cause")
+		t.logger().Warn("a backend cannot serve rooms, and gives way to healthy ones; its own log has the cause")
 	}
 }
 
 // Leaving records that the backend is shutting down, so its rooms move without a grace period.
 func (t *Tunnel) Leaving() {
-	if !t.backend.shuttingDown.Swap(true) {
+	wasKnown := t.backend.shuttingDown.Swap(true)
+	if !wasKnown {
 		t.owner.Remote.AnnounceShutdown(t.Backend)
 	}
 }
@@ -277,7 +289,7 @@ func (t *Tunnel) warnOfOtherStore() {
 	}
 	mayLog := t.env.MayLog("store", app.ID.String())
 	if mayLog {
-		t.backend.logger().Warn(message)
+		t.logger().Warn(message)
 	}
 }
 

@@ -25,10 +25,10 @@ var storeMutants = []mutant{
 var moveMutants = []mutant{
 	{"the target receives the handled list", "edge/owner/hosted_session.go", "h.owner.mover.sendHandover(h)", "", "edge", "HandledList"},
 	{"the target skips the handled list", "sdk/move.go", "lastHandled: h.Seq", "lastHandled: 0", "sdk", "MovedRoomSkips"},
-	{"the owner node holds messages in a move", "edge/owner/message.go", "m.state.pausesMessages()", "false", "edge", "MoveLosesNothing"},
+	{"the owner node pauses messages in a move", "edge/owner/message.go", "m.state.pausesMessages()", "false", "edge", "MoveLosesNothing"},
 	{"other nodes keep messages back in a move", "edge/bridge/move.go", "p.draining = true", "", "edge", "MoveLosesNothing"},
-	{"a returning backend drops a lost room", "edge/owner/tunnel.go", "row.Backend == id && row.Epoch == held", "true", "edge", "ReturningBackendDrops"},
-	{"a returning backend drops an earlier epoch", "edge/owner/tunnel.go", "row.Epoch == held", "row.Epoch >= held", "edge", "ReturningBackendDrops"},
+	{"a returning backend drops a lost room", "edge/owner/tunnel.go", "row.Backend == id && row.Epoch == kept", "true", "edge", "ReturningBackendDrops"},
+	{"a returning backend drops an earlier epoch", "edge/owner/tunnel.go", "row.Epoch == kept", "row.Epoch >= kept", "edge", "ReturningBackendDrops"},
 }
 
 var tableMutants = []mutant{

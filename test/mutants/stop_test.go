@@ -1,7 +1,7 @@
 package mutants
 
 var stopMutants = []mutant{
-	{"a stop holds new requests at last", "edge/owner/request.go", "!h.tunnel.stopper.pausesRequests()", "true", "edge", "OverlappingRequests"},
+	{"a stop pauses new requests at last", "edge/owner/request.go", "!h.tunnel.stopper.pausesRequests()", "true", "edge", "OverlappingRequests"},
 	{"a stop waits for a download", "edge/owner/request_waiter.go", " || s.response.begun.Load()", "", "edge", "DownloadThatBeginsDuringAStop"},
 	{"a flow waits for the end of a response", "edge/bridge/outbound.go", "&& out.awaitsResponses():", "&& false:", "edge", "EndOfAResponse"},
 	{"a node does not restart beside its remains", "server/run.go", "stopRequested || hasRemains ||", "stopRequested || false && hasRemains ||", "server", "BesideItsRemains"},

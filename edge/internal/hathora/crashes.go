@@ -30,20 +30,22 @@ const (
 
 // crashLog counts the recent crashes of backends that had just got a frame for an unknown room.
 type crashLog struct {
-	env *env.Env
+	env *env.Env // constant
 
-	mu    sync.Mutex                    // makes a change of apps atomic
-	apps  env.Expiring[wire.AppID, int] // crashes since a backend last loaded a room
-	rooms env.Expiring[room.Key, roomCrashes]
+	mu    sync.Mutex                          // makes a change of apps atomic
+	apps  env.Expiring[wire.AppID, int]       // crashes since a backend last loaded a room
+	rooms env.Expiring[room.Key, roomCrashes] // an entry changes under its room's lock, and ends when the room has loaded
 }
 
 type roomCrashes struct {
-	count   int // backends that died while loading the room
-	removed bool
+	count   int  // backends that died while loading the room
+	removed bool // the node has removed the room for that
 }
 
 func (c *crashLog) init(e *env.Env) {
-	c.env, c.apps.Limit, c.rooms.Limit = e, maxCrashedApps, maxCrashedRooms
+	c.env = e
+	c.apps.Limit = maxCrashedApps
+	c.rooms.Limit = maxCrashedRooms
 	c.apps.ShareBy(e, func(app wire.AppID) wire.AppID { return app })
 	c.rooms.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
 }
@@ -100,13 +102,17 @@ func (c *crashLog) forget(app wire.AppID) {
 // backend was taking over, and the room that it began to load last. It removes a room that had started loading and was also
 // involved in an earlier crash.
 func (d *driver) recordCrash() {
-	crashes, app := d.crashes, d.process.App
+	crashes := d.crashes
+	app := d.process.App
 	last := d.swapLastUnknown(unknownFrame{})
 	if time.Since(last.sent) >= crashWindow {
 		crashes.forget(app) // the end has another cause, such as the deployment of a fix
-	} else if crashes.add(app) == maxCrashes {
-		d.env.Log.Warn("backends keep dying on rooms that they do not have, so such rooms end for now; "+
-			"if they keep rooms only in memory, run 'trunkline apps set APP --rooms-end-with-backend'", "app", app.String(), "for", crashTTL)
+	} else {
+		count := crashes.add(app)
+		if count == maxCrashes {
+			d.env.Log.Warn("backends keep dying on rooms that they do not have, so such rooms end for now; "+
+				"if they keep rooms only in memory, run 'trunkline apps set APP --rooms-end-with-backend'", "app", app.String(), "for", crashTTL)
+		}
 	}
 	var fatal []*roomDriver
 	for _, r := range d.loadingRooms() {

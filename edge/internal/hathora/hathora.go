@@ -30,24 +30,24 @@ const (
 	maxDuplicates     = 10_000
 )
 
-// Protocol holds a node's state for all legacy backends. It is safe for concurrent use.
+// Protocol has a node's state for all legacy backends. It is safe for concurrent use.
 type Protocol struct {
-	users
-	notices
-	crashLog
+	users    // counts each user's sessions
+	notices  // exchanges notices with the peers
+	crashLog // decides which rooms a backend gets
 
-	env        *env.Env
-	rooms      *room.Registry
+	env        *env.Env                                   // constant
+	rooms      *room.Registry                             // constant
 	duplicates env.Expiring[owner.Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
 	mu       sync.Mutex
-	backends map[wire.BackendID]*backend
+	backends map[wire.BackendID]*backend // guarded by mu; Sweep removes those that are gone
 }
 
 // backend is the state that outlives a backend's tunnels to this node.
 type backend struct {
-	lastGen atomic.Uint32 // of the last tunnel to this node
-	senders senders
+	lastGen atomic.Uint32 // of the last tunnel to this node, or 0
+	senders senders       // has its own lock
 }
 
 // New returns the Protocol of a node. The caller must call Sweep once per second.
@@ -55,7 +55,8 @@ func New(e *env.Env, rooms *room.Registry, leaves *owner.Leaves, peers Peers) *P
 	p := &Protocol{users: users{leaves: leaves}, env: e, rooms: rooms, backends: make(map[wire.BackendID]*backend)}
 	p.notices = notices{env: e, peers: peers, users: &p.users}
 	p.crashLog.init(e)
-	p.synced.Limit, p.duplicates.Limit = maxSyncNotices, maxDuplicates
+	p.synced.Limit = maxSyncNotices
+	p.duplicates.Limit = maxDuplicates
 	p.duplicates.ShareBy(e, func(p owner.Process) wire.AppID { return p.App })
 	return p
 }
@@ -66,10 +67,12 @@ func (p *Protocol) Traits() owner.Traits { return owner.Traits{Grace: p.env.Conf
 // RefusesTakeover implements owner.Protocol. Two processes may share a name, so a tunnel is replaced only if it fails a probe.
 // The refusal is delayed with exponential backoff, because the SDKs reconnect forever.
 func (p *Protocol) RefusesTakeover(ctx context.Context, process owner.Process, isAlive func() bool) bool {
-	if !isAlive() {
+	alive := isAlive()
+	if !alive {
 		return false
 	}
-	delay := min(max(2*p.duplicates.Take(process), minDuplicateDelay), maxDuplicateDelay)
+	previous := p.duplicates.Take(process)
+	delay := min(max(2*previous, minDuplicateDelay), maxDuplicateDelay)
 	p.duplicates.Add(process, delay, duplicateTTL)
 	chans.Sleep(ctx, delay)
 	return true

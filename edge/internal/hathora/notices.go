@@ -55,18 +55,25 @@ type Peers interface {
 	AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool
 }
 
+// notices sends and receives a node's notices. It is safe for concurrent use.
 type notices struct {
-	env    *env.Env
-	peers  Peers
-	users  *users
-	synced env.Expiring[syncKey, struct{}]
-	early  atomic.Int64 // number of notices that wait for their backend to appear in the table
+	// These fields are constant.
+	env   *env.Env
+	peers Peers
+	users *users
+
+	synced env.Expiring[syncKey, struct{}] // the peers that have recently reopened their sessions on a tunnel; has its own lock
+	early  atomic.Int64                    // number of notices that wait for their backend to appear in the table
 }
 
 // SendSynced tells a backend's owner node that this node has reopened its sessions after the backend reconnected. While the
 // flow to that node is being replaced it does nothing, because the router calls it again afterwards.
 func (n *notices) SendSynced(entry *placement.Backend) {
-	if !entry.Native && entry.Gen != 1 && n.peers.IsPeer(entry.Node) && n.peers.FlushFlow(entry) {
+	if entry.Native || entry.Gen == 1 || !n.peers.IsPeer(entry.Node) {
+		return
+	}
+	flushed := n.peers.FlushFlow(entry)
+	if flushed {
 		n.peers.Notify(entry.Node, entry.ID, appendSynced(nil, owner.TunnelID{Backend: entry.ID, Gen: entry.Gen}))
 	}
 }
@@ -94,10 +101,15 @@ func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
 		return
 	}
 	id, sessions, ok := decodeLeaves(notice)
-	if ok && n.importLeaves(id, sessions) {
+	if !ok {
+		n.env.Stats.NoticesRejected.Add(1)
 		return
 	}
-	if !ok || n.early.Load() >= maxEarlyNotices {
+	imported := n.importLeaves(id, sessions)
+	if imported {
+		return
+	}
+	if n.early.Load() >= maxEarlyNotices {
 		n.env.Stats.NoticesRejected.Add(1)
 		return
 	}
@@ -135,7 +147,7 @@ func decodeSynced(b []byte) (to owner.TunnelID, ok bool) {
 	return to, true
 }
 
-// appendLeaves appends a "leaves" notice of at most link.MaxNotice bytes to b. rest holds the sessions that did not fit.
+// appendLeaves appends a "leaves" notice of at most link.MaxNotice bytes to b. rest has the sessions that did not fit.
 func appendLeaves(b []byte, backend wire.BackendID, sessions []tunnel.Session) (notice []byte, rest []tunnel.Session) {
 	b = binary.BigEndian.AppendUint64(append(b, noticeLeaves), uint64(backend))
 	for i, s := range sessions {

@@ -39,6 +39,7 @@ func (l *roomLoad) finish() {
 
 // roomDriver implements owner.RoomDriver. The room's lock guards load and unknown.
 type roomDriver struct {
+	// These fields are constant.
 	d        *driver
 	hosted   *owner.HostedRoom
 	room     *room.Room
@@ -94,8 +95,10 @@ func (r *roomDriver) Stop() {
 }
 
 func (r *roomDriver) startLoad(first *owner.HostedSession) {
-	d, l := r.d, &roomLoad{takeover: first.Returns(), done: make(chan struct{})}
-	r.load, r.unknown = l, !d.knows(r.room.ID)
+	d := r.d
+	l := &roomLoad{takeover: first.Returns(), done: make(chan struct{})}
+	r.load = l
+	r.unknown = !d.knows(r.room.ID)
 	d.setLoading(r, true)
 	if d.hasEnded(r.room.ID, r.epoch) {
 		d.env.Go(func(context.Context) { // the caller is still adding a session

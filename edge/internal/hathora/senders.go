@@ -31,10 +31,10 @@ type senderKey struct {
 // sender is a client of a backend, across its sessions. The room's lock guards the fields.
 type sender struct {
 	forwarded uint64 // sequence number of the last message that was written to a tunnel
-	sessions  int
+	sessions  int    // those that have not been released
 }
 
-// filter implements owner.Filter for one session of a sender.
+// filter implements owner.Filter for one session of a sender. Its own fields are constant.
 type filter struct {
 	*sender
 	key senderKey
@@ -44,7 +44,8 @@ type filter struct {
 // NewFilter implements owner.Protocol. It links the session to the earlier sessions of its client.
 func (p *Protocol) NewFilter(backend wire.BackendID, s *tunnel.Session) owner.Filter {
 	f := &filter{key: senderKey{s.Room, s.User, s.Client}, all: &p.backend(backend).senders}
-	if f.sender = f.all.Take(f.key); f.sender == nil || !s.Resumed {
+	f.sender = f.all.Take(f.key)
+	if f.sender == nil || !s.Resumed {
 		f.sender = new(sender)
 	}
 	f.sessions++
@@ -56,7 +57,8 @@ func (p *Protocol) NewFilter(backend wire.BackendID, s *tunnel.Session) owner.Fi
 func (f *filter) Release() {
 	f.sessions--
 	if current, _ := f.all.Get(f.key); current == f.sender && f.sessions == 0 {
-		if f.all.Take(f.key); f.forwarded > 0 {
+		f.all.Take(f.key)
+		if f.forwarded > 0 {
 			f.all.Add(f.key, f.sender, senderTTL)
 		}
 	}

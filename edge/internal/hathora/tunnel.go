@@ -21,6 +21,7 @@ const greetingPause = 50 * time.Millisecond
 // driver implements owner.Driver. It tracks the rooms that the backend of one tunnel has: it has created them, or sent a
 // message for them.
 type driver struct {
+	// These fields are constant.
 	tunnel  *owner.Tunnel
 	process owner.Process
 	backend *backend
@@ -34,11 +35,12 @@ type driver struct {
 	inheritedUpTo atomic.Uint64
 	hasLoaded     atomic.Bool // the backend has sent a message for a room that was unknown
 
+	// mu guards the fields below.
 	mu          sync.Mutex
-	known       map[wire.RoomID]struct{}
-	pruneAt     int
-	lastUnknown unknownFrame // zero if the backend has since loaded a room
-	loading     map[*roomDriver]struct{}
+	known       map[wire.RoomID]struct{} // the rooms that the backend has, and some that have left; nil before the first
+	pruneAt     int                      // the size of known at which those that have left are dropped
+	lastUnknown unknownFrame             // zero if the backend has since loaded a room
+	loading     map[*roomDriver]struct{} // the rooms whose load is not nil
 }
 
 // An unknownFrame is a frame for a room that is not among the known ones.
@@ -68,7 +70,9 @@ func (d *driver) Confirmed() {
 	}
 	// A backend that returns to the same node may have restarted. One that left another node has probably not, because that
 	// node would have ended it.
-	if gen := uint32(d.tunnel.Gen); gen > d.backend.lastGen.Swap(gen)+1 {
+	gen := uint32(d.tunnel.Gen)
+	lastGen := d.backend.lastGen.Swap(gen)
+	if gen > lastGen+1 {
 		d.inheritedUpTo.Store(d.env.Table.Index())
 	}
 }
@@ -78,7 +82,8 @@ func (d *driver) Attached() {
 		return
 	}
 	d.env.Go(func(ctx context.Context) {
-		if !d.sync.awaitSynced(ctx, d.tunnel.TunnelID) && d.tunnel.IsCurrent() {
+		synced := d.sync.awaitSynced(ctx, d.tunnel.TunnelID)
+		if !synced && d.tunnel.IsCurrent() {
 			d.env.Stats.SyncsTimedOut.Add(1)
 		}
 		d.tunnel.DeferLeaves(false)
@@ -128,7 +133,8 @@ func (d *driver) addKnown(id wire.RoomID) {
 				kept[id] = struct{}{}
 			}
 		}
-		d.known, d.pruneAt = kept, 2*len(kept)+1024
+		d.known = kept
+		d.pruneAt = 2*len(kept) + 1024
 	}
 	d.known[id] = struct{}{}
 }
@@ -137,8 +143,9 @@ func (d *driver) addKnown(id wire.RoomID) {
 func (d *driver) swapLastUnknown(f unknownFrame) unknownFrame {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	f, d.lastUnknown = d.lastUnknown, f
-	return f
+	previous := d.lastUnknown
+	d.lastUnknown = f
+	return previous
 }
 
 // hasEnded reports whether a room must not reach the backend, because the backend does not have it and cannot load it.

@@ -19,10 +19,10 @@ const confirmDelay = 10 * time.Second
 // When the last session ends, users queues a leave notification. The node resends it on every new tunnel of the process, until
 // one tunnel has worked for confirmDelay. The notification is canceled if the user rejoins.
 type users struct {
-	leaves *owner.Leaves
+	leaves *owner.Leaves // constant
 
-	mu       sync.Mutex // held while changing leaves, so that a user with a session has no notification
-	sessions ratelimit.Quota[userKey]
+	mu       sync.Mutex               // held while changing leaves, so that a user with a session has no notification
+	sessions ratelimit.Quota[userKey] // guarded by mu; counts those between AddSession and their end
 }
 
 type userKey struct {
@@ -43,7 +43,8 @@ func (u *users) Leave(p owner.Process, s *tunnel.Session, sentTo owner.TunnelID)
 	defer u.mu.Unlock()
 	key := userKey{p, s.Room, s.User}
 	u.sessions.Release(key)
-	if send = u.sessions.Used(key) == 0; send {
+	send = u.sessions.Used(key) == 0
+	if send {
 		u.leaves.Add(p, &tunnel.Session{Room: s.Room, Epoch: s.Epoch, User: s.User}, sentTo) // omits the large join body
 	}
 	return send
@@ -67,8 +68,10 @@ func (u *users) importLeave(p owner.Process, s *tunnel.Session) {
 }
 
 func (*users) Offer(_ owner.Process, lv *owner.Leave, to owner.TunnelID) (send, keep bool) {
-	if send = lv.SentTo != to; send {
-		lv.SentTo, lv.Since = to, time.Now()
+	send = lv.SentTo != to
+	if send {
+		lv.SentTo = to
+		lv.Since = time.Now()
 	}
 	return send, time.Since(lv.Since) <= confirmDelay
 }
