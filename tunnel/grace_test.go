@@ -10,7 +10,7 @@ import (
 // ignoreGrace makes the node's end act like that of an older release.
 func ignoreGrace(n *native) {
 	n.hello.Features &^= wire.FeatureGrace
-	n.cfg.BackendLease = testLease
+	n.granter.setGrace(0)
 }
 
 func TestLeaseShrinksWithTheGraceAndNeverLapses(t *testing.T) {
