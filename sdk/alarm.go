@@ -2,8 +2,11 @@ package sdk
 
 import (
 	"errors"
+	"log/slog"
+	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -35,11 +38,13 @@ type AlarmInfo struct {
 func (r *Room) SetAlarm(at time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.alarm.frozen || r.deleting.Load() {
+		return ErrGone
+	}
 	var next store.Alarm
 	switch {
-	case r.alarm.frozen || r.deleting.Load():
-		return ErrGone
 	case at.IsZero():
+		next.Time = 0
 	case r.stored == nil:
 		return errors.New("sdk: an alarm needs a store; set BackendConfig.Store")
 	case r.b.handlers.Alarm == nil:
@@ -68,34 +73,76 @@ func (r *Room) Alarm() time.Time {
 	return time.Time{}
 }
 
-// roomAlarm holds a room's alarm, and runs its handler.
+// mayRunAlarm reports whether Handlers.Alarm could start now. The caller holds r.mu.
+func (r *Room) mayRunAlarm() bool {
+	return r.phase == phaseActive && r.b.handlers.Alarm != nil && !r.b.messagesStopped.Load()
+}
+
+// callAlarm returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
+func (r *Room) callAlarm(info AlarmInfo) error {
+	err := r.failures.call("Alarm", nil, func() error { return r.b.handlers.Alarm(r, info) })
+	switch {
+	case err == nil, errors.Is(err, errContinued):
+		return nil
+	case errors.Is(err, errPanic):
+		return err
+	}
+	goesOn := r.failures.report(Failure{Handler: "Alarm", Err: err})
+	if goesOn {
+		return nil
+	}
+	return err
+}
+
+// alarmedRoom is what an alarm needs of its room.
+type alarmedRoom interface {
+	postLocked(event) bool
+	mayRunAlarm() bool
+	isDeleting() bool
+	awaitLease() phase
+	callAlarm(AlarmInfo) error
+	releaseAfterPanic(wire.Handler)
+}
+
+// roomAlarm has a room's alarm, and decides when its handler runs.
 type roomAlarm struct {
-	room     *Room
+	// These never change.
+	room   alarmedRoom
+	id     wire.RoomID
+	stored *commit.Committer // nil without a store, and then no alarm can be set
+	trace  *roomTrace
+	log    *slog.Logger
+
+	mu       *sync.Mutex // Room.mu; it guards this group
+	current  store.Alarm // zero without an alarm, and while its handler runs
+	saved    store.Alarm // the alarm of the last commit
+	frozen   bool        // the room's last commit has begun
+	posted   bool        // an evAlarm is in the inbox
+	timer    *time.Timer // calls schedule; nil until the first alarm that had to wait
 	reminder reminder
 
-	// Guarded by room.mu.
-	current store.Alarm
-	saved   store.Alarm // the alarm of the last commit
-	frozen  bool        // the room's last commit has begun
-	posted  bool        // an evAlarm is in the inbox
-	timer   *time.Timer
+	ranAt uint64 // the number of the change that the handler has last made, or 0; owned by the room's worker
+}
 
-	ranAt uint64 // the number of the change that the handler has last made; owned by the room's worker
+// restore takes the alarm that the store has. The caller holds a.mu.
+func (a *roomAlarm) restore(stored store.Alarm) {
+	a.current = stored
+	a.saved = stored
 }
 
 func (a *roomAlarm) get() store.Alarm {
-	a.room.mu.Lock()
-	defer a.room.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	return a.current
 }
 
 func (a *roomAlarm) unsaved() bool {
-	a.room.mu.Lock()
-	defer a.room.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	return a.current != a.saved
 }
 
-// post makes the worker call update. The caller holds room.mu.
+// post makes the worker call update. The caller holds a.mu.
 func (a *roomAlarm) post() {
 	if !a.posted {
 		a.posted = a.room.postLocked(event{kind: evAlarm})
@@ -103,22 +150,21 @@ func (a *roomAlarm) post() {
 }
 
 // start takes over a stored alarm after the room is loaded. The cluster may be new, and lack its reminder.
-func (a *roomAlarm) start() {
-	r := a.room
-	r.mu.Lock()
+func (a *roomAlarm) start(hasHandler bool) {
+	a.mu.Lock()
 	stored := a.saved.Time
 	if stored != 0 {
 		a.reminder.want()
 		a.reminder.report(stored)
 	}
-	r.mu.Unlock()
+	a.mu.Unlock()
 	if stored == 0 {
 		return
 	}
-	if r.b.handlers.Alarm == nil {
-		r.b.cfg.Log.Error("a room's alarm cannot run on this backend; set Handlers.Alarm", "room", r.id)
+	if !hasHandler {
+		a.log.Error("a room's alarm cannot run on this backend; set Handlers.Alarm", "room", a.id)
 	}
-	if crashes := r.trace.crashesOf(stored); crashes > 0 {
+	if crashes := a.trace.crashesOf(stored); crashes > 0 {
 		a.countCrashes(crashes)
 	}
 	a.update() // an overdue alarm precedes the messages and requests that have loaded the room
@@ -126,17 +172,16 @@ func (a *roomAlarm) start() {
 
 // countCrashes treats the runs of the stored alarm that have crashed their backends as failed.
 func (a *roomAlarm) countCrashes(crashes uint8) {
-	r := a.room
-	r.mu.Lock()
+	a.mu.Lock()
 	crashed := a.saved
 	isStored := a.current == crashed // Load may have set another alarm
 	if isStored {
 		a.current = nextTry(crashed, crashes)
 	}
-	r.mu.Unlock()
+	a.mu.Unlock()
 	if isStored {
-		r.commits.Changed()
-		r.commits.SaveWithRetries()
+		a.stored.Changed()
+		a.stored.SaveWithRetries()
 		a.logFailure(crashed, crashes, errCrashed)
 	}
 }
@@ -157,16 +202,16 @@ func retryPause(retries int) time.Duration { return firstAlarmRetry << (retries 
 func (a *roomAlarm) logFailure(failed store.Alarm, runs uint8, cause error) {
 	retries := int(failed.Retries) + int(runs)
 	if retries > maxAlarmRetries {
-		a.room.b.cfg.Log.Error("dropping an alarm whose handler keeps failing", "room", a.room.id, "runs", retries, "err", cause)
+		a.log.Error("dropping an alarm whose handler keeps failing", "room", a.id, "runs", retries, "err", cause)
 	} else {
-		a.room.b.cfg.Log.Warn("an alarm's handler has failed, retrying", "room", a.room.id, "in", retryPause(retries), "err", cause)
+		a.log.Warn("an alarm's handler has failed, retrying", "room", a.id, "in", retryPause(retries), "err", cause)
 	}
 }
 
 // committed is called after each commit.
 func (a *roomAlarm) committed(alarm store.Alarm) {
-	a.room.mu.Lock()
-	defer a.room.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if alarm != a.saved {
 		a.saved = alarm
 		a.reminder.report(alarm.Time)
@@ -176,15 +221,15 @@ func (a *roomAlarm) committed(alarm store.Alarm) {
 
 // freeze rejects further changes, so that the room's last commit has the final alarm. It runs on the room's worker.
 func (a *roomAlarm) freeze() {
-	a.room.mu.Lock()
-	defer a.room.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	a.frozen = true
-	if st := a.room.stored; st != nil && (a.current != st.CheckpointAlarm() || a.room.deleting.Load()) {
+	if st := a.stored; st != nil && (a.current != st.CheckpointAlarm() || a.room.isDeleting()) {
 		st.Changed()
 	}
 }
 
-// stop ends the timers of an evicted room. The caller holds room.mu.
+// stop ends the timers of an evicted room. The caller holds a.mu.
 func (a *roomAlarm) stop() {
 	stopTimer(a.timer)
 	a.reminder.stop()
@@ -196,23 +241,21 @@ func stopTimer(t *time.Timer) {
 	}
 }
 
-// left returns the time until the alarm by the wall clock. The caller holds room.mu.
+// left returns the time until the alarm by the wall clock. The caller holds a.mu.
 func (a *roomAlarm) left() time.Duration { return time.Until(time.UnixMilli(a.current.Time)) }
 
-// canRun ignores the alarm's time. The caller holds room.mu.
-func (a *roomAlarm) canRun() bool {
-	r := a.room
-	return a.current.Time != 0 && r.phase == phaseActive && r.b.handlers.Alarm != nil && !r.b.messagesStopped.Load()
-}
+// canRun ignores the alarm's time. The caller holds a.mu.
+func (a *roomAlarm) canRun() bool { return a.current.Time != 0 && a.room.mayRunAlarm() }
 
-// keepsRoom reports whether an idle room must stay, because its alarm is near or nothing would wake it. The caller holds room.mu.
+// keepsRoom reports whether an idle room must stay, because its alarm is near or nothing would wake it. The caller holds a.mu.
 func (a *roomAlarm) keepsRoom() bool {
-	return a.saved.Time != 0 && a.current.Time != 0 && (a.reminder.state != reminderHeld || a.left() < alarmNear)
+	return a.saved.Time != 0 && a.current.Time != 0 && (a.reminder.state != reminderPinned || a.left() < alarmNear)
 }
 
-// schedule sets the timer. The caller holds room.mu.
+// schedule sets the timer. The caller holds a.mu.
 func (a *roomAlarm) schedule() {
-	if stopTimer(a.timer); !a.canRun() {
+	stopTimer(a.timer)
+	if !a.canRun() {
 		return
 	}
 	if wait := min(a.left(), alarmClockCheck); wait <= 0 {
@@ -221,8 +264,8 @@ func (a *roomAlarm) schedule() {
 		a.timer.Reset(wait)
 	} else {
 		a.timer = time.AfterFunc(wait, func() {
-			a.room.mu.Lock()
-			defer a.room.mu.Unlock()
+			a.mu.Lock()
+			defer a.mu.Unlock()
 			a.schedule()
 		})
 	}
@@ -230,63 +273,70 @@ func (a *roomAlarm) schedule() {
 
 // update runs on the room's worker after the alarm has changed or become due.
 func (a *roomAlarm) update() {
-	r, st := a.room, a.room.stored
-	r.mu.Lock()
+	st := a.stored
+	a.mu.Lock()
 	a.posted = false
-	changed, due, ready := a.current != st.CheckpointAlarm(), a.canRun() && a.left() <= 0, a.isReady()
+	changed := a.current != st.CheckpointAlarm()
+	due := a.canRun() && a.left() <= 0
+	ready := a.isReady()
 	// A backend that stops cannot get a reminder any more, so the first alarm does not wait for a scheduled commit.
 	first := changed && a.canRun() && a.reminder.state == reminderNone
 	stored := a.saved.Time
 	if !due {
 		a.schedule()
 	}
-	r.mu.Unlock()
+	a.mu.Unlock()
 	if changed {
 		st.Changed()
 	}
 	if due || first {
-		r.commits.Hurry()
+		a.stored.Hurry()
 	}
-	if !ready || st.TryCheckpoint() == nil { // a handler that fails must not take earlier changes with it
+	if !ready {
 		return
 	}
-	r.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
-	if r.awaitLease() == phaseActive {
+	checkpoint := st.TryCheckpoint() // a handler that fails must not take earlier changes with it
+	if checkpoint == nil {
+		return
+	}
+	a.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
+	if a.room.awaitLease() == phaseActive {
 		a.run()
 	}
 }
 
 // isReady reports whether the alarm is due, and whether the store knows that, so that a crash counts as a failed run. The next run
-// also waits for the commit of the last one. The caller is the room's worker, and holds room.mu.
+// also waits for the commit of the last one. The caller is the room's worker, and holds a.mu.
 func (a *roomAlarm) isReady() bool {
 	isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()
-	return a.canRun() && a.left() <= 0 && isStored && a.room.stored.IsCommitted(a.ranAt)
+	return a.canRun() && a.left() <= 0 && isStored && a.stored.IsCommitted(a.ranAt)
 }
 
 // take unsets an alarm that is ready. Any other alarm is scheduled again, at the latest by its commit.
 func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
-	a.room.mu.Lock()
-	defer a.room.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if !a.isReady() {
 		a.schedule()
 		return alarm, false
 	}
-	alarm, a.current = a.current, alarm
+	alarm = a.current
+	a.current = store.Alarm{}
 	return alarm, true
 }
 
-// run calls the handler. One checkpoint holds its changes and the end of the alarm.
+// run calls the handler. One checkpoint has its changes and the end of the alarm.
 func (a *roomAlarm) run() {
-	r, st := a.room, a.room.stored
+	st := a.stored
 	alarm, ok := a.take()
 	if !ok {
 		return
 	}
-	err := a.callHandler(alarm)
+	err := a.room.callAlarm(AlarmInfo{Retries: int(alarm.Retries)})
 	if err == nil {
 		st.RequireWrite() // the handler may have set the same time again
 		a.ranAt = st.LastChange()
-		if r.deleting.Load() {
+		if a.room.isDeleting() {
 			return
 		}
 		err = st.TakeCheckpoint()
@@ -297,21 +347,5 @@ func (a *roomAlarm) run() {
 	st.Abandon()
 	st.RecordAlarmFailure(nextTry(alarm, 1))
 	a.logFailure(alarm, 1, err)
-	r.releaseAfterPanic(wire.HandlerAlarm)
-}
-
-// callHandler returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
-func (a *roomAlarm) callHandler(alarm store.Alarm) error {
-	r := a.room
-	err := r.guard().call("Alarm", nil, func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
-	switch {
-	case err == nil, errors.Is(err, errContinued):
-		return nil
-	case errors.Is(err, errPanic):
-		return err
-	}
-	if r.guard().goesOn(Failure{Handler: "Alarm", Err: err}) {
-		return nil
-	}
-	return err
+	a.room.releaseAfterPanic(wire.HandlerAlarm)
 }

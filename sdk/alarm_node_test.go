@@ -100,7 +100,7 @@ func alarmTest(t *testing.T, cfg BackendConfig, test func(f *alarmFixture)) {
 		cfg.Log = slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		b, err := NewBackend(cfg, f.handlers())
 		testenv.Check(t, err)
-		b.nodes.Connect = f.connect
+		b.connector.nodes.Connect = f.connect
 		ctx, cancel := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		running.Go(func() { _ = b.Run(ctx) })

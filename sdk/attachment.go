@@ -16,20 +16,22 @@ import (
 // attachment is one connection from the backend to a node. It implements tunnel.Handler and turns incoming frames into room
 // events.
 type attachment struct {
-	b              *Backend
-	tun            *tunnel.Attachment
-	addr           nodeAddr
-	remote         netip.AddrPort
-	flushRequests  chan struct{} // asks controlLoop to flush the tunnel
-	goAway         chan struct{} // signaled when the tunnel must be replaced, as after GoAway
-	flushTimer     *time.Timer   // flushes the output of slow handlers
-	flushScheduled atomic.Bool   // flushTimer is running
-	inputs         map[uint32]*inboundChannel
-	traces         map[wire.RoomID]*roomTrace // of the rooms that are about to be loaded
-	dirty          []*Room                    // rooms with new events since the last call to Flush
+	flusher
 
-	requests        map[uint32]*request // by channel, until the node has closed it
-	hadRequests     atomic.Bool
+	// These never change.
+	b      *Backend
+	tun    *tunnel.Attachment
+	addr   nodeAddr       // what the backend has dialed
+	remote netip.AddrPort // where that has led
+	goAway chan struct{}  // signaled when the tunnel must be replaced, as after GoAway
+
+	// Owned by the tunnel's reader.
+	inputs   map[uint32]*inboundChannel // by channel, until the node has closed it
+	requests map[uint32]*request        // the same
+	traces   map[wire.RoomID]*roomTrace // of the rooms that are about to be loaded
+	dirty    []*Room                    // idle rooms that have got events since the last call to Flush, which starts their workers
+
+	hadRequests     atomic.Bool               // the tunnel has carried a request; never cleared
 	sawRequests     atomic.Bool               // a request has been open since the seeker has last cleared this
 	refusesRequests atomic.Bool               // the tunnel is about to close
 	stopAt          atomic.Pointer[time.Time] // the end of the stop time; nil before Backend.FinishRequests
@@ -37,35 +39,28 @@ type attachment struct {
 
 // inboundChannel tracks the incoming messages of one session on one tunnel channel.
 type inboundChannel struct {
-	att             *attachment
-	conn            wire.ConnID
-	channel         uint32
-	session         *Session
-	nextSeq         uint64
+	// These never change.
+	att     *attachment
+	conn    wire.ConnID
+	channel uint32
+	session *Session
+
+	// Owned by the tunnel's reader.
+	nextSeq         uint64          // the number that the next reliable message must have
 	resendRequested bool            // a resend from nextSeq has been requested
-	ackNowQueued    atomic.Bool     // the inbox has an event for AckNow
 	silent          bool            // the node has reported that the client does not answer
-	prev            *inboundChannel // the session's previous channel on this tunnel
+	ackNowQueued    atomic.Bool     // the inbox has an event for AckNow; the room's worker clears it
+	prev            *inboundChannel // the session's previous channel on this tunnel, or nil
 }
 
-func newAttachment(b *Backend, a *tunnel.Attachment) *attachment {
+func newAttachment(b *Backend, a *registered) *attachment {
 	att := &attachment{
-		b: b, tun: a, flushRequests: make(chan struct{}, 1), goAway: make(chan struct{}, 1),
+		b: b, tun: a.Attachment, addr: a.addr, remote: a.remote, goAway: make(chan struct{}, 1),
 		inputs: make(map[uint32]*inboundChannel), requests: make(map[uint32]*request), traces: make(map[wire.RoomID]*roomTrace),
 	}
-	att.flushTimer = time.AfterFunc(time.Hour, func() {
-		att.flushScheduled.Store(false)
-		a.Flush()
-	})
-	att.fitGrace()
+	att.flusher.start(att.tun)
+	b.connector.grace.fit(att.tun, att.goAway)
 	return att
-}
-
-// scheduleFlush arranges for the tunnel to be flushed within flushAfter, even if handlers are still running.
-func (att *attachment) scheduleFlush() {
-	if !att.flushScheduled.Load() && att.flushScheduled.CompareAndSwap(false, true) {
-		att.flushTimer.Reset(flushAfter)
-	}
 }
 
 // serve handles incoming frames until the tunnel closes. Canceling ctx notifies the node of the shutdown and closes the
@@ -101,7 +96,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			awaitCommits := commitRooms(att.b.allRooms())
 			att.finishRequests(att.lastWait(), true)
 			awaitCommits()
-			att.b.restRooms()
+			restRooms(att.b.allRooms())
 			att.tun.Close("going_away")
 		case <-att.flushRequests:
 			// Yield first, so that other rooms can buffer their output and share this write.
@@ -120,6 +115,14 @@ func (att *attachment) postToAll(f func(*Room, *attachment)) {
 	for _, r := range att.b.allRooms() {
 		r.post(event{kind: evTask, do: func() { f(r, att) }})
 	}
+}
+
+// keepLimit returns the size of each session's send buffer.
+func (att *attachment) keepLimit() int {
+	if !att.tun.Resumes() { // the node would never acknowledge
+		return 0
+	}
+	return att.b.cfg.Keep
 }
 
 // enqueue queues an event for r, and reports whether r accepted it. If r is idle, its handlers start at the next call to
@@ -142,14 +145,15 @@ func (att *attachment) Flush() {
 	}
 	for i, r := range att.dirty {
 		att.dirty[i] = nil
-		att.b.startWorker(r)
+		att.b.workers.start(r)
 	}
 	att.dirty = att.dirty[:0]
 }
 
 // NewRoom sets up a room that a user has created.
 func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
-	if r, created := att.b.findOrCreateRoom(att, id, epoch); created {
+	r, created := att.b.findOrCreateRoom(att, id, epoch)
+	if created {
 		att.enqueue(r, event{kind: evNew, user: string(user)}, data)
 	}
 }
@@ -158,7 +162,7 @@ func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []by
 func (att *attachment) Open(o tunnel.Session) {
 	r, created := att.b.findOrCreateRoom(att, o.Room, o.Epoch)
 	if created {
-		r.use.watch(&o)
+		r.loadFor(&o)
 		att.enqueue(r, event{kind: evLoad}, nil)
 	}
 	if r.channels == nil {
@@ -174,8 +178,18 @@ func (att *attachment) Open(o tunnel.Session) {
 	if latest := session.newestChannel; latest != nil && latest.att == att {
 		in.prev = latest
 	}
-	session.newestChannel, att.inputs[o.Channel] = in, in
+	session.newestChannel = in
+	att.inputs[o.Channel] = in
 	att.enqueue(r, event{kind: evOpen, session: session, channel: o.Channel}, nil)
+}
+
+// openRequest registers a request. Its body follows.
+func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
+	q := newRequest(r, att, o)
+	delete(att.inputs, o.Channel) // a room that ended without Close frames may have used the number
+	att.requests[o.Channel] = q
+	att.hadRequests.Store(true)
+	r.requests.add(q)
 }
 
 // Data queues a message for its room. It drops duplicates and requests a resend if a reliable message is missing.
@@ -195,8 +209,10 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 	switch {
 	case seq == in.nextSeq:
 		in.nextSeq++
-		in.resendRequested, in.session.sentData = false, true
-		if att.enqueue(r, event{kind: evData, session: in.session, channel: channel, seq: seq}, payload) {
+		in.resendRequested = false
+		in.session.sentData = true
+		queued := att.enqueue(r, event{kind: evData, session: in.session, channel: channel, seq: seq}, payload)
+		if queued {
 			return
 		}
 	case seq < in.nextSeq:
@@ -206,6 +222,62 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 		att.tun.Uplink(r.id, r.epoch).Repeat(channel, in.nextSeq)
 	}
 	r.returnCredit(att, len(payload))
+}
+
+// Acked frees the messages that a client has received.
+func (att *attachment) Acked(channel uint32, seq uint64) {
+	if in := att.inputs[channel]; in != nil {
+		s := in.session
+		s.room.mu.Lock()
+		defer s.room.mu.Unlock()
+		s.sent.ack(seq)
+	} else if q := att.requests[channel]; q != nil {
+		q.acked(seq)
+	}
+}
+
+// Repeat queues a resend. The room's worker performs it, because the resend may wait for the tunnel.
+func (att *attachment) Repeat(channel uint32, seq uint64) {
+	if in := att.inputs[channel]; in != nil {
+		att.enqueue(in.session.room, event{kind: evRepeat, session: in.session, channel: channel, seq: seq}, nil)
+	}
+}
+
+// AckNow commits a client's messages up to seq without waiting for BackendConfig.SaveEvery.
+func (att *attachment) AckNow(channel uint32, seq uint64) {
+	in := att.inputs[channel]
+	if in == nil || in.session.room.stored == nil {
+		return
+	}
+	s := in.session
+	s.awaited.Store(seq) // for the messages that are yet to be handled
+	if s.lastAcked.Load() >= seq {
+		return
+	}
+	wasQueued := in.ackNowQueued.Swap(true)
+	if !wasQueued {
+		att.enqueue(s.room, event{kind: evTask, do: func() {
+			in.ackNowQueued.Store(false)
+			s.room.commits.ExpectAck(s.client)
+		}}, nil)
+	}
+}
+
+// RoundTrip records a session's round trip or its client's silence, unless the client has changed to another connection.
+func (att *attachment) RoundTrip(channel, micros uint32) {
+	in := att.inputs[channel]
+	if in == nil || !in.session.usesChannel(att, channel) {
+		return
+	}
+	s := in.session
+	silent := micros == wire.RoundTripSilent
+	if !silent {
+		s.roundTrip.Store(micros)
+	}
+	if silent != in.silent {
+		in.silent = silent
+		att.enqueue(s.room, event{kind: evTask, do: func() { s.handleSilence(att, channel, silent) }}, nil)
+	}
 }
 
 // Closed ends a channel's session after the queued messages have been handled. A session with another open channel continues
@@ -224,10 +296,14 @@ func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code, reason [
 	delete(att.inputs, channel)
 	delete(r.channels, channel)
 	in.session.channelClosed(in, code, reason)
-	if !in.session.sentData && in.session.skip(att, channel) {
-		return
+	if !in.session.sentData {
+		skipped := in.session.skip(att, channel)
+		if skipped {
+			return
+		}
 	}
-	if !att.enqueue(r, event{kind: evClose, session: in.session, channel: channel, mayResume: code == wire.CodeAbnormal}, nil) {
+	queued := att.enqueue(r, event{kind: evClose, session: in.session, channel: channel, mayResume: code == wire.CodeAbnormal}, nil)
+	if !queued {
 		att.tun.CloseChannel(channel)
 	}
 }
@@ -254,7 +330,7 @@ func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.evict(id
 // CreateCanceled evicts and deletes a room whose creator will not learn its ID.
 func (att *attachment) CreateCanceled(id wire.RoomID, epoch wire.Epoch) {
 	if r := att.b.findRoom(id, epoch); r != nil {
-		r.use.createCanceled.Store(true)
+		r.createCanceled.Store(true)
 		att.evict(id, epoch)
 	}
 }
@@ -272,18 +348,80 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 	att.tun.Uplink(id, epoch).End()
 }
 
-// GoAway makes Backend.awaitReplacement look for another node.
-func (att *attachment) GoAway() {
-	att.b.nodes.Avoid(att.remote)
-	chans.Wake(att.goAway)
+// SaveRoom saves and releases a room after its queued messages. A room that is not in memory is released at once. So is one whose
+// store has failed, because its worker may hang, and its clients resend all that it has not committed.
+func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
+	switch r := att.b.findRoom(id, epoch); {
+	case r == nil:
+		att.tun.Uplink(id, epoch).Release()
+	case att.b.storeHealth() == Failed:
+		r.requests.interrupt(true, true)
+		att.evict(id, epoch)
+		att.tun.Uplink(id, epoch).Release()
+	case att.b.handlers.Moving != nil:
+		att.b.workers.Go(func() {
+			att.b.handlers.Moving(r)
+			r.post(event{kind: evMove, att: att}) // a stopped room has already left
+		})
+	default:
+		queued := att.enqueue(r, event{kind: evMove}, nil)
+		if !queued {
+			att.tun.Uplink(id, epoch).Release()
+		}
+	}
 }
 
-// flushOutput flushes the tunnel. If other rooms are running handlers, controlLoop performs the flush instead, so that
-// several rooms share one write.
-func (att *attachment) flushOutput(otherRoomsBusy bool) {
-	if otherRoomsBusy {
-		chans.Wake(att.flushRequests)
-	} else {
-		att.tun.Flush()
+// RoomHandled records a client's last message that the room's previous backend handled. It loads the room if necessary.
+func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Handled) {
+	r, created := att.b.findOrCreateRoom(att, id, epoch)
+	if created {
+		att.enqueue(r, event{kind: evLoad}, nil)
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sessions.ended.add(endedSession{client: clientKey{User: h.User, ID: h.Client}, lastHandled: h.Seq})
+}
+
+// ReminderPinned lets a room commit alarms.
+func (att *attachment) ReminderPinned(id wire.RoomID, epoch wire.Epoch) {
+	if r := att.b.findRoom(id, epoch); r != nil {
+		r.withUplink(att, func(tunnel.Uplink) { r.alarm.reminder.pinned() })
+	}
+}
+
+// AlarmRefused lets a room commit alarms without a reminder.
+func (att *attachment) AlarmRefused(id wire.RoomID, epoch wire.Epoch, reason string) {
+	if r := att.b.findRoom(id, epoch); r != nil {
+		r.withUplink(att, func(tunnel.Uplink) { r.alarm.reminder.refused(reason) })
+	}
+}
+
+// Traced passes the node's instruction to a room's trace, or keeps it for a room that is about to be loaded.
+func (att *attachment) Traced(f tunnel.Trace) {
+	if f.Kind == wire.TracePostponed {
+		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
+			"room", f.Room, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)
+	} else if r := att.b.findRoom(f.Room, f.Epoch); r != nil {
+		r.trace.receive(f)
+	} else {
+		t := att.takeTrace(f.Room, f.Epoch)
+		t.receive(f)
+		att.traces[f.Room] = t
+	}
+}
+
+// takeTrace returns the trace that the node has sent ahead of a room, or a new one.
+func (att *attachment) takeTrace(id wire.RoomID, epoch wire.Epoch) *roomTrace {
+	t := att.traces[id]
+	delete(att.traces, id)
+	if t == nil || t.epoch != epoch {
+		t = &roomTrace{id: id, epoch: epoch}
+	}
+	return t
+}
+
+// GoAway makes connector.awaitReplacement look for another node.
+func (att *attachment) GoAway() {
+	att.b.connector.nodes.Avoid(att.remote)
+	chans.Wake(att.goAway)
 }

@@ -1,176 +1,244 @@
 package sdk
 
 import (
-	"crypto/tls"
-	"crypto/x509"
+	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"net"
+	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// BackendConfig configures a backend.
-type BackendConfig struct {
-	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn.
-	//
-	// A URL such as "wss://edge.example.com" opens the tunnel as a WebSocket on the client port instead, through the proxy in
-	// HTTPS_PROXY unless NO_PROXY excludes the host. For "host:port" with TLS, that proxy is tried if the direct dial fails.
-	Addrs []string
-	// InOrder makes the backend try Addrs in the given order. By default, each backend has its own random order.
-	InOrder bool
-	// FixedAddrs makes the backend dial only Addrs. By default, it learns the IP addresses of the other nodes from its node, and
-	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A backend that reaches its node
-	// through a proxy or a load balancer learns no addresses.
-	FixedAddrs bool
-	// StayAtNode keeps the backend at its node until the tunnel ends. By default, a backend at a far node moves to the nearest one
-	// of Addrs and the learned addresses, once that has been ready for a while and no request or stream is open.
-	StayAtNode bool
-	// Secret is the app secret that authenticates the backend to the node.
-	Secret Secret
-	// ExactSecret makes white space and a byte order mark part of Secret. By default they are ignored, as on the command line.
-	ExactSecret bool
-	// BackendName identifies this backend within its app. It is limited to 256 bytes. A replacement process should use the
-	// same name as its predecessor. The default is a random name.
-	BackendName string
-	// Region is the name of the backend's region, at most 64 bytes. The default is the region of the nearest node that the backend
-	// has used.
-	Region string
-	// Version is the optional version of the backend program, at most 64 bytes. Clients can require the version
-	// with ClientConfig.BackendVersion.
-	Version string
-	// Capacity is a soft limit on both the number of sessions and the number of rooms. Once either number reaches Capacity,
-	// the cluster prefers other backends for new rooms. If Load is set, its result replaces the session count as the measure
-	// of utilization. Zero means 1,000 rooms and any number of sessions.
-	Capacity int
-	// Login optionally sets the app's login providers.
-	Login *Login
-	// TLS is the optional TLS configuration. Its ServerName defaults to the host of the address.
-	TLS *tls.Config
-	// RootCAs replaces the system's root certificates. It is ignored if TLS is set.
-	RootCAs *x509.CertPool
-	// Plain disables TLS for addresses of the form "host:port". The scheme of a URL decides for itself.
-	Plain bool
-	// Load returns the backend's utilization, from 0 to 1. It is called every 5 seconds. The default is the number of
-	// sessions divided by Capacity.
-	Load func() float64
-	// OnAttached, if set, is called when a node has accepted the tunnel. It must not block.
-	OnAttached func(addr string)
-	// OnDetached, if set, is called when the tunnel has closed. It must not block.
-	OnDetached func(err error)
-	// RejoinWait is how long the backend keeps a session after an SDK client has lost its connection, and after the backend
-	// has reconnected. Leave is called for each session that has not resumed by then. The default is 10 seconds.
-	RejoinWait time.Duration
-	// Grace is how long the backend keeps its rooms after its tunnel breaks, if that is less than the node's --grace. A short one
-	// moves the rooms sooner after a crash. While the round trip to the node exceeds half that time, the backend asks for a longer
-	// period, and logs that. The minimum is 200 milliseconds, and the default is the node's.
-	Grace time.Duration
-	// FinishWithin is how long HTTP requests may take to finish when the backend stops, or when their room moves or is released.
-	// Event streams are not waited for. The default is 20 seconds, and the maximum is one hour.
-	FinishWithin time.Duration
-	// Keep is the size of each session's send buffer in bytes. The buffer holds unacknowledged messages for resending. A client
-	// that misses more is notified of a gap. The default is 1 MiB, and the maximum is 32 MiB.
-	Keep int
-	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
-	MaxMessage int
-	// Proxy declares that Handlers.Request passes requests on to another server, as the agent does. It then also gets CORS
-	// preflights, and bodies up to the node's --max-body, which only a handler of [Detach] may read. It excludes a store.
-	Proxy bool
-	// Store, if set, holds the content of the app's rooms, and requires Handlers.Save. The backend then acknowledges a message
-	// only after it has committed the message's effect. All backends of the app must use the same store. Run checks
-	// the store before it attaches the backend, and then every second. While the store fails, the backend gives way to others.
-	Store store.Bucket
-	// SaveEvery is the least time between two commits of a room. A crash loses the changes since the last one, and acknowledgements
-	// wait for the next. Requests, alarms, moves and stops commit at once, and so does a client that flushes, closes or has
-	// 16 KiB of unacknowledged messages. By default, a reliable message commits at once, and any other change within a second.
-	// It requires Store.
-	SaveEvery time.Duration
-	// PauseAfter is how long a room goes on while its commit hangs or fails. The default is 5 seconds. It requires Store.
-	PauseAfter time.Duration
-	// ReleaseAfter releases a room that has had no session and no request for this long, unless its alarm is near. It requires
-	// Store. By default, only a room that no session has joined is released, after a minute without a request or a commit.
-	// The ticks of [Room.Every] keep no room.
-	ReleaseAfter time.Duration
-	// ManualUpgrade is for proxies such as the agent. The first message to each new session that has a [Session.Request] must then
-	// be a wire.ResponseHead. By default, the backend accepts the upgrade before Join, with the first offered subprotocol.
-	ManualUpgrade bool
-	// Log receives connection events and handler panics. The default is slog.Default().
-	Log *slog.Logger
-
-	// StoreID identifies this backend within its app.
-	//
-	// Deprecated: Use BackendName.
-	StoreID string
-}
-
-// Secret is an app's secret. It prints as *** to keep it out of logs.
-type Secret = wire.Secret
-
-// Login is the login configuration of an app.
-type Login struct {
-	// Anonymous enables anonymous logins.
-	Anonymous *AnonymousLogin `json:"anonymous,omitempty"`
-	// Nickname enables logins with a nickname.
-	Nickname *NicknameLogin `json:"nickname,omitempty"`
-	// Google enables logins with a Google ID token.
-	Google *GoogleLogin `json:"google,omitempty"`
-	// OIDC enables logins with ID tokens of OpenID Connect issuers. Each key is the name of a login method, as in /login/NAME.
-	OIDC map[string]OIDCLogin `json:"oidc,omitempty"`
-}
-
-// AnonymousLogin configures anonymous logins.
-type AnonymousLogin struct {
-	// Separator joins the words of a generated user name.
-	Separator string `json:"separator"`
-}
-
-// NicknameLogin configures logins with a nickname.
-type NicknameLogin struct{}
-
-// GoogleLogin configures logins with a Google ID token.
-type GoogleLogin struct {
-	// ClientID is the OAuth client ID that tokens must have as their audience.
-	ClientID string `json:"clientId"`
-}
-
-// OIDCLogin configures logins through an OpenID Connect issuer.
-type OIDCLogin struct {
-	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
-	Issuer string `json:"issuer"`
-	// ClientIDs lists the OAuth client IDs that tokens may have as their audience.
-	ClientIDs []string `json:"clientId"`
-	// JWKS is the URL of the issuer's key set. By default, the node finds the URL through OIDC discovery.
-	JWKS string `json:"jwks,omitempty"`
-}
-
-// CloseError is a close code with a reason. Handlers.Join can return a CloseError to choose how the session is closed. Codes
-// 4100 to 4399 make the client reconnect after a delay. Codes 4600 to 4999 stop the client from reconnecting.
-type CloseError struct {
-	Code   wire.Code
-	Reason string
-}
-
-func (e *CloseError) Error() string { return fmt.Sprintf("closed with code %d: %q", e.Code, e.Reason) }
-
-var (
-	// ErrDetached means that the tunnel is down, or that the session has not resumed on the new tunnel yet.
-	ErrDetached = errors.New("the backend is not connected to a node")
-	// ErrGone means that the room, the session or the client has ended.
-	ErrGone = errors.New("the room or session has ended")
-	// ErrTooBig means that the message exceeds MaxMessage, or 32 KiB for an unreliable message.
-	ErrTooBig = errors.New("message exceeds the size limit; split the message into smaller parts")
+const (
+	// maxMessage is the default and the upper bound for MaxMessage.
+	maxMessage = 15 << 20
+	// writeTimeout is the time after which a blocked write closes the connection.
+	writeTimeout = 10 * time.Second
+	// dialTimeout limits the total time for a client's dial and handshake. It is also the upper bound for a backend's dial
+	// timeout.
+	dialTimeout = 10 * time.Second
+	// initialDialTimeout is the timeout of a backend's first dial. The timeout for dialing plus registering is twice this
+	// value. It must stay below 7.5 seconds, the time after a node failure at which a backend loses its rooms.
+	initialDialTimeout = 3 * time.Second
+	defaultRejoinWait  = 10 * time.Second
 )
 
-func (cfg *BackendConfig) checkStoreOptions(h *Handlers) error {
-	if cfg.Store != nil && h.Save == nil {
-		return errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
+// The backend's side of this package has these parts, each in the file of its name. Most have a twin in sdk/js/backend.
+//
+//   - Backend opens tunnels with its connector, which uses secretSearch, backendRegion, backendGrace and, in replace.go, a seeker. It
+//     keeps its rooms in a roomTable, runs them in a workerPool, and reports those that wait through stalls.
+//   - An attachment is one tunnel. It turns each frame into an event in a room's inbox, and its flusher decides when to write.
+//   - Room has its API in room.go, its events in worker.go, and its start, move and end in lifecycle.go and deletion.go. Its parts are
+//     roomSessions, roomRequests, roomAlarm with its reminder, expiry, rejoins, ticker, failures, roomTrace and unsavableSearch.
+//     stored.go connects it to package commit.
+//   - Session has its API in session.go, and its handlers in session_events.go. Its parts are presence, lostMessages and, for
+//     resend.go, sentMessages.
+//   - A request runs the handler and its exchange has the channel. It may have an upload, and a key, for which there is keyed.go.
+
+// Backend hosts rooms of one app. Create one with [NewBackend].
+type Backend struct {
+	// These never change.
+	cfg      BackendConfig // with its defaults
+	handlers Handlers
+	store    *commit.StoreMonitor // nil without BackendConfig.Store
+	warnings *loglimit.Logger     // for what many requests or rooms may cause at once
+
+	// These parts say what guards their fields.
+	roomTable
+	connector connector
+	workers   workerPool
+	stalls    stalls
+	unsavable unsavableRooms
+	uploads   uploadBudget
+
+	lease           lease.Deadline             // handlers start only while it is valid
+	attached        atomic.Pointer[attachment] // nil without a tunnel
+	sessions        atomic.Int64               // of all rooms
+	sampledLoad     atomic.Uint32              // the last result of BackendConfig.Load, in permille
+	health          atomic.Uint32              // the last argument of SetHealth
+	messagesStopped atomic.Bool                // StopMessages was called; never cleared
+}
+
+// NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
+func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
+	if err := cfg.applyDeprecated(&h); err != nil {
+		return nil, err
 	}
-	for name, d := range map[string]time.Duration{"ReleaseAfter": cfg.ReleaseAfter, "SaveEvery": cfg.SaveEvery, "PauseAfter": cfg.PauseAfter} {
-		if d < 0 || d > 0 && cfg.Store == nil {
-			return fmt.Errorf("sdk: BackendConfig.%s needs a Store and must not be negative, got %v", name, d)
+	cfg.Addrs = usertext.List(cfg.Addrs)
+	if len(cfg.Addrs) == 0 {
+		return nil, errors.New("sdk: BackendConfig.Addrs is empty; add a node's tunnel address, such as localhost:7147")
+	}
+	addrs, err := parseNodeAddrs(cfg.Addrs)
+	if err != nil {
+		return nil, err
+	}
+	secrets := readSecret(cfg.Secret, cfg.ExactSecret)
+	if len(secrets) == 0 {
+		return nil, errors.New("sdk: BackendConfig.Secret is empty, or has only white space; set it to the app's secret")
+	}
+	if err := cfg.complete(&h); err != nil {
+		return nil, err
+	}
+	b := &Backend{
+		cfg: cfg, handlers: h, warnings: loglimit.New(cfg.Log, loglimit.Interval),
+		roomTable: roomTable{rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{})},
+		workers:   workerPool{handoff: make(chan *Room)},
+	}
+	if cfg.Store != nil {
+		b.store = commit.NewStoreMonitor(cfg.Store, cfg.Log)
+	}
+	b.stalls = stalls{workers: &b.workers, attached: &b.attached, logger: cfg.Log}
+	b.connector = connector{backend: b, cfg: &b.cfg, addrs: addrs}
+	b.connector.configure(secrets, h.Save != nil)
+	return b, nil
+}
+
+// Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, Run calls
+// [Backend.FinishRequests], closes the tunnel, calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an
+// error if BackendConfig.Store is unusable at the start, or if the node permanently rejects the backend.
+func (b *Backend) Run(ctx context.Context) error {
+	err := b.checkStore(ctx)
+	if ctx.Err() != nil {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	defer context.AfterFunc(ctx, func() {
+		b.FinishRequests()
+		stop()
+	})()
+	return b.run(serving)
+}
+
+// run keeps the backend attached until ctx ends.
+func (b *Backend) run(ctx context.Context) error {
+	b.workers.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
+	defer b.workers.Wait()
+	defer b.evictAll()
+	defer close(b.workers.stopped)
+	defer b.connector.nodes.Stop()
+	if b.cfg.Load != nil {
+		b.workers.Go(b.sampleLoad)
+	}
+	if b.store != nil {
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		b.workers.Go(func() { b.store.Run(ctx, b.Rooms) })
+	}
+	retry := newBackoff(b.cfg.Addrs, b.cfg.InOrder)
+	logged := loglimit.Limiter{Interval: failureLogInterval}
+	for {
+		retry.urgent = b.Rooms() > 0
+		addr, wait := retry.next()
+		if !chans.Sleep(ctx, wait) {
+			return nil
+		}
+		attached, err := b.attach(ctx, addr, retry)
+		if ctx.Err() != nil {
+			return nil
+		}
+		hasOtherReading := b.connector.secret.advance(err)
+		if hasOtherReading {
+			continue
+		}
+		if isPermanentRejection(err) {
+			return fmt.Errorf("attach to %s: %w", addr, b.connector.addConfigHint(addr, err))
+		}
+		if attached {
+			retry.Reset()
+			logged.Reset()
+			continue
+		}
+		mayLog := logged.Allow("connect", addr)
+		if mayLog {
+			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.connector.addConfigHint(addr, err))
 		}
 	}
-	return nil
 }
+
+// attach dials addr and serves the tunnel and its replacements until the last one ends. attached reports whether the node
+// accepted the registration.
+func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (attached bool, err error) {
+	next, err := b.connector.register(ctx, addr, retry, func(net.Conn) error { return nil })
+	attached = err == nil
+	for next != nil {
+		next, err = b.serve(ctx, next, retry)
+	}
+	return attached, err
+}
+
+// serve runs the rooms on a tunnel until the tunnel ends. It returns the tunnel's replacement, if any.
+func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (next *registered, err error) {
+	att := newAttachment(b, a)
+	b.resumeRooms(att)
+	b.attached.Store(att)
+	defer b.attached.Store(nil)
+	a.SetFinishTime(b.cfg.FinishWithin)
+	if b.store != nil {
+		a.OnFindRooms(func(rooms []wire.Held) { b.findRooms(ctx, rooms, a.FoundRooms) })
+	}
+	a.Renew(&b.lease)
+	b.cfg.Log.Info("attached to "+a.addr.String(), "backend", uint64(a.Backend()))
+	b.connector.grace.warnIfIgnored(a)
+	if b.cfg.OnAttached != nil {
+		b.cfg.OnAttached(a.addr.String())
+	}
+	replacement := make(chan *registered)
+	go func() { replacement <- b.connector.awaitReplacement(ctx, att, retry) }()
+	err = att.serve(ctx)
+	if tunnel.ReasonOf(err) == tunnel.ReasonIdle {
+		b.connector.nodes.Avoid(a.remote)
+	}
+	b.suspendRooms()
+	if b.cfg.OnDetached != nil {
+		b.cfg.OnDetached(err)
+	}
+	next = <-replacement
+	if next == nil && ctx.Err() == nil {
+		b.cfg.Log.Warn("detached from "+a.addr.String()+", reconnecting", "err", err)
+	}
+	return next, err
+}
+
+// sampleLoad calls BackendConfig.Load until Run returns. Heartbeats renew the lease, so they must not wait for that function.
+func (b *Backend) sampleLoad() {
+	for tick := time.Tick(b.connector.tunnelConfig.Heartbeat); ; {
+		b.sampledLoad.Store(uint32(min(max(b.cfg.Load(), 0), 1000) * 1000))
+		select {
+		case <-tick:
+		case <-b.workers.stopped:
+			return
+		}
+	}
+}
+
+func (b *Backend) loadReport() tunnel.Load {
+	n := uint64(max(b.sessions.Load(), 0))
+	load := tunnel.Load{Sessions: n}
+	switch health := b.reportedHealth(); {
+	case health != Healthy:
+		load.Permille = uint32(health)
+	case b.cfg.Load != nil:
+		load.Permille = b.sampledLoad.Load()
+	case b.cfg.Capacity > 0:
+		load.Permille = uint32(min(n*1000/uint64(b.cfg.Capacity), 1<<20))
+	}
+	return load
+}
+
+// Sessions returns the number of sessions on this backend.
+func (b *Backend) Sessions() int { return int(b.sessions.Load()) }
+
+// Rooms returns the number of rooms on this backend.
+func (b *Backend) Rooms() int { return b.countRooms() }

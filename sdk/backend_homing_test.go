@@ -91,7 +91,7 @@ func (w *homingWorld) run(cfg BackendConfig, nodes ...*distantNode) {
 	cfg.Secret, cfg.InOrder, cfg.Log = "secret", true, slog.New(slog.NewTextHandler(w, nil))
 	b, err := NewBackend(cfg, Handlers{})
 	testenv.Check(w.t, err)
-	b.nodes.Connect = func(_ context.Context, origin string, at netip.AddrPort) (net.Conn, error) {
+	b.connector.nodes.Connect = func(_ context.Context, origin string, at netip.AddrPort) (net.Conn, error) {
 		if dials := w.dials.Add(1); origin == "balancer:1" {
 			return w.connect(nodes[dials%2], netip.MustParseAddrPort("10.9.9.9:1")), nil
 		}

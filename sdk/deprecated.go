@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the names of release 06d001e9. Its struct fields are at the end of Handlers, BackendConfig, ClientConfig and
+// This file has the names of release 06d001e9. Its struct fields are at the end of Handlers, BackendConfig, ClientConfig and
 // Connected.
 
 // State is a room.
@@ -35,7 +35,7 @@ func (s *Session) Stream() wire.ClientID { return s.ClientID() }
 // showsJoining reports whether s is in its Join handler, and already counts as one of the room's sessions. A program with
 // NewState expects that it does not, for example when it compares len(Sessions()) with a limit. The caller holds s.room.mu.
 func (s *Session) showsJoining() bool {
-	return s == s.room.joining && s.room.b.handlers.NewState == nil
+	return s == s.room.sessions.joining && s.room.b.handlers.NewState == nil
 }
 
 // silentLog is the default log of a program that uses a deprecated field.
@@ -77,6 +77,7 @@ func (cfg *ClientConfig) applyDeprecated() error {
 	if cfg.Room != "" && cfg.Room != id.String() {
 		return errors.New("sdk: ClientConfig.State differs from Room; remove State")
 	}
-	cfg.Room, cfg.Log = id.String(), cmp.Or(cfg.Log, silentLog)
+	cfg.Room = id.String()
+	cfg.Log = cmp.Or(cfg.Log, silentLog)
 	return nil
 }

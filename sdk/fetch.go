@@ -71,14 +71,18 @@ func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, e
 	if err != nil {
 		return nil, err
 	}
-	out, path := req.Clone(req.Context()), rawurl.EscapedPath(req.URL)
+	out := req.Clone(req.Context())
+	path := rawurl.EscapedPath(req.URL)
 	if path != "" && path[0] != '/' {
 		path = "/" + path
 	}
-	if out.URL, err = url.Parse(base.String() + "/room/" + url.PathEscape(room) + path); err != nil {
+	out.URL, err = url.Parse(base.String() + "/room/" + url.PathEscape(room) + path)
+	if err != nil {
 		return nil, err
 	}
-	out.URL.RawQuery, out.Host, out.RequestURI = req.URL.RawQuery, "", ""
+	out.URL.RawQuery = req.URL.RawQuery
+	out.Host = ""
+	out.RequestURI = ""
 	if out.Header == nil {
 		out.Header = http.Header{}
 	}

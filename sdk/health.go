@@ -1,8 +1,6 @@
 package sdk
 
 import (
-	"slices"
-
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -44,37 +42,4 @@ func (b *Backend) reportedHealth() Health {
 		return max(health, Degraded)
 	}
 	return health
-}
-
-// withheldMessage is a message that arrived after StopMessages.
-type withheldMessage struct {
-	event
-	payload []byte
-}
-
-// withhold keeps a reliable message without returning its credit, which makes the senders wait and limits the memory.
-func (s *Session) withhold(e *event, payload []byte) {
-	if e.kind != evData {
-		return
-	}
-	s.withheld = append(s.withheld, withheldMessage{*e, slices.Clone(payload)})
-	if kind, _ := wire.CutAgentControl(payload); kind == wire.AgentClose && s.room.b.cfg.ManualUpgrade && s.Info().Transport == wire.AgentTransport {
-		s.handleWithheld(e) // the node sends Close only after the agent's reply
-	}
-}
-
-// handleWithheld handles the withheld messages if the event end means that the client has left for good.
-func (s *Session) handleWithheld(end *event) {
-	if len(s.withheld) == 0 || end.mayResume {
-		return
-	}
-	s.room.mu.Lock()
-	isNewest := s.att == end.att && s.channel == end.channel
-	s.room.mu.Unlock()
-	if isNewest {
-		for _, m := range s.withheld {
-			s.handleMessage(&m.event, m.payload)
-		}
-		s.withheld = nil
-	}
 }

@@ -28,17 +28,17 @@ const (
 // event is one entry of a room's inbox. Its payload is batch.arena[from:to].
 type event struct {
 	kind        eventKind
-	mayResume   bool // evClose: the client has lost its connection
-	initialized bool // evGone: NewRoom or Load had succeeded
-	channel     uint32
-	att         *attachment
-	session     *Session
-	request     *request
-	seq         uint64
+	mayResume   bool        // evClose: the client has lost its connection
+	initialized bool        // evGone: NewRoom or Load had succeeded
+	channel     uint32      // the session's channel on att
+	att         *attachment // the tunnel that has caused the event, or nil
+	session     *Session    // nil unless the event concerns one
+	request     *request    // evRequest
+	seq         uint64      // evData, evRepeat: the message's number; evExpireSession: Session.binds when the wait began
 	from, to    int
-	user        string
+	user        string     // evNew: the creator
 	do          func()     // evDo, evTask: the function to run
-	done        chan error // evDo: receives the result
+	done        chan error // evDo, evCommit: receives the result
 }
 
 // backlogThreshold is the inbox length at which a room counts as overloaded. An overloaded room drops unreliable messages,
@@ -78,8 +78,10 @@ func (in *inbox) add(e event, payload []byte) (first, queued bool) {
 		in.trim()
 	}
 	e.from, e.to = len(in.arena), len(in.arena)+len(payload)
-	in.events, in.arena = append(in.events, e), append(in.arena, payload...)
-	first, in.running = !in.running, true
+	in.events = append(in.events, e)
+	in.arena = append(in.arena, payload...)
+	first = !in.running
+	in.running = true
 	return first, true
 }
 
@@ -96,8 +98,10 @@ func (in *inbox) trim() {
 
 // take returns the queued events. If there are none, the worker must leave the room.
 func (in *inbox) take() (b batch, ok bool) {
-	if in.running = len(in.events) > 0; in.running {
-		b, in.batch = in.batch, in.spare
+	in.running = len(in.events) > 0
+	if in.running {
+		b = in.batch
+		in.batch = in.spare
 	}
 	return b, in.running
 }

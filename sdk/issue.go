@@ -20,7 +20,7 @@ const (
 	maxUserData = 1 << 10
 )
 
-// UserToken holds the claims for a user that your own server has authenticated.
+// UserToken has the claims for a user that your own server has authenticated.
 type UserToken struct {
 	// User is the user's ID, 1 to 255 bytes of UTF-8.
 	User string
@@ -55,7 +55,8 @@ func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	t.Lifetime = cmp.Or(t.Lifetime, time.Hour)
 	var data json.RawMessage
 	if t.Data != nil {
-		if data, err = json.Marshal(t.Data); err != nil {
+		data, err = json.Marshal(t.Data)
+		if err != nil {
 			return "", fmt.Errorf("issue token: encode data as JSON: %w", err)
 		}
 	}
@@ -101,18 +102,22 @@ func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
 	if len(readings) == 0 {
 		return "", wire.AppID{}, errors.New("app secret is empty, or has only white space")
 	}
-	secret, known := readings[0], false
+	secret := readings[0]
+	known := false
 	if attached, ok := attachedReadings.Load(text); ok && !t.ExactSecret {
-		secret, known = attached.(Secret), true
+		secret = attached.(Secret)
+		known = true
 	}
 	app := wire.AppIDOf(string(secret))
 	if t.App != "" {
 		var err error
-		if app, err = wire.ParseAppID(cleanText(t.App)); err != nil {
+		app, err = wire.ParseAppID(cleanText(t.App))
+		if err != nil {
 			return "", app, fmt.Errorf("parse UserToken.App: %w", err)
 		}
 		if i := slices.IndexFunc(readings, func(s Secret) bool { return wire.AppIDOf(string(s)) == app }); i >= 0 {
-			secret, known = readings[i], true
+			secret = readings[i]
+			known = true
 		}
 	}
 	if secret != text && !known {

@@ -27,7 +27,7 @@ func (c *tunnelNode) announce(others ...*tunnelNode) {
 func awaitLearned(t *testing.T, b *Backend, n *tunnelNode, want bool) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		_, learned, _ := b.nodes.Learned()
+		_, learned, _ := b.connector.nodes.Learned()
 		has := slices.Contains(learned, netip.MustParseAddrPort(n.addr()))
 		if has == want {
 			return
@@ -133,7 +133,7 @@ func TestTLSVerifiesTheConfiguredNameAtALearnedAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nc, err := b.dial(t.Context(), name, stream)
+		nc, err := b.connector.dial(t.Context(), name, stream)
 		if (dial.Result[net.Conn]{Conn: nc, Err: err}).Discard(); valid != (err == nil) {
 			t.Errorf("a backend of %s: %v", name, err)
 		}

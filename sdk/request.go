@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"runtime/debug"
 
-	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -45,7 +44,11 @@ var ErrUnhandled = errors.New("the request was not handled")
 // The exception is a handler that answers 429 or 503, or panics with [ErrUnhandled], while the room is as before the request.
 func Detach(req *http.Request, handler http.Handler) {
 	q, _ := req.Context().Value(requestKey{}).(*request)
-	if q == nil || !q.mayDetach.Swap(false) {
+	mayDetach := false
+	if q != nil {
+		mayDetach = q.mayDetach.Swap(false)
+	}
+	if !mayDetach {
 		panic("sdk: Detach must be called at most once, inside Handlers.Request")
 	}
 	q.detached = func() { handler.ServeHTTP(&q.response, req) }
@@ -56,23 +59,28 @@ type requestKey struct{}
 // request is one HTTP request to a room. The room's worker runs its handler, and owns it until the response starts to leave.
 type request struct {
 	exchange
-	user     string
-	join     wire.JoinBody
-	head     wire.RequestHead
-	body     []byte // guarded by room.mu until the request has begun
-	response responseWriter
-	detached func()
-	aborted  bool // the handler has panicked with http.ErrAbortHandler
 
-	before *store.State // the room before the handler of a keyed request; nil if it is unknown
+	// These never change.
+	user string // empty for an anonymous caller
+	join wire.JoinBody
+	head wire.RequestHead // zero if it was invalid
+
+	body     []byte // a whole body; guarded by room.mu until the request has begun
+	response responseWriter
+	detached func()       // the handler of Detach; nil without one, and after a failure
+	aborted  bool         // the handler has panicked with http.ErrAbortHandler
+	before   *store.State // the room before the handler of a keyed request; nil if it is unknown
 }
 
 func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	q := &request{user: o.User}
 	_ = q.join.Decode(o.Join) // already validated by the tunnel
-	q.room, q.att, q.channel, q.response.out = r, att, o.Channel, &q.exchange
+	q.room = r
+	q.att = att
+	q.channel = o.Channel
+	q.response.out = &q.exchange
 	q.ctx, q.cancel = context.WithCancelCause(context.Background())
-	if q.head.Decode(q.join.Request) != nil {
+	if err := q.head.Decode(q.join.Request); err != nil {
 		q.head = wire.RequestHead{} // run answers 400
 	}
 	q.response.isHead = string(q.head.Method) == http.MethodHead
@@ -97,7 +105,8 @@ func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag !=
 func (q *request) run() {
 	r := q.room
 	r.trace.begin(wire.HandlerRequest, clientKey{}, uint64(q.channel))
-	if !r.requests.begin(q) {
+	mayRun := r.requests.begin(q)
+	if !mayRun {
 		return
 	}
 	switch {
@@ -107,7 +116,11 @@ func (q *request) run() {
 		q.response.fail(http.StatusNotImplemented, "the room's backend has no handler for requests; set Handlers.Request")
 	case r.stored == nil && q.has(wire.RequestRepeated):
 		q.response.fail(http.StatusBadGateway, "the room's backend has failed, and has no store to tell whether it handled the request")
-	case !q.handleOnce():
+	default:
+		goesOn := q.handleOnce()
+		if goesOn {
+			break
+		}
 		q.response.fail(http.StatusInternalServerError, handlerFailed)
 		if r.stored != nil {
 			q.respond()
@@ -124,17 +137,18 @@ const handlerFailed = "the room's handler has failed"
 // handleOnce calls the handler, or replays the response to an earlier request with the same key. It returns false after a panic
 // unless Handlers.Error lets the room go on.
 func (q *request) handleOnce() bool {
-	r, w := q.room, &q.response
+	r := q.room
+	w := &q.response
 	entry, keyed := q.keyEntry()
 	if keyed {
 		if earlier := r.stored.FindKey(entry.Key); earlier != nil {
-			r.use.admit()
+			r.expiry.admit()
 			w.replay(earlier, entry.Fingerprint)
 			return true
 		}
 	}
 	q.mayDetach.Store(true)
-	err := r.guard().call("Request", nil, q.callHandler)
+	err := r.failures.call("Request", nil, q.callHandler)
 	q.mayDetach.Store(false)
 	switch {
 	case errors.Is(err, errPanic):
@@ -149,15 +163,16 @@ func (q *request) handleOnce() bool {
 	case q.detached == nil:
 		w.complete()
 	}
-	switch undecided := w.status == 0; {
-	case q.has(wire.RequestAnonymous) && err != nil: // the room keeps the changes, so it must keep the key
-	case q.has(wire.RequestAnonymous) && w.status >= http.StatusBadRequest:
+	anonymous := q.has(wire.RequestAnonymous)
+	failed := err != nil // the room keeps the changes of such a request, so it must keep the key
+	switch {
+	case anonymous && !failed && w.status >= http.StatusBadRequest:
 		return true
-	case q.has(wire.RequestAnonymous) && undecided:
+	case anonymous && !failed && w.status == 0: // a detached handler decides
 		q.admits = true
 		r.commits.KeepEvenIfUnwanted()
-	default:
-		r.use.admit()
+	case !anonymous || !failed:
+		r.expiry.admit()
 	}
 	if keyed {
 		q.remember(entry)
@@ -169,7 +184,8 @@ func (q *request) handleOnce() bool {
 
 func (q *request) callHandler() error {
 	defer func() {
-		if p := recover(); p == http.ErrAbortHandler {
+		p := recover()
+		if p == http.ErrAbortHandler {
 			q.aborted = true
 		} else if p != nil {
 			panic(p) // the logged stack still has the handler's frames
@@ -199,15 +215,19 @@ func (q *request) respond() {
 	case q.detached == nil && w.isOneMessage():
 		w.finish()
 	default:
-		q.room.b.wg.Go(q.respondDetached)
+		q.room.b.workers.Go(q.respondDetached)
 	}
 }
 
 func (q *request) respondDetached() {
-	w, returned := &q.response, false
+	w := &q.response
+	returned := false
 	defer func() {
-		switch p := recover(); {
-		case returned:
+		p := recover()
+		if returned {
+			return
+		}
+		switch {
 		case p == ErrUnhandled && !w.headSent && !q.upload.wasRead():
 			q.forgetKey()
 			q.awaitCommit() // without the commit, the repeated request counts as a duplicate
@@ -220,10 +240,13 @@ func (q *request) respondDetached() {
 			w.finish()
 		}
 	}()
-	if q.detached != nil && !q.mayStartDetached() {
-		returned = true
-		q.end(wire.CodeUndelivered)
-		return
+	if q.detached != nil {
+		mayStart := q.mayStartDetached()
+		if !mayStart {
+			returned = true
+			q.end(wire.CodeUndelivered)
+			return
+		}
 	}
 	w.streaming = true
 	w.extras.sendInterim(w.out)
@@ -239,9 +262,13 @@ func (q *request) respondDetached() {
 			q.forgetKey()
 		}
 	}
-	if returned = true; q.detached != nil && !q.awaitCommit() {
-		q.end(wire.CodeUndelivered)
-		return
+	returned = true
+	if q.detached != nil {
+		saved := q.awaitCommit()
+		if !saved {
+			q.end(wire.CodeUndelivered)
+			return
+		}
 	}
 	w.finish()
 }
@@ -249,8 +276,8 @@ func (q *request) respondDetached() {
 // mayStartDetached waits for the lease, and reports whether the backend still has the room. A tunnel that is about to close has
 // no lease, but keeps its rooms until the requests that have begun are finished.
 func (q *request) mayStartDetached() bool {
-	held := q.att.refusesRequests.Load() || q.room.b.lease.Wait(q.ctx.Done())
-	return held && !q.room.inPhase(phaseGone)
+	hasLease := q.att.refusesRequests.Load() || q.room.b.lease.Wait(q.ctx.Done())
+	return hasLease && !q.room.inPhase(phaseGone)
 }
 
 // awaitCommit reports whether the store has what a detached handler may have changed.
@@ -265,23 +292,5 @@ func (q *request) awaitCommit() bool {
 		return err == nil
 	case <-q.ctx.Done():
 		return false
-	}
-}
-
-// commitDetached runs on the worker for awaitCommit. It sends an error to done if the room can never commit again.
-func (r *Room) commitDetached(done chan<- error) {
-	if r.stored.HasUnsavedDo() || r.deleting.Load() {
-		r.commits.RequireWrite()
-	}
-	r.commits.Hurry()
-	r.commits.After(func(saved bool) {
-		if saved {
-			done <- nil
-		} else {
-			done <- commit.ErrAbandoned
-		}
-	})
-	if !r.inPhase(phaseActive) { // no further commit is scheduled
-		r.commits.SaveWithRetries()
 	}
 }

@@ -33,7 +33,7 @@ func TestFencedBackendCompletesNoDetachedResponse(t *testing.T) {
 				r.post(event{kind: evSave}) // finds the content unchanged
 				w.Header().Set("Content-Length", "40000")
 				_, _ = w.Write(make([]byte, 40000))
-				for r.b.busyRooms.Load() > 0 {
+				for r.b.workers.busy.Load() > 0 {
 					runtime.Gosched()
 				}
 			}

@@ -20,6 +20,15 @@ func RequestFlags(req *http.Request) wire.RequestFlags { return headOf(req).Flag
 // with the room's name. Only a proxy needs that difference.
 func RequestTarget(req *http.Request) string { return string(headOf(req).Target) }
 
+// RequestRoomRules is like [Session.RoomRules], for the request of Handlers.Request.
+func RequestRoomRules(req *http.Request) []byte {
+	q, ok := req.Context().Value(requestKey{}).(*request)
+	if !ok {
+		return nil
+	}
+	return q.join.RoomRules
+}
+
 func headOf(req *http.Request) *wire.RequestHead {
 	if head, ok := req.Context().Value(requestHeadKey{}).(*wire.RequestHead); ok {
 		return head
@@ -38,7 +47,8 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 		req.RequestURI = "/" + req.RequestURI
 	}
 	var err error
-	if req.URL, err = url.ParseRequestURI(req.RequestURI); err != nil { // an invalid escape stays literal
+	req.URL, err = url.ParseRequestURI(req.RequestURI)
+	if err != nil { // an invalid escape stays literal
 		path, query, _ := strings.Cut(req.RequestURI, "?")
 		req.URL = &url.URL{Path: path, RawQuery: query}
 	}
@@ -49,10 +59,12 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 func parseHeaders(lines wire.Headers) (header http.Header, host string) {
 	text := string(lines)
 	count := strings.Count(text, "\n")
-	header, values := make(http.Header, count), make([]string, 0, count)
+	header = make(http.Header, count)
+	values := make([]string, 0, count)
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
-		switch name = http.CanonicalHeaderKey(name); {
+		name = http.CanonicalHeaderKey(name)
+		switch {
 		case name == "Host":
 			host = value
 		case header[name] != nil:

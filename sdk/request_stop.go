@@ -42,19 +42,25 @@ func (att *attachment) lastWait() time.Duration {
 	return min(finishTimeout, att.b.cfg.FinishWithin)
 }
 
+// isStopping reports whether the backend has begun its stop.
+func (att *attachment) isStopping() bool {
+	return att.stopAt.Load() != nil || att.b.messagesStopped.Load()
+}
+
 // interrupt ends the requests that need no time to finish, or all requests, and reports whether none remains. The node repeats
 // a GET whose response has not begun, and the client reopens an event stream. Unless cut is set, the requests that have begun
 // count as ended, but continue for as long as their tunnel.
-func (rs *requestSet) interrupt(all, cut bool) (done bool) {
+func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 	rs.room.mu.Lock()
 	defer rs.room.mu.Unlock()
 	done = true
 	for x := range rs.open {
-		switch needsTime := !all && !x.endless && (!x.readOnly || x.sent > 0); {
-		case x.state != exchangeBegun:
-		case needsTime:
+		if x.state != exchangeBegun {
+			continue
+		}
+		if needsTime := !all && !x.endless && (!x.readOnly || x.sent > 0); needsTime {
 			done = false
-		case cut:
+		} else if cut {
 			x.endLocked(wire.CodeUndelivered)
 		}
 	}
@@ -69,25 +75,30 @@ func (rs *requestSet) interrupt(all, cut bool) (done bool) {
 }
 
 // finishForRelease ends a released room's requests within the timeout, or within finishTimeout once a client waits for the room.
-func (rs *requestSet) finishForRelease(timeout time.Duration) {
+func (rs *roomRequests) finishForRelease(timeout time.Duration) {
 	deadline := time.Now().Add(timeout)
-	for time.Now().Before(deadline) && !rs.delaysClients() && !rs.interrupt(false, true) {
+	for time.Now().Before(deadline) && !rs.delaysClients() {
+		done := rs.interrupt(false, true)
+		if done {
+			break
+		}
 		time.Sleep(finishPoll)
 	}
 	finishRequests([]*Room{rs.room}, min(finishTimeout, time.Until(deadline)), true)
 }
 
-func (rs *requestSet) delaysClients() bool {
+func (rs *roomRequests) delaysClients() bool {
 	rs.room.mu.Lock()
 	defer rs.room.mu.Unlock()
-	return rs.waiting > 0 || len(rs.room.sessions) > 0
+	return rs.waiting > 0 || len(rs.room.sessions.open) > 0
 }
 
 // finishRequests interrupts all requests of the rooms, within the timeout. It modifies the slice.
 func finishRequests(rooms []*Room, timeout time.Duration, cut bool) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(finishPoll) {
 		late := time.Now().After(deadline)
-		if rooms = slices.DeleteFunc(rooms, func(r *Room) bool { return r.requests.interrupt(late, cut) }); len(rooms) == 0 {
+		rooms = slices.DeleteFunc(rooms, func(r *Room) bool { return r.requests.interrupt(late, cut) })
+		if len(rooms) == 0 {
 			return
 		}
 	}

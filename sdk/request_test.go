@@ -159,8 +159,8 @@ func TestIdleRoomIsReleasedOnlyWithAStore(t *testing.T) {
 			testenv.Check(t, r.Do(func() {
 				r.mu.Lock()
 				defer r.mu.Unlock()
-				if r.use.lastUsed = time.Now().Add(-idle); r.stored != nil {
-					r.stored.WrittenAt = r.use.lastUsed
+				if r.expiry.lastUsed = time.Now().Add(-idle); r.stored != nil {
+					r.stored.WrittenAt = r.expiry.lastUsed
 				}
 				r.postLocked(event{kind: evUnused})
 			}))

@@ -15,14 +15,6 @@ const (
 	maxChannels = 4
 )
 
-// keepLimit returns the size of each session's send buffer.
-func (att *attachment) keepLimit() int {
-	if !att.tun.Resumes() { // the node would never acknowledge
-		return 0
-	}
-	return att.b.cfg.Keep
-}
-
 // openChannels returns the session's channels on the room's current tunnel. The caller holds s.room.mu.
 func (s *Session) openChannels() []uint32 {
 	if s.att != s.room.att {
@@ -44,7 +36,7 @@ func (s *Session) sendReliable(data []byte) {
 // instead, if a message may be missing. The caller holds s.room.mu.
 func (s *Session) startChannel(att *attachment, channel uint32) {
 	if s.sent.first() > s.sent.acked+1 { // only the node knows whether the client has the dropped messages
-		s.gapDue.Store(true)
+		s.presence.gapDue.Store(true)
 	}
 	switch up := s.room.up; {
 	case att.tun.Resumes():
@@ -54,25 +46,6 @@ func (s *Session) startChannel(att *attachment, channel uint32) {
 		up.Gap(channel, s.sent.last+1)
 		s.sent.renumber()
 		s.sent.last++ // the gap counts as an unacknowledged message, because this tunnel may lose it too
-	}
-}
-
-// Acked frees the messages that a client has received.
-func (att *attachment) Acked(channel uint32, seq uint64) {
-	if in := att.inputs[channel]; in != nil {
-		s := in.session
-		s.room.mu.Lock()
-		defer s.room.mu.Unlock()
-		s.sent.ack(seq)
-	} else if q := att.requests[channel]; q != nil {
-		q.acked(seq)
-	}
-}
-
-// Repeat queues a resend. The room's worker performs it, because the resend may wait for the tunnel.
-func (att *attachment) Repeat(channel uint32, seq uint64) {
-	if in := att.inputs[channel]; in != nil {
-		att.enqueue(in.session.room, event{kind: evRepeat, session: in.session, channel: channel, seq: seq}, nil)
 	}
 }
 
@@ -86,7 +59,7 @@ func (s *Session) resend(e *event) {
 		}
 	})
 	if gap {
-		s.gapDue.Store(true)
+		s.presence.gapDue.Store(true)
 		s.reconnect()
 	}
 }
@@ -105,12 +78,13 @@ func (s *Session) resendFrom(channel uint32, seq uint64) {
 // awaitResume keeps a session without a channel for RejoinWait. The expiry event carries s.binds in its seq field, so a
 // session that has resumed since then stays. The caller holds s.room.mu.
 func (s *Session) awaitResume() {
-	s.att, s.channels = nil, nil
-	expiry := event{kind: evExpireSession, session: s, seq: s.binds}
-	time.AfterFunc(s.room.b.cfg.RejoinWait, func() { s.room.post(expiry) })
+	s.att = nil
+	s.channels = nil
+	expire := event{kind: evExpireSession, session: s, seq: s.binds}
+	time.AfterFunc(s.room.b.cfg.RejoinWait, func() { s.room.post(expire) })
 }
 
-// pendingClose holds the last messages and the close code of a closed session, until a node confirms the close.
+// pendingClose keeps the last messages and the close code of a closed session, until a node confirms the close.
 type pendingClose struct {
 	session *Session
 	sent    sentMessages
@@ -121,10 +95,11 @@ type pendingClose struct {
 // closeOnResume closes the session's client if it returns within RejoinWait. The caller holds s.room.mu.
 func (s *Session) closeOnResume(code wire.Code, reason string) {
 	r := s.room
-	if r.pendingCloses == nil {
-		r.pendingCloses = make(map[clientKey]*pendingClose)
+	if r.sessions.pendingCloses == nil {
+		r.sessions.pendingCloses = make(map[clientKey]*pendingClose)
 	}
-	r.pendingCloses[s.client], s.sent = &pendingClose{s, s.sent, code, reason}, sentMessages{}
+	r.sessions.pendingCloses[s.client] = &pendingClose{s, s.sent, code, reason}
+	s.sent = sentMessages{}
 	time.AfterFunc(r.b.cfg.RejoinWait, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -135,7 +110,7 @@ func (s *Session) closeOnResume(code wire.Code, reason string) {
 // confirmClose drops the session's pending close, unless code shows that the client lost its connection first. The caller
 // holds s.room.mu.
 func (s *Session) confirmClose(code wire.Code) {
-	if pending := s.room.pendingCloses[s.client]; pending != nil && pending.session == s && (code != wire.CodeAbnormal || code == pending.code) {
-		delete(s.room.pendingCloses, s.client)
+	if pending := s.room.sessions.pendingCloses[s.client]; pending != nil && pending.session == s && (code != wire.CodeAbnormal || code == pending.code) {
+		delete(s.room.sessions.pendingCloses, s.client)
 	}
 }

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/rawurl"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -21,22 +24,22 @@ var droppedHeaders = map[string]bool{"Transfer-Encoding": true, "Trailer": true}
 // responseWriter behaves like the http.ResponseWriter of net/http's server. It buffers everything until streaming is set.
 type responseWriter struct {
 	out       *exchange
-	isHead    bool // the request's method is HEAD
-	streaming bool
+	isHead    bool         // the request's method is HEAD
+	streaming bool         // the request has left the room's worker, so a write may wait for the client
 	request   wire.Headers // nil unless a Location must stay in the room
 	extras    responseExtras
 
-	header      http.Header
+	header      http.Header // nil until Header is called
 	status      int         // 0 until WriteHeader
 	lines       headerLines // the headers at the time of WriteHeader
 	sniffs      bool        // lines still needs a Content-Type
 	length      int64       // the declared Content-Length, or -1
-	written     int64
-	body        []byte // not sent yet
-	flushWanted bool
-	completed   bool // the handler can write nothing more
-	broken      bool // the response must not end as if it were whole
-	headSent    bool
+	written     int64       // the size of the body so far
+	body        []byte      // not sent yet
+	flushWanted bool        // the handler has called Flush
+	completed   bool        // the handler can write nothing more
+	broken      bool        // the response must not end as if it were whole
+	headSent    bool        // the status can no longer change
 }
 
 type headerLines wire.Headers
@@ -68,7 +71,8 @@ func (w *responseWriter) WriteHeader(status int) {
 		}
 		return
 	}
-	w.status, w.length = status, -1
+	w.status = status
+	w.length = -1
 	if declared := w.header.Get("Content-Length"); declared != "" && w.allowsBody() {
 		if length, err := strconv.ParseUint(declared, 10, 63); err == nil {
 			w.length = int64(length)
@@ -116,7 +120,8 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 	}
 	w.written += int64(len(p))
 	// The write that completes a declared length stays here, because the client would take it for the end.
-	if w.body = append(w.body, p...); w.streaming && len(w.body) >= w.out.chunkSize() && w.written != w.length {
+	w.body = append(w.body, p...)
+	if w.streaming && len(w.body) >= w.out.chunkSize() && w.written != w.length {
 		if err := w.send(false); err != nil {
 			return 0, err
 		}
@@ -130,7 +135,8 @@ func (w *responseWriter) Flush() { _ = w.FlushError() }
 // FlushError and the following methods serve http.ResponseController.
 func (w *responseWriter) FlushError() error {
 	w.WriteHeader(http.StatusOK)
-	if w.flushWanted = true; !w.streaming {
+	w.flushWanted = true
+	if !w.streaming {
 		return nil
 	}
 	return w.send(false)
@@ -163,8 +169,10 @@ func (w *responseWriter) complete() {
 		return
 	}
 	w.WriteHeader(http.StatusOK)
-	w.completed, w.broken = true, w.broken || w.written < w.length && !w.isHead
-	if !w.extras.collectTrailers(w.header) {
+	w.completed = true
+	w.broken = w.broken || w.written < w.length && !w.isHead
+	valid := w.extras.collectTrailers(w.header)
+	if !valid {
 		w.fail(w.statusIfInvalid(), "the room's response has an invalid trailer, or its trailers are too large")
 		return
 	}
@@ -200,7 +208,7 @@ func (w *responseWriter) completeHead() {
 const (
 	// responseHeadSize is the size of an encoded wire.ResponseHead without headers.
 	responseHeadSize = 5
-	// minResponseHead holds the head of any error of this package.
+	// minResponseHead has space for the head of any error of this package.
 	minResponseHead = 256
 )
 
@@ -225,13 +233,15 @@ func (w *responseWriter) finish() {
 // send sends what is buffered, and completes the response if last is set.
 func (w *responseWriter) send(last bool) error {
 	if w.streaming {
-		defer w.out.att.flushOutput(!last || w.out.room.b.busyRooms.Load() > 0) // streams of one event share a write
+		defer w.out.att.flushOutput(!last || w.out.room.b.workers.busy.Load() > 0) // streams of one event share a write
 	}
 	if !w.headSent && !w.completed {
 		w.completeHead()
 	}
-	rest, limit := w.body, w.out.chunkSize()
-	if w.body = w.body[:0]; w.isHead {
+	rest := w.body
+	limit := w.out.chunkSize()
+	w.body = w.body[:0]
+	if w.isHead {
 		rest = nil
 	}
 	if cap(w.body) > 2*wire.MaxFragment {
@@ -263,11 +273,32 @@ func (w *responseWriter) firstMessage(body []byte, limit int, last bool) (messag
 	n := min(len(body), max(limit-headSize, 0))
 	if last && n == len(body) {
 		head.Flags = wire.ResponseWhole
-	} else if w.extras.reserveTrailers(w.length < 0 && !w.completed) {
-		head.Flags = wire.ResponseTrailers
+	} else {
+		reserved := w.extras.reserveTrailers(w.length < 0 && !w.completed)
+		if reserved {
+			head.Flags = wire.ResponseTrailers
+		}
 	}
-	if w.headSent = true; w.streaming {
+	w.headSent = true
+	if w.streaming {
 		w.out.describe(w.status, !last && wire.IsEndless(string(head.Headers.Get("Content-Type"))))
 	}
 	return append(head.Append(make([]byte, 0, headSize+n)), body[:n]...), body[n:]
+}
+
+// locationInRoom adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a
+// Location that is relative, or names a room or another host.
+func locationInRoom(location string, request wire.Headers) string {
+	prefix := string(request.Get("X-Forwarded-Prefix"))
+	l, origin := rawurl.ParseLocation(location)
+	switch {
+	case prefix == "", origin == nil:
+		return location
+	case origin.Host != "" && !strings.EqualFold(origin.Host, string(request.Get("Host"))):
+		return location
+	case strings.HasPrefix(l.Path, "/room/"), strings.HasPrefix(l.Path, path.Dir(prefix)+"/"):
+		return location
+	}
+	l.Path = prefix + l.Path
+	return l.String()
 }

@@ -11,7 +11,7 @@ import (
 // maxBufferedInterim limits the interim responses of Handlers.Request, which wait for the commit. Further ones are dropped.
 const maxBufferedInterim = 8
 
-// responseExtras holds the interim responses and the trailers of a response. The zero value drops them, as a request without
+// responseExtras has the interim responses and the trailers of a response. The zero value drops them, as a request without
 // wire.RequestExtended requires.
 type responseExtras struct {
 	limit     int      // of each one's size, or 0 if no more can be sent

@@ -100,7 +100,7 @@ func newModel(t *testing.T, seed uint64) *model {
 			m.clientOf(s).joined = nil
 		},
 	})
-	m.backend.stopped = make(chan struct{})
+	m.backend.workers.stopped = make(chan struct{})
 	m.attach()
 	return m
 }
@@ -136,9 +136,9 @@ func (m *model) stop() {
 	m.unblock()
 	m.pipe.Close()
 	synctest.Wait()
-	close(m.backend.stopped)
+	close(m.backend.workers.stopped)
 	m.backend.evictAll()
-	m.backend.wg.Wait()
+	m.backend.workers.Wait()
 	time.Sleep(time.Minute) // ends the tunnel's timers
 }
 
@@ -147,7 +147,7 @@ func (m *model) attach() {
 	ours, theirs := net.Pipe()
 	m.pipe, m.toBackend, m.toNode, m.lastChannel = ours, nil, nil, 0
 	go func() {
-		a, err := tunnel.Attach(context.Background(), theirs, &m.backend.reg, nil, m.backend.tunnelConfig)
+		a, err := tunnel.Attach(context.Background(), theirs, &m.backend.connector.reg, nil, m.backend.connector.tunnelConfig)
 		if err == nil {
 			_, _ = m.backend.serve(context.Background(), &registered{Attachment: a}, nil)
 		}

@@ -276,7 +276,7 @@ func TestSessionThatItsRoomHasForgottenGetsAGap(t *testing.T) {
 	h.Leave = func(r *Room, s *Session) {
 		r.mu.Lock()
 		for range maxEndedSessions { // push older sessions out of the room's history
-			r.ended.add(endedSession{})
+			r.sessions.ended.add(endedSession{})
 		}
 		r.mu.Unlock()
 		left <- s.User()
@@ -294,7 +294,7 @@ func TestRoomKeepsRunningWhenAMessageAndACloseArriveInOneRead(t *testing.T) {
 	a.Downlink(2, 1).Open(s)
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u")
-	for b.busyRooms.Load() > 0 {
+	for b.workers.busy.Load() > 0 {
 		time.Sleep(time.Millisecond)
 	}
 	a.Downlink(2, 1).Data(s, 1, []byte("hello"), false)

@@ -3,95 +3,97 @@ package sdk
 import (
 	"bytes"
 	"context"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// phase is a stage in a room's lifecycle. It only ever rises.
-type phase uint8
-
-const (
-	phaseLoading   phase = iota // NewRoom or Load has not returned yet
-	phaseActive                 // the room is running and survives a reconnect
-	phaseSaving                 // like phaseReleasing, but the worker notifies the node, after the last commit and response
-	phaseReleasing              // the node has not confirmed Release yet
-	phaseGone                   // the room was evicted, and only Gone may still run
-)
-
-// flushAfter is the maximum time that a handler's output is buffered.
-const flushAfter = 500 * time.Microsecond
-
 // Room is a room on this backend, such as a match or a document. Handlers receive the same *Room until the room leaves the
 // backend. Its methods are safe for concurrent use. Messages sent while no handler is running are written immediately.
 type Room struct {
-	// Data holds the application's state for the room. Handlers can access it without a lock.
+	// Data is the application's state for the room. Handlers can access it without a lock.
 	Data any
 
-	b                *Backend
-	id               wire.RoomID
-	epoch            wire.Epoch
-	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID
-
-	finished chan struct{} // closed when Gone has returned
-	ctx      context.Context
+	// These never change.
+	b        *Backend
+	id       wire.RoomID
+	epoch    wire.Epoch
+	ctx      context.Context // ends when the room begins to leave, so before phase exceeds phaseActive
 	cancel   context.CancelFunc
+	finished chan struct{}     // closed when Gone has returned
+	commits  commit.Commits    // stored, or else commit.NoStore; only the worker calls it
+	stored   *commit.Committer // nil without a store
+	trace    *roomTrace        // never nil
 
-	mu            sync.Mutex
-	name          string // empty if only the ID is known
-	phase         phase
-	att           *attachment   // nil while detached
-	up            tunnel.Uplink // the room's uplink on uplinkAtt
-	uplinkAtt     *attachment   // the most recent non-nil att
-	sessions      map[clientKey]*Session
-	pendingCloses map[clientKey]*pendingClose
-	ended         endedSessions
-	joining       *Session // set while the Join handler runs
-	inbox         inbox
+	// mu guards this group, and the fields of the parts and sessions that say so. It is taken after the locks of roomTable and stalls.
+	mu    sync.Mutex
+	name  string // empty if only the ID is known
+	phase phase  // only rises
+	roomTunnel
+	sessions roomSessions
+	inbox    inbox
 
-	requests requestSet
-	use      roomUse
+	// These parts say what guards their fields.
+	requests roomRequests
+	expiry   expiry
 	alarm    roomAlarm
-	rejoins  rejoins
-	trace    *roomTrace
-	deleting atomic.Bool  // Delete was called
-	tickers  atomic.Int32 // calls of Every that have not stopped
 
-	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
+	deleting       atomic.Bool  // Delete was called; set with mu held
+	tickers        atomic.Int32 // calls of Every that have not stopped
+	createCanceled atomic.Bool  // the node has given up the creation. Nobody learns the room's ID, so the store must not keep it
 
-	// Owned by the worker that runs the room's handlers.
-	acceptedAt  time.Time
-	wasStored   bool // the store had the room when this backend loaded it
-	unsavable   unsavableSearch
-	continued   loglimit.Limiter // for the failures after which the room goes on
-	pendingAcks []pendingAck
-	moving      bool              // the room is released for a move, so it does not rest
-	commits     commit.Commits    // stored, or else commit.NoStore; the value never changes
-	stored      *commit.Committer // nil without a store; the pointer never changes
+	channels map[uint32]struct{} // the open channels on att, or nil; owned by the tunnel's reader
+
+	// Owned by the worker that runs the room's handlers. The tunnel's reader sets the first two before it starts.
+	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID; nil after that, or without one
+	byWake           bool            // a wake loads the room
+	unborn           bool            // NewRoom has begun for a room that the store lacks, and the room is not accepted yet
+	wasStored        bool            // the store had the room when this backend loaded it
+	moving           bool            // the room is released for a move, so it does not rest
+	acceptedAt       time.Time       // when the room became active, or zero
+	pendingAcks      []pendingAck    // one for each session whose unacked is set
+	rejoins          rejoins
+	unsavable        unsavableSearch
+	failures         failures
 }
 
-func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
+// roomTunnel is a room's way to its node. Room.mu guards it.
+type roomTunnel struct {
+	att       *attachment   // nil while the tunnel is down, and once the room is gone
+	uplinkAtt *attachment   // the most recent non-nil att
+	up        tunnel.Uplink // the room's uplink on uplinkAtt
+}
+
+func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
+	b := att.b
 	r := &Room{
-		b: b, id: id, epoch: epoch, finished: make(chan struct{}), sessions: make(map[clientKey]*Session),
-		att: att, up: att.tun.Uplink(id, epoch), uplinkAtt: att, trace: att.takeTrace(id, epoch),
+		b: b, id: id, epoch: epoch, finished: make(chan struct{}), commits: commit.NoStore{},
+		roomTunnel: roomTunnel{att: att, uplinkAtt: att, up: att.tun.Uplink(id, epoch)},
+		sessions:   roomSessions{open: make(map[clientKey]*Session), total: &b.sessions},
+		expiry:     expiry{releaseAfter: b.cfg.ReleaseAfter},
 	}
-	r.trace.room = r
-	r.unsavable.room = r
-	r.commits = commit.NoStore{}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
 	if b.cfg.Store != nil {
 		r.stored = newCommitter(r)
 		r.commits = r.stored
 	}
-	r.requests.room, r.use.room, r.alarm.room, r.alarm.reminder.room, r.rejoins.room = r, r, r, r, r
-	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.trace = att.takeTrace(id, epoch)
+	r.trace.room = r
+	r.requests.room = r
+	r.failures.room = r
+	r.rejoins = rejoins{room: r, enabled: b.handlers.Rejoined != nil}
+	r.unsavable = unsavableSearch{room: r, id: id, stored: r.stored, memory: &b.unsavable, log: b.cfg.Log}
+	r.alarm = roomAlarm{
+		room: r, id: id, stored: r.stored, trace: r.trace, log: b.cfg.Log, mu: &r.mu,
+		reminder: reminder{id: id, log: b.cfg.Log, mu: &r.mu, via: &r.roomTunnel},
+	}
 	if b.cfg.ReleaseAfter > 0 {
-		r.use.start()
+		r.startExpiry()
 	}
 	return r
 }
@@ -142,12 +144,50 @@ func (r *Room) Do(f func()) error {
 	return <-done
 }
 
+// Every runs f between the room's handlers at a fixed rate, until stop is called or the room leaves this backend. Call it in Load
+// and NewRoom for a game loop. f receives the time since its last call, or since the call of Every.
+//
+// The rate does not drift. Ticks that are missed, because the room is busy or paused, are skipped, so the next one receives a
+// longer time. A panic in f is treated like one in a handler. Every panics if interval is not positive.
+func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (stop func()) {
+	if interval <= 0 {
+		panic("sdk: the interval of Room.Every must be positive")
+	}
+	now := lease.Now()
+	t := &ticker{interval: interval, last: now, due: now.Add(interval)}
+	t.ctx, stop = context.WithCancel(r.ctx)
+	r.mu.Lock() // the first tick must find t.timer
+	defer r.mu.Unlock()
+	tick := event{kind: evTask, do: func() { r.tick(t, f) }}
+	t.timer = time.AfterFunc(interval, func() { r.post(tick) })
+	r.tickers.Add(1)
+	context.AfterFunc(t.ctx, func() {
+		t.timer.Stop()
+		r.tickers.Add(-1)
+	})
+	return stop
+}
+
+// tick runs on the room's worker, for a call of Every.
+func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
+	active := r.beginTask()
+	if !active || t.ctx.Err() != nil {
+		return
+	}
+	elapsed, late := t.begin(lease.Now())
+	r.commits.Ticked(late)
+	r.failures.callTimer(handlerEvery, wire.HandlerEvery, func() { f(elapsed) })
+	if t.ctx.Err() == nil {
+		t.timer.Reset(t.planNext(lease.Now()))
+	}
+}
+
 // Sessions returns the room's sessions in unspecified order. During Join, the result includes the joining session.
 func (r *Room) Sessions() []*Session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := make([]*Session, 0, len(r.sessions))
-	for _, s := range r.sessions {
+	all := make([]*Session, 0, len(r.sessions.open))
+	for _, s := range r.sessions.open {
 		if s.joined || s.showsJoining() {
 			all = append(all, s)
 		}
@@ -174,18 +214,20 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 			r.sendToAll(except, data, unreliable)
 		}
 		if unreliable {
-			if s := r.joining; s != nil && s != except && !s.joined && s.isPresent() {
+			if s := r.sessions.joining; s != nil && s != except && !s.joined && s.isPresent() {
 				s.sendLocked(data, true)
 			}
 			return
 		}
-		shared, limit := bytes.Clone(data), r.uplinkAtt.keepLimit()
-		for _, s := range r.sessions {
-			switch {
-			case s == except || !s.isPresent():
-			case s.joined: // the node broadcasts only to sessions that have joined
+		shared := bytes.Clone(data)
+		limit := r.uplinkAtt.keepLimit()
+		for _, s := range r.sessions.open {
+			if s == except || !s.isPresent() {
+				continue
+			}
+			if s.joined { // the node broadcasts only to sessions that have joined
 				s.sent.addShared(shared, limit)
-			default:
+			} else {
 				s.sendReliable(shared)
 			}
 		}
@@ -199,7 +241,8 @@ func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
 	var older []uint32
 	if except != nil && len(except.openChannels()) > 0 {
 		last := len(except.channels) - 1
-		if newest = except.channels[last]; except.joined && r.att.tun.Resumes() {
+		newest = except.channels[last]
+		if except.joined && r.att.tun.Resumes() {
 			older = except.channels[:last]
 		}
 	}
@@ -212,16 +255,11 @@ func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
 	}
 }
 
-// isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.
-func (s *Session) isPresent() bool {
-	return (s.joined || s.showsJoining()) && !s.kicked && !s.left
-}
-
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
 	var sessions []*Session
 	err := r.send(nil, len(data), false, func() {
-		for _, s := range r.sessions {
+		for _, s := range r.sessions.open {
 			if s.client.User == user && s.isPresent() {
 				sessions = append(sessions, s)
 			}
@@ -241,43 +279,6 @@ func (r *Room) Flush() {
 	if att != nil {
 		att.tun.Flush()
 	}
-}
-
-// Release removes the room from this backend. Save the room's data first. No further Join or Message handlers run, and Gone
-// is called once the node confirms the release. When a client connects again, any of the app's backends may load the room.
-//
-// With BackendConfig.Store, the backend saves the room before it notifies the node. Responses that have begun get up to
-// 3 seconds to finish. The room's alarm stays set, and loads the room again.
-//
-// Release returns [ErrDetached] while the tunnel is down. It returns [ErrGone] if the room is still loading or has already
-// left.
-func (r *Room) Release() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case r.phase != phaseActive:
-		return ErrGone
-	case r.att == nil:
-		return ErrDetached
-	}
-	if r.stored != nil || len(r.requests.open) > 0 {
-		r.releaseInOrder()
-		return nil
-	}
-	r.cancel()
-	r.phase = phaseReleasing
-	r.up.Release()
-	if !r.inbox.running {
-		r.att.flushOutput(false)
-	}
-	return nil
-}
-
-// releaseInOrder leaves the release to the room's worker. The caller holds r.mu.
-func (r *Room) releaseInOrder() {
-	r.cancel()
-	r.phase = phaseSaving
-	r.postLocked(event{kind: evRelease, att: r.att})
 }
 
 // send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
@@ -304,7 +305,8 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 		}
 		if wait == nil {
 			write()
-			att, running := r.att, r.inbox.running
+			att := r.att
+			running := r.inbox.running
 			r.mu.Unlock()
 			if running {
 				att.scheduleFlush()
@@ -320,42 +322,15 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 	}
 }
 
-// resume moves the room to a new tunnel.
-func (r *Room) resume(att *attachment) {
+// awaitSpace blocks a sender until the tunnel has space. That stops the room only if its worker is busy.
+func (r *Room) awaitSpace(space <-chan struct{}) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.att, r.up, r.uplinkAtt = att, att.tun.Uplink(r.id, r.epoch), att
-	r.channels = nil
-	r.alarm.reminder.resume()
-}
-
-// suspend detaches the room from a closed tunnel. If the room is not active, suspend evicts it and returns false.
-func (r *Room) suspend() (keep bool) {
-	r.mu.Lock()
-	r.att = nil
-	r.requests.dropAll()
-	keep = r.phase == phaseActive
+	running := r.inbox.running
 	r.mu.Unlock()
-	if !keep {
-		r.evict()
+	if running {
+		defer r.beginStall(&stallCongestion)()
 	}
-	return keep
-}
-
-// evict ends the room on this backend. It discards the sessions and queues the call to Gone.
-func (r *Room) evict() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.phase == phaseGone {
-		return
-	}
-	r.cancel()
-	r.b.sessions.Add(-int64(len(r.sessions)))
-	r.postLocked(event{kind: evGone, initialized: r.phase != phaseLoading})
-	r.phase, r.att, r.sessions = phaseGone, nil, nil
-	r.requests.dropAll()
-	r.use.stop()
-	r.alarm.stop()
+	<-space
 }
 
 func (r *Room) inPhase(p phase) bool {
@@ -380,9 +355,9 @@ func (r *Room) withUplink(att *attachment, write func(up tunnel.Uplink)) {
 	}
 }
 
-// copySessions returns nil if the room is gone.
-func (r *Room) copySessions() map[clientKey]*Session {
+// lastTunnel returns the room's tunnel, even if that has closed.
+func (r *Room) lastTunnel() *attachment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return maps.Clone(r.sessions)
+	return r.uplinkAtt
 }

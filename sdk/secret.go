@@ -43,7 +43,8 @@ type secretReadings []Secret
 // readSecret returns no readings for a blank text.
 func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	raw := string(secret)
-	clean, trimmed := cleanText(raw), strings.TrimSpace(raw)
+	clean := cleanText(raw)
+	trimmed := strings.TrimSpace(raw)
 	texts := []string{clean, raw, trimmed, string([]rune(trimmed))} // JSON replaces invalid bytes on their way to the admin API
 	switch {
 	case exact && raw != "":
@@ -51,7 +52,7 @@ func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	case clean == "":
 		return nil
 	case !utf8.ValidString(clean): // random bytes resemble white space only by chance
-		texts[0], texts[1] = raw, clean
+		texts[0], texts[1] = texts[1], texts[0]
 	}
 	for _, text := range texts {
 		if !slices.Contains(readings, Secret(text)) {
@@ -63,9 +64,9 @@ func readSecret(secret Secret, exact bool) (readings secretReadings) {
 
 // secretSearch finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use.
 type secretSearch struct {
-	text Secret
+	text Secret         // as configured
 	left secretReadings // the likeliest reading is the last one, and the only one that may create an app
-	done bool
+	done bool           // a node has accepted the one reading that is left
 }
 
 func newSecretSearch(text Secret, readings secretReadings) secretSearch {
@@ -74,7 +75,8 @@ func newSecretSearch(text Secret, readings secretReadings) secretSearch {
 
 // apply puts the current reading into a registration.
 func (s *secretSearch) apply(reg *tunnel.Registration) {
-	reg.Secret, reg.ExistingApp = s.left[0], len(s.left) > 1
+	reg.Secret = s.left[0]
+	reg.ExistingApp = len(s.left) > 1
 }
 
 // advance moves to the next reading if a node has rejected the current one, and reports whether it did so.
@@ -88,8 +90,10 @@ func (s *secretSearch) advance(err error) bool {
 
 // settle keeps the reading that a node has accepted, because the backend's rooms belong to its app.
 func (s *secretSearch) settle(log *slog.Logger) {
+	if s.done {
+		return
+	}
 	switch {
-	case s.done:
 	case len(s.left) > 1:
 		log.Warn(secretWasKept)
 		attachedReadings.Store(s.text, s.left[0])
@@ -97,5 +101,6 @@ func (s *secretSearch) settle(log *slog.Logger) {
 		log.Warn(secretWasCleaned)
 		attachedReadings.Store(s.text, s.left[0])
 	}
-	s.left, s.done = s.left[:1], true
+	s.left = s.left[:1]
+	s.done = true
 }

@@ -16,7 +16,7 @@ const (
 	sharedMarker = maxInline + 1
 )
 
-// sentMessages holds a session's unacknowledged messages, oldest first. A busy session reuses its memory, so small messages
+// sentMessages keeps a session's unacknowledged messages, oldest first. A busy session reuses its memory, so small messages
 // cause no allocation. Room.mu guards it.
 type sentMessages struct {
 	log    queue[byte]   // each message as a 2-byte size and its bytes, or as sharedMarker
@@ -67,7 +67,8 @@ func (m *sentMessages) addShared(data []byte, limit int) {
 func (m *sentMessages) added(size, limit int) {
 	m.last++
 	m.count++
-	if m.size += size + messageOverhead; m.size > limit {
+	m.size += size + messageOverhead
+	if m.size > limit {
 		for m.size > limit {
 			m.dropOldest()
 		}
@@ -80,7 +81,8 @@ func (m *sentMessages) ack(seq uint64) {
 	if seq <= m.acked || seq > m.last {
 		return
 	}
-	for m.acked = seq; m.first() <= seq; {
+	m.acked = seq
+	for m.first() <= seq {
 		m.dropOldest()
 	}
 	m.compact()
@@ -90,7 +92,8 @@ func (m *sentMessages) dropOldest() {
 	size := int(binary.LittleEndian.Uint16(m.log.take(2)))
 	if size == sharedMarker {
 		entry := m.shared.take(1)
-		size, entry[0] = len(entry[0]), nil
+		size = len(entry[0])
+		entry[0] = nil
 	} else {
 		m.log.take(size)
 	}
@@ -105,7 +108,8 @@ func (m *sentMessages) compact() {
 
 // all yields each kept message with its sequence number. The bytes are valid until m changes.
 func (m *sentMessages) all(yield func(seq uint64, data []byte) bool) {
-	log, shared := m.log, m.shared // take changes only these copies
+	log := m.log // take changes only these copies
+	shared := m.shared
 	for seq := m.first(); seq <= m.last; seq++ {
 		var data []byte
 		if size := int(binary.LittleEndian.Uint16(log.take(2))); size == sharedMarker {
@@ -143,11 +147,13 @@ func (q *queue[T]) take(n int) []T {
 
 // compact reclaims the space of removed items once they are a third of all items.
 func (q *queue[T]) compact() {
-	used, rest := len(q.items), q.items[q.head:]
+	used := len(q.items)
+	rest := q.items[q.head:]
 	if q.head == 0 || 2*q.head < len(rest) {
 		return
 	}
-	if q.head = 0; cap(q.items) > 4*used { // the queue has grown during a backlog
+	q.head = 0
+	if cap(q.items) > 4*used { // the queue has grown during a backlog
 		q.items = append([]T(nil), rest...)
 	} else {
 		q.items = q.items[:copy(q.items, rest)]
@@ -155,6 +161,7 @@ func (q *queue[T]) compact() {
 	}
 	if len(rest) == 0 {
 		spare := q.items
-		q.items, q.spare = nil, weak.Make(&spare)
+		q.items = nil
+		q.spare = weak.Make(&spare)
 	}
 }

@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"bytes"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -13,164 +14,47 @@ import (
 // Session represents one client in a room. A client that resumes after a reconnect keeps the same *Session. Its methods are
 // safe for concurrent use.
 type Session struct {
-	// Data holds the application's state for the session.
+	// Data is the application's state for the session.
 	Data any
 
-	room   *Room
-	client clientKey
-	byID   bool // the client's first connection named the room by its ID
+	// These never change.
+	room    *Room
+	client  clientKey
+	byID    bool // the client's first connection named the room by its ID
+	resumed bool // the client was reconnecting when it opened this session
 
 	// Guarded by room.mu.
-	att      *attachment // the tunnel of the session's channels; nil while the room waits for the client to reconnect
-	conn     wire.ConnID // identifies the client's connection to its node
-	channel  uint32      // the channel of the client's newest connection
-	channels []uint32    // all channels on att; a client has two while it switches nodes
-	binds    uint64      // number of channels so far
-	firstSeq uint64      // sequence number of the first message on channel
+	att      *attachment   // the tunnel of the session's channels; nil while the room waits for the client to reconnect
+	conn     wire.ConnID   // identifies the client's connection to its node
+	channel  uint32        // the channel of the client's newest connection
+	channels []uint32      // all channels on att; a client has two while it switches nodes
+	binds    uint64        // number of channels so far
+	firstSeq uint64        // sequence number of the first message on channel
+	joinBody []byte        // the encoded wire.JoinBody of the latest channel
+	joined   bool          // Join has succeeded, and the session has not left
+	kicked   bool          // the backend has closed the session; never cleared
+	left     bool          // the session has ended, and is no longer among its room's; never cleared
+	ending   tunnel.Ending // from the node's last Close frame, or zero
 	sent     sentMessages
-	joined   bool
-	joinBody []byte // encoded wire.JoinBody
-	kicked   bool   // Close was called
-	left     bool
-	ending   tunnel.Ending // from the node's last Close frame
-	resumed  bool          // the client was reconnecting when it opened this session
 	lost     lostMessages
-	held     delayedClose
+	delayed  delayedClose
 
 	// Owned by the tunnel's reader.
-	newestChannel *inboundChannel // head of the list of open channels, linked by prev
+	newestChannel *inboundChannel // head of the list of open channels, linked by prev; nil without one
 	sentData      bool            // the client has sent a reliable message
 
 	// Owned by the worker that runs the room's handlers.
-	lastHandled uint64 // sequence number of the last handled message
-	unacked     bool
-	withheld    []withheldMessage
+	lastHandled uint64            // sequence number of the last handled message, or 0
+	unacked     bool              // Room.pendingAcks has the session
+	withheld    []withheldMessage // oldest first; empty before Backend.StopMessages
 
-	connected atomic.Bool
-	gapDue    atomic.Bool   // the client may have had a gap that Handlers.Reconnect has not been told of
-	hadGap    atomic.Bool   // see HadGap
-	lastAcked atomic.Uint64 // sequence number of the last acknowledged message
-	awaited   atomic.Uint64 // the message whose acknowledgement the client waits for
-	roundTrip atomic.Uint32 // see RTT
+	presence  presence
+	lastAcked atomic.Uint64 // sequence number of the last acknowledged message, or 0
+	awaited   atomic.Uint64 // the message whose acknowledgement the client waits for, or 0
+	roundTrip atomic.Uint32 // to the client's node, in microseconds; 0 until the node has measured it on channel
 }
 
 type clientKey = commit.ClientKey
-
-// bindSession finds or creates a client's session and binds the session to o.Channel. If the session has already joined,
-// bindSession confirms the join to the node.
-func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var body wire.JoinBody
-	_ = body.Decode(o.Join) // already validated by the tunnel
-	client := clientKey{User: o.User, ID: o.Client}
-	if s = r.sessions[client]; s == nil || s.kicked {
-		if s == nil && r.phase != phaseGone {
-			r.b.sessions.Add(1)
-		}
-		s = &Session{room: r, client: client, byID: len(body.Room) == 0, resumed: o.Resumed}
-		if o.Resumed {
-			s.sent.renumber()
-		}
-		if r.phase != phaseGone {
-			r.sessions[client] = s
-		}
-	}
-	s.joinBody = o.Join
-	if r.name == "" {
-		r.name = string(body.Room)
-	}
-	if s.att != att {
-		s.channels = nil
-	}
-	s.channels, s.binds = append(s.channels, o.Channel), s.binds+1
-	// Ignore a late Open from the client's previous node, unless all other channels have closed.
-	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
-		s.att, s.conn, s.channel, s.firstSeq = att, o.Conn, o.Channel, o.Next
-		s.roundTrip.Store(0)
-	}
-	if r.uplinkAtt == att {
-		if len(s.channels) > maxChannels {
-			r.up.CloseSession(s.channels[0], s.sent.last+1, wire.CodeGoingAway, "")
-			s.channels = s.channels[1:]
-		}
-		if pending := r.pendingCloses[client]; pending != nil {
-			s.sent = pending.sent
-			s.startChannel(att, o.Channel)
-			s.closeChannels(pending.code, pending.reason)
-			s.closeOnResume(pending.code, pending.reason)
-		} else if s.startChannel(att, o.Channel); s.joined {
-			r.up.Join(o.Channel)
-		}
-	}
-	return s
-}
-
-// channelClosed records the node's Close frame for in, and moves the session to another of its channels if it has one.
-func (s *Session) channelClosed(in *inboundChannel, code wire.Code, reason []byte) {
-	s.room.mu.Lock()
-	defer s.room.mu.Unlock()
-	s.confirmClose(code)
-	s.ending = tunnel.Ending{Code: code, Reason: string(reason)}
-	if other := in.unlink(); other != nil && s.att == in.att && s.channel == in.channel {
-		s.conn, s.channel, s.firstSeq = other.conn, other.channel, 0
-	}
-}
-
-// skip discards a session that closed before its Join handler ran, and reports whether it did so. Only overloaded
-// rooms skip sessions, to bound their memory while a handler hangs.
-func (s *Session) skip(att *attachment, channel uint32) bool {
-	r := s.room
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.inbox.overloaded() || s.joined || s.left || s.kicked || s == r.joining || r.att != att || s.att != att || s.channel != channel {
-		return false
-	}
-	s.left = true // makes handleOpen skip the session's queued evOpen event
-	delete(r.sessions, s.client)
-	r.b.sessions.Add(-1)
-	r.up.CloseSession(channel, s.sent.last+1, wire.CodeNormal, "")
-	return true
-}
-
-// endedSession holds the state that a room needs to drop duplicate messages and report gaps when a client rejoins.
-type endedSession struct {
-	client      clientKey
-	conn        wire.ConnID
-	lastHandled uint64
-	at          time.Time
-}
-
-const (
-	// maxEndedSessions and endedSessionTTL limit the number and the age of the entries in endedSessions.
-	maxEndedSessions = commit.MaxEndedSessions
-	endedSessionTTL  = 10 * time.Minute
-)
-
-// endedSessions lists a room's recently ended sessions. Room.mu guards it.
-type endedSessions struct {
-	list      []endedSession // oldest first
-	truncated bool           // at least one old entry was dropped
-}
-
-// add appends an entry, and drops expired and excess ones.
-func (e *endedSessions) add(s endedSession) {
-	s.at = time.Now()
-	for len(e.list) > 0 && (s.at.Sub(e.list[0].at) > endedSessionTTL || len(e.list) >= maxEndedSessions) {
-		e.list, e.truncated = e.list[1:], true
-	}
-	e.list = append(e.list, s)
-}
-
-// find returns the client's previous session.
-func (e *endedSessions) find(client clientKey) (_ endedSession, ok bool) {
-	for i := len(e.list) - 1; i >= 0; i-- {
-		if e.list[i].client == client {
-			return e.list[i], true
-		}
-	}
-	return endedSession{}, false
-}
 
 // User returns the user ID from the client's token.
 func (s *Session) User() string { return s.client.User }
@@ -231,6 +115,42 @@ func (s *Session) CloseStatus() (code wire.Code, reason string) {
 	return s.ending.Code, s.ending.Reason
 }
 
+// RTT returns the current round-trip time between the client and its node. It follows a change within a few seconds while the
+// session has messages. Until the node has measured it, and at a node of an older release, it equals Info().RTT.
+func (s *Session) RTT() time.Duration {
+	if micros := s.roundTrip.Load(); micros != 0 {
+		return time.Duration(micros) * time.Microsecond
+	}
+	return s.Info().RTT
+}
+
+// RoomRules returns the session's [wire.JoinBody.RoomRules]. Only a proxy such as the agent needs them, because its server may
+// take a room from the URL. The caller must not modify the result.
+func (s *Session) RoomRules() []byte {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	var body wire.JoinBody
+	_ = body.Decode(s.joinBody) // already validated by the tunnel
+	return body.RoomRules
+}
+
+// Request returns the upgrade request of a plain WebSocket client at /room/ or at the app's own host. It returns nil for
+// other clients. Each call returns a new copy, without a body.
+func (s *Session) Request() *http.Request {
+	var body wire.JoinBody
+	var head wire.RequestHead
+	s.room.mu.Lock()
+	_ = body.Decode(s.joinBody) // already validated by the tunnel
+	s.room.mu.Unlock()
+	if len(body.Request) == 0 {
+		return nil
+	}
+	if err := head.Decode(body.Request); err != nil {
+		return nil
+	}
+	return newHTTPRequest(s.room.ctx, &head, string(body.Addr))
+}
+
 // Room returns the room that the client joined.
 func (s *Session) Room() *Room { return s.room }
 
@@ -274,11 +194,14 @@ func (s *Session) closeLocked(code wire.Code, reason string) error {
 		return ErrGone
 	case r.att == nil || s.att != r.att && s.att != nil:
 		return ErrDetached
-	case s.held.take(code, reason):
+	}
+	waits := s.delayed.take(code, reason)
+	if waits {
 		return nil
 	}
 	end := event{kind: evClose, att: r.att, session: s, channel: s.channel}
-	if s.closeChannels(code, reason); s.joined { // otherwise Join runs again for a returning client
+	s.closeChannels(code, reason)
+	if s.joined { // otherwise Join runs again for a returning client
 		s.closeOnResume(code, reason)
 	}
 	if s.att == nil { // s.channel is closed, and a later tunnel may use its number for another client
@@ -297,4 +220,45 @@ func (s *Session) closeChannels(code wire.Code, reason string) {
 		}
 		s.room.up.CloseSession(channel, s.sent.last+1, code, reason)
 	}
+}
+
+// delayedClose postpones a call of Session.Close in Handlers.Error until the failed message is acknowledged. Otherwise its sender would
+// take for lost what the room has counted as handled. Room.mu guards it.
+type delayedClose struct {
+	delays bool        // Handlers.Error runs for one of the session's messages
+	close  *CloseError // nil unless a close waits. The session's further messages are then dropped
+}
+
+func (s *Session) delayClose() {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	s.delayed.delays = true
+}
+
+// take reports whether a close must wait.
+func (d *delayedClose) take(code wire.Code, reason string) (waits bool) {
+	if d.delays && d.close == nil {
+		d.close = &CloseError{Code: code, Reason: reason}
+	}
+	return d.close != nil
+}
+
+// closeAfterAck carries out a delayed close, if there is one. It runs on the room's worker after the failed message.
+func (s *Session) closeAfterAck() {
+	r := s.room
+	r.mu.Lock()
+	s.delayed.delays = false
+	delayed := s.delayed.close
+	r.mu.Unlock()
+	if delayed == nil {
+		return
+	}
+	r.sendAcks()
+	r.commits.Hurry()
+	r.commits.After(func(bool) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		s.delayed.close = nil
+		_ = s.closeLocked(delayed.Code, delayed.Reason) // if the tunnel is down, the session goes on as after any failed Close
+	})
 }

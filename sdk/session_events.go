@@ -2,7 +2,9 @@ package sdk
 
 import (
 	"errors"
+	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -13,7 +15,7 @@ import (
 
 // isCurrent reports whether an event from att still concerns the session. The caller holds s.room.mu.
 func (s *Session) isCurrent(att *attachment) bool {
-	return s.room.phase == phaseActive && s.room.att == att && !s.left && !s.kicked && s.held.close == nil
+	return s.room.phase == phaseActive && s.room.att == att && !s.left && !s.kicked && s.delayed.close == nil
 }
 
 // awaitTurn is like Room.awaitLease, and reports whether a handler may start for an event from att.
@@ -28,14 +30,15 @@ func (s *Session) awaitTurn(att *attachment) bool {
 func (s *Session) handleOpen(e *event) {
 	r := s.room
 	r.mu.Lock()
-	current, joined := s.isCurrent(e.att), s.joined
+	current := s.isCurrent(e.att)
+	joined := s.joined
 	if !joined {
-		before, ok := r.ended.find(s.client)
+		before, ok := r.sessions.ended.find(s.client)
 		s.lastHandled = max(s.lastHandled, before.lastHandled)
 		// Report a gap if the client stayed connected between its two sessions, because the client missed the broadcasts in
-		// between. Assume a gap if the previous session may have been dropped from r.ended. A node with
+		// between. Assume a gap if the previous session may have been dropped from the ended ones. A node with
 		// wire.FeatureResume detects the new session by its numbers.
-		if current && !e.att.tun.Resumes() && (ok && before.conn == s.conn || !ok && r.ended.truncated && s.resumed) {
+		if current && !e.att.tun.Resumes() && (ok && before.conn == s.conn || !ok && r.sessions.ended.truncated && s.resumed) {
 			r.up.Gap(e.channel, s.sent.last+1)
 		}
 	}
@@ -43,18 +46,19 @@ func (s *Session) handleOpen(e *event) {
 	if !current {
 		return
 	}
-	// Run Join even if the session has moved to another channel, because the inbox may still hold messages from the old
+	// Run Join even if the session has moved to another channel, because the inbox may still have messages from the old
 	// channel.
 	if !joined {
 		s.acceptUpgrade()
 		r.trace.begin(wire.HandlerJoin, s.client, 0)
-		if !s.awaitTurn(e.att) { // the upgrade may have waited for the tunnel
+		mayJoin := s.awaitTurn(e.att) // the upgrade may have waited for the tunnel
+		if !mayJoin {
 			return
 		}
 		r.setJoining(s)
 		defer r.setJoining(nil)
 		s.setConnected(true)
-		err := r.guard().call("Join", s, func() error {
+		err := r.failures.call("Join", s, func() error {
 			if r.b.handlers.Join == nil {
 				return nil
 			}
@@ -73,10 +77,7 @@ func (s *Session) handleOpen(e *event) {
 			return
 		}
 		s.joined = true
-		r.use.admit()
-		if r.b.cfg.ReleaseAfter == 0 {
-			r.use.stop()
-		}
+		r.expiry.joined()
 		for _, channel := range s.openChannels() { // bindSession confirms later channels
 			up.Join(channel)
 		}
@@ -90,10 +91,24 @@ func (s *Session) handleOpen(e *event) {
 	}
 }
 
-func (r *Room) setJoining(s *Session) {
-	r.mu.Lock()
-	r.joining = s
-	r.mu.Unlock()
+// acceptUpgrade completes a new session's upgrade, with the first subprotocol that the client offers.
+func (s *Session) acceptUpgrade() {
+	req := s.Request()
+	if req == nil || s.resumed || s.room.b.cfg.ManualUpgrade {
+		return
+	}
+	head := wire.ResponseHead{Status: http.StatusSwitchingProtocols}
+	if first, _, _ := strings.Cut(req.Header.Get("Sec-WebSocket-Protocol"), ","); first != "" {
+		head.Headers = wire.AppendHeader(nil, "Sec-WebSocket-Protocol", strings.TrimSpace(first))
+	}
+	if head.Check() != nil { // a subprotocol of 20 KiB
+		head.Headers = nil
+	}
+	_ = s.room.send(s, 0, false, func() { // fails only if the session has ended
+		if s.sent.last == 0 { // Join runs again if the tunnel has closed during the first call
+			s.sendReliable(head.Append(nil))
+		}
+	})
 }
 
 // reject closes a session whose Join has failed.
@@ -127,7 +142,8 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	reliable := e.kind == evData
 	var err error
 	if current && (e.seq > s.lastHandled || !reliable) {
-		if r.commits.Admit(s.client, e.seq) && !skipped {
+		admitted := r.commits.Admit(s.client, e.seq)
+		if admitted && !skipped {
 			err = s.callMessage(payload)
 		}
 		// Mark the message as handled even after a panic, because a resend would panic again.
@@ -162,18 +178,71 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 }
 
-// callMessage is like handlerGuard.call, with fewer frames. Otherwise each new worker would have to grow its stack once more.
+// callMessage is like failures.call, with fewer frames. Otherwise each new worker would have to grow its stack once more.
 func (s *Session) callMessage(payload []byte) error {
 	r := s.room
-	p := r.guard().catch(handlerMessage, func() {
+	p := r.failures.catch(handlerMessage, func() {
 		if r.b.handlers.Message != nil {
 			r.b.handlers.Message(r, s, payload)
 		}
 	})
 	if p != nil {
-		return r.guard().handlePanic(handlerMessage, s, p)
+		return r.failures.handlePanic(handlerMessage, s, p)
 	}
 	return nil
+}
+
+// reportLost makes the acknowledgement of message seq tell the sender that the message has had no effect.
+func (s *Session) reportLost(seq uint64) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	s.lost.add(seq)
+}
+
+// sendLost must precede the acknowledgement of message acked. The caller holds s.room.mu.
+func (s *Session) sendLost(acked uint64) {
+	if len(s.lost.seqs) == 0 || !s.att.tun.SupportsOutcomes() {
+		s.lost.skipAll()
+		return
+	}
+	for _, seq := range s.lost.takeDue(acked, s.binds) {
+		for _, channel := range s.channels {
+			s.room.up.Lost(channel, seq)
+		}
+	}
+}
+
+// withheldMessage is a message that arrived after StopMessages.
+type withheldMessage struct {
+	event
+	payload []byte
+}
+
+// withhold keeps a reliable message without returning its credit, which makes the senders wait and limits the memory.
+func (s *Session) withhold(e *event, payload []byte) {
+	if e.kind != evData {
+		return
+	}
+	s.withheld = append(s.withheld, withheldMessage{*e, slices.Clone(payload)})
+	if kind, _ := wire.CutAgentControl(payload); kind == wire.AgentClose && s.room.b.cfg.ManualUpgrade && s.Info().Transport == wire.AgentTransport {
+		s.handleWithheld(e) // the node sends Close only after the agent's reply
+	}
+}
+
+// handleWithheld handles the withheld messages if the event end means that the client has left for good.
+func (s *Session) handleWithheld(end *event) {
+	if len(s.withheld) == 0 || end.mayResume {
+		return
+	}
+	s.room.mu.Lock()
+	isNewest := s.att == end.att && s.channel == end.channel
+	s.room.mu.Unlock()
+	if isNewest {
+		for _, m := range s.withheld {
+			s.handleMessage(&m.event, m.payload)
+		}
+		s.withheld = nil
+	}
 }
 
 // handleClose closes the event's channel. It also ends the session, unless the client has resumed or may still resume.
@@ -209,13 +278,12 @@ func (s *Session) remove(resumed func() bool) {
 		r.mu.Unlock()
 		return
 	}
-	if r.sessions[s.client] == s { // a newer session of the same client may have replaced s
-		delete(r.sessions, s.client)
-		r.b.sessions.Add(-1)
-		r.use.lastUsed = time.Now()
+	removed := r.sessions.remove(s)
+	if removed {
+		r.expiry.lastUsed = time.Now()
 	}
 	if s.lastHandled > 0 || s.joined {
-		r.ended.add(endedSession{client: s.client, conn: s.conn, lastHandled: s.lastHandled})
+		r.sessions.ended.add(endedSession{client: s.client, conn: s.conn, lastHandled: s.lastHandled})
 	}
 	s.left = true
 	joined := s.joined
@@ -224,6 +292,28 @@ func (s *Session) remove(resumed func() bool) {
 	if joined {
 		s.callLeave()
 	} else {
-		r.use.releaseIfUnused()
+		r.releaseIfUnused()
+	}
+}
+
+func (s *Session) callLeave() {
+	s.setConnected(false)
+	s.room.commits.Left(s.client)
+	s.call("Leave", wire.HandlerLeave, wire.HandlerLeave, s.room.b.handlers.Leave)
+}
+
+// call runs an optional handler, which the node knows as traced while it runs, and as failed after a panic.
+func (s *Session) call(name string, traced, failed wire.Handler, handler func(*Room, *Session)) {
+	if handler == nil {
+		return
+	}
+	r := s.room
+	r.trace.begin(traced, s.client, 0)
+	if r.awaitLease() != phaseActive { // a room that leaves calls Gone instead
+		return
+	}
+	err := r.failures.call(name, s, func() error { handler(r, s); return nil })
+	if errors.Is(err, errPanic) {
+		r.releaseAfterPanic(failed)
 	}
 }

@@ -1,8 +1,10 @@
 package sdk
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -33,21 +35,33 @@ var (
 	stallCongestion    = stallCause{wire.WaitCongested, "the tunnel is congested, because the room sends more than its node can pass on"}
 )
 
+// stalledRoom is what stalls needs of a room.
+type stalledRoom interface {
+	ID() wire.RoomID
+	Epoch() wire.Epoch
+	inPhase(phase) bool
+}
+
 // stalls knows which rooms stand still because of the SDK, and tells the log and the node of those that do so for long. Every wait
 // of a room's worker, except in a handler's own code, belongs between begin and its end. It is safe for concurrent use.
 type stalls struct {
-	mu       sync.Mutex
-	rooms    map[*Room]*stall
-	watching bool // watch is running
+	// These never change.
+	workers  *workerPool                 // runs watch
+	attached *atomic.Pointer[attachment] // the backend's tunnel
+	logger   *slog.Logger
+
+	mu       sync.Mutex             // guards the fields below, and each stall
+	rooms    map[stalledRoom]*stall // the rooms that have a wait
+	watching bool                   // watch is running
 	log      stallLog
 }
 
 // stall is the time in which a room has at least one wait.
 type stall struct {
-	since  time.Time
+	since  time.Time     // the start of the first wait
 	causes []*stallCause // oldest first
 	told   *stallCause   // nil until the stall is reported
-	toldOn *attachment
+	toldOn *attachment   // the tunnel that knows of told, or nil
 }
 
 // cause returns the oldest cause for the newest reason. The wait for one commit thus does not hide why the room needs it.
@@ -56,12 +70,12 @@ func (st *stall) cause() *stallCause {
 	return st.causes[slices.IndexFunc(st.causes, func(c *stallCause) bool { return c.reason == reason })]
 }
 
-// begin records that r waits, until end is called or r is gone. The caller must not hold r.mu.
-func (s *stalls) begin(r *Room, cause *stallCause) (end func()) {
+// begin records that r waits, until end is called or r is gone. The caller must not hold Room.mu.
+func (s *stalls) begin(r stalledRoom, cause *stallCause) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rooms == nil {
-		s.rooms = make(map[*Room]*stall)
+		s.rooms = make(map[stalledRoom]*stall)
 	}
 	st := s.rooms[r]
 	if st == nil {
@@ -71,12 +85,12 @@ func (s *stalls) begin(r *Room, cause *stallCause) (end func()) {
 	st.causes = append(st.causes, cause)
 	if !s.watching {
 		s.watching = true
-		r.b.wg.Go(func() { s.watch(r.b) })
+		s.workers.Go(s.watch)
 	}
 	return func() { s.end(r, st, cause) }
 }
 
-func (s *stalls) end(r *Room, st *stall, cause *stallCause) {
+func (s *stalls) end(r stalledRoom, st *stall, cause *stallCause) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.Index(st.causes, cause)
@@ -87,29 +101,29 @@ func (s *stalls) end(r *Room, st *stall, cause *stallCause) {
 }
 
 // remove is called with s.mu held.
-func (s *stalls) remove(r *Room, st *stall) {
+func (s *stalls) remove(r stalledRoom, st *stall) {
 	delete(s.rooms, r)
 	if st.toldOn != nil {
-		st.toldOn.tun.ReportStall(r.id, r.epoch, wire.NotWaiting, "")
+		st.toldOn.tun.ReportStall(r.ID(), r.Epoch(), wire.NotWaiting, "")
 		st.toldOn.scheduleFlush()
 	}
 }
 
 // watch runs while there is a stall or an unwritten line, and at most until the backend stops.
-func (s *stalls) watch(b *Backend) {
+func (s *stalls) watch() {
 	tick := time.NewTicker(stallCheckInterval)
 	defer tick.Stop()
 	for more := true; more; {
 		select {
 		case <-tick.C:
-		case <-b.stopped:
+		case <-s.workers.stopped:
 			s.reset()
 			return
 		}
 		var lines []stallLine
 		lines, more = s.check()
 		for _, line := range lines {
-			line.write(b.cfg.Log)
+			line.write(s.logger)
 		}
 	}
 }
@@ -117,14 +131,17 @@ func (s *stalls) watch(b *Backend) {
 func (s *stalls) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rooms, s.watching, s.log = nil, false, stallLog{}
+	s.rooms = nil
+	s.watching = false
+	s.log = stallLog{}
 }
 
 // check reports the stalls that are long enough. It returns the lines for the log, and whether watch must go on.
 func (s *stalls) check() (lines []stallLine, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, stalled := time.Now(), 0
+	now := time.Now()
+	stalled := 0
 	for r, st := range s.rooms {
 		if r.inPhase(phaseGone) {
 			s.remove(r, st)
@@ -139,35 +156,80 @@ func (s *stalls) check() (lines []stallLine, more bool) {
 }
 
 // report passes on a new cause, and repeats the current one on a new tunnel. It is called with s.mu held.
-func (s *stalls) report(r *Room, st *stall) {
-	cause, att := st.cause(), r.b.attached.Load()
+func (s *stalls) report(r stalledRoom, st *stall) {
+	cause := st.cause()
+	att := s.attached.Load()
 	if cause != st.told {
-		s.log.add(cause, r.id)
+		s.log.add(cause, r.ID())
 	}
 	if att != nil && (cause != st.told || att != st.toldOn) {
-		att.tun.ReportStall(r.id, r.epoch, cause.reason, cause.text)
+		att.tun.ReportStall(r.ID(), r.Epoch(), cause.reason, cause.text)
 		att.scheduleFlush()
 	}
-	st.told, st.toldOn = cause, att
+	st.told = cause
+	st.toldOn = att
 }
 
-// beginStall records that the room stands still, until end is called. The caller must not hold r.mu.
-func (r *Room) beginStall(cause *stallCause) (end func()) { return r.b.stalls.begin(r, cause) }
+const (
+	// stallLogInterval is the least time between two lines of the log for one cause.
+	stallLogInterval = 5 * time.Second
+	// maxLoggedRooms is how many rooms one line names.
+	maxLoggedRooms = 10
+)
 
-// beginRelease records that a leaving room serves its sessions no more, until it is gone. An empty room keeps nobody waiting.
-func (r *Room) beginRelease() {
-	if len(r.copySessions()) > 0 {
-		r.beginStall(&stallRelease)
+// stallLog gathers the stalls of one cause into one line. It has no clock and no I/O.
+type stallLog struct {
+	pending    map[*stallCause]*stallLine // the stalls that no line has had yet
+	quietUntil map[*stallCause]time.Time  // the earliest time of the next line
+	warned     bool                       // no line has said since then that all rooms go on
+}
+
+// stallLine has no cause if it says that all rooms go on.
+type stallLine struct {
+	cause *stallCause
+	count int
+	rooms []string
+}
+
+func (l *stallLog) add(cause *stallCause, id wire.RoomID) {
+	if l.pending == nil {
+		l.pending = make(map[*stallCause]*stallLine)
+		l.quietUntil = make(map[*stallCause]time.Time)
+	}
+	line := l.pending[cause]
+	if line == nil {
+		line = &stallLine{cause: cause}
+		l.pending[cause] = line
+	}
+	line.count++
+	if len(line.rooms) < maxLoggedRooms {
+		line.rooms = append(line.rooms, id.String())
 	}
 }
 
-// awaitSpace blocks a sender until the tunnel has space. That stops the room only if its worker is busy.
-func (r *Room) awaitSpace(space <-chan struct{}) {
-	r.mu.Lock()
-	running := r.inbox.running
-	r.mu.Unlock()
-	if running {
-		defer r.beginStall(&stallCongestion)()
+func (l *stallLog) hasPending() bool { return len(l.pending) > 0 }
+
+// take returns the lines that are due, given the number of rooms that now stand still.
+func (l *stallLog) take(now time.Time, stalled int) (lines []stallLine) {
+	for cause, line := range l.pending {
+		if !now.Before(l.quietUntil[cause]) {
+			lines = append(lines, *line)
+			delete(l.pending, cause)
+			l.quietUntil[cause] = now.Add(stallLogInterval)
+			l.warned = true
+		}
 	}
-	<-space
+	if l.warned && stalled == 0 {
+		l.warned = false
+		lines = append(lines, stallLine{})
+	}
+	return lines
+}
+
+func (l stallLine) write(log *slog.Logger) {
+	if l.cause == nil {
+		log.Info("no room is waiting any more")
+		return
+	}
+	log.Warn("rooms are waiting: "+l.cause.text, "reason", l.cause.reason.String(), "count", l.count, "rooms", l.rooms)
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -224,12 +225,12 @@ func TestUploadPausesNoRoomThatHasTicks(t *testing.T) {
 func TestThousandStalledRoomsShareOneLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		records := make(logRecords, 10)
-		b := &Backend{cfg: BackendConfig{Log: slog.New(slog.NewTextHandler(records, nil))}}
+		s := stalls{workers: new(workerPool), attached: new(atomic.Pointer[attachment]), logger: slog.New(slog.NewTextHandler(records, nil))}
 		stallRooms := func(n int, d time.Duration) {
 			var rooms sync.WaitGroup
 			for id := range n {
 				rooms.Go(func() {
-					defer (&Room{b: b, id: wire.RoomID(id)}).beginStall(&stallLease)()
+					defer s.begin(&Room{id: wire.RoomID(id)}, &stallLease)()
 					time.Sleep(d)
 				})
 			}

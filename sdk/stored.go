@@ -23,7 +23,7 @@ func newCommitter(r *Room) *commit.Committer {
 	return commit.New(commit.Config{
 		ID: r.id, Epoch: r.epoch, Room: committedRoom{r}, Content: roomContent{r},
 		SaveEvery: b.cfg.SaveEvery, PauseAfter: b.cfg.PauseAfter,
-		Monitor: b.store, Goroutines: &b.wg, Log: b.cfg.Log, Warnings: b.warnings,
+		Monitor: b.store, Goroutines: &b.workers.WaitGroup, Log: b.cfg.Log, Warnings: b.warnings,
 	})
 }
 
@@ -36,7 +36,7 @@ func (c committedRoom) Status() commit.Status {
 	defer r.mu.Unlock()
 	return commit.Status{
 		Active: r.phase == phaseActive, Gone: r.phase == phaseGone,
-		Deleting: r.deleting.Load(), Unwanted: r.use.unwanted.Load(), Ticks: r.tickers.Load() > 0,
+		Deleting: r.deleting.Load(), Unwanted: r.expiry.unwanted.Load(), Ticks: r.tickers.Load() > 0,
 	}
 }
 
@@ -62,7 +62,7 @@ func (c roomContent) Name() string          { return c.room.givenName() }
 func (c roomContent) Alarm() store.Alarm    { return c.room.alarm.get() }
 
 func (c roomContent) Players(last []store.Player) []store.Player {
-	return c.room.rejoins.connected(last)
+	return c.room.rejoins.connected(last, c.room.copySessions)
 }
 
 func (c roomContent) Clients() map[clientKey]bool {
@@ -72,8 +72,8 @@ func (c roomContent) Clients() map[clientKey]bool {
 	if r.phase == phaseGone {
 		return nil
 	}
-	clients := make(map[clientKey]bool, len(r.sessions))
-	for client := range r.sessions {
+	clients := make(map[clientKey]bool, len(r.sessions.open))
+	for client := range r.sessions.open {
 		clients[client] = true
 	}
 	return clients
@@ -116,7 +116,7 @@ func commitRooms(rooms []*Room) (wait func()) {
 // checkStore fails if the backend's store is unusable. Otherwise it adds the store's ID to the registration.
 func (b *Backend) checkStore(ctx context.Context) (err error) {
 	if b.store != nil {
-		b.reg.Store, err = b.store.Check(ctx)
+		b.connector.reg.Store, err = b.store.Check(ctx)
 	}
 	return err
 }
@@ -135,7 +135,7 @@ func (b *Backend) findRooms(ctx context.Context, rooms []wire.Held, answer func(
 		b.store.RequestCheck()
 		return
 	}
-	b.wg.Go(func() {
+	b.workers.Go(func() {
 		if err := b.store.FindRooms(ctx, rooms); err == nil {
 			answer(rooms)
 		}

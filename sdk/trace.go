@@ -21,53 +21,37 @@ const (
 	firstMessageTime = 1875 * time.Millisecond
 )
 
+// tracedRoom is what a trace needs of its room.
+type tracedRoom interface {
+	lastTunnel() *attachment
+	hasLease() bool
+	regainLease()
+}
+
 // A roomTrace tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node
 // turns it on for a while after repeated crashes. sdk/js/backend/trace.js is its twin.
 type roomTrace struct {
-	room       *Room // nil until the frame that loads the room has arrived
-	epoch      wire.Epoch
-	on         atomic.Bool
-	hasSkipped atomic.Bool
+	room       tracedRoom  // nil until the frame that loads the room has arrived
+	id         wire.RoomID // never changes
+	epoch      wire.Epoch  // the same
+	on         atomic.Bool // until may lie ahead; it spares an untraced room the lock
+	hasSkipped atomic.Bool // skipped is not empty
 	failed     atomic.Bool // reportFailure has sent its frame
-	told       *attachment // the tunnel that knows of a call which has not ended; owned by the room's worker
+	told       *attachment // the tunnel that knows of a call which has not ended, or nil; owned by the room's worker
 
-	mu            sync.Mutex
-	until         time.Time
-	allowance     time.Duration // what further announcements may cost
-	firstMessages int
+	mu            sync.Mutex        // guards the fields below
+	until         time.Time         // the end of the trace, or zero before the first one
+	allowance     time.Duration     // what further announcements may cost
+	firstMessages int               // how many reliable messages of each client are announced at any cost
 	messages      map[clientKey]int // how many reliable messages each client has sent during the trace
-	skipped       []skippedMessage
-	failedAlarm   int64 // the time of an alarm that has crashed backends, or 0
-	alarmCrashes  uint8
+	skipped       []skippedMessage  // those that have crashed backends
+	failedAlarm   int64             // the time of an alarm that has crashed backends, or 0
+	alarmCrashes  uint8             // how many it has crashed
 }
 
 type skippedMessage struct {
 	client clientKey
 	seq    uint64
-}
-
-// Traced implements tunnel.TraceReceiver.
-func (att *attachment) Traced(f tunnel.Trace) {
-	if f.Kind == wire.TracePostponed {
-		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
-			"room", f.Room, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)
-	} else if r := att.b.findRoom(f.Room, f.Epoch); r != nil {
-		r.trace.receive(f)
-	} else {
-		t := att.takeTrace(f.Room, f.Epoch)
-		t.receive(f)
-		att.traces[f.Room] = t
-	}
-}
-
-// takeTrace returns the trace that the node has sent ahead of a room, or a new one.
-func (att *attachment) takeTrace(id wire.RoomID, epoch wire.Epoch) *roomTrace {
-	t := att.traces[id]
-	delete(att.traces, id)
-	if t == nil || t.epoch != epoch {
-		t = &roomTrace{epoch: epoch}
-	}
-	return t
 }
 
 func (t *roomTrace) receive(f tunnel.Trace) {
@@ -76,11 +60,14 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 	switch f.Kind {
 	case wire.TraceOn, wire.TraceOnAsking:
 		length := time.Duration(f.Index) * time.Millisecond
-		t.until, t.allowance = time.Now().Add(length), length/traceShare
-		t.firstMessages, t.messages = int(length/firstMessageTime), map[clientKey]int{}
+		t.until = time.Now().Add(length)
+		t.allowance = length / traceShare
+		t.firstMessages = int(length / firstMessageTime)
+		t.messages = map[clientKey]int{}
 		t.on.Store(true)
 	case wire.TraceAlarmFailed:
-		t.failedAlarm, t.alarmCrashes = int64(f.Index), uint8(min(f.Code, maxAlarmRetries+1))
+		t.failedAlarm = int64(f.Index)
+		t.alarmCrashes = uint8(min(f.Code, maxAlarmRetries+1))
 	case wire.TraceSkip:
 		if m := (skippedMessage{clientKey{User: f.User, ID: f.Client}, f.Index}); !slices.Contains(t.skipped, m) {
 			t.skipped = append(t.skipped, m)
@@ -100,25 +87,22 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !isEssential && !isAffordable {
 		return
 	}
-	r := t.room
-	r.mu.Lock()
-	att := r.uplinkAtt
-	r.mu.Unlock()
+	att := t.room.lastTunnel()
 	if !att.tun.SupportsTraces() {
 		return
 	}
 	t.told = att
-	start, hadLease := time.Now(), r.b.lease.Held()
+	start := time.Now()
+	hadLease := t.room.hasLease()
 	att.tun.SendTrace(tunnel.Trace{
-		Kind: wire.TraceStart, Room: r.id, Epoch: r.epoch, Code: uint16(handler), Index: index, Client: from.ID, User: from.User,
+		Kind: wire.TraceStart, Room: t.id, Epoch: t.epoch, Code: uint16(handler), Index: index, Client: from.ID, User: from.User,
 	})
 	att.tun.FlushNow()
 	if !isEssential {
 		t.charge(time.Since(start))
 	}
-	if hadLease && !r.b.lease.Held() {
-		defer r.beginStall(&stallLease)()
-		r.b.lease.Wait(r.ctx.Done())
+	if hadLease && !t.room.hasLease() {
+		t.room.regainLease()
 	}
 }
 
@@ -147,7 +131,7 @@ func (t *roomTrace) charge(cost time.Duration) {
 // end tells the node that the announced call has ended, or has not been made. It does nothing without such a call.
 func (t *roomTrace) end() {
 	if t.told != nil {
-		t.told.tun.SendTrace(tunnel.Trace{Kind: wire.TraceEnd, Room: t.room.id, Epoch: t.epoch})
+		t.told.tun.SendTrace(tunnel.Trace{Kind: wire.TraceEnd, Room: t.id, Epoch: t.epoch})
 		t.told.scheduleFlush()
 		t.told = nil
 	}
@@ -155,12 +139,13 @@ func (t *roomTrace) end() {
 
 // reportFailure tells the node which handler's failure is about to end the room. Later failures follow from the first one.
 func (t *roomTrace) reportFailure(handler wire.Handler) {
-	r := t.room
-	r.mu.Lock()
-	att := r.uplinkAtt
-	r.mu.Unlock()
-	if att.tun.SupportsTraces() && !t.failed.Swap(true) {
-		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceFailed, Room: r.id, Epoch: r.epoch, Code: uint16(handler)})
+	att := t.room.lastTunnel()
+	if !att.tun.SupportsTraces() {
+		return
+	}
+	wasReported := t.failed.Swap(true)
+	if !wasReported {
+		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceFailed, Room: t.id, Epoch: t.epoch, Code: uint16(handler)})
 	}
 }
 

@@ -32,15 +32,15 @@ type upload struct {
 	detached atomic.Bool   // the request has left the room's worker
 	changed  chan struct{} // wakes Read
 
-	mu       sync.Mutex // taken after room.mu
+	mu       sync.Mutex // guards the fields below; taken after room.mu
 	buffer   uploadBuffer
 	acks     uploadAcks
-	received int64
-	read     int64
+	received int64       // the size of the body so far
+	read     int64       // how much of that Read has returned
 	complete bool        // wire.BodyEnd has arrived
 	trailers http.Header // from wire.BodyEnd, until Read reaches the end
-	deadline time.Time
-	err      error // why nothing more can be read
+	deadline time.Time   // from http.ResponseController, or zero
+	err      error       // why nothing more can be read
 }
 
 func newUpload(x *exchange, headers wire.Headers) *upload {
@@ -66,7 +66,9 @@ func (u *upload) attachTo(req *http.Request) {
 		u.trailer[name] = nil
 	}
 	delete(req.Header, "Trailer")
-	req.Body, req.ContentLength, req.Trailer = u, u.length, u.trailer
+	req.Body = u
+	req.ContentLength = u.length
+	req.Trailer = u.trailer
 }
 
 // receive takes the node's next message. It never waits for the handler.
@@ -124,8 +126,11 @@ func (u *upload) Read(p []byte) (int, error) {
 	}
 	for {
 		n, deadline, err := u.tryRead(p)
-		if n > 0 && u.acknowledge() {
-			u.exchange.att.flushOutput(true) // parallel uploads share a write
+		if n > 0 {
+			queued := u.acknowledge()
+			if queued {
+				u.exchange.att.flushOutput(true) // parallel uploads share a write
+			}
 		}
 		if n > 0 || err != nil || len(p) == 0 {
 			return n, err

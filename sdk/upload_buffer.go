@@ -8,10 +8,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the bytes of uploads that no handler has read yet.
+// This file keeps the bytes of uploads that no handler has read yet.
 
 const (
-	// maxUploadMemory limits the buffers of a backend's uploads. It holds about 500 windows of the initial size.
+	// maxUploadMemory limits the buffers of a backend's uploads. It has space for about 500 windows of the initial size.
 	maxUploadMemory = 256 << 20
 	uploadBlockSize = wire.MaxFragment
 )
@@ -23,7 +23,7 @@ type uploadBlock struct {
 
 var uploadBlocks = sync.Pool{New: func() any { return &uploadBlock{data: make([]byte, 0, uploadBlockSize)} }}
 
-// uploadBuffer is a queue of bytes, which holds no memory while it is empty.
+// uploadBuffer is a queue of bytes, which uses no memory while it is empty.
 type uploadBuffer struct {
 	memory      *atomic.Int64 // of all buffers of the backend
 	first, last *uploadBlock
@@ -77,7 +77,8 @@ func (b *uploadBuffer) addBlock() {
 
 func (b *uploadBuffer) removeBlock() {
 	block := b.first
-	b.first, b.offset = block.next, 0
+	b.first = block.next
+	b.offset = 0
 	if b.isEmpty() {
 		b.last = nil
 	}
@@ -104,14 +105,15 @@ func (b *uploadBudget) enforce() {
 	}
 }
 
-// longestIdle ignores the uploads that hold no memory.
+// longestIdle ignores the uploads that use no memory.
 func (b *uploadBudget) longestIdle() (longest *upload) {
 	var since time.Time
 	for key := range b.open.Range {
 		u := key.(*upload)
 		u.mu.Lock()
 		if !u.buffer.isEmpty() && (longest == nil || u.buffer.idleSince.Before(since)) {
-			longest, since = u, u.buffer.idleSince
+			longest = u
+			since = u.buffer.idleSince
 		}
 		u.mu.Unlock()
 	}

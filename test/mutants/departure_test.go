@@ -24,7 +24,7 @@ var departureMutants = []mutant{
 	{"a serving app's clients stay with their backend", "edge/departure.go", "local && r.env.Table.ServesWithoutQuorum(app)", "false", "edge", "StayWithTheirBackend"},
 	{"a cut-off node asks only backends that probe", "edge/departure.go", "(!onlyProbing || tunnel.Probes(t.Conn))", "true", "edge", "CannotProbe"},
 	{"only a client that keeps its connection is asked", "edge/client/drain.go", "c.leavesSafely() && ", "", "edge/client", "IsAskedToLeave"},
-	{"a backend probes before it registers", "sdk/backend_replace.go", "old.tun.MustProbe()", "false", "sdk", "NoRegistrationToASilent"},
+	{"a backend probes before it registers", "sdk/replace.go", "old.tun.MustProbe()", "false", "sdk", "NoRegistrationToASilent"},
 	{"a node can refuse a probe", "tunnel/probe.go", "!c.cfg.CanRegister()", "false", "sdk", "HearsALeader"},
 	{"a node without a leader refuses a probe", "edge/owner/listen.go", " && r.env.Gate.HearsLeader()", "", "edge", "RefusesAProbe"},
 	{"a client keeps its connection after GoAway", "sdk/client_run.go", "\t\t\tonGoAway()", "\t\t\treturn errGoAway", "sdk", "ClientKeepsItsConnection"},
@@ -38,7 +38,7 @@ var learningMutants = []mutant{
 	{"a list stays in its scope", "internal/nodelist/nodelist.go", " && scopeOf(addr.Addr()) == scopeOf(reached.Addr())", "", "internal/nodelist", "TheScope"},
 	{"an SDK behind a proxy learns nothing", "internal/nodelist/nodelist.go", "slices.Contains(own, reached)", "len(own) > 0", "internal/nodelist", "TheScope"},
 	{"TLS verifies the configured name", "tunnel/dial.go", "config.ServerName, a.Host)", "config.ServerName, nc.RemoteAddr().(*net.TCPAddr).IP.String())", "sdk", "TLSVerifiesTheConfigured"},
-	{"a learned node cannot stop a backend", "sdk/backend_nodes.go", "case isPermanentRejection(err):", "case false:", "sdk", "RejectionByALearned"},
+	{"a learned node cannot stop a backend", "sdk/connector.go", "case isPermanentRejection(err):", "case false:", "sdk", "RejectionByALearned"},
 	{"a learned node cannot stop a client", "sdk/client_join.go", "j.mayBeAnotherCluster(err)", "false", "sdk", "RejectionByALearned"},
-	{"FixedAddrs learns nothing", "sdk/backend_nodes.go", "!b.cfg.FixedAddrs", "true", "sdk", "FixedAddrs"},
+	{"FixedAddrs learns nothing", "sdk/connector.go", "!c.cfg.FixedAddrs", "true", "sdk", "FixedAddrs"},
 }

@@ -11,10 +11,10 @@ var storeMutants = []mutant{
 	{"a later room has its own name file", "sdk/store/store.go", "if w.current > 0 { // otherwise", "if true { //", "sdk/store", "NeitherRevive"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
-	{"an acknowledgement waits for the commit", "sdk/room_acks.go", "r.commits.Uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
+	{"an acknowledgement waits for the commit", "sdk/worker.go", "r.commits.Uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
 	{"a backend skips committed messages", "sdk/internal/commit/handled.go", "seq <= h.last[client].seq", "false", "sdk", "SkipsCommitted"},
 	{"a response leaves after the commit", "sdk/internal/commit/commits.go", "if !c.Uncommitted() {\n\t\tfinish", "if true {\n\t\tfinish", "test/scripts", "TestScripts/requests/.*wait_for_the_commit_of/go"},
-	{"a failed commit gives no response", "sdk/request_set.go", "if saved {", "if true {", "test/scripts", "TestScripts/requests/a_fenced/go"},
+	{"a failed commit gives no response", "sdk/requests.go", "if saved {\n\t\t\tq.respond", "if true {\n\t\t\tq.respond", "test/scripts", "TestScripts/requests/a_fenced/go"},
 	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
 	{"a key is committed with its effect", "sdk/internal/commit/stored.go", "c.state.Requests = st.keyed.listed", "", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
 	{"no commit of an alarm before its hold", "sdk/internal/commit/commits.go", "c.room.AwaitReminder()", "error(nil)", "sdk", "OnlyAfterItsHold"},
@@ -24,7 +24,7 @@ var storeMutants = []mutant{
 
 var moveMutants = []mutant{
 	{"the target receives the handled list", "edge/owner/hosted_session.go", "h.owner.mover.sendHandover(h)", "", "edge", "HandledList"},
-	{"the target skips the handled list", "sdk/move.go", "lastHandled: h.Seq", "lastHandled: 0", "sdk", "MovedRoomSkips"},
+	{"the target skips the handled list", "sdk/attachment.go", "lastHandled: h.Seq", "lastHandled: 0", "sdk", "MovedRoomSkips"},
 	{"the owner node pauses messages in a move", "edge/owner/message.go", "m.state.pausesMessages()", "false", "edge", "MoveLosesNothing"},
 	{"other nodes keep messages back in a move", "edge/bridge/move.go", "p.draining = true", "", "edge", "MoveLosesNothing"},
 	{"a returning backend drops a lost room", "edge/owner/tunnel.go", "row.Backend == id && row.Epoch == kept", "true", "edge", "ReturningBackendDrops"},
@@ -109,6 +109,6 @@ var deliveryMutants = []mutant{
 	{"a resend needs the backend's buffer", "internal/delivery/delivery.go", " && first <= want && mayResend", " && mayResend", "internal/delivery", "ToClient"},
 	{"a new session is a gap", "internal/delivery/delivery.go", "return Decision{Gap, next, next}\n\tcase sameSession", "return Decision{}\n\tcase sameSession", "internal/delivery", "ToClient"},
 	{"lost messages are a gap", "internal/delivery/delivery.go", "return Decision{Gap, from, next}", "return Decision{None, from, next}", "internal/delivery", "ToClient"},
-	{"a new session starts at a random number", "sdk/session.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
+	{"a new session starts at a random number", "sdk/sessions.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
 	{"a legacy backend gets no duplicate", "edge/internal/hathora/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
 }

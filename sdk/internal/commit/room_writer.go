@@ -67,7 +67,7 @@ func (w *roomWriter) commit(state store.State) error {
 	return w.write(func(ctx context.Context) error { return w.writer.Commit(ctx, state) })
 }
 
-// delete returns when the room's files are gone, because they hold its data.
+// delete returns when the room's files are gone, because they contain its data.
 func (w *roomWriter) delete(keys []store.Request) error {
 	if err := w.write(func(ctx context.Context) error { return w.writer.DeleteKeeping(ctx, keys) }); err != nil {
 		return err

@@ -7,7 +7,7 @@ const ROOM_NOT_FOUND = 4000;
 /** How long after a room's load its players may still be arriving from other nodes, and how often the room looks for them. */
 const ARRIVAL_MS = 1000, CHECK_MS = 20;
 
-/** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/room_delete.go is its twin. */
+/** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/deletion.go is its twin. */
 export class Deletion {
   #room;
   #router;

@@ -1,4 +1,4 @@
-// sdk/backend_region.go has the same rules.
+// sdk/region.go has the same rules.
 
 import { isNearer } from "./homing.js";
 

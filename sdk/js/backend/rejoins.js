@@ -12,7 +12,7 @@ function playerOf({ key }) {
 
 /**
  * Calls the handler `rejoined` when the players of a loaded room have returned. For that, each commit lists the connected players.
- * It does nothing without the handler. sdk/room_rejoins.go is its twin.
+ * It does nothing without the handler. sdk/rejoins.go is its twin.
  */
 export class Rejoins {
   #room;

@@ -1,4 +1,4 @@
-// Finds the nearest node for a backend. sdk/backend_homing.go has the same rules.
+// Finds the nearest node for a backend. sdk/seeker.go has the same rules.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { encodeProbe } from "./bodies.js";

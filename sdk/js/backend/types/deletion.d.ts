@@ -1,6 +1,6 @@
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
-/** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/room_delete.go is its twin. */
+/** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/deletion.go is its twin. */
 export declare class Deletion {
     #private;
     /** @param {RoomState} room @param {Router} router */

@@ -4,7 +4,7 @@ import type { SessionState } from "./session.js";
 import type { State } from "./store.js";
 /**
  * Calls the handler `rejoined` when the players of a loaded room have returned. For that, each commit lists the connected players.
- * It does nothing without the handler. sdk/room_rejoins.go is its twin.
+ * It does nothing without the handler. sdk/rejoins.go is its twin.
  */
 export declare class Rejoins {
     #private;

@@ -8,7 +8,7 @@ export type Candidates = Map<string, number>;
 /**
  * Finds the message, join or request that makes `save` fail. A commit covers many of them, so a room that was reloaded for that failure
  * calls `save` before and after each. One is the cause if `save` has worked just before it, and never again until the room gives up.
- * sdk/room_unsavable.go is its twin.
+ * sdk/unsavable.go is its twin.
  */
 export declare class UnsavableSearch {
     #private;

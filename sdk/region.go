@@ -11,11 +11,11 @@ import (
 // backendRegion is the region of a backend: the configured one, or else that of the nearest node that the backend has used.
 // sdk/js/backend/region.js has the same rules.
 type backendRegion struct {
-	configured bool
+	configured bool   // name is BackendConfig.Region, and never changes
 	name       string // empty if the node has not told it
 
 	// The tunnel whose node has given the region.
-	remote    netip.AddrPort
+	remote    netip.AddrPort     // invalid before the first one
 	roundTrip time.Duration      // 0 until it is measured
 	source    *tunnel.Attachment // nil once it has ended
 }
@@ -24,6 +24,7 @@ type backendRegion struct {
 func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, roundTrip time.Duration) {
 	switch {
 	case r.configured:
+		reg.TakesNodeRegion = false
 	case !r.remote.IsValid():
 		reg.TakesNodeRegion = true
 	case roundTrip > 0:
@@ -44,7 +45,8 @@ func (r *backendRegion) take(a *tunnel.Attachment, remote netip.AddrPort) {
 // release drops the reference to a tunnel that has ended.
 func (r *backendRegion) release(a *tunnel.Attachment) {
 	if r.source == a {
-		r.roundTrip, r.source = a.LeastRTT(), nil
+		r.roundTrip = a.LeastRTT()
+		r.source = nil
 	}
 }
 

@@ -10,13 +10,21 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// rejoinedRoom is what rejoins needs of its room.
+type rejoinedRoom interface {
+	post(event) bool
+	beginTask() (active bool)
+	callRejoined()
+}
+
 // rejoins calls Handlers.Rejoined when the players of a loaded room have returned. For that, each commit lists the connected
 // players. It does nothing without the handler. The room's worker owns it.
 type rejoins struct {
-	room    *Room
-	missing map[store.Player]bool // nil if the room's earlier players are unknown
-	timer   *time.Timer           // limits the wait
-	done    bool
+	room    rejoinedRoom          // never changes
+	missing map[store.Player]bool // those who have not returned; nil if the room's earlier players are unknown, and after the handler
+	timer   *time.Timer           // limits the wait; nil without one
+	enabled bool                  // the backend has the handler; never changes
+	done    bool                  // the handler has run, or never will
 }
 
 // playerOf identifies a client by its user, who may return with another client.
@@ -30,7 +38,7 @@ func playerOf(c clientKey) store.Player {
 
 // expect takes the players from the room's last commit. A room without a commit has none.
 func (j *rejoins) expect(stored store.State) {
-	if j.room.b.handlers.Rejoined == nil || stored.Connected == nil && stored.Content != nil {
+	if !j.enabled || stored.Connected == nil && stored.Content != nil {
 		return
 	}
 	j.missing = make(map[store.Player]bool)
@@ -40,12 +48,12 @@ func (j *rejoins) expect(stored store.State) {
 }
 
 // start is called when the room is accepted.
-func (j *rejoins) start(loaded bool) {
-	j.done = !loaded || j.room.b.handlers.Rejoined == nil
+func (j *rejoins) start(loaded bool, wait time.Duration) {
+	j.done = !loaded || !j.enabled
 	if j.done {
 		return
 	}
-	j.timer = time.AfterFunc(j.room.b.cfg.RejoinWait, j.post)
+	j.timer = time.AfterFunc(wait, j.post)
 	j.check()
 }
 
@@ -71,29 +79,22 @@ func (j *rejoins) finish() {
 		return
 	}
 	j.stop()
-	r := j.room
-	r.trace.begin(wire.HandlerDo, clientKey{}, 0)
-	if r.inPhase(phaseActive) {
-		j.done, j.missing = true, nil
-		r.guard().callTimer("Rejoined", wire.HandlerRejoined, func() { r.b.handlers.Rejoined(r) })
+	active := j.room.beginTask()
+	if active {
+		j.done = true
+		j.missing = nil
+		j.room.callRejoined()
 	}
 }
 
 func (j *rejoins) stop() { stopTimer(j.timer) }
 
-// changed is called when a session has connected or disconnected.
-func (j *rejoins) changed() {
-	if j.room.b.handlers.Rejoined != nil {
-		j.room.commits.Changed()
-	}
-}
-
 // connected returns the list for a checkpoint, with the players who are still expected. A room that is gone keeps its last list.
-func (j *rejoins) connected(last []store.Player) []store.Player {
-	if j.room.b.handlers.Rejoined == nil || j.missing == nil && !j.done {
+func (j *rejoins) connected(last []store.Player, copySessions func() map[clientKey]*Session) []store.Player {
+	if !j.enabled || j.missing == nil && !j.done {
 		return nil
 	}
-	sessions := j.room.copySessions()
+	sessions := copySessions()
 	if sessions == nil {
 		return last
 	}

@@ -2,11 +2,12 @@ package sdk
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
-	"net/http"
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,7 +26,7 @@ type candidates map[clientKey]uint64
 // unsavableRooms remembers the rooms that this backend has lately failed to save. It is safe for concurrent use.
 type unsavableRooms struct {
 	mu    sync.Mutex
-	rooms map[wire.RoomID]unsavableRoom
+	rooms map[wire.RoomID]unsavableRoom // guarded by mu; add drops those that are not recent
 }
 
 type unsavableRoom struct {
@@ -54,14 +55,28 @@ func (u *unsavableRooms) find(id wire.RoomID) (candidates, bool) {
 	return nil, false
 }
 
+// searchedRoom is what an unsavableSearch needs of its room.
+type searchedRoom interface {
+	post(event) bool
+	awaitLease() phase
+	handleEvent(e *event, payload []byte)
+	beginStall(*stallCause) (end func())
+}
+
 // unsavableSearch finds the message, join or request that makes Handlers.Save fail. A commit covers many of them, so a room that was
-// reloaded for that failure calls Save before and after each. One is guilty if Save has worked just before it, and never again until
-// the room gives up. The room's worker owns it.
+// reloaded for that failure calls Save before and after each. One is the cause if Save has worked just before it, and never again
+// until the room gives up. The room's worker owns it.
 type unsavableSearch struct {
-	room     *Room
-	searches bool
-	timing   bool // the end of timeInbox is in the inbox
-	suspect  *event
+	// These never change.
+	room   searchedRoom
+	id     wire.RoomID
+	stored *commit.Committer // nil without a store, and then the search never starts
+	memory *unsavableRooms
+	log    *slog.Logger
+
+	searches bool   // this backend has lately failed to save the room
+	timing   bool   // the end of timeInbox is in the inbox
+	cause    *event // the first event since Save has last worked; nil if there is none, or it was not watched
 
 	candidates candidates // from the earlier failures
 	next       candidates // for the reloaded room; nil unless the last Save has failed
@@ -69,16 +84,15 @@ type unsavableSearch struct {
 
 // start begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy.
 func (u *unsavableSearch) start() {
-	r := u.room
-	u.candidates, u.searches = r.b.unsavable.find(r.id)
+	u.candidates, u.searches = u.memory.find(u.id)
 	if u.searches {
-		r.b.cfg.Log.Warn("a room could not be saved, so Save runs around each message", "room", r.id, "for", unsavableSearchTime)
+		u.log.Warn("a room could not be saved, so Save runs around each message", "room", u.id, "for", unsavableSearchTime)
 	}
 }
 
 // watches reports whether the room must pass an event to watch.
-func (u *unsavableSearch) watches(e *event) bool {
-	if !u.searches || u.suspect != nil || time.Since(u.room.acceptedAt) >= unsavableSearchTime {
+func (u *unsavableSearch) watches(e *event, acceptedAt time.Time) bool {
+	if !u.searches || u.cause != nil || time.Since(acceptedAt) >= unsavableSearchTime {
 		return false
 	}
 	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest
@@ -86,20 +100,21 @@ func (u *unsavableSearch) watches(e *event) bool {
 
 // watch handles an event between two checkpoints.
 func (u *unsavableSearch) watch(e *event, payload []byte) {
-	r := u.room
 	u.timeInbox()
-	r.commits.Changed() // an earlier checkpoint would not show that Save works now
-	if r.stored.TryCheckpoint() != nil {
-		u.suspect = new(*e)
+	u.stored.Changed() // an earlier checkpoint would not show that Save works now
+	before := u.stored.TryCheckpoint()
+	if before != nil {
+		u.cause = new(*e)
 	}
-	r.awaitLease()
-	r.handleEvent(e, payload)
-	if u.suspect == nil {
+	u.room.awaitLease()
+	u.room.handleEvent(e, payload)
+	if u.cause == nil {
 		return
 	}
-	r.awaitLease()
-	if r.stored.TryCheckpoint() != nil {
-		u.suspect = nil
+	u.room.awaitLease()
+	after := u.stored.TryCheckpoint()
+	if after != nil {
+		u.cause = nil
 	}
 }
 
@@ -120,7 +135,8 @@ func (u *unsavableSearch) checkContent(content []byte) error {
 	if len(content) > maxContent {
 		return fmt.Errorf("a result of %d bytes exceeds the limit of 64 MiB; save less content", len(content))
 	}
-	u.suspect, u.next = nil, nil
+	u.cause = nil
+	u.next = nil
 	return nil
 }
 
@@ -130,38 +146,33 @@ func (u *unsavableSearch) saveFailed() {
 		return
 	}
 	u.next = make(candidates)
-	for client, seq := range u.room.stored.LastHandled {
+	for client, seq := range u.stored.LastHandled {
 		u.next[client] = max(seq, u.candidates[client])
 	}
 }
 
 // gaveUp is called when the room has been abandoned because it cannot be saved.
 func (u *unsavableSearch) gaveUp() {
-	if u.suspect != nil {
-		u.skip(u.suspect)
+	if u.cause != nil {
+		u.skip(u.cause)
 	}
-	u.suspect = nil
+	u.cause = nil
 	u.saveFailed()
-	u.room.b.unsavable.add(u.room.id, u.next)
+	u.memory.add(u.id, u.next)
 }
 
 // skip keeps an event from the reloaded room, as after a panic of its handler.
 func (u *unsavableSearch) skip(e *event) {
-	r := u.room
-	log := r.b.cfg.Log.With("room", r.id)
+	log := u.log.With("room", u.id)
 	switch e.kind {
 	case evData:
 		log.Error("skipping a message after which its room cannot be saved", "user", e.session.User(), "number", e.seq)
-		r.commits.RecordFailure(e.session.client, e.seq)
+		u.stored.RecordFailure(e.session.client, e.seq)
 	case evOpen:
 		log.Error("closing a session after whose join its room cannot be saved", "user", e.session.User())
 		_ = e.session.Close(wire.CodeInternal, "") // fails only if the session has ended or lost its tunnel
 	default:
 		log.Error("failing a request after which its room cannot be saved", "user", e.request.user)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if e.request.state == exchangeBegun && e.request.sent == 0 {
-			e.request.answerAtOnce(http.StatusInternalServerError, "Content-Type: text/plain; charset=utf-8\r\n", handlerFailed+"\n")
-		}
+		e.request.failIfUnanswered()
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/netip"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
@@ -12,18 +11,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// registered is a tunnel that a node has accepted.
-type registered struct {
-	*tunnel.Attachment
-	addr   nodeAddr
-	remote netip.AddrPort
-}
+// This file replaces a tunnel that still works, so that its rooms need not move.
 
 // awaitReplacement tries each address once for every GoAway on old, and otherwise looks for a nearer node. The rooms keep running
 // on old in the meantime. It returns the first new tunnel after closing old, or nil if old has ended without a replacement.
-func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *backoff) *registered {
+func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *backoff) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
-	seeker := newSeeker(b, old)
+	seeker := newSeeker(c, old)
 	defer seeker.stop()
 	for {
 		select {
@@ -40,12 +34,15 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 		}
 		for range retry.Len() { // the current address comes last, and may lead to another node by now
 			addr := retry.Rotate()
-			next, keepOld, err := b.tryReplacement(ctx, old, addr, retry, old.tun.MustProbe())
+			next, keepOld, err := c.tryReplacement(ctx, old, addr, retry, old.tun.MustProbe())
 			if errors.Is(err, tunnel.ErrNoProbes) {
-				next, keepOld, err = b.tryReplacement(ctx, old, addr, retry, false)
+				next, keepOld, err = c.tryReplacement(ctx, old, addr, retry, false)
 			}
-			if err != nil && ctx.Err() == nil && logged.Allow("connect", addr) {
-				b.cfg.Log.Warn("cannot move the tunnel to "+addr, "err", err)
+			if err != nil && ctx.Err() == nil {
+				mayLog := logged.Allow("connect", addr)
+				if mayLog {
+					c.cfg.Log.Warn("cannot move the tunnel to "+addr, "err", err)
+				}
 			}
 			if !keepOld {
 				old.tun.Close("going_away")
@@ -56,23 +53,25 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 }
 
 // tryReplacement registers at addr, after a probe if asked to. keepOld is true if the registration certainly had no effect.
-func (b *Backend) tryReplacement(
+func (c *connector) tryReplacement(
 	ctx context.Context, old *attachment, addr string, retry *backoff, probe bool,
 ) (next *registered, keepOld bool, err error) {
-	attempt, cancel := context.WithCancelCause(ctx)
+	tryCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stopProbeTimer, sent := func() bool { return true }, false
+	stopProbeTimer := func() bool { return true }
+	sent := false
 	if probe { // the old node's lease is running out, so a dead address must not take long
 		stopProbeTimer = time.AfterFunc(retry.timeout/3, func() { cancel(context.DeadlineExceeded) }).Stop
 		defer stopProbeTimer()
 	}
-	next, err = b.register(attempt, addr, retry, func(nc net.Conn) error {
+	next, err = c.register(tryCtx, addr, retry, func(nc net.Conn) error {
 		if probe {
-			if err := tunnel.ProbeNode(attempt, nc); err != nil {
+			if err := tunnel.ProbeNode(tryCtx, nc); err != nil {
 				return err
 			}
 		}
-		if sent = stopProbeTimer(); !sent {
+		sent = stopProbeTimer()
+		if !sent {
 			return context.DeadlineExceeded
 		}
 		old.prepareReplacement(retry.timeout / 3)

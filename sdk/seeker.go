@@ -46,23 +46,23 @@ type probed struct {
 	roundTrip time.Duration
 }
 
-// seeker looks for a nearer node during one tunnel's life, and moves the backend there. Backend.awaitReplacement owns it.
+// seeker looks for a nearer node during one tunnel's life, and moves the backend there. connector.awaitReplacement owns it.
 type seeker struct {
-	b     *Backend
-	old   *attachment
+	c     *connector  // opens the next tunnel; never changes
+	old   *attachment // never changes
 	timer *time.Timer // for the next round; it stays stopped once the backend is at a near node
 
-	survey      homing.Survey[nodeAddr]
-	wait        time.Duration // for which a node must have been ready
-	lists       int           // see dial.Nodes.Learned
-	hadRequests bool          // between the last two rounds
-	moved       bool
-	postponed   loglimit.Limiter
+	survey      homing.Survey[nodeAddr] // the probes since the last failed move
+	wait        time.Duration           // for which a node must have been ready
+	lists       int                     // how many lists of nodes the backend had learned at the last round
+	hadRequests bool                    // between the last two rounds
+	moved       bool                    // the next tunnel is at a nearer node
+	postponed   loglimit.Limiter        // for the warning that requests prevent a move
 }
 
-func newSeeker(b *Backend, old *attachment) *seeker {
+func newSeeker(c *connector, old *attachment) *seeker {
 	return &seeker{
-		b: b, old: old, timer: time.NewTimer(homing.FirstDelay()), wait: b.homeBackoff.Wait(),
+		c: c, old: old, timer: time.NewTimer(homing.FirstDelay()), wait: c.homeBackoff.Wait(),
 		postponed: loglimit.Limiter{Interval: postponedLogInterval},
 	}
 }
@@ -70,11 +70,11 @@ func newSeeker(b *Backend, old *attachment) *seeker {
 // stop must be called when the tunnel has ended.
 func (s *seeker) stop() {
 	s.timer.Stop()
-	s.b.region.release(s.old.tun)
+	s.c.region.release(s.old.tun)
 	if s.moved {
-		s.b.homeBackoff.Returned(time.Now())
+		s.c.homeBackoff.Returned(time.Now())
 	} else {
-		s.b.homeBackoff.Lost(time.Now())
+		s.c.homeBackoff.Lost(time.Now())
 	}
 }
 
@@ -99,26 +99,27 @@ func (s *seeker) round(ctx context.Context, retry *backoff) (next *registered, k
 
 // candidates returns the nodes to consider, and the round trip that they must beat. That is 0 if the backend has nothing to gain.
 func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
-	b, own := s.b, s.old.tun.LeastRTT()
-	if homing.Nearer(own, b.region.distance()) { // only another registration gives the backend this node's region
-		return []nodeAddr{s.old.addr}, b.region.distance()
+	c := s.c
+	own := s.old.tun.LeastRTT()
+	if homing.Nearer(own, c.region.distance()) { // only another registration gives the backend this node's region
+		return []nodeAddr{s.old.addr}, c.region.distance()
 	}
-	if b.cfg.StayAtNode || own <= homing.Near {
+	if c.cfg.StayAtNode || own <= homing.Near {
 		return nil, 0
 	}
-	origin, learned, lists := b.nodes.Learned()
+	origin, learned, lists := c.nodes.Learned()
 	if lists != s.lists {
 		s.lists = lists
 		s.survey.Changed()
 	}
-	for _, configured := range b.cfg.Addrs {
+	for _, configured := range c.cfg.Addrs {
 		// The current address may be a load balancer's, and lead to a nearer node by now.
 		if addr := (nodeAddr{origin: configured}); addr != s.old.addr || !slices.Contains(learned, s.old.remote) {
 			addrs = append(addrs, addr)
 		}
 	}
 	for _, at := range learned {
-		if at != s.old.remote && !slices.Contains(b.cfg.Addrs, at.String()) {
+		if at != s.old.remote && !slices.Contains(c.cfg.Addrs, at.String()) {
 			addrs = append(addrs, nodeAddr{origin, at})
 		}
 	}
@@ -131,21 +132,26 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 	defer stop()
 	s.probeAll(ctx, addrs, limit)
 	addr, leastRoundTrip, ok := s.survey.Choice(limit, s.wait)
-	if !ok || s.old.stopAt.Load() != nil || s.b.messagesStopped.Load() {
+	if !ok || s.old.isStopping() {
 		return node, false
 	}
 	node = s.probe(ctx, addr)
 	if node.Err != nil {
 		return node, false
 	}
-	_, learned, _ := s.b.nodes.Learned()
+	_, learned, _ := s.c.nodes.Learned()
 	isSameNode := slices.Contains(learned, node.Remote) // any other address may be a load balancer's
-	if !isSameNode && !homing.Nearer(node.roundTrip, limit) || !s.pauseRequests(ctx, addr) {
+	if !isSameNode && !homing.Nearer(node.roundTrip, limit) {
+		node.Discard()
+		return node, false
+	}
+	paused := s.pauseRequests(ctx, addr)
+	if !paused {
 		node.Discard()
 		return node, false
 	}
 	node.roundTrip = min(node.roundTrip, leastRoundTrip)
-	s.b.cfg.Log.Info("moving to the nearer node "+addr.String(), "round_trip", node.roundTrip.Round(time.Millisecond),
+	s.c.cfg.Log.Info("moving to the nearer node "+addr.String(), "round_trip", node.roundTrip.Round(time.Millisecond),
 		"instead_of", limit.Round(time.Millisecond))
 	return node, true
 }
@@ -190,13 +196,14 @@ func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Dura
 func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
 	defer cancel()
-	d := s.b.nodes.DialOne(ctx, addr.origin, addr.learned)
+	d := s.c.nodes.DialOne(ctx, addr.origin, addr.learned)
 	if d.Err != nil {
 		return probed{Result: d}
 	}
 	chans.Sleep(ctx, probeDelay)
 	began := time.Now()
-	if d.Err = tunnel.ProbeNode(ctx, d.Conn); d.Err != nil {
+	d.Err = tunnel.ProbeNode(ctx, d.Conn)
+	if d.Err != nil {
 		d.Conn.Close()
 	}
 	return probed{d, time.Since(began)}
@@ -212,27 +219,33 @@ func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 	} else if s.hadRequests || s.old.sawRequests.Load() {
 		err = tunnel.ErrBusy
 	}
-	if errors.Is(err, tunnel.ErrBusy) && s.postponed.Allow("postponed", "") {
-		s.b.cfg.Log.Warn("staying at " + s.old.addr.String() + " while requests or streams are open, although " + to.String() + " is nearer")
+	if !errors.Is(err, tunnel.ErrBusy) {
+		return err == nil
 	}
-	return err == nil
+	mayLog := s.postponed.Allow("postponed", "")
+	if mayLog {
+		s.c.cfg.Log.Warn("staying at " + s.old.addr.String() + " while requests or streams are open, although " + to.String() + " is nearer")
+	}
+	return false
 }
 
 func (s *seeker) move(ctx context.Context, node probed, retry *backoff) (next *registered, keepOld bool) {
-	attempt, cancel := context.WithTimeout(ctx, 2*retry.timeout)
+	tryCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
 	s.old.prepareReplacement(retry.timeout / 3)
-	next, err := s.b.registerAt(attempt, node.Result, node.roundTrip, retry)
+	next, err := s.c.registerAt(tryCtx, node.Result, node.roundTrip, retry)
 	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
 		s.moved = err == nil
 		return next, next == nil
 	}
-	s.b.homeBackoff.Failed()
-	s.survey, s.wait = homing.Survey[nodeAddr]{}, s.b.homeBackoff.Wait()
-	if keepOld = hadNoEffect(err) || isPermanentRejection(err); keepOld {
+	s.c.homeBackoff.Failed()
+	s.survey = homing.Survey[nodeAddr]{}
+	s.wait = s.c.homeBackoff.Wait()
+	keepOld = hadNoEffect(err) || isPermanentRejection(err)
+	if keepOld {
 		s.old.cancelReplacement()
 	}
-	err = s.b.refusedBy(node.Result, err)
-	s.b.cfg.Log.Warn("cannot move to the nearer node "+addrOf(node.Result).String(), "err", err, "retry_after", s.wait.Round(time.Second))
+	err = s.c.refusedBy(node.Result, err)
+	s.c.cfg.Log.Warn("cannot move to the nearer node "+addrOf(node.Result).String(), "err", err, "retry_after", s.wait.Round(time.Second))
 	return nil, keepOld
 }

@@ -29,11 +29,14 @@ func (r *Room) Delete() error {
 	case r.att == nil:
 		return ErrDetached
 	}
-	if r.deleting.Store(true); r.phase == phaseActive {
+	r.deleting.Store(true)
+	if r.phase == phaseActive {
 		r.releaseInOrder()
 	}
 	return nil
 }
+
+func (r *Room) isDeleting() bool { return r.deleting.Load() }
 
 // isDeleted reports whether Delete was called, and no store has the room any more. It runs on the room's worker.
 func (r *Room) isDeleted() bool {
@@ -48,7 +51,7 @@ func (r *Room) closeDeleted() {
 	if r.att == nil || r.phase == phaseLoading { // the node closes the sessions of a rejected room
 		return
 	}
-	for _, s := range r.sessions {
+	for _, s := range r.sessions.open {
 		if !s.kicked {
 			s.closeChannels(wire.CodeRoomNotFound, deletedReason)
 		}
@@ -78,7 +81,7 @@ func (r *Room) closeResumed() (mustLeave bool) {
 	if r.att == nil {
 		return true
 	}
-	for _, s := range r.sessions {
+	for _, s := range r.sessions.open {
 		if s.resumed && !s.kicked {
 			s.closeChannels(wire.CodeRoomNotFound, deletedReason)
 		}

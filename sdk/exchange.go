@@ -25,24 +25,26 @@ const (
 
 // exchange is the tunnel's side of a request: its channel, its lifetime, and the flow control of its response.
 type exchange struct {
-	room      *Room
-	att       *attachment
-	up        tunnel.Uplink
-	channel   uint32
-	ctx       context.Context // ends with the exchange
-	cancel    context.CancelCauseFunc
-	readOnly  bool // GET or HEAD
-	admits    bool // a status below 400 admits an anonymous caller to the room
-	mayDetach atomic.Bool
-	upload    *upload // nil unless the body is streamed
+	// The first group never changes once the request is among those of its room.
+	room     *Room
+	att      *attachment
+	up       tunnel.Uplink
+	channel  uint32
+	ctx      context.Context // ends with the exchange
+	cancel   context.CancelCauseFunc
+	readOnly bool    // GET or HEAD
+	upload   *upload // nil unless the body is streamed
+
+	admits    bool        // a status below 400 admits an anonymous caller to the room; set before the response starts to leave
+	mayDetach atomic.Bool // Handlers.Request is running, and has not called Detach
 
 	// Guarded by room.mu.
-	state    exchangeState
-	endless  bool   // see wire.IsEndless
-	sent     uint64 // number of the last message
-	window   inflight.Window
-	deadline time.Time     // from http.ResponseController
-	changed  chan struct{} // wakes a blocked send; nil until the first one
+	state    exchangeState   // only rises
+	endless  bool            // the response is a stream for which no planned stop waits
+	sent     uint64          // number of the last message
+	window   inflight.Window // what the client has yet to acknowledge
+	deadline time.Time       // from http.ResponseController, or zero
+	changed  chan struct{}   // wakes a blocked send; nil until the first one
 }
 
 // chunkSize returns the size limit of the response's messages.
@@ -87,7 +89,8 @@ func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{
 		return nil, deadline, context.Canceled
 	}
 	if len(message) > 0 || !last { // an empty message precedes trailers
-		if tunnelFull = x.up.Admit(len(message)); tunnelFull != nil || x.window.IsFull() {
+		tunnelFull = x.up.Admit(len(message))
+		if tunnelFull != nil || x.window.IsFull() {
 			if x.changed == nil {
 				x.changed = make(chan struct{}, 1)
 			}
@@ -129,7 +132,7 @@ func (x *exchange) setDeadline(deadline time.Time) {
 // describe records what the head of a detached response reveals.
 func (x *exchange) describe(status int, endless bool) {
 	if x.admits && status < 400 {
-		x.room.use.admit()
+		x.room.expiry.admit()
 	}
 	x.room.mu.Lock()
 	defer x.room.mu.Unlock()

@@ -2,13 +2,20 @@ package sdk
 
 import (
 	"context"
+	"database/sql/driver"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"log/slog"
+	"net"
 	"runtime/debug"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -53,22 +60,25 @@ type caughtPanic struct {
 	stack []byte
 }
 
-// handlerGuard calls the application's handlers for a room, and decides what follows from their failures.
-type handlerGuard struct{ room *Room }
-
-func (r *Room) guard() handlerGuard { return handlerGuard{r} }
+// failures calls the application's handlers for a room, and decides what follows from their errors and panics. The room's worker
+// owns it.
+type failures struct {
+	room      *Room            // the argument of the handlers; never changes
+	continued loglimit.Limiter // for the failures after which the room goes on
+}
 
 // catch runs one of the application's handlers.
-func (g handlerGuard) catch(name string, handler func()) (p *caughtPanic) {
+func (fl *failures) catch(name string, handler func()) (p *caughtPanic) {
 	defer func() {
-		if value := recover(); value != nil {
+		value := recover()
+		if value != nil {
 			p = &caughtPanic{value, debug.Stack()}
 		}
-		g.room.trace.end()
+		fl.room.trace.end()
 		if name == handlerEvery || name == handlerSave { // ticks and their commits would never let a room become idle
-			g.room.commits.Changed()
+			fl.room.commits.Changed()
 		} else {
-			g.room.commits.Used()
+			fl.room.commits.Used()
 		}
 	}()
 	handler()
@@ -77,41 +87,45 @@ func (g handlerGuard) catch(name string, handler func()) (p *caughtPanic) {
 
 // call runs a handler and returns its error. After a panic, it returns errContinued if the room goes on. Otherwise it returns
 // errPanic, and the caller must give up the room.
-func (g handlerGuard) call(name string, s *Session, handler func() error) (err error) {
-	if p := g.catch(name, func() { err = handler() }); p != nil {
-		return g.handlePanic(name, s, p)
+func (fl *failures) call(name string, s *Session, handler func() error) (err error) {
+	p := fl.catch(name, func() { err = handler() })
+	if p != nil {
+		return fl.handlePanic(name, s, p)
 	}
 	return err
 }
 
-func (g handlerGuard) handlePanic(name string, s *Session, p *caughtPanic) error {
-	if g.goesOn(p.failure(name, s)) {
+func (fl *failures) handlePanic(name string, s *Session, p *caughtPanic) error {
+	goesOn := fl.report(p.failure(name, s))
+	if goesOn {
 		return errContinued
 	}
-	p.log(g.room, name)
-	g.room.commits.Abandon()
+	p.log(fl.room, name)
+	fl.room.commits.Abandon()
 	return errPanic
 }
 
 // callWithoutRecovery is like call, for a handler after whose failure the room cannot go on.
-func (g handlerGuard) callWithoutRecovery(name string, handler func() error) (err error) {
-	if p := g.catch(name, func() { err = handler() }); p != nil {
-		p.log(g.room, name)
-		g.room.commits.Abandon()
-		g.callError(p.failure(name, nil))
+func (fl *failures) callWithoutRecovery(name string, handler func() error) (err error) {
+	p := fl.catch(name, func() { err = handler() })
+	if p != nil {
+		p.log(fl.room, name)
+		fl.room.commits.Abandon()
+		fl.callError(p.failure(name, nil))
 		return errPanic
 	}
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended {
-		g.callError(Failure{Handler: name, Err: err})
+		fl.callError(Failure{Handler: name, Err: err})
 	}
 	return err
 }
 
 // callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
 // client's doing, so the room stays until it has reached minRoomAge.
-func (g handlerGuard) callTimer(name string, reported wire.Handler, f func()) {
-	r := g.room
-	if err := g.call(name, nil, func() error { f(); return nil }); errors.Is(err, errPanic) {
+func (fl *failures) callTimer(name string, reported wire.Handler, f func()) {
+	r := fl.room
+	err := fl.call(name, nil, func() error { f(); return nil })
+	if errors.Is(err, errPanic) {
 		r.beginRelease()
 		chans.Sleep(r.ctx, minRoomAge-time.Since(r.acceptedAt))
 		r.releaseAfterPanic(reported)
@@ -119,46 +133,39 @@ func (g handlerGuard) callTimer(name string, reported wire.Handler, f func()) {
 }
 
 // callError calls Handlers.Error. It waits for the lease without Room.awaitLease, which could commit what the handler has left.
-func (g handlerGuard) callError(f Failure) Recovery {
-	r := g.room
-	if r.b.handlers.Error == nil || !r.b.lease.Wait(r.ctx.Done()) || r.inPhase(phaseGone) {
+func (fl *failures) callError(f Failure) Recovery {
+	r := fl.room
+	if r.b.handlers.Error == nil {
+		return Reload
+	}
+	hasLease := r.b.lease.Wait(r.ctx.Done())
+	if !hasLease || r.inPhase(phaseGone) {
 		return Reload
 	}
 	if f.Handler == handlerMessage {
-		f.Session.holdClose()
+		f.Session.delayClose()
 	}
 	recovery := Reload
 	// The call counts as a use of the room only if the failed handler does.
-	if p := g.catch(f.Handler, func() { recovery = r.b.handlers.Error(r, f) }); p != nil {
+	p := fl.catch(f.Handler, func() { recovery = r.b.handlers.Error(r, f) })
+	if p != nil {
 		p.log(r, "Error")
 	}
 	return recovery
 }
 
-// goesOn calls Handlers.Error, and reports whether that lets the room go on.
-func (g handlerGuard) goesOn(f Failure) bool {
-	r := g.room
-	if g.callError(f) != Continue {
+// report calls Handlers.Error, and returns whether that lets the room go on.
+func (fl *failures) report(f Failure) (goesOn bool) {
+	r := fl.room
+	recovery := fl.callError(f)
+	if recovery != Continue {
 		return false
 	}
-	if r.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) { // any client may be able to cause the failure
+	mayLog := fl.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) // any client may be able to cause the failure
+	if mayLog {
 		r.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", r.id, f.Handler, f.Err, f.Stack))
 	}
 	return true
-}
-
-// releaseAfterPanic tells the node which handler has failed, and releases the room, because its state may be inconsistent.
-func (r *Room) releaseAfterPanic(handler wire.Handler) {
-	r.trace.reportFailure(handler)
-	r.releaseOrEvict()
-}
-
-// releaseOrEvict gives up the room, even while the tunnel is down.
-func (r *Room) releaseOrEvict() {
-	if r.Release() != nil && !r.inPhase(phaseSaving) {
-		r.b.removeRoom(r)
-		r.evict()
-	}
 }
 
 func (p *caughtPanic) failure(handler string, s *Session) Failure {
@@ -176,4 +183,31 @@ func (p *caughtPanic) log(r *Room, handler string) {
 	}
 	// The default log handler preserves line breaks in the message, but escapes them in attributes.
 	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, r.id, p.value, p.stack))
+}
+
+var passingErrors = []error{
+	errPanic, ErrDetached, ErrGone, context.Canceled, context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF, driver.ErrBadConn,
+}
+
+// databaseError is an error that a database server has sent, as pgx and lib/pq return it.
+type databaseError interface {
+	error
+	SQLState() string
+}
+
+// mayPass reports whether a handler's error comes from a failure, such as a database that is down, and not from a decision of
+// the application. Its client must then be able to try again.
+func mayPass(err error) bool {
+	if slices.ContainsFunc(passingErrors, func(passing error) bool { return errors.Is(err, passing) }) {
+		return true
+	}
+	if _, isDatabase := errors.AsType[databaseError](err); isDatabase {
+		return true
+	}
+	if _, isSystemCall := errors.AsType[syscall.Errno](err); isSystemCall {
+		_, isNetwork := errors.AsType[*net.OpError](err)
+		return isNetwork || !errors.Is(err, fs.ErrNotExist) // a missing file means that there is no such room
+	}
+	_, isNetwork := errors.AsType[net.Error](err)
+	return isNetwork
 }

@@ -32,7 +32,8 @@ func (q *request) keyEntry() (entry store.Request, keyed bool) {
 	}
 	var authorization, cookie, addr []byte
 	if q.has(wire.RequestAnonymous) {
-		authorization, cookie = joinValues(q.head.Headers, "Authorization"), joinValues(q.head.Headers, "Cookie")
+		authorization = joinValues(q.head.Headers, "Authorization")
+		cookie = joinValues(q.head.Headers, "Cookie")
 		if len(authorization)+len(cookie) == 0 {
 			addr = q.join.Addr
 		}
@@ -95,9 +96,14 @@ func meansTryLater(status int) bool {
 
 // remember adds the request to the next commit, unless the response asks for a retry that can do no harm.
 func (q *request) remember(entry store.Request) {
-	if st := q.room.stored; !meansTryLater(q.response.status) || !st.IsUnchangedSince(q.before) {
-		st.AddKey(q.response.keep(entry))
+	st := q.room.stored
+	if meansTryLater(q.response.status) {
+		unchanged := st.IsUnchangedSince(q.before)
+		if unchanged {
+			return
+		}
 	}
+	st.AddKey(q.response.keep(entry))
 }
 
 // forgetKey makes the next commit drop the key of a detached request, unless the room has changed since the request began.
@@ -108,7 +114,8 @@ func (q *request) forgetKey() {
 	}
 	st := q.room.stored
 	_ = q.room.Do(func() { // a room that has left keeps the key
-		if st.IsUnchangedSince(q.before) {
+		unchanged := st.IsUnchangedSince(q.before)
+		if unchanged {
 			st.RemoveKey(entry.Key)
 		}
 	})

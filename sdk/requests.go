@@ -6,16 +6,16 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // maxWaitingRequests limits the requests that wait for a room's handler or for its commit. Further ones get status 503.
 const maxWaitingRequests = 1024
 
-// requestSet holds a room's requests.
-type requestSet struct {
-	room *Room
+// roomRequests has a room's requests.
+type roomRequests struct {
+	room *Room // never changes
 
 	// Guarded by room.mu.
 	open    map[*exchange]*request // the requests that have not ended
@@ -24,27 +24,36 @@ type requestSet struct {
 	uncommitted atomic.Int32 // number of responses that wait for a commit
 }
 
-// openRequest registers a request on the tunnel's reader. Its body follows.
-func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
-	q := newRequest(r, att, o)
-	delete(att.inputs, o.Channel) // a room that ended without Close frames may have used the number
-	att.requests[o.Channel] = q
-	att.hadRequests.Store(true)
+// add registers a new request, unless it can be answered or refused at once.
+func (rs *roomRequests) add(q *request) {
+	r := rs.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.name == "" {
 		r.name = string(q.join.Room)
 	}
-	if r.requests.open == nil {
-		r.requests.open = make(map[*exchange]*request)
+	if rs.open == nil {
+		rs.open = make(map[*exchange]*request)
 	}
-	q.up, r.requests.open[&q.exchange] = r.up, q
-	if r.phase == phaseGone { // the node closes the room's channels
+	q.up = r.up
+	rs.open[&q.exchange] = q
+	switch {
+	case r.phase == phaseGone: // the node closes the room's channels
 		q.drop()
-	} else if att.refusesRequests.Load() {
+	case q.att.refusesRequests.Load():
 		q.endLocked(wire.CodeUnhandled)
-	} else if q.has(wire.RequestWake) {
-		if r.alarm.reminder.woken = true; r.phase == phaseActive {
+	case q.has(wire.RequestWake):
+		r.alarm.reminder.woken = true
+		if r.phase == phaseActive {
+			q.answerAtOnce(http.StatusNoContent, "", "")
+		}
+	}
+}
+
+// answerWakes tells the nodes that have woken the room that it is loaded. The caller holds room.mu.
+func (rs *roomRequests) answerWakes() {
+	for _, q := range rs.open {
+		if q.has(wire.RequestWake) {
 			q.answerAtOnce(http.StatusNoContent, "", "")
 		}
 	}
@@ -59,14 +68,26 @@ func (q *request) answerAtOnce(status uint16, headers, body string) {
 	q.endLocked(wire.CodeNormal)
 }
 
+// failIfUnanswered answers 500 to a request that has begun, unless a part of its response has left.
+func (q *request) failIfUnanswered() {
+	q.room.mu.Lock()
+	defer q.room.mu.Unlock()
+	if q.state == exchangeBegun && q.sent == 0 {
+		q.answerAtOnce(http.StatusInternalServerError, "Content-Type: text/plain; charset=utf-8\r\n", handlerFailed+"\n")
+	}
+}
+
 // receiveBody takes a message of the body. A whole body keeps its credit while it waits, which limits the bytes in a room that
-// hangs. An upload has a window of its own, and must not hold up its room.
+// hangs. An upload has a window of its own, and must not delay its room.
 func (q *request) receiveBody(message []byte) {
 	if q.upload != nil {
 		q.up.Consumed(len(message))
 		q.upload.receive(message)
 		q.queue(nil)
-	} else if !q.queue(message) {
+		return
+	}
+	taken := q.queue(message)
+	if !taken {
 		q.up.Consumed(len(message))
 	}
 }
@@ -78,16 +99,21 @@ func (q *request) queue(body []byte) bool {
 	expected := q.state == exchangeOpened
 	queued := expected && r.requests.waiting+int(r.requests.uncommitted.Load()) < maxWaitingRequests
 	if queued {
-		q.state, q.body = exchangeWaiting, bytes.Clone(body)
+		q.state = exchangeWaiting
+		q.body = bytes.Clone(body)
 		r.requests.waiting++
 	} else if expected {
 		q.refuseAsBusy()
 	}
 	r.mu.Unlock()
-	if queued && !q.att.enqueue(r, event{kind: evRequest, request: q}, nil) {
+	if !queued {
+		return false
+	}
+	accepted := q.att.enqueue(r, event{kind: evRequest, request: q}, nil)
+	if !accepted {
 		q.end(wire.CodeUnhandled)
 	}
-	return queued
+	return true
 }
 
 const busyHeaders = "Content-Type: text/plain; charset=utf-8\r\nRetry-After: 1\r\n"
@@ -121,7 +147,7 @@ func (q *request) closedByNode(code wire.Code, reason []byte) {
 
 // begin reports whether the request's handler may run. Otherwise the request has ended, or waits for the end of its room or
 // tunnel, because the node would repeat it on this backend.
-func (rs *requestSet) begin(q *request) bool {
+func (rs *roomRequests) begin(q *request) bool {
 	r := rs.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,7 +159,7 @@ func (rs *requestSet) begin(q *request) bool {
 	return true
 }
 
-func (rs *requestSet) stopWaiting(q *request) {
+func (rs *roomRequests) stopWaiting(q *request) {
 	rs.waiting--
 	if q.upload == nil {
 		q.up.Consumed(len(q.body))
@@ -141,27 +167,31 @@ func (rs *requestSet) stopWaiting(q *request) {
 }
 
 // remove forgets a request that ends. The caller holds room.mu.
-func (rs *requestSet) remove(x *exchange) {
+func (rs *roomRequests) remove(x *exchange) {
 	q := rs.open[x]
 	if x.state == exchangeWaiting {
 		rs.stopWaiting(q)
 		q.body = nil
 	}
 	delete(rs.open, x)
-	if len(rs.open) == 0 && !q.has(wire.RequestWake) {
-		rs.room.use.lastRequestEnded()
+	if len(rs.open) > 0 || q.has(wire.RequestWake) {
+		return
+	}
+	mustCheck := rs.room.expiry.lastRequestEnded()
+	if mustCheck && rs.room.phase <= phaseActive {
+		rs.room.postLocked(event{kind: evUnused})
 	}
 }
 
 // dropAll cancels the requests after their tunnel or room has ended. The caller holds room.mu.
-func (rs *requestSet) dropAll() {
+func (rs *roomRequests) dropAll() {
 	for x := range rs.open {
 		x.drop()
 	}
 }
 
 // respondAfterCommit sends the response when the room's changes so far are committed. If they never are, the request fails.
-func (rs *requestSet) respondAfterCommit(q *request) {
+func (rs *roomRequests) respondAfterCommit(q *request) {
 	rs.uncommitted.Add(1)
 	rs.room.commits.Hurry()
 	rs.room.commits.After(func(saved bool) {
@@ -172,4 +202,23 @@ func (rs *requestSet) respondAfterCommit(q *request) {
 			q.end(wire.CodeUndelivered)
 		}
 	})
+}
+
+// commitDetached runs on the worker for request.awaitCommit. It sends an error to done if the room can never commit again.
+func (rs *roomRequests) commitDetached(done chan<- error) {
+	r := rs.room
+	if r.stored.HasUnsavedDo() || r.deleting.Load() {
+		r.commits.RequireWrite()
+	}
+	r.commits.Hurry()
+	r.commits.After(func(saved bool) {
+		if saved {
+			done <- nil
+		} else {
+			done <- commit.ErrAbandoned
+		}
+	})
+	if !r.inPhase(phaseActive) { // no further commit is scheduled
+		r.commits.SaveWithRetries()
+	}
 }

@@ -1,0 +1,195 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/homing"
+	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// registrant is what a registration says about the running backend.
+type registrant interface {
+	keptRooms() []tunnel.KeptRoom
+	loadReport() tunnel.Load
+}
+
+// connector opens a backend's tunnels. Backend.run owns it, and lends it to the goroutine of awaitReplacement while a tunnel is open.
+type connector struct {
+	// These never change once the backend runs.
+	backend      registrant
+	cfg          *BackendConfig
+	addrs        map[string]tunnel.Address // cfg.Addrs, parsed
+	tunnelConfig tunnel.Config
+	dialer       *tunnel.Dialer
+
+	reg         tunnel.Registration // what all registrations share; its Attempt counts them
+	secret      secretSearch
+	region      backendRegion
+	homeBackoff homing.Backoff // outlives the tunnels, so that the backend does not follow a node that flaps
+
+	// These are safe for concurrent use.
+	nodes dial.Nodes[net.Conn]
+	grace backendGrace
+}
+
+// registered is a tunnel that a node has accepted.
+type registered struct {
+	*tunnel.Attachment
+	addr   nodeAddr
+	remote netip.AddrPort // where addr has led
+}
+
+// configure derives the other fields from cfg.
+func (c *connector) configure(secrets secretReadings, savesRooms bool) {
+	cfg := c.cfg
+	c.secret = newSecretSearch(cfg.Secret, secrets)
+	c.region = backendRegion{configured: cfg.Region != "", name: cfg.Region}
+	c.grace = backendGrace{configured: cfg.Grace, log: cfg.Log}
+	c.nodes.Connect = c.dial
+	c.tunnelConfig = tunnel.Default()
+	c.tunnelConfig.Log = cfg.Log
+	c.tunnelConfig.MaxMessage = cfg.MaxMessage
+	c.dialer = tunnel.NewDialer(dial.TLSOrDefault(cfg.TLS, cfg.RootCAs), cfg.Plain, writeTimeout, c.tunnelConfig)
+	c.reg = tunnel.Registration{
+		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Version: cfg.Version,
+		Capacity: uint32(cfg.Capacity), SavesRooms: savesRooms, Grace: cfg.Grace, IsProxy: cfg.Proxy,
+	}
+	if cfg.Login != nil {
+		c.reg.Login, _ = json.Marshal(cfg.Login) // cannot fail for strings
+	}
+	rand.Read(c.reg.Incarnation[:])
+	c.reg.BackendName = cmp.Or(c.reg.BackendName, hex.EncodeToString(c.reg.Incarnation[:]))
+}
+
+// register dials addr and registers the backend. It calls onConnected before it sends the registration.
+func (c *connector) register(ctx context.Context, addr string, retry *backoff, onConnected func(net.Conn) error) (*registered, error) {
+	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
+	defer cancel()
+	connectCtx, connected := context.WithTimeout(dialCtx, retry.timeout)
+	d := c.nodes.Dial(connectCtx, addr)
+	connected()
+	retry.recordDial(d.Err)
+	if d.Err != nil {
+		return nil, d.Err
+	}
+	nc := d.Conn
+	if err := onConnected(nc); err != nil {
+		nc.Close()
+		return nil, c.refusedBy(d, err)
+	}
+	next, err := c.registerAt(dialCtx, d, 0, retry)
+	if err != nil {
+		return nil, c.refusedBy(d, err)
+	}
+	return next, nil
+}
+
+// registerAt registers the backend over a connection. roundTrip is the distance to its node, or 0 if that is unknown.
+func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *backoff) (*registered, error) {
+	c.reg.Attempt++
+	reg := c.reg
+	reg.KeptRooms = c.backend.keptRooms()
+	reg.Grace = c.grace.next()
+	c.secret.apply(&reg)
+	c.region.apply(&reg, d.Remote, roundTrip)
+	a, err := tunnel.Attach(ctx, d.Conn, &reg, c.backend.loadReport, c.tunnelConfig)
+	if err != nil {
+		return nil, err
+	}
+	if reg.TakesNodeRegion {
+		c.region.take(a, d.Remote)
+	}
+	retry.adaptTimeout(d.Took)
+	c.secret.settle(c.cfg.Log)
+	return c.acceptedBy(d, a), nil
+}
+
+func parseNodeAddrs(list []string) (addrs map[string]tunnel.Address, err error) {
+	addrs = make(map[string]tunnel.Address)
+	for _, addr := range list {
+		addrs[addr], err = tunnel.ParseAddress(addr)
+		if err != nil {
+			return nil, fmt.Errorf("sdk: invalid address in BackendConfig.Addrs: %w", err)
+		}
+	}
+	return addrs, nil
+}
+
+// dial connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
+func (c *connector) dial(ctx context.Context, addr string, at netip.AddrPort) (net.Conn, error) {
+	return c.dialer.Dial(ctx, c.addrs[addr], at)
+}
+
+// acceptedBy records the node that has accepted the backend, and asks it for the addresses of the cluster.
+func (c *connector) acceptedBy(d dial.Result[net.Conn], a *tunnel.Attachment) *registered {
+	c.nodes.Accepted()
+	if !c.cfg.FixedAddrs {
+		a.WatchNodes(d.Remote, func(addrs []netip.AddrPort) { c.nodes.Learn(d.Origin, addrs) })
+	}
+	return &registered{a, addrOf(d), d.Remote}
+}
+
+func addrOf(d dial.Result[net.Conn]) nodeAddr {
+	if d.Learned {
+		return nodeAddr{d.Origin, d.Remote}
+	}
+	return nodeAddr{origin: d.Origin}
+}
+
+// refusedBy records a failed registration, and returns its error.
+func (c *connector) refusedBy(d dial.Result[net.Conn], err error) error {
+	if !errors.Is(err, tunnel.ErrNoProbes) {
+		c.nodes.Avoid(d.Remote)
+	}
+	switch {
+	case !d.Learned:
+		return err
+	case isPermanentRejection(err): // another cluster may have the address by now, and must not stop the backend
+		c.nodes.Forget(d.Remote)
+		err = errors.New(err.Error())
+	}
+	return fmt.Errorf("attach to the learned node %s: %w", d.Remote, err)
+}
+
+// isPermanentRejection reports whether err forbids a retry. CodeTakenOver does not: a slow node can commit an earlier
+// registration of this process, and that registration then replaces the current tunnel.
+func isPermanentRejection(err error) bool {
+	code, ok := errors.AsType[*tunnel.CodeError](err)
+	return ok && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever && code.Code != wire.CodeTakenOver
+}
+
+// addConfigHint adds a hint to a connection error that is probably caused by the configuration.
+func (c *connector) addConfigHint(addr string, err error) error {
+	var code *tunnel.CodeError
+	var failed *net.OpError
+	var record tls.RecordHeaderError
+	switch {
+	case errors.As(err, &code) && code.Code == wire.CodeUnknownApp:
+		return fmt.Errorf("no app has this secret: %w; check BackendConfig.Secret, or create an app with 'trunkline apps create'", err)
+	case errors.As(err, &code) && code.Code != wire.CodeProtocol, errors.As(err, &failed) && failed.Op == "dial",
+		errors.Is(err, context.DeadlineExceeded):
+		return dial.AddCertHint(err)
+	case c.addrs[addr].WebSocket != nil:
+		if errors.As(err, &record) {
+			return fmt.Errorf("%w; check the port, or use ws:// if it has no TLS", err)
+		}
+	case !c.cfg.Plain && (errors.As(err, &record) || errors.Is(err, io.EOF)):
+		return fmt.Errorf("open tunnel with TLS: %w; check the port (default 7147), or set Plain: true if the node does not use TLS", err)
+	case c.cfg.Plain:
+		return fmt.Errorf("open tunnel without TLS: %w; check the port (default 7147), or unset Plain if the node uses TLS", err)
+	}
+	return dial.AddCertHint(err)
+}

@@ -1,0 +1,95 @@
+package sdk
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// idleRelease is how long a stored room that only requests have loaded stays without a request or a commit, unless
+	// BackendConfig.ReleaseAfter is set.
+	idleRelease = time.Minute
+	// minUseCheck is the shortest pause before a room that cannot be released is checked again.
+	minUseCheck = 100 * time.Millisecond
+)
+
+// expiry decides when to release a room that no Leave handler would release: one that only requests use, or one that a stranger has
+// made up. Without BackendConfig.ReleaseAfter, it does nothing for a room that was created, or loaded by a client with a token.
+type expiry struct {
+	releaseAfter time.Duration // from BackendConfig, or 0; never changes
+	unwanted     atomic.Bool   // the room has admitted no one
+
+	// Guarded by Room.mu, which the methods that use them need.
+	timer    *time.Timer // for the next check; nil if the room's release is up to the application
+	lastUsed time.Time   // the room's start, or the end of its last session or request
+}
+
+// roomUse is what keeps a room at one moment.
+type roomUse struct {
+	callers    int       // its sessions and open requests
+	alarmKeeps bool      // its alarm is near, or nothing would wake it
+	stored     bool      // the backend has a store
+	writtenAt  time.Time // its last commit that counts as a use, or zero
+}
+
+// start begins to measure the room's idle time. The timer calls onDue, which must lead to a call of check.
+func (e *expiry) start(onDue func()) {
+	e.stop()
+	e.lastUsed = time.Now()
+	e.timer = time.AfterFunc(e.limit(), onDue)
+}
+
+// stop leaves the room's release to the application.
+func (e *expiry) stop() {
+	stopTimer(e.timer)
+	e.timer = nil
+}
+
+func (e *expiry) limit() time.Duration { return cmp.Or(e.releaseAfter, idleRelease) }
+
+// admit records that the room has admitted a caller.
+func (e *expiry) admit() { e.unwanted.Store(false) }
+
+// joined records that the room has admitted a session, whose Leave handler may release it.
+func (e *expiry) joined() {
+	e.admit()
+	if e.releaseAfter == 0 {
+		e.stop()
+	}
+}
+
+// lastRequestEnded reports whether the room needs a check at once.
+func (e *expiry) lastRequestEnded() (mustCheck bool) {
+	if e.timer == nil {
+		return false
+	}
+	e.lastUsed = time.Now()
+	return e.unwanted.Load()
+}
+
+// check reports whether the room must be released, and sets the time of the next check.
+func (e *expiry) check(use roomUse) (expired bool) {
+	unwanted := e.unwanted.Load()
+	if e.timer == nil || !unwanted && !use.stored { // without a store, a release would lose the content
+		e.stop()
+		return false
+	}
+	e.timer.Reset(max(e.limit(), minUseCheck))
+	if use.callers > 0 {
+		return false
+	}
+	idle := time.Since(e.lastUsed)
+	if !unwanted && e.releaseAfter == 0 {
+		idle = min(idle, time.Since(use.writtenAt))
+	}
+	if left := e.limit() - idle; left > 0 && !unwanted {
+		e.timer.Reset(left)
+		return false
+	}
+	if use.alarmKeeps {
+		e.timer.Reset(min(max(e.limit(), minUseCheck), alarmNear))
+		return false
+	}
+	return true
+}

@@ -1,0 +1,63 @@
+package sdk
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+func checkGrace(grace time.Duration) error {
+	if grace != 0 && grace < tunnel.MinGrace {
+		return fmt.Errorf("sdk: BackendConfig.Grace must be at least %v, or 0 for the node's --grace, got %v", tunnel.MinGrace, grace)
+	}
+	return nil
+}
+
+// backendGrace is the grace period that a backend asks for. It outlives the tunnels, and is safe for concurrent use.
+type backendGrace struct {
+	configured time.Duration // BackendConfig.Grace, or 0 for the node's; never changes
+	log        *slog.Logger
+	fitted     atomic.Int64 // the time.Duration that the round trip has last required, or 0
+	warning    sync.Once    // that a node ignores configured
+}
+
+func (g *backendGrace) warnIfIgnored(a *registered) {
+	if g.configured == 0 || a.SupportsGrace() {
+		return
+	}
+	g.warning.Do(func() {
+		g.log.Warn("the node at " + a.addr.String() + " is too old for BackendConfig.Grace, so its own --grace applies; upgrade the node")
+	})
+}
+
+// fit lets the grace period of a new tunnel follow its round trip. It signals replace if that takes another registration.
+func (g *backendGrace) fit(tun *tunnel.Attachment, replace chan struct{}) {
+	tun.FitGrace(g.configured, func(c tunnel.GraceChange) {
+		g.fitted.Store(int64(c.To))
+		roundTrip := c.RoundTrip.Round(time.Millisecond)
+		switch {
+		case c.To > c.From:
+			g.log.Warn("the round trip to the node is too long for BackendConfig.Grace, so the backend asks for a longer grace period",
+				"round_trip", roundTrip, "grace", c.To)
+		case c.To < c.From:
+			g.log.Info("the round trip to the node allows a shorter grace period again", "round_trip", roundTrip, "grace", c.To)
+		default:
+			g.log.Warn("the round trip to the node is too long for its --grace, so leases run out and rooms pause; raise --grace or use a nearer node",
+				"round_trip", roundTrip)
+		}
+		if c.NeedsRegistration {
+			chans.Wake(replace)
+		}
+	})
+}
+
+// next returns the grace period for a registration. The lease from a tunnel that is still open must end within it.
+func (g *backendGrace) next() time.Duration {
+	return cmp.Or(time.Duration(g.fitted.Load()), g.configured)
+}

@@ -1,0 +1,44 @@
+package sdk
+
+import (
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+)
+
+// lostMessages lists the last messages of a session that the room has given up. Their acknowledgements tell the sender that they
+// have had no effect. Room.mu guards it.
+type lostMessages struct {
+	seqs     []uint64 // oldest first
+	reported int      // how many of them the session's channels know
+	binds    uint64   // Session.binds at the last report
+}
+
+// add ignores an unreliable message, whose seq is 0.
+func (l *lostMessages) add(seq uint64) {
+	if seq == 0 || slices.Contains(l.seqs, seq) {
+		return
+	}
+	if l.reported >= commit.MaxFailedMessages {
+		l.seqs = l.seqs[1:]
+		l.reported--
+	}
+	l.seqs = append(l.seqs, seq)
+}
+
+// takeDue returns the notices that must precede the acknowledgement of message acked. A new channel, which changes binds, gets all
+// notices again, because the previous connection may have lost them.
+func (l *lostMessages) takeDue(acked, binds uint64) []uint64 {
+	if l.binds != binds {
+		l.reported = 0
+		l.binds = binds
+	}
+	first := l.reported
+	for l.reported < len(l.seqs) && l.seqs[l.reported] <= acked {
+		l.reported++
+	}
+	return l.seqs[first:l.reported]
+}
+
+// skipAll counts all notices as reported, for a node that cannot pass them on.
+func (l *lostMessages) skipAll() { l.reported = len(l.seqs) }

@@ -1,0 +1,193 @@
+package sdk
+
+import (
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file is the backend's side of "Alarms" in the comment of package wire.
+
+const (
+	// pinTimeout and pinRefusedPause are the times until an unanswered or a refused PinReminder is repeated.
+	pinTimeout      = 2 * time.Second
+	pinRefusedPause = 30 * time.Second
+	// reportDelay lets the changes of an alarm share an AlarmReport.
+	reportDelay = 250 * time.Millisecond
+	// restTimeout is how long a shutdown waits for rooms to rest.
+	restTimeout = time.Second
+)
+
+var errOldNode = errors.New("sdk: the node does not support alarms; upgrade it")
+
+type reminderState uint8
+
+const (
+	reminderNone    reminderState = iota // the room has not needed a reminder since it was loaded
+	reminderAsked                        // the node has not answered yet
+	reminderRefused                      // commits go ahead without a reminder
+	reminderPinned                       // the cluster loads the room at once whenever no backend has it
+)
+
+// reminder makes sure that the cluster loads a room again for its alarm. Its methods need mu, unless they say otherwise.
+type reminder struct {
+	// These never change.
+	id  wire.RoomID
+	log *slog.Logger
+
+	mu      *sync.Mutex // Room.mu; it guards the fields below, and what via points to
+	via     *roomTunnel
+	state   reminderState // only rises
+	woken   bool          // a wake has shown that the cluster has a reminder
+	stopped bool          // the room was released or evicted, so the timers do nothing
+	changed chans.Signal  // follows each answer of the node, and stop
+	retry   *time.Timer   // repeats PinReminder; nil before the first one
+
+	time        int64       // the committed alarm in Unix milliseconds, or 0
+	reportTimer *time.Timer // nil unless an AlarmReport is waiting
+}
+
+// after runs f with m.mu held, unless the reminder has stopped by then.
+func (m *reminder) after(d time.Duration, f func()) *time.Timer {
+	return time.AfterFunc(d, func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if !m.stopped {
+			f()
+		}
+	})
+}
+
+func (m *reminder) stop() {
+	m.stopped = true
+	stopTimer(m.retry)
+	stopTimer(m.reportTimer)
+	m.changed.Broadcast()
+}
+
+// want asks for a reminder, unless the room has done so before.
+func (m *reminder) want() {
+	if m.state == reminderNone && !m.stopped {
+		m.state = reminderAsked
+		m.ask()
+	}
+}
+
+// ask sends PinReminder, and repeats it until the node has echoed it.
+func (m *reminder) ask() {
+	att := m.via.att
+	if m.state == reminderNone || m.state == reminderPinned || att == nil {
+		return
+	}
+	if !att.tun.SupportsAlarms() {
+		m.refused(errOldNode.Error())
+		return
+	}
+	m.via.up.PinReminder()
+	att.scheduleFlush()
+	m.askAfter(pinTimeout)
+}
+
+func (m *reminder) askAfter(d time.Duration) {
+	stopTimer(m.retry)
+	m.retry = m.after(d, m.ask)
+}
+
+func (m *reminder) pinned() {
+	if m.state != reminderNone {
+		m.state = reminderPinned
+		stopTimer(m.retry)
+		m.changed.Broadcast()
+	}
+}
+
+func (m *reminder) refused(reason string) {
+	if m.state == reminderAsked {
+		m.state = reminderRefused
+		m.changed.Broadcast()
+		m.log.Warn("the cluster cannot wake a room, so its alarm runs only while it is loaded", "room", m.id, "reason", reason)
+	}
+	if m.state == reminderRefused {
+		m.askAfter(pinRefusedPause)
+	}
+}
+
+// await blocks until the node has answered, or returns ErrGone if the room leaves first. It takes m.mu.
+func (m *reminder) await() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.want()
+	for m.state < reminderRefused {
+		if m.stopped {
+			return ErrGone
+		}
+		changed := m.changed.Next()
+		m.mu.Unlock()
+		<-changed
+		m.mu.Lock()
+	}
+	return nil
+}
+
+// report tells the node the committed time soon.
+func (m *reminder) report(at int64) {
+	m.time = at
+	if m.reportTimer != nil || m.stopped {
+		return
+	}
+	m.reportTimer = m.after(reportDelay, func() {
+		m.reportTimer = nil
+		if att := m.via.att; att != nil && att.tun.SupportsAlarms() {
+			m.via.up.AlarmReport(m.time)
+			att.scheduleFlush()
+		}
+	})
+}
+
+// resume repeats on a new tunnel what the old one's node has not answered, or has kept only in memory.
+func (m *reminder) resume() {
+	if m.state != reminderNone && !m.stopped {
+		m.ask()
+		m.report(m.time)
+	}
+}
+
+// release sends RoomRelease. If known is set, the store certainly has the given alarm, and the room rests. Otherwise
+// a pinned reminder has the room loaded again.
+func (m *reminder) release(up tunnel.Uplink, known bool, alarm int64) {
+	if known && (m.state != reminderNone || m.woken) && m.via.att.tun.SupportsAlarms() {
+		up.AlarmRest(alarm)
+	}
+	m.stop()
+	up.Release()
+}
+
+// restRooms releases the empty rooms that have a reminder. After a shutdown, the cluster would otherwise load them all again.
+func restRooms(all []*Room) {
+	var rooms []*Room
+	for _, r := range all {
+		r.mu.Lock()
+		rests := r.alarm.reminder.state == reminderPinned && len(r.sessions.open) == 0
+		r.mu.Unlock()
+		if !rests {
+			continue
+		}
+		if err := r.Release(); err == nil {
+			rooms = append(rooms, r)
+		}
+	}
+	timeout := time.NewTimer(restTimeout)
+	defer timeout.Stop()
+	for _, r := range rooms {
+		select {
+		case <-r.finished:
+		case <-timeout.C:
+			return
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package sdk
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// roomTable has a backend's rooms. It is safe for concurrent use.
+type roomTable struct {
+	mu           sync.Mutex                      // guards the fields below; taken before Room.mu
+	rooms        map[wire.RoomID]*Room           // each ID's newest room, until it is removed
+	closingRooms map[wire.RoomID]<-chan struct{} // Room.finished of the removed rooms whose handlers are still running
+}
+
+func (t *roomTable) countRooms() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.rooms)
+}
+
+func (t *roomTable) findRoom(id wire.RoomID, epoch wire.Epoch) *Room {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.rooms[id]; r != nil && r.epoch == epoch {
+		return r
+	}
+	return nil
+}
+
+// findOrCreateRoom returns the room with the given ID and epoch, creating the room if necessary. An existing room with the
+// same ID but a different epoch is evicted.
+func (t *roomTable) findOrCreateRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Room, created bool) {
+	t.mu.Lock()
+	old := t.rooms[id]
+	if old != nil && old.epoch == epoch {
+		t.mu.Unlock()
+		return old, false
+	}
+	r = newRoom(att, id, epoch)
+	r.previousFinished = t.closingRooms[id]
+	if old != nil {
+		r.previousFinished = old.finished
+	}
+	t.rooms[id] = r
+	t.mu.Unlock()
+	if old != nil {
+		old.evict()
+	}
+	return r, true
+}
+
+func (t *roomTable) allRooms() []*Room {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Values(t.rooms))
+}
+
+func (t *roomTable) keptRooms() []tunnel.KeptRoom {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	kept := make([]tunnel.KeptRoom, 0, len(t.rooms))
+	for _, r := range t.rooms {
+		kept = append(kept, tunnel.KeptRoom{Room: r.id, Epoch: r.epoch})
+	}
+	return kept
+}
+
+func (t *roomTable) resumeRooms(att *attachment) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.rooms {
+		r.resume(att)
+	}
+}
+
+// suspendRooms detaches all rooms from a closed tunnel. It drops the rooms that were loading or being released.
+func (t *roomTable) suspendRooms() {
+	for _, r := range t.allRooms() {
+		keep := r.suspend()
+		if !keep {
+			t.removeRoom(r)
+		}
+	}
+}
+
+func (t *roomTable) evictAll() {
+	for _, r := range t.allRooms() {
+		r.evict()
+		t.removeRoom(r)
+	}
+}
+
+// removeRoom removes r from the backend, unless a newer room has replaced it.
+func (t *roomTable) removeRoom(r *Room) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.removeRoomLocked(r)
+}
+
+// rejectRoom removes a room that failed to start, after refuse has notified the node. It holds t.mu across both steps. Otherwise
+// a new session could join the rejected room, or create a room on an uplink that is about to close.
+func (t *roomTable) rejectRoom(r *Room, refuse func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	refuse()
+	t.removeRoomLocked(r)
+}
+
+func (t *roomTable) removeRoomLocked(r *Room) {
+	if t.rooms[r.id] != r {
+		return
+	}
+	delete(t.rooms, r.id)
+	if !chans.IsClosed(r.finished) {
+		t.closingRooms[r.id] = r.finished
+	}
+}
+
+// markFinished records that r's last handler has returned. This unblocks any new room with the same ID.
+func (t *roomTable) markFinished(r *Room) {
+	close(r.finished)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closingRooms[r.id] == r.finished {
+		delete(t.closingRooms, r.id)
+	}
+}

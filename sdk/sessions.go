@@ -1,0 +1,232 @@
+package sdk
+
+import (
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the sessions of one room, and how they begin and end on the tunnel's reader.
+
+// roomSessions has a room's sessions, and what the room remembers of ended ones. Room.mu guards it.
+type roomSessions struct {
+	open          map[clientKey]*Session      // each client's newest session, until it has left; nil once the room is gone
+	total         *atomic.Int64               // the sum of len(open) over the backend's rooms
+	joining       *Session                    // nil unless the Join handler runs
+	pendingCloses map[clientKey]*pendingClose // nil until the first one
+	ended         endedSessions
+}
+
+// add replaces the client's earlier session. It does nothing in a room that is gone.
+func (ss *roomSessions) add(s *Session) {
+	if ss.open == nil {
+		return
+	}
+	if ss.open[s.client] == nil {
+		ss.total.Add(1)
+	}
+	ss.open[s.client] = s
+}
+
+// remove returns false if a newer session of the same client has replaced s.
+func (ss *roomSessions) remove(s *Session) (removed bool) {
+	if ss.open[s.client] != s {
+		return false
+	}
+	delete(ss.open, s.client)
+	ss.total.Add(-1)
+	return true
+}
+
+// dropAll is called when the room is gone.
+func (ss *roomSessions) dropAll() {
+	ss.total.Add(-int64(len(ss.open)))
+	ss.open = nil
+}
+
+// lastHandled yields the clients' last handled messages. The oldest come first, because a node keeps the end of a long list.
+func (ss *roomSessions) lastHandled(yield func(client clientKey, seq uint64) bool) {
+	for _, e := range ss.ended.list {
+		if s := ss.open[e.client]; s != nil && s.lastHandled >= e.lastHandled {
+			continue
+		}
+		if !yield(e.client, e.lastHandled) {
+			return
+		}
+	}
+	for _, s := range ss.open {
+		if !yield(s.client, s.lastHandled) {
+			return
+		}
+	}
+}
+
+// endedSession has the state that a room needs to drop duplicate messages and report gaps when a client rejoins.
+type endedSession struct {
+	client      clientKey
+	conn        wire.ConnID
+	lastHandled uint64
+	at          time.Time
+}
+
+const (
+	// maxEndedSessions and endedSessionTTL limit the number and the age of the entries in endedSessions.
+	maxEndedSessions = commit.MaxEndedSessions
+	endedSessionTTL  = 10 * time.Minute
+)
+
+// endedSessions lists a room's recently ended sessions. Room.mu guards it.
+type endedSessions struct {
+	list      []endedSession // oldest first
+	truncated bool           // at least one old entry was dropped
+}
+
+// add appends an entry, and drops expired and excess ones.
+func (e *endedSessions) add(s endedSession) {
+	s.at = time.Now()
+	for len(e.list) > 0 && (s.at.Sub(e.list[0].at) > endedSessionTTL || len(e.list) >= maxEndedSessions) {
+		e.list = e.list[1:]
+		e.truncated = true
+	}
+	e.list = append(e.list, s)
+}
+
+// find returns the client's previous session.
+func (e *endedSessions) find(client clientKey) (_ endedSession, ok bool) {
+	for i := len(e.list) - 1; i >= 0; i-- {
+		if e.list[i].client == client {
+			return e.list[i], true
+		}
+	}
+	return endedSession{}, false
+}
+
+// copySessions returns nil if the room is gone.
+func (r *Room) copySessions() map[clientKey]*Session {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.sessions.open)
+}
+
+func (r *Room) hasSessions() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.sessions.open) > 0
+}
+
+func (r *Room) setJoining(s *Session) {
+	r.mu.Lock()
+	r.sessions.joining = s
+	r.mu.Unlock()
+}
+
+// bindSession finds or creates a client's session and binds the session to o.Channel. If the session has already joined,
+// bindSession confirms the join to the node.
+func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var body wire.JoinBody
+	_ = body.Decode(o.Join) // already validated by the tunnel
+	client := clientKey{User: o.User, ID: o.Client}
+	s = r.sessions.open[client]
+	if s == nil || s.kicked {
+		s = &Session{room: r, client: client, byID: len(body.Room) == 0, resumed: o.Resumed}
+		if o.Resumed {
+			s.sent.renumber()
+		}
+		r.sessions.add(s)
+	}
+	s.joinBody = o.Join
+	if r.name == "" {
+		r.name = string(body.Room)
+	}
+	if s.att != att {
+		s.channels = nil
+	}
+	s.channels = append(s.channels, o.Channel)
+	s.binds++
+	// Ignore a late Open from the client's previous node, unless all other channels have closed.
+	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
+		s.att = att
+		s.conn = o.Conn
+		s.channel = o.Channel
+		s.firstSeq = o.Next
+		s.roundTrip.Store(0)
+	}
+	if r.uplinkAtt == att {
+		if len(s.channels) > maxChannels {
+			r.up.CloseSession(s.channels[0], s.sent.last+1, wire.CodeGoingAway, "")
+			s.channels = s.channels[1:]
+		}
+		if pending := r.sessions.pendingCloses[client]; pending != nil {
+			s.sent = pending.sent
+			s.startChannel(att, o.Channel)
+			s.closeChannels(pending.code, pending.reason)
+			s.closeOnResume(pending.code, pending.reason)
+		} else {
+			s.startChannel(att, o.Channel)
+			if s.joined {
+				r.up.Join(o.Channel)
+			}
+		}
+	}
+	return s
+}
+
+// channelClosed records the node's Close frame for in, and moves the session to another of its channels if it has one.
+func (s *Session) channelClosed(in *inboundChannel, code wire.Code, reason []byte) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	s.confirmClose(code)
+	s.ending = tunnel.Ending{Code: code, Reason: string(reason)}
+	other := in.unlink()
+	if other != nil && s.att == in.att && s.channel == in.channel {
+		s.conn = other.conn
+		s.channel = other.channel
+		s.firstSeq = 0
+	}
+}
+
+// skip discards a session that closed before its Join handler ran, and reports whether it did so. Only overloaded
+// rooms skip sessions, to bound their memory while a handler hangs.
+func (s *Session) skip(att *attachment, channel uint32) bool {
+	r := s.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.inbox.overloaded() || s.joined || s.left || s.kicked || s == r.sessions.joining || r.att != att || s.att != att || s.channel != channel {
+		return false
+	}
+	s.left = true // makes handleOpen skip the session's queued evOpen event
+	r.sessions.remove(s)
+	r.up.CloseSession(channel, s.sent.last+1, wire.CodeNormal, "")
+	return true
+}
+
+// missingSessions returns the sessions that have not resumed on att, or none if att is no longer the room's tunnel.
+func (r *Room) missingSessions(att *attachment) (missing []*Session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.sessions.open {
+		if r.att == att && s.att != att && s.att != nil {
+			missing = append(missing, s)
+		}
+	}
+	return missing
+}
+
+func (r *Room) disconnectMissing(att *attachment) {
+	for _, s := range r.missingSessions(att) {
+		s.disconnect()
+	}
+}
+
+// expireSessions ends the sessions that have not resumed on att.
+func (r *Room) expireSessions(att *attachment) {
+	for _, s := range r.missingSessions(att) {
+		s.remove(func() bool { return r.att != att || s.att == att })
+	}
+}

@@ -1,0 +1,29 @@
+package sdk
+
+import (
+	"context"
+	"time"
+)
+
+// ticker has the times of one call of Room.Every. The room's worker owns it, and has at most one of its ticks in the inbox.
+type ticker struct {
+	ctx      context.Context // ends when the ticks must stop
+	interval time.Duration   // positive
+	timer    *time.Timer     // queues the next tick
+	last     time.Time       // the start of the last tick, or the call of Every
+	due      time.Time       // of the next tick; a whole number of intervals after the call of Every
+}
+
+// begin records the start of a tick. It returns the time since the last one, and how late this one is.
+func (t *ticker) begin(now time.Time) (elapsed, late time.Duration) {
+	elapsed = now.Sub(t.last)
+	t.last = now
+	return elapsed, now.Sub(t.due)
+}
+
+// planNext returns the time until the next tick. It skips those that were missed.
+func (t *ticker) planNext(now time.Time) time.Duration {
+	wait := t.interval - now.Sub(t.due)%t.interval
+	t.due = now.Add(wait)
+	return wait
+}
