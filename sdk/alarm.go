@@ -300,7 +300,8 @@ func (a *roomAlarm) update() {
 		return
 	}
 	a.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
-	if a.room.awaitLease() == phaseActive {
+	current := a.room.awaitLease()
+	if current == phaseActive {
 		a.run()
 	}
 }

@@ -141,7 +141,8 @@ func (b *Backend) run(ctx context.Context) error {
 	for {
 		retry.urgent = b.Rooms() > 0
 		addr, wait := retry.next()
-		if !chans.Sleep(ctx, wait) {
+		slept := chans.Sleep(ctx, wait)
+		if !slept {
 			return nil
 		}
 		attached, err := b.attach(ctx, addr, retry)

@@ -121,7 +121,8 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		handler = wire.HandlerLoad
 	}
 	r.trace.begin(handler, clientKey{}, 0)
-	if r.awaitLease() != phaseLoading {
+	current := r.awaitLease()
+	if current != phaseLoading {
 		return errLeft
 	}
 	r.unborn = !loading && r.commits.Saved() == nil
@@ -140,7 +141,8 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 	if err != nil || loading && r.commits.Saved() != nil && !r.deleting.Load() {
 		return err
 	}
-	if r.awaitLease() != phaseLoading {
+	current = r.awaitLease()
+	if current != phaseLoading {
 		r.callGone()
 		return errLeft
 	}

@@ -138,7 +138,8 @@ func (r *Room) Context() context.Context { return r.ctx }
 // [ErrGone], or another error if Handlers.Error lets the room go on.
 func (r *Room) Do(f func()) error {
 	done := make(chan error, 1)
-	if !r.post(event{kind: evDo, do: f, done: done}) {
+	queued := r.post(event{kind: evDo, do: f, done: done})
+	if !queued {
 		return ErrGone
 	}
 	return <-done

@@ -112,7 +112,8 @@ func (m *sentMessages) all(yield func(seq uint64, data []byte) bool) {
 	shared := m.shared
 	for seq := m.first(); seq <= m.last; seq++ {
 		var data []byte
-		if size := int(binary.LittleEndian.Uint16(log.take(2))); size == sharedMarker {
+		size := int(binary.LittleEndian.Uint16(log.take(2)))
+		if size == sharedMarker {
 			data = shared.take(1)[0]
 		} else {
 			data = log.take(size)

@@ -205,7 +205,8 @@ func (s *Session) sendLost(acked uint64) {
 		s.lost.skipAll()
 		return
 	}
-	for _, seq := range s.lost.takeDue(acked, s.binds) {
+	due := s.lost.takeDue(acked, s.binds)
+	for _, seq := range due {
 		for _, channel := range s.channels {
 			s.room.up.Lost(channel, seq)
 		}
@@ -309,7 +310,8 @@ func (s *Session) call(name string, traced, failed wire.Handler, handler func(*R
 	}
 	r := s.room
 	r.trace.begin(traced, s.client, 0)
-	if r.awaitLease() != phaseActive { // a room that leaves calls Gone instead
+	current := r.awaitLease()
+	if current != phaseActive { // a room that leaves calls Gone instead
 		return
 	}
 	err := r.failures.call(name, s, func() error { handler(r, s); return nil })

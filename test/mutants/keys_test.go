@@ -1,8 +1,8 @@
 package mutants
 
 var keyMutants = []mutant{
-	{"load waits for the lease after the store's open", "sdk/lifecycle.go", "if r.awaitLease() != phaseLoading {\n\t\treturn errLeft", "if false {\n\t\treturn errLeft", "test/scripts", "TestScripts/start/load.*open/go"},
-	{"leave starts only in an active room", "sdk/session_events.go", "r.awaitLease() != phaseActive", "false", "test/scripts", "TestScripts/sessions/leave/go"},
+	{"load waits for the lease after the store's open", "sdk/lifecycle.go", "current := r.awaitLease()", "current := phaseLoading", "test/scripts", "TestScripts/start/load.*open/go"},
+	{"leave starts only in an active room", "sdk/session_events.go", "current := r.awaitLease()", "current := phaseActive", "test/scripts", "TestScripts/sessions/leave/go"},
 	{"a failed creation is deleted", "sdk/internal/commit/commits.go", "\t\tc.discard()\n", "", "test/scripts", "TestScripts/start/create_is_canceled/go"},
 	{"a canceled creation leaves no reminder", "edge/create.go", "known && reminded", "known && reminded && false", "edge", "CreateThatIsGivenUp"},
 	{"the caller with the most keys loses first", "sdk/internal/commit/key_budget.go", "b.shares[entry.Caller] == largest && ", "", "sdk/internal/commit", "FullListForgets"},

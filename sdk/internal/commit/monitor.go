@@ -154,7 +154,12 @@ func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID, epo
 
 // Run checks the store until ctx ends. rooms returns the number of the backend's rooms.
 func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
-	for wrote := false; m.pause(ctx, wrote); {
+	wrote := false
+	for {
+		goesOn := m.pause(ctx, wrote)
+		if !goesOn {
+			return
+		}
 		requested := m.requested.Swap(false)
 		mustWrite := m.mustWrite.Swap(false)
 		wrote = mustWrite || requested || m.Health() != Healthy

@@ -54,7 +54,11 @@ func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
 		state, err := w.open(ctx)
 		_, rejected := errors.AsType[bucketError](err)
 		mayPass := attempt < minOpenAttempts || attempt < maxOpenAttempts && w.bucket.Health() != Healthy
-		if !rejected || !wasHealthy || !mayPass || !chans.Sleep(ctx, SaveInterval) {
+		if !rejected || !wasHealthy || !mayPass {
+			return state, err
+		}
+		slept := chans.Sleep(ctx, SaveInterval)
+		if !slept {
 			return state, err
 		}
 	}
