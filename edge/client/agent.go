@@ -22,6 +22,7 @@ import (
 func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h *http1.Request, raw []byte) {
 	params, _ := url.ParseQuery(string(h.Query)) // malformed parameters are skipped
 	token := params.Get("token")
+	home, regionErr := gateway.ParseRegion(string(h.Get(gateway.RegionHeader)))
 	var claims Claims
 	var loginErr error
 	if token != "" && hs.srv.cfg.URLTokens {
@@ -45,7 +46,6 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 		defer pending.upgrade.Close()
 		pending.attach(t)
 	}
-	home, regionErr := gateway.ParseRegion(string(h.Get(gateway.RegionHeader)))
 	switch version := params.Get("backendVersion"); {
 	case !hs.srv.cfg.URLTokens:
 		c.Close(wire.CodeBadToken, "URL tokens are disabled; start the node with --url-tokens")

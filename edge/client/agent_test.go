@@ -35,3 +35,12 @@ func TestAgentPathRejectsBadURLs(t *testing.T) {
 	strict := newFixture(t, withLongLinger, func(c *Config, _ *Deps, _ *fakeRouter) { c.URLTokens = false })
 	strict.dial("/agent/lobby?token=" + goodToken).expectClose(wire.CodeBadToken)
 }
+
+// The head of the upgrade must not be read after its buffer has returned to the pool. A build with the race detector clears that buffer.
+func TestAgentPathPassesTheRegionOn(t *testing.T) {
+	w := newFixture(t)
+	w.dial("/agent/abc?token="+goodToken, "Trunkline-Region: north\r\n")
+	if home := w.awaitSession().Join.Home; home != "north" {
+		t.Errorf("the home is %q", home)
+	}
+}
