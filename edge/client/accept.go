@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file accepts connections. When the clients of a failed node arrive at once, they wait in the kernel until a slot is free.
@@ -27,21 +30,50 @@ const (
 // ServeHTTP accepts HTTP and WebSocket clients from ln until ctx ends, and then closes ln. Accepted connections stay open
 // until Run's context ends.
 func (s *Server) ServeHTTP(ctx context.Context, ln net.Listener) error {
-	return s.acceptLoop(ctx, ln, (*handshake).serveHTTP)
+	return s.acceptLoop(ctx, ln, (*prelude).serveHTTP)
 }
 
 // ServeTCP accepts legacy and native TCP clients from ln until ctx ends, and then closes ln.
 func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
-	return s.acceptLoop(ctx, ln, (*handshake).serveTCP)
+	return s.acceptLoop(ctx, ln, (*prelude).serveTCP)
 }
 
-func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
+// StreamInfo describes a connection passed to [Server.ServeStream].
+type StreamInfo struct {
+	// Transport is "quic", "webtransport" or "udp". It appears in metrics and logs, and is passed to backends.
+	Transport string
+	// App is the app ID from the URL, or zero if there is no URL.
+	App wire.AppID
+	// Send sends one datagram on a best-effort basis. It must not block or retain the slice. Send is nil if the transport
+	// has no datagrams.
+	Send func(datagram []byte)
+	// Flush, if not nil, is called after one or more calls of Send, which then only needs to queue.
+	Flush func()
+}
+
+// ServeStream serves the native protocol on a connection that the caller has accepted, such as a QUIC stream. It returns
+// once the client has joined or been rejected. nc must support read deadlines, and should have a CloseWrite method for a
+// graceful close.
+//
+// The caller passes the client's datagrams to the returned function, from one goroutine at a time. That function never
+// blocks, and the caller must flush its result unless that is nil. If the client was rejected, ServeStream returns nil.
+func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) (receive func(datagram []byte) Flusher) {
+	p := s.newPrelude(nc)
+	if p == nil {
+		return nil
+	}
+	p.run(ctx, func(p *prelude, ctx context.Context) { receive = p.serveStream(ctx, info) })
+	return receive
+}
+
+func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*prelude, context.Context)) error {
 	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })
 	defer stop()
 	defer func() { _ = ln.Close() }()
 	start := func(nc net.Conn) {
-		if hs := s.admit(nc); hs != nil {
-			go hs.run(ctx, serve)
+		p := s.newPrelude(nc)
+		if p != nil {
+			go p.run(ctx, serve)
 		}
 	}
 	overdue := overdueConns{arrived: make(chan struct{}, 1), onDrop: s.noteBacklogDrop}
@@ -68,6 +100,46 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 			start(nc)
 		}
 	}
+}
+
+// newPrelude waits for a slot, and registers a new connection. During shutdown it closes nc and returns nil.
+func (s *Server) newPrelude(nc net.Conn) *prelude {
+	p := &prelude{srv: s, acceptedAt: time.Now()}
+	p.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.Stall))
+	p.nc = p.pc
+	p.pc.TakeSlot(s.deps.Slots)
+	added := s.addPrelude(p, nil)
+	if !added {
+		p.pc.ReleaseSlot()
+		_ = nc.Close()
+		return nil
+	}
+	return p
+}
+
+// addPrelude is like connSet.add. It also evicts a random connection above MaxHalfOpen, so that idle ones cannot lock out new clients.
+func (s *Server) addPrelude(p, old *prelude) bool {
+	added := s.conns.add(p, old)
+	if !added {
+		return false
+	}
+	evicted, ok := s.conns.halfOpen.Add(p, s.cfg.MaxHalfOpen)
+	if ok {
+		_ = evicted.pc.Close()
+		s.counters.Refused.Add("half_open", 1)
+		s.shedWarning.Warn("closed a connection, because too many have yet to finish their handshake", "limit", s.cfg.MaxHalfOpen)
+	}
+	return true
+}
+
+// connClosed removes a connection from the total and per-address counts.
+func (s *Server) connClosed(addr netip.Addr) {
+	s.addresses.Release(addr)
+	s.conns.closed()
+}
+
+func (s *Server) pipeOptions(stall time.Duration) pipe.Options {
+	return pipe.Options{MaxPending: math.MaxInt32, Stall: stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory}
 }
 
 func (s *Server) noteBacklogDrop() {

@@ -32,8 +32,8 @@ func TestListenerThatIsBehindServesTheNewestFirst(t *testing.T) {
 
 	served := make(chan string, n)
 	testenv.Serve(t, func(ctx context.Context) error {
-		return w.srv.acceptLoop(ctx, ln, func(hs *handshake, _ context.Context) {
-			served <- hs.pc.RemoteAddr().String()
+		return w.srv.acceptLoop(ctx, ln, func(p *prelude, _ context.Context) {
+			served <- p.pc.RemoteAddr().String()
 			testenv.WaitFor(t, "all are accepted", func() bool { return ln.calls.Load() > n }) // keeps the slot
 		})
 	})

@@ -35,7 +35,7 @@ func (l *stampede) Accept() (net.Conn, error) {
 func TestStampedeWaitsInTheListenerAndNotInTheScheduler(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	w, ln := newFixture(t), &stampede{size: 2000}
-	_ = w.srv.acceptLoop(t.Context(), ln, func(*handshake, context.Context) { ln.started.Add(1) })
+	_ = w.srv.acceptLoop(t.Context(), ln, func(*prelude, context.Context) { ln.started.Add(1) })
 	if ln.accepted < ln.size || ln.longestQueue > 100 {
 		t.Errorf("%d of %d handshakes were waiting to run at once", ln.longestQueue, ln.accepted)
 	}

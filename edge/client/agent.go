@@ -2,96 +2,15 @@ package client
 
 import (
 	"cmp"
-	"context"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/edge/entrance"
-	"github.com/trunkline-edge/trunkline/edge/gateway"
-	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// upgradeForAgent serves a plain WebSocket client at /agent/{room}?token=. It upgrades even if the URL is invalid, because
-// browsers expose a close reason but hide an HTTP error.
-func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h *http1.Request, raw []byte) {
-	params, _ := url.ParseQuery(string(h.Query)) // malformed parameters are skipped
-	token := params.Get("token")
-	home, regionErr := gateway.ParseRegion(string(h.Get(gateway.RegionHeader)))
-	var claims Claims
-	var loginErr error
-	if token != "" && hs.srv.cfg.URLTokens {
-		claims, loginErr = hs.login([]byte(token))
-	}
-	settings := hs.srv.settingsOf(claims.App)
-	pending := hs.offerSubprotocols(ctx, h, raw)
-	var extension string
-	if pending == nil {
-		extension = acceptDeflate(settings, h)
-		if _, ok := hs.switchProtocols(raw, "", extension); !ok {
-			return
-		}
-	}
-	hs.rd.Discard(len(raw))
-	t := hs.newAgentClient()
-	t.decoder.deflate = extension != ""
-	t.maxAgentMessage = int32(settings.MaxAgentMessage)
-	c := t.c
-	if pending != nil {
-		defer pending.upgrade.Close()
-		pending.attach(t)
-	}
-	switch version := params.Get("backendVersion"); {
-	case !hs.srv.cfg.URLTokens:
-		c.Close(wire.CodeBadToken, "URL tokens are disabled; start the node with --url-tokens")
-	case token == "":
-		c.Close(wire.CodeBadToken, "The URL has no token; log in and append ?token=TOKEN")
-	case len(version) > wire.MaxVersionText:
-		c.Close(wire.CodeProtocol, wire.ErrBackendVersion.Error())
-	case regionErr != nil:
-		c.Close(wire.CodeProtocol, regionErr.Error())
-	default:
-		admitted, ok := hs.admit(claims, loginErr)
-		if ok {
-			hs.requestAgentRoom(admitted, escapedRoom)
-		}
-		hs.request.Out = agentOut{c, t}
-		hs.request.BackendVersion = strings.Clone(version) // the session must not retain the whole query
-		hs.request.Home = home
-	}
-	hs.join(ctx)
-}
-
-func (hs *handshake) newAgentClient() *agentWS {
-	t := &agentWS{legacyWS: legacyWS{webSocket: webSocket{c: hs.newClient(wire.AgentTransport, sessionBufferSize)}}}
-	t.c.transport = t
-	return t
-}
-
-// requestAgentRoom records the join request, or closes the client if it may not join such a room.
-func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom string) {
-	if refusal := hs.srv.admitter.CheckSharedPath(&admitted.Claims); refusal != nil {
-		hs.c.refuse(refusal)
-		return
-	}
-	name, err := url.PathUnescape(strings.TrimSuffix(escapedRoom, "/")) // Socket.IO appends a slash to its path
-	if err != nil {
-		hs.c.Close(wire.CodeBadRoomID, "The room name has an invalid escape; encode the name with encodeURIComponent")
-		return
-	}
-	room, refusal := admitted.FindRoom(name)
-	if refusal != nil {
-		hs.c.refuse(refusal)
-		return
-	}
-	hs.c.room = name
-	hs.requestRoom(admitted, room, "agent")
-}
 
 // Ender is the Out of a plain WebSocket client.
 type Ender interface {

@@ -45,7 +45,7 @@ func newJoinedClient(b testing.TB, kind string) (*client, *countingSession, net.
 	if err != nil {
 		b.Fatal(err)
 	}
-	hs := &handshake{srv: srv, pc: pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, MaxDelay: cfg.MaxDelay})}
+	hs := &handshake{prelude: &prelude{srv: srv, pc: pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, MaxDelay: cfg.MaxDelay})}}
 	hs.nc = hs.pc
 	hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
 	cl := hs.newClient(kind, sessionBufferSize)

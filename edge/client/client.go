@@ -1,184 +1,245 @@
 package client
 
 import (
-	"crypto/tls"
-	"fmt"
-	"log/slog"
-	"net"
-	"net/http"
+	"cmp"
+	"errors"
 	"net/netip"
+	"os"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
-	"github.com/trunkline-edge/trunkline/internal/admission"
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
-	"github.com/trunkline-edge/trunkline/internal/loop"
-	"github.com/trunkline-edge/trunkline/internal/netsim"
-	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The router and the server know these names of package entrance through this package.
-type (
-	Router        = entrance.Router
-	JoinRequest   = entrance.JoinRequest
-	CreateRequest = entrance.CreateRequest
-	Refusal       = entrance.Refusal
-	Session       = entrance.Session
-	SessionInfo   = entrance.SessionInfo
-	Flusher       = entrance.Flusher
-	Out           = entrance.Out
-	Attempt       = entrance.Attempt
-	Responder     = entrance.Responder
-	Claims        = entrance.Claims
-	TokenError    = entrance.TokenError
-	AppSettings   = entrance.AppSettings
+// Values of client.readState.
+const (
+	readerSilent = iota // the reader has received nothing since the last sweep
+	readerActive        // the reader has received input since the last sweep, and is waiting for more
+	readerBusy          // the reader is handling input, so the sweep sends no pings
 )
 
-// These errors are those of package entrance.
-var (
-	ErrConnectionLost = entrance.ErrConnectionLost
-	ErrKeysOutdated   = entrance.ErrKeysOutdated
+// client is one client connection. It implements [Out] and the logic that all protocols share, such as rate limiting and
+// closing. One goroutine at a time, called the reader, reads from the connection. Any goroutine may write.
+type client struct {
+	identity
+
+	srv           *Server
+	transport     transport
+	hs            *handshake // nil once the client has joined; owned by the reader
+	pc            *pipe.Conn // the connection underneath rd, w and any TLS layer
+	rd            *pipe.Reader
+	w             *pipe.Writer
+	ahead         *readAhead // nil unless the reader is or was just blocked; owned by the reader
+	session       Session
+	transportName string // for example "websocket"
+	addr          netip.Addr
+	app           wire.AppID // the session counts against this app's Config.ConnsPerApp limit
+	places        entrance.AppPlaces
+	expiry        *tokenExpiry      // nil for legacy clients, whose sessions outlast their tokens
+	throttle      entrance.Throttle // owned by the reader
+	resume        func()            // runReader, which would otherwise be allocated each time that the reader parks
+	measured      measured
+	rtt           roundTrip
+	maxMessage    int32 // in bytes
+	chargedBytes  int32 // bytes charged to the memory budget; owned by the reader
+	handled       int32 // bytes of rd up to the end of the WebSocket message being handled; owned by the reader
+	wheelIndex    int32 // position in the server's timing wheel; -1 if not in the wheel
+
+	stale *pipe.StaleFilter // nil until the first unreliable message; guarded by the lock of w
+
+	rateLimited   bool
+	keepAliveOnly bool // use TCP keepalive instead of pings
+	missedPings   uint8
+
+	// Owned by the reader.
+	leaveCode         wire.Code // not 0 once the client has announced that it leaves; does not change afterwards
+	sessionNeedsFlush bool      // messages to the backend are waiting for Session.TakeUnflushed
+	repliesNeedFlush  bool      // replies to the client are waiting for Flush
+
+	readState  atomic.Uint32
+	midMessage atomic.Bool                  // part of an unfinished message arrived since the last sweep
+	gaveUp     atomic.Bool                  // the client has closed its WebSocket without ending its session
+	sentGoAway atomic.Bool                  // the server has asked the client to connect to another node
+	closed     atomic.Pointer[closeDetails] // from the first call to Close; nil while the connection is open
+}
+
+// closeDetails records why the server closed a connection.
+type closeDetails struct {
+	code   wire.Code
+	reason string
+	label  string // reason label of the close metric
+	kicked bool   // closed through Out.Kick
+}
+
+// Metric labels for sessions that end without a standard close code.
+const (
+	labelGone   = "gone"   // the connection ended without a close frame
+	labelClient = "client" // the client sent a close frame
+	labelIdle   = "idle"   // the client missed two pings
+	labelSlow   = "slow"   // the client read too slowly
+	labelMemory = "memory" // the memory budget evicted the client
+	labelPanic  = "panic"
+	labelCustom = "own_code" // the backend used a custom close code
 )
 
-// Deps has the dependencies of a Server.
-type Deps struct {
-	Router  Router
-	Auth    entrance.Authenticator
-	Policy  entrance.AppPolicy
-	Handler http.Handler // serves all requests except WebSocket upgrades and those for rooms
-	TLS     *tls.Config  // nil disables TLS
-	Log     *slog.Logger
-	// Settings, if set, returns what applies to an app besides its Policy. It must not block.
-	Settings func(wire.AppID) AppSettings
-	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host
-	// header and the encoded path and query.
-	Route func(host, path, query string) *hostroute.Route
-	// AppRoutes, if set, returns what an app's routes mean for all its clients. It must not block.
-	AppRoutes func(wire.AppID) hostroute.App
-	// ClusterHost is the value of [gateway.Sites.ClusterHost].
-	ClusterHost func(header string) string
-	// MayBeOtherSite, if set, reports whether a Host header may name another server that has the node's certificate.
-	MayBeOtherSite func(header string) bool
-	// UsesVersions, if set, reports whether the query parameter backendVersion counts in a request to a room.
-	UsesVersions func(wire.AppID, wire.RoomID) bool
-	// Draining, if set, reports whether the clients of requests should take their next one to another node.
-	Draining func() bool
-	// Memory limits the total buffer memory of all connections. Nil means unlimited.
-	Memory *pipe.Budget
-	// Loops, if set, runs the readers of TCP and WebSocket clients. Otherwise each has a goroutine. Close it after Run has returned.
-	Loops *loop.Group
-	// Slots limits the handshakes that compute at a time. Nil means unlimited.
-	Slots *admission.Slots
-	// Load, if set, tells when to measure less, and when to refuse the clients that do not resume a session.
-	Load *admission.Monitor
-	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
-	OnRTT func(client netip.Addr, rtt time.Duration)
-	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
-	IsListed func(wire.AppID) bool
-	// Nodes, if set, has the addresses that SDK clients may learn.
-	Nodes *nodelist.Directory
-	// Tunnels, if set, lets backends open their tunnels on the HTTP port.
-	Tunnels Tunnels
-	// LastMile, if set, is a simulated network in front of all clients. It does not affect tunnels.
-	LastMile *netsim.LastMile
-	// Recorder observes the sessions.
-	Recorder Recorder
-	// OnRequest, if set, is called for each HTTP request to a room of a known app, when its response begins. statusClass is such as
-	// "2xx", or "none" if the client has left. It must not block.
-	OnRequest func(app wire.AppID, statusClass string, waited time.Duration)
-	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.
-	OnWrongPort func(local net.Addr)
+func (c *client) Close(code wire.Code, reason string) { c.close(newCloseDetails(code, reason)) }
+
+func (c *client) Kick(code wire.Code, reason string) {
+	details := newCloseDetails(code, reason)
+	details.kicked = true
+	c.close(details)
 }
 
-// Config has the settings of a Server.
-type Config struct {
-	// PlainHTTP allows HTTP and WebSocket connections without TLS. It is required if Deps.TLS is nil.
-	PlainHTTP bool
-	// PlainFrom lists the networks that may use the TCP port, or open a tunnel, without TLS.
-	PlainFrom []netip.Prefix
-	// ProxyFrom lists the networks of load balancers and HTTP proxies that are trusted to report client addresses.
-	ProxyFrom []netip.Prefix
-	// ProxyHTTP and ProxyTCP enable the PROXY protocol on the HTTP port and the TCP port, respectively. Connections from
-	// ProxyFrom must then start with a PROXY header.
-	ProxyHTTP, ProxyTCP bool
-	// PathPrefix is the escaped path under which a proxy serves the node, such as "/edge". Routes work with and without it.
-	PathPrefix string
-	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
-	URLTokens bool
-	// MeasureTraffic enables Recorder.Measured, which costs a system call per session and ping interval.
-	MeasureTraffic bool
-	// MeasureRoundTrips makes the server ping its active clients too, so that their round trips stay current.
-	MeasureRoundTrips bool
-	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the server closes a random half-open connection
-	// for each new connection.
-	MaxHalfOpen int
-	// ConnsPerIP is the maximum number of connections from one IPv4 address or IPv6 /64. Zero means unlimited.
-	ConnsPerIP int
-	// ConnsPerApp is the maximum number of sessions per app on this server. Zero means unlimited.
-	ConnsPerApp int
-	// UnlistedConns is the maximum number of sessions of all unlisted apps together. Zero means unlimited.
-	UnlistedConns int
-	// RequestsPerRoom is the maximum number of open HTTP requests per room on this server. Zero means unlimited.
-	RequestsPerRoom int
-	// RequestTimeout is how long a request or an upgrade waits for the head of its response.
-	RequestTimeout time.Duration
-	// FinishWithin is how long an upload or a download may continue after Redirect has sent it away.
-	FinishWithin time.Duration
-	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
-	MessagesPerSecond, BytesPerSecond int
-	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
-	ExemptLoopback bool
-	// Ping is how often the server pings an idle client. It disconnects the client after two unanswered pings.
-	Ping time.Duration
-	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.
-	Stall time.Duration
-	// MaxDelay is how long messages may stay queued for a client before the server disconnects the client. Large messages
-	// extend the limit.
-	MaxDelay time.Duration
-	// Linger is how long the server waits for the client to close the connection after a close frame.
-	Linger time.Duration
-	// FirstWait is how long the server waits for the backend's first message to a legacy TCP client. If no message arrives,
-	// the server confirms the join with a single zero byte.
-	FirstWait time.Duration
+// newCloseDetails replaces invalid codes and invalid UTF-8, because the code and reason may come from a backend.
+func newCloseDetails(code wire.Code, reason string) *closeDetails {
+	if !code.Sendable() {
+		code = wire.CodeNormal
+	}
+	label := code.String()
+	if !code.Known() {
+		label = labelCustom // keeps the number of metric labels small
+	}
+	return &closeDetails{code: code, reason: strings.ToValidUTF8(reason, "\ufffd"), label: label}
 }
 
-// Default returns the default configuration.
-func Default() Config {
-	return Config{
-		MeasureRoundTrips: true,
+// closeWithLabel is like Close, but lets the caller choose the reason label of the close metric.
+func (c *client) closeWithLabel(code wire.Code, reason, label string) {
+	c.close(&closeDetails{code: code, reason: reason, label: label})
+}
 
-		URLTokens:   true,
-		MaxHalfOpen: 10_000,
-		ConnsPerIP:  1_000,
+// close sends a close frame after the queued bytes. Only the first call has an effect.
+func (c *client) close(details *closeDetails) {
+	details.reason = cmp.Or(details.reason, details.code.Reason())
+	b := c.w.Acquire()
+	if !c.closed.CompareAndSwap(nil, details) {
+		c.w.Release(b)
+		return
+	}
+	if t, ok := c.transport.(*legacyTCP); ok && len(t.delayed) > 0 {
+		c.w.Release(b)
+		c.Flush()
+		return // endPause sends the delayed frames and completes the close
+	}
+	c.w.Release(c.transport.appendClose(b, details.code, details.reason))
+	c.w.CloseAfterFlush(c.srv.cfg.Linger)
+}
 
-		RequestsPerRoom: 4_096,
-		RequestTimeout:  time.Minute,
-		FinishWithin:    10 * time.Second,
+// endSession leaves the session and closes the connection. It is the last thing that the last reader does.
+func (c *client) endSession() {
+	c.pc.LeaveLoop()
+	if c.leaveCode != 0 {
+		c.finishLeaving()
+	}
+	c.readState.Store(readerBusy)
+	c.srv.wheel.remove(c)
+	c.leaveSession()
+	c.teardown()
+}
 
-		MessagesPerSecond: 10_000,
-		BytesPerSecond:    16 << 20,
+func (c *client) leaveSession() {
+	defer func() {
+		if r := recover(); r != nil {
+			c.srv.LogPanic(r)
+		}
+	}()
+	c.session.Leave(c.mayResume())
+}
 
-		Ping:      15 * time.Second,
-		Stall:     10 * time.Second,
-		MaxDelay:  30 * time.Second,
-		Linger:    2 * time.Second,
-		FirstWait: 2 * time.Second,
+// mayResume reports whether an SDK client would reconnect after this connection has ended. After GoAway, a client closes the
+// connection normally, and the close can reach the backend before the client's new session.
+func (c *client) mayResume() bool {
+	closed := c.closed.Load()
+	if closed != nil && closed.label == labelClient {
+		return c.sentGoAway.Load() || c.gaveUp.Load()
+	}
+	return closed == nil || closed.code.Reconnect() != wire.ReconnectNever
+}
+
+// teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
+// client to close its end.
+func (c *client) teardown() {
+	c.ahead.close()
+	c.recordDisconnect()
+	if closed := c.closed.Load(); closed != nil && closed.code == wire.CodeTooBig && closed.label != labelClient {
+		c.srv.warnOfSize(c.app, closed.reason)
+	}
+	for c.closed.Load() != nil {
+		c.Flush() // Flush also enforces MaxDelay, so a slow client cannot block teardown
+		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
+		err := discardInput(c.rd)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.conns.isStopping() {
+			break // the connection has ended, or the server is stopping
+		}
+	}
+	label := c.closeReasonLabel()
+	_ = c.pc.Close()
+	c.rd.Close()
+	c.transport.release()
+	if c.session != nil {
+		c.srv.counters.Closed.Add(label, 1)
+		c.srv.apps.Release(c.app, c.places)
+		c.srv.counters.Sessions.Add(c.transportName, -1)
+	}
+	c.srv.connClosed(c.addr)
+}
+
+// discardInput reads until an error occurs, and returns that error.
+func discardInput(rd *pipe.Reader) error {
+	for {
+		rd.Discard(len(rd.Buffered()))
+		if _, err := rd.Fill(1); err != nil {
+			return err
+		}
 	}
 }
 
-// Validate returns an error if the configuration is invalid.
-func (c *Config) Validate() error {
-	switch {
-	case min(c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait, c.RequestTimeout) <= 0 || c.MaxHalfOpen <= 0:
-		return fmt.Errorf("client: the times and MaxHalfOpen must be positive, got %+v", *c)
-	case min(c.ConnsPerIP, c.ConnsPerApp, c.RequestsPerRoom, c.MessagesPerSecond, c.BytesPerSecond) < 0:
-		return fmt.Errorf("client: the limits must not be negative, got %+v", *c)
+// closeReasonLabel returns the metric label that describes why the connection ended.
+func (c *client) closeReasonLabel() string {
+	switch err := c.pc.Err(); {
+	case errors.Is(err, pipe.ErrSlow):
+		return labelSlow
+	case errors.Is(err, pipe.ErrMemory):
+		return labelMemory
 	}
-	return nil
+	if closed := c.closed.Load(); closed != nil {
+		return closed.label
+	}
+	return labelGone
 }
 
-func (c *Config) rates() entrance.Rates {
-	return entrance.Rates{Messages: c.MessagesPerSecond, Bytes: c.BytesPerSecond}
+// transport encodes and decodes one client protocol.
+//
+// Only the reader calls read and partialSize. The append methods run while the client's Writer is locked.
+// They must not block or call any Writer method except Append.
+type transport interface {
+	// read handles the complete messages in b and returns the number of bytes consumed. If ok is false, the caller must stop
+	// reading. Otherwise it must buffer at least need bytes before the next call. Until the client has joined, read passes
+	// messages to the handshake.
+	read(b []byte) (used, need int, ok bool)
+	// partialSize returns the capacity of the reassembly buffers.
+	partialSize() int
+
+	// appendJoined appends the confirmation that the client has joined.
+	appendJoined(b []byte) []byte
+	// appendMessage appends one message. If m is not nil, payload is m.Bytes() and need not be copied.
+	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
+	// appendPing appends a frame that the client must reply to, if the protocol has pings.
+	appendPing(b []byte) []byte
+	// appendClose appends a close frame, if the protocol has close frames.
+	appendClose(b []byte, code wire.Code, reason string) []byte
+
+	// release stops timers and recycles buffers after the connection has closed.
+	release()
+}
+
+// closeOnPanic recovers and logs a panic, and closes the connection. Defer it in code that runs outside the client's reader
+// goroutine.
+func (c *client) closeOnPanic() {
+	if p := recover(); p != nil {
+		c.srv.LogPanic(p)
+		_ = c.pc.Close()
+	}
 }

@@ -124,8 +124,3 @@ func (c *client) recordDisconnect() {
 	}
 	c.srv.deps.Recorder.Disconnected(d)
 }
-
-// recordRejection records a connection that was rejected before it named a verifiable app, room or user.
-func (hs *handshake) recordRejection(code wire.Code, reason string) {
-	hs.srv.deps.Recorder.Disconnected(Disconnect{Cause: Cause{code, reason, FaultClient, code.Advice()}, Time: time.Now(), Rejected: true})
-}

@@ -145,26 +145,14 @@ func closeGoingAway(clients []*client) {
 
 // owesResponses reports whether the end of a response has yet to reach its client.
 func (s *Server) owesResponses() bool {
-	return slices.ContainsFunc(s.httpConns(), func(hs *handshake) bool { return hs.http.Load().OwesResponse() })
-}
-
-// httpConns returns the connections that net/http serves.
-func (s *Server) httpConns() (conns []*handshake) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for hs := range s.handshakes {
-		if hs.http.Load() != nil {
-			conns = append(conns, hs)
-		}
-	}
-	return conns
+	return slices.ContainsFunc(s.conns.lent(), func(p *prelude) bool { return p.http.Load().OwesResponse() })
 }
 
 func (s *Server) isDraining() bool { return s.deps.Draining != nil && s.deps.Draining() }
 
 // sendHTTP2Away tells the clients of all HTTP/2 connections to take their next request elsewhere.
 func (s *Server) sendHTTP2Away() {
-	for _, hs := range s.httpConns() {
-		hs.http.Load().GoAway()
+	for _, p := range s.conns.lent() {
+		p.http.Load().GoAway()
 	}
 }

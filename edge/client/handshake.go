@@ -2,196 +2,33 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
-	"net"
-	"net/netip"
-	"sync/atomic"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const (
-	handshakeBufferSize = 4 << 10  // read buffer size during the handshake
-	sessionBufferSize   = 16 << 10 // read buffer size during the session
-)
-
-// handshake holds a connection's state until the client joins a room. The session then continues in a new goroutine, which
-// frees the large stack that the TLS handshake needed.
+// handshake takes a client from the choice of its protocol to its session: it gets the client admitted, and joins its room. The
+// goroutine of its prelude owns it. The session continues in a new goroutine, which frees the large stack that TLS needed.
 type handshake struct {
-	srv        *Server
-	pc         *pipe.Conn
-	nc         net.Conn // pc, or a *tls.Conn that wraps pc
-	rd         *pipe.Reader
-	sourceAddr netip.Addr                   // address of the client, or of the HTTP proxy in front of the client
-	addr       netip.Addr                   // address of the client; set by admitAddr
-	handedOver bool                         // the session or the HTTP server is now responsible for calling connClosed
-	http       atomic.Pointer[request.Conn] // set once an HTTP server owns the connection
+	*prelude
+	c         *client        // nil until newClient
+	request   JoinRequest    // request.Out is nil until the client has asked to join
+	revision  string         // the protocol's label in the metrics; set with request
+	socket    *pendingSocket // nil unless the backend has to accept the upgrade
+	loginTime time.Duration  // what login took; 0 without it
 
-	c         *client
-	onMessage func(text bool, payload []byte) bool // handles legacy WebSocket messages until the client joins
-	request   JoinRequest                          // request.Out is nil until the client has asked to join
-	socket    *pendingSocket                       // nil unless the backend has to accept the upgrade
-	revision  string                               // protocol revision, used as a metric label
-
-	acceptedAt time.Time
-	loginTime  time.Duration
-}
-
-// run expects that the connection has a slot, and releases it.
-func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
-	defer hs.srv.running.Done()
-	defer hs.finish()
-	_ = hs.pc.SetReadDeadline(time.Now().Add(entrance.HandshakeTimeout))
-	serve(hs, ctx)
-}
-
-func (hs *handshake) finish() {
-	if r := recover(); r != nil {
-		hs.srv.LogPanic(r)
-		hs.countFailure(labelPanic)
-	}
-	if !hs.handedOver { // otherwise the slot is free, and the connection has another reader
-		hs.pc.ReleaseSlot()
-	}
-	hs.srv.halfOpen.Remove(hs)
-	if hs.rd != nil {
-		hs.rd.Close()
-	}
-	if hs.http.Load() == nil {
-		hs.unregister()
-	}
-	if !hs.handedOver {
-		_ = hs.pc.Close()
-		hs.srv.connClosed(hs.addr)
-	}
-}
-
-// unregister removes hs from Server.handshakes, so that Server.shutdown no longer closes the socket directly.
-func (hs *handshake) unregister() {
-	hs.srv.mu.Lock()
-	defer hs.srv.mu.Unlock()
-	delete(hs.srv.handshakes, hs)
-}
-
-func (hs *handshake) countFailure(reason string) { hs.srv.counters.Failed.Add(reason, 1) }
-
-func (hs *handshake) peerAddr() netip.Addr { return ratelimit.Addr(hs.pc.RemoteAddr()) }
-
-// reportRTT passes the connection's round-trip time to Deps.OnRTT, unless the peer is a proxy.
-func (hs *handshake) reportRTT(rtt time.Duration) {
-	if f := hs.srv.deps.OnRTT; f != nil && rtt > 0 && hs.sourceAddr == hs.peerAddr() && !hs.srv.addresses.IsProxy(hs.sourceAddr) {
-		f(hs.sourceAddr, rtt)
-	}
-}
-
-func (hs *handshake) reportWrongPort() {
-	if f := hs.srv.deps.OnWrongPort; f != nil {
-		f(hs.pc.LocalAddr())
-	}
-}
-
-// resolveAddr sets hs.sourceAddr, and must run before any other read. If expectProxyHeader is true, a trusted proxy must
-// send the address in a PROXY header. resolveAddr returns false if that header is missing or malformed.
-func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
-	hs.sourceAddr = hs.peerAddr()
-	if !expectProxyHeader || !hs.srv.addresses.IsProxy(hs.sourceAddr) {
-		return true
-	}
-	client, err := readProxyHeader(hs.pc)
-	if err != nil {
-		hs.countFailure("no_proxy_header")
-		return false
-	}
-	if client.IsValid() {
-		hs.sourceAddr = client
-	}
-	return true
-}
-
-// admitAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
-func (hs *handshake) admitAddr(addr netip.Addr) bool {
-	acquired := hs.srv.addresses.Acquire(addr)
-	if !acquired {
-		hs.srv.counters.Refused.Add("per_ip", 1)
-		hs.recordRejection(wire.CodeTryLater, "The client's address has reached --limit-conns-per-ip")
-		return false
-	}
-	hs.addr = addr
-	hs.pc.SetConsumer(ratelimit.Stranger.From(addr))
-	return true
-}
-
-// negotiateTLS performs a TLS handshake if the client's first byte starts a TLS record. Other clients are accepted only if
-// allowPlain is true.
-func (hs *handshake) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
-	ok = allowPlain
-	if cfg != nil {
-		first, err := hs.pc.PeekByte()
-		if err != nil {
-			hs.countFailure("silent")
-			return false
-		}
-		if pipe.IsTLS(first) {
-			tc := tls.Server(hs.pc, cfg)
-			if err := tc.Handshake(); err != nil {
-				hs.countFailure("tls")
-				return false
-			}
-			hs.nc = tc
-			ok = true
-		}
-	}
-	hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
-	if !ok {
-		hs.countFailure("plain")
-	}
-	return ok
-}
-
-// closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close its end.
-func (hs *handshake) closeGracefully() {
-	hs.pc.ReleaseSlot()
-	hs.srv.halfOpen.Remove(hs)
-	pipe.NewWriter(hs.nc).CloseAfterFlush(hs.srv.cfg.Linger)
-	_ = hs.pc.SetReadDeadline(time.Now().Add(hs.srv.cfg.Linger))
-	_ = discardInput(hs.rd)
-}
-
-// serveTCP detects whether a client on the TCP port is native or legacy, and then adds the client to its room.
-func (hs *handshake) serveTCP(ctx context.Context) {
-	if !hs.resolveAddr(hs.srv.cfg.ProxyTCP) || !hs.admitAddr(hs.sourceAddr) || !hs.negotiateTLS(hs.srv.tcpTLS, ratelimit.Contains(hs.srv.cfg.PlainFrom, hs.peerAddr())) {
-		return
-	}
-	hs.enterLastMile()
-	b, err := hs.rd.Fill(len(wire.Magic))
-	if err != nil {
-		hs.countFailure("silent")
-		return
-	}
-	if beginsWithProxyHeader(b) {
-		hs.countFailure("proxy_header")
-		return
-	}
-	if start := string(b[:len(wire.Magic)]); start == "GET " || start == "POST" || start == "OPTI" || start[:2] == `{"` {
-		hs.reportWrongPort() // an HTTP request or a legacy backend's registration
-	}
-	isNative := string(b[:len(wire.Magic)]) == wire.Magic
-	c := hs.newClient("tcp", sessionBufferSize)
-	if isNative {
-		c.transport = newNative(c)
-	} else {
-		c.transport, c.keepAliveOnly = &legacyTCP{c: c}, true
-	}
-	hs.join(ctx)
+	// onMessage handles a legacy WebSocket's messages until the client asks to join, and reports whether it needs another. It is nil if
+	// no such message can arrive.
+	onMessage func(text bool, payload []byte) bool
 }
 
 // newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
@@ -208,18 +45,29 @@ func (hs *handshake) newClient(transportName string, buffer int) *client {
 	return c
 }
 
+// newAgentClient is like newClient for a plain WebSocket, and returns its transport.
+func (hs *handshake) newAgentClient() *agentWS {
+	c := hs.newClient(wire.AgentTransport, sessionBufferSize)
+	t := &agentWS{legacyWS: legacyWS{webSocket: webSocket{c: c}}}
+	c.transport = t
+	return t
+}
+
 // join reads the client's request and starts its session. On failure it closes the connection and returns false.
 func (hs *handshake) join(ctx context.Context) (joined bool) {
-	c, need, ok := hs.c, 1, true
-	for ok && hs.request.Out == nil {
+	c := hs.c
+	for need, ok := 1, true; ok && hs.request.Out == nil; {
 		if _, err := c.rd.Fill(need); err != nil {
 			c.closeWithLabel(wire.CodeGoingAway, "Timed out waiting for the first message", "silent")
 			break
 		}
 		need, ok = c.handleBuffered()
 	}
-	hs.srv.halfOpen.Remove(hs)
-	if c.closed.Load() == nil && hs.startSession(ctx) {
+	hs.srv.conns.halfOpen.Remove(hs.prelude)
+	if c.closed.Load() == nil {
+		joined = hs.startSession(ctx)
+	}
+	if joined {
 		return true
 	}
 	hs.countFailure(c.closeReasonLabel())
@@ -232,8 +80,11 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 // startSession adds the client to its room and starts the reader goroutine. It returns false if the client is rejected.
 func (hs *handshake) startSession(ctx context.Context) bool {
 	c, s := hs.c, hs.srv
-	if !hs.request.Resumed && hs.refuseNewcomer() {
-		return false
+	if !hs.request.Resumed {
+		refused := hs.refuseNewcomer()
+		if refused {
+			return false
+		}
 	}
 	consumer := s.apps.ConsumerOf(&hs.request)
 	var full string
@@ -247,7 +98,8 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 			s.apps.Release(c.app, c.places)
 		}
 	}()
-	c.sessionID, c.joinedAt = rand.Uint64(), time.Now().UnixNano()
+	c.sessionID = rand.Uint64()
+	c.joinedAt = time.Now().UnixNano()
 	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
 	c.pc.SetConsumer(consumer)
 	join := s.deps.Router.Join
@@ -270,18 +122,29 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 		c.close(details)
 		return false
 	}
-	c.session, c.hs = session, nil
+	c.session = session
+	c.hs = nil
 	_ = c.pc.SetReadDeadline(time.Time{})
 	s.counters.Joined.Add(hs.revision, 1)
 	s.counters.Sessions.Add(c.transportName, 1)
 	hs.handedOver = true
 	hs.reportRTT(hs.request.RTT)
 	hs.recordJoin()
-	s.registerClient(hs)
+	s.conns.promote(hs.prelude, c, &s.wheel)
 	c.startMeasuring()
 	c.resume = c.runReader
 	go c.runReader()
 	return true
+}
+
+func (hs *handshake) recordJoin() {
+	c := hs.c
+	info := c.infoWithRTT(hs.request.RTT)
+	c.measured.stats.RTT = info.RTT
+	hs.srv.deps.Recorder.Joined(Join{
+		SessionInfo: info, Resumed: hs.request.Resumed, Login: hs.loginTime,
+		Handshake: info.JoinedAt.Sub(hs.acceptedAt) - hs.loginTime, Backend: time.Since(info.JoinedAt),
+	})
 }
 
 // refuseNewcomer closes the client if the node is overloaded, and reports whether it has.
@@ -299,18 +162,18 @@ func (hs *handshake) rejectAppFull(reason string) {
 	hs.c.Close(wire.CodeTryLater, reason)
 }
 
+// authenticate verifies the client's token and admits the client. On failure it closes the client.
+func (hs *handshake) authenticate(token []byte) (_ entrance.Admission, ok bool) {
+	claims, err := hs.login(token)
+	return hs.admit(claims, err)
+}
+
 // login verifies the client's token, and records how long that took.
 func (hs *handshake) login(token []byte) (Claims, error) {
 	start := time.Now()
 	claims, err := hs.srv.admitter.Verify(token)
 	hs.loginTime = time.Since(start)
 	return claims, err
-}
-
-// authenticate verifies the client's token and admits the client. On failure it closes the client.
-func (hs *handshake) authenticate(token []byte) (_ entrance.Admission, ok bool) {
-	claims, err := hs.login(token)
-	return hs.admit(claims, err)
 }
 
 // admit takes the result of a login, and sets the client's app, user and size limit. On failure it closes the client.
@@ -335,9 +198,9 @@ func (hs *handshake) admit(claims Claims, loginErr error) (_ entrance.Admission,
 	return admitted, true
 }
 
-// requestRoom records the join request, or closes the client if its token is for another room. It always returns false, so
-// that the transport stops reading until the client has joined.
-func (hs *handshake) requestRoom(admitted entrance.Admission, room wire.RoomID, revision string) bool {
+// requestRoom records the join request, or closes the client if its token is for another room. The transport must then stop reading
+// until the client has joined.
+func (hs *handshake) requestRoom(admitted entrance.Admission, room wire.RoomID, revision string) {
 	c := hs.c
 	if c.room == "" { // a native client has already named its room
 		c.room = room.String()
@@ -345,7 +208,7 @@ func (hs *handshake) requestRoom(admitted entrance.Admission, room wire.RoomID, 
 	join, refusal := admitted.Join(room, hs.addr, c.transportName)
 	if refusal != nil {
 		c.refuse(refusal)
-		return false
+		return
 	}
 	join.Out = c
 	join.RTT = hs.pc.RTT()
@@ -354,15 +217,61 @@ func (hs *handshake) requestRoom(admitted entrance.Admission, room wire.RoomID, 
 	}
 	hs.revision = revision
 	hs.request = join
-	return false
 }
 
-// requestRoomText is like requestRoom, but first parses the room ID and closes the client if the ID is invalid.
-func (hs *handshake) requestRoomText(admitted entrance.Admission, text, revision string) bool {
-	room, err := wire.ParseRoomID(text)
-	if err != nil {
-		hs.c.Close(wire.CodeBadRoomID, "")
-		return false
+// requestAgentRoom records the join request, or closes the client if it may not join such a room.
+func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom string) {
+	if refusal := hs.srv.admitter.CheckSharedPath(&admitted.Claims); refusal != nil {
+		hs.c.refuse(refusal)
+		return
 	}
-	return hs.requestRoom(admitted, room, revision)
+	name, err := url.PathUnescape(strings.TrimSuffix(escapedRoom, "/")) // Socket.IO appends a slash to its path
+	if err != nil {
+		hs.c.Close(wire.CodeBadRoomID, "The room name has an invalid escape; encode the name with encodeURIComponent")
+		return
+	}
+	room, refusal := admitted.FindRoom(name)
+	if refusal != nil {
+		hs.c.refuse(refusal)
+		return
+	}
+	hs.c.room = name
+	hs.requestRoom(admitted, room, "agent")
 }
+
+// requestAdmittedRoom records the join request of an upgrade that package request has admitted.
+func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out Out) {
+	c, join := hs.c, admitted.Join
+	c.app = join.App
+	c.user = join.User
+	c.name = join.Name
+	c.room = join.RoomName
+	c.maxMessage = int32(admitted.MaxMessage)
+	join.Transport = wire.AgentTransport
+	join.RTT = hs.pc.RTT()
+	join.Out = out
+	hs.revision = "room"
+	hs.request = join
+}
+
+// createRoom creates a room for the client. On failure it closes the client.
+func (hs *handshake) createRoom(ctx context.Context, admitted entrance.Admission, data []byte) (_ wire.RoomID, ok bool) {
+	if refusal := admitted.CheckCreate(); refusal != nil {
+		hs.refuse(refusal)
+		return 0, false
+	}
+	refused := hs.refuseNewcomer()
+	if refused {
+		return 0, false
+	}
+	hs.srv.conns.halfOpen.Remove(hs.prelude)
+	hs.c.Waiting()
+	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: admitted.App, User: admitted.User, Data: data, Addr: hs.addr})
+	if refusal != nil {
+		hs.refuse(refusal)
+		return 0, false
+	}
+	return room, true
+}
+
+func (hs *handshake) refuse(why *Refusal) { hs.c.refuse(why) }

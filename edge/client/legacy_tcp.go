@@ -77,7 +77,10 @@ func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 		return n, 0, false
 	}
 	admitted, ok := t.c.hs.authenticate(h.Token)
-	return n, 0, ok && t.c.hs.requestRoom(admitted, h.State, "tcp")
+	if ok {
+		t.c.hs.requestRoom(admitted, h.State, "tcp")
+	}
+	return n, 0, false
 }
 
 func (t *legacyTCP) appendJoined(b []byte) []byte {

@@ -40,16 +40,6 @@ type measured struct {
 	stats pipe.Stats
 }
 
-func (hs *handshake) recordJoin() {
-	c := hs.c
-	info := c.infoWithRTT(hs.request.RTT)
-	c.measured.stats.RTT = info.RTT
-	hs.srv.deps.Recorder.Joined(Join{
-		SessionInfo: info, Resumed: hs.request.Resumed, Login: hs.loginTime,
-		Handshake: info.JoinedAt.Sub(hs.acceptedAt) - hs.loginTime, Backend: time.Since(info.JoinedAt),
-	})
-}
-
 // measure passes the connection's new traffic to the recorder, and returns the totals.
 func (c *client) measure() pipe.Stats {
 	if !c.srv.cfg.MeasureTraffic {

@@ -5,11 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"math"
-	"net"
-	"net/netip"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
@@ -19,40 +15,34 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/panics"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Server accepts clients from listeners and adds them to rooms.
+// Server accepts clients from listeners and adds them to rooms. Its fields are set by New, and each part has its own lock.
 type Server struct {
-	cfg       Config
-	deps      Deps
-	httpTLS   *tls.Config // nil if TLS is disabled
-	tcpTLS    *tls.Config
-	wheel     timingWheel
-	probes    probeQueue
-	acks      ackQueue
-	created   time.Time
+	cfg     Config
+	deps    Deps
+	created time.Time     // the origin of the times in liveness
+	httpTLS *tls.Config   // for the HTTP port; nil if TLS is disabled
+	tcpTLS  *tls.Config   // for the TCP port; nil if TLS is disabled
+	sites   gateway.Sites // tells the upgrades for rooms from the others
+
+	// The sessions share these with the requests.
 	admitter  entrance.Admitter
-	apps      entrance.AppLimits
-	addresses *entrance.Addresses
-	halfOpen  ratelimit.HalfOpen[*handshake]
-	deflated  deflate.Cache
-	sites     gateway.Sites
-	requests  *request.Server
-	counters  metrics.Clients
+	apps      entrance.AppLimits  // has a place for each session and each open request
+	addresses *entrance.Addresses // has a place for each prelude.addr, and for each further open request
+	counters  metrics.Clients     // HalfOpen and Sockets are current only during Collect
 
-	sizeWarning *loglimit.Logger
-	shedWarning *loglimit.Logger
+	conns    connSet         // all connections, from their accept to their close
+	requests *request.Server // serves the connections whose request is no upgrade
+	wheel    timingWheel     // the clients that have joined, until their reader ends
+	probes   probeQueue      // the clients whose round trip is measured soon
+	acks     ackQueue        // the clients whose acknowledgement may be waiting
+	deflated deflate.Cache   // compressed messages, which the recipients of a broadcast share
 
-	mu         sync.Mutex
-	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
-	openConns  int
-	stopping   bool
-
-	running sync.WaitGroup // counts the HTTP server and the handlers, the probes, the late acknowledgements, handshake goroutines and open connections; it grows only before shutdown
+	sizeWarning *loglimit.Logger // for input above a size limit
+	shedWarning *loglimit.Logger // for connections that are closed before their handshake ends
 }
 
 // New validates cfg and d and returns a Server. It starts no goroutines.
@@ -66,7 +56,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
-	s := &Server{cfg: cfg, deps: d, created: time.Now(), handshakes: make(map[*handshake]struct{})}
+	s := &Server{cfg: cfg, deps: d, created: time.Now()}
 	s.acks.wake = make(chan struct{}, 1)
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix, ClusterHost: d.ClusterHost}
 	s.admitter = entrance.Admitter{Auth: d.Auth, Policy: d.Policy, AppRoutes: d.AppRoutes}
@@ -93,26 +83,11 @@ func (s *Server) newRequestServer() *request.Server {
 		RequestTimeout: cfg.RequestTimeout, FinishWithin: cfg.FinishWithin, KeepAlive: cfg.Ping, Linger: cfg.Linger,
 	}, request.Deps{
 		Router: d.Router, Handler: d.Handler, Sites: s.sites, Admitter: &s.admitter, Apps: &s.apps, Addresses: s.addresses,
-		Memory: d.Memory, Tasks: tasks{s}, Log: d.Log, Counters: &s.counters,
+		Memory: d.Memory, Tasks: &s.conns, Log: d.Log, Counters: &s.counters,
 		Settings: s.settingsOf, Draining: s.isDraining, LogPanic: s.LogPanic, WarnOfSize: s.warnOfSize,
 		MayBeOtherSite: d.MayBeOtherSite, UsesVersions: d.UsesVersions, OnRequest: d.OnRequest,
 	})
 }
-
-// tasks implements request.Tasks.
-type tasks struct{ s *Server }
-
-func (t tasks) Begin() bool {
-	t.s.mu.Lock()
-	defer t.s.mu.Unlock()
-	if !t.s.stopping {
-		t.s.running.Add(1)
-	}
-	return !t.s.stopping
-}
-
-func (t tasks) Done()       { t.s.running.Done() }
-func (t tasks) Go(f func()) { t.s.running.Go(f) }
 
 // Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for their
 // goroutines to exit.
@@ -120,9 +95,9 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.httpTLS != nil && request.HasHTTP2Holes(runtime.Version()) {
 		s.deps.Log.Warn("this build's Go has security holes in its HTTP/2 server; build the node with Go 1.27.2 or later", "go", runtime.Version())
 	}
-	s.running.Go(s.requests.Run)
-	s.running.Go(func() { s.probes.run(ctx, s.deps.Load) })
-	s.running.Go(func() { s.acks.run(ctx) })
+	s.conns.Go(s.requests.Run)
+	s.conns.Go(func() { s.probes.run(ctx, s.deps.Load) })
+	s.conns.Go(func() { s.acks.run(ctx) })
 	wasDraining := false
 	for chans.Sleep(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
@@ -137,130 +112,32 @@ func (s *Server) Run(ctx context.Context) error {
 	s.requests.Close()
 	overdue := time.AfterFunc(min(s.cfg.Linger, maxGoAwayTime), s.closeHTTPConns)
 	defer overdue.Stop()
-	s.running.Wait()
+	s.conns.running.Wait()
 	return nil
-}
-
-// maxGoAwayTime is how long a stop waits for an HTTP/2 client to read its GOAWAY and to close its end.
-const maxGoAwayTime = 500 * time.Millisecond
-
-func (s *Server) closeHTTPConns() {
-	for _, hs := range s.httpConns() {
-		_ = hs.pc.Close()
-	}
 }
 
 // shutdown rejects new connections, and closes the existing ones or asks their clients to.
 func (s *Server) shutdown() {
-	s.mu.Lock()
-	s.stopping = true
-	for hs := range s.handshakes {
-		if c := hs.http.Load(); c != nil && c.IsHTTP2() {
-			c.GoAway()
-		} else {
-			_ = hs.pc.Close()
-		}
-	}
-	s.mu.Unlock()
+	s.conns.stop()
 	for _, c := range s.wheel.all() {
 		c.Close(wire.CodeGoingAway, "")
 		_ = c.pc.SetReadDeadline(time.Now().Add(s.cfg.Linger))
 	}
 }
 
-// registerClient replaces a finished handshake with its client, and adds the client to the sweep. It holds s.mu throughout,
-// so that shutdown cannot miss the connection.
-func (s *Server) registerClient(hs *handshake) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.handshakes, hs)
-	s.wheel.add(hs.c)
-}
+// maxGoAwayTime is how long a stop waits for an HTTP/2 client to read its GOAWAY and to close its end.
+const maxGoAwayTime = 500 * time.Millisecond
 
-func (s *Server) isStopping() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stopping
-}
-
-// admit waits for a slot, and registers a new connection. During shutdown it closes nc and returns nil.
-func (s *Server) admit(nc net.Conn) *handshake {
-	hs := &handshake{srv: s, acceptedAt: time.Now()}
-	hs.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.Stall))
-	hs.nc = hs.pc
-	hs.pc.TakeSlot(s.deps.Slots)
-	if !s.addHandshake(hs, nil) {
-		hs.pc.ReleaseSlot()
-		_ = nc.Close()
-		return nil
+func (s *Server) closeHTTPConns() {
+	for _, p := range s.conns.lent() {
+		_ = p.pc.Close()
 	}
-	return hs
-}
-
-func (s *Server) pipeOptions(stall time.Duration) pipe.Options {
-	return pipe.Options{MaxPending: math.MaxInt32, Stall: stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory}
-}
-
-// addHandshake registers hs, which takes its connection over from old, or has a new one if old is nil. It returns false during
-// shutdown.
-func (s *Server) addHandshake(hs, old *handshake) bool {
-	s.mu.Lock()
-	if s.stopping {
-		s.mu.Unlock()
-		return false
-	}
-	if old == nil {
-		s.openConns++
-		s.running.Add(1) // until connClosed
-	}
-	s.running.Add(1) // until hs.run returns
-	delete(s.handshakes, old)
-	s.handshakes[hs] = struct{}{}
-	s.mu.Unlock()
-	s.addHalfOpen(hs)
-	return true
-}
-
-// addHalfOpen evicts a random handshake above MaxHalfOpen, so that idle connections cannot lock out new clients.
-func (s *Server) addHalfOpen(hs *handshake) {
-	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
-		_ = evicted.pc.Close()
-		s.counters.Refused.Add("half_open", 1)
-		s.shedWarning.Warn("closed a connection, because too many have yet to finish their handshake", "limit", s.cfg.MaxHalfOpen)
-	}
-}
-
-// connClosed removes a connection from the total and per-address counts.
-func (s *Server) connClosed(addr netip.Addr) {
-	s.addresses.Release(addr)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.openConns--
-	s.running.Done()
 }
 
 // LogPanic counts and logs a panic that has ended a client's connection. Call it from the deferred function that recovered r.
 func (s *Server) LogPanic(r any) {
 	s.counters.Panics.Add(1)
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
-}
-
-// closeOnPanic recovers and logs a panic, and closes the connection. Defer it in code that runs outside the client's reader
-// goroutine.
-func (c *client) closeOnPanic() {
-	if p := recover(); p != nil {
-		c.srv.LogPanic(p)
-		_ = c.pc.Close()
-	}
-}
-
-// Collect emits the server's connection and handshake metrics.
-func (s *Server) Collect(emit metrics.Emit) {
-	s.mu.Lock()
-	s.counters.HalfOpen.Store(int64(s.halfOpen.Len()))
-	s.counters.Sockets.Store(int64(s.openConns))
-	s.mu.Unlock()
-	metrics.Collect(emit, &s.counters)
 }
 
 // settingsOf returns an app's settings. Without Deps.Settings, its size limit for messages applies to everything.
@@ -277,11 +154,18 @@ func (s *Server) warnOfSize(app wire.AppID, reason string) {
 	s.sizeWarning.Warn("refused input above a size limit", "app", app.String(), "reason", reason)
 }
 
+// Collect emits the server's connection and handshake metrics.
+func (s *Server) Collect(emit metrics.Emit) {
+	open, halfOpen, _ := s.conns.counts()
+	s.counters.HalfOpen.Store(int64(halfOpen))
+	s.counters.Sockets.Store(int64(open))
+	metrics.Collect(emit, &s.counters)
+}
+
 // CheckIdle returns an error that names what the server still counts. Once Run has returned, that is a leak.
 func (s *Server) CheckIdle() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	open, halfOpen, preludes, sessions := s.openConns, s.halfOpen.Len(), len(s.handshakes), s.wheel.len()
+	open, halfOpen, preludes := s.conns.counts()
+	sessions := s.wheel.len()
 	if open != 0 || halfOpen+preludes+sessions > 0 {
 		return fmt.Errorf("left behind: %d open, %d half-open, %d without a session, %d sessions", open, halfOpen, preludes, sessions)
 	}

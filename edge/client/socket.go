@@ -1,11 +1,11 @@
 package client
 
 import (
-	"bufio"
-	"bytes"
 	"context"
+	"fmt"
 	"net/http"
-	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
@@ -13,6 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -29,76 +31,10 @@ type pendingSocket struct {
 	refusal []byte // the response to the client, if no close code determines it
 }
 
-// newPendingSocket lets net/http parse the head, so that an upgrade reaches a backend by the same rules as a request.
-func (hs *handshake) newPendingSocket(ctx context.Context, raw []byte) (*pendingSocket, *gateway.Problem) {
-	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(raw), len(raw)))
-	if err != nil {
-		return nil, gateway.BadRequest("")
-	}
-	if problem := gateway.CheckUpgrade(r); problem != nil {
-		return nil, problem
-	}
-	p := &pendingSocket{key: r.Header.Get("Sec-Websocket-Key"), extensions: strings.Join(r.Header["Sec-Websocket-Extensions"], ", ")}
-	p.upgrade = hs.srv.requests.NewUpgrade(ctx, r)
-	return p, nil
-}
-
 // attach makes t hold its upgrade back until the backend has answered.
 func (p *pendingSocket) attach(t *agentWS) {
 	p.t = t
 	t.c.hs.socket, t.unswitched = p, true
-}
-
-// upgradeForRoom serves a WebSocket at /room/ or on an app's own host. Its head is raw, at the start of the input.
-func (hs *handshake) upgradeForRoom(ctx context.Context, raw []byte, site gateway.Site) {
-	p, problem := hs.newPendingSocket(ctx, raw)
-	hs.rd.Discard(len(raw))
-	if problem != nil {
-		hs.reject(problem)
-		return
-	}
-	defer p.upgrade.Close()
-	admitted, problem := p.upgrade.Admit(site, hs.srv.addresses.Peer(hs.nc, hs.sourceAddr, p.upgrade.Header()))
-	if problem != nil {
-		hs.reject(problem)
-		return
-	}
-	p.head = admitted.Head
-	t := hs.newAgentClient()
-	p.attach(t)
-	c := t.c
-	join := admitted.Join
-	c.app = join.App
-	c.user = join.User
-	c.name = join.Name
-	c.room = join.RoomName
-	c.maxMessage = int32(admitted.MaxMessage)
-	join.Transport = wire.AgentTransport
-	join.RTT = hs.pc.RTT()
-	join.Out = agentOut{c, t}
-	hs.revision = "room"
-	hs.request = join
-	hs.join(ctx)
-}
-
-// offerSubprotocols prepares the join of a client at /agent/, so that its server chooses among the subprotocols.
-func (hs *handshake) offerSubprotocols(ctx context.Context, h *http1.Request, raw []byte) *pendingSocket {
-	offers := h.List("Sec-WebSocket-Protocol")
-	first, _, _ := strings.Cut(offers, ",")
-	first = strings.TrimSpace(first)
-	if !wire.IsHTTPToken([]byte(first)) {
-		return nil
-	}
-	p, problem := hs.newPendingSocket(ctx, raw)
-	if problem != nil {
-		return nil
-	}
-	head := wire.RequestHead{Flags: wire.RequestAgentPath, Method: []byte(http.MethodGet), Headers: wire.AppendHeader(nil, "Sec-WebSocket-Protocol", offers)}
-	if p.extensions != "" {
-		head.Headers = wire.AppendHeader(head.Headers, "Sec-WebSocket-Extensions", p.extensions)
-	}
-	p.atAgent, p.offer, p.head = true, first, head.Append(nil)
-	return p
 }
 
 // joinRoom is like Router.Join, but also waits for the backend's answer to the upgrade.
@@ -155,6 +91,29 @@ func (p *pendingSocket) attempt(ctx context.Context, join JoinRequest) (Session,
 	return nil, p.upgrade.Ended(answer.why)
 }
 
+// switchProtocols queues the response that completes an upgrade which the backend has accepted. headers are the backend's, as the
+// client may see them.
+func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte) {
+	settings := p.t.c.srv.settingsOf(p.t.c.app)
+	var extension string
+	if settings.Compression || flags&wire.ResponseDeflate != 0 {
+		extension = deflate.Accept(p.extensions)
+	}
+	p.t.c.queue(func(b []byte) []byte {
+		p.t.unswitched = false
+		p.t.unmarked = !p.atAgent && flags&wire.ResponseMarked == 0
+		if !p.t.unmarked {
+			p.t.maxAgentMessage = int32(settings.MaxAgentMessage)
+		}
+		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+request.HeadSpace), p.key)
+		if extension != "" {
+			p.t.decoder.deflate = true
+			b = wire.AppendHeader(b, deflate.Header, extension)
+		}
+		return append(append(b, headers...), "\r\n"...)
+	})
+}
+
 // watchClient calls cancel if the client leaves. The caller must call stop before it reads.
 func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 	c, ended := p.t.c, make(chan struct{})
@@ -184,4 +143,104 @@ func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) [
 		return append(b, p.refusal...)
 	}
 	return appendProblem(b, gateway.ProblemOf(code, reason))
+}
+
+// upgradeAnswer is the result of one attempt at an upgrade. The backend's first message or the session's end decides it.
+type upgradeAnswer struct {
+	socket  *pendingSocket
+	once    sync.Once
+	decided chan struct{}
+
+	// These fields are constant once the answer is decided.
+	accepted bool
+	why      *Refusal // nil if the upgrade was accepted, or the node has given up first
+	refusal  []byte   // the backend's response, if that is not 101
+}
+
+// decide calls f unless the answer is decided, and reports whether the WebSocket is open.
+func (a *upgradeAnswer) decide(f func()) (accepted bool) {
+	a.once.Do(func() {
+		defer close(a.decided)
+		f()
+	})
+	return a.accepted
+}
+
+func (a *upgradeAnswer) end(why *Refusal) (accepted bool) { return a.decide(func() { a.why = why }) }
+
+// read takes the backend's first message. It completes an upgrade at once, because the next message is for the WebSocket.
+func (a *upgradeAnswer) read(message []byte) {
+	p, header := a.socket, http.Header{}
+	var head wire.ResponseHead
+	body, err := head.Cut(message)
+	switch {
+	case err != nil, head.Flags&wire.ResponseInterim != 0:
+		a.why = request.RefusalBadResponse
+	case head.Status == http.StatusSwitchingProtocols:
+		p.switchProtocols(head.Flags, p.upgrade.AppendFields(nil, head.Headers))
+		a.accepted = true
+	case p.atAgent:
+		a.why = refusalOfStatus(int(head.Status))
+	default:
+		a.why = refusalOfStatus(int(head.Status))
+		p.upgrade.SetResponseHeaders(header, &head)
+		a.refusal = http1.AppendRefusal(nil, int(head.Status), header, body)
+	}
+}
+
+// refusalOfStatus returns the close code that stands for a server's refusal of an upgrade.
+func refusalOfStatus(status int) *Refusal {
+	why := &Refusal{Code: wire.CodePolicy, Reason: fmt.Sprintf("The server refused the connection with status %d", status), ByBackend: true}
+	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {
+		why.Code = wire.CodeTryLater
+	}
+	return why
+}
+
+// socketOut is the Out of one attempt at an upgrade. Until the backend has accepted it, all goes to the answer.
+type socketOut struct {
+	agentOut
+	pending atomic.Pointer[upgradeAnswer]
+}
+
+func (a *upgradeAnswer) newOut() Out {
+	o := &socketOut{agentOut: agentOut{a.socket.t.c, a.socket.t}}
+	o.pending.Store(a)
+	return o
+}
+
+func (o *socketOut) Deliver(payload []byte, unreliable bool) {
+	a := o.pending.Load()
+	if a == nil {
+		o.client.Deliver(payload, unreliable)
+	} else if !unreliable && a.decide(func() { a.read(payload) }) {
+		o.pending.Store(nil)
+	}
+}
+
+func (o *socketOut) DeliverShared(m *pipe.Shared, unreliable bool) {
+	if o.pending.Load() == nil {
+		o.client.DeliverShared(m, unreliable)
+	} else {
+		o.Deliver(m.Bytes(), unreliable)
+	}
+}
+
+// Waiting leaves the connection to watchClient until the client has joined.
+func (o *socketOut) Waiting() {
+	if o.hs == nil {
+		o.client.Waiting()
+	}
+}
+
+func (o *socketOut) Close(code wire.Code, reason string) {
+	if a := o.pending.Load(); a == nil || a.end(&Refusal{Code: code, Reason: reason}) {
+		o.agentOut.Close(code, reason)
+	}
+}
+
+func (o *socketOut) Kick(code wire.Code, reason string) {
+	if a := o.pending.Load(); a == nil || a.end(&Refusal{Code: code, Reason: reason, ByBackend: true}) {
+		o.agentOut.Kick(code, reason)
+	}
 }

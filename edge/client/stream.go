@@ -1,55 +1,11 @@
 package client
 
 import (
-	"context"
-	"net"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// StreamInfo describes a connection passed to [Server.ServeStream].
-type StreamInfo struct {
-	// Transport is "quic", "webtransport" or "udp". It appears in metrics and logs, and is passed to backends.
-	Transport string
-	// App is the app ID from the URL, or zero if there is no URL.
-	App wire.AppID
-	// Send sends one datagram on a best-effort basis. It must not block or retain the slice. Send is nil if the transport
-	// has no datagrams.
-	Send func(datagram []byte)
-	// Flush, if not nil, is called after one or more calls of Send, which then only needs to queue.
-	Flush func()
-}
-
-// ServeStream serves the native protocol on a connection that the caller has accepted, such as a QUIC stream. It returns
-// once the client has joined or been rejected. nc must support read deadlines, and should have a CloseWrite method for a
-// graceful close.
-//
-// The caller passes the client's datagrams to the returned function, from one goroutine at a time. That function never
-// blocks, and the caller must flush its result unless that is nil. If the client was rejected, ServeStream returns nil.
-func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) (receive func(datagram []byte) Flusher) {
-	hs := s.admit(nc)
-	if hs == nil {
-		return nil
-	}
-	hs.run(ctx, func(hs *handshake, ctx context.Context) {
-		if !hs.resolveAddr(false) || !hs.admitAddr(hs.sourceAddr) {
-			return
-		}
-		hs.enterLastMile()
-		hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
-		c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller size, because a WebTransport client holds its read buffer even while idle
-		c.app = info.App
-		n := newNative(c)
-		n.writeDatagram, n.flushDatagrams, c.transport = info.Send, info.Flush, n
-		fromClient := n.delayDatagrams()
-		if hs.join(ctx) {
-			receive = fromClient
-		}
-	})
-	return receive
-}
 
 // sendDatagram sends an unreliable message as a datagram, under the Writer's lock. It returns false if the message must use the
 // stream instead.
@@ -103,5 +59,41 @@ func (n *native) acceptUnreliableSeq(seq uint64) bool {
 			n.c.measureSoon()
 			return true
 		}
+	}
+}
+
+// delayDatagrams sends the client's datagrams of both directions across the last mile, if there is one. It returns the function
+// that takes those from the client. An unreliable message that travels in the stream is lost in read.go and write.go instead.
+func (n *native) delayDatagrams() (receive func(datagram []byte) Flusher) {
+	simulated := n.c.pc.Simulated()
+	if simulated == nil || n.writeDatagram == nil {
+		return n.receiveDatagram
+	}
+	write := n.writeDatagram
+	writeLater := simulated.DelayDatagrams(func(datagram []byte) {
+		write(datagram)
+		if n.flushDatagrams != nil {
+			n.flushDatagrams()
+		}
+	})
+	n.writeDatagram = func(datagram []byte) {
+		if simulated.IsActive() {
+			writeLater(datagram)
+		} else {
+			write(datagram)
+		}
+	}
+	receiveLater := simulated.DelayDatagrams(func(datagram []byte) {
+		backend := n.receiveDatagram(datagram)
+		if backend != nil {
+			backend.Flush()
+		}
+	})
+	return func(datagram []byte) Flusher {
+		if !simulated.IsActive() {
+			return n.receiveDatagram(datagram)
+		}
+		receiveLater(datagram)
+		return nil
 	}
 }

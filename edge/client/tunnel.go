@@ -10,6 +10,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -23,57 +24,59 @@ type Tunnels interface {
 	AdoptTunnel(nc net.Conn)
 }
 
-func (s *Server) isTunnelPath(path []byte) bool {
-	return string(path) == wire.TunnelPath || string(path) == s.cfg.PathPrefix+wire.TunnelPath
+func (u *upgradeRouter) isTunnelPath() bool {
+	return string(u.head.Path) == wire.TunnelPath || string(u.head.Path) == u.srv.cfg.PathPrefix+wire.TunnelPath
 }
 
-// upgradeForTunnel passes a backend's WebSocket to Deps.Tunnels. From then on it counts as a tunnel, and not as a client.
-func (hs *handshake) upgradeForTunnel(h *http1.Request, raw []byte) {
+// serveTunnel passes a backend's WebSocket to Deps.Tunnels. From then on it counts as a tunnel, and not as a client.
+func (u *upgradeRouter) serveTunnel() {
 	reject := func(status int, code, message string) {
-		hs.countFailure("tunnel")
-		hs.rejectHTTP(status, code, message)
+		u.countFailure("tunnel")
+		u.rejectHTTP(status, code, message)
 	}
-	tunnels, remote := hs.srv.deps.Tunnels, hs.pc.RemoteAddr()
-	if hs.addr != hs.peerAddr() {
-		remote = net.TCPAddrFromAddrPort(netip.AddrPortFrom(hs.addr, 0))
+	tunnels := u.srv.deps.Tunnels
+	remote := u.pc.RemoteAddr()
+	if u.addr != u.peerAddr() {
+		remote = net.TCPAddrFromAddrPort(netip.AddrPortFrom(u.addr, 0))
 	}
 	switch {
 	case tunnels == nil:
 		reject(http.StatusForbidden, "forbidden", "Tunnels on the client port are disabled; start the node with --client-port-tunnels on.")
-	case !http1.HasToken([]byte(h.List("Sec-WebSocket-Protocol")), wire.TunnelSubprotocol):
+	case !http1.HasToken([]byte(u.head.List("Sec-WebSocket-Protocol")), wire.TunnelSubprotocol):
 		reject(http.StatusBadRequest, "bad_request", "A tunnel needs the subprotocol "+wire.TunnelSubprotocol+".")
-	case len(h.Values("Origin")) > 0: // any page could otherwise run a backend on a node that only its visitor can reach
+	case len(u.head.Values("Origin")) > 0: // any page could otherwise run a backend on a node that only its visitor can reach
 		reject(http.StatusForbidden, "forbidden", "A browser cannot open a tunnel.")
-	case !hs.protectsSecret(h):
+	case !u.protectsSecret():
 		reject(http.StatusBadRequest, "tls_required", "A tunnel from this network requires TLS (--plain-from). Connect with wss://.")
 	case !tunnels.AcceptsTunnel(remote):
 		reject(http.StatusServiceUnavailable, "not_ready", "The node takes no backends now. Try another node.")
 	default:
-		hs.passToTunnels(raw, remote)
+		u.passToTunnels(remote)
 	}
 }
 
-func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
-	hs.pc.Simulated().Exempt() // a proxy may have used the connection for a client's request
-	if _, ok := hs.switchProtocols(raw, wire.TunnelSubprotocol, ""); !ok {
+func (u *upgradeRouter) passToTunnels(remote net.Addr) {
+	u.pc.Simulated().Exempt() // a proxy may have used the connection for a client's request
+	_, ok := u.switchProtocols(wire.TunnelSubprotocol, "")
+	if !ok {
 		return
 	}
-	input := io.MultiReader(bytes.NewReader(bytes.Clone(hs.rd.Buffered()[len(raw):])), hs.nc)
-	hs.pc.ReleaseSlot()
-	hs.srv.halfOpen.Remove(hs)
-	hs.unregister()
-	hs.srv.deps.Tunnels.AdoptTunnel(tunnelConn{websocket.NewStream(hs.nc, input, ws.StateServerSide), remote})
-	hs.handedOver = true
-	hs.srv.connClosed(hs.addr)
+	input := io.MultiReader(bytes.NewReader(bytes.Clone(u.rd.Buffered()[len(u.raw):])), u.nc)
+	u.pc.ReleaseSlot()
+	u.srv.conns.halfOpen.Remove(u.prelude)
+	u.srv.conns.remove(u.prelude)
+	u.srv.deps.Tunnels.AdoptTunnel(tunnelConn{websocket.NewStream(u.nc, input, ws.StateServerSide), remote})
+	u.handedOver = true
+	u.srv.connClosed(u.addr)
 }
 
 // protectsSecret reports whether each hop that the node knows of has TLS, or comes from Config.PlainFrom.
-func (hs *handshake) protectsSecret(h *http1.Request) bool {
-	plainFrom, scheme := hs.srv.cfg.PlainFrom, forwardedScheme(h)
-	if hs.srv.addresses.IsProxy(hs.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, hs.addr) {
+func (u *upgradeRouter) protectsSecret() bool {
+	plainFrom, scheme := u.srv.cfg.PlainFrom, forwardedScheme(&u.head)
+	if u.srv.addresses.IsProxy(u.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, u.addr) {
 		return false
 	}
-	return hs.nc != net.Conn(hs.pc) || ratelimit.Contains(plainFrom, hs.peerAddr())
+	return u.nc != net.Conn(u.pc) || ratelimit.Contains(plainFrom, u.peerAddr())
 }
 
 // tunnelConn has the backend's own address, even behind a trusted proxy.
@@ -83,3 +86,8 @@ type tunnelConn struct {
 }
 
 func (c tunnelConn) RemoteAddr() net.Addr { return c.remote }
+
+// forwardedScheme returns the scheme that the headers of a proxy report, if any. The caller decides whether to trust it.
+func forwardedScheme(h *http1.Request) string {
+	return forwarded.ParseOrigin(http.Header{"X-Forwarded-Proto": h.Values("X-Forwarded-Proto"), "Forwarded": h.Values("Forwarded")}).Scheme
+}

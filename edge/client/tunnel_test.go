@@ -35,9 +35,8 @@ func TestATunnelLeavesTheClientPortWithItsRealAddress(t *testing.T) {
 		nc := testenv.Receive(t, tunnels, "the tunnel")
 		defer nc.Close()
 		testenv.WaitFor(t, "the tunnel to stop counting as a client", func() bool {
-			w.srv.mu.Lock()
-			defer w.srv.mu.Unlock()
-			return w.srv.openConns == 0
+			open, _, _ := w.srv.conns.counts()
+			return open == 0
 		})
 		c.send(0x82, "hello")
 		got := make([]byte, 5)

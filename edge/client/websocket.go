@@ -129,3 +129,15 @@ func (t *legacyWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []by
 func (t *legacyWS) appendClose(b []byte, code wire.Code, reason string) []byte {
 	return appendClose(b, code, reason)
 }
+
+// echo sends a message back to a client that is measuring latency. Such a client never joins, so the handshake timeout
+// eventually closes its connection.
+func (t *legacyWS) echo(text bool, payload []byte) bool {
+	op := ws.OpBinary
+	if text {
+		op = ws.OpText
+	}
+	t.c.queue(func(b []byte) []byte { return appendMessage(b, op, payload) })
+	t.c.repliesNeedFlush = true
+	return true
+}

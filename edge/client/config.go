@@ -1,0 +1,184 @@
+package client
+
+import (
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// The router and the server know these names of package entrance through this package.
+type (
+	Router        = entrance.Router
+	JoinRequest   = entrance.JoinRequest
+	CreateRequest = entrance.CreateRequest
+	Refusal       = entrance.Refusal
+	Session       = entrance.Session
+	SessionInfo   = entrance.SessionInfo
+	Flusher       = entrance.Flusher
+	Out           = entrance.Out
+	Attempt       = entrance.Attempt
+	Responder     = entrance.Responder
+	Claims        = entrance.Claims
+	TokenError    = entrance.TokenError
+	AppSettings   = entrance.AppSettings
+)
+
+// These errors are those of package entrance.
+var (
+	ErrConnectionLost = entrance.ErrConnectionLost
+	ErrKeysOutdated   = entrance.ErrKeysOutdated
+)
+
+// Deps has the dependencies of a Server.
+type Deps struct {
+	Router  Router
+	Auth    entrance.Authenticator
+	Policy  entrance.AppPolicy
+	Handler http.Handler // serves all requests except WebSocket upgrades and those for rooms
+	TLS     *tls.Config  // nil disables TLS
+	Log     *slog.Logger
+	// Settings, if set, returns what applies to an app besides its Policy. It must not block.
+	Settings func(wire.AppID) AppSettings
+	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host
+	// header and the encoded path and query.
+	Route func(host, path, query string) *hostroute.Route
+	// AppRoutes, if set, returns what an app's routes mean for all its clients. It must not block.
+	AppRoutes func(wire.AppID) hostroute.App
+	// ClusterHost is the value of [gateway.Sites.ClusterHost].
+	ClusterHost func(header string) string
+	// MayBeOtherSite, if set, reports whether a Host header may name another server that has the node's certificate.
+	MayBeOtherSite func(header string) bool
+	// UsesVersions, if set, reports whether the query parameter backendVersion counts in a request to a room.
+	UsesVersions func(wire.AppID, wire.RoomID) bool
+	// Draining, if set, reports whether the clients of requests should take their next one to another node.
+	Draining func() bool
+	// Memory limits the total buffer memory of all connections. Nil means unlimited.
+	Memory *pipe.Budget
+	// Loops, if set, runs the readers of TCP and WebSocket clients. Otherwise each has a goroutine. Close it after Run has returned.
+	Loops *loop.Group
+	// Slots limits the handshakes that compute at a time. Nil means unlimited.
+	Slots *admission.Slots
+	// Load, if set, tells when to measure less, and when to refuse the clients that do not resume a session.
+	Load *admission.Monitor
+	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
+	OnRTT func(client netip.Addr, rtt time.Duration)
+	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
+	IsListed func(wire.AppID) bool
+	// Nodes, if set, has the addresses that SDK clients may learn.
+	Nodes *nodelist.Directory
+	// Tunnels, if set, lets backends open their tunnels on the HTTP port.
+	Tunnels Tunnels
+	// LastMile, if set, is a simulated network in front of all clients. It does not affect tunnels.
+	LastMile *netsim.LastMile
+	// Recorder observes the sessions.
+	Recorder Recorder
+	// OnRequest, if set, is called for each HTTP request to a room of a known app, when its response begins. statusClass is such as
+	// "2xx", or "none" if the client has left. It must not block.
+	OnRequest func(app wire.AppID, statusClass string, waited time.Duration)
+	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.
+	OnWrongPort func(local net.Addr)
+}
+
+// Config has the settings of a Server.
+type Config struct {
+	// PlainHTTP allows HTTP and WebSocket connections without TLS. It is required if Deps.TLS is nil.
+	PlainHTTP bool
+	// PlainFrom lists the networks that may use the TCP port, or open a tunnel, without TLS.
+	PlainFrom []netip.Prefix
+	// ProxyFrom lists the networks of load balancers and HTTP proxies that are trusted to report client addresses.
+	ProxyFrom []netip.Prefix
+	// ProxyHTTP and ProxyTCP enable the PROXY protocol on the HTTP port and the TCP port, respectively. Connections from
+	// ProxyFrom must then start with a PROXY header.
+	ProxyHTTP, ProxyTCP bool
+	// PathPrefix is the escaped path under which a proxy serves the node, such as "/edge". Routes work with and without it.
+	PathPrefix string
+	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
+	URLTokens bool
+	// MeasureTraffic enables Recorder.Measured, which costs a system call per session and ping interval.
+	MeasureTraffic bool
+	// MeasureRoundTrips makes the server ping its active clients too, so that their round trips stay current.
+	MeasureRoundTrips bool
+	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the server closes a random half-open connection
+	// for each new connection.
+	MaxHalfOpen int
+	// ConnsPerIP is the maximum number of connections from one IPv4 address or IPv6 /64. Zero means unlimited.
+	ConnsPerIP int
+	// ConnsPerApp is the maximum number of sessions per app on this server. Zero means unlimited.
+	ConnsPerApp int
+	// UnlistedConns is the maximum number of sessions of all unlisted apps together. Zero means unlimited.
+	UnlistedConns int
+	// RequestsPerRoom is the maximum number of open HTTP requests per room on this server. Zero means unlimited.
+	RequestsPerRoom int
+	// RequestTimeout is how long a request or an upgrade waits for the head of its response.
+	RequestTimeout time.Duration
+	// FinishWithin is how long an upload or a download may continue after Redirect has sent it away.
+	FinishWithin time.Duration
+	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
+	MessagesPerSecond, BytesPerSecond int
+	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
+	ExemptLoopback bool
+	// Ping is how often the server pings an idle client. It disconnects the client after two unanswered pings.
+	Ping time.Duration
+	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.
+	Stall time.Duration
+	// MaxDelay is how long messages may stay queued for a client before the server disconnects the client. Large messages
+	// extend the limit.
+	MaxDelay time.Duration
+	// Linger is how long the server waits for the client to close the connection after a close frame.
+	Linger time.Duration
+	// FirstWait is how long the server waits for the backend's first message to a legacy TCP client. If no message arrives,
+	// the server confirms the join with a single zero byte.
+	FirstWait time.Duration
+}
+
+// Default returns the default configuration.
+func Default() Config {
+	return Config{
+		MeasureRoundTrips: true,
+
+		URLTokens:   true,
+		MaxHalfOpen: 10_000,
+		ConnsPerIP:  1_000,
+
+		RequestsPerRoom: 4_096,
+		RequestTimeout:  time.Minute,
+		FinishWithin:    10 * time.Second,
+
+		MessagesPerSecond: 10_000,
+		BytesPerSecond:    16 << 20,
+
+		Ping:      15 * time.Second,
+		Stall:     10 * time.Second,
+		MaxDelay:  30 * time.Second,
+		Linger:    2 * time.Second,
+		FirstWait: 2 * time.Second,
+	}
+}
+
+// Validate returns an error if the configuration is invalid.
+func (c *Config) Validate() error {
+	switch {
+	case min(c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait, c.RequestTimeout) <= 0 || c.MaxHalfOpen <= 0:
+		return fmt.Errorf("client: the times and MaxHalfOpen must be positive, got %+v", *c)
+	case min(c.ConnsPerIP, c.ConnsPerApp, c.RequestsPerRoom, c.MessagesPerSecond, c.BytesPerSecond) < 0:
+		return fmt.Errorf("client: the limits must not be negative, got %+v", *c)
+	}
+	return nil
+}
+
+func (c *Config) rates() entrance.Rates {
+	return entrance.Rates{Messages: c.MessagesPerSecond, Bytes: c.BytesPerSecond}
+}

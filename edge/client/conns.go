@@ -1,0 +1,118 @@
+package client
+
+import (
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+)
+
+// connSet keeps count of a server's connections and goroutines, so that a stop misses none. The zero value is empty.
+type connSet struct {
+	// halfOpen has the connections whose client has yet to send its request. It has its own lock.
+	halfOpen ratelimit.HalfOpen[*prelude]
+	// running counts the open connections, their preludes' goroutines, the HTTP server with its handlers, the probes and the late
+	// acknowledgements. After stop, only a goroutine that it counts may add to it.
+	running sync.WaitGroup
+
+	mu       sync.Mutex            // guards the fields below; taken before timingWheel.mu
+	preludes map[*prelude]struct{} // the connections without a session, including those that serve requests
+	open     int                   // all connections, with and without a session
+	stopping bool                  // set by stop, for good
+}
+
+// add registers p, which takes its connection over from old, or has a new one if old is nil. It returns false after stop.
+func (s *connSet) add(p, old *prelude) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopping {
+		return false
+	}
+	if old == nil {
+		s.open++
+		s.running.Add(1) // until closed
+	}
+	s.running.Add(1) // until p.run returns
+	if s.preludes == nil {
+		s.preludes = make(map[*prelude]struct{})
+	}
+	delete(s.preludes, old)
+	s.preludes[p] = struct{}{}
+	return true
+}
+
+// remove forgets p, so that stop no longer closes its socket.
+func (s *connSet) remove(p *prelude) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.preludes, p)
+}
+
+// promote replaces p with its client, which it adds to joined. It holds the lock throughout, so that a stop finds one of the two.
+func (s *connSet) promote(p *prelude, c *client, joined *timingWheel) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.preludes, p)
+	joined.add(c)
+}
+
+// closed is called once for each connection that add has counted.
+func (s *connSet) closed() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open--
+	s.running.Done()
+}
+
+// stop refuses new connections and handlers. It closes the connections without a session, or asks their clients to.
+func (s *connSet) stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopping = true
+	for p := range s.preludes {
+		if c := p.http.Load(); c != nil && c.IsHTTP2() {
+			c.GoAway()
+		} else {
+			_ = p.pc.Close()
+		}
+	}
+}
+
+func (s *connSet) isStopping() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stopping
+}
+
+// lent returns the connections that serve requests. Their field http is set.
+func (s *connSet) lent() (conns []*prelude) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p := range s.preludes {
+		if p.http.Load() != nil {
+			conns = append(conns, p)
+		}
+	}
+	return conns
+}
+
+func (s *connSet) counts() (open, halfOpen, withoutSession int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.open, s.halfOpen.Len(), len(s.preludes)
+}
+
+// Begin implements request.Tasks.
+func (s *connSet) Begin() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopping {
+		s.running.Add(1)
+	}
+	return !s.stopping
+}
+
+// Done implements request.Tasks.
+func (s *connSet) Done() { s.running.Done() }
+
+// Go implements request.Tasks.
+func (s *connSet) Go(f func()) { s.running.Go(f) }

@@ -1,0 +1,132 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/websocket"
+	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/wire/hathora"
+)
+
+// revisionDJoinAck is the empty binary message that confirms a join in revision D.
+var revisionDJoinAck = websocket.AppendHeader(nil, ws.OpBinary, 0)
+
+// joiner is what a Hathora client's first messages ask for. Each method that fails has closed the client.
+type joiner interface {
+	// authenticate verifies a token, and admits its client.
+	authenticate(token []byte) (_ entrance.Admission, ok bool)
+	// createRoom creates a room. data is valid during the call only.
+	createRoom(ctx context.Context, admitted entrance.Admission, data []byte) (_ wire.RoomID, ok bool)
+	// requestRoom records that the client wants to join room.
+	requestRoom(admitted entrance.Admission, room wire.RoomID, revision string)
+	// refuse closes the client.
+	refuse(why *Refusal)
+}
+
+// hathoraMessage is a message with which a Hathora client asks to join.
+type hathoraMessage uint8
+
+const (
+	connectMessage hathoraMessage = iota // revision D: a JSON object with a room ID and a token
+	firstMessage                         // revisions A, B and C, which share the path /{appID}
+	roomMessage                          // the second of revision A: a room ID as text, or the data for a new room
+)
+
+// hathoraJoin reads the token and the room from the first WebSocket messages of Hathora's revisions A to D. The client's reader owns it.
+type hathoraJoin struct {
+	joiner    joiner
+	ctx       context.Context    // ends the creation of a room
+	transport *legacyWS          // confirms the join with the ID of a created room
+	awaits    hathoraMessage     // changes only from firstMessage to roomMessage
+	admitted  entrance.Admission // zero unless awaits is roomMessage
+}
+
+// handleMessage reports whether the client has to send another message. Otherwise it has asked to join, or has been closed.
+func (j *hathoraJoin) handleMessage(text bool, payload []byte) (needsMore bool) {
+	switch {
+	case j.awaits == connectMessage:
+		j.handleConnect(payload)
+	case j.awaits == firstMessage:
+		return j.handleFirst(text, payload)
+	case text:
+		requestRoomByID(j.joiner, j.admitted, string(payload), "a")
+	default:
+		j.joinNewRoom(j.admitted, payload, "a")
+	}
+	return false
+}
+
+func (j *hathoraJoin) handleConnect(payload []byte) {
+	connect, err := hathora.ParseConnect(payload)
+	if err != nil {
+		j.rejectMalformed(err)
+		return
+	}
+	admitted, ok := j.joiner.authenticate([]byte(connect.Token))
+	if ok {
+		requestRoomByID(j.joiner, admitted, connect.State, "d")
+	}
+}
+
+func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
+	first, err := hathora.ParseFirstMessage(text, payload)
+	// Detect Hathora's findMatch request. Its first byte is the token length, whereas valid requests start with 0 or 1.
+	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
+		j.joiner.refuse(&Refusal{Code: wire.CodeProtocol, Reason: "Trunkline has no matchmaker: create a room or join one"})
+		return false
+	}
+	if err != nil {
+		j.rejectMalformed(err)
+		return false
+	}
+	admitted, ok := j.joiner.authenticate(first.Token)
+	if !ok {
+		return false
+	}
+	switch {
+	case first.Revision == 'A':
+		j.awaits = roomMessage
+		j.admitted = admitted
+		return true
+	case first.Create:
+		j.joinNewRoom(admitted, nil, "b")
+	default:
+		j.joiner.requestRoom(admitted, first.State, strings.ToLower(string(first.Revision)))
+	}
+	return false
+}
+
+// rejectMalformed closes the connection after an invalid first message. It reports hathora.ErrTooBig as CodeBadToken,
+// because only an oversized token causes that error.
+func (j *hathoraJoin) rejectMalformed(err error) {
+	if errors.Is(err, hathora.ErrTooBig) {
+		j.joiner.refuse(entrance.RefuseToken(entrance.ErrTokenSize))
+		return
+	}
+	j.joiner.refuse(&Refusal{Code: wire.CodeProtocol, Reason: "Malformed first message"})
+}
+
+// joinNewRoom creates a room for a client of revision A or B, and asks to join it.
+func (j *hathoraJoin) joinNewRoom(admitted entrance.Admission, data []byte, revision string) {
+	room, ok := j.joiner.createRoom(j.ctx, admitted, data)
+	if !ok {
+		return
+	}
+	j.transport.joinAck = appendMessage(nil, ws.OpText, room.String())
+	j.joiner.requestRoom(admitted, room, revision)
+}
+
+// requestRoomByID is like joiner.requestRoom, but first parses the room ID and closes the client if the ID is invalid.
+func requestRoomByID(to joiner, admitted entrance.Admission, id, revision string) {
+	room, err := wire.ParseRoomID(id)
+	if err != nil {
+		to.refuse(&Refusal{Code: wire.CodeBadRoomID})
+		return
+	}
+	to.requestRoom(admitted, room, revision)
+}

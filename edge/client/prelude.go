@@ -1,0 +1,243 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/request"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	handshakeBufferSize = 4 << 10  // read buffer size during the handshake
+	sessionBufferSize   = 16 << 10 // read buffer size during the session
+)
+
+// prelude takes a connection from its accept to the first bytes of its protocol: the PROXY header, the limit of its address, and TLS.
+// It then passes the connection to a handshake, to the server for requests or to the tunnels. The goroutine of run owns its fields,
+// and none changes once the connection is handed over.
+type prelude struct {
+	srv        *Server
+	pc         *pipe.Conn   // never changes, so any goroutine may close it
+	nc         net.Conn     // pc, or a *tls.Conn that wraps pc
+	rd         *pipe.Reader // nil until TLS is decided; closed when a client takes its bytes over
+	acceptedAt time.Time    // for a connection that comes back from net/http, the time of its return
+	sourceAddr netip.Addr   // address of the client, or of the HTTP proxy in front of the client; set by resolveAddr
+	addr       netip.Addr   // the address whose place the connection uses; invalid until admitAddr has succeeded
+	handedOver bool         // a client, the server for requests or the tunnels have to close the connection
+
+	http atomic.Pointer[request.Conn] // nil unless the connection serves requests; any goroutine may read it
+}
+
+// run expects that the connection has a slot, and releases it.
+func (p *prelude) run(ctx context.Context, serve func(*prelude, context.Context)) {
+	defer p.srv.conns.Done()
+	defer p.finish()
+	_ = p.pc.SetReadDeadline(time.Now().Add(entrance.HandshakeTimeout))
+	serve(p, ctx)
+}
+
+func (p *prelude) finish() {
+	if r := recover(); r != nil {
+		p.srv.LogPanic(r)
+		p.countFailure(labelPanic)
+	}
+	if !p.handedOver { // otherwise the slot is free, and the connection has another reader
+		p.pc.ReleaseSlot()
+	}
+	p.srv.conns.halfOpen.Remove(p)
+	if p.rd != nil {
+		p.rd.Close()
+	}
+	if p.http.Load() == nil {
+		p.srv.conns.remove(p)
+	}
+	if !p.handedOver {
+		_ = p.pc.Close()
+		p.srv.connClosed(p.addr)
+	}
+}
+
+// serveTCP detects whether a client on the TCP port is native or legacy, and then adds the client to its room.
+func (p *prelude) serveTCP(ctx context.Context) {
+	resolved := p.resolveAddr(p.srv.cfg.ProxyTCP)
+	if !resolved {
+		return
+	}
+	admitted := p.admitAddr(p.sourceAddr)
+	if !admitted {
+		return
+	}
+	negotiated := p.negotiateTLS(p.srv.tcpTLS, ratelimit.Contains(p.srv.cfg.PlainFrom, p.peerAddr()))
+	if !negotiated {
+		return
+	}
+	p.enterLastMile()
+	b, err := p.rd.Fill(len(wire.Magic))
+	if err != nil {
+		p.countFailure("silent")
+		return
+	}
+	if beginsWithProxyHeader(b) {
+		p.countFailure("proxy_header")
+		return
+	}
+	start := string(b[:len(wire.Magic)])
+	if start == "GET " || start == "POST" || start == "OPTI" || start[:2] == `{"` {
+		p.reportWrongPort() // an HTTP request or a legacy backend's registration
+	}
+	hs := &handshake{prelude: p}
+	c := hs.newClient("tcp", sessionBufferSize)
+	if start == wire.Magic {
+		c.transport = newNative(c)
+	} else {
+		c.transport = &legacyTCP{c: c}
+		c.keepAliveOnly = true
+	}
+	hs.join(ctx)
+}
+
+// serveStream adds a native client to its room, and returns the result of Server.ServeStream.
+func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive func(datagram []byte) Flusher) {
+	p.sourceAddr = p.peerAddr()
+	admitted := p.admitAddr(p.sourceAddr)
+	if !admitted {
+		return nil
+	}
+	p.enterLastMile()
+	p.rd = pipe.NewReader(p.nc, handshakeBufferSize)
+	hs := &handshake{prelude: p}
+	c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller size, because a WebTransport client keeps its read buffer even while idle
+	c.app = info.App
+	n := newNative(c)
+	n.writeDatagram = info.Send
+	n.flushDatagrams = info.Flush
+	c.transport = n
+	receive = n.delayDatagrams()
+	joined := hs.join(ctx)
+	if !joined {
+		return nil
+	}
+	return receive
+}
+
+func (p *prelude) peerAddr() netip.Addr { return ratelimit.Addr(p.pc.RemoteAddr()) }
+
+// resolveAddr sets p.sourceAddr, and must run before any other read. If expectProxyHeader is true, a trusted proxy must
+// send the address in a PROXY header. resolveAddr returns false if that header is missing or malformed.
+func (p *prelude) resolveAddr(expectProxyHeader bool) bool {
+	p.sourceAddr = p.peerAddr()
+	if !expectProxyHeader || !p.srv.addresses.IsProxy(p.sourceAddr) {
+		return true
+	}
+	client, err := readProxyHeader(p.pc)
+	if err != nil {
+		p.countFailure("no_proxy_header")
+		return false
+	}
+	if client.IsValid() {
+		p.sourceAddr = client
+	}
+	return true
+}
+
+// admitAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
+func (p *prelude) admitAddr(addr netip.Addr) bool {
+	acquired := p.srv.addresses.Acquire(addr)
+	if !acquired {
+		p.srv.counters.Refused.Add("per_ip", 1)
+		p.recordRejection(wire.CodeTryLater, "The client's address has reached --limit-conns-per-ip")
+		return false
+	}
+	p.addr = addr
+	p.pc.SetConsumer(ratelimit.Stranger.From(addr))
+	return true
+}
+
+// negotiateTLS performs a TLS handshake if the client's first byte starts a TLS record. Other clients are accepted only if
+// allowPlain is true.
+func (p *prelude) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
+	ok = allowPlain
+	if cfg != nil {
+		first, err := p.pc.PeekByte()
+		if err != nil {
+			p.countFailure("silent")
+			return false
+		}
+		if pipe.IsTLS(first) {
+			tc := tls.Server(p.pc, cfg)
+			if err := tc.Handshake(); err != nil {
+				p.countFailure("tls")
+				return false
+			}
+			p.nc = tc
+			ok = true
+		}
+	}
+	p.rd = pipe.NewReader(p.nc, handshakeBufferSize)
+	if !ok {
+		p.countFailure("plain")
+	}
+	return ok
+}
+
+// enterLastMile puts the connection behind the simulated network of 'trunkline dev', whose streams package pipe delays. It is called once
+// the connection is known to be a client's, and so after its TLS handshake. It reports whether the connection has entered just now.
+func (p *prelude) enterLastMile() bool {
+	network := p.srv.deps.LastMile
+	if network == nil || p.pc.Simulated() != nil {
+		return false
+	}
+	p.pc.Simulate(network)
+	_ = p.pc.SetReadDeadline(p.acceptedAt.Add(entrance.HandshakeTimeout))
+	return true
+}
+
+// enterLastMileWithRequest also delays the first request, whose head had to be read to tell a client from a tunnel.
+func (p *prelude) enterLastMileWithRequest() {
+	entered := p.enterLastMile()
+	if !entered || !p.pc.Simulated().IsActive() {
+		return
+	}
+	hadSlot := p.pc.ReleaseSlot()
+	if hadSlot {
+		defer p.pc.TakeSlot(p.srv.deps.Slots)
+	}
+	p.pc.Simulated().AwaitArrival()
+}
+
+// closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close its end.
+func (p *prelude) closeGracefully() {
+	p.pc.ReleaseSlot()
+	p.srv.conns.halfOpen.Remove(p)
+	pipe.NewWriter(p.nc).CloseAfterFlush(p.srv.cfg.Linger)
+	_ = p.pc.SetReadDeadline(time.Now().Add(p.srv.cfg.Linger))
+	_ = discardInput(p.rd)
+}
+
+func (p *prelude) countFailure(reason string) { p.srv.counters.Failed.Add(reason, 1) }
+
+// recordRejection records a connection that was rejected before it named a verifiable app, room or user.
+func (p *prelude) recordRejection(code wire.Code, reason string) {
+	p.srv.deps.Recorder.Disconnected(Disconnect{Cause: Cause{code, reason, FaultClient, code.Advice()}, Time: time.Now(), Rejected: true})
+}
+
+// reportRTT passes the connection's round-trip time to Deps.OnRTT, unless the peer is a proxy.
+func (p *prelude) reportRTT(rtt time.Duration) {
+	if f := p.srv.deps.OnRTT; f != nil && rtt > 0 && p.sourceAddr == p.peerAddr() && !p.srv.addresses.IsProxy(p.sourceAddr) {
+		f(p.sourceAddr, rtt)
+	}
+}
+
+func (p *prelude) reportWrongPort() {
+	if f := p.srv.deps.OnWrongPort; f != nil {
+		f(p.pc.LocalAddr())
+	}
+}
