@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	"github.com/gobwas/ws"
@@ -72,7 +73,7 @@ type agentWS struct {
 	maxAgentMessage int32 // replaces client.maxMessage if the backend is an agent; 0 if it cannot be one
 }
 
-// observeControl passes a client's control frame on. The reader replies to the frame afterwards, unless the reply is postponed.
+// observeControl passes a client's control frame on to the agent.
 func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 	switch {
 	case in.op == ws.OpClose && len(in.payload) == 0:
@@ -166,4 +167,29 @@ func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bo
 		op, payload = ws.OpBinary, message
 	}
 	return t.appendData(b, op, payload, m)
+}
+
+// closeWait is how long the server behind an agent has to answer a client's close frame.
+const closeWait = 5 * time.Second
+
+// ClosePasser is a Session that can pass a client's close frame to the server behind an agent.
+type ClosePasser interface {
+	// PassClose queues the frame's payload behind the client's messages, and reports whether it has. It does not block. Only the
+	// client's reader may call it.
+	PassClose(payload []byte) bool
+}
+
+// passClose handles a valid close frame. It reports whether the reply waits until the server has closed, so that the server's last
+// messages come first.
+func (t *agentWS) passClose(payload []byte) bool {
+	c := t.c
+	c.leaveCode = closeReplyCode(payload)
+	t.awaitsClose.Store(true)
+	session, ok := c.session.(ClosePasser)
+	if !ok || !session.PassClose(payload) {
+		return false
+	}
+	c.sessionNeedsFlush = true
+	time.AfterFunc(closeWait, c.finishLeaving)
+	return true
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"strings"
@@ -14,56 +15,48 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Values of client.readState.
-const (
-	readerSilent = iota // the reader has received nothing since the last sweep
-	readerActive        // the reader has received input since the last sweep, and is waiting for more
-	readerBusy          // the reader is handling input, so the sweep sends no pings
-)
-
 // client is one client connection. It implements [Out] and the logic that all protocols share, such as rate limiting and
 // closing. One goroutine at a time, called the reader, reads from the connection. Any goroutine may write.
 type client struct {
+	// The handshake sets these fields, and none changes once the client has joined.
 	identity
-
 	srv           *Server
 	transport     transport
-	hs            *handshake // nil once the client has joined; owned by the reader
 	pc            *pipe.Conn // the connection underneath rd, w and any TLS layer
-	rd            *pipe.Reader
 	w             *pipe.Writer
-	ahead         *readAhead // nil unless the reader is or was just blocked; owned by the reader
-	session       Session
-	transportName string // for example "websocket"
-	addr          netip.Addr
-	app           wire.AppID // the session counts against this app's Config.ConnsPerApp limit
-	places        entrance.AppPlaces
-	expiry        *tokenExpiry      // nil for legacy clients, whose sessions outlast their tokens
-	throttle      entrance.Throttle // owned by the reader
-	resume        func()            // runReader, which would otherwise be allocated each time that the reader parks
-	measured      measured
-	rtt           roundTrip
-	maxMessage    int32 // in bytes
-	chargedBytes  int32 // bytes charged to the memory budget; owned by the reader
-	handled       int32 // bytes of rd up to the end of the WebSocket message being handled; owned by the reader
-	wheelIndex    int32 // position in the server's timing wheel; -1 if not in the wheel
+	session       Session            // nil until Router.Join has succeeded, and so for a rejected client
+	transportName string             // for example "websocket"
+	addr          netip.Addr         // the address whose place the connection uses, until teardown
+	app           wire.AppID         // zero until the URL, the first frame or the token has named it
+	places        entrance.AppPlaces // of app; teardown releases them if there is a session
+	expiry        *tokenExpiry       // nil for legacy clients, whose sessions outlast their tokens
+	resume        func()             // runReader, which would otherwise be allocated each time that the reader parks
+	maxMessage    int32              // the size limit of a message, in bytes; the app's once the client is admitted
+	rateLimited   bool               // throttle applies
 
-	stale *pipe.StaleFilter // nil until the first unreliable message; guarded by the lock of w
+	// Owned by the reader. The order of the fields avoids padding, because each idle client has them.
+	sessionNeedsFlush bool              // messages to the backend are waiting for Session.TakeUnflushed
+	repliesNeedFlush  bool              // replies to the client are waiting for Flush
+	hs                *handshake        // nil once the client has joined
+	rd                *pipe.Reader      // has the input that is not yet handled
+	ahead             *readAhead        // nil unless the reader is or was just blocked
+	throttle          entrance.Throttle // the rate of the stream's input
+	chargedBytes      int32             // of the reassembly buffers, as charged to the memory budget
+	handled           int32             // bytes of rd up to the end of the WebSocket message being handled; 0 between reads
+	leaveCode         wire.Code         // not 0 once the client has announced that it leaves; does not change afterwards
 
-	rateLimited   bool
-	keepAliveOnly bool // use TCP keepalive instead of pings
-	missedPings   uint8
+	wheelIndex int32             // position in the server's timingWheel, whose lock guards it; -1 outside
+	stale      *pipe.StaleFilter // nil until the first unreliable message; guarded by the lock of w
+	nextProbe  *client           // the next in the probeQueue, whose lock guards it; nil outside
+	probeDue   uint32            // the step at which the client leaves the probeQueue; guarded by its lock
 
-	// Owned by the reader.
-	leaveCode         wire.Code // not 0 once the client has announced that it leaves; does not change afterwards
-	sessionNeedsFlush bool      // messages to the backend are waiting for Session.TakeUnflushed
-	repliesNeedFlush  bool      // replies to the client are waiting for Flush
-
-	readState  atomic.Uint32
+	// Safe for concurrent use.
 	midMessage atomic.Bool                  // part of an unfinished message arrived since the last sweep
 	gaveUp     atomic.Bool                  // the client has closed its WebSocket without ending its session
 	sentGoAway atomic.Bool                  // the server has asked the client to connect to another node
-	closed     atomic.Pointer[closeDetails] // from the first call to Close; nil while the connection is open
+	closed     atomic.Pointer[closeDetails] // from the first call to Close, under the lock of w; nil while the connection is open
+	live       liveness                     // the pings, and the round trip that they measure
+	measured   measured                     // the traffic that the recorder already has
 }
 
 // closeDetails records why the server closed a connection.
@@ -93,6 +86,34 @@ func (c *client) Kick(code wire.Code, reason string) {
 	c.close(details)
 }
 
+// highestMessageLimit is the largest value of --max-message.
+const highestMessageLimit = 15 << 20
+
+// rejectMessage closes the connection after an invalid message. The reason for an oversized message names limit and its setting.
+func (c *client) rejectMessage(code wire.Code, limit int) {
+	if code != wire.CodeTooBig {
+		c.Close(code, "")
+		return
+	}
+	advice := "send smaller messages, or run 'trunkline apps set --max-message'"
+	if c.hs != nil && c.user == "" {
+		advice = "it is fixed before the login, so put less data in the token"
+	} else if limit >= highestMessageLimit {
+		advice = "send smaller messages, because --max-message can be no higher"
+	}
+	c.Close(code, fmt.Sprintf("Message exceeds the limit of %d bytes; %s", limit, advice))
+}
+
+// refuse closes the connection with a refusal of the admission.
+func (c *client) refuse(why *Refusal) { c.Close(why.Code, why.Reason) }
+
+func (c *client) rejectToken(err error) { c.refuse(entrance.RefuseToken(err)) }
+
+// finishLeaving ends the session as a Close frame of the client would.
+func (c *client) finishLeaving() { c.closeWithLabel(c.leaveCode, "", labelClient) }
+
+func (c *client) isOpen() bool { return c.closed.Load() == nil && c.pc.Err() == nil }
+
 // newCloseDetails replaces invalid codes and invalid UTF-8, because the code and reason may come from a backend.
 func newCloseDetails(code wire.Code, reason string) *closeDetails {
 	if !code.Sendable() {
@@ -118,10 +139,10 @@ func (c *client) close(details *closeDetails) {
 		c.w.Release(b)
 		return
 	}
-	if t, ok := c.transport.(*legacyTCP); ok && len(t.delayed) > 0 {
+	if c.transport.defersClose() {
 		c.w.Release(b)
 		c.Flush()
-		return // endPause sends the delayed frames and completes the close
+		return
 	}
 	c.w.Release(c.transport.appendClose(b, details.code, details.reason))
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
@@ -133,7 +154,7 @@ func (c *client) endSession() {
 	if c.leaveCode != 0 {
 		c.finishLeaving()
 	}
-	c.readState.Store(readerBusy)
+	c.live.noteBusy()
 	c.srv.wheel.remove(c)
 	c.leaveSession()
 	c.teardown()
@@ -208,31 +229,6 @@ func (c *client) closeReasonLabel() string {
 		return closed.label
 	}
 	return labelGone
-}
-
-// transport encodes and decodes one client protocol.
-//
-// Only the reader calls read and partialSize. The append methods run while the client's Writer is locked.
-// They must not block or call any Writer method except Append.
-type transport interface {
-	// read handles the complete messages in b and returns the number of bytes consumed. If ok is false, the caller must stop
-	// reading. Otherwise it must buffer at least need bytes before the next call. Until the client has joined, read passes
-	// messages to the handshake.
-	read(b []byte) (used, need int, ok bool)
-	// partialSize returns the capacity of the reassembly buffers.
-	partialSize() int
-
-	// appendJoined appends the confirmation that the client has joined.
-	appendJoined(b []byte) []byte
-	// appendMessage appends one message. If m is not nil, payload is m.Bytes() and need not be copied.
-	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
-	// appendPing appends a frame that the client must reply to, if the protocol has pings.
-	appendPing(b []byte) []byte
-	// appendClose appends a close frame, if the protocol has close frames.
-	appendClose(b []byte, code wire.Code, reason string) []byte
-
-	// release stops timers and recycles buffers after the connection has closed.
-	release()
 }
 
 // closeOnPanic recovers and logs a panic, and closes the connection. Defer it in code that runs outside the client's reader

@@ -20,29 +20,14 @@ const (
 	drainPoll        = 10 * time.Millisecond
 )
 
-func (c *client) isNative() bool {
-	_, ok := c.transport.(*native)
-	return ok
-}
-
-func (c *client) isOpen() bool { return c.closed.Load() == nil && c.pc.Err() == nil }
-
-func (c *client) sendGoAway() {
-	c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
-	c.Flush()
-}
-
 // leavesSafely reports whether a client keeps its connection after GoAway until another node has accepted it. The SDKs that offer
 // FeatureWaiting do. Others hang up at once, and would have no node if the quorum is lost.
-func (c *client) leavesSafely() bool {
-	n, ok := c.transport.(*native)
-	return ok && n.hello.Features&wire.FeatureWaiting != 0
-}
+func leavesSafely(c *client) bool { return c.transport.hasFeature(wire.FeatureWaiting) }
 
 // AskToLeave sends GoAway to the matching rooms' clients that leave safely, unless they already have one. It closes no connection.
 func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	for _, c := range s.wheel.all() {
-		if c.leavesSafely() && !c.sentGoAway.Load() && matches(c.app, c.expiry.room) {
+		if leavesSafely(c) && !c.sentGoAway.Load() && matches(c.app, c.expiry.room) {
 			c.sendGoAway()
 		}
 	}
@@ -51,7 +36,7 @@ func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 // Clients returns the number of joined clients with and without an SDK. An upload, a download or a stream counts as one without.
 func (s *Server) Clients() (withSDK, withoutSDK int) {
 	for _, c := range s.wheel.all() {
-		if c.isNative() {
+		if c.transport.isNative() {
 			withSDK++
 		} else {
 			withoutSDK++
@@ -64,7 +49,7 @@ func (s *Server) Clients() (withSDK, withoutSDK int) {
 // If force is set, Redirect closes the other clients and endless streams in their batch, and the remaining native clients
 // after a grace period. Uploads and downloads get Config.FinishWithin.
 func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, force bool) error {
-	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.isNative() })
+	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.transport.isNative() })
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	all = all[:min(limit, len(all))]
@@ -79,7 +64,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 			stream.SendAway()
 		}
 		for _, c := range batch(all, i) {
-			if c.isNative() {
+			if c.transport.isNative() {
 				c.sendGoAway()
 			} else {
 				c.Close(wire.CodeGoingAway, "")

@@ -40,7 +40,7 @@ func (hs *handshake) newClient(transportName string, buffer int) *client {
 	hs.rd.Close()
 	c.w = pipe.NewWriter(hs.nc)
 	c.rateLimited = hs.srv.cfg.MessagesPerSecond+hs.srv.cfg.BytesPerSecond > 0 && !(hs.srv.cfg.ExemptLoopback && hs.addr.IsLoopback())
-	c.readState.Store(readerBusy)
+	c.live.noteBusy()
 	hs.c = c
 	return c
 }
@@ -107,7 +107,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 		join = hs.socket.joinRoom
 		c.pc.ReleaseSlot() // it waits for the backend without calling Waiting
 	}
-	if c.keepAliveOnly {
+	if c.live.keepAliveOnly {
 		c.pc.KeepAlive(s.cfg.Ping, 3)
 	}
 	c.pc.EnterLoop(s.deps.Loops) // before the router lets other goroutines write

@@ -55,16 +55,12 @@ func (a *lateAck) mayWait(seq uint64) bool {
 	return written >= a.awaited.Load() && seq-written < ackBytes/uint64(a.largest.Load()+ackOverhead)
 }
 
-func (c *client) Acked(seq uint64) (mustFlush bool) {
-	n, ok := c.transport.(*native)
-	if !ok {
-		return false
-	}
-	c.queueControl(wire.Frame{Type: wire.Ack, Seq: seq})
-	if n.hello.Features&wire.FeatureLateAcks == 0 || !n.lateAck.mayWait(seq) {
+func (n *native) acknowledge(seq uint64) (mustFlush bool) {
+	n.queueControl(wire.Frame{Type: wire.Ack, Seq: seq})
+	if !n.hasFeature(wire.FeatureLateAcks) || !n.lateAck.mayWait(seq) {
 		return true
 	}
-	c.srv.acks.add(n)
+	n.c.srv.acks.add(n)
 	return false
 }
 

@@ -19,12 +19,13 @@ const firstPause = 50 * time.Millisecond
 // Hathora's SDK treats the first chunk that it reads as one unframed message. The transport therefore waits up to
 // Config.FirstWait for a message and sends it alone. Framed messages follow after firstPause.
 type legacyTCP struct {
-	c *client
+	noControl
+	c *client // never nil
 
 	// Guarded by the client's Writer, between Acquire and Release.
-	phase   writePhase
-	delayed []byte // pooled buffer of frames to send after firstPause
-	timer   *time.Timer
+	phase   writePhase  // only advances
+	delayed []byte      // pooled buffer of frames to send after firstPause; nil outside phasePaused
+	timer   *time.Timer // ends the current phase; nil until the client has joined
 }
 
 type writePhase uint8
@@ -127,6 +128,9 @@ func (t *legacyTCP) endPause() {
 	}
 }
 
+// defersClose leaves the close to endPause.
+func (t *legacyTCP) defersClose() bool { return len(t.delayed) > 0 }
+
 func (t *legacyTCP) releaseDelayed() {
 	t.c.pc.Charge(-cap(t.delayed))
 	pipe.ReturnBuffer(t.delayed)
@@ -147,6 +151,8 @@ func (t *legacyTCP) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []b
 	return b
 }
 
+func (t *legacyTCP) isWebSocket() bool                                  { return false }
+func (t *legacyTCP) observeControl(wsMessage) bool                      { return false }
 func (t *legacyTCP) partialSize() int                                   { return 0 }
 func (t *legacyTCP) appendPing(b []byte) []byte                         { return b }
 func (t *legacyTCP) appendClose(b []byte, _ wire.Code, _ string) []byte { return b }

@@ -3,39 +3,53 @@ package client
 import (
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxNativeMessage is the size limit for a native client's WebSocket messages, each of which holds one or more frames.
+// maxNativeMessage is the size limit for a native client's WebSocket messages, each of which has one or more frames.
 const maxNativeMessage = 8 * wire.MaxFrame
+
+// Mover is a Session that may be able to continue at another node.
+type Mover interface {
+	// IsMovable reports whether the backend has the session, and would resume it without loss. See wire.Movable.
+	IsMovable() bool
+}
+
+// A WaitReporter is an Out that can tell its client why the room waits.
+type WaitReporter interface {
+	// ReportWait queues the reason for a client that has offered wire.FeatureWaiting. It reports whether the caller must flush.
+	ReportWait(reason wire.WaitReason) (queued bool)
+}
 
 // native is the transport of the native protocol, over a WebSocket or a byte stream.
 type native struct {
+	// These fields do not change once the client has joined.
 	c              *client
 	ws             *webSocket            // nil unless the client uses a WebSocket
 	writeDatagram  func(datagram []byte) // nil if the transport has no datagrams
 	flushDatagrams func()                // nil unless writeDatagram only queues
-	hello          wire.Hello
-	resumed        bool
-	earlyFrames    []byte // frames that followed Connect in the same WebSocket message
+	hello          wire.Hello            // the node's own until Connect, and then what both ends have
+	resumed        bool                  // Connect had the flag wire.Resumed
 
 	// Owned by the reader.
+	earlyFrames []byte // frames that followed Connect in the same WebSocket message; nil after the next read
 	expectedSeq uint64 // sequence number of the client's next message
 	repeatSent  bool   // a Repeat frame for expectedSeq was already sent
 	messageSize uint32 // total size of the message being reassembled, or 0
-	part        []byte // pooled reassembly buffer
+	part        []byte // pooled reassembly buffer; nil between messages
 
 	// Guarded by the client's Writer, between Acquire and Release.
-	helloSent      bool
+	helloSent      bool            // the node's hello has been queued, ahead of the first frame
 	waitReason     wire.WaitReason // what each heartbeat reports
 	sent           uint64          // sequence number of the last reliable message sent
 	sentUnreliable uint64          // sequence number of the last unreliable message sent
 
-	nodes   nodelist.Subscription
-	lateAck lateAck
+	nodes   nodelist.Subscription // inactive until the client sends Nodes; safe for concurrent use
+	lateAck lateAck               // which acknowledgements have yet to be written; safe for concurrent use
 
 	datagramThrottle   entrance.Throttle // owned by the caller of receiveDatagram
 	receivedUnreliable atomic.Uint64     // sequence number of the newest unreliable message received
@@ -131,7 +145,17 @@ func (n *native) appendJoined(b []byte) []byte {
 	return b
 }
 
-func (n *native) resumes() bool { return n.hello.Features&wire.FeatureResume != 0 }
+func (n *native) isNative() bool                  { return true }
+func (n *native) isWebSocket() bool               { return n.ws != nil }
+func (n *native) hasFeature(f wire.Features) bool { return n.hello.Features&f != 0 }
+func (n *native) resumes() bool                   { return n.hasFeature(wire.FeatureResume) }
+func (n *native) observeControl(wsMessage) bool   { return false }
+func (n *native) defersClose() bool               { return false }
+
+// appendSignOfLife repeats the last acknowledgement.
+func (n *native) appendSignOfLife(b []byte) []byte {
+	return n.appendFrame(b, &wire.Frame{Type: wire.Ack, Seq: n.acked.Load()})
+}
 
 func (n *native) appendPing(b []byte) []byte {
 	return n.appendFrame(b, &wire.Frame{Type: wire.Heartbeat, Size: uint32(n.waitReason)})
@@ -150,4 +174,73 @@ func (n *native) release() {
 	if n.ws != nil {
 		n.ws.decoder.release()
 	}
+}
+
+// answerHeartbeat returns the reply to a native client's heartbeat. A draining node calls no session movable, so that no client
+// settles there.
+func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
+	reply := wire.Frame{Type: wire.HeartbeatAck, Seq: heartbeat.Seq}
+	if heartbeat.Size != wire.Movable || n.c.srv.isDraining() {
+		return reply
+	}
+	if session, ok := n.c.session.(Mover); ok && session.IsMovable() {
+		reply.Size = wire.Movable
+	}
+	return reply
+}
+
+// refreshToken extends the session until the new token expires. The token must be valid for the session's app, user and
+// room. Otherwise refreshToken closes the connection and returns false.
+func (n *native) refreshToken(token []byte) bool {
+	c := n.c
+	c.pc.LeaveLoop()
+	expires, err := c.srv.admitter.VerifyRenewal(token, c.app, c.user, c.expiry.room)
+	if err != nil {
+		c.rejectToken(err)
+		return false
+	}
+	c.expiry.set(expires)
+	return true
+}
+
+// leaveWait is how long a client may still send after its GoAway.
+const leaveWait = time.Second
+
+// handleGoAway notes that the client is about to leave. A page on WebTransport announces its end in this way, because its browser
+// sends no close code, and may not end the connection at all. The page's other listeners may still send a final message.
+func (n *native) handleGoAway(code wire.Code) {
+	c := n.c
+	if code == wire.CodeGoingAway && c.leaveCode == 0 {
+		c.leaveCode = code
+		time.AfterFunc(leaveWait, c.finishLeaving)
+	}
+}
+
+// handleNodes handles the client's request for the addresses of the cluster's nodes. It returns false if the session has ended.
+func (n *native) handleNodes(f *wire.Frame) bool {
+	if !n.hasFeature(wire.FeatureNodes) {
+		n.c.Close(wire.CodeProtocol, "Nodes needs feature 128 in the hello")
+		return false
+	}
+	if err := n.nodes.Start(f.Payload); err != nil {
+		n.c.Close(wire.CodeProtocol, err.Error())
+		return false
+	}
+	n.announceNodes()
+	return true
+}
+
+func (n *native) announceNodes() {
+	if n.nodes.Outdated(n.c.srv.deps.Nodes) {
+		n.c.queue(n.appendNodes)
+		n.c.Flush()
+	}
+}
+
+func (n *native) appendNodes(b []byte) []byte {
+	f := n.nodes.Update(n.c.srv.deps.Nodes)
+	if f != nil {
+		return n.appendFrame(b, f)
+	}
+	return b
 }

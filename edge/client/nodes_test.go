@@ -38,11 +38,11 @@ func TestClientLearnsTheNodesAndTheirChanges(t *testing.T) {
 
 	c := w.srv.wheel.all()[0]
 	directory.Set([]nodelist.Node{self, node("10.0.0.2:1", false)})
-	w.srv.checkClient(c, time.Now())
+	c.check(time.Now())
 	expect("10.0.0.2:1 10.0.0.1:1")
 
 	directory.Set([]nodelist.Node{self, node("10.0.0.3:1", false)})
-	c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+	c.transport.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	c.Flush()
 	expect("10.0.0.3:1 10.0.0.1:1")
 

@@ -99,7 +99,7 @@ func (p *prelude) serveTCP(ctx context.Context) {
 		c.transport = newNative(c)
 	} else {
 		c.transport = &legacyTCP{c: c}
-		c.keepAliveOnly = true
+		c.live.keepAliveOnly = true
 	}
 	hs.join(ctx)
 }

@@ -10,7 +10,7 @@ import (
 
 func (w *fixture) awaitParked() {
 	w.T.Helper()
-	testenv.WaitFor(w.T, "the client is parked", func() bool { return w.srv.wheel.all()[0].readState.Load() == readerActive })
+	testenv.WaitFor(w.T, "the client is parked", func() bool { return w.srv.wheel.all()[0].live.reader.Load() == readerActive })
 }
 
 func TestParkedClientIsPingedAndCut(t *testing.T) {

@@ -13,7 +13,33 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the functions that carry a message from the socket to the Session, in call order.
+// This file has the functions that carry a message from the socket to the Session, in call order.
+
+// readsPerTurn is the number of reads after which a client leaves its loop, so that it cannot keep the others waiting.
+const readsPerTurn = 4
+
+// runReader is the reader of a client that has joined. It runs in a goroutine of its own, or in a loop. There, a reader that finds no
+// input parks its connection and returns, so that a quiet client has no goroutine.
+func (c *client) runReader() {
+	isParked := false // the next reader may already run, so this cannot be a field
+	defer func() {
+		if r := recover(); r != nil {
+			c.srv.LogPanic(r)
+			c.closeWithLabel(wire.CodeInternal, "", labelPanic)
+		}
+		if !isParked {
+			c.endSession()
+		}
+	}()
+	err := c.readInput()
+	for errors.Is(err, pipe.ErrWouldBlock) {
+		isParked = c.rd.Park(c.resume)
+		if isParked {
+			return
+		}
+		err = c.readInput()
+	}
+}
 
 // readInput reads and handles input until a read fails, or until the session ends, for which it returns nil. It waits at a shallow call
 // depth, so the garbage collector can shrink the stack of an idle client outside a loop.
@@ -23,7 +49,7 @@ func (c *client) readInput() (err error) {
 		if !ok {
 			return nil
 		}
-		c.readState.Store(readerActive)
+		c.live.noteWaiting()
 		if c.pc.InLoop() {
 			_, err = c.rd.TryFill(need)
 		} else {
@@ -32,8 +58,8 @@ func (c *client) readInput() (err error) {
 		if err != nil {
 			return err
 		}
-		c.rtt.noteInput()
-		c.readState.Store(readerBusy)
+		c.live.noteInput()
+		c.live.noteBusy()
 		if reads == readsPerTurn || len(c.rd.Buffered()) > sessionBufferSize {
 			c.pc.LeaveLoop()
 		}
@@ -87,7 +113,8 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 		}
 		used += n
 		if in.op.IsControl() {
-			if t, ok := s.c.transport.(*agentWS); ok && t.observeControl(in) {
+			postponed := s.c.transport.observeControl(in)
+			if postponed {
 				return len(b), 1, true // nothing may follow a close frame
 			}
 		}
@@ -273,7 +300,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Data:
 		return n.handleData(f)
 	case wire.Heartbeat:
-		n.queueReply(c.answerHeartbeat(f))
+		n.queueReply(n.answerHeartbeat(f))
 		c.measureIfCheap()
 		if f.Index != 0 {
 			n.lateAck.awaited.Store(f.Index)
@@ -289,11 +316,11 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		}
 	case wire.Ack, wire.Repeat: // these frames only keep the connection alive
 	case wire.GoAway:
-		c.handleGoAway(f.Code)
+		n.handleGoAway(f.Code)
 	case wire.Nodes:
 		return n.handleNodes(f)
 	case wire.Token:
-		return c.refreshToken(f.Payload)
+		return n.refreshToken(f.Payload)
 	case wire.Close:
 		c.closeWithLabel(wire.CodeNormal, "", labelClient)
 		return false

@@ -8,7 +8,6 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -35,14 +34,14 @@ const (
 //
 // The reader stops that goroutine before it touches the queue or the socket, so no lock is needed.
 type readAhead struct {
-	c        *client
-	joined   *native      // nil unless a native client has joined
-	queue    *pipe.Reader // the input that follows the bytes in c.rd
-	scanned  int          // length of the whole frames at the start of the queue, whose pings are answered
-	largest  int          // size of the largest frame so far, up to the client's message limit
-	lastPong time.Time
+	c            *client      // its field ahead points back here until close
+	joinedNative bool         // the client is native, and had joined when the reader was blocked
+	queue        *pipe.Reader // the input that follows the bytes in c.rd
+	scanned      int          // length of the whole frames at the start of the queue, whose pings are answered
+	largest      int          // size of the largest frame so far, up to the client's message limit
+	lastPong     time.Time    // when the last pong was due, or else when the reader was first blocked
 
-	answer    *time.Timer // sends the sign of life
+	answer    *time.Timer // sends the sign of life; nil before the first one
 	answerDue atomic.Bool // that timer runs
 
 	timer         *time.Timer   // starts the goroutine; nil while the readAhead is stopped
@@ -55,32 +54,19 @@ func (c *client) Waiting() {
 	if c.expiry != nil {
 		c.expiry.readerWaited.Store(true)
 	}
-	joined, _ := c.transport.(*native)
-	if c.hs != nil {
-		joined = nil
-	}
-	if !c.isWebSocket() && joined == nil {
+	joinedNative := c.transport.isNative() && c.hs == nil
+	if !c.transport.isWebSocket() && !joinedNative {
 		return
 	}
 	if c.ahead == nil {
 		c.ahead = newReadAhead(c)
 	}
 	if a := c.ahead; a.timer == nil {
-		a.joined = joined
+		a.joinedNative = joinedNative
 		_ = c.pc.SetReadDeadline(time.Time{}) // a join may wait for longer than the handshake timeout
 		a.stopping, a.end = make(chan struct{}), make(chan struct{})
 		a.timer = time.AfterFunc(readAheadDelay, a.run)
 	}
-}
-
-func (c *client) isWebSocket() bool {
-	switch t := c.transport.(type) {
-	case *native:
-		return t.ws != nil
-	case *legacyTCP:
-		return false
-	}
-	return true
 }
 
 // newReadAhead answers the pings that the reader has already buffered. It moves an incomplete last frame to the queue, so
@@ -106,7 +92,7 @@ func (a *readAhead) run() {
 		}
 		a.scanned += a.answerPings(b[a.scanned:])
 	}
-	for !a.c.keepAliveOnly {
+	for !a.c.live.keepAliveOnly {
 		a.answerSoon()
 		select {
 		case <-a.stopping:
@@ -129,7 +115,7 @@ func (a *readAhead) isFull() bool {
 // answerPings answers the pings among the whole frames at the start of b, and returns the length of these frames. It leaves
 // all validation to the reader. Without a WebSocket, all of b counts as whole.
 func (a *readAhead) answerPings(b []byte) (whole int) {
-	if !a.c.isWebSocket() {
+	if !a.c.transport.isWebSocket() {
 		return len(b)
 	}
 	answered := false
@@ -173,23 +159,26 @@ func frameSize(b []byte) (headSize int, size uint64) {
 	return shortHeadSize + 8, binary.BigEndian.Uint64(b[2:])
 }
 
-// answerSoon sends a native client its last acknowledgement again. Unlike a heartbeat, that causes no reply.
+// answerSoon sends a native client a sign of life. Unlike a heartbeat, that causes no reply.
 func (a *readAhead) answerSoon() {
-	n := a.joined
-	if n == nil || a.answerDue.Swap(true) {
+	if !a.joinedNative {
+		return
+	}
+	wasDue := a.answerDue.Swap(true)
+	if wasDue {
 		return
 	}
 	a.answer = time.AfterFunc(answerDelay, func() {
 		defer a.c.closeOnPanic()
 		a.answerDue.Store(false)
-		a.c.queue(func(b []byte) []byte { return n.appendFrame(b, &wire.Frame{Type: wire.Ack, Seq: n.acked.Load()}) })
+		a.c.queue(a.c.transport.appendSignOfLife)
 		a.c.Flush()
 	})
 }
 
 func (a *readAhead) queuePong(payload []byte) {
 	a.lastPong = time.Now()
-	if a.c.isWebSocket() {
+	if a.c.transport.isWebSocket() {
 		a.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, payload) })
 	}
 }

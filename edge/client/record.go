@@ -1,10 +1,12 @@
 package client
 
 import (
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Recorder observes sessions. The server calls it for joins and ends, and with Config.MeasureTraffic once per ping interval for
@@ -51,7 +53,7 @@ func (c *client) measure() pipe.Stats {
 	if now == (pipe.Stats{}) { // a closed socket has no statistics
 		return *last
 	}
-	now.RTT = c.rtt.or(now.RTT)
+	now.RTT = c.live.roundTripOr(now.RTT)
 	m := Measurement{SessionInfo: c.infoWithRTT(now.RTT), Traffic: pipe.Stats{
 		RTT: now.RTT, BytesIn: advance(&last.BytesIn, now.BytesIn), BytesOut: advance(&last.BytesOut, now.BytesOut),
 		PacketsOut: advance(&last.PacketsOut, now.PacketsOut), PacketsLost: advance(&last.PacketsLost, now.PacketsLost),
@@ -68,4 +70,122 @@ func advance(last *uint64, now uint64) uint64 {
 	added := max(now, *last) - *last
 	*last += added
 	return added
+}
+
+// identity holds the parts of SessionInfo that the handshake sets. It is read-only once Router.Join has been called.
+type identity struct {
+	sessionID        uint64
+	joinedAt         int64 // Unix nanoseconds
+	room, user, name string
+	clientTag        uint32
+}
+
+func (c *client) Info() SessionInfo { return c.infoWithRTT(c.live.roundTripOr(c.pc.RTT())) }
+
+func (c *client) infoWithRTT(rtt time.Duration) SessionInfo {
+	return SessionInfo{
+		ID: c.sessionID, ClientTag: c.clientTag, App: c.app, Room: c.room, User: c.user, Name: c.name,
+		Transport: c.transportName, JoinedAt: time.Unix(0, c.joinedAt), RTT: rtt,
+	}
+}
+
+// Fault names the party that caused a disconnect.
+type Fault string
+
+// The faults are explained in docs/operations/troubleshooting.md.
+const (
+	FaultNone     Fault = "none"
+	FaultClient   Fault = "client"
+	FaultNetwork  Fault = "network"
+	FaultBackend  Fault = "backend"
+	FaultNode     Fault = "node"
+	FaultOperator Fault = "operator"
+)
+
+// faultOf returns the party at fault when the node itself closes a connection with code.
+func faultOf(code wire.Code) Fault {
+	switch code {
+	case wire.CodeGoingAway, wire.CodeInternal, wire.CodeRestart, wire.CodeTryLater:
+		return FaultNode
+	case wire.CodeRoomNotFound, wire.CodeNoBackend, wire.CodeUndelivered:
+		return FaultBackend
+	case wire.CodeBanned, wire.CodeDisconnected, wire.CodeRoomClosed:
+		return FaultOperator
+	}
+	return FaultClient
+}
+
+// Cause explains why a connection ended.
+type Cause struct {
+	Code   wire.Code
+	Reason string
+	Fault  Fault
+	Advice string // the next step for the app's developer, if any
+}
+
+// Disconnect describes a session that ended, or a rejected join.
+type Disconnect struct {
+	SessionInfo
+	Cause
+	Time     time.Time
+	Rejected bool
+
+	ByBackend bool    // whether the backend chose Reason, which may therefore be game data
+	MayResume bool    // whether an SDK client is expected to continue its session on a new connection
+	Loss      float64 // the share of lost packets; 0 without Config.MeasureTraffic
+}
+
+const (
+	adviceNetwork = "Check the client's network, and whether the client crashed. SDK clients reconnect automatically."
+	adviceBackend = "Check the backend's log."
+)
+
+// leftAsAsked reports whether the connection ended because the client followed a GoAway. An SDK may drop its old connection
+// without a close frame, or the owner node ends that connection first, when the new one replaces it.
+func (c *client) leftAsAsked() bool {
+	label := c.closeReasonLabel()
+	replaced := label == wire.CodeGoingAway.String() && c.closed.Load().kicked
+	return c.sentGoAway.Load() && (label == labelGone || label == labelClient || replaced)
+}
+
+// cause explains why the connection ended.
+func (c *client) cause() Cause {
+	if c.leftAsAsked() {
+		return Cause{wire.CodeGoingAway, "The client left a draining node", FaultNone, ""}
+	}
+	switch c.closeReasonLabel() {
+	case labelSlow:
+		return Cause{wire.CodeSlow, wire.CodeSlow.Reason(), FaultClient, wire.CodeSlow.Advice()}
+	case labelMemory:
+		return Cause{wire.CodeAbnormal, "The node's memory budget is exhausted", FaultNode, "Give the node more memory, or add nodes."}
+	case labelGone:
+		return Cause{wire.CodeAbnormal, "Connection lost without a close code", FaultNetwork, adviceNetwork}
+	}
+	closed := c.closed.Load()
+	code, reason := closed.code, strings.Clone(wire.ClipReason(closed.reason))
+	switch {
+	case closed.label == labelClient:
+		return Cause{code, "The client left", FaultNone, ""}
+	case closed.label == labelIdle:
+		return Cause{code, reason, FaultNetwork, adviceNetwork}
+	case closed.kicked && code != wire.CodeTooBig: // an owner node also kicks the sender of an oversized message
+		return Cause{code, reason, FaultBackend, adviceBackend}
+	}
+	return Cause{code, reason, faultOf(code), code.Advice()}
+}
+
+// recordDisconnect passes the client to the recorder. It skips connections that never asked to join, such as port
+// scans and latency probes.
+func (c *client) recordDisconnect() {
+	rejected := c.session == nil
+	if label := c.closeReasonLabel(); rejected && (label == "silent" || label == "bad_request" || label == labelClient) {
+		return
+	}
+	d, closed := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Time: time.Now(), Rejected: rejected}, c.closed.Load()
+	d.ByBackend = closed != nil && closed.kicked && !c.leftAsAsked()
+	if !rejected {
+		total := c.measure()
+		d.MayResume, d.Loss = c.clientTag != 0 && c.mayResume(), float64(total.PacketsLost)/float64(max(total.PacketsOut, 1))
+	}
+	c.srv.deps.Recorder.Disconnected(d)
 }

@@ -134,7 +134,7 @@ func TestAcknowledgementsEndWithGoAway(t *testing.T) {
 		if got := s.Acknowledged.Load(); got != 1 {
 			t.Errorf("the session's last acknowledgement is %d, want 1", got)
 		}
-		s.Out.(*client).queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+		s.Out.(*client).transport.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	}
 }
 

@@ -162,15 +162,6 @@ func TestIdleClientIsNotPingedForItsRoundTrip(t *testing.T) {
 	})
 }
 
-func TestOneLateAnswerDoesNotChangeTheRoundTrip(t *testing.T) {
-	var r roundTrip
-	for i, sample := range []uint32{100_000, 900_000, 100_000, 95_000, 108_000, 108_000} {
-		if changed := r.add(sample); changed != (i == 0) {
-			t.Errorf("sample %d: changed is %v", i, changed)
-		}
-	}
-}
-
 func TestProbesAreBoundedAndReachEveryClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)
@@ -179,7 +170,7 @@ func TestProbesAreBoundedAndReachEveryClient(t *testing.T) {
 			_, s := w.joinD(origin)
 			c := s.Out.(*client)
 			synctest.Wait()
-			c.rtt.queueable.Store(true)
+			c.live.queueable.Store(true)
 			q.add(c)
 			q.add(c)
 		}

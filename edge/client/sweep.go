@@ -3,6 +3,7 @@ package client
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -14,11 +15,11 @@ const wheelSlots = 16
 // timingWheel spreads the joined clients over slots. One goroutine checks one slot per tick, which avoids a timer per
 // client.
 type timingWheel struct {
-	mu     sync.Mutex
-	slots  [wheelSlots][]*client
-	next   int // the slot for the next client
-	cursor int // the slot to check next
-	count  int
+	mu     sync.Mutex            // guards all fields, and the clients' wheelIndex
+	slots  [wheelSlots][]*client // each client is at the position that its wheelIndex names
+	next   int                   // the slot for the next client
+	cursor int                   // the slot to check next
+	count  int                   // the clients in all slots
 }
 
 func (w *timingWheel) add(c *client) {
@@ -37,7 +38,8 @@ func (w *timingWheel) remove(c *client) {
 	if c.wheelIndex < 0 {
 		return
 	}
-	slot, i := int(c.wheelIndex)%wheelSlots, int(c.wheelIndex)/wheelSlots
+	slot := int(c.wheelIndex) % wheelSlots
+	i := int(c.wheelIndex) / wheelSlots
 	list := w.slots[slot]
 	last := len(list) - 1
 	list[i] = list[last]
@@ -72,46 +74,124 @@ func (w *timingWheel) advance() []*client {
 // sweep checks the clients in one slot of the timing wheel.
 func (s *Server) sweep(now time.Time) {
 	for _, c := range s.wheel.advance() {
-		s.checkClient(c, now)
+		c.check(now)
 	}
 }
 
-// checkClient runs once per ping interval for each client. It pings a silent client, unless the reader is too busy to see a
-// reply. It disconnects a client that has missed two pings, reads too slowly, or has an expired token.
-func (s *Server) checkClient(c *client, now time.Time) {
+// tokenExpiry tracks when the token of a native session expires. The client can extend the session by sending a new token.
+type tokenExpiry struct {
+	room         wire.RoomID  // the session's room, which a new token must allow; never changes
+	expires      atomic.Int64 // Unix milliseconds, 0 for never
+	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
+	readerWaited atomic.Bool  // the reader was blocked since the last sweep
+}
+
+func newTokenExpiry(expires time.Time, room wire.RoomID) *tokenExpiry {
+	t := &tokenExpiry{room: room}
+	t.set(expires)
+	return t
+}
+
+func (t *tokenExpiry) set(expires time.Time) {
+	if expires.IsZero() {
+		t.expires.Store(0)
+		return
+	}
+	t.expires.Store(expires.UnixMilli())
+}
+
+// check runs once per ping interval. It pings a silent client, and disconnects one that has missed its pings, reads too slowly, or has
+// an expired token.
+func (c *client) check(now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
-	c.announceNodes()
-	if !s.deps.Load.IsBusy() { // a later sweep catches up
+	c.transport.announceNodes()
+	if !c.srv.deps.Load.IsBusy() { // a later sweep catches up
 		c.session.Sweep()
 		c.measure()
 	}
-	if c.midMessage.Swap(false) {
+	wasMidMessage := c.midMessage.Swap(false)
+	if wasMidMessage {
 		_ = c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
 	}
 	if c.pc.Pending() > 0 {
 		c.Flush() // disconnects a slow client even without new messages
 	}
-	if !c.readState.CompareAndSwap(readerActive, readerSilent) && c.readState.Load() == readerSilent {
-		s.handleSilence(c)
-		return
+	step := c.live.sweep(c.pc.Pending() > 0)
+	if step == doPing {
+		c.srv.counters.Pings.Add(1)
 	}
-	c.missedPings = 0
+	c.carryOut(step)
 }
 
-// handleSilence pings or disconnects a client that has sent nothing for a whole ping interval.
-func (s *Server) handleSilence(c *client) {
-	if c.keepAliveOnly {
-		return
-	}
-	if c.pc.Pending() > 0 { // a ping would queue behind these bytes; Stall and MaxDelay detect a dead client instead
-		c.missedPings = 0
-		return
-	}
-	if c.missedPings++; c.missedPings > 2 {
+// probe is called by the probeQueue.
+func (c *client) probe() {
+	defer c.closeOnPanic()
+	step := c.live.probe()
+	c.carryOut(step)
+}
+
+func (c *client) carryOut(step livenessStep) {
+	switch step {
+	case doPing:
+		c.live.notePing(time.Since(c.srv.created))
+		c.queue(c.transport.appendPing)
+		c.Flush()
+	case doReport:
+		c.live.reportSilence(time.Since(c.srv.created), c.transport.isNative(), c.session)
+	case doClose:
 		c.closeWithLabel(wire.CodeGoingAway, "No answer to pings", labelIdle)
+	}
+}
+
+// handlePong is called by the reader for the answer to a ping.
+func (c *client) handlePong() {
+	measureAgain := c.live.notePong(time.Since(c.srv.created), c.session)
+	if measureAgain {
+		c.measureIfCheap()
+	}
+}
+
+// startMeasuring is called once the client has joined.
+func (c *client) startMeasuring() {
+	c.live.queueable.Store(c.srv.cfg.MeasureRoundTrips && !c.live.keepAliveOnly)
+	c.measureIfCheap()
+}
+
+// measureSoon is called for each message in either direction.
+func (c *client) measureSoon() {
+	if c.live.queueable.Load() {
+		c.srv.probes.add(c)
+	}
+}
+
+// measureIfCheap is like measureSoon, for a client that may be idle.
+func (c *client) measureIfCheap() {
+	if c.srv.probes.length.Load() < maxIdleProbes {
+		c.measureSoon()
+	}
+}
+
+// checkExpiry warns the client when its token has less than a minute left, and closes the connection once the token has
+// expired.
+func (c *client) checkExpiry(now time.Time) {
+	if c.expiry == nil {
 		return
 	}
-	s.counters.Pings.Add(1)
-	c.ping()
+	expires := c.expiry.expires.Load()
+	left := expires - now.UnixMilli()
+	waited := c.expiry.readerWaited.Swap(false)
+	if expires == 0 { // the token never expires
+		return
+	}
+	switch {
+	case left <= 0 && waited: // the client may have sent a new token that the reader has not reached
+		c.Close(wire.CodeTryLater, "The token expired while the client's messages were waiting")
+	case left <= 0:
+		c.Close(wire.CodeTokenExpired, "")
+	case left < time.Minute.Milliseconds() && c.expiry.warnedExpiry != expires:
+		c.expiry.warnedExpiry = expires
+		c.transport.queueControl(wire.Frame{Type: wire.Token, Size: uint32((left + 999) / 1000)})
+		c.Flush()
+	}
 }

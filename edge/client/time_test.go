@@ -37,12 +37,12 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 			synctest.Wait()
 		}
 		c, s := w.joinD(origin)
-		testenv.WaitFor(t, "the reader waits for input", func() bool { return s.Out.(*client).readState.Load() == readerActive })
+		testenv.WaitFor(t, "the reader waits for input", func() bool { return s.Out.(*client).live.reader.Load() == readerActive })
 		awaitSweep() // the join counts as activity
 		awaitSweep()
 		c.expect(0x89, "")
 		c.send(0x8a, "") // reply with a pong
-		testenv.WaitFor(t, "the pong is noted", func() bool { return s.Out.(*client).readState.Load() == readerActive })
+		testenv.WaitFor(t, "the pong is noted", func() bool { return s.Out.(*client).live.reader.Load() == readerActive })
 		awaitSweep()
 		awaitSweep()
 		c.expect(0x89, "")
@@ -82,7 +82,7 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 		w.sweepAll(time.Now())
 	}
 	close(hold)
-	testenv.WaitFor(t, "it reads again", func() bool { return s.Out.(*client).readState.Load() == readerActive })
+	testenv.WaitFor(t, "it reads again", func() bool { return s.Out.(*client).live.reader.Load() == readerActive })
 	s.Out.Deliver([]byte("alive"), false)
 	s.Out.Flush()
 	c.expect(0x82, "alive")
@@ -321,7 +321,7 @@ func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
 	w := newFixture(t)
 	near, _ := net.Pipe()
 	broken := &client{srv: w.srv, pc: pipe.NewConn(near, pipe.Options{})} // the nil Writer causes a panic
-	w.srv.checkClient(broken, time.Now())
+	broken.check(time.Now())
 	if broken.pc.Err() == nil {
 		t.Error("its connection is open")
 	}

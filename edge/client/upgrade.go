@@ -99,7 +99,7 @@ func (u *upgradeRouter) serveConnect(ctx context.Context, app wire.AppID) {
 	u.serveWebSocket(ctx, app, subprotocol, func(hs *handshake, t *legacyWS) {
 		// Only browsers, which send an Origin header, are pinged. The WebSocket libraries of old game engines would pass
 		// pings to the application.
-		hs.c.keepAliveOnly = !isBrowser
+		hs.c.live.keepAliveOnly = !isBrowser
 		t.joinAck = revisionDJoinAck
 		join := &hathoraJoin{joiner: hs, ctx: ctx, transport: t, awaits: connectMessage}
 		hs.onMessage = join.handleMessage

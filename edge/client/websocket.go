@@ -2,6 +2,7 @@ package client
 
 import (
 	"encoding/binary"
+	"fmt"
 	"unicode/utf8"
 
 	"github.com/gobwas/ws"
@@ -75,13 +76,13 @@ func appendClose(dst []byte, code wire.Code, reason string) []byte {
 
 // webSocket reads WebSocket messages and replies to control frames.
 type webSocket struct {
-	c       *client
-	decoder wsDecoder
+	c       *client   // never nil
+	decoder wsDecoder // owned by the reader; writers read only its field deflate
 }
 
 // observePong ignores the pongs that cannot answer a ping of the node. A native client's pings are frames of its own protocol.
 func (s *webSocket) observePong(payload []byte) {
-	if _, isNative := s.c.transport.(*native); !isNative && len(payload) == 0 {
+	if !s.c.transport.isNative() && len(payload) == 0 {
 		s.c.handlePong()
 	}
 }
@@ -94,13 +95,22 @@ func (s *webSocket) handleClose(payload []byte) {
 		return
 	}
 	// An SDK client that leaves sends a Close frame first. Without one, it has given up a stalled connection, and will resume.
-	_, isNative := s.c.transport.(*native)
-	s.c.gaveUp.Store(isNative && len(payload) == 0 && s.c.leaveCode == 0)
+	s.c.gaveUp.Store(s.c.transport.isNative() && len(payload) == 0 && s.c.leaveCode == 0)
 	s.c.closeWithLabel(code, "", labelClient)
+}
+
+// reject is like client.rejectMessage, for a WebSocket message. That of a native client has frames, to which the app's limit applies.
+func (s *webSocket) reject(code wire.Code, limit int) {
+	if s.c.transport.isNative() && code == wire.CodeTooBig {
+		s.c.Close(code, fmt.Sprintf("WebSocket message exceeds the fixed limit of %d bytes; put fewer frames in each", limit))
+		return
+	}
+	s.c.rejectMessage(code, limit)
 }
 
 // legacyWS is the transport of Hathora revisions A to E. Each WebSocket message carries one application message.
 type legacyWS struct {
+	noControl
 	webSocket
 	joinAck []byte // the frame that confirms the join, if any
 }
@@ -117,10 +127,13 @@ func (t *legacyWS) handleMessage(text bool, payload []byte) bool {
 	return t.c.forward(payload)
 }
 
-func (t *legacyWS) partialSize() int             { return cap(t.decoder.part) }
-func (t *legacyWS) release()                     { t.decoder.release() }
-func (t *legacyWS) appendJoined(b []byte) []byte { return append(b, t.joinAck...) }
-func (t *legacyWS) appendPing(b []byte) []byte   { return websocket.AppendHeader(b, ws.OpPing, 0) }
+func (t *legacyWS) isWebSocket() bool             { return true }
+func (t *legacyWS) observeControl(wsMessage) bool { return false }
+func (t *legacyWS) defersClose() bool             { return false }
+func (t *legacyWS) partialSize() int              { return cap(t.decoder.part) }
+func (t *legacyWS) release()                      { t.decoder.release() }
+func (t *legacyWS) appendJoined(b []byte) []byte  { return append(b, t.joinAck...) }
+func (t *legacyWS) appendPing(b []byte) []byte    { return websocket.AppendHeader(b, ws.OpPing, 0) }
 
 func (t *legacyWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
 	return t.appendData(b, ws.OpBinary, payload, m)

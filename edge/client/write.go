@@ -34,16 +34,35 @@ func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.By
 func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
 	c.measureSoon()
 	b := c.w.Acquire()
-	switch {
-	case c.closed.Load() != nil:
-	case unreliable && c.sendDatagram(payload):
-	case unreliable && c.pc.Simulated().LosesMessage():
-	case unreliable && (len(b)+c.pc.Pending() > unreliableDropThreshold || c.wouldBeStale(len(payload))):
-		c.srv.counters.DroppedFull.Add(1)
-	default:
+	usesStream := c.closed.Load() == nil
+	if usesStream && unreliable {
+		usesStream = c.offerUnreliable(payload, len(b))
+	}
+	if usesStream {
 		b = c.transport.appendMessage(b, payload, m, unreliable)
 	}
 	c.w.Release(b)
+}
+
+// offerUnreliable sends an unreliable message as a datagram, drops it, or leaves it to the stream. queued is the size of the Writer's
+// buffer, whose lock the caller holds.
+func (c *client) offerUnreliable(payload []byte, queued int) (usesStream bool) {
+	sent := c.transport.sendDatagram(payload)
+	if sent {
+		return false
+	}
+	lost := c.pc.Simulated().LosesMessage()
+	if lost {
+		return false
+	}
+	dropped := queued+c.pc.Pending() > unreliableDropThreshold
+	if !dropped {
+		dropped = c.wouldBeStale(len(payload))
+	}
+	if dropped {
+		c.srv.counters.DroppedFull.Add(1)
+	}
+	return !dropped
 }
 
 // wouldBeStale reports whether an unreliable message would wait too long in the kernel. The caller holds the Writer's lock.
@@ -128,54 +147,51 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 
 // Flush writes the queued frames. It ignores errors, because the reader also detects a failed connection.
 func (c *client) Flush() {
-	if n, ok := c.transport.(*native); ok {
-		n.lateAck.noteFlush(n.acked.Load())
-		if n.flushDatagrams != nil {
-			n.flushDatagrams()
-		}
-	}
+	c.transport.beforeFlush()
 	_ = c.w.Flush()
+}
+
+func (n *native) beforeFlush() {
+	n.lateAck.noteFlush(n.acked.Load())
+	if n.flushDatagrams != nil {
+		n.flushDatagrams()
+	}
 }
 
 func (c *client) Queued() int { return c.w.Queued() }
 
 func (c *client) Registered() { c.queue(c.transport.appendJoined) }
 
+func (c *client) Acked(seq uint64) (mustFlush bool) { return c.transport.acknowledge(seq) }
+
 func (c *client) Lost(from, to uint64) {
-	c.queueControl(wire.Frame{Type: wire.Lost, Index: from, Seq: to})
+	c.transport.queueControl(wire.Frame{Type: wire.Lost, Index: from, Seq: to})
 }
 
 func (c *client) Gap(from, next uint64) {
-	c.queueControl(wire.Frame{Type: wire.Gap, Index: from, Seq: next})
+	c.transport.queueControl(wire.Frame{Type: wire.Gap, Index: from, Seq: next})
 }
 
-func (c *client) RequestAck() { c.queueControl(wire.Frame{Type: wire.Heartbeat}) }
+func (c *client) RequestAck() { c.transport.queueControl(wire.Frame{Type: wire.Heartbeat}) }
 
 func (c *client) Charge(n int) { c.pc.Charge(n) }
 
-// Repeat rewinds the reader even if the client is closed, because the reader may still hold later messages.
-func (c *client) Repeat(next uint64) {
-	if n, ok := c.transport.(*native); ok {
-		n.repeatFrom.Store(next)
-	}
-	c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})
+func (c *client) Repeat(next uint64) { c.transport.requestRepeat(next) }
+
+func (c *client) RepeatPending() bool { return c.transport.repeatPending() }
+
+func (c *client) ReportWait(reason wire.WaitReason) (queued bool) {
+	return c.transport.reportWait(reason)
 }
 
-func (c *client) RepeatPending() bool {
-	n, ok := c.transport.(*native)
-	return ok && n.repeatFrom.Load() != 0
+func (c *client) sendGoAway() {
+	c.transport.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
+	c.Flush()
 }
 
 func (c *client) Heartbeat() error {
 	c.RequestAck()
 	return c.w.Flush()
-}
-
-// queueControl queues a control frame for a native client. It does nothing for legacy clients.
-func (c *client) queueControl(f wire.Frame) {
-	if n, ok := c.transport.(*native); ok {
-		c.queue(func(b []byte) []byte { return n.appendControl(b, f) })
-	}
 }
 
 // queue calls add to append frames to the client's write buffer, unless the client is closed. The callback runs under the
@@ -186,6 +202,29 @@ func (c *client) queue(add func(b []byte) []byte) {
 		b = add(b)
 	}
 	c.w.Release(b)
+}
+
+func (n *native) queueControl(f wire.Frame) {
+	n.c.queue(func(b []byte) []byte { return n.appendControl(b, f) })
+}
+
+// requestRepeat rewinds the reader even if the client is closed, because the reader may still have later messages.
+func (n *native) requestRepeat(next uint64) {
+	n.repeatFrom.Store(next)
+	n.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})
+}
+
+func (n *native) repeatPending() bool { return n.repeatFrom.Load() != 0 }
+
+func (n *native) reportWait(reason wire.WaitReason) (queued bool) {
+	if !n.hasFeature(wire.FeatureWaiting) {
+		return false
+	}
+	n.c.queue(func(b []byte) []byte {
+		n.waitReason = reason
+		return n.appendControl(b, wire.Frame{Type: wire.Heartbeat})
+	})
+	return true
 }
 
 // appendControl appends a control frame. For a Heartbeat frame, it also fills in the sequence number.

@@ -17,5 +17,5 @@ var graceMutants = []mutant{
 	{"an older peer gets no round trips", "tunnel/room.go", "r.m.sendsRoundTrips && ", "", "tunnel", "RoundTrip"},
 	{"a backend must offer round trips", "tunnel/native.go", "hello.Features&wire.FeatureRoundTrips != 0", "true", "tunnel", "RoundTrip"},
 	{"an older node gets no round trips", "edge/bridge/outbound.go", "peer.Level >= placement.RoundTripsLevel", "true", "edge", "RoundTrip"},
-	{"pings for round trips are bounded", "edge/client/roundtrip.go", " && len(due) < limit", "", "edge/client", "ProbesAreBounded"},
+	{"pings for round trips are bounded", "edge/client/probes.go", " && len(due) < limit", "", "edge/client", "ProbesAreBounded"},
 }

@@ -7,11 +7,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// sendDatagram sends an unreliable message as a datagram, under the Writer's lock. It returns false if the message must use the
-// stream instead.
-func (c *client) sendDatagram(payload []byte) bool {
-	n, ok := c.transport.(*native)
-	if !ok || n.writeDatagram == nil || len(payload) > wire.MaxDatagram {
+// This file carries a native client's unreliable messages as datagrams, beside the stream of QUIC, WebTransport or UDP.
+
+func (n *native) sendDatagram(payload []byte) bool {
+	if n.writeDatagram == nil || len(payload) > wire.MaxDatagram {
 		return false
 	}
 	f := n.nextDataFrame(true)
@@ -37,8 +36,7 @@ func (n *native) receiveDatagram(datagram []byte) Flusher {
 	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closed.Load() != nil || !n.acceptUnreliableSeq(f.Seq) {
 		return nil
 	}
-	c.readState.CompareAndSwap(readerSilent, readerActive)
-	c.rtt.noteInput()
+	c.live.noteDatagram()
 	if c.rateLimited && !n.datagramThrottle.AllowDatagram(c.srv.cfg.rates(), time.Now(), len(datagram)) {
 		c.srv.counters.Throttled.Add(1)
 		return nil

@@ -1,0 +1,171 @@
+package client
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// maxMissedPings is the number of ping intervals for which a client may leave its pings unanswered.
+	maxMissedPings = 2
+	// minSilence is how long a ping must have been unanswered, without any other input, for its client to count as silent.
+	minSilence = 1500 * time.Millisecond
+	// minChangeMicros keeps the jitter of fast connections from the backend.
+	minChangeMicros = 2000
+)
+
+// The values of liveness.reader.
+const (
+	readerSilent = iota // the reader has received nothing since the last sweep
+	readerActive        // the reader has received input since the last sweep, and is waiting for more
+	readerBusy          // the reader is handling input, so it would see the answer to a ping late
+)
+
+// livenessStep is what liveness asks its client to do.
+type livenessStep uint8
+
+const (
+	doNothing livenessStep = iota
+	doPing                 // call notePing, and send a ping
+	doReport               // call reportSilence
+	doClose                // the client has missed its pings
+)
+
+// roundTripObserver learns the round trip of a client, in microseconds, or wire.RoundTripSilent.
+type roundTripObserver interface{ RoundTripChanged(micros uint32) }
+
+// liveness decides when a client gets a ping and when it counts as gone, and measures its round trip from the answers, as the SDKs do.
+// A transport's own estimate includes the time for which the client delays its acknowledgements, and ends at a proxy.
+//
+// It has no clock. Its times are positive durations since an origin of the caller's choice, and its round trips are microseconds.
+type liveness struct {
+	pingedAt  atomic.Int64  // when the oldest unanswered ping was sent; 0 if there is none
+	current   atomic.Uint32 // the lower of the last two samples, so that one late answer does not count; 0 before the first
+	reader    atomic.Uint32 // readerSilent, readerActive or readerBusy; only sweep sets the first
+	heard     atomic.Bool   // input has arrived since the unanswered ping, or since the last probe
+	queueable atomic.Bool   // the client has joined, answers pings, and is not in the probeQueue
+
+	mu       sync.Mutex // guards the next two fields, and orders the reports to the observer
+	previous uint32     // the last sample; 0 before the first
+	reported uint32     // what the observer has last learned; 0 if nothing
+
+	keepAliveOnly bool  // TCP's keepalive replaces the pings; does not change once the client has joined
+	missedPings   uint8 // the sweeps in a row that have found the client silent; owned by the sweep
+}
+
+// noteBusy is called by the reader before it handles input or ends.
+func (l *liveness) noteBusy() { l.reader.Store(readerBusy) }
+
+// noteWaiting is called by the reader before it waits for more input.
+func (l *liveness) noteWaiting() { l.reader.Store(readerActive) }
+
+// noteInput is called for all input, because an answer may be waiting behind a long upload.
+func (l *liveness) noteInput() {
+	if l.awaitsPong() {
+		l.heard.Store(true)
+	}
+}
+
+// noteDatagram is called for input that does not pass the reader.
+func (l *liveness) noteDatagram() {
+	l.reader.CompareAndSwap(readerSilent, readerActive)
+	l.noteInput()
+}
+
+func (l *liveness) awaitsPong() bool { return l.pingedAt.Load() != 0 }
+
+// sweep is called once per ping interval. It pings a client that has sent nothing for a whole one, and gives up after maxMissedPings.
+// hasUnsent means that a ping would queue behind other bytes, in which case Config.Stall and Config.MaxDelay detect a dead client.
+func (l *liveness) sweep(hasUnsent bool) livenessStep {
+	wasActive := l.reader.CompareAndSwap(readerActive, readerSilent)
+	isSilent := !wasActive && l.reader.Load() == readerSilent
+	if !isSilent || l.keepAliveOnly || hasUnsent {
+		l.missedPings = 0
+		return doNothing
+	}
+	l.missedPings++
+	if l.missedPings > maxMissedPings {
+		return doClose
+	}
+	return doPing
+}
+
+// probe is called when the client's turn in the probeQueue has come.
+func (l *liveness) probe() livenessStep {
+	l.queueable.Store(true)
+	if l.reader.Load() == readerBusy {
+		return doNothing
+	}
+	if !l.awaitsPong() {
+		return doPing
+	}
+	heard := l.heard.Swap(false)
+	if heard {
+		return doNothing
+	}
+	return doReport
+}
+
+// notePing must precede each ping.
+func (l *liveness) notePing(now time.Duration) {
+	l.heard.Store(false)
+	l.pingedAt.CompareAndSwap(0, int64(now))
+}
+
+// notePong takes a sample from the answer to a ping. It reports whether the sample has risen so much that the next one should follow
+// soon, even if the client is idle by then.
+func (l *liveness) notePong(now time.Duration, to roundTripObserver) (measureAgain bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	pingedAt := time.Duration(l.pingedAt.Swap(0))
+	if pingedAt == 0 {
+		return false
+	}
+	sample := uint32(min(max((now-pingedAt).Microseconds(), 1), wire.RoundTripSilent-1))
+	before := l.current.Load()
+	changed := l.add(sample)
+	if changed {
+		to.RoundTripChanged(l.reported)
+	}
+	return sample/2 > before+minChangeMicros
+}
+
+// reportSilence tells of a client that has stopped answering. The connection stays, because the client may only be busy. A client that
+// has never answered counts only if its protocol says that it must.
+func (l *liveness) reportSilence(now time.Duration, mustAnswer bool, to roundTripObserver) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	answersPings := mustAnswer || l.reported != 0
+	isOverdue := l.awaitsPong() && now-time.Duration(l.pingedAt.Load()) >= minSilence
+	if answersPings && isOverdue && l.reported != wire.RoundTripSilent {
+		l.reported = wire.RoundTripSilent
+		to.RoundTripChanged(l.reported)
+	}
+}
+
+// add records a sample, and reports whether the backend must learn the result: the first, or one that differs by a tenth. The
+// caller holds the lock.
+func (l *liveness) add(sample uint32) (changed bool) {
+	current := sample
+	if l.previous != 0 {
+		current = min(sample, l.previous)
+	}
+	l.previous = sample
+	l.current.Store(current)
+	if l.reported != 0 && l.reported != wire.RoundTripSilent && max(current, l.reported)-min(current, l.reported) < max(minChangeMicros, l.reported/10) {
+		return false
+	}
+	l.reported = current
+	return true
+}
+
+// roundTripOr returns the measured round trip, or else the transport's estimate.
+func (l *liveness) roundTripOr(estimate time.Duration) time.Duration {
+	if micros := l.current.Load(); micros != 0 {
+		return time.Duration(micros) * time.Microsecond
+	}
+	return estimate
+}

@@ -1,0 +1,86 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+const (
+	// probeStep is the time between two batches of pings, and probeDelaySteps the number of steps for which a client waits.
+	probeStep       = 125 * time.Millisecond
+	probeDelaySteps = 16
+	// probesPerStep bounds the cost of measuring. With more active clients, each is measured less often.
+	probesPerStep = 250
+	// busyProbesPerStep applies instead while the node is busy, because a ping costs as much as a message and its reply.
+	busyProbesPerStep = 10
+	// maxIdleProbes is the length of the queue from which it takes no idle clients.
+	maxIdleProbes = 200
+)
+
+// probeQueue lists the clients that get a ping for their round trip soon, oldest first. Traffic adds a client, so idle ones cost no work. The
+// clients are linked to each other, because the message path must not allocate.
+type probeQueue struct {
+	length atomic.Int32 // changes under mu
+
+	mu         sync.Mutex // guards the fields below, and the clients' nextProbe and probeDue
+	head, tail *client    // both nil if the queue is empty
+	step       uint32     // the calls of advance so far; may wrap
+}
+
+func (q *probeQueue) add(c *client) {
+	wasQueueable := c.live.queueable.CompareAndSwap(true, false)
+	if !wasQueueable {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	c.probeDue = q.step + probeDelaySteps
+	if q.head == nil {
+		q.head = c
+	} else {
+		q.tail.nextProbe = c
+	}
+	q.tail = c
+	q.length.Add(1)
+}
+
+// advance ends a step, and appends up to limit open clients that are due to due.
+func (q *probeQueue) advance(due []*client, limit int) []*client {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.step++
+	for q.head != nil && int32(q.step-q.head.probeDue) >= 0 && len(due) < limit {
+		c := q.head
+		q.head = c.nextProbe
+		c.nextProbe = nil
+		q.length.Add(-1)
+		if c.isOpen() {
+			due = append(due, c)
+		}
+	}
+	if q.head == nil {
+		q.tail = nil
+	}
+	return due
+}
+
+// run pings the clients of the queue until ctx ends.
+func (q *probeQueue) run(ctx context.Context, load *admission.Monitor) {
+	var due []*client
+	for chans.Sleep(ctx, probeStep) {
+		limit := probesPerStep
+		if load.IsBusy() {
+			limit = busyProbesPerStep
+		}
+		due = q.advance(due[:0], limit)
+		for _, c := range due {
+			c.probe()
+		}
+		clear(due)
+	}
+}

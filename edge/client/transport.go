@@ -1,0 +1,83 @@
+package client
+
+import (
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// transport encodes and decodes one client protocol.
+//
+// The append methods run while the client's Writer is locked. They must not block or call any Writer method except Append.
+type transport interface {
+	nativeControl
+
+	// isWebSocket reports whether the protocol runs inside a WebSocket.
+	isWebSocket() bool
+
+	// read handles the complete messages in b and returns the number of bytes consumed. If ok is false, the caller must stop
+	// reading. Otherwise it must buffer at least need bytes before the next call. Until the client has joined, read passes
+	// messages to the handshake. Only the reader calls it.
+	read(b []byte) (used, need int, ok bool)
+	// partialSize returns the capacity of the reassembly buffers. Only the reader calls it.
+	partialSize() int
+	// observeControl is called by the reader for each control frame of a WebSocket. The reader replies to the frame afterwards, unless
+	// the reply is postponed.
+	observeControl(in wsMessage) (postponed bool)
+
+	// appendJoined appends the confirmation that the client has joined.
+	appendJoined(b []byte) []byte
+	// appendMessage appends one message. If m is not nil, payload is m.Bytes() and need not be copied.
+	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
+	// appendPing appends a frame that the client must reply to, if the protocol has pings.
+	appendPing(b []byte) []byte
+	// appendClose appends a close frame, if the protocol has close frames.
+	appendClose(b []byte, code wire.Code, reason string) []byte
+	// defersClose reports whether the transport still has frames to send, and will then close the connection itself. The caller holds the
+	// Writer's lock.
+	defersClose() bool
+
+	// release stops timers and recycles buffers after the connection has closed.
+	release()
+}
+
+// nativeControl is what only the native protocol can do. Any goroutine may call its methods, without the Writer's lock unless they say so.
+type nativeControl interface {
+	// isNative reports whether the client speaks the native protocol.
+	isNative() bool
+	// hasFeature reports whether both ends have offered a feature.
+	hasFeature(wire.Features) bool
+	// queueControl queues a control frame.
+	queueControl(wire.Frame)
+	// acknowledge implements Out.Acked.
+	acknowledge(seq uint64) (mustFlush bool)
+	// requestRepeat implements Out.Repeat.
+	requestRepeat(next uint64)
+	// repeatPending implements Out.RepeatPending.
+	repeatPending() bool
+	// reportWait implements WaitReporter.
+	reportWait(wire.WaitReason) (queued bool)
+	// announceNodes sends the addresses of the cluster's nodes, if the client has asked for them and they have changed.
+	announceNodes()
+	// beforeFlush must precede each write of the queued frames.
+	beforeFlush()
+	// sendDatagram sends an unreliable message as a datagram, and returns false if it must use the stream instead. The caller holds the
+	// Writer's lock.
+	sendDatagram(payload []byte) bool
+	// appendSignOfLife appends a frame that causes no reply. The caller holds the Writer's lock.
+	appendSignOfLife(b []byte) []byte
+}
+
+// noControl is the nativeControl of all other protocols. It has no size, if it is not the last field.
+type noControl struct{}
+
+func (noControl) isNative() bool                   { return false }
+func (noControl) hasFeature(wire.Features) bool    { return false }
+func (noControl) queueControl(wire.Frame)          {}
+func (noControl) acknowledge(uint64) bool          { return false }
+func (noControl) requestRepeat(uint64)             {}
+func (noControl) repeatPending() bool              { return false }
+func (noControl) reportWait(wire.WaitReason) bool  { return false }
+func (noControl) announceNodes()                   {}
+func (noControl) beforeFlush()                     {}
+func (noControl) sendDatagram([]byte) bool         { return false }
+func (noControl) appendSignOfLife(b []byte) []byte { return b }
