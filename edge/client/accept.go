@@ -77,7 +77,8 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 		}
 	}
 	overdue := overdueConns{arrived: make(chan struct{}, 1), onDrop: s.noteBacklogDrop}
-	defer overdue.serve(ctx, start)()
+	stopOverdue := overdue.serve(ctx, start)
+	defer stopOverdue()
 	for wait := time.Duration(0); ; {
 		nc, err := ln.Accept()
 		switch {
@@ -96,7 +97,8 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 			continue
 		}
 		wait = 0
-		if !overdue.take(nc) {
+		isOverdue := overdue.take(nc)
+		if !isOverdue {
 			start(nc)
 		}
 	}
@@ -147,13 +149,13 @@ func (s *Server) noteBacklogDrop() {
 	s.shedWarning.Warn("closed a connection that had waited too long to be accepted; add nodes or processors")
 }
 
-// overdueConns holds the connections of a listener that has fallen behind. They have no goroutine.
+// overdueConns keeps the connections of a listener that has fallen behind. They have no goroutine.
 type overdueConns struct {
-	arrived chan struct{}
-	onDrop  func()
+	arrived chan struct{} // wakes the goroutine of serve
+	onDrop  func()        // is called for each connection that is closed unserved, except at the stop
 
 	mu    sync.Mutex
-	conns []net.Conn // oldest first
+	conns []net.Conn // oldest first, at most maxOverdue; guarded by mu
 }
 
 // take keeps nc if it has waited for long, or if others still do.
@@ -174,8 +176,8 @@ func (o *overdueConns) take(nc net.Conn) bool {
 	return true
 }
 
-// newest returns nil if no connection waits.
-func (o *overdueConns) newest() net.Conn {
+// takeNewest returns nil if no connection waits.
+func (o *overdueConns) takeNewest() net.Conn {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.conns) == 0 {
@@ -194,7 +196,8 @@ func (o *overdueConns) serve(ctx context.Context, start func(net.Conn)) (stop fu
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for ctx.Err() == nil {
-			if nc := o.newest(); nc == nil {
+			nc := o.takeNewest()
+			if nc == nil {
 				chans.Wait(ctx, o.arrived)
 			} else if info := tcpInfoOf(nc); info.Closing && info.LastDataSent >= giveUpAfter {
 				_ = nc.Close()
@@ -207,7 +210,11 @@ func (o *overdueConns) serve(ctx context.Context, start func(net.Conn)) (stop fu
 	return func() {
 		cancel()
 		serving.Wait()
-		for nc := o.newest(); nc != nil; nc = o.newest() {
+		for {
+			nc := o.takeNewest()
+			if nc == nil {
+				return
+			}
 			_ = nc.Close()
 		}
 	}

@@ -60,7 +60,7 @@ func TestHandshakeWaitsForASlot(t *testing.T) {
 }
 
 // A slot that is not released would be replaced after a while, so the fake clock must stand still.
-func TestStalledHandshakeHoldsNoSlot(t *testing.T) {
+func TestSilentHandshakeKeepsNoSlot(t *testing.T) {
 	for name, input := range map[string]string{
 		"silent": "", "within TLS": "\x16\x03\x01\x02\x00\x01", "within its head": "GET / HTTP/1.1\r\n", "refused": "GET /a/b HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n",
 		"within a body": "POST /login HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n",

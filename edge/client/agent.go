@@ -22,7 +22,7 @@ type Ender interface {
 // agentOut passes close codes and reasons between a client and the agent, without the node's defaults.
 type agentOut struct {
 	*client
-	t *agentWS
+	t *agentWS // the client's transport
 }
 
 // Close and Kick leave the client as the cause once it has sent its close frame.
@@ -62,7 +62,7 @@ func (o agentOut) Ending() (code wire.Code, reason string) {
 // [wire.AgentTransport].
 type agentWS struct {
 	legacyWS
-	exactClose  atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame
+	exactClose  atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame, whichever came first; nil before
 	unanswered  atomic.Int32                 // pings to the client that await their pong
 	ownPings    atomic.Int32                 // the node's own pings that await their pong
 	awaitsClose atomic.Bool                  // the client has sent its close frame; set after client.leaveCode
@@ -84,7 +84,8 @@ func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason})
 			return t.passClose(in.payload)
 		}
-	case t.unmarked:
+	case t.unmarked: // the backend takes no control messages
+		return false
 	case in.op == ws.OpPong && len(in.payload) == 0 && t.ownPings.Load() > 0:
 		t.ownPings.Add(-1)
 	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
@@ -104,12 +105,14 @@ func (t *agentWS) appendPing(b []byte) []byte {
 
 func (t *agentWS) appendClose(b []byte, code wire.Code, reason string) []byte {
 	if t.unswitched {
-		if b = t.c.hs.socket.appendRefusal(b, code, reason); !t.c.hs.socket.atAgent {
+		b = t.c.hs.socket.appendRefusal(b, code, reason)
+		if !t.c.hs.socket.atAgent {
 			return b
 		}
 	}
 	if exact := t.exactClose.Load(); exact != nil {
-		code, reason = exact.code, exact.reason
+		code = exact.code
+		reason = exact.reason
 	}
 	if code == wire.CodeNoStatus {
 		return appendMessage(b, ws.OpClose, "")
@@ -130,16 +133,22 @@ type AgentAwaiter interface {
 	AwaitAgent() bool
 }
 
-func (t *agentWS) reachesAgent() bool {
+func (t *agentWS) awaitAgent() bool {
 	session, ok := t.c.session.(AgentAwaiter)
-	return ok && session.AwaitAgent()
+	if !ok {
+		return false
+	}
+	return session.AwaitAgent()
 }
 
 func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 	t.c.throttle.Frames++
-	if limit := int(t.c.maxMessage); len(payload) > limit && !t.reachesAgent() {
-		t.c.rejectMessage(wire.CodeTooBig, limit)
-		return false
+	if limit := int(t.c.maxMessage); len(payload) > limit {
+		isAgent := t.awaitAgent()
+		if !isAgent {
+			t.c.rejectMessage(wire.CodeTooBig, limit)
+			return false
+		}
 	}
 	if text || t.unmarked {
 		return t.c.forward(payload)
@@ -164,7 +173,8 @@ func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bo
 	if t.unmarked && !utf8.Valid(payload) {
 		op = ws.OpBinary
 	} else if message, isBinary := wire.CutBinaryMarker(payload); isBinary {
-		op, payload = ws.OpBinary, message
+		op = ws.OpBinary
+		payload = message
 	}
 	return t.appendData(b, op, payload, m)
 }
@@ -186,7 +196,11 @@ func (t *agentWS) passClose(payload []byte) bool {
 	c.leaveCode = closeReplyCode(payload)
 	t.awaitsClose.Store(true)
 	session, ok := c.session.(ClosePasser)
-	if !ok || !session.PassClose(payload) {
+	if !ok {
+		return false
+	}
+	passed := session.PassClose(payload)
+	if !passed {
 		return false
 	}
 	c.sessionNeedsFlush = true

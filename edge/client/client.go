@@ -59,7 +59,7 @@ type client struct {
 	measured   measured                     // the traffic that the recorder already has
 }
 
-// closeDetails records why the server closed a connection.
+// closeDetails records why the server closed a connection. It does not change once it is in client.closed.
 type closeDetails struct {
 	code   wire.Code
 	reason string
@@ -135,7 +135,8 @@ func (c *client) closeWithLabel(code wire.Code, reason, label string) {
 func (c *client) close(details *closeDetails) {
 	details.reason = cmp.Or(details.reason, details.code.Reason())
 	b := c.w.Acquire()
-	if !c.closed.CompareAndSwap(nil, details) {
+	isFirst := c.closed.CompareAndSwap(nil, details)
+	if !isFirst {
 		c.w.Release(b)
 		return
 	}

@@ -24,22 +24,30 @@ func (n *native) sendDatagram(payload []byte) bool {
 	return true
 }
 
-// receiveDatagram queues a datagram that holds exactly one unreliable Data frame. It drops datagrams that are invalid, out
+// receiveDatagram queues a datagram that has exactly one unreliable Data frame. It drops datagrams that are invalid, out
 // of order or over the rate limit, and leaves the connection open.
 func (n *native) receiveDatagram(datagram []byte) Flusher {
 	c := n.c
 	defer c.closeOnPanic()
 	var f wire.Frame
-	if size, err := f.DecodeFirst(datagram); err != nil || size == 0 || size != len(datagram) {
+	size, err := f.DecodeFirst(datagram)
+	if err != nil || size == 0 || size != len(datagram) {
 		return nil
 	}
-	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closed.Load() != nil || !n.acceptUnreliableSeq(f.Seq) {
+	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closed.Load() != nil {
+		return nil
+	}
+	isNewest := n.acceptUnreliableSeq(f.Seq)
+	if !isNewest {
 		return nil
 	}
 	c.live.noteDatagram()
-	if c.rateLimited && !n.datagramThrottle.AllowDatagram(c.srv.cfg.rates(), time.Now(), len(datagram)) {
-		c.srv.counters.Throttled.Add(1)
-		return nil
+	if c.rateLimited {
+		allowed := n.datagramThrottle.AllowDatagram(c.srv.cfg.rates(), time.Now(), len(datagram))
+		if !allowed {
+			c.srv.counters.Throttled.Add(1)
+			return nil
+		}
 	}
 	return c.session.QueueDatagram(f.Payload)
 }
@@ -53,7 +61,8 @@ func (n *native) acceptUnreliableSeq(seq uint64) bool {
 			n.c.srv.counters.DroppedLate.Add(1)
 			return false
 		}
-		if n.receivedUnreliable.CompareAndSwap(last, seq) {
+		recorded := n.receivedUnreliable.CompareAndSwap(last, seq)
+		if recorded {
 			n.c.measureSoon()
 			return true
 		}

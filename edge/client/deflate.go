@@ -43,7 +43,8 @@ func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte,
 
 // appendDeflated appends one compressed message.
 func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *pipe.Shared) []byte {
-	frame.Cache, frame.App = &s.c.srv.deflated, s.c.app
+	frame.Cache = &s.c.srv.deflated
+	frame.App = s.c.app
 	if m != nil && len(m.Bytes()) >= minSharedSize {
 		return s.appendDeflatedLater(b, frame, m)
 	}
@@ -84,16 +85,16 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 		s.reject(wire.CodeTooBig, limit)
 	case errors.Is(err, deflate.ErrCorrupt):
 		c.Close(wire.CodeBadData, "The message has invalid compressed data")
-	case err != nil: // the memory budget has closed the connection
-	case in.op == ws.OpText && !utf8.Valid(out.content):
+	case err == nil && in.op == ws.OpText && !utf8.Valid(out.content):
 		c.Close(wire.CodeBadData, "")
-	default:
+	case err == nil: // after any other error, the memory budget has closed the connection
 		ok = handle(in.op == ws.OpText, out.content)
 	}
 	gained := len(out.content) - len(in.payload)
 	out.release()
 	if ok && c.rateLimited && gained > 0 { // not once for each read, which can inflate to a thousand times its size
-		if wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), gained); wait > 0 {
+		wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), gained)
+		if wait > 0 {
 			c.flushAfterRead(gained)
 			c.pauseReading(wait)
 		}
@@ -103,9 +104,9 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 
 // inflated collects a message, and counts it against the memory budget while it grows.
 type inflated struct {
-	conn    *pipe.Conn
-	content []byte // pooled
-	charged int
+	conn    *pipe.Conn // pays for content
+	content []byte     // pooled
+	charged int        // 0 while content is small
 }
 
 func (m *inflated) Write(p []byte) (int, error) {

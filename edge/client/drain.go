@@ -70,7 +70,11 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 				c.Close(wire.CodeGoingAway, "")
 			}
 		}
-		if len(all)+len(streams) > 0 && spread > 0 && !chans.Sleep(ctx, spread/redirectBatches) {
+		if len(all)+len(streams) == 0 || spread <= 0 {
+			continue
+		}
+		slept := chans.Sleep(ctx, spread/redirectBatches)
+		if !slept {
 			return ctx.Err()
 		}
 	}
@@ -78,7 +82,8 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 		return nil
 	}
 	for end := time.Now().Add(min(spread/2, maxRedirectGrace)); time.Now().Before(end) && slices.ContainsFunc(all, (*client).isOpen); {
-		if !chans.Sleep(ctx, drainPoll) {
+		slept := chans.Sleep(ctx, drainPoll)
+		if !slept {
 			return ctx.Err()
 		}
 	}
@@ -99,7 +104,8 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	}
 	s.requests.RefuseNew()
 	for s.wheel.len() > 0 || s.requests.HasOpen() || s.owesResponses() {
-		if !chans.Sleep(ctx, drainPoll) {
+		slept := chans.Sleep(ctx, drainPoll)
+		if !slept {
 			return ctx.Err()
 		}
 		closeGoingAway(s.wheel.all())
@@ -113,7 +119,8 @@ func (s *Server) AwaitResponses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Linger)
 	defer cancel()
 	for s.owesResponses() {
-		if !chans.Sleep(ctx, drainPoll) {
+		slept := chans.Sleep(ctx, drainPoll)
+		if !slept {
 			return
 		}
 	}

@@ -56,7 +56,9 @@ func (hs *handshake) newAgentClient() *agentWS {
 // join reads the client's request and starts its session. On failure it closes the connection and returns false.
 func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c := hs.c
-	for need, ok := 1, true; ok && hs.request.Out == nil; {
+	need := 1
+	ok := true
+	for ok && hs.request.Out == nil {
 		if _, err := c.rd.Fill(need); err != nil {
 			c.closeWithLabel(wire.CodeGoingAway, "Timed out waiting for the first message", "silent")
 			break
@@ -79,7 +81,8 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 
 // startSession adds the client to its room and starts the reader goroutine. It returns false if the client is rejected.
 func (hs *handshake) startSession(ctx context.Context) bool {
-	c, s := hs.c, hs.srv
+	c := hs.c
+	s := hs.srv
 	if !hs.request.Resumed {
 		refused := hs.refuseNewcomer()
 		if refused {
@@ -149,7 +152,8 @@ func (hs *handshake) recordJoin() {
 
 // refuseNewcomer closes the client if the node is overloaded, and reports whether it has.
 func (hs *handshake) refuseNewcomer() bool {
-	if !hs.srv.deps.Load.RefusesNewcomer() {
+	refuses := hs.srv.deps.Load.RefusesNewcomer()
+	if !refuses {
 		return false
 	}
 	hs.srv.counters.Refused.Add("overload", 1)
@@ -241,7 +245,8 @@ func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom s
 
 // requestAdmittedRoom records the join request of an upgrade that package request has admitted.
 func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out Out) {
-	c, join := hs.c, admitted.Join
+	c := hs.c
+	join := admitted.Join
 	c.app = join.App
 	c.user = join.User
 	c.name = join.Name

@@ -231,7 +231,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	_, slow := w.joinD()
 	c, good := w.joinD()
 	chunk := make([]byte, 256<<10)
-	for range 200 { // 50 MiB is more than the socket buffers and the memory budget can hold
+	for range 200 { // 50 MiB is more than the socket buffers and the memory budget can take
 		slow.Out.Deliver(chunk, false)
 		slow.Out.Flush()
 	}
@@ -246,7 +246,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	c.expect(0x82, "fine")
 }
 
-func TestStalledClientIsCut(t *testing.T) {
+func TestClientThatStopsReadingIsCut(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Stall = 50 * time.Millisecond })
 	_, s := w.joinD()
 	for range 64 {

@@ -66,16 +66,17 @@ func (n *native) acknowledge(seq uint64) (mustFlush bool) {
 
 // ackQueue has the clients that may have an unwritten acknowledgement.
 type ackQueue struct {
-	step atomic.Uint32
-	wake chan struct{}
+	step atomic.Uint32 // the calls of advance so far; may wrap
+	wake chan struct{} // tells run that clients is no longer empty
 
 	mu      sync.Mutex
-	clients []*native
+	clients []*native // those that have been added since the last step; guarded by mu
 }
 
 func (q *ackQueue) add(n *native) {
 	n.lateAck.dueStep.CompareAndSwap(0, max(q.step.Load()+ackSteps, 1))
-	if n.lateAck.queued.Swap(true) {
+	wasQueued := n.lateAck.queued.Swap(true)
+	if wasQueued {
 		return
 	}
 	q.mu.Lock()
@@ -120,5 +121,9 @@ func (n *native) flushAckIfDue(step uint32) (stays bool) {
 		n.c.Flush()
 	}
 	a.queued.Store(false)
-	return a.dueStep.Load() != 0 && !a.queued.Swap(true) // a new acknowledgement may have found the client still queued
+	if a.dueStep.Load() == 0 {
+		return false
+	}
+	wasQueued := a.queued.Swap(true) // a new acknowledgement may have found the client still queued
+	return !wasQueued
 }

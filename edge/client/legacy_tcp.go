@@ -57,7 +57,11 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 			t.c.Close(wire.CodeProtocol, "")
 			return used, 0, false
 		}
-		if kind == hathora.ClientData && !t.c.forward(payload) {
+		if kind != hathora.ClientData {
+			continue
+		}
+		forwarded := t.c.forward(payload)
+		if !forwarded {
 			return used, 0, false
 		}
 	}
@@ -73,7 +77,8 @@ func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 	case n == 0:
 		return 0, len(b) + 1, true
 	}
-	if t.c.app, err = wire.ParseAppID(string(h.App)); err != nil {
+	t.c.app, err = wire.ParseAppID(string(h.App))
+	if err != nil {
 		t.c.Close(wire.CodeBadToken, "")
 		return n, 0, false
 	}

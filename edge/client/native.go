@@ -68,7 +68,8 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	if err == nil && used > 0 {
 		var size int
 		size, err = f.DecodeFirst(b[used:])
-		if used += size; size == 0 {
+		used += size
+		if size == 0 {
 			used = 0
 		}
 	}
@@ -109,7 +110,8 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 
 // handleConnect authenticates the client and builds the join request from its Connect frame.
 func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
-	c, hs := n.c, n.c.hs
+	c := n.c
+	hs := n.c.hs
 	c.room = string(body.Room)
 	if !body.App.IsZero() {
 		if !c.app.IsZero() && c.app != body.App {
@@ -122,7 +124,8 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	if !ok {
 		return
 	}
-	n.resumed, n.expectedSeq = resumed, max(body.Next, 1)
+	n.resumed = resumed
+	n.expectedSeq = max(body.Next, 1)
 	if resumed {
 		n.sent = body.Seen
 	}
@@ -130,8 +133,14 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	c.expiry = newTokenExpiry(admitted.Expires, room)
 	hs.requestRoom(admitted, room, "native")
 	r := &hs.request
-	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
-	r.BackendVersion, r.Seen, r.Resumes = string(body.BackendVersion), n.sent, n.resumes()
+	r.Native = true
+	r.Client = body.Client
+	r.Next = n.expectedSeq
+	r.Resumed = resumed
+	r.Version = string(body.Version)
+	r.BackendVersion = string(body.BackendVersion)
+	r.Seen = n.sent
+	r.Resumes = n.resumes()
 	r.Home = string(body.Region)
 }
 

@@ -68,7 +68,8 @@ func readProxyHeaderV2(r io.Reader) (addr netip.Addr, err error) {
 		return addr, err
 	}
 	const local, proxied = 0x20, 0x21
-	size, left := 0, int64(binary.BigEndian.Uint16(b[2:]))
+	size := 0
+	left := int64(binary.BigEndian.Uint16(b[2:]))
 	switch {
 	case b[0] != local && b[0] != proxied:
 		return addr, errNoProxyHeader
@@ -77,7 +78,7 @@ func readProxyHeaderV2(r io.Reader) (addr netip.Addr, err error) {
 	case b[0] == proxied && b[1]>>4 == 2:
 		size = 16
 	}
-	if left < int64(2*size+4) && size > 0 { // the header must hold two addresses and two ports
+	if left < int64(2*size+4) && size > 0 { // the header must have two addresses and two ports
 		return addr, errNoProxyHeader
 	}
 	if _, err := io.ReadFull(r, b[4:4+size]); err != nil {

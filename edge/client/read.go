@@ -78,7 +78,8 @@ func (c *client) handleBuffered() (need int, ok bool) {
 	c.chargePartial()
 	c.flushAfterRead(used)
 	if c.rateLimited && used > 0 {
-		if wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), used); wait > 0 {
+		wait := c.throttle.Charge(c.srv.cfg.rates(), time.Now(), used)
+		if wait > 0 {
 			c.pauseReading(wait)
 		}
 	}
@@ -93,7 +94,9 @@ func (n *native) read(b []byte) (used, need int, ok bool) {
 		return n.readFrames(b)
 	}
 	if early := n.earlyFrames; early != nil {
-		if n.earlyFrames = nil; !n.handleMessage(false, early) {
+		n.earlyFrames = nil
+		ok = n.handleMessage(false, early)
+		if !ok {
 			return 0, 0, false
 		}
 	}
@@ -155,8 +158,10 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	if len(b) < 2 {
 		return in, 0, 2, 0
 	}
-	op, fin := ws.OpCode(b[0]&0x0f), b[0]&0x80 != 0
-	size, headSize := int(b[1]&0x7f), 6
+	op := ws.OpCode(b[0] & 0x0f)
+	fin := b[0]&0x80 != 0
+	size := int(b[1] & 0x7f)
+	headSize := 6
 	reserved := b[0] & 0x70
 	if f.deflate && (op == ws.OpText || op == ws.OpBinary) {
 		f.compressed = reserved&deflate.CompressedBit != 0
@@ -229,7 +234,8 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 		if !fin {
 			return wsMessage{op: opIncomplete}, 0
 		}
-		op, payload = f.op, f.part
+		op = f.op
+		payload = f.part
 	}
 	if op == ws.OpText && !f.compressed && !utf8.Valid(payload) {
 		return wsMessage{}, wire.CodeBadData
@@ -282,7 +288,8 @@ func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 			return used, 0, false
 		}
 		used += size
-		if !n.handleFrame(&f) {
+		ok = n.handleFrame(&f)
+		if !ok {
 			return used, 0, false
 		}
 	}
@@ -315,6 +322,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 			c.sessionNeedsFlush = true
 		}
 	case wire.Ack, wire.Repeat: // these frames only keep the connection alive
+		return true
 	case wire.GoAway:
 		n.handleGoAway(f.Code)
 	case wire.Nodes:
@@ -339,13 +347,21 @@ func (n *native) handleData(f *wire.Frame) bool {
 			n.c.rejectMessage(wire.CodeTooBig, int(n.c.maxMessage))
 			return false
 		}
-		if !n.c.pc.Simulated().LosesMessage() && n.acceptUnreliableSeq(f.Seq) {
+		lost := n.c.pc.Simulated().LosesMessage()
+		if lost {
+			return true
+		}
+		isNewest := n.acceptUnreliableSeq(f.Seq)
+		if isNewest {
 			n.c.flushAfterTurn(n.c.session.QueueDatagram(f.Payload), len(f.Payload))
 		}
 		return true
 	}
-	if next := n.repeatFrom.Swap(0); next != 0 {
-		n.expectedSeq, n.messageSize, n.repeatSent = next, 0, true
+	next := n.repeatFrom.Swap(0)
+	if next != 0 {
+		n.expectedSeq = next
+		n.messageSize = 0
+		n.repeatSent = true
 		n.releasePart()
 	}
 	switch {
@@ -381,7 +397,8 @@ func (n *native) handleData(f *wire.Frame) bool {
 // assemble adds fragment f to the current message. It returns the message once complete, and nil until then. A message
 // larger than max is rejected before any buffer is allocated.
 func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
-	first, last := f.Flags&wire.Cont == 0, f.Flags&wire.More == 0
+	first := f.Flags&wire.Cont == 0
+	last := f.Flags&wire.More == 0
 	if first != (n.messageSize == 0) {
 		return nil, wire.CodeProtocol
 	}
@@ -465,7 +482,8 @@ func (c *client) chargePartial() {
 // heartbeats and pongs in the meantime, because it would otherwise time out.
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.Throttled.Add(1)
-	if c.pc.ReleaseSlot() { // a client within its handshake
+	hadSlot := c.pc.ReleaseSlot()
+	if hadSlot { // a client within its handshake
 		defer c.pc.TakeSlot(c.srv.deps.Slots)
 	}
 	for ; wait > 0 && c.closed.Load() == nil; wait -= time.Second {

@@ -64,7 +64,8 @@ func (c *client) Waiting() {
 	if a := c.ahead; a.timer == nil {
 		a.joinedNative = joinedNative
 		_ = c.pc.SetReadDeadline(time.Time{}) // a join may wait for longer than the handshake timeout
-		a.stopping, a.end = make(chan struct{}), make(chan struct{})
+		a.stopping = make(chan struct{})
+		a.end = make(chan struct{})
 		a.timer = time.AfterFunc(readAheadDelay, a.run)
 	}
 }
@@ -98,7 +99,8 @@ func (a *readAhead) run() {
 		case <-a.stopping:
 			return
 		case <-time.After(time.Until(a.lastPong.Add(pongInterval))):
-			if a.queuePong(nil); a.c.w.Flush() != nil {
+			a.queuePong(nil)
+			if err := a.c.w.Flush(); err != nil {
 				return
 			}
 		}
@@ -130,7 +132,8 @@ func (a *readAhead) answerPings(b []byte) (whole int) {
 			payload := frame[headSize:][:size]
 			ws.Cipher(payload, [4]byte(frame[2:]), 0)
 			a.queuePong(payload)
-			frame[0], answered = 0x80|byte(ws.OpPong), true
+			frame[0] = 0x80 | byte(ws.OpPong)
+			answered = true
 		}
 		whole += headSize + int(size)
 	}
@@ -143,7 +146,7 @@ func (a *readAhead) answerPings(b []byte) (whole int) {
 // shortHeadSize is the header size of a masked frame with at most 125 bytes of payload.
 const shortHeadSize = 6
 
-// frameSize returns the header and payload sizes of the masked frame that starts b. The payload size is valid only if b holds
+// frameSize returns the header and payload sizes of the masked frame that starts b. The payload size is valid only if b has
 // the whole header.
 func frameSize(b []byte) (headSize int, size uint64) {
 	switch {
@@ -185,7 +188,11 @@ func (a *readAhead) queuePong(payload []byte) {
 
 // stop ends the goroutine and waits for it. If the goroutine has run, stop also clears the read deadline.
 func (a *readAhead) stop() {
-	if a.timer != nil && !a.timer.Stop() {
+	if a.timer == nil {
+		return
+	}
+	prevented := a.timer.Stop()
+	if !prevented {
 		close(a.stopping)
 		_ = a.c.pc.SetReadDeadline(time.Unix(1, 0))
 		<-a.end
@@ -198,7 +205,8 @@ func (a *readAhead) stop() {
 // so that the rate limits keep their effect. Once no scanned frame is left, the reader returns to the socket.
 func (a *readAhead) resume(need int) {
 	a.stop()
-	rd, queued := a.c.rd, a.queue.Buffered()
+	rd := a.c.rd
+	queued := a.queue.Buffered()
 	if a.scanned == 0 {
 		rd.Append(queued)
 		a.close()

@@ -26,7 +26,7 @@ type Join struct {
 	Backend   time.Duration // for finding the room's backend
 }
 
-// Measurement holds a session's traffic since its previous measurement.
+// Measurement is a session's traffic since its previous measurement.
 type Measurement struct {
 	SessionInfo
 	Traffic    pipe.Stats
@@ -36,10 +36,10 @@ type Measurement struct {
 // minRTTChange keeps the jitter of fast connections from counting as a change.
 const minRTTChange = 20 * time.Millisecond
 
-// measured holds the totals that the recorder already has. The sweep and the reader share it.
+// measured has the totals that the recorder already has. The sweep and the reader share it.
 type measured struct {
 	mu    sync.Mutex
-	stats pipe.Stats
+	stats pipe.Stats // guarded by mu; its RTT is the last one that counted as changed
 }
 
 // measure passes the connection's new traffic to the recorder, and returns the totals.
@@ -49,7 +49,8 @@ func (c *client) measure() pipe.Stats {
 	}
 	c.measured.mu.Lock()
 	defer c.measured.mu.Unlock()
-	now, last := c.pc.Stats(), &c.measured.stats
+	now := c.pc.Stats()
+	last := &c.measured.stats
 	if now == (pipe.Stats{}) { // a closed socket has no statistics
 		return *last
 	}
@@ -58,7 +59,8 @@ func (c *client) measure() pipe.Stats {
 		RTT: now.RTT, BytesIn: advance(&last.BytesIn, now.BytesIn), BytesOut: advance(&last.BytesOut, now.BytesOut),
 		PacketsOut: advance(&last.PacketsOut, now.PacketsOut), PacketsLost: advance(&last.PacketsLost, now.PacketsLost),
 	}}
-	if m.RTTChanged = (now.RTT - last.RTT).Abs() >= max(minRTTChange, min(now.RTT, last.RTT)/2); m.RTTChanged {
+	m.RTTChanged = (now.RTT - last.RTT).Abs() >= max(minRTTChange, min(now.RTT, last.RTT)/2)
+	if m.RTTChanged {
 		last.RTT = now.RTT
 	}
 	c.srv.deps.Recorder.Measured(m)
@@ -72,12 +74,12 @@ func advance(last *uint64, now uint64) uint64 {
 	return added
 }
 
-// identity holds the parts of SessionInfo that the handshake sets. It is read-only once Router.Join has been called.
+// identity has the parts of SessionInfo that the handshake sets. It is read-only once Router.Join has been called.
 type identity struct {
-	sessionID        uint64
-	joinedAt         int64 // Unix nanoseconds
-	room, user, name string
-	clientTag        uint32
+	sessionID        uint64 // random; 0 until the client has its places
+	joinedAt         int64  // when it got them, in Unix nanoseconds
+	room, user, name string // each is empty until the client has named it
+	clientTag        uint32 // the start of an SDK client's ID; 0 for other clients
 }
 
 func (c *client) Info() SessionInfo { return c.infoWithRTT(c.live.roundTripOr(c.pc.RTT())) }
@@ -162,7 +164,8 @@ func (c *client) cause() Cause {
 		return Cause{wire.CodeAbnormal, "Connection lost without a close code", FaultNetwork, adviceNetwork}
 	}
 	closed := c.closed.Load()
-	code, reason := closed.code, strings.Clone(wire.ClipReason(closed.reason))
+	code := closed.code
+	reason := strings.Clone(wire.ClipReason(closed.reason))
 	switch {
 	case closed.label == labelClient:
 		return Cause{code, "The client left", FaultNone, ""}
@@ -181,11 +184,13 @@ func (c *client) recordDisconnect() {
 	if label := c.closeReasonLabel(); rejected && (label == "silent" || label == "bad_request" || label == labelClient) {
 		return
 	}
-	d, closed := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Time: time.Now(), Rejected: rejected}, c.closed.Load()
+	d := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Time: time.Now(), Rejected: rejected}
+	closed := c.closed.Load()
 	d.ByBackend = closed != nil && closed.kicked && !c.leftAsAsked()
 	if !rejected {
 		total := c.measure()
-		d.MayResume, d.Loss = c.clientTag != 0 && c.mayResume(), float64(total.PacketsLost)/float64(max(total.PacketsOut, 1))
+		d.MayResume = c.clientTag != 0 && c.mayResume()
+		d.Loss = float64(total.PacketsLost) / float64(max(total.PacketsOut, 1))
 	}
 	c.srv.deps.Recorder.Disconnected(d)
 }

@@ -10,11 +10,11 @@ import (
 // already in flight.
 func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	w := newFixture(t)
-	held := make(chan struct{})
+	release := make(chan struct{})
 	w.Router.OnDown = func(s *fakeSession, payload []byte) error {
 		if string(payload) == "3" {
-			s.Got <- "held 3"
-			<-held
+			s.Got <- "blocked 3"
+			<-release
 			if !s.Out.RepeatPending() {
 				t.Error("RepeatPending() = false before the client resent its messages")
 			}
@@ -48,7 +48,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	expect(wire.Connected, 0)
 	s := w.awaitSession()
 	send(1, "1", "2", "3", "4", "5")
-	for _, want := range []string{"1", "2", "held 3"} {
+	for _, want := range []string{"1", "2", "blocked 3"} {
 		if got := s.NextMessage(t); got != want {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
@@ -56,7 +56,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 	s.Out.Gap(1, 1)
 	s.Out.Repeat(2)
 	s.Out.Flush()
-	close(held)
+	close(release)
 	expect(wire.Gap, 1)
 	expect(wire.Repeat, 2)
 	send(2, "2 again", "3 again", "4 again")

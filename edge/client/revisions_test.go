@@ -40,8 +40,8 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 }
 
 func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
-	hold := make(chan struct{})
-	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.OnJoin = func(JoinRequest) { <-hold } })
+	release := make(chan struct{})
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.OnJoin = func(JoinRequest) { <-release } })
 	c := w.DialRaw(w.HTTP)
 	b := []byte("GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
@@ -51,7 +51,7 @@ func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	if _, err := c.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	close(hold)
+	close(release)
 	s := w.awaitSession()
 	if a, b := s.NextMessage(t), s.NextMessage(t); a != "one" || b != "two" {
 		t.Errorf("session received %q and %q", a, b)

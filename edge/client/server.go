@@ -77,7 +77,8 @@ func New(cfg Config, d Deps) (*Server, error) {
 
 // newRequestServer returns the server for HTTP requests, which shares the admission and the limits with the sessions.
 func (s *Server) newRequestServer() *request.Server {
-	cfg, d := &s.cfg, &s.deps
+	cfg := &s.cfg
+	d := &s.deps
 	return request.New(request.Config{
 		URLTokens: cfg.URLTokens, RequestsPerRoom: cfg.RequestsPerRoom, Rates: cfg.rates(),
 		RequestTimeout: cfg.RequestTimeout, FinishWithin: cfg.FinishWithin, KeepAlive: cfg.Ping, Linger: cfg.Linger,
@@ -169,7 +170,9 @@ func (s *Server) CheckIdle() error {
 	if open != 0 || halfOpen+preludes+sessions > 0 {
 		return fmt.Errorf("left behind: %d open, %d half-open, %d without a session, %d sessions", open, halfOpen, preludes, sessions)
 	}
-	addresses, apps, long := s.addresses.Len(), s.apps.Len(), s.requests.CountLong()
+	addresses := s.addresses.Len()
+	apps := s.apps.Len()
+	long := s.requests.CountLong()
 	if addresses+apps+long > 0 || s.requests.HasOpen() {
 		return fmt.Errorf("left behind: %d addresses, %d apps, %d long requests, open requests: %v", addresses, apps, long, s.requests.HasOpen())
 	}

@@ -18,23 +18,25 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// pendingSocket is a WebSocket whose upgrade the room's backend has to accept.
+// pendingSocket is a WebSocket whose upgrade the room's backend has to accept. The handshake's goroutine owns it, and lends it to
+// each upgradeAnswer.
 type pendingSocket struct {
-	upgrade    *request.Upgrade
-	t          *agentWS
-	key        string // Sec-WebSocket-Key
-	extensions string // Sec-WebSocket-Extensions
-	atAgent    bool   // the client came to /agent/, where errors are close codes
-	offer      string // its first subprotocol there
+	upgrade    *request.Upgrade // decides on the attempts
+	t          *agentWS         // nil until attach
+	key        string           // Sec-WebSocket-Key
+	extensions string           // Sec-WebSocket-Extensions
+	atAgent    bool             // the client came to /agent/, where errors are close codes
+	offer      string           // its first subprotocol there; empty elsewhere
 
-	head    []byte // the wire.RequestHead
+	head    []byte // the wire.RequestHead of each attempt; set before the join
 	refusal []byte // the response to the client, if no close code determines it
 }
 
-// attach makes t hold its upgrade back until the backend has answered.
+// attach makes t delay its upgrade until the backend has answered.
 func (p *pendingSocket) attach(t *agentWS) {
 	p.t = t
-	t.c.hs.socket, t.unswitched = p, true
+	t.c.hs.socket = p
+	t.unswitched = true
 }
 
 // joinRoom is like Router.Join, but also waits for the backend's answer to the upgrade.
@@ -116,7 +118,8 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 
 // watchClient calls cancel if the client leaves. The caller must call stop before it reads.
 func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
-	c, ended := p.t.c, make(chan struct{})
+	c := p.t.c
+	ended := make(chan struct{})
 	_ = c.pc.SetReadDeadline(time.Time{})
 	timer := time.AfterFunc(readAheadDelay, func() {
 		defer close(ended)
@@ -125,7 +128,8 @@ func (p *pendingSocket) watchClient(cancel func()) (stop func()) {
 		}
 	})
 	return func() {
-		if !timer.Stop() {
+		prevented := timer.Stop()
+		if !prevented {
 			_ = c.pc.SetReadDeadline(time.Unix(1, 0))
 			<-ended
 			_ = c.pc.SetReadDeadline(time.Time{})
@@ -148,11 +152,11 @@ func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) [
 // upgradeAnswer is the result of one attempt at an upgrade. The backend's first message or the session's end decides it.
 type upgradeAnswer struct {
 	socket  *pendingSocket
-	once    sync.Once
-	decided chan struct{}
+	once    sync.Once     // lets only the first event decide
+	decided chan struct{} // closed after that event
 
 	// These fields are constant once the answer is decided.
-	accepted bool
+	accepted bool     // the response with status 101 is queued
 	why      *Refusal // nil if the upgrade was accepted, or the node has given up first
 	refusal  []byte   // the backend's response, if that is not 101
 }
@@ -170,7 +174,8 @@ func (a *upgradeAnswer) end(why *Refusal) (accepted bool) { return a.decide(func
 
 // read takes the backend's first message. It completes an upgrade at once, because the next message is for the WebSocket.
 func (a *upgradeAnswer) read(message []byte) {
-	p, header := a.socket, http.Header{}
+	p := a.socket
+	header := http.Header{}
 	var head wire.ResponseHead
 	body, err := head.Cut(message)
 	switch {
@@ -200,7 +205,7 @@ func refusalOfStatus(status int) *Refusal {
 // socketOut is the Out of one attempt at an upgrade. Until the backend has accepted it, all goes to the answer.
 type socketOut struct {
 	agentOut
-	pending atomic.Pointer[upgradeAnswer]
+	pending atomic.Pointer[upgradeAnswer] // nil once the backend has accepted the upgrade
 }
 
 func (a *upgradeAnswer) newOut() Out {
@@ -213,7 +218,13 @@ func (o *socketOut) Deliver(payload []byte, unreliable bool) {
 	a := o.pending.Load()
 	if a == nil {
 		o.client.Deliver(payload, unreliable)
-	} else if !unreliable && a.decide(func() { a.read(payload) }) {
+		return
+	}
+	if unreliable {
+		return
+	}
+	accepted := a.decide(func() { a.read(payload) })
+	if accepted {
 		o.pending.Store(nil)
 	}
 }
@@ -234,13 +245,24 @@ func (o *socketOut) Waiting() {
 }
 
 func (o *socketOut) Close(code wire.Code, reason string) {
-	if a := o.pending.Load(); a == nil || a.end(&Refusal{Code: code, Reason: reason}) {
+	isOpen := o.endPending(Refusal{Code: code, Reason: reason})
+	if isOpen {
 		o.agentOut.Close(code, reason)
 	}
 }
 
 func (o *socketOut) Kick(code wire.Code, reason string) {
-	if a := o.pending.Load(); a == nil || a.end(&Refusal{Code: code, Reason: reason, ByBackend: true}) {
+	isOpen := o.endPending(Refusal{Code: code, Reason: reason, ByBackend: true})
+	if isOpen {
 		o.agentOut.Kick(code, reason)
 	}
+}
+
+// endPending ends an attempt that has no answer yet, and reports whether the WebSocket is open instead.
+func (o *socketOut) endPending(why Refusal) (isOpen bool) {
+	a := o.pending.Load()
+	if a == nil {
+		return true
+	}
+	return a.end(new(why))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestUnreliableMessagesAreDroppedWhileTheKernelHoldsAQueue(t *testing.T) {
+func TestUnreliableMessagesAreDroppedWhileTheKernelHasAQueue(t *testing.T) {
 	w := newFixture(t)
 	nc := w.DialRaw(w.TCP)
 	connect := wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}

@@ -53,11 +53,11 @@ func (c *datagramConn) nextDatagram() (f wire.Frame) {
 
 // Unreliable messages use datagrams in both directions, even while the stream's reader is blocked.
 func TestUnreliableMessagesUseDatagrams(t *testing.T) {
-	held := make(chan struct{})
+	release := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.OnDown = func(s *fakeSession, payload []byte) error {
 			s.Got <- string(payload)
-			<-held
+			<-release
 			return nil
 		}
 	})
@@ -89,7 +89,7 @@ func TestUnreliableMessagesUseDatagrams(t *testing.T) {
 			t.Errorf("session received %q, want %q", m, want)
 		}
 	}
-	close(held)
+	close(release)
 
 	s.Out.Deliver([]byte("loose"), true)
 	s.Out.Deliver([]byte("firm"), false)

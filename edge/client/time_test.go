@@ -67,11 +67,11 @@ func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
 }
 
 func TestBlockedReaderIsNotPinged(t *testing.T) {
-	hold := make(chan struct{})
+	signal := make(chan struct{})
 	w := newFixture(t, withManualSweep, func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.OnDown = func(s *fakeSession, p []byte) error {
 			s.Got <- string(p)
-			<-hold
+			<-signal
 			return nil
 		}
 	})
@@ -81,7 +81,7 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 	for range 6 {
 		w.sweepAll(time.Now())
 	}
-	close(hold)
+	close(signal)
 	testenv.WaitFor(t, "it reads again", func() bool { return s.Out.(*client).live.reader.Load() == readerActive })
 	s.Out.Deliver([]byte("alive"), false)
 	s.Out.Flush()
@@ -208,16 +208,16 @@ func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 }
 
 func TestStopEndsEveryKindOfConnection(t *testing.T) {
-	hold := make(chan struct{})
+	signal := make(chan struct{})
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
-		d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { close(hold); <-r.Context().Done() })
+		d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { close(signal); <-r.Context().Done() })
 	})
 	w.joinD()
 	w.DialRaw(w.HTTP)
 	w.DialRaw(w.TCP)
 	c := w.DialRaw(w.HTTP)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-	<-hold
+	<-signal
 	// The fixture's cleanup stops the server and checks for leaks.
 }
 

@@ -72,7 +72,8 @@ func (u *upgradeRouter) passToTunnels(remote net.Addr) {
 
 // protectsSecret reports whether each hop that the node knows of has TLS, or comes from Config.PlainFrom.
 func (u *upgradeRouter) protectsSecret() bool {
-	plainFrom, scheme := u.srv.cfg.PlainFrom, forwardedScheme(&u.head)
+	plainFrom := u.srv.cfg.PlainFrom
+	scheme := forwardedScheme(&u.head)
 	if u.srv.addresses.IsProxy(u.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, u.addr) {
 		return false
 	}

@@ -37,7 +37,8 @@ const opIncomplete = ws.OpContinuation
 
 func (f *wsDecoder) release() {
 	pipe.ReturnBuffer(f.part)
-	f.part, f.fragmented = nil, false
+	f.part = nil
+	f.fragmented = false
 }
 
 // closeReplyCode returns the code to send in reply to a close frame, normally the client's own code. It returns CodeNormal
@@ -94,7 +95,7 @@ func (s *webSocket) handleClose(payload []byte) {
 		s.c.Close(code, "")
 		return
 	}
-	// An SDK client that leaves sends a Close frame first. Without one, it has given up a stalled connection, and will resume.
+	// An SDK client that leaves sends a Close frame first. Without one, it has given up a silent connection, and will resume.
 	s.c.gaveUp.Store(s.c.transport.isNative() && len(payload) == 0 && s.c.leaveCode == 0)
 	s.c.closeWithLabel(code, "", labelClient)
 }

@@ -77,11 +77,13 @@ func (c *client) wouldBeStale(size int) bool {
 func (n *native) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte {
 	f := n.nextDataFrame(unreliable)
 	if len(payload) > wire.MaxFragment {
-		f.Flags, f.Size = wire.More, uint32(len(payload))
+		f.Flags = wire.More
+		f.Size = uint32(len(payload))
 	}
 	for {
 		part := payload[:min(len(payload), wire.MaxFragment)]
-		if payload = payload[len(part):]; len(payload) == 0 {
+		payload = payload[len(part):]
+		if len(payload) == 0 {
 			f.Flags &^= wire.More
 		}
 		switch {
@@ -237,7 +239,8 @@ func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 	case wire.Gap:
 		n.sent = f.Seq - 1
 	case wire.Heartbeat: // the client echoes the number after it has read all earlier frames
-		f.Seq, f.Size = n.sent, uint32(n.waitReason)
+		f.Seq = n.sent
+		f.Size = uint32(n.waitReason)
 	case wire.GoAway:
 		n.c.sentGoAway.Store(true)
 		b = n.appendNodes(b)

@@ -5,7 +5,7 @@ import "time"
 // Rates are the limits of one client's input, for each second. Zero means unlimited.
 type Rates struct{ Messages, Bytes int }
 
-// Throttle limits a client's input with two token buckets, for messages and for bytes. Each bucket holds one second's worth
+// Throttle limits a client's input with two token buckets, for messages and for bytes. Each bucket takes one second's worth
 // of tokens. To save memory, a bucket is stored as the time at which its balance is zero. A time in the future means that
 // the client has exceeded its rate. The zero value has full buckets. One goroutine at a time may use it.
 type Throttle struct {

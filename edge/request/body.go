@@ -52,17 +52,17 @@ func bodyTimeout(message string) *gateway.Problem {
 // body reads the body of a request. One goroutine at a time uses it. Each read runs on a goroutine of its own, because net/http
 // cannot interrupt one without ending the request, and the next attempt needs its bytes.
 type body struct {
-	request      *request
-	pace         *pace // nil without rate limits
-	settings     entrance.AppSettings
-	trailerNames string // the names in the client's header Trailer, joined by commas
-	invited      bool   // a client that waits for status 100 has got it
+	request      *request             // the one whose field this is
+	pace         *pace                // nil without rate limits
+	settings     entrance.AppSettings // the app's; zero for an empty body
+	trailerNames string               // the names in the client's header Trailer, joined by commas
+	invited      bool                 // a client that waits for status 100 has got it
 
-	size    int64 // bytes so far
-	kept    keptBody
+	size    int64             // bytes so far
+	kept    keptBody          // the first bytes, for the next attempt
 	buffer  []byte            // pooled; has the last read's bytes
 	reading chan readResult   // nil unless a read is in progress
-	backlog *pipe.Reservation // see reserveBacklog
+	backlog *pipe.Reservation // counts the input that can pile up between two reads; nil during a read
 
 	done         atomic.Bool // all has been read
 	awaitsClient atomic.Bool // next is waiting
@@ -74,14 +74,15 @@ type readResult struct {
 }
 
 func (b *body) init(r *request) {
-	b.request, b.kept.request = r, r
+	b.request = r
+	b.kept.request = r
 	b.done.Store(r.http.ContentLength == 0)
-	switch {
-	case r.srv.deps.Addresses.IsExempt(r.conn.source):
-	case r.http.ProtoMajor == 2 && r.conn.isFromProxy(): // the connection carries the requests of all clients
+	if r.srv.deps.Addresses.IsExempt(r.conn.source) {
+		return
+	}
+	b.pace = &r.conn.pace
+	if r.http.ProtoMajor == 2 && r.conn.isFromProxy() { // the connection carries the requests of all clients
 		b.pace = new(pace)
-	default:
-		b.pace = &r.conn.pace
 	}
 }
 
@@ -103,7 +104,8 @@ func (b *body) awaitPace(isWanted bool) {
 
 // begin reads the body if it fits into one message and is known to, or arrives within gatherTime.
 func (b *body) begin() *gateway.Problem {
-	r, length := b.request, b.request.http.ContentLength
+	r := b.request
+	length := b.request.http.ContentLength
 	if length == 0 {
 		return nil
 	}
@@ -125,14 +127,15 @@ func (b *body) begin() *gateway.Problem {
 	return b.readWhole()
 }
 
-// isWhole reports whether one message can hold all that the client has sent.
+// isWhole reports whether one message can carry all that the client has sent.
 func (b *body) isWhole() bool {
 	return b.done.Load() && b.size <= int64(b.request.maxMessage) && len(b.request.http.Trailer) == 0
 }
 
 // framing returns the headers that describe the body to the backend.
 func (b *body) framing(streams bool) (lines wire.Headers) {
-	req, length := b.request.http, b.size
+	req := b.request.http
+	length := b.size
 	if streams {
 		length = req.ContentLength
 	}
@@ -185,7 +188,8 @@ func (b *body) gather() *gateway.Problem {
 			return b.problemOf(err)
 		}
 		pause.Reset(gatherPause)
-		if !b.kept.add(part) {
+		kept := b.kept.add(part)
+		if !kept {
 			return problemNoMemory
 		}
 	}
@@ -247,21 +251,24 @@ func (b *body) next(ctx context.Context) ([]byte, error) {
 	return b.buffer, result.err
 }
 
-// startRead takes a larger buffer if the last read has filled its own, so that a slow client holds little memory.
+// startRead takes a larger buffer if the last read has filled its own, so that a slow client uses little memory.
 func (b *body) startRead() {
 	size := min(max(len(b.buffer)+1, maxUncharged), maxBodyRead)
 	pipe.ReturnBuffer(b.buffer)
-	buffer, result := pipe.TakeBuffer(size), make(chan readResult, 1)
-	b.buffer, b.reading = buffer, result
+	buffer := pipe.TakeBuffer(size)
+	result := make(chan readResult, 1)
+	b.buffer = buffer
+	b.reading = result
 	go func() {
 		n, err := b.request.http.Body.Read(buffer[:cap(buffer)])
 		result <- readResult{n, err}
 	}()
 }
 
-// reserveBacklog counts what can pile up on the node until the next read. A request that waits for its client holds none of it.
+// reserveBacklog counts what can pile up on the node until the next read. A request that waits for its client reserves none of it.
 func (b *body) reserveBacklog() {
-	r, size := b.request, int64(cap(b.buffer))
+	r := b.request
+	size := int64(cap(b.buffer))
 	if length := r.http.ContentLength; r.http.ProtoMajor == 2 && length < 0 {
 		size += streamWindow
 	} else if r.http.ProtoMajor == 2 {
@@ -271,7 +278,8 @@ func (b *body) reserveBacklog() {
 		return
 	}
 	b.backlog = r.srv.deps.Memory.Reserve(r.consumer, 0, func() { r.stop(problemNoMemory) })
-	if !b.backlog.GrowTo(int(size)) {
+	reserved := b.backlog.GrowTo(int(size))
+	if !reserved {
 		r.stop(problemNoMemory)
 	}
 }
@@ -316,8 +324,8 @@ var problemNoMemory = gateway.Unavailable("busy", "The node has no memory for th
 
 // keptBody is the copy of a request's body from which each attempt starts. It counts against the memory budget.
 type keptBody struct {
-	request *request
-	bytes   []byte            // pooled
+	request *request          // the one whose body this is
+	bytes   []byte            // pooled; nil once dropped
 	dropped bool              // bytes lacks something that the client has sent
 	memory  *pipe.Reservation // nil while bytes is small
 	evicted chan struct{}     // closed when the budget has taken the memory back; nil without a reservation
@@ -330,7 +338,11 @@ func (k *keptBody) add(part []byte) (ok bool) {
 	}
 	if size := len(k.bytes) + len(part); size > cap(k.bytes) {
 		grown := pipe.TakeBuffer(max(size, min(2*cap(k.bytes), k.request.maxMessage)))
-		if cap(grown) > maxUncharged && !k.reserve(cap(grown)) {
+		fits := cap(grown) <= maxUncharged
+		if !fits {
+			fits = k.reserve(cap(grown))
+		}
+		if !fits {
 			pipe.ReturnBuffer(grown)
 			k.drop()
 			return false
@@ -365,5 +377,7 @@ func (k *keptBody) drop() {
 	}
 	pipe.ReturnBuffer(k.bytes)
 	k.memory.Release()
-	k.bytes, k.evicted, k.dropped = nil, nil, true
+	k.bytes = nil
+	k.evicted = nil
+	k.dropped = true
 }

@@ -94,8 +94,8 @@ func TestTimeLimitsOfARequest(t *testing.T) {
 		{"a hung handler", nil, get + bearer + "\r\n", 504, time.Minute},
 		{"a hung join", []option{blocksInJoin(make(chan string, 2))}, get + bearer + "\r\n", 504, time.Minute},
 		{"a hung upgrade", nil, get + bearer + upgradeHeaders + "\r\n", 504, time.Minute},
-		{"a stalled body", nil, get + bearer + "Content-Length: 9\r\n\r\nx", 408, time.Minute},
-		{"a stalled larger body", nil, get + bearer + "Content-Length: 9000\r\n\r\nx", 408, time.Minute},
+		{"a stuck body", nil, get + bearer + "Content-Length: 9\r\n\r\nx", 408, time.Minute},
+		{"a stuck larger body", nil, get + bearer + "Content-Length: 9000\r\n\r\nx", 408, time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, start := newMemoryFixture(t, c.options...), time.Now()

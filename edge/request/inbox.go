@@ -21,14 +21,14 @@ var RefusalBadResponse = &entrance.Refusal{Code: wire.CodeProtocol, Reason: "The
 // inbox is the entrance.Responder of one attempt. It takes the backend's messages from the reader of a tunnel or a link, which must never
 // wait for a client, to the request's handler.
 type inbox struct {
-	conn       pipe.Charger // pays for large buffers
-	changed    chan struct{}
+	conn       pipe.Charger  // pays for large buffers
+	changed    chan struct{} // wakes the handler after Flush or End
 	acked      atomic.Uint64 // the last message of the request's body that the backend has read
-	ackArrived chan struct{}
+	ackArrived chan struct{} // wakes the upload when acked has risen
 
-	mu    sync.Mutex
-	queue messageQueue
-	ended *entrance.Refusal
+	mu    sync.Mutex        // guards the fields below
+	queue messageQueue      // the messages that the handler has yet to take; at most one beyond maxInbox
+	ended *entrance.Refusal // the first cause of the end, after which no message is queued; nil before
 }
 
 // messageQueue is a pooled buffer in which each message follows its length.
@@ -90,7 +90,8 @@ func (in *inbox) End(why *entrance.Refusal) {
 func (in *inbox) take() (queue messageQueue, ended *entrance.Refusal) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	queue, in.queue = in.queue, nil
+	queue = in.queue
+	in.queue = nil
 	return queue, in.ended
 }
 

@@ -22,20 +22,20 @@ const resetDelay = 20 * time.Millisecond
 // request is an HTTP request for a room. Its handler's goroutine owns it, and lends the body to an upload.
 type request struct {
 	call
-	conn *Conn
-	w    http.ResponseWriter
-	body body
+	conn *Conn               // in HTTP/2, other requests share it
+	w    http.ResponseWriter // invalid once the handler has returned
+	body body                // during an upload, only its goroutine reads it
 
-	admittedAt     time.Time
+	admittedAt     time.Time   // zero unless admit has succeeded
 	hasDefaultCORS bool        // a preflight that the node answers unless the server does; never with the server's own login
 	streams        bool        // the attempts have wire.RequestStreamed
 	isLong         bool        // the request is in openRequests.long
-	timeout        *time.Timer // for the response's head; each part of an upload restarts it
+	timeout        *time.Timer // for the response's head; each part of an upload restarts it; nil before run
 
 	sent     atomic.Bool                // the current attempt needs no copy of the body any more
 	answered atomic.Bool                // the response has begun
 	endless  atomic.Bool                // the response is a stream for whose end a drain does not wait
-	sentAway atomic.Pointer[time.Timer] // see sendAway
+	sentAway atomic.Pointer[time.Timer] // ends the request after Config.FinishWithin; nil outside a drain
 }
 
 // serveRoom answers a request for a room.
@@ -47,7 +47,8 @@ func serveRoom(c *Conn, w http.ResponseWriter, req *http.Request, site gateway.S
 	c.activity.CompareAndSwap(connActive, connResponding)
 	c.requests.Add(1)
 	defer c.requests.Add(-1)
-	if p := r.prepare(site); p != nil {
+	p := r.prepare(site)
+	if p != nil {
 		r.fail(p)
 	} else if r.hasDefaultCORS && gateway.AsksForRegion(req) { // the preflight lacks the region, so it must not open the room
 		r.release()
@@ -64,8 +65,10 @@ func (r *request) respond() {
 	if f != nil && f.verdict == delivery.SendWhole && !r.hasDefaultCORS {
 		f = r.runWhole()
 	}
+	if f == nil {
+		return
+	}
 	switch {
-	case f == nil:
 	case f.verdict == delivery.Abort:
 		r.abort()
 	case f.problem == nil:
@@ -122,7 +125,8 @@ func (r *request) run() *Failure {
 // runWhole is like run, for a backend that takes no streamed request.
 func (r *request) runWhole() *Failure {
 	r.streams = false
-	if p := r.body.readWhole(); p != nil {
+	p := r.body.readWhole()
+	if p != nil {
 		r.stop(p)
 		return r.giveUp()
 	}
@@ -130,8 +134,10 @@ func (r *request) runWhole() *Failure {
 }
 
 func (r *request) expire() {
+	if r.answered.Load() && r.http.ContentLength < 0 { // a stream in both directions may be quiet
+		return
+	}
 	switch {
-	case r.answered.Load() && r.http.ContentLength < 0: // a stream in both directions may be quiet
 	case r.body.awaitsClient.Load():
 		r.stop(bodyTimeout(fmt.Sprintf("The request body has paused for %v (--request-timeout).", r.srv.cfg.RequestTimeout)))
 	case !r.answered.Load(), !r.body.done.Load():
@@ -200,7 +206,8 @@ func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, 
 		stopUpload := startUpload(r, channel, in)
 		defer stopUpload()
 	} else {
-		r.sent.Store(channel.Send(r.ctx, r.body.kept.bytes)) // the cause of a failure reaches the inbox or r.ctx
+		sent := channel.Send(r.ctx, r.body.kept.bytes) // the cause of a failure reaches the inbox or r.ctx
+		r.sent.Store(sent)
 		channel.Flush()
 	}
 	response := response{request: r, channel: channel, in: in}
@@ -209,17 +216,21 @@ func (r *request) exchange(channel entrance.Attempt, in *inbox) (complete bool, 
 
 // reportToAgent lets the room's agent log a body that the node has refused. It does not wait for that.
 func (r *request) reportToAgent(reason string) {
-	s, join := r.srv, r.join
-	if !s.reports.Allow("body", join.App.String()) {
+	s := r.srv
+	join := r.join
+	isDue := s.reports.Allow("body", join.App.String())
+	if !isDue {
 		return
 	}
-	join.Request, join.Fate = r.head(true), new(delivery.Request)
+	join.Request = r.head(true)
+	join.Fate = new(delivery.Request)
 	ignored := newInbox(r.conn.pc)
 	ignored.close()
 	s.deps.Tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(r.conn.ctx, time.Second)
 		defer cancel()
-		if channel, why := s.deps.Router.Request(ctx, &join, ignored); why == nil {
+		channel, why := s.deps.Router.Request(ctx, &join, ignored)
+		if why == nil {
 			channel.Cancel(wire.CodeTooBig, reason)
 		}
 	})
@@ -348,7 +359,8 @@ func (r *request) sendAway() {
 
 // letStay takes the time limit of sendAway back.
 func (r *request) letStay() {
-	if timer := r.sentAway.Swap(nil); timer != nil {
+	timer := r.sentAway.Swap(nil)
+	if timer != nil {
 		timer.Stop()
 	}
 }
@@ -357,7 +369,8 @@ var statusClasses = [...]string{"none", "1xx", "2xx", "3xx", "4xx", "5xx", "6xx"
 
 // count records an HTTP request when its response begins, or with status 0 when its client has left first. Upgrades count as joins.
 func (r *request) count(status int) {
-	s, class := r.srv, statusClasses[status/100]
+	s := r.srv
+	class := statusClasses[status/100]
 	s.deps.Counters.Requests.Add(class, 1)
 	if r.join.App.IsZero() { // the request has failed before its app was known
 		return

@@ -24,17 +24,17 @@ const (
 	partNone // the response is complete
 )
 
-// response writes the messages of one attempt to the client.
+// response writes the messages of one attempt to the client. The handler's goroutine owns it.
 type response struct {
 	request *request
 	channel entrance.Attempt
 	in      *inbox
 
-	next            responsePart
-	mayHaveTrailers bool
-	left            int64 // bytes of the body, or gateway.UnknownLength
-	messages        uint64
-	unacked         int
+	next            responsePart // only advances
+	mayHaveTrailers bool         // an empty message ends the body; false before the head
+	left            int64        // bytes of the body that are still due, or gateway.UnknownLength; 0 before the head
+	messages        uint64       // those taken from the inbox
+	unacked         int          // the cost of those that the backend has not seen confirmed
 }
 
 // relay returns when the response is complete, or else with the end of the attempt. That is nil if the request has ended first.
@@ -59,7 +59,8 @@ func (s *response) relay() (complete bool, why *entrance.Refusal) {
 		if ok && (s.next == partNone || s.next != partHead && ended != nil && ended.Code == wire.CodeNormal && s.left <= 0) {
 			return true, nil
 		}
-		if !s.flush() || !ok {
+		flushed := s.flush()
+		if !flushed || !ok {
 			return false, RefusalBadResponse
 		}
 		if ended != nil {
@@ -115,7 +116,8 @@ func (s *response) flush() (ok bool) {
 }
 
 func (s *response) writeHead(message []byte) (ok bool) {
-	r, header := s.request, s.request.w.Header()
+	r := s.request
+	header := s.request.w.Header()
 	var head wire.ResponseHead
 	body, err := head.Cut(message)
 	switch {
@@ -176,12 +178,14 @@ func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first
 	default:
 		s.left = gateway.LengthOf(head.Headers)
 	}
+	if head.Status == http.StatusNoContent || head.Status == http.StatusNotModified {
+		return
+	}
 	switch {
-	case head.Status == http.StatusNoContent, head.Status == http.StatusNotModified:
 	case s.left != gateway.UnknownLength:
 		header.Set("Content-Length", strconv.FormatInt(s.left, 10))
 	case !isWhole:
-		header.Set("X-Accel-Buffering", "no") // nginx would hold a stream back
+		header.Set("X-Accel-Buffering", "no") // nginx would buffer a stream
 	}
 }
 
@@ -204,7 +208,8 @@ func (s *response) writeTrailers(lines wire.Headers) (ok bool) {
 	if !lines.Valid() || len(lines) > wire.MaxHead || s.left > 0 {
 		return false
 	}
-	r, trailers := s.request, http.Header{}
+	r := s.request
+	trailers := http.Header{}
 	r.CopyFields(trailers, lines)
 	ok = http.NewResponseController(r.w).Flush() == nil // or net/http would give a short body a length, and no trailers
 	clear(r.w.Header())

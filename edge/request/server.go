@@ -263,8 +263,8 @@ func writeProblem(w http.ResponseWriter, r *http.Request, p *gateway.Problem) {
 
 // handoffListener is a net.Listener that passes already accepted connections to the HTTP server.
 type handoffListener struct {
-	conns chan net.Conn
-	done  chan struct{}
+	conns chan net.Conn // unbuffered, so that no connection is left behind
+	done  chan struct{} // closed by the first Close
 	once  sync.Once
 }
 

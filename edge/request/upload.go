@@ -23,11 +23,11 @@ var problemLargeHTTP2Trailers = &gateway.Problem{
 // the response only after its last byte still gets there.
 type upload struct {
 	request *request
-	body    *body
+	body    *body // the request's, which the upload owns until its stop
 	channel entrance.Attempt
-	in      *inbox
-	ctx     context.Context
-	window  inflight.Window
+	in      *inbox          // has the backend's acknowledgements
+	ctx     context.Context // ends with the attempt
+	window  inflight.Window // the messages that the backend has yet to read
 }
 
 // startUpload returns when the backend has the first message, so that no client is asked for a body which its backend cannot take.
@@ -36,7 +36,8 @@ func startUpload(r *request, channel entrance.Attempt, in *inbox) (stop func()) 
 	ctx, cancel := context.WithCancel(r.ctx)
 	u := &upload{request: r, body: &r.body, channel: channel, in: in, ctx: ctx}
 	u.window = inflight.Window{Initial: wire.RequestWindow, Grows: true}
-	if !u.send(wire.BodyPart, nil) {
+	opened := u.send(wire.BodyPart, nil)
+	if !opened {
 		return cancel
 	}
 	r.body.invite()
@@ -54,13 +55,19 @@ func startUpload(r *request, channel entrance.Attempt, in *inbox) (stop func()) 
 }
 
 func (u *upload) run() {
-	r, b := u.request, u.body
-	if !u.sendParts(b.kept.bytes) {
+	r := u.request
+	b := u.body
+	sent := u.sendParts(b.kept.bytes)
+	if !sent {
 		return
 	}
 	for !b.done.Load() {
-		if wait := b.pace.charge(r.srv, 0, 0); wait > 0 && !chans.Sleep(u.ctx, wait) {
-			return
+		wait := b.pace.charge(r.srv, 0, 0)
+		if wait > 0 {
+			slept := chans.Sleep(u.ctx, wait)
+			if !slept {
+				return
+			}
 		}
 		part, err := b.next(u.ctx)
 		if err == errReadCanceled {
@@ -72,7 +79,8 @@ func (u *upload) run() {
 		b.reserveBacklog()
 		u.keep(part)
 		r.timeout.Reset(r.srv.cfg.RequestTimeout)
-		if !u.sendParts(part) {
+		sent := u.sendParts(part)
+		if !sent {
 			return
 		}
 	}
@@ -83,7 +91,8 @@ func (u *upload) run() {
 	} else {
 		u.send(wire.BodyEnd, trailers)
 		u.channel.Flush()
-		for u.awaitAck() { // the server may need long for the last window
+		for acked := true; acked; { // the server may need long for the last window
+			acked = u.awaitAck()
 		}
 	}
 }
@@ -101,7 +110,8 @@ func (u *upload) fail(err error) {
 
 // keep copies a body for as long as it may be repeated. Even a large one is, if the backend has handed it back unread.
 func (u *upload) keep(part []byte) {
-	r, b := u.request, u.body
+	r := u.request
+	b := u.body
 	isLarge := max(b.size, r.http.ContentLength) > int64(r.maxMessage)
 	wasRead := u.in.acked.Load() > 1 // the first message is empty
 	if isLarge && wasRead || r.answered.Load() {
@@ -114,7 +124,12 @@ func (u *upload) keep(part []byte) {
 func (u *upload) sendParts(content []byte) bool {
 	defer u.channel.Flush()
 	for part := range slices.Chunk(content, wire.MaxFragment-1) {
-		if !u.awaitWindow() || !u.send(wire.BodyPart, part) {
+		hasSpace := u.awaitWindow()
+		if !hasSpace {
+			return false
+		}
+		sent := u.send(wire.BodyPart, part)
+		if !sent {
 			return false
 		}
 	}
@@ -133,7 +148,8 @@ func (u *upload) awaitWindow() bool {
 	u.window.Acked(u.in.acked.Load())
 	for u.window.IsFull() {
 		u.channel.Flush()
-		if !u.awaitAck() {
+		acked := u.awaitAck()
+		if !acked {
 			return false
 		}
 	}
@@ -142,7 +158,8 @@ func (u *upload) awaitWindow() bool {
 
 // awaitAck restarts the request's timer when the server has read more. It returns false if the attempt has ended.
 func (u *upload) awaitAck() bool {
-	if !chans.Wait(u.ctx, u.in.ackArrived) {
+	arrived := chans.Wait(u.ctx, u.in.ackArrived)
+	if !arrived {
 		return false
 	}
 	u.window.Acked(u.in.acked.Load())

@@ -137,11 +137,11 @@ func TestSDKGetsASlowBodyWholeAndNoLargeOne(t *testing.T) {
 	})
 }
 
-func TestStalledUploadHoldsOneWindowAndTimesOut(t *testing.T) {
+func TestStuckUploadUsesOneWindowAndTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := pipe.NewBudget(64 << 20)
 		w := newMemoryFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
-		for size, status := range map[int]int{10: 408, 4 << 20: 504} { // the client stalls, or the server
+		for size, status := range map[int]int{10: 408, 4 << 20: 504} { // the client stops, or the server
 			c := w.SendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 5000000\r\n\r\n")
 			_ = c.SetDeadline(time.Time{})
 			s := w.AwaitRequest()
@@ -163,7 +163,7 @@ func TestStalledUploadHoldsOneWindowAndTimesOut(t *testing.T) {
 	})
 }
 
-func TestStalledUploadsHoldUpNoOtherStream(t *testing.T) {
+func TestStuckUploadsDelayNoOtherStream(t *testing.T) {
 	w := newWebClient(t, 2, withUploads)
 	large := make([]byte, 4<<20)
 	for range 8 {

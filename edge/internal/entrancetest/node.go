@@ -85,7 +85,8 @@ func (n *Node) Start(server Server, listen func(testing.TB) net.Listener) {
 	n.server = server
 	n.Stop = cancel
 	n.Stopped = make(chan error, 3)
-	lnHTTP, lnTCP := listen(n.T), listen(n.T)
+	lnHTTP := listen(n.T)
+	lnTCP := listen(n.T)
 	n.HTTP = lnHTTP.Addr()
 	n.TCP = lnTCP.Addr()
 	go func() { n.Stopped <- server.Run(ctx) }()
