@@ -21,7 +21,7 @@ WITH_RACE   = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(BUILD)/race
 WITH_MINIO  = env PATH="$(MINIO):$$PATH"
 
 plain: ## test the client connections with a goroutine each, as on macOS and Windows
-	@$(LOGGED) env TRUNKLINE_NO_LOOPS=1 go test -count=1 -v ./edge/client
+	@$(LOGGED) env TRUNKLINE_NO_LOOPS=1 go test -count=1 -v ./edge/client ./edge/request
 
 # These packages share the most memory between goroutines.
 RACE_PACKAGES := ./cluster/... ./server/... ./agent/... ./edge/... ./internal/... ./tunnel ./sdk
