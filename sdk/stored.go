@@ -36,7 +36,7 @@ func (c committedRoom) Status() commit.Status {
 	defer r.mu.Unlock()
 	return commit.Status{
 		Active: r.phase == phaseActive, Gone: r.phase == phaseGone,
-		Deleting: r.deleting.Load(), Unwanted: r.expiry.unwanted.Load(), Ticks: r.tickers.Load() > 0,
+		Deleting: r.deleting.Load(), Unwanted: r.expiry.unwanted.Load(),
 	}
 }
 
@@ -45,6 +45,7 @@ var commitStalls = [...]*stallCause{
 }
 
 func (c committedRoom) Stall(why commit.Wait) func() { return c.room.beginStall(commitStalls[why]) }
+func (c committedRoom) HasTicks() bool               { return c.room.tickers.Load() > 0 }
 func (c committedRoom) Wake()                        { c.room.post(event{kind: evSave}) }
 func (c committedRoom) AwaitReminder() error         { return c.room.alarm.reminder.await() }
 func (c committedRoom) Committed(alarm store.Alarm)  { c.room.alarm.committed(alarm) }

@@ -134,12 +134,13 @@ type Status struct {
 	Gone     bool // the room was evicted
 	Deleting bool // a deletion takes the place of the next commit
 	Unwanted bool // the room has admitted no one, so it needs no first commit
-	Ticks    bool // the room has a game loop
 }
 
 // Room is a room as its Committer sees it.
 type Room interface {
 	Status() Status
+	// HasTicks reports whether the room has a game loop. Unlike Status, it is called for each message, and takes no lock.
+	HasTicks() bool
 	// Wake makes the worker call Advance. Any goroutine may call it.
 	Wake()
 	// Stall records that the room stands still, until end is called.

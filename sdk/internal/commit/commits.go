@@ -447,14 +447,11 @@ func (c *Committer) Pause(now time.Time, next Message) (waited bool) {
 // exceedsLead reports whether the reply to m could make its client send more than it can keep. One client's upload never stops a
 // game that has ticks.
 func (c *Committer) exceedsLead(m Message) bool {
-	if m.Sender == nil || !c.Uncommitted() {
+	if m.Sender == nil || !c.Uncommitted() || c.room.HasTicks() {
 		return false
 	}
 	lead := c.schedule.lead(m.Client, m.Size)
-	if lead <= maxLeadOverUDP || c.room.Status().Ticks {
-		return false
-	}
-	return lead > maxLead || m.Sender.UsesUDP()
+	return lead > maxLead || lead > maxLeadOverUDP && m.Sender.UsesUDP()
 }
 
 // pauseWhile commits the room for as long as it is ahead. It reports whether it has waited.

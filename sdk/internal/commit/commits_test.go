@@ -39,6 +39,7 @@ func (f fakeContent) Players([]store.Player) []store.Player { return nil }
 func (f fakeContent) Clients() map[ClientKey]bool           { return nil }
 
 func (f *fakeRoom) Status() Status        { return f.status }
+func (f *fakeRoom) HasTicks() bool        { return false }
 func (f *fakeRoom) Wake()                 {}
 func (f *fakeRoom) Stall(Wait) func()     { return func() {} }
 func (f *fakeRoom) Committed(store.Alarm) { f.record("committed") }
