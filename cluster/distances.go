@@ -28,13 +28,6 @@ func (s samples) with(roundTrip time.Duration, limit int) samples {
 // shortest is the best estimate of the round trip, since a queue or a busy machine only ever adds to a measurement.
 func (s samples) shortest() time.Duration { return slices.Min(s) }
 
-// regionPair has two different regions in alphabetical order.
-type regionPair [2]string
-
-func pairOfRegions(a, b string) regionPair { return regionPair{min(a, b), max(a, b)} }
-
-func (p regionPair) has(region string) bool { return p[0] == region || p[1] == region }
-
 // distanceMeter learns the round trips between all regions from gossip's probes, and sends no packet of its own. A probe measures the
 // way to the peer's region, and its ack reports the round trips that the peer knows. Nothing expires, because the rooms of a region
 // need its distances most when all of its nodes are down.
@@ -43,12 +36,12 @@ type distanceMeter struct {
 	table  *placement.Table
 
 	mu     sync.Mutex
-	pairs  map[regionPair]samples
+	pairs  map[distance.Pair]samples
 	cached distance.Map // nil if pairs has changed
 }
 
 func newDistanceMeter(region string, table *placement.Table) *distanceMeter {
-	return &distanceMeter{region: region, table: table, pairs: map[regionPair]samples{}}
+	return &distanceMeter{region: region, table: table, pairs: map[distance.Pair]samples{}}
 }
 
 func (m *distanceMeter) current() distance.Map {
@@ -76,17 +69,17 @@ func (m *distanceMeter) record(peerRegion string, roundTrip time.Duration, repor
 	for _, d := range reported {
 		// What the peer has only heard, or what this node measures itself, merely fills a gap. Otherwise, nodes would keep an outdated
 		// value alive by repeating it to each other.
-		isFirstHand := d.pair.has(peerRegion) && !d.pair.has(m.region)
+		isFirstHand := d.pair.Has(peerRegion) && !d.pair.Has(m.region)
 		if isFirstHand || m.pairs[d.pair] == nil {
 			m.add(d.pair, d.roundTrip)
 		}
 	}
 	if peerRegion != m.region {
-		m.add(pairOfRegions(m.region, peerRegion), roundTrip)
+		m.add(distance.PairOf(m.region, peerRegion), roundTrip)
 	}
 }
 
-func (m *distanceMeter) add(pair regionPair, roundTrip time.Duration) {
+func (m *distanceMeter) add(pair distance.Pair, roundTrip time.Duration) {
 	m.pairs[pair] = m.pairs[pair].with(roundTrip, keptSamples)
 	m.cached = nil
 }
@@ -98,7 +91,7 @@ func (m *distanceMeter) report() []byte {
 	defer m.mu.Unlock()
 	var own, heard []pairDistance
 	for pair, measured := range m.pairs {
-		if pair.has(m.region) {
+		if pair.Has(m.region) {
 			own = append(own, pairDistance{pair, measured.shortest()})
 		} else {
 			heard = append(heard, pairDistance{pair, measured.shortest()})

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/distance"
 )
 
 // A report of round trips has this format. Later releases may append more.
@@ -19,7 +21,7 @@ const (
 
 // pairDistance is the round trip between two regions.
 type pairDistance struct {
-	pair      regionPair
+	pair      distance.Pair
 	roundTrip time.Duration
 }
 
@@ -66,7 +68,7 @@ func parseDistances(report []byte) (list []pairDistance) {
 			return nil
 		}
 		roundTrip := time.Duration(binary.BigEndian.Uint16(trip[2:])) * distanceUnit
-		list = append(list, pairDistance{pairOfRegions(regions[a], regions[b]), roundTrip})
+		list = append(list, pairDistance{distance.PairOf(regions[a], regions[b]), roundTrip})
 	}
 	return list
 }

@@ -5,13 +5,15 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/distance"
 )
 
 func TestReportOfDistancesFitsInAPacket(t *testing.T) {
 	for _, width := range []int{1, 64} {
 		var list []pairDistance
 		for i := range 500 {
-			list = append(list, pairDistance{pairOfRegions("", fmt.Sprintf("%0*d", width, i)), time.Duration(i) * time.Millisecond})
+			list = append(list, pairDistance{distance.PairOf("", fmt.Sprintf("%0*d", width, i)), time.Duration(i) * time.Millisecond})
 		}
 		report := encodeDistances(list)
 		got := parseDistances(append(report, "of a later release"...))

@@ -1,4 +1,4 @@
-// Package distance holds measured round trips between regions, and finds the nearest ones. It measures nothing itself, and starts no
+// Package distance has measured round trips between regions, and finds the nearest ones. It measures nothing itself, and starts no
 // goroutines.
 package distance
 
@@ -11,24 +11,28 @@ import (
 const sameDistance = 5 * time.Millisecond
 
 // Map has the round trips between pairs of regions. A nil Map knows none.
-type Map map[pair]time.Duration
+type Map map[Pair]time.Duration
 
-// pair has two regions in alphabetical order.
-type pair struct{ first, second string }
+// Pair has two regions in alphabetical order.
+type Pair [2]string
 
-func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
+// PairOf returns the same Pair for either order of the regions.
+func PairOf(a, b string) Pair { return Pair{min(a, b), max(a, b)} }
+
+// Has reports whether region is one of the two.
+func (p Pair) Has(region string) bool { return p[0] == region || p[1] == region }
 
 // Add records a round trip between two regions. The shortest one counts, since a queue only ever adds to a measurement.
 func (m Map) Add(a, b string, roundTrip time.Duration) {
-	known, ok := m[pairOf(a, b)]
+	known, ok := m[PairOf(a, b)]
 	if a != b && (!ok || roundTrip < known) {
-		m[pairOf(a, b)] = roundTrip
+		m[PairOf(a, b)] = roundTrip
 	}
 }
 
 // Between returns the round trip between two regions, and whether it is known. It is 0 within a region.
 func (m Map) Between(a, b string) (time.Duration, bool) {
-	roundTrip, ok := m[pairOf(a, b)]
+	roundTrip, ok := m[PairOf(a, b)]
 	return roundTrip, ok || a == b
 }
 
