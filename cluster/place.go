@@ -32,9 +32,9 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	if p.Kind == proposeCreate { // no store has a room with a new random ID
 		needs.Store = 0
 	}
-	region, home := l.table.Destination(p.App, p.Room, placement.Wish{AskerRegion: p.Region, NamedHome: p.Home, Asker: p.Asker})
+	region, home := l.table.Destination(p.App, p.Room, placement.Ask{AskerRegion: p.Region, NamedHome: p.Home, Asker: p.Asker})
 	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{
-		Region: region, Near: p.Region, Distances: l.loads.Distances(), Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs,
+		Region: region, Fallback: p.Region, Distances: l.loads.Distances(), Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs,
 	})
 	switch {
 	case resp.Backend == 0:
@@ -68,9 +68,9 @@ func (p *Proposer) Abandon(ctx context.Context, app wire.AppID, room wire.RoomID
 	return wrapf(outcomeError(p.commit(ctx, &placement.Abandon{App: app, Room: room, Epoch: epoch})), "remove new room %s", room)
 }
 
-// wishFor adds the named home and the asker to a proposal. Below placement.HomesLevel the leader may know neither, and a named home
+// addHome adds the named home and the asker to a proposal. Below placement.HomesLevel the leader may know neither, and a named home
 // counts for this one placement.
-func (p *Proposer) wishFor(prop *proposal, home string, asker placement.Asker) {
+func (p *Proposer) addHome(prop *proposal, home string, asker placement.Asker) {
 	if p.table.Level() < placement.HomesLevel {
 		prop.Region = cmp.Or(home, prop.Region)
 		return

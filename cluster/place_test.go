@@ -25,7 +25,7 @@ func TestCreateCommitsAFirmRowWithItsHome(t *testing.T) {
 func TestOlderLeaderIsNotSentAWish(t *testing.T) {
 	l := startNode(t, Config{Level: placement.HomesLevel - 1})
 	prop := &proposal{Kind: proposePlace, Region: "eu"}
-	l.wishFor(prop, "ap", placement.NewPlayer)
+	l.addHome(prop, "ap", placement.NewPlayer)
 	if prop.Region != "ap" || prop.Home != "" || prop.Asker != placement.NoPlayer {
 		t.Errorf("got %+v", prop)
 	}

@@ -34,21 +34,21 @@ func codeProposal(c *codec, item **proposal) {
 
 // codeKindAndOptions omits empty options, so that nodes below placement.VersionsLevel and placement.HomesLevel can decode the proposal.
 func codeKindAndOptions(c *codec, p *proposal) {
-	const versionFollows, wishFollows = 0x80, 0x40
+	const versionFollows, homeFollows = 0x80, 0x40
 	kind := p.Kind
 	if p.Version != "" {
 		kind |= versionFollows
 	}
 	if p.Home != "" || p.Asker != placement.NoPlayer {
-		kind |= wishFollows
+		kind |= homeFollows
 	}
 	if codeInt(c, &kind); c.decoding {
-		p.Kind = kind &^ (versionFollows | wishFollows)
+		p.Kind = kind &^ (versionFollows | homeFollows)
 	}
 	if kind&versionFollows != 0 {
 		codeBytes(c, &p.Version)
 	}
-	if kind&wishFollows != 0 {
+	if kind&homeFollows != 0 {
 		codeBytes(c, &p.Home)
 		codeInt(c, &p.Asker)
 	}

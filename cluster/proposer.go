@@ -121,7 +121,7 @@ const (
 func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
 	// All attempts use the same ID, so a retry cannot create a second room.
 	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid, Version: r.Version}
-	p.wishFor(create, r.Home, placement.NoPlayer)
+	p.addHome(create, r.Home, placement.NoPlayer)
 	for range maxConflicts {
 		resp, err := p.submit(ctx, create)
 		if err != nil {

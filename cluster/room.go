@@ -17,7 +17,7 @@ const bulkSize = 1000
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
 	placed := false
 	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid, Version: r.Version}
-	p.wishFor(place, r.Home, r.Asker)
+	p.addHome(place, r.Home, r.Asker)
 	for range maxConflicts {
 		if row, ok := p.table.Lookup(r.App, r.Room); ok && !row.Free {
 			return row, nil

@@ -159,7 +159,7 @@ func (p *fakePlacer) Create(_ context.Context, q placement.CreateRequest) (place
 	p.mu.Unlock()
 	var create placement.Command = &placement.Create{App: q.App, Room: id, Backend: to, Mode: placement.PendingRow}
 	if p.table.Level() >= placement.FinalCreateLevel {
-		_, home := p.table.Destination(q.App, id, placement.Wish{AskerRegion: q.Region, NamedHome: q.Home})
+		_, home := p.table.Destination(q.App, id, placement.Ask{AskerRegion: q.Region, NamedHome: q.Home})
 		create = &placement.CreateWithHome{Create: placement.Create{App: q.App, Room: id, Backend: to}, Home: home, RequiresVersion: q.Version != ""}
 	}
 	res := p.apply(create)

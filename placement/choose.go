@@ -61,7 +61,7 @@ type Inputs struct {
 	Version    string         // required backend version, if any
 	Needs      Needs          // from Table.Needs; Version overrides the version in it
 	Region     string         // preferred region, if any
-	Near       string         // preferred instead of a Region that has no candidate and no known distance to one
+	Fallback   string         // preferred instead of a Region that has no candidate and no known distance to one
 	Distances  Distances      // nil if none are known
 	Taint      string         // name of a backend that is chosen only as a last resort
 	Avoid      wire.BackendID // backend to use only if all other candidates are tainted
@@ -113,7 +113,7 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	return best.ID, nil
 }
 
-// nearest returns the candidates nearest to Region or else to Near, and all of them if no distance is known.
+// nearest returns the candidates nearest to Region or else to Fallback, and all of them if no distance is known.
 func (in *Inputs) nearest(cs []Candidate) []Candidate {
 	regions := make([]string, 0, 8)
 	for i := range cs {
@@ -124,7 +124,7 @@ func (in *Inputs) nearest(cs []Candidate) []Candidate {
 	if len(regions) == 1 {
 		return cs
 	}
-	for _, from := range [...]string{in.Region, in.Near} {
+	for _, from := range [...]string{in.Region, in.Fallback} {
 		nearest := []string{from}
 		if in.Distances != nil {
 			nearest = in.Distances.Nearest(from, regions)

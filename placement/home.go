@@ -39,8 +39,8 @@ const (
 	ReturningPlayer              // a session that the room had on its last backend
 )
 
-// Wish is what the node that asks for a backend knows about the room's place.
-type Wish struct {
+// Ask is what the node that asks for a backend knows about the room's place.
+type Ask struct {
 	AskerRegion string
 	NamedHome   string // the region that the asker names as the room's home, or empty
 	Asker       Asker
@@ -66,12 +66,12 @@ func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
 }
 
 // Destination returns the region in which a room should get its next backend, and the home that the room then has.
-func (t *Table) Destination(app wire.AppID, room wire.RoomID, w Wish) (region string, home Home) {
+func (t *Table) Destination(app wire.AppID, room wire.RoomID, ask Ask) (region string, home Home) {
 	c, done := t.readLock()
 	defer done()
-	asked := Home{Region: w.AskerRegion}
-	if w.NamedHome != "" {
-		asked = Home{Region: w.NamedHome, Source: HomeNamed}
+	asked := Home{Region: ask.AskerRegion}
+	if ask.NamedHome != "" {
+		asked = Home{Region: ask.NamedHome, Source: HomeNamed}
 	}
 	e, row, hasRow := c.findRow(app, room)
 	if e == nil {
@@ -86,9 +86,9 @@ func (t *Table) Destination(app wire.AppID, room wire.RoomID, w Wish) (region st
 	switch {
 	case !remembered:
 		return asked.Region, asked
-	case w.Asker == ReturningPlayer: // a deploy or an exception has released the room under its players
+	case ask.Asker == ReturningPlayer: // a deploy or an exception has released the room under its players
 		return last.Region, last.Home
-	case w.NamedHome != "" && (last.Source == HomeOfPlayers || !hasState): // no chosen home of a stored room stands against the name
+	case ask.NamedHome != "" && (last.Source == HomeOfPlayers || !hasState): // no chosen home of a stored room stands against the name
 		return asked.Region, asked
 	case last.Source == HomeNamed:
 		return last.Region, last.Home
@@ -96,7 +96,7 @@ func (t *Table) Destination(app wire.AppID, room wire.RoomID, w Wish) (region st
 		return asked.Region, asked
 	case last.Source == HomeOfOperator:
 		return last.Region, last.Home
-	case w.Asker == NewPlayer && w.AskerRegion == last.Region: // the room may have last run elsewhere only because of an outage
+	case ask.Asker == NewPlayer && ask.AskerRegion == last.Region: // the room may have last run elsewhere only because of an outage
 		return last.Region, last.Home
 	}
 	return last.ranIn, last.Home

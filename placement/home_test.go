@@ -41,15 +41,15 @@ func (w homeFixture) open(region string, home Home) Release {
 }
 
 // wantRegion checks the destination of room 1, in the table and in a copy that is restored from a snapshot.
-func (w homeFixture) wantRegion(wish Wish, want string) {
+func (w homeFixture) wantRegion(ask Ask, want string) {
 	w.t.Helper()
 	restored := New()
 	if err := restored.Restore(bytes.NewReader(snapshotOf(w.t, w.table))); err != nil || restored.Hash() != w.table.Hash() {
 		w.t.Fatalf("the restored table differs: %v", err)
 	}
 	for _, table := range []*Table{w.table, restored} {
-		if got, home := table.Destination(appA, 1, wish); got != want {
-			w.t.Errorf("%+v: the room with the home %+v goes to %s, want %s", wish, home, got, want)
+		if got, home := table.Destination(appA, 1, ask); got != want {
+			w.t.Errorf("%+v: the room with the home %+v goes to %s, want %s", ask, home, got, want)
 		}
 	}
 }
@@ -60,21 +60,21 @@ func TestHomeSurvivesFailoversAndRests(t *testing.T) {
 		row := w.open("syd", Home{"syd", source})
 		first, _ := w.table.Lookup(appA, 1)
 		w.stop(first.Backend)
-		w.wantRegion(Wish{AskerRegion: "fra", NamedHome: "fra", Asker: NewPlayer}, "syd")
+		w.wantRegion(Ask{AskerRegion: "fra", NamedHome: "fra", Asker: NewPlayer}, "syd")
 
 		row.Epoch = w.mustApply(&Move{appA, 1, row.Epoch, w.startIn("iad")}).Epoch
-		w.wantRegion(Wish{AskerRegion: "fra"}, "syd")
+		w.wantRegion(Ask{AskerRegion: "fra"}, "syd")
 
 		w.rest(row, 5000)
-		w.wantRegion(Wish{AskerRegion: "fra", Asker: ReturningPlayer}, "syd")
-		w.wantRegion(Wish{AskerRegion: "syd", Asker: NewPlayer}, "syd")
+		w.wantRegion(Ask{AskerRegion: "fra", Asker: ReturningPlayer}, "syd")
+		w.wantRegion(Ask{AskerRegion: "syd", Asker: NewPlayer}, "syd")
 		wakesIn := "syd"
 		if source == HomeOfPlayers {
 			wakesIn = "iad"
 		}
-		w.wantRegion(Wish{AskerRegion: "fra"}, wakesIn)
-		w.wantRegion(Wish{AskerRegion: "syd"}, wakesIn)
-		w.wantRegion(Wish{AskerRegion: "fra", Asker: NewPlayer}, wakesIn)
+		w.wantRegion(Ask{AskerRegion: "fra"}, wakesIn)
+		w.wantRegion(Ask{AskerRegion: "syd"}, wakesIn)
+		w.wantRegion(Ask{AskerRegion: "fra", Asker: NewPlayer}, wakesIn)
 	}
 }
 
@@ -82,23 +82,23 @@ func TestOnlyAStoredRoomKeepsItsNamedHomeAgainstAnotherName(t *testing.T) {
 	for store, want := range map[wire.StoreID]string{0: "fra", rightStore: "syd"} {
 		w := newHomeFixture(t, HomesLevel, store)
 		w.mustApply(new(w.open("syd", Home{"syd", HomeNamed})))
-		w.wantRegion(Wish{AskerRegion: "iad", Asker: NewPlayer}, "syd")
-		w.wantRegion(Wish{AskerRegion: "iad", NamedHome: "fra", Asker: NewPlayer}, want)
+		w.wantRegion(Ask{AskerRegion: "iad", Asker: NewPlayer}, "syd")
+		w.wantRegion(Ask{AskerRegion: "iad", NamedHome: "fra", Asker: NewPlayer}, want)
 	}
 }
 
 func TestRoomWithoutStateStaysForItsPlayersAndBeginsAnewForOthers(t *testing.T) {
 	w := newHomeFixture(t, HomesLevel, 0)
 	w.mustApply(new(w.open("syd", Home{Region: "syd"})))
-	w.wantRegion(Wish{AskerRegion: "fra", Asker: ReturningPlayer}, "syd")
-	w.wantRegion(Wish{AskerRegion: "fra", Asker: NewPlayer}, "fra")
+	w.wantRegion(Ask{AskerRegion: "fra", Asker: ReturningPlayer}, "syd")
+	w.wantRegion(Ask{AskerRegion: "fra", Asker: NewPlayer}, "fra")
 }
 
 func TestPlayersDoNotReplaceAChosenHome(t *testing.T) {
 	w := newHomeFixture(t, HomesLevel, 0)
 	row := w.open("syd", Home{"syd", HomeNamed})
 	_, _ = w.table.Apply(w.index+1, AppendEntry(nil, &SetHome{appA, 1, row.Epoch, Home{Region: "fra"}}), nil)
-	w.wantRegion(Wish{}, "syd")
+	w.wantRegion(Ask{}, "syd")
 }
 
 func TestRoomThatNeverExistedLeavesNoHome(t *testing.T) {
@@ -106,10 +106,10 @@ func TestRoomThatNeverExistedLeavesNoHome(t *testing.T) {
 	backend, home := w.startIn("syd"), Home{"syd", HomeNamed}
 	epoch := w.mustApply(&CreateWithHome{Create: Create{appA, 1, backend, TentativeRow}, Home: home}).Epoch
 	w.mustApply(&Remove{appA, 1, epoch})
-	w.wantRegion(Wish{AskerRegion: "fra"}, "fra")
+	w.wantRegion(Ask{AskerRegion: "fra"}, "fra")
 	epoch = w.mustApply(&CreateWithHome{Create: Create{appA, 1, backend, FirmRow}, Home: home}).Epoch
 	w.mustApply(&Abandon{appA, 1, epoch})
-	w.wantRegion(Wish{AskerRegion: "fra"}, "fra")
+	w.wantRegion(Ask{AskerRegion: "fra"}, "fra")
 	if needs := w.table.Needs(appA, 1); needs.Store != 0 {
 		t.Errorf("the room has left a memo: %+v", needs)
 	}
@@ -120,16 +120,16 @@ func TestDeletedRoomLeavesNoHome(t *testing.T) {
 		w := newHomeFixture(t, HomesLevel, rightStore)
 		row := w.open("syd", Home{"syd", source})
 		w.mustApply(&SetHome{App: appA, Room: 1, Epoch: row.Epoch})
-		w.wantRegion(Wish{AskerRegion: "fra"}, "syd")
+		w.wantRegion(Ask{AskerRegion: "fra"}, "syd")
 		w.mustApply(&row)
-		w.wantRegion(Wish{AskerRegion: "fra", Asker: NewPlayer}, "fra")
+		w.wantRegion(Ask{AskerRegion: "fra", Asker: NewPlayer}, "fra")
 	}
 }
 
 func TestNoHomeIsRecordedBelowItsLevel(t *testing.T) {
 	w := newHomeFixture(t, HomesLevel-1, rightStore)
 	w.rest(w.place(1, w.startIn("syd")), 5000)
-	w.wantRegion(Wish{AskerRegion: "fra"}, "fra")
+	w.wantRegion(Ask{AskerRegion: "fra"}, "fra")
 }
 
 func TestHomesAreBoundedAndNamedOnesGoLast(t *testing.T) {
@@ -153,7 +153,7 @@ func TestHomesAreBoundedAndNamedOnesGoLast(t *testing.T) {
 	if n := len(w.table.state.Load().appIndex.find(appA).homes); n > MaxHomes || n < MaxHomes-homeEvictBatch {
 		t.Errorf("the app has %d homes", n)
 	}
-	w.wantRegion(Wish{AskerRegion: "fra"}, "syd")
+	w.wantRegion(Ask{AskerRegion: "fra"}, "syd")
 }
 
 func tableWithHomes(t testing.TB) *Table {
@@ -180,7 +180,7 @@ func TestChooseTakesTheNearestRegion(t *testing.T) {
 	}{{"syd", "fra", 2}, {"fra", "syd", 1}, {"a typo", "syd", 2}, {"a typo", "fra", 1}} {
 		for random := range uint64(4) {
 			all := []Candidate{{ID: 1, Region: "fra"}, {ID: 2, Region: "iad", Rows: 500}, {ID: 3, Region: "unmeasured"}}
-			got, _ := Choose(Inputs{Candidates: all, Region: c.region, Near: c.near, Distances: distances, Random: random<<32 | random})
+			got, _ := Choose(Inputs{Candidates: all, Region: c.region, Fallback: c.near, Distances: distances, Random: random<<32 | random})
 			if got != c.want {
 				t.Errorf("%+v: got backend %d", c, got)
 			}

@@ -83,7 +83,7 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 // explainNextPlace makes the leader's choice for a room without a backend.
 func (h *roomHandler) explainNextPlace(r placement.Room, place *admin.RoomPlace) {
 	table, loads := h.cluster.Table(), h.cluster.Loads
-	wanted, home := table.Destination(r.App, r.Room, placement.Wish{})
+	wanted, home := table.Destination(r.App, r.Room, placement.Ask{})
 	if wanted == "" {
 		place.Text = append(place.Text, "It has ended, so a new room of that name starts near whoever asks for it.")
 		return

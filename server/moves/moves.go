@@ -76,7 +76,7 @@ func (m *Mover) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
 // ChooseTarget chooses the next backend for the room with the given row. It prefers the room's home, and then the region nearest to it.
 func (m *Mover) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
 	home := m.Cluster.Table().Home(from.App, id)
-	in := placement.Inputs{Region: home.Region, Near: from.Region, Distances: m.Cluster.Loads.Distances(), Taint: row.Taint}
+	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: m.Cluster.Loads.Distances(), Taint: row.Taint}
 	in.Needs.AppStore = from.Store // only a preference, because --discard-state allows any store
 	if row.VersionRequired {
 		in.Version = row.Version
