@@ -32,9 +32,9 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/hathora"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -68,7 +68,7 @@ type Deps struct {
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *pipe.Budget
 	// Slots, if set, lets only a few held clients continue at a time.
-	Slots *admission.Slots
+	Slots *overload.Slots
 }
 
 // Hold is the argument of Deps.OnHold.

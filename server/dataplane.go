@@ -18,10 +18,10 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/processors"
 	"github.com/trunkline-edge/trunkline/internal/spread"
@@ -49,9 +49,9 @@ type dataPlane struct {
 	tokens    *auth.Tokens
 	providers *auth.Providers
 	memory    *pipe.Budget
-	slots     *admission.Slots
+	slots     *overload.Slots
 	loops     *loop.Group
-	load      *admission.Monitor
+	load      *overload.Monitor
 	directory nodelist.Directory
 	regions   *mesh.Regions
 	departure drain.Departure
@@ -106,11 +106,11 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 }
 
 func (p *dataPlane) initAdmission(log *slog.Logger) {
-	p.slots = admission.NewSlots(processors.Slots(), admission.NewQuota(processors.Quota, processors.Used))
+	p.slots = overload.NewSlots(processors.Slots(), overload.NewQuota(processors.Quota, processors.Used))
 	p.loops = loop.NewGroup(loop.Config{
 		MaxLoops: processors.Cores(), KeepsProcessor: processors.AreReserved(), OnPanic: func(r any) { p.client.LogPanic(r) },
 	})
-	p.load = admission.NewMonitor(p.slots, p.loops.Delay, log)
+	p.load = overload.NewMonitor(p.slots, p.loops.Delay, log)
 }
 
 // rpcHandlers returns the handlers for the calls that fail with adminapi.ErrStarting before the join.

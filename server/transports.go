@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/edge/webtransport"
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -56,7 +56,7 @@ func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.St
 }
 
 // newUDPPort returns a port that passes UDP clients to clients. It uses config unless plain is set.
-func newUDPPort(clients *client.Server, plain bool, config *tls.Config, slots *admission.Slots) (*udpport.Port, error) {
+func newUDPPort(clients *client.Server, plain bool, config *tls.Config, slots *overload.Slots) (*udpport.Port, error) {
 	cfg := udpport.Default()
 	deps := udpport.Deps{OnPanic: clients.LogPanic, ServeNative: func(ctx context.Context, s *udpport.Stream) {
 		if receive := clients.ServeStream(ctx, s, client.StreamInfo{Transport: "udp", Send: s.SendDatagram, Flush: s.Flush}); receive != nil {

@@ -26,7 +26,7 @@ const (
 // PipeOptions returns connection options with enough buffer space for a tunnel. If writeTimeout is 0, package pipe uses
 // its default.
 func (c *Config) PipeOptions(writeTimeout time.Duration) pipe.Options {
-	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, Stall: writeTimeout}
+	return pipe.Options{MaxPending: 2*c.TunnelMark + c.MaxMessage + maxLegacyHeader, WriteTimeout: writeTimeout}
 }
 
 // core has the state that is common to tunnels over a connection and tunnels over a Carrier.

@@ -77,7 +77,7 @@ func (c *backendCommand) runLegacy(out io.Writer) error {
 	fmt.Fprintln(out, "ready")
 	b := legacyBackend{
 		broadcast: c.Broadcast,
-		nc:        pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, Stall: 30 * time.Second}),
+		nc:        pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, WriteTimeout: 30 * time.Second}),
 		users:     make(map[wire.RoomID]map[string]bool),
 	}
 	if c.Tick {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -130,7 +130,7 @@ type Deps struct {
 	// WebTransport is disabled.
 	WebTransport func() (certificateHash string, err error)
 	// Slots, if set, limits the tokens that are signed at a time.
-	Slots *admission.Slots
+	Slots *overload.Slots
 	// Load, if set, tells when to refuse logins.
-	Load *admission.Monitor
+	Load *overload.Monitor
 }

@@ -6,14 +6,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestOverloadedNodeRefusesLoginsButRenewsTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slots := admission.NewSlots(1, nil)
-		load := admission.NewMonitor(slots, func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))
+		slots := overload.NewSlots(1, nil)
+		load := overload.NewMonitor(slots, func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))
 		r := newTestAPI(t, func(_ *Config, d *Deps) { d.Slots, d.Load = slots, load })
 		testenv.Serve(t, load.Run)
 		testenv.WaitFor(t, "the node is overloaded", load.IsOverloaded)

@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 )
 
 // problem is an error with an HTTP status. The API sends it to the client as JSON.
@@ -60,7 +60,7 @@ var (
 	problemUserID      = &problem{400, "bad_user_id", "The user ID must be 1 to 255 bytes.", 0}
 	problemHost        = &problem{400, "bad_host", "The Host header is invalid.", 0}
 	problemUpgrade     = &problem{426, "upgrade_required", "This endpoint requires a WebSocket upgrade.", 0}
-	problemOverloaded  = &problem{503, "not_ready", admission.Refusal, 1}
+	problemOverloaded  = &problem{503, "not_ready", overload.Refusal, 1}
 	problemNotReady    = &problem{503, "not_ready", "The node is not ready.", 1}
 	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled or timed out. Try again.", 1}
 

@@ -107,7 +107,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*pr
 // newPrelude waits for a slot, and registers a new connection. During shutdown it closes nc and returns nil.
 func (s *Server) newPrelude(nc net.Conn) *prelude {
 	p := &prelude{srv: s, acceptedAt: time.Now()}
-	p.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.Stall))
+	p.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.WriteTimeout))
 	p.nc = p.pc
 	p.pc.TakeSlot(s.deps.Slots)
 	added := s.addPrelude(p, nil)
@@ -141,7 +141,7 @@ func (s *Server) connClosed(addr netip.Addr) {
 }
 
 func (s *Server) pipeOptions(stall time.Duration) pipe.Options {
-	return pipe.Options{MaxPending: math.MaxInt32, Stall: stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory}
+	return pipe.Options{MaxPending: math.MaxInt32, WriteTimeout: stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory}
 }
 
 func (s *Server) noteBacklogDrop() {

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -70,9 +70,9 @@ type Deps struct {
 	// Loops, if set, runs the readers of TCP and WebSocket clients. Otherwise each has a goroutine. Close it after Run has returned.
 	Loops *loop.Group
 	// Slots limits the handshakes that compute at a time. Nil means unlimited.
-	Slots *admission.Slots
+	Slots *overload.Slots
 	// Load, if set, tells when to measure less, and when to refuse the clients that do not resume a session.
-	Load *admission.Monitor
+	Load *overload.Monitor
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
@@ -132,8 +132,8 @@ type Config struct {
 	ExemptLoopback bool
 	// Ping is how often the server pings an idle client. It disconnects the client after two unanswered pings.
 	Ping time.Duration
-	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.
-	Stall time.Duration
+	// WriteTimeout is how long the server waits for a client that has stopped reading, before disconnecting the client.
+	WriteTimeout time.Duration
 	// MaxDelay is how long messages may stay queued for a client before the server disconnects the client. Large messages
 	// extend the limit.
 	MaxDelay time.Duration
@@ -160,18 +160,18 @@ func Default() Config {
 		MessagesPerSecond: 10_000,
 		BytesPerSecond:    16 << 20,
 
-		Ping:      15 * time.Second,
-		Stall:     10 * time.Second,
-		MaxDelay:  30 * time.Second,
-		Linger:    2 * time.Second,
-		FirstWait: 2 * time.Second,
+		Ping:         15 * time.Second,
+		WriteTimeout: 10 * time.Second,
+		MaxDelay:     30 * time.Second,
+		Linger:       2 * time.Second,
+		FirstWait:    2 * time.Second,
 	}
 }
 
 // Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
-	case min(c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait, c.RequestTimeout) <= 0 || c.MaxHalfOpen <= 0:
+	case min(c.Ping, c.WriteTimeout, c.MaxDelay, c.Linger, c.FirstWait, c.RequestTimeout) <= 0 || c.MaxHalfOpen <= 0:
 		return fmt.Errorf("client: the times and MaxHalfOpen must be positive, got %+v", *c)
 	case min(c.ConnsPerIP, c.ConnsPerApp, c.RequestsPerRoom, c.MessagesPerSecond, c.BytesPerSecond) < 0:
 		return fmt.Errorf("client: the limits must not be negative, got %+v", *c)

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -78,7 +78,7 @@ func startServer(t testing.TB, listen func(testing.TB) net.Listener, options []o
 	cfg.MeasureRoundTrips = false // most tests expect exact frames
 	d := Deps{
 		Router: w.Router, Auth: fakeAuth{}, Policy: entrancetest.Policy, Handler: http.HandlerFunc(entrancetest.EchoBody),
-		Recorder: &w.recorder, Log: w.Logger(), Slots: admission.NewSlots(1, nil), Loops: w.Loops(),
+		Recorder: &w.recorder, Log: w.Logger(), Slots: overload.NewSlots(1, nil), Loops: w.Loops(),
 	}
 	for _, o := range options {
 		o(&cfg, &d, w.Router)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/request"
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -157,7 +157,7 @@ func (hs *handshake) refuseNewcomer() bool {
 		return false
 	}
 	hs.srv.counters.Refused.Add("overload", 1)
-	hs.c.Close(wire.CodeTryLater, admission.Refusal)
+	hs.c.Close(wire.CodeTryLater, overload.Refusal)
 	return true
 }
 

@@ -137,7 +137,7 @@ func (p *prelude) passToHTTP(ctx context.Context, isHTTP2 bool) {
 	})
 	s.conns.halfOpen.Remove(p)
 	p.reportRTT(p.pc.RTT())
-	p.pc.SetLimits(s.pipeOptions(max(s.cfg.Stall, s.cfg.RequestTimeout))) // the window bounds a paused download
+	p.pc.SetLimits(s.pipeOptions(max(s.cfg.WriteTimeout, s.cfg.RequestTimeout))) // the window bounds a paused download
 	p.handedOver = true
 	p.http.Store(c)
 	s.requests.Serve(c)
@@ -160,7 +160,7 @@ func (p *prelude) TakeBack(ctx context.Context, head, rest []byte) bool {
 	next.rd = pipe.NewReader(next.nc, handshakeBufferSize)
 	next.rd.Unread(rest)
 	next.rd.Unread(head)
-	next.pc.SetLimits(s.pipeOptions(s.cfg.Stall))
+	next.pc.SetLimits(s.pipeOptions(s.cfg.WriteTimeout))
 	next.pc.TakeSlot(s.deps.Slots)
 	go next.run(ctx, (*prelude).serveLaterUpgrade)
 	return true

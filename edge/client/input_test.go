@@ -247,7 +247,7 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 }
 
 func TestClientThatStopsReadingIsCut(t *testing.T) {
-	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Stall = 50 * time.Millisecond })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.WriteTimeout = 50 * time.Millisecond })
 	_, s := w.joinD()
 	for range 64 {
 		s.Out.Deliver(make([]byte, 256<<10), false)

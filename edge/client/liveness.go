@@ -78,7 +78,7 @@ func (l *liveness) noteDatagram() {
 func (l *liveness) awaitsPong() bool { return l.pingedAt.Load() != 0 }
 
 // sweep is called once per ping interval. It pings a client that has sent nothing for a whole one, and gives up after maxMissedPings.
-// hasUnsent means that a ping would queue behind other bytes, in which case Config.Stall and Config.MaxDelay detect a dead client.
+// hasUnsent means that a ping would queue behind other bytes, in which case Config.WriteTimeout and Config.MaxDelay detect a dead client.
 func (l *liveness) sweep(hasUnsent bool) livenessStep {
 	wasActive := l.reader.CompareAndSwap(readerActive, readerSilent)
 	isSilent := !wasActive && l.reader.Load() == readerSilent

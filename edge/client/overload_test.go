@@ -6,14 +6,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		load := admission.NewMonitor(admission.NewSlots(1, nil), func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))
+		load := overload.NewMonitor(overload.NewSlots(1, nil), func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))
 		w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Load = load })
 		player, session := w.joinD()
 		testenv.Serve(t, load.Run)
@@ -25,7 +25,7 @@ func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
 			testenv.Check(t, err)
 			return &nativeClient{t: t, r: nc}
 		}
-		if got := connect(0).readClose(); got != (closeInfo{wire.CodeTryLater, admission.Refusal}) {
+		if got := connect(0).readClose(); got != (closeInfo{wire.CodeTryLater, overload.Refusal}) {
 			t.Errorf("a newcomer got %v", got)
 		}
 		if n := w.Metric("client_refused_total", "limit", "overload"); n != 1 {

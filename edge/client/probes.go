@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 )
 
 const (
@@ -70,7 +70,7 @@ func (q *probeQueue) advance(due []*client, limit int) []*client {
 }
 
 // run pings the clients of the queue until ctx ends.
-func (q *probeQueue) run(ctx context.Context, load *admission.Monitor) {
+func (q *probeQueue) run(ctx context.Context, load *overload.Monitor) {
 	var due []*client
 	for chans.Sleep(ctx, probeStep) {
 		limit := probesPerStep

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -95,8 +95,8 @@ func playOnLateNode(t *testing.T, share float64) (result matchResult, log string
 		delay.Store(int64(150 * time.Millisecond))
 		start := time.Now()
 		used := func() time.Duration { return time.Duration(share * float64(time.Since(start))) }
-		slots := admission.NewSlots(1, admission.NewQuota(func() float64 { return 0 }, used))
-		load := admission.NewMonitor(slots, func() time.Duration { return time.Duration(delay.Load()) }, slog.New(slog.NewTextHandler(&lines, nil)))
+		slots := overload.NewSlots(1, overload.NewQuota(func() float64 { return 0 }, used))
+		load := overload.NewMonitor(slots, func() time.Duration { return time.Duration(delay.Load()) }, slog.New(slog.NewTextHandler(&lines, nil)))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = load.Run(ctx) }()

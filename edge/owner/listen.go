@@ -98,7 +98,7 @@ func (r *registrar) Adopt(nc net.Conn) {
 }
 
 func (r *registrar) pipeOptions() pipe.Options {
-	return pipe.Options{MaxPending: maxPendingBytes, Stall: r.env.Config.TunnelStall, Budget: r.env.Memory}
+	return pipe.Options{MaxPending: maxPendingBytes, WriteTimeout: r.env.Config.TunnelStall, Budget: r.env.Memory}
 }
 
 // admitConn starts serving a connection, unless the node has too many.

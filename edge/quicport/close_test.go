@@ -36,7 +36,7 @@ func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 		d.ServeNative = func(_ context.Context, s *Stream) {
 			_, _ = io.ReadFull(s, make([]byte, 1))
 			socket.dropping.Store(true)
-			c := pipe.NewConn(s, pipe.Options{Stall: 10 * time.Second})
+			c := pipe.NewConn(s, pipe.Options{WriteTimeout: 10 * time.Second})
 			_, _ = c.Write(make([]byte, size))
 			c.CloseAfterFlush(linger)
 			close(closed)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
@@ -74,7 +74,7 @@ func startServer(t testing.TB, listen func(testing.TB) net.Listener, options []o
 	cfg.Linger = linger
 	d := Deps{
 		Router: w.Router, Auth: fakeAuth{}, Policy: entrancetest.Policy, Handler: http.HandlerFunc(entrancetest.EchoBody),
-		Recorder: noRecorder{}, Log: w.Logger(), Slots: admission.NewSlots(1, nil), Loops: w.Loops(),
+		Recorder: noRecorder{}, Log: w.Logger(), Slots: overload.NewSlots(1, nil), Loops: w.Loops(),
 	}
 	for _, o := range options {
 		o(&cfg, &d, w.Router)

@@ -65,7 +65,7 @@ func TestOptionsForTheServerHasADeadline(t *testing.T) {
 		w.SendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n").Expect(200, "")
 		start := time.Now()
 		_, err := io.ReadAll(w.SendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n").Reader)
-		if took := time.Since(start); err != nil || took > entrance.HandshakeTimeout+request.MaxDiscardTime+client.Default().Stall {
+		if took := time.Since(start); err != nil || took > entrance.HandshakeTimeout+request.MaxDiscardTime+client.Default().WriteTimeout {
 			t.Errorf("without its body, the request ended with %v after %v", err, took)
 		}
 	})

@@ -15,7 +15,7 @@ func (s *Session) PathLost(how delivery.Loss) {
 	if !s.agent.isUpgrading() {
 		_, count := s.toBackend.InFlight()
 		s.room.env.Stats.Unacked.Add(count)
-		s.toClient.RouteLost(how)
+		s.toClient.PathLost(how)
 	}
 	s.Pause()
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -45,7 +45,7 @@ func TestHeldClientWaitsForItsTurn(t *testing.T) {
 	for name, wantHeartbeats := range map[string]int32{"to send a heartbeat": 1, "to retry its message": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				slots, out, wake := admission.NewSlots(1, nil), new(heartbeatCounter), make(chan struct{})
+				slots, out, wake := overload.NewSlots(1, nil), new(heartbeatCounter), make(chan struct{})
 				s := &Session{out: out}
 				s.room = &Room{env: env.New(env.Config{}, tablelessPlacer{}, nil)}
 				s.room.env.Slots = slots

@@ -39,7 +39,7 @@
 //
 // The port rejects unknown protocols and slow handshakes. Above Config.MaxHalfOpen it evicts a random handshake, so forged
 // packets cannot lock out all clients. It drops malformed datagrams and late handshake records. It disconnects a client after
-// Config.Stall without an acknowledgement, or if it keeps sending encrypted handshake records.
+// Config.WriteTimeout without an acknowledgement, or if it keeps sending encrypted handshake records.
 //
 // A connection survives an address change if the client supports connection IDs (RFC 9146) and return routability checks
 // (RFC 9853). Other clients reconnect.

@@ -296,7 +296,7 @@ func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 		near, far := newLossyPath(1)
 		a, b := startNodeStream(near), startClientStream(far)
 		defer b.Close()
-		c := pipe.NewConn(a, pipe.Options{Stall: 10 * time.Second})
+		c := pipe.NewConn(a, pipe.Options{WriteTimeout: 10 * time.Second})
 		defer c.Close()
 		near.lossRate = 1
 		if _, err := c.Write(make([]byte, 10_000)); err != nil {

@@ -29,13 +29,13 @@ type Config struct {
 	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the port cancels a random handshake for each new
 	// client.
 	MaxHalfOpen int
-	// Stall is how long the node waits for an acknowledgement before it closes the connection.
-	Stall time.Duration
+	// WriteTimeout is how long the node waits for an acknowledgement before it closes the connection.
+	WriteTimeout time.Duration
 }
 
 // Default returns the default configuration.
 func Default() Config {
-	return Config{Handshake: 10 * time.Second, MaxHalfOpen: 1_000, Stall: 10 * time.Second}
+	return Config{Handshake: 10 * time.Second, MaxHalfOpen: 1_000, WriteTimeout: 10 * time.Second}
 }
 
 // Deps holds the dependencies of a Port.
@@ -67,8 +67,8 @@ func New(cfg Config, d Deps) (*Port, error) {
 		return nil, fmt.Errorf("udpport: Config.Handshake must be positive, got %v", cfg.Handshake)
 	case cfg.MaxHalfOpen <= 0:
 		return nil, fmt.Errorf("udpport: Config.MaxHalfOpen must be positive, got %v", cfg.MaxHalfOpen)
-	case cfg.Stall <= 0:
-		return nil, fmt.Errorf("udpport: Config.Stall must be positive, got %v", cfg.Stall)
+	case cfg.WriteTimeout <= 0:
+		return nil, fmt.Errorf("udpport: Config.WriteTimeout must be positive, got %v", cfg.WriteTimeout)
 	}
 	return &Port{cfg: cfg, deps: d}, nil
 }
@@ -83,7 +83,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 }
 
 func (p *Port) newStream(conn datagramConn) *Stream {
-	s := newStream(conn, p.cfg.Stall, &p.count.Retransmits)
+	s := newStream(conn, p.cfg.WriteTimeout, &p.count.Retransmits)
 	s.onPanic = p.deps.OnPanic
 	return s
 }

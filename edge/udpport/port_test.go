@@ -278,7 +278,7 @@ func TestSettingsWithoutALimitAreRefused(t *testing.T) {
 	for _, change := range []func(*Config){
 		func(cfg *Config) { cfg.Handshake = 0 },
 		func(cfg *Config) { cfg.MaxHalfOpen = 0 },
-		func(cfg *Config) { cfg.Stall = 0 },
+		func(cfg *Config) { cfg.WriteTimeout = 0 },
 		func(cfg *Config) { cfg.Plain = false }, // DTLS requires a certificate, and there is none
 	} {
 		cfg := Default()
@@ -333,7 +333,7 @@ func TestRoundTripIsKnownAfterTheHandshake(t *testing.T) {
 	if _, err := connect(t, n.addr); err != nil {
 		t.Fatal(err)
 	}
-	c := pipe.NewConn(<-n.streams, pipe.Options{Stall: testTimeout})
+	c := pipe.NewConn(<-n.streams, pipe.Options{WriteTimeout: testTimeout})
 	defer c.Close()
 	if rtt, took := c.Stats().RTT, time.Since(began); rtt > took || rtt == 0 && took < time.Second {
 		t.Errorf("the round trip is %v after a handshake of %v", rtt, took)

@@ -108,7 +108,7 @@ func (b *ToBackend) Acked(seq uint64) (_ Action, isNew bool) {
 	return Send, b.acked.Swap(seq) < seq
 }
 
-// Fate is what may have become of the messages in flight when their route ended.
+// Fate is what may have become of the messages in flight when their path ended.
 type Fate uint8
 
 const (
@@ -117,7 +117,7 @@ const (
 	Unrepeatable             // an agent's server may have them, and the next server would handle them again
 )
 
-// Settle decides on the messages of a route that has ended: None or Close. Those that stay in flight await Retry.
+// Settle decides on the messages of a path that has ended: None or Close. Those that stay in flight await Retry.
 func (b *ToBackend) Settle(fate Fate) Decision {
 	if fate == Written {
 		b.acked.Store(b.sent)
@@ -128,7 +128,7 @@ func (b *ToBackend) Settle(fate Fate) Decision {
 	return Decision{}
 }
 
-// Retry decides how a new tunnel or route starts: with a Resend of the messages in flight, or None.
+// Retry decides how a new tunnel or path starts: with a Resend of the messages in flight, or None.
 func (b *ToBackend) Retry() Decision {
 	if first, count := b.InFlight(); count > 0 {
 		return b.Rewind(first)
@@ -172,7 +172,7 @@ func (b *ToBackend) Drop(seq uint64, client Client) (loss, then Decision) {
 //   - The client gets each message at most once and in order, and delivered is the number of the last one.
 //   - The client learns of a loss before it gets a later message, through Gap or Close. A Plain client is spared that if the backend
 //     resends the room's state: a native one after a move, and a legacy one on each open.
-//   - A possible loss is kept in losses until the next route can settle it, and then in suspected until the backend has spoken.
+//   - A possible loss is kept in losses until the next path can settle it, and then in suspected until the backend has spoken.
 //     Only the backend's count clears it without a Gap.
 //   - The backend gets acknowledgements only for delivered messages. Between two calls of Sequence, they rise.
 type ToClient struct {
@@ -198,7 +198,7 @@ const (
 	Uncounted                   // like Unnumbered, but the client has returned without its count, so a resend could be a duplicate
 )
 
-// Loss is a set of ways in which a route to another node may have lost messages. The backend cannot know of them.
+// Loss is a set of ways in which a path to another node may have lost messages. The backend cannot know of them.
 type Loss uint8
 
 const (
@@ -318,13 +318,13 @@ func (c *ToClient) Open(backend Backend, resumed bool) Decision {
 	return Decision{}
 }
 
-// RouteLost records how the session's route has ended.
-func (c *ToClient) RouteLost(how Loss) { c.losses |= how }
+// PathLost records how the session's path has ended.
+func (c *ToClient) PathLost(how Loss) { c.losses |= how }
 
-// WasUnreachable reports whether the last route has ended without the owner node's last frames.
+// WasUnreachable reports whether the last path has ended without the owner node's last frames.
 func (c *ToClient) WasUnreachable() bool { return c.losses&Unreachable != 0 }
 
-// Reopen decides how the session continues on a new route: None or Gap. moved tells whether the room has a new epoch.
+// Reopen decides how the session continues on a new path: None or Gap. moved tells whether the room has a new epoch.
 func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 	mayHaveLost := c.backend == Legacy || c.WasUnreachable()
 	c.backend = backend

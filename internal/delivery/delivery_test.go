@@ -115,7 +115,7 @@ func message(want Decision) clientStep  { return decides(want, (*ToClient).Messa
 func accepted(want Decision) clientStep { return decides(want, (*ToClient).Accepted) }
 func missed(want Decision) clientStep   { return decides(want, (*ToClient).Missed) }
 func ready(want Decision) clientStep    { return decides(want, (*ToClient).ChannelReady) }
-func lost(how Loss) clientStep          { return does(func(c *ToClient) { c.RouteLost(how) }) }
+func lost(how Loss) clientStep          { return does(func(c *ToClient) { c.PathLost(how) }) }
 
 func open(b Backend, resumed bool, want Decision) clientStep {
 	return decides(want, func(c *ToClient) Decision { return c.Open(b, resumed) })
@@ -165,10 +165,10 @@ func TestToClientWithAnSDK(t *testing.T) {
 		"a move ends the duplicates": {inStep(9), move(Native, none), message(gap(11, 11))},
 		"a move to a legacy backend": {open(Native, true, none), move(Legacy, gap(11, 11)), message(send)},
 
-		"a route without loss":        {lost(0), reopen(Native, none), ready(none), accepted(none)},
+		"a path without loss":         {lost(0), reopen(Native, none), ready(none), accepted(none)},
 		"an unreachable owner node":   {lost(Unreachable), reopen(Native, none), accepted(gap(11, 11)), reopen(Native, none), accepted(none)},
 		"a loss in transit":           {lost(InTransit), reopen(Native, none), ready(none), accepted(gap(11, 11)), ready(none), accepted(none)},
-		"a loss outlasts a route":     {lost(InTransit), reopen(Native, none), lost(0), reopen(Native, none), ready(none), accepted(gap(11, 11))},
+		"a loss outlasts a path":      {lost(InTransit), reopen(Native, none), lost(0), reopen(Native, none), ready(none), accepted(gap(11, 11))},
 		"a count settles a loss":      {lost(InTransit), reopen(Native, none), inStep(11), ready(none), accepted(none)},
 		"another owner node takes it": {lost(InTransit), reopen(Native, none), does((*ToClient).OwnerChanged), ready(none), accepted(none)},
 		"a legacy loss in transit":    {open(Legacy, false, none), lost(InTransit), reopen(Legacy, gap(11, 11)), ready(gap(11, 11))},

@@ -48,7 +48,7 @@ func (a attempt) mayBeSeen() bool { return a.opened && a.sent > 0 }
 type Verdict uint8
 
 const (
-	Wait      Verdict = iota // keep the attempt, which continues on the room's next route
+	Wait      Verdict = iota // keep the attempt, which continues on the room's next path
 	End                      // end the attempt with wire.CodeUndelivered, and call Ended
 	Repeat                   // start another attempt
 	SendWhole                // start another attempt, with the body in one message
@@ -83,7 +83,7 @@ func (q *Request) LacksOnlyMemory() bool { return q.unhandled && q.bodyEvicted }
 // MayBeDuplicate reports whether the next attempt needs wire.RequestRepeated.
 func (q *Request) MayBeDuplicate() bool { return q.Idempotence == Keyed && q.lost > 0 }
 
-// Interrupted decides on an attempt whose channel has lost its tunnel or its route: Wait or End.
+// Interrupted decides on an attempt whose channel has lost its tunnel or its path: Wait or End.
 func (q *Request) Interrupted() Verdict {
 	if q.attempt.sent > 0 {
 		return End

@@ -47,8 +47,8 @@ func TestVerdictsOfARequest(t *testing.T) {
 		name, events        string
 		unsafe, keyed, safe Verdict
 	}{
-		{"its route ends before it is sent", "open interrupt", Wait, Wait, Wait},
-		{"its route ends after it is sent", "open send interrupt", End, End, End},
+		{"its path ends before it is sent", "open interrupt", Wait, Wait, Wait},
+		{"its path ends after it is sent", "open send interrupt", End, End, End},
 		{"it is lost before it is sent", "open backend:4409", Repeat, Repeat, Repeat},
 		{"it is lost before it is opened", "send node:4409", Repeat, Repeat, Repeat},
 		{"only an earlier channel was open", "open interrupt send node:4409", Repeat, Repeat, Repeat},

@@ -110,7 +110,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 // A peer that keeps reading is still disconnected once it falls more than MaxDelay behind.
 func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, peer := memoryConn(Options{Stall: time.Minute, MaxDelay: 30 * time.Second})
+		c, peer := memoryConn(Options{WriteTimeout: time.Minute, MaxDelay: 30 * time.Second})
 		w := NewWriter(c)
 		start := time.Now()
 		for c.Err() == nil {
@@ -136,7 +136,7 @@ func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 // A peer gets more time than MaxDelay to read a large message and the small messages queued behind it.
 func TestLargeMessageMayTakeLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, peer := memoryConn(Options{Stall: 10 * time.Second, MaxDelay: 30 * time.Second})
+		c, peer := memoryConn(Options{WriteTimeout: 10 * time.Second, MaxDelay: 30 * time.Second})
 		w := NewWriter(c)
 		m := (*memory.Budget)(nil).Share(app(0), make([]byte, 4<<20))
 		w.Release(w.Append(w.Acquire(), m.Bytes(), m))
@@ -179,7 +179,7 @@ func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 	for name, size := range map[string]int{"small": 100, "large": 100 << 10} {
 		t.Run(name, func(t *testing.T) {
 			budget := memory.NewBudget(4 << 20)
-			c, _ := memoryConn(Options{Stall: time.Minute, MaxDelay: time.Minute, Budget: budget})
+			c, _ := memoryConn(Options{WriteTimeout: time.Minute, MaxDelay: time.Minute, Budget: budget})
 			w := NewWriter(c)
 			message := make([]byte, size)
 			sent, most := 0, int64(0)

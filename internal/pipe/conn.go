@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
@@ -29,8 +29,8 @@ type Options struct {
 	// closes the Conn with ErrSlow. Values above 2 GiB are capped. A single Write can be larger, as long as its buffered
 	// remainder fits.
 	MaxPending int
-	// Stall is the timeout for a write that makes no progress. Exceeding it closes the Conn with ErrSlow.
-	Stall time.Duration
+	// WriteTimeout is the timeout for a write that makes no progress. Exceeding it closes the Conn with ErrSlow.
+	WriteTimeout time.Duration
 	// MaxDelay, if positive, is the timeout for a peer to read a Writer's backlog. A peer that takes longer is disconnected.
 	// Large messages extend the timeout. With MaxDelay set, a Writer delays new bytes until the Conn has drained.
 	MaxDelay time.Duration
@@ -39,8 +39,8 @@ type Options struct {
 }
 
 const (
-	defaultMaxPending = 1 << 20
-	defaultStall      = 10 * time.Second
+	defaultMaxPending   = 1 << 20
+	defaultWriteTimeout = 10 * time.Second
 )
 
 // Conn is a net.Conn with a non-blocking Write. It is safe for concurrent use, and concurrent writes are never interleaved.
@@ -70,11 +70,11 @@ type Conn struct {
 	maxDelay     int32       // MaxDelay in milliseconds; constant while a Writer is in use
 
 	// The reading goroutine owns the next five fields.
-	slots     *admission.Slots // the argument of the last TakeSlot, or nil
-	slot      admission.Slot   // 0 unless it has one of slots
-	rawFD     int32            // descriptor for non-blocking reads during a Reader's callback, or -1
-	peeked    int16            // the byte that PeekByte consumed, or -1
-	shortRead bool             // the last non-blocking read emptied the socket
+	slots     *overload.Slots // the argument of the last TakeSlot, or nil
+	slot      overload.Slot   // 0 unless it has one of slots
+	rawFD     int32           // descriptor for non-blocking reads during a Reader's callback, or -1
+	peeked    int16           // the byte that PeekByte consumed, or -1
+	shortRead bool            // the last non-blocking read emptied the socket
 
 	waitWritable bool // makes writeSocket wait for space; owned by the writing goroutine
 	writing      bool // a goroutine is writing to the socket
@@ -104,14 +104,14 @@ func (c *Conn) SetLimits(opt Options) {
 	if opt.MaxPending <= 0 {
 		opt.MaxPending = defaultMaxPending
 	}
-	if opt.Stall <= 0 {
-		opt.Stall = defaultStall
+	if opt.WriteTimeout <= 0 {
+		opt.WriteTimeout = defaultWriteTimeout
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.maxDelay = int32(min(opt.MaxDelay.Milliseconds(), math.MaxInt32))
 	c.maxPending = int32(min(opt.MaxPending, math.MaxInt32))
-	c.writeTimeout = int32(min(max(opt.Stall, time.Millisecond).Milliseconds(), math.MaxInt32))
+	c.writeTimeout = int32(min(max(opt.WriteTimeout, time.Millisecond).Milliseconds(), math.MaxInt32))
 }
 
 // Base returns the Conn underneath c, or nil if there is none. It unwraps every layer with a NetConn method, such as
@@ -286,7 +286,7 @@ func (c *Conn) KeepAlive(interval time.Duration, count int) {
 	}
 }
 
-// SetWriteDeadline does nothing, because Write never blocks. Options.Stall serves as the timeout for queued bytes.
+// SetWriteDeadline does nothing, because Write never blocks. Options.WriteTimeout serves as the timeout for queued bytes.
 func (c *Conn) SetWriteDeadline(time.Time) error { return nil }
 
 // SetDeadline sets only the read deadline.
@@ -323,7 +323,7 @@ func (c *Conn) fail(cause error) error {
 // read until an error occurs and then call Close.
 //
 // If the peer has received everything but does not close its end, the Conn closes itself after linger. The Conn also closes
-// if the peer reads nothing for Options.Stall. A Conn without a file descriptor cannot confirm delivery, so it waits for
+// if the peer reads nothing for Options.WriteTimeout. A Conn without a file descriptor cannot confirm delivery, so it waits for
 // Stall instead of linger.
 func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	c.mu.Lock()

@@ -88,7 +88,7 @@ func TestWriteNeverBlocksAndLosesNothing(t *testing.T) {
 
 func TestPeerOverItsBoundIsCut(t *testing.T) {
 	a, _ := tcpPair(t)
-	c := NewConn(a, Options{MaxPending: 1 << 20, Stall: time.Minute})
+	c := NewConn(a, Options{MaxPending: 1 << 20, WriteTimeout: time.Minute})
 	chunk := make([]byte, 1<<20)
 	var err error
 	for range 100 {
@@ -111,7 +111,7 @@ func TestStalledPeerIsCut(t *testing.T) {
 	for name, connect := range connKinds {
 		t.Run(name, func(t *testing.T) {
 			a, _ := connect(t)
-			c := NewConn(a, Options{MaxPending: 64 << 20, Stall: 50 * time.Millisecond})
+			c := NewConn(a, Options{MaxPending: 64 << 20, WriteTimeout: 50 * time.Millisecond})
 			if _, err := c.Write(pattern(3 << 20)); err != nil {
 				t.Fatal(err)
 			}
@@ -171,7 +171,7 @@ func TestCloseAfterFlush(t *testing.T) {
 	_ = c.Close()
 
 	a, _ = tcpPair(t)
-	c = NewConn(a, Options{MaxPending: 64 << 20, Stall: time.Minute})
+	c = NewConn(a, Options{MaxPending: 64 << 20, WriteTimeout: time.Minute})
 	c.CloseAfterFlush(20 * time.Millisecond)
 	testenv.WaitFor(t, "linger closes", func() bool { return errors.Is(c.Err(), net.ErrClosed) })
 }

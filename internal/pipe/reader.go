@@ -7,8 +7,8 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 )
 
 // Reader reads from a connection into a pooled buffer, and returns the buffer to the pool once all bytes are consumed. A
@@ -147,7 +147,7 @@ func IsTLS(first byte) bool { return first == 0x16 }
 
 // TakeSlot waits for one of the slots, on behalf of the goroutine that reads the connection. That goroutine gives the slot up during
 // each read, so a client that sends nothing uses none.
-func (c *Conn) TakeSlot(slots *admission.Slots) {
+func (c *Conn) TakeSlot(slots *overload.Slots) {
 	c.slots = slots
 	c.slot = slots.Take()
 }

@@ -73,7 +73,7 @@ func TestSlowPeerThatMakesProgressIsNotCut(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const stall = 10 * time.Second
 				a, read := pair(t)
-				c := NewConn(a, Options{MaxPending: 64 << 20, Stall: stall})
+				c := NewConn(a, Options{MaxPending: 64 << 20, WriteTimeout: stall})
 				defer func() { _ = c.Close() }()
 				want := pattern(3 << 20)
 				if _, err := c.Write(want); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -45,7 +45,7 @@ type detector interface {
 }
 
 // NewDeparture returns the departure of a node that has joined its cluster.
-func NewDeparture(c *cluster.Node, load *admission.Monitor, log *slog.Logger) Departure {
+func NewDeparture(c *cluster.Node, load *overload.Monitor, log *slog.Logger) Departure {
 	return Departure{cluster.NewDropoutDetector(c), load.IsLate, log}
 }
 

@@ -188,7 +188,7 @@ func (s *session) open(row placement.Row) {
 
 func (s *session) channelClosed() {
 	s.channel = nil
-	s.toClient.RouteLost(delivery.Unreachable)
+	s.toClient.PathLost(delivery.Unreachable)
 	if d := s.toBackend.Retry(); d.Action == delivery.Resend {
 		s.atNode.send(func() {
 			s.client.reach("a client resends", d.From)

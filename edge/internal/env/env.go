@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -28,8 +28,8 @@ type Env struct {
 	Config Config
 	Tunnel tunnel.Config
 	Log    *slog.Logger
-	Memory *pipe.Budget     // nil means unlimited
-	Slots  *admission.Slots // nil means unlimited
+	Memory *pipe.Budget    // nil means unlimited
+	Slots  *overload.Slots // nil means unlimited
 	Placer Placer
 	Table  *placement.Table
 	Node   wire.LeaseID    // this node's lease

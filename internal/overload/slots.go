@@ -1,4 +1,4 @@
-package admission
+package overload
 
 import (
 	"runtime"
@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// stuckAfter is how long all slots may stay taken before their consumers no longer count. Work in a slot only computes, and takes a few
-// milliseconds, so such a consumer waits for something after all.
+// stuckAfter is how long all slots may stay taken before the work in them no longer counts. Work in a slot only computes, and takes a few
+// milliseconds, so such work waits for something after all.
 const stuckAfter = 100 * time.Millisecond
 
 // heldPerFresh is how many held clients may go ahead of one handshake.
