@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func joinAtAgentPath(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+func joinAtAgentPath(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 	q := plainJoin(secret, id, user, out)
 	q.Transport = wire.AgentTransport
 	return q
@@ -155,7 +156,7 @@ func TestClientThatMustShakeHandsAgainIsClosedWhenItsAgentEnds(t *testing.T) {
 				}
 				checkReceived(t, "the untouched client", bob.takeFrames(), "")
 
-				joined := make(chan *client.Refusal)
+				joined := make(chan *entrance.Refusal)
 				go func() {
 					_, refusal := m.clients.r.Join(m.clients.ctx, joinAtAgentPath(secret, 7, "ann", &fakeOut{}))
 					joined <- refusal

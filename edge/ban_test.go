@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -19,7 +19,7 @@ func (w *testNode) banForAMinute(user, reason string) {
 	synctest.Wait()
 }
 
-func checkBanned(t *testing.T, refusal *client.Refusal) {
+func checkBanned(t *testing.T, refusal *entrance.Refusal) {
 	t.Helper()
 	if refusal == nil || refusal.Code != wire.CodeBanned || len(refusal.Reason) > wire.MaxReason {
 		t.Errorf("got refusal %v, want code 4403 with a reason that fits into a close frame", refusal)
@@ -43,7 +43,7 @@ func TestBanExcludesOneUserOfOneAppUntilItExpires(t *testing.T) {
 		}
 		_, refusal := edge.tryJoin(secret, 9, "eve")
 		checkBanned(t, refusal)
-		_, refusal = edge.r.ForClients().Create(edge.ctx, client.CreateRequest{App: wire.AppIDOf(secret), User: "eve"})
+		_, refusal = edge.r.ForClients().Create(edge.ctx, entrance.CreateRequest{App: wire.AppIDOf(secret), User: "eve"})
 		checkBanned(t, refusal)
 		time.Sleep(time.Minute)
 		edge.join(secret, 9, "eve").leave()
@@ -53,7 +53,7 @@ func TestBanExcludesOneUserOfOneAppUntilItExpires(t *testing.T) {
 func TestBanRejectsAJoinThatWaitsForABackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.placer.apply(&placement.SetApp{App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}})
-		result := make(chan *client.Refusal)
+		result := make(chan *entrance.Refusal)
 		go func() {
 			_, refusal := w.r.Join(w.ctx, sdkJoin(secret, 7, "eve", &fakeOut{}))
 			result <- refusal

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -24,7 +24,7 @@ func (t nullTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
 	return ctx.Err()
 }
 
-type nullOut struct{ client.Out }
+type nullOut struct{ entrance.Out }
 
 func (*nullOut) Waiting()             {}
 func (*nullOut) Registered()          {}
@@ -51,7 +51,7 @@ func (nullDownlink) End()                                           {}
 type nullDownlink struct{}
 
 // newBenchRoom returns a Router with one room on a null tunnel, the tunnel's sink and the room's sessions.
-func newBenchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []client.Session) {
+func newBenchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel.Sink, []entrance.Session) {
 	p, app := newFakePlacer(&testing.T{}), room7.App
 	r := newTestNode(&testing.T{}, nil, p).r
 	r.env.Log = slog.New(slog.DiscardHandler)
@@ -65,9 +65,9 @@ func newBenchRoom(b *testing.B, kind tunnel.Kind, sessions int) (*Router, tunnel
 	r.env.Go(func(ctx context.Context) { r.owner.ServeTunnel(ctx, reg, &tun, fakeAddr{}) })
 	a := <-tun.sink
 	p.apply(&placement.Create{App: app, Room: 7, Backend: r.owner.Backends()[0], Mode: placement.FirmRow})
-	var joined []client.Session
+	var joined []entrance.Session
 	for i := range sessions {
-		session, refusal := r.Join(context.Background(), client.JoinRequest{App: app, Room: 7, User: fmt.Sprint(i), Next: 1, Out: &nullOut{}})
+		session, refusal := r.Join(context.Background(), entrance.JoinRequest{App: app, Room: 7, User: fmt.Sprint(i), Next: 1, Out: &nullOut{}})
 		if refusal != nil {
 			b.Fatal(refusal.Reason)
 		}

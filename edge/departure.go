@@ -1,14 +1,14 @@
 package edge
 
 import (
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-var refusalDroppedOut = &client.Refusal{Code: wire.CodeRestart, Reason: "The node has lost contact with its cluster; connect to another node"}
+var refusalDroppedOut = &entrance.Refusal{Code: wire.CodeRestart, Reason: "The node has lost contact with its cluster; connect to another node"}
 
 // Gate turns clients and backends away from a node that has dropped out of its cluster.
 type Gate = env.Gate

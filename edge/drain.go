@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -75,5 +75,5 @@ func (r *Router) Ready() error {
 
 var (
 	errDraining     = errors.New("the node is draining")
-	refusalDraining = &client.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
+	refusalDraining = &entrance.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -291,7 +291,7 @@ func TestEachJoinAsksForABackendAgain(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.attachBackend(tunnel.Legacy, secret, "s1")
 		w.placer.holdsRooms.Store(true)
-		result := make(chan *client.Refusal)
+		result := make(chan *entrance.Refusal)
 		join := func(user string) {
 			_, refusal := w.r.Join(w.ctx, plainJoin(secret, 7, user, &fakeOut{}))
 			result <- refusal

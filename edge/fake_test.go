@@ -13,10 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/lease"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -252,10 +252,10 @@ func (o *fakeOut) takeFrames() string {
 	o.frames = nil
 	return out
 }
-func (o *fakeOut) Registered()                          { o.record("registered") }
-func (o *fakeOut) Deliver(p []byte, _ bool)             { o.record(string(p)) }
-func (o *fakeOut) DeliverShared(m *pipe.Shared, _ bool) { o.record(string(m.Bytes())) }
-func (o *fakeOut) Acked(seq uint64) bool                { o.record(fmt.Sprintf("ack %d", seq)); return true }
+func (o *fakeOut) Registered()                            { o.record("registered") }
+func (o *fakeOut) Deliver(p []byte, _ bool)               { o.record(string(p)) }
+func (o *fakeOut) DeliverShared(m *memory.Shared, _ bool) { o.record(string(m.Bytes())) }
+func (o *fakeOut) Acked(seq uint64) bool                  { o.record(fmt.Sprintf("ack %d", seq)); return true }
 
 func (o *fakeOut) Lost(from, to uint64) { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
 func (o *fakeOut) RequestAck()          { o.record("confirm") }
@@ -279,7 +279,7 @@ func (o *fakeOut) Gap(from, next uint64) {
 	}
 }
 
-func (o *fakeOut) Info() client.SessionInfo { return client.SessionInfo{} }
+func (o *fakeOut) Info() entrance.SessionInfo { return entrance.SessionInfo{} }
 
 func (o *fakeOut) Kick(code wire.Code, reason string) { o.Close(code, reason) }
 
@@ -379,7 +379,7 @@ func (w *testNode) breakTunnel(tun *fakeTunnel) {
 
 type player struct {
 	*fakeOut
-	session client.Session
+	session entrance.Session
 	w       *testNode
 	busy    atomic.Bool // the client's reader is blocked in Down
 
@@ -397,7 +397,7 @@ func (w *testNode) join(secret string, id wire.RoomID, user string) *player {
 	return p
 }
 
-func (w *testNode) tryJoin(secret string, id wire.RoomID, user string) (*player, *client.Refusal) {
+func (w *testNode) tryJoin(secret string, id wire.RoomID, user string) (*player, *entrance.Refusal) {
 	p := &player{fakeOut: &fakeOut{}, w: w}
 	session, refusal := w.r.Join(w.ctx, plainJoin(secret, id, user, p.fakeOut))
 	p.session = session
@@ -406,11 +406,11 @@ func (w *testNode) tryJoin(secret string, id wire.RoomID, user string) (*player,
 }
 
 // plainJoin returns the join request of a client without the SDK.
-func plainJoin(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
-	return client.JoinRequest{App: wire.AppIDOf(secret), Room: id, User: user, Addr: netip.MustParseAddr("127.0.0.1"), Next: 1, Out: out}
+func plainJoin(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
+	return entrance.JoinRequest{App: wire.AppIDOf(secret), Room: id, User: user, Addr: netip.MustParseAddr("127.0.0.1"), Next: 1, Out: out}
 }
 
-func sdkJoin(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+func sdkJoin(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 	q := plainJoin(secret, id, user, out)
 	q.Native, q.Client = true, wire.ClientID{1}
 	return q

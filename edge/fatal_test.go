@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -85,7 +85,7 @@ func (c *resendingClient) Repeat(next uint64) {
 
 func (c *resendingClient) RepeatPending() bool { return c.resendFrom.Load() != 0 }
 
-func (c *resendingClient) run(session client.Session, messages []string, stop <-chan struct{}) {
+func (c *resendingClient) run(session entrance.Session, messages []string, stop <-chan struct{}) {
 	defer session.Leave(false)
 	for next := uint64(1); ; next++ {
 		for next > uint64(len(messages)) && !c.RepeatPending() {

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -34,7 +34,7 @@ func (m *moveFixture) completeResponse(channel uint32) {
 }
 
 func (m *moveFixture) getTarget(target string) {
-	m.join(func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	m.join(func(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 		q := httpRequest(secret, id, user, out)
 		q.Request = (&wire.RequestHead{Method: []byte("GET"), Target: []byte(target)}).Append(nil)
 		return q

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/link"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -20,7 +20,7 @@ import (
 func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const rooms, budget = 40, 16 << 20
-		w[0].r.env.Memory = pipe.NewBudget(budget)
+		w[0].r.env.Memory = memory.NewBudget(budget)
 		b, other := w[0].attachBackend(tunnel.Legacy, secret, "s1"), w[0].attachBackend(tunnel.Legacy, "another secret of 22 characters", "s2")
 		bob := w[1].join("another secret of 22 characters", 7, "bob")
 		var all []*player
@@ -74,7 +74,7 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const backends, budget = 8, 32 << 20
-		w[0].r.env.Memory = pipe.NewBudget(budget)
+		w[0].r.env.Memory = memory.NewBudget(budget)
 		var all []*player
 		for i := range backends {
 			app := secret + strings.Repeat("x", i/4) // splits the backends between two apps
@@ -114,7 +114,7 @@ func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 // A peer opens a flow before the owner node's table has the backend. The backlog still counts against the backend's app.
 func TestFlowAheadOfTheTableCountsForItsApp(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
-		w[0].r.env.Memory = pipe.NewBudget(1 << 20)
+		w[0].r.env.Memory = memory.NewBudget(1 << 20)
 		app := wire.AppIDOf(secret)
 		w[0].placer.pauseReplication(true)
 		w[1].placer.apply(&placement.Register{App: app, BackendName: "s1", Node: w[0].placer.node})

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -58,7 +58,7 @@ func (m *moveFixture) row() placement.Row {
 	return row
 }
 
-func (m *moveFixture) join(request func(string, wire.RoomID, string, client.Out) client.JoinRequest, user string) *player {
+func (m *moveFixture) join(request func(string, wire.RoomID, string, entrance.Out) entrance.JoinRequest, user string) *player {
 	p := &player{fakeOut: &fakeOut{}, w: m.clients}
 	p.session, _ = m.clients.enter(m.clients.ctx, request(secret, 7, user, p.fakeOut))
 	synctest.Wait()
@@ -104,7 +104,7 @@ func (m *moveFixture) expectResult(result <-chan error, want string) {
 
 // The node resends nothing for a client of the agent, so ann's second message must wait on her own node.
 func TestMoveLosesNothingOfAClientWithoutSDK(t *testing.T) {
-	agentJoin := func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	agentJoin := func(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 		q := plainJoin(secret, id, user, out)
 		q.Transport = wire.AgentTransport
 		return q

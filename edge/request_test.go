@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -16,21 +16,21 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func httpRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+func httpRequest(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 	q := plainJoin(secret, id, user, out)
 	q.Transport, q.Request = wire.HTTPTransport, (&wire.RequestHead{Method: []byte("POST"), Target: []byte("/")}).Append(nil)
 	q.Fate = new(delivery.Request)
 	return q
 }
 
-func upgradeRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+func upgradeRequest(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 	q := httpRequest(secret, id, user, out)
 	q.Transport = wire.AgentTransport
 	return q
 }
 
 // enter joins a session, or begins a request that looks like one to the test.
-func (w *testNode) enter(ctx context.Context, q client.JoinRequest) (client.Session, *client.Refusal) {
+func (w *testNode) enter(ctx context.Context, q entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	if q.Transport != wire.HTTPTransport {
 		return w.r.Join(ctx, q)
 	}
@@ -43,14 +43,14 @@ func (w *testNode) enter(ctx context.Context, q client.JoinRequest) (client.Sess
 }
 
 type requestSession struct {
-	client.Session
-	attempt client.Attempt
+	entrance.Session
+	attempt entrance.Attempt
 	ctx     context.Context
 }
 
 func (s requestSession) Down(body []byte) error {
 	if !s.attempt.Send(s.ctx, body) {
-		return client.ErrConnectionLost
+		return entrance.ErrConnectionLost
 	}
 	return nil
 }
@@ -61,14 +61,14 @@ func (s requestSession) Leave(bool)          { s.attempt.Cancel(wire.CodeGoingAw
 
 // fakeResponder reports the end of an attempt as its state machine understands it.
 type fakeResponder struct {
-	client.Out
+	entrance.Out
 	fate *delivery.Request
 }
 
 func (r fakeResponder) Deliver(message []byte) { r.Out.Deliver(message, false) }
 func (r fakeResponder) Acked(seq uint64)       { r.Out.Acked(seq) }
 
-func (r fakeResponder) End(why *client.Refusal) {
+func (r fakeResponder) End(why *entrance.Refusal) {
 	_, code := r.fate.Ended(why.Code, why.ByBackend)
 	r.Close(code, why.Reason)
 }
@@ -232,7 +232,7 @@ func TestRequestWaitsWhileItsBackendLeaves(t *testing.T) {
 	})
 }
 
-func getRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+func getRequest(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 	q := httpRequest(secret, id, user, out)
 	q.Request = (&wire.RequestHead{Method: []byte("GET")}).Append(nil)
 	return q
@@ -317,9 +317,9 @@ func TestBanEndsARequest(t *testing.T) {
 }
 
 func TestOldClustersAndBackendsRefuseRequests(t *testing.T) {
-	for _, request := range []func(string, wire.RoomID, string, client.Out) client.JoinRequest{httpRequest, upgradeRequest} {
+	for _, request := range []func(string, wire.RoomID, string, entrance.Out) entrance.JoinRequest{httpRequest, upgradeRequest} {
 		withMove(t, func(t *testing.T, m *moveFixture) {
-			join := func(secret string) (*fakeOut, *client.Refusal) {
+			join := func(secret string) (*fakeOut, *entrance.Refusal) {
 				out := &fakeOut{}
 				_, refusal := m.clients.enter(m.clients.ctx, request(secret, 7, "ann", out))
 				synctest.Wait()
@@ -381,7 +381,7 @@ func TestOnlyAMarkedWebSocketHasControlMessages(t *testing.T) {
 func TestLargeHeadOfAWebSocketCountsAgainstTheMemoryBudget(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		head := wire.RequestHead{Method: []byte("GET"), Headers: wire.AppendHeader(nil, "Cookie", strings.Repeat("x", 16<<10))}
-		ann := m.join(func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+		ann := m.join(func(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 			q := upgradeRequest(secret, id, user, out)
 			q.Request = head.Append(nil)
 			return q

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -36,12 +36,12 @@ func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, 
 	return r.creator.Create(ctx, &q)
 }
 
-// ForClients adapts the Router to client.Router. The adapter converts the errors of Create to close codes.
-func (r *Router) ForClients() client.Router { return clientRouter{r} }
+// ForClients adapts the Router to entrance.Router. The adapter converts the errors of Create to close codes.
+func (r *Router) ForClients() entrance.Router { return clientRouter{r} }
 
 type clientRouter struct{ *Router }
 
-func (c clientRouter) Create(ctx context.Context, q client.CreateRequest) (wire.RoomID, *client.Refusal) {
+func (c clientRouter) Create(ctx context.Context, q entrance.CreateRequest) (wire.RoomID, *entrance.Refusal) {
 	id, err := c.Router.Create(ctx, api.CreateRequest{App: q.App, User: q.User, Data: q.Data})
 	switch {
 	case err == nil:
@@ -51,9 +51,9 @@ func (c clientRouter) Create(ctx context.Context, q client.CreateRequest) (wire.
 	case errors.Is(err, api.ErrTooManyRooms):
 		return 0, room.Refusal(wire.CodeTryLater)
 	case errors.Is(err, api.ErrTooBig):
-		return 0, &client.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
+		return 0, &entrance.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
 	case errors.As(err, new(api.BanError)):
-		return 0, &client.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
+		return 0, &entrance.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
 	}
 	return 0, room.Refusal(wire.CodeInternal)
 }
@@ -70,7 +70,7 @@ func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
 }
 
 // Wake has a backend load a room for its alarm, and returns the epoch in which it was loaded.
-func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire.Epoch, *client.Refusal) {
+func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire.Epoch, *entrance.Refusal) {
 	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
 }
 
@@ -80,7 +80,7 @@ func (r *Router) ReportedAlarm(app wire.AppID, id wire.RoomID) *int64 {
 }
 
 // ListSessions describes a room's sessions on this node.
-func (r *Router) ListSessions(app wire.AppID, id wire.RoomID) []client.SessionInfo {
+func (r *Router) ListSessions(app wire.AppID, id wire.RoomID) []entrance.SessionInfo {
 	return r.rooms.ListSessions(room.Key{App: app, ID: id})
 }
 

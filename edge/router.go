@@ -27,15 +27,15 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/bridge"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/internal/hathora"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/overload"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -66,7 +66,7 @@ type Deps struct {
 	// Targets, if set, finds the next backend of a room that its own cannot load or commit.
 	Targets owner.Targets
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
-	Memory *pipe.Budget
+	Memory *memory.Budget
 	// Slots, if set, lets only a few held clients continue at a time.
 	Slots *overload.Slots
 }
@@ -167,7 +167,7 @@ func (r *Router) Run(ctx context.Context) error {
 }
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
-func (r *Router) Join(ctx context.Context, q client.JoinRequest) (client.Session, *client.Refusal) {
+func (r *Router) Join(ctx context.Context, q entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	if r.env.Draining.Load() {
 		return nil, refusalDraining
 	}
@@ -177,8 +177,8 @@ func (r *Router) Join(ctx context.Context, q client.JoinRequest) (client.Session
 	return r.rooms.Join(ctx, &q)
 }
 
-// Request implements client.Router. A draining node still answers a request. Its client then reconnects, which costs no request.
-func (r *Router) Request(ctx context.Context, q *client.JoinRequest, to client.Responder) (client.Attempt, *client.Refusal) {
+// Request implements entrance.Router. A draining node still answers a request. Its client then reconnects, which costs no request.
+func (r *Router) Request(ctx context.Context, q *entrance.JoinRequest, to entrance.Responder) (entrance.Attempt, *entrance.Refusal) {
 	if r.env.Draining.Load() && r.env.Stopping.Load() {
 		return nil, refusalDraining
 	}

@@ -6,12 +6,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func uploadRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+func uploadRequest(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 	q := httpRequest(secret, id, user, out)
 	q.Request[0] |= byte(wire.RequestStreamed)
 	return q

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -33,7 +33,7 @@ func (w *testNode) attachVersion(name, version string) *fakeTunnel {
 	return tun
 }
 
-func (w *testNode) tryJoinVersion(user, version string) (p *player, refusal *client.Refusal) {
+func (w *testNode) tryJoinVersion(user, version string) (p *player, refusal *entrance.Refusal) {
 	p = &player{fakeOut: &fakeOut{}, w: w}
 	q := sdkJoin(secret, versionedRoom, user, p.fakeOut)
 	q.BackendVersion = version

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -19,7 +19,7 @@ func withVersionsLevel(t *testing.T, f func(w *testNode)) {
 }
 
 // joinWithQuery joins like a WebSocket whose URL has ?backendVersion=2.
-func (w *testNode) joinWithQuery(room wire.RoomID) (p *player, refusal *client.Refusal) {
+func (w *testNode) joinWithQuery(room wire.RoomID) (p *player, refusal *entrance.Refusal) {
 	p = &player{fakeOut: &fakeOut{}, w: w}
 	q := sdkJoin(secret, room, "ann", p.fakeOut)
 	q.BackendVersion, q.VersionInQuery = "2", true

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -35,7 +35,7 @@ func TestWakeLoadsARoomAndIsNoRequest(t *testing.T) {
 func TestOldBackendGetsNoWake(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		_, why := m.clients.r.Wake(t.Context(), room7.App, 7)
-		if want := (client.Refusal{Code: wire.CodeNoRequests, Reason: room.NoAlarmsReason, ByBackend: true}); why == nil || *why != want {
+		if want := (entrance.Refusal{Code: wire.CodeNoRequests, Reason: room.NoAlarmsReason, ByBackend: true}); why == nil || *why != want {
 			t.Errorf("got %v, want %v", why, want)
 		}
 		m.expect(0, "")

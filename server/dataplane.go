@@ -16,13 +16,14 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/overload"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/processors"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -48,7 +49,7 @@ type dataPlane struct {
 	apps      apps.Policy
 	tokens    *auth.Tokens
 	providers *auth.Providers
-	memory    *pipe.Budget
+	memory    *memory.Budget
 	slots     *overload.Slots
 	loops     *loop.Group
 	load      *overload.Monitor
@@ -79,7 +80,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	n.warnOfIgnoredProfile()
 	p := &dataPlane{apps: s.appPolicy(n.cluster.Table())}
 	p.initAdmission(n.log)
-	p.memory, p.tunnels, p.departure = pipe.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, p.load, n.log)
+	p.memory, p.tunnels, p.departure = memory.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, p.load, n.log)
 	p.regions = mesh.NewRegions(mesh.RegionsConfig{
 		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,
 		ClientURL: s.regionURL(n.tls != nil, n.cluster.Lease().NodeAddr, portOf(n.sockets.addr("client"))),
@@ -188,7 +189,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
 		Loops: p.loops, Slots: p.slots, Load: p.load,
 	}
-	deps.Settings = func(app wire.AppID) client.AppSettings { return client.AppSettings(p.apps.Settings(app)) }
+	deps.Settings = func(app wire.AppID) entrance.AppSettings { return entrance.AppSettings(p.apps.Settings(app)) }
 	deps.Draining = func() bool { return p.router.Ready() != nil }
 	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
 	deps.Route = func(host, _, _ string) *hostroute.Route { return n.hosts.Find(host) }

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge/api"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -102,19 +102,19 @@ type tokenVerifier struct {
 	checkClusterReady func() error
 }
 
-func (v tokenVerifier) Verify(token []byte) (client.Claims, error) {
+func (v tokenVerifier) Verify(token []byte) (entrance.Claims, error) {
 	got, err := v.tokens.Verify(token)
 	if errors.Is(err, auth.RefusedKey) && v.checkClusterReady() != nil {
-		return client.Claims{}, client.ErrKeysOutdated
+		return entrance.Claims{}, entrance.ErrKeysOutdated
 	}
 	if err != nil {
-		return client.Claims{}, explainRejectedToken(err)
+		return entrance.Claims{}, explainRejectedToken(err)
 	}
 	app, err := wire.ParseAppID(got.App)
 	if err != nil {
-		return client.Claims{}, fmt.Errorf("parse token audience: %w", err)
+		return entrance.Claims{}, fmt.Errorf("parse token audience: %w", err)
 	}
-	return client.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server}, nil
+	return entrance.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server}, nil
 }
 
 // explainRejectedToken adds the next step to an error of [auth.Tokens.Verify]. An unknown key and a wrong signature share
@@ -122,11 +122,11 @@ func (v tokenVerifier) Verify(token []byte) (client.Claims, error) {
 func explainRejectedToken(err error) error {
 	switch {
 	case errors.Is(err, auth.RefusedTime):
-		return client.TokenError("The token has expired, is not valid yet or lasts too long; get a new token, and check the issuer's clock")
+		return entrance.TokenError("The token has expired, is not valid yet or lasts too long; get a new token, and check the issuer's clock")
 	case errors.Is(err, auth.RefusedKey), errors.Is(err, auth.RefusedSignature):
-		return client.TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret")
+		return entrance.TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret")
 	case errors.Is(err, auth.RefusedClaims):
-		return client.TokenError("A claim of the token is missing or too long; check aud, exp, sub (255 bytes), name (256), room (64) and data (1024)")
+		return entrance.TokenError("A claim of the token is missing or too long; check aud, exp, sub (255 bytes), name (256), room (64) and data (1024)")
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -24,7 +24,7 @@ const (
 // bodyMemory is the part of the memory budget that the body of a create uses. A login has none, so that it works however short
 // memory is: its body is small, and its rate is limited.
 type bodyMemory struct {
-	*pipe.Reservation
+	*memory.Reservation
 	evicted context.Context // ends when the budget takes the memory back
 	isRead  atomic.Bool
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -450,7 +450,7 @@ func TestRegisterApp(t *testing.T) {
 }
 
 func TestBodyBudget(t *testing.T) {
-	memory := pipe.NewBudget(200 << 10)
+	memory := memory.NewBudget(200 << 10)
 	r := newTestAPI(t, func(_ *Config, d *Deps) { d.Memory = memory })
 	path := "/" + testApp.String() + "/create"
 	token := r.token(testApp, "ann")

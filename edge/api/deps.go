@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/overload"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -121,7 +121,7 @@ type Deps struct {
 	Regions   func() []Region                     // returns the regions that have a ready node
 	Clock     func() time.Time                    // must include a monotonic reading
 	Log       *slog.Logger
-	Memory    *pipe.Budget // limits the memory of request bodies; nil means unlimited
+	Memory    *memory.Budget // limits the memory of request bodies; nil means unlimited
 
 	// ClientJS and AutoJS return the modules /trunkline.js and /auto.js. Each is called once, at the first request.
 	ClientJS, AutoJS func() []byte

@@ -12,14 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestLoginsNeedNoMemory(t *testing.T) {
-	r := newTestAPI(t, func(_ *Config, d *Deps) { d.Memory = pipe.NewBudget(0) })
+	r := newTestAPI(t, func(_ *Config, d *Deps) { d.Memory = memory.NewBudget(0) })
 	body := `{"nickname":"ann"` + strings.Repeat(" ", maxLoginBody-20) + "}"
 	checkResponse(t, "login", r.do("POST", "/"+testApp.String()+"/login/nickname", body), 200, "")
 	checkResponse(t, "renewal", r.do("POST", "/"+testApp.String()+"/renew", body, "Authorization", r.token(testApp, "ann")), 200, "")
@@ -29,7 +29,7 @@ func TestEvictedCreateGets503(t *testing.T) {
 	const size = 100_000
 	for name, sent := range map[string]int{"while it arrives": size - 1, "while it waits for a backend": size} {
 		t.Run(name, func(t *testing.T) {
-			memory, waits := pipe.NewBudget(220_000), make(chan struct{})
+			memory, waits := memory.NewBudget(220_000), make(chan struct{})
 			r := newTestAPI(t, func(_ *Config, d *Deps) { d.Memory = memory })
 			r.rooms.create = func(ctx context.Context, _ int) (wire.RoomID, error) {
 				close(waits)

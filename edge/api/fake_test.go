@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -152,7 +152,7 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 		Ready: func() error { return r.ready }, Regions: func() []Region { return nil },
 		Clock:    r.clock.Now,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
-		Log: log, Memory: pipe.NewBudget(256 << 20),
+		Log: log, Memory: memory.NewBudget(256 << 20),
 	}
 	if change != nil {
 		change(&cfg, &deps)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -31,7 +31,7 @@ func TestUnlistedAppsEvictNoIdempotencyKeysOfListedOnes(t *testing.T) {
 func TestUnlistedAppsLeaveMemoryForBodiesOfListedOnes(t *testing.T) {
 	r := newTestAPI(t, func(c *Config, d *Deps) {
 		listOnlyTestApp(c, d)
-		d.Memory = pipe.NewBudget(400 << 10)
+		d.Memory = memory.NewBudget(400 << 10)
 	})
 	hold := func(app wire.AppID) error {
 		w, q := httptest.NewRecorder(), httptest.NewRequest("POST", "/", strings.NewReader(strings.Repeat("x", 40<<10)))

@@ -12,7 +12,7 @@ const (
 	defaultMaxBody    = 1 << 30
 )
 
-// Settings are an app's settings, combined with the node's. client.AppSettings describes the fields.
+// Settings are an app's settings, combined with the node's. entrance.AppSettings describes the fields.
 type Settings struct {
 	MaxBody         int64
 	MaxBodyFlag     string

@@ -43,7 +43,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -288,7 +288,7 @@ type Flow interface {
 // meteredFlow is a tunnel.Carrier that counts its queued bytes against an app's memory budget.
 type meteredFlow struct {
 	Flow
-	memory *pipe.StandaloneAccount
+	memory *memory.StandaloneAccount
 }
 
 // newMeteredFlow registers a flow with the memory budget. The budget calls cut if it must close the flow to free memory.

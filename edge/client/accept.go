@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -57,7 +58,7 @@ type StreamInfo struct {
 //
 // The caller passes the client's datagrams to the returned function, from one goroutine at a time. That function never
 // blocks, and the caller must flush its result unless that is nil. If the client was rejected, ServeStream returns nil.
-func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) (receive func(datagram []byte) Flusher) {
+func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) (receive func(datagram []byte) entrance.Flusher) {
 	p := s.newPrelude(nc)
 	if p == nil {
 		return nil

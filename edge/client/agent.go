@@ -9,7 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -91,9 +91,9 @@ func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
 		t.unanswered.Add(-1)
 	default:
-		message := wire.AppendAgentControl(pipe.TakeBuffer(maxControl+2), wire.AgentControl(in.op), in.payload)
+		message := wire.AppendAgentControl(memory.TakeBuffer(maxControl+2), wire.AgentControl(in.op), in.payload)
 		t.c.flushAfterTurn(t.c.session.QueueDatagram(message), len(message))
-		pipe.ReturnBuffer(message)
+		memory.ReturnBuffer(message)
 	}
 	return false
 }
@@ -153,8 +153,8 @@ func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 	if text || t.unmarked {
 		return t.c.forward(payload)
 	}
-	marked := append(append(pipe.TakeBuffer(len(payload)+1), payload...), wire.BinaryMarker)
-	defer pipe.ReturnBuffer(marked)
+	marked := append(append(memory.TakeBuffer(len(payload)+1), payload...), wire.BinaryMarker)
+	defer memory.ReturnBuffer(marked)
 	if size := cap(marked); size > sessionBufferSize { // forward can block, so large copies count against the memory budget
 		t.c.pc.Charge(size)
 		defer t.c.pc.Charge(-size)
@@ -162,7 +162,7 @@ func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 	return t.c.forward(marked)
 }
 
-func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte {
+func (t *agentWS) appendMessage(b, payload []byte, m *memory.Shared, unreliable bool) []byte {
 	if kind, control := wire.CutAgentControl(payload); unreliable && !t.unmarked && (kind == wire.AgentPing || kind == wire.AgentPong) {
 		if kind == wire.AgentPing {
 			t.unanswered.Add(1)

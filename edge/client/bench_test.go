@@ -10,7 +10,9 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -20,15 +22,15 @@ import (
 
 type countingSession struct{ messages int }
 
-func (b *countingSession) Down([]byte) error            { b.messages++; return nil }
-func (b *countingSession) TakeUnflushed() Flusher       { return nil }
-func (b *countingSession) QueueDatagram([]byte) Flusher { return nil }
-func (b *countingSession) Flush()                       {}
-func (*countingSession) Received(uint64)                {}
-func (*countingSession) AckNow(uint64)                  {}
-func (*countingSession) RoundTripChanged(uint32)        {}
-func (*countingSession) Sweep()                         {}
-func (b *countingSession) Leave(bool)                   {}
+func (b *countingSession) Down([]byte) error                     { b.messages++; return nil }
+func (b *countingSession) TakeUnflushed() entrance.Flusher       { return nil }
+func (b *countingSession) QueueDatagram([]byte) entrance.Flusher { return nil }
+func (b *countingSession) Flush()                                {}
+func (*countingSession) Received(uint64)                         {}
+func (*countingSession) AckNow(uint64)                           {}
+func (*countingSession) RoundTripChanged(uint32)                 {}
+func (*countingSession) Sweep()                                  {}
+func (b *countingSession) Leave(bool)                            {}
 
 var transportKinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
 
@@ -213,7 +215,7 @@ func BenchmarkBroadcast(b *testing.B) {
 						cl.Deliver(payload, false)
 					}
 				} else {
-					m := (*pipe.Budget)(nil).Share(ratelimit.Consumer{}, payload)
+					m := (*memory.Budget)(nil).Share(ratelimit.Consumer{}, payload)
 					for _, cl := range sessions {
 						cl.DeliverShared(m, false)
 					}

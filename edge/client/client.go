@@ -24,7 +24,7 @@ type client struct {
 	transport     transport
 	pc            *pipe.Conn // the connection underneath rd, w and any TLS layer
 	w             *pipe.Writer
-	session       Session            // nil until Router.Join has succeeded, and so for a rejected client
+	session       entrance.Session   // nil until Router.Join has succeeded, and so for a rejected client
 	transportName string             // for example "websocket"
 	addr          netip.Addr         // the address whose place the connection uses, until teardown
 	app           wire.AppID         // zero until the URL, the first frame or the token has named it
@@ -105,7 +105,7 @@ func (c *client) rejectMessage(code wire.Code, limit int) {
 }
 
 // refuse closes the connection with a refusal of the admission.
-func (c *client) refuse(why *Refusal) { c.Close(why.Code, why.Reason) }
+func (c *client) refuse(why *entrance.Refusal) { c.Close(why.Code, why.Reason) }
 
 func (c *client) rejectToken(err error) { c.refuse(entrance.RefuseToken(err)) }
 

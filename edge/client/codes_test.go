@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -97,7 +98,7 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 		"bad token": {token: "bad", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
 		"other app": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, "The token is for another app; check the client's app ID, or get a token for this app"}},
 		"no backend": {
-			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.Refusal = &Refusal{Code: wire.CodeNoBackend} },
+			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.Refusal = &entrance.Refusal{Code: wire.CodeNoBackend} },
 			want: closeInfo{wire.CodeNoBackend, "No backend of this app is connected"},
 		},
 		"app is not served": {

@@ -12,46 +12,23 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loop"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/overload"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
-)
-
-// The router and the server know these names of package entrance through this package.
-type (
-	Router        = entrance.Router
-	JoinRequest   = entrance.JoinRequest
-	CreateRequest = entrance.CreateRequest
-	Refusal       = entrance.Refusal
-	Session       = entrance.Session
-	SessionInfo   = entrance.SessionInfo
-	Flusher       = entrance.Flusher
-	Out           = entrance.Out
-	Attempt       = entrance.Attempt
-	Responder     = entrance.Responder
-	Claims        = entrance.Claims
-	TokenError    = entrance.TokenError
-	AppSettings   = entrance.AppSettings
-)
-
-// These errors are those of package entrance.
-var (
-	ErrConnectionLost = entrance.ErrConnectionLost
-	ErrKeysOutdated   = entrance.ErrKeysOutdated
 )
 
 // Deps has the dependencies of a Server.
 type Deps struct {
-	Router  Router
+	Router  entrance.Router
 	Auth    entrance.Authenticator
 	Policy  entrance.AppPolicy
 	Handler http.Handler // serves all requests except WebSocket upgrades and those for rooms
 	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
 	// Settings, if set, returns what applies to an app besides its Policy. It must not block.
-	Settings func(wire.AppID) AppSettings
+	Settings func(wire.AppID) entrance.AppSettings
 	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host
 	// header and the encoded path and query.
 	Route func(host, path, query string) *hostroute.Route
@@ -66,7 +43,7 @@ type Deps struct {
 	// Draining, if set, reports whether the clients of requests should take their next one to another node.
 	Draining func() bool
 	// Memory limits the total buffer memory of all connections. Nil means unlimited.
-	Memory *pipe.Budget
+	Memory *memory.Budget
 	// Loops, if set, runs the readers of TCP and WebSocket clients. Otherwise each has a goroutine. Close it after Run has returned.
 	Loops *loop.Group
 	// Slots limits the handshakes that compute at a time. Nil means unlimited.

@@ -3,7 +3,8 @@ package client
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -15,8 +16,8 @@ func (n *native) sendDatagram(payload []byte) bool {
 	}
 	f := n.nextDataFrame(true)
 	f.Payload = payload
-	b := wire.AppendFrame(pipe.TakeBuffer(2*wire.MaxDatagram), &f)
-	defer pipe.ReturnBuffer(b)
+	b := wire.AppendFrame(memory.TakeBuffer(2*wire.MaxDatagram), &f)
+	defer memory.ReturnBuffer(b)
 	if len(b) > wire.MaxDatagram {
 		return false
 	}
@@ -26,7 +27,7 @@ func (n *native) sendDatagram(payload []byte) bool {
 
 // receiveDatagram queues a datagram that has exactly one unreliable Data frame. It drops datagrams that are invalid, out
 // of order or over the rate limit, and leaves the connection open.
-func (n *native) receiveDatagram(datagram []byte) Flusher {
+func (n *native) receiveDatagram(datagram []byte) entrance.Flusher {
 	c := n.c
 	defer c.closeOnPanic()
 	var f wire.Frame
@@ -71,7 +72,7 @@ func (n *native) acceptUnreliableSeq(seq uint64) bool {
 
 // delayDatagrams sends the client's datagrams of both directions across the last mile, if there is one. It returns the function
 // that takes those from the client. An unreliable message that travels in the stream is lost in read.go and write.go instead.
-func (n *native) delayDatagrams() (receive func(datagram []byte) Flusher) {
+func (n *native) delayDatagrams() (receive func(datagram []byte) entrance.Flusher) {
 	simulated := n.c.pc.Simulated()
 	if simulated == nil || n.writeDatagram == nil {
 		return n.receiveDatagram
@@ -96,7 +97,7 @@ func (n *native) delayDatagrams() (receive func(datagram []byte) Flusher) {
 			backend.Flush()
 		}
 	})
-	return func(datagram []byte) Flusher {
+	return func(datagram []byte) entrance.Flusher {
 		if !simulated.IsActive() {
 			return n.receiveDatagram(datagram)
 		}

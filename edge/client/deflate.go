@@ -9,6 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
@@ -26,15 +27,15 @@ func (s *webSocket) deflates(payload []byte) bool {
 }
 
 // appendData appends a text or binary message. See transport.appendMessage for m.
-func (s *webSocket) appendData(b []byte, op ws.OpCode, payload []byte, m *pipe.Shared) []byte {
+func (s *webSocket) appendData(b []byte, op ws.OpCode, payload []byte, m *memory.Shared) []byte {
 	if !s.deflates(payload) {
-		return s.c.w.Append(websocket.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
+		return s.c.w.Append(websocket.AppendHeader(memory.Grow(b, maxWSHeader), op, len(payload)), payload, m)
 	}
 	return s.appendDeflated(b, deflate.Frame{Op: op, Content: payload}, m)
 }
 
 // appendDeflatedNative appends a native frame with the given payload as one compressed message.
-func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte, m *pipe.Shared) []byte {
+func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte, m *memory.Shared) []byte {
 	f.Payload = nil
 	header := wire.AppendFrame(make([]byte, 0, 32), &f)
 	binary.BigEndian.PutUint32(header, uint32(len(header)-4+len(payload)))
@@ -42,7 +43,7 @@ func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte,
 }
 
 // appendDeflated appends one compressed message.
-func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *pipe.Shared) []byte {
+func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *memory.Shared) []byte {
 	frame.Cache = &s.c.srv.deflated
 	frame.App = s.c.app
 	if m != nil && len(m.Bytes()) >= minSharedSize {
@@ -56,7 +57,7 @@ func (s *webSocket) appendDeflated(b []byte, frame deflate.Frame, m *pipe.Shared
 
 // appendDeflatedLater leaves the compression of a large message to the Writer, because the caller is the reader of a tunnel or link,
 // for which other rooms wait.
-func (s *webSocket) appendDeflatedLater(b []byte, frame deflate.Frame, m *pipe.Shared) []byte {
+func (s *webSocket) appendDeflatedLater(b []byte, frame deflate.Frame, m *memory.Shared) []byte {
 	frame.Yields = true
 	encode := func([]byte) []byte { return s.appendPiece(nil, &frame) }
 	for piece := range slices.Chunk(frame.Content, deflate.MaxPiece) {
@@ -110,7 +111,7 @@ type inflated struct {
 }
 
 func (m *inflated) Write(p []byte) (int, error) {
-	m.content = append(pipe.Grow(m.content, len(p)), p...)
+	m.content = append(memory.Grow(m.content, len(p)), p...)
 	size := cap(m.content)
 	if size <= sessionBufferSize {
 		return len(p), nil
@@ -126,5 +127,5 @@ func (m *inflated) Write(p []byte) (int, error) {
 
 func (m *inflated) release() {
 	m.conn.Charge(-m.charged)
-	pipe.ReturnBuffer(m.content)
+	memory.ReturnBuffer(m.content)
 }

@@ -11,7 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -20,7 +21,7 @@ import (
 const deflateOffer = "Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n"
 
 func withCompression(_ *Config, d *Deps, _ *fakeRouter) {
-	d.Settings = func(app wire.AppID) AppSettings { return AppSettings{Compression: app == testApp} }
+	d.Settings = func(app wire.AppID) entrance.AppSettings { return entrance.AppSettings{Compression: app == testApp} }
 }
 
 func deflateText(text string) string {
@@ -142,7 +143,7 @@ func TestInflatedBytesCountAgainstTheRateLimit(t *testing.T) {
 }
 
 func TestInflatedBytesCountAgainstTheMemoryBudget(t *testing.T) {
-	w := newFixture(t, withCompression, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(512 << 10) })
+	w := newFixture(t, withCompression, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory.NewBudget(512 << 10) })
 	c, s := w.joinD(deflateOffer)
 	c.send(0xc2, deflateText(strings.Repeat("x", 1<<20)))
 	s.AwaitLeave(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -27,19 +28,19 @@ func (w *fixture) awaitDisconnect() Disconnect {
 
 func TestDisconnectNamesThePartyAtFault(t *testing.T) {
 	for name, test := range map[string]struct {
-		end   func(*wsConn, Out)
+		end   func(*wsConn, entrance.Out)
 		code  wire.Code
 		fault Fault
 	}{
-		"tab closed":      {func(c *wsConn, _ Out) { c.send(0x88, "\x03\xe9") }, 1001, FaultNone},
-		"connection lost": {func(*wsConn, Out) {}, 1006, FaultNetwork},
-		"drained":         {func(_ *wsConn, o Out) { o.(*client).sentGoAway.Store(true) }, 1001, FaultNone},
-		"moved as asked":  {func(_ *wsConn, o Out) { o.(*client).sentGoAway.Store(true); o.Kick(1001, "") }, 1001, FaultNone},
-		"invalid text":    {func(c *wsConn, _ Out) { c.send(0x81, "\xff") }, 1007, FaultClient},
-		"node error":      {func(_ *wsConn, o Out) { o.Close(1011, "") }, 1011, FaultNode},
-		"backend error":   {func(_ *wsConn, o Out) { o.Kick(1011, strings.Repeat("x", 1000)) }, 1011, FaultBackend},
-		"no backend":      {func(_ *wsConn, o Out) { o.Close(4001, "") }, 4001, FaultBackend},
-		"ban":             {func(_ *wsConn, o Out) { o.Close(4403, "") }, 4403, FaultOperator},
+		"tab closed":      {func(c *wsConn, _ entrance.Out) { c.send(0x88, "\x03\xe9") }, 1001, FaultNone},
+		"connection lost": {func(*wsConn, entrance.Out) {}, 1006, FaultNetwork},
+		"drained":         {func(_ *wsConn, o entrance.Out) { o.(*client).sentGoAway.Store(true) }, 1001, FaultNone},
+		"moved as asked":  {func(_ *wsConn, o entrance.Out) { o.(*client).sentGoAway.Store(true); o.Kick(1001, "") }, 1001, FaultNone},
+		"invalid text":    {func(c *wsConn, _ entrance.Out) { c.send(0x81, "\xff") }, 1007, FaultClient},
+		"node error":      {func(_ *wsConn, o entrance.Out) { o.Close(1011, "") }, 1011, FaultNode},
+		"backend error":   {func(_ *wsConn, o entrance.Out) { o.Kick(1011, strings.Repeat("x", 1000)) }, 1011, FaultBackend},
+		"no backend":      {func(_ *wsConn, o entrance.Out) { o.Close(4001, "") }, 4001, FaultBackend},
+		"ban":             {func(_ *wsConn, o entrance.Out) { o.Close(4403, "") }, 4403, FaultOperator},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t)

@@ -20,11 +20,11 @@ import (
 // goroutine of its prelude owns it. The session continues in a new goroutine, which frees the large stack that TLS needed.
 type handshake struct {
 	*prelude
-	c         *client        // nil until newClient
-	request   JoinRequest    // request.Out is nil until the client has asked to join
-	revision  string         // the protocol's label in the metrics; set with request
-	socket    *pendingSocket // nil unless the backend has to accept the upgrade
-	loginTime time.Duration  // what login took; 0 without it
+	c         *client              // nil until newClient
+	request   entrance.JoinRequest // request.Out is nil until the client has asked to join
+	revision  string               // the protocol's label in the metrics; set with request
+	socket    *pendingSocket       // nil unless the backend has to accept the upgrade
+	loginTime time.Duration        // what login took; 0 without it
 
 	// onMessage handles a legacy WebSocket's messages until the client asks to join, and reports whether it needs another. It is nil if
 	// no such message can arrive.
@@ -173,7 +173,7 @@ func (hs *handshake) authenticate(token []byte) (_ entrance.Admission, ok bool) 
 }
 
 // login verifies the client's token, and records how long that took.
-func (hs *handshake) login(token []byte) (Claims, error) {
+func (hs *handshake) login(token []byte) (entrance.Claims, error) {
 	start := time.Now()
 	claims, err := hs.srv.admitter.Verify(token)
 	hs.loginTime = time.Since(start)
@@ -181,7 +181,7 @@ func (hs *handshake) login(token []byte) (Claims, error) {
 }
 
 // admit takes the result of a login, and sets the client's app, user and size limit. On failure it closes the client.
-func (hs *handshake) admit(claims Claims, loginErr error) (_ entrance.Admission, ok bool) {
+func (hs *handshake) admit(claims entrance.Claims, loginErr error) (_ entrance.Admission, ok bool) {
 	c := hs.c
 	if loginErr == nil && !c.app.IsZero() {
 		loginErr = claims.CheckApp(c.app)
@@ -244,7 +244,7 @@ func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom s
 }
 
 // requestAdmittedRoom records the join request of an upgrade that package request has admitted.
-func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out Out) {
+func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance.Out) {
 	c := hs.c
 	join := admitted.Join
 	c.app = join.App
@@ -271,7 +271,7 @@ func (hs *handshake) createRoom(ctx context.Context, admitted entrance.Admission
 	}
 	hs.srv.conns.halfOpen.Remove(hs.prelude)
 	hs.c.Waiting()
-	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: admitted.App, User: admitted.User, Data: data, Addr: hs.addr})
+	room, refusal := hs.srv.deps.Router.Create(ctx, entrance.CreateRequest{App: admitted.App, User: admitted.User, Data: data, Addr: hs.addr})
 	if refusal != nil {
 		hs.refuse(refusal)
 		return 0, false
@@ -279,4 +279,4 @@ func (hs *handshake) createRoom(ctx context.Context, admitted entrance.Admission
 	return room, true
 }
 
-func (hs *handshake) refuse(why *Refusal) { hs.c.refuse(why) }
+func (hs *handshake) refuse(why *entrance.Refusal) { hs.c.refuse(why) }

@@ -25,7 +25,7 @@ type joiner interface {
 	// requestRoom records that the client wants to join room.
 	requestRoom(admitted entrance.Admission, room wire.RoomID, revision string)
 	// refuse closes the client.
-	refuse(why *Refusal)
+	refuse(why *entrance.Refusal)
 }
 
 // hathoraMessage is a message with which a Hathora client asks to join.
@@ -77,7 +77,7 @@ func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
 	first, err := hathora.ParseFirstMessage(text, payload)
 	// Detect Hathora's findMatch request. Its first byte is the token length, whereas valid requests start with 0 or 1.
 	if err != nil && !text && len(payload) > 0 && payload[0] > 1 {
-		j.joiner.refuse(&Refusal{Code: wire.CodeProtocol, Reason: "Trunkline has no matchmaker: create a room or join one"})
+		j.joiner.refuse(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "Trunkline has no matchmaker: create a room or join one"})
 		return false
 	}
 	if err != nil {
@@ -108,7 +108,7 @@ func (j *hathoraJoin) rejectMalformed(err error) {
 		j.joiner.refuse(entrance.RefuseToken(entrance.ErrTokenSize))
 		return
 	}
-	j.joiner.refuse(&Refusal{Code: wire.CodeProtocol, Reason: "Malformed first message"})
+	j.joiner.refuse(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "Malformed first message"})
 }
 
 // joinNewRoom creates a room for a client of revision A or B, and asks to join it.
@@ -125,7 +125,7 @@ func (j *hathoraJoin) joinNewRoom(admitted entrance.Admission, data []byte, revi
 func requestRoomByID(to joiner, admitted entrance.Admission, id, revision string) {
 	room, err := wire.ParseRoomID(id)
 	if err != nil {
-		to.refuse(&Refusal{Code: wire.CodeBadRoomID})
+		to.refuse(&entrance.Refusal{Code: wire.CodeBadRoomID})
 		return
 	}
 	to.requestRoom(admitted, room, revision)

@@ -15,7 +15,7 @@ type scriptedJoiner struct{ calls []string }
 
 func (j *scriptedJoiner) authenticate(token []byte) (entrance.Admission, bool) {
 	j.calls = append(j.calls, "login")
-	return entrance.Admission{Claims: Claims{User: "alice"}}, string(token) == goodToken
+	return entrance.Admission{Claims: entrance.Claims{User: "alice"}}, string(token) == goodToken
 }
 
 func (j *scriptedJoiner) createRoom(_ context.Context, _ entrance.Admission, data []byte) (wire.RoomID, bool) {
@@ -27,7 +27,9 @@ func (j *scriptedJoiner) requestRoom(admitted entrance.Admission, room wire.Room
 	j.calls = append(j.calls, fmt.Sprintf("%s joins %v as %s", admitted.User, room, revision))
 }
 
-func (j *scriptedJoiner) refuse(why *Refusal) { j.calls = append(j.calls, "refuse "+why.Code.String()) }
+func (j *scriptedJoiner) refuse(why *entrance.Refusal) {
+	j.calls = append(j.calls, "refuse "+why.Code.String())
+}
 
 func TestHathoraJoinFindsTokenAndRoom(t *testing.T) {
 	type message struct {

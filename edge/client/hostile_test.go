@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -99,17 +100,17 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 // poolClobberingAuth overwrites the pool's free buffers before it verifies a token, as another connection might.
 type poolClobberingAuth struct{ fakeAuth }
 
-func (a poolClobberingAuth) Verify(token []byte) (Claims, error) {
+func (a poolClobberingAuth) Verify(token []byte) (entrance.Claims, error) {
 	var taken [][]byte
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10} {
 		for range 16 {
-			b := pipe.TakeBuffer(size)
+			b := memory.TakeBuffer(size)
 			copy(b[:cap(b)], bytes.Repeat([]byte("good.mallory.x"), cap(b)/14))
 			taken = append(taken, b)
 		}
 	}
 	for _, b := range taken {
-		pipe.ReturnBuffer(b)
+		memory.ReturnBuffer(b)
 	}
 	return a.fakeAuth.Verify(token)
 }

@@ -7,36 +7,39 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // idleRouter allocates nothing per session, so it does not distort memory measurements.
 type idleRouter struct {
-	Router
+	entrance.Router
 	joined chan struct{}
 }
 
 type idleSession struct{}
 
-func (idleSession) Down([]byte) error            { return nil }
-func (idleSession) TakeUnflushed() Flusher       { return nil }
-func (idleSession) QueueDatagram([]byte) Flusher { return nil }
-func (idleSession) Flush()                       {}
-func (idleSession) Received(uint64)              {}
-func (idleSession) AckNow(uint64)                {}
-func (idleSession) RoundTripChanged(uint32)      {}
-func (idleSession) Sweep()                       {}
-func (idleSession) Leave(bool)                   {}
+func (idleSession) Down([]byte) error                     { return nil }
+func (idleSession) TakeUnflushed() entrance.Flusher       { return nil }
+func (idleSession) QueueDatagram([]byte) entrance.Flusher { return nil }
+func (idleSession) Flush()                                {}
+func (idleSession) Received(uint64)                       {}
+func (idleSession) AckNow(uint64)                         {}
+func (idleSession) RoundTripChanged(uint32)               {}
+func (idleSession) Sweep()                                {}
+func (idleSession) Leave(bool)                            {}
 
-func (r *idleRouter) Join(_ context.Context, q JoinRequest) (Session, *Refusal) {
+func (r *idleRouter) Join(_ context.Context, q entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	q.Out.Registered()
 	q.Out.Flush()
 	r.joined <- struct{}{}
 	return idleSession{}, nil
 }
 
-func (*idleRouter) Create(context.Context, CreateRequest) (wire.RoomID, *Refusal) { return 1, nil }
+func (*idleRouter) Create(context.Context, entrance.CreateRequest) (wire.RoomID, *entrance.Refusal) {
+	return 1, nil
+}
 
 func memoryInUse() uint64 {
 	for range 4 {

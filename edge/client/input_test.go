@@ -12,7 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -226,7 +227,7 @@ func TestConnectionsPerApp(t *testing.T) {
 }
 
 func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
-	memory := pipe.NewBudget(16 << 20)
+	memory := memory.NewBudget(16 << 20)
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
 	_, slow := w.joinD()
 	c, good := w.joinD()
@@ -287,7 +288,7 @@ func TestPanicEndsOneConnectionOnly(t *testing.T) {
 			s.Got <- string(payload)
 			return nil
 		}
-		r.OnJoin = func(q JoinRequest) {
+		r.OnJoin = func(q entrance.JoinRequest) {
 			if q.User == "bomb" {
 				panic("bomb")
 			}

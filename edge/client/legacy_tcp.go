@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -117,7 +117,7 @@ func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
 	}
 	t.startTimer(firstPause, t.endPause)
 	chunk, sent := hathora.FirstChunk(message)
-	return append(pipe.Grow(b, len(chunk)), chunk...), sent
+	return append(memory.Grow(b, len(chunk)), chunk...), sent
 }
 
 // endPause queues the delayed frames. If Close was waiting for these frames, endPause also closes the connection.
@@ -125,7 +125,7 @@ func (t *legacyTCP) endPause() {
 	b := t.c.w.Acquire()
 	closing := t.c.closed.Load() != nil && len(t.delayed) > 0
 	t.phase = phaseFramed
-	b = append(pipe.Grow(b, len(t.delayed)), t.delayed...)
+	b = append(memory.Grow(b, len(t.delayed)), t.delayed...)
 	t.releaseDelayed()
 	t.c.w.Release(b)
 	if closing {
@@ -138,19 +138,19 @@ func (t *legacyTCP) defersClose() bool { return len(t.delayed) > 0 }
 
 func (t *legacyTCP) releaseDelayed() {
 	t.c.pc.Charge(-cap(t.delayed))
-	pipe.ReturnBuffer(t.delayed)
+	memory.ReturnBuffer(t.delayed)
 	t.delayed = nil
 }
 
-func (t *legacyTCP) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
+func (t *legacyTCP) appendMessage(b, payload []byte, m *memory.Shared, _ bool) []byte {
 	if t.phase == phaseFramed {
-		b = binary.BigEndian.AppendUint32(pipe.Grow(b, 4), uint32(len(payload)))
+		b = binary.BigEndian.AppendUint32(memory.Grow(b, 4), uint32(len(payload)))
 		return t.c.w.Append(b, payload, m)
 	}
 	b, sent := t.appendFirstChunk(b, payload)
 	if !sent {
 		before := cap(t.delayed)
-		t.delayed = hathora.AppendServerFrame(pipe.Grow(t.delayed, 4+len(payload)), payload)
+		t.delayed = hathora.AppendServerFrame(memory.Grow(t.delayed, 4+len(payload)), payload)
 		t.c.pc.Charge(cap(t.delayed) - before)
 	}
 	return b

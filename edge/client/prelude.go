@@ -105,7 +105,7 @@ func (p *prelude) serveTCP(ctx context.Context) {
 }
 
 // serveStream adds a native client to its room, and returns the result of Server.ServeStream.
-func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive func(datagram []byte) Flusher) {
+func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive func(datagram []byte) entrance.Flusher) {
 	p.sourceAddr = p.peerAddr()
 	admitted := p.admitAddr(p.sourceAddr)
 	if !admitted {

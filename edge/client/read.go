@@ -8,6 +8,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -227,10 +229,10 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 	case !fin || op == ws.OpContinuation:
 		if !f.fragmented {
 			f.op = op
-			f.part = pipe.TakeBuffer(len(payload))
+			f.part = memory.TakeBuffer(len(payload))
 		}
 		f.fragmented = !fin
-		f.part = append(pipe.Grow(f.part, len(payload)), payload...)
+		f.part = append(memory.Grow(f.part, len(payload)), payload...)
 		if !fin {
 			return wsMessage{op: opIncomplete}, 0
 		}
@@ -410,13 +412,13 @@ func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 			return f.Payload, 0
 		}
 		n.messageSize = f.Size
-		n.part = pipe.TakeBuffer(len(f.Payload))
+		n.part = memory.TakeBuffer(len(f.Payload))
 	}
 	whole := len(n.part) + len(f.Payload)
 	if whole > int(n.messageSize) || last != (whole == int(n.messageSize)) || len(f.Payload) == 0 {
 		return nil, wire.CodeProtocol
 	}
-	n.part = append(pipe.Grow(n.part, len(f.Payload)), f.Payload...)
+	n.part = append(memory.Grow(n.part, len(f.Payload)), f.Payload...)
 	if !last {
 		return nil, 0
 	}
@@ -425,7 +427,7 @@ func (n *native) assemble(f *wire.Frame, max int) ([]byte, wire.Code) {
 }
 
 func (n *native) releasePart() {
-	pipe.ReturnBuffer(n.part)
+	memory.ReturnBuffer(n.part)
 	n.part = nil
 }
 
@@ -441,7 +443,7 @@ func (c *client) forward(payload []byte) bool {
 	c.sessionNeedsFlush = true
 	c.measureSoon()
 	err := c.session.Down(payload)
-	if err != nil && !errors.Is(err, ErrConnectionLost) {
+	if err != nil && !errors.Is(err, entrance.ErrConnectionLost) {
 		c.Close(wire.CodeGoingAway, "")
 	}
 	return err == nil
@@ -460,7 +462,7 @@ func (c *client) flushAfterRead(size int) {
 }
 
 // flushAfterTurn lets the clients of a loop's turn share one write to the backend. toBackend may be nil.
-func (c *client) flushAfterTurn(toBackend Flusher, size int) {
+func (c *client) flushAfterTurn(toBackend entrance.Flusher, size int) {
 	if toBackend != nil {
 		c.pc.FlushAfterTurn(toBackend, size)
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -119,9 +119,9 @@ func TestReadingAheadKeepsMessagesAndPongsInOrder(t *testing.T) {
 
 func TestReadingAheadIsBounded(t *testing.T) {
 	for name, c := range map[string]struct {
-		budget *pipe.Budget
+		budget *memory.Budget
 		limit  int64
-	}{"by its own limit": {nil, 2 * readAheadLimit}, "by the memory budget": {pipe.NewBudget(512 << 10), 512 << 10}} {
+	}{"by its own limit": {nil, 2 * readAheadLimit}, "by the memory budget": {memory.NewBudget(512 << 10), 512 << 10}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				release := make(chan struct{})
@@ -169,7 +169,7 @@ func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
 func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
 	admit := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.OnJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
+		r.OnJoin = func(q entrance.JoinRequest) { q.Out.Waiting(); <-admit }
 	})
 	c := w.dial("/abc?token=" + goodToken)
 	c.send(0x81, "early")
@@ -185,7 +185,7 @@ func TestPingsAreAnsweredWhileAJoinOutlastsTheHandshakeTimeout(t *testing.T) {
 		admit := make(chan struct{})
 		defer close(admit)
 		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-			r.OnJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
+			r.OnJoin = func(q entrance.JoinRequest) { q.Out.Waiting(); <-admit }
 		})
 		c := w.dial("/abc?token=" + goodToken)
 		time.Sleep(entrance.HandshakeTimeout + time.Second)
@@ -269,7 +269,7 @@ func TestAnswersToAHeldClientKeepTheirPace(t *testing.T) {
 					r.OnDown = func(s *fakeSession, _ []byte) error {
 						s.Out.Waiting()
 						<-release
-						return ErrConnectionLost
+						return entrance.ErrConnectionLost
 					}
 				})
 				c, write := w.joinNativeOver(false)

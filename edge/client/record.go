@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -19,7 +20,7 @@ type Recorder interface {
 
 // Join describes a successful join, and the time that each of its parts took.
 type Join struct {
-	SessionInfo
+	entrance.SessionInfo
 	Resumed   bool          // whether the client continues an earlier session
 	Handshake time.Duration // from accepting the connection until the client had sent its request
 	Login     time.Duration // for verifying the token
@@ -28,7 +29,7 @@ type Join struct {
 
 // Measurement is a session's traffic since its previous measurement.
 type Measurement struct {
-	SessionInfo
+	entrance.SessionInfo
 	Traffic    pipe.Stats
 	RTTChanged bool // whether the round trip differs much from the last one that was reported as changed, or from the join's
 }
@@ -82,10 +83,10 @@ type identity struct {
 	clientTag        uint32 // the start of an SDK client's ID; 0 for other clients
 }
 
-func (c *client) Info() SessionInfo { return c.infoWithRTT(c.live.roundTripOr(c.pc.RTT())) }
+func (c *client) Info() entrance.SessionInfo { return c.infoWithRTT(c.live.roundTripOr(c.pc.RTT())) }
 
-func (c *client) infoWithRTT(rtt time.Duration) SessionInfo {
-	return SessionInfo{
+func (c *client) infoWithRTT(rtt time.Duration) entrance.SessionInfo {
+	return entrance.SessionInfo{
 		ID: c.sessionID, ClientTag: c.clientTag, App: c.app, Room: c.room, User: c.user, Name: c.name,
 		Transport: c.transportName, JoinedAt: time.Unix(0, c.joinedAt), RTT: rtt,
 	}
@@ -127,7 +128,7 @@ type Cause struct {
 
 // Disconnect describes a session that ended, or a rejected join.
 type Disconnect struct {
-	SessionInfo
+	entrance.SessionInfo
 	Cause
 	Time     time.Time
 	Rejected bool

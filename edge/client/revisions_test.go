@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -41,7 +42,7 @@ func TestRevisionDIsAcknowledgedByOneEmptyBinaryMessage(t *testing.T) {
 
 func TestWritesBeforeTheAcknowledgementAreQueued(t *testing.T) {
 	release := make(chan struct{})
-	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.OnJoin = func(JoinRequest) { <-release } })
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.OnJoin = func(entrance.JoinRequest) { <-release } })
 	c := w.DialRaw(w.HTTP)
 	b := []byte("GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n")
@@ -187,7 +188,7 @@ func TestFindMatchIsRefusedWithAReason(t *testing.T) {
 }
 
 func TestRefusalOfTheRouterReachesTheClient(t *testing.T) {
-	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.Refusal = &Refusal{Code: wire.CodeNoBackend} })
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.Refusal = &entrance.Refusal{Code: wire.CodeNoBackend} })
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
 	if reason := c.expectClose(4001); reason != "No backend of this app is connected" {

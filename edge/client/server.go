@@ -52,7 +52,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	}
 	switch {
 	case d.Router == nil || d.Auth == nil || d.Policy == nil || d.Handler == nil || d.Log == nil || d.Recorder == nil:
-		return nil, errors.New("client: Deps needs Router, Auth, Policy, Handler, Log and Recorder")
+		return nil, errors.New("client: Deps needs entrance.Router, Auth, Policy, Handler, Log and Recorder")
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
@@ -142,12 +142,12 @@ func (s *Server) LogPanic(r any) {
 }
 
 // settingsOf returns an app's settings. Without Deps.Settings, its size limit for messages applies to everything.
-func (s *Server) settingsOf(app wire.AppID) AppSettings {
+func (s *Server) settingsOf(app wire.AppID) entrance.AppSettings {
 	if s.deps.Settings != nil {
 		return s.deps.Settings(app)
 	}
 	_, maxMessage := s.deps.Policy(app)
-	return AppSettings{MaxBody: int64(maxMessage), MaxBodyFlag: "--max-message", MaxAgentMessage: maxMessage}
+	return entrance.AppSettings{MaxBody: int64(maxMessage), MaxBodyFlag: "--max-message", MaxAgentMessage: maxMessage}
 }
 
 // warnOfSize logs a refusal with 1009 or 413. reason names the limit and its setting.

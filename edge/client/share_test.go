@@ -3,6 +3,7 @@ package client
 import (
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -13,7 +14,7 @@ func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
 	})
 	acquire := func(c *client) bool {
 		var refusal string
-		c.places, refusal = w.srv.apps.Acquire(c.app, w.srv.apps.ConsumerOf(&JoinRequest{App: c.app}))
+		c.places, refusal = w.srv.apps.Acquire(c.app, w.srv.apps.ConsumerOf(&entrance.JoinRequest{App: c.app}))
 		return refusal == ""
 	}
 	release := func(c *client) { w.srv.apps.Release(c.app, c.places) }

@@ -8,12 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -40,7 +41,7 @@ func (p *pendingSocket) attach(t *agentWS) {
 }
 
 // joinRoom is like Router.Join, but also waits for the backend's answer to the upgrade.
-func (p *pendingSocket) joinRoom(ctx context.Context, plain JoinRequest) (Session, *Refusal) {
+func (p *pendingSocket) joinRoom(ctx context.Context, plain entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	session, f := p.run(plain)
 	switch {
 	case f == nil:
@@ -53,7 +54,7 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain JoinRequest) (Sessio
 		p.refusal = appendProblem(nil, f.Answer())
 	}
 	if f.Why.Code == wire.CodeUnhandled || f.Why.Code == wire.CodeNoRequests {
-		return nil, &Refusal{Code: wire.CodeTryLater, Reason: f.Message()}
+		return nil, &entrance.Refusal{Code: wire.CodeTryLater, Reason: f.Message()}
 	}
 	if p.atAgent && f.Why.ByBackend {
 		p.t.keepExactClose(f.Why.Code, f.Why.Reason)
@@ -62,7 +63,7 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain JoinRequest) (Sessio
 }
 
 // run passes the upgrade to its room, as often as its state machine says.
-func (p *pendingSocket) run(join JoinRequest) (session Session, f *request.Failure) {
+func (p *pendingSocket) run(join entrance.JoinRequest) (session entrance.Session, f *request.Failure) {
 	join.Request = p.head
 	f = p.upgrade.Run(p.watchClient, func(ctx context.Context, fate *delivery.Request) (f *request.Failure) {
 		join.Fate = fate
@@ -72,7 +73,7 @@ func (p *pendingSocket) run(join JoinRequest) (session Session, f *request.Failu
 	return session, f
 }
 
-func (p *pendingSocket) attempt(ctx context.Context, join JoinRequest) (Session, *request.Failure) {
+func (p *pendingSocket) attempt(ctx context.Context, join entrance.JoinRequest) (entrance.Session, *request.Failure) {
 	answer := &upgradeAnswer{socket: p, decided: make(chan struct{})}
 	join.Out = answer.newOut()
 	session, why := p.t.c.srv.deps.Router.Join(ctx, join)
@@ -107,7 +108,7 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 		if !p.t.unmarked {
 			p.t.maxAgentMessage = int32(settings.MaxAgentMessage)
 		}
-		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+request.HeadSpace), p.key)
+		b = http1.AppendSwitch(memory.Grow(b, len(headers)+request.HeadSpace), p.key)
 		if extension != "" {
 			p.t.decoder.deflate = true
 			b = wire.AppendHeader(b, deflate.Header, extension)
@@ -156,9 +157,9 @@ type upgradeAnswer struct {
 	decided chan struct{} // closed after that event
 
 	// These fields are constant once the answer is decided.
-	accepted bool     // the response with status 101 is queued
-	why      *Refusal // nil if the upgrade was accepted, or the node has given up first
-	refusal  []byte   // the backend's response, if that is not 101
+	accepted bool              // the response with status 101 is queued
+	why      *entrance.Refusal // nil if the upgrade was accepted, or the node has given up first
+	refusal  []byte            // the backend's response, if that is not 101
 }
 
 // decide calls f unless the answer is decided, and reports whether the WebSocket is open.
@@ -170,7 +171,9 @@ func (a *upgradeAnswer) decide(f func()) (accepted bool) {
 	return a.accepted
 }
 
-func (a *upgradeAnswer) end(why *Refusal) (accepted bool) { return a.decide(func() { a.why = why }) }
+func (a *upgradeAnswer) end(why *entrance.Refusal) (accepted bool) {
+	return a.decide(func() { a.why = why })
+}
 
 // read takes the backend's first message. It completes an upgrade at once, because the next message is for the WebSocket.
 func (a *upgradeAnswer) read(message []byte) {
@@ -194,8 +197,8 @@ func (a *upgradeAnswer) read(message []byte) {
 }
 
 // refusalOfStatus returns the close code that stands for a server's refusal of an upgrade.
-func refusalOfStatus(status int) *Refusal {
-	why := &Refusal{Code: wire.CodePolicy, Reason: fmt.Sprintf("The server refused the connection with status %d", status), ByBackend: true}
+func refusalOfStatus(status int) *entrance.Refusal {
+	why := &entrance.Refusal{Code: wire.CodePolicy, Reason: fmt.Sprintf("The server refused the connection with status %d", status), ByBackend: true}
 	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {
 		why.Code = wire.CodeTryLater
 	}
@@ -208,7 +211,7 @@ type socketOut struct {
 	pending atomic.Pointer[upgradeAnswer] // nil once the backend has accepted the upgrade
 }
 
-func (a *upgradeAnswer) newOut() Out {
+func (a *upgradeAnswer) newOut() entrance.Out {
 	o := &socketOut{agentOut: agentOut{a.socket.t.c, a.socket.t}}
 	o.pending.Store(a)
 	return o
@@ -229,7 +232,7 @@ func (o *socketOut) Deliver(payload []byte, unreliable bool) {
 	}
 }
 
-func (o *socketOut) DeliverShared(m *pipe.Shared, unreliable bool) {
+func (o *socketOut) DeliverShared(m *memory.Shared, unreliable bool) {
 	if o.pending.Load() == nil {
 		o.client.DeliverShared(m, unreliable)
 	} else {
@@ -245,21 +248,21 @@ func (o *socketOut) Waiting() {
 }
 
 func (o *socketOut) Close(code wire.Code, reason string) {
-	isOpen := o.endPending(Refusal{Code: code, Reason: reason})
+	isOpen := o.endPending(entrance.Refusal{Code: code, Reason: reason})
 	if isOpen {
 		o.agentOut.Close(code, reason)
 	}
 }
 
 func (o *socketOut) Kick(code wire.Code, reason string) {
-	isOpen := o.endPending(Refusal{Code: code, Reason: reason, ByBackend: true})
+	isOpen := o.endPending(entrance.Refusal{Code: code, Reason: reason, ByBackend: true})
 	if isOpen {
 		o.agentOut.Kick(code, reason)
 	}
 }
 
 // endPending ends an attempt that has no answer yet, and reports whether the WebSocket is open instead.
-func (o *socketOut) endPending(why Refusal) (isOpen bool) {
+func (o *socketOut) endPending(why entrance.Refusal) (isOpen bool) {
 	a := o.pending.Load()
 	if a == nil {
 		return true

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -111,9 +112,9 @@ func TestErrorsAtAgentStayCloseCodes(t *testing.T) {
 
 func TestOldAgentServesAClientWithoutASubprotocol(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) {
-		rt.Admit = func(_ context.Context, r JoinRequest) *Refusal {
+		rt.Admit = func(_ context.Context, r entrance.JoinRequest) *entrance.Refusal {
 			if r.Request != nil {
-				return &Refusal{Code: wire.CodeNoRequests}
+				return &entrance.Refusal{Code: wire.CodeNoRequests}
 			}
 			return nil
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -14,8 +15,8 @@ import (
 type datagramConn struct {
 	*nativeClient
 	net.Conn
-	down    chan []byte                   // datagrams to the client
-	receive func(datagram []byte) Flusher // delivers a datagram to the server
+	down    chan []byte                            // datagrams to the client
+	receive func(datagram []byte) entrance.Flusher // delivers a datagram to the server
 }
 
 // serveStream connects a client through ServeStream. The result's receive field is nil if the server rejected the client.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -13,19 +14,21 @@ const reasonWrongRoom = "The token is for another room"
 // roomTokenAuth accepts two tokens of one user, each bound to a different room.
 type roomTokenAuth struct{}
 
-func (roomTokenAuth) Verify(token []byte) (Claims, error) {
+func (roomTokenAuth) Verify(token []byte) (entrance.Claims, error) {
 	switch string(token) {
 	case "for abc":
-		return Claims{App: testApp, User: "ann", Room: "abc"}, nil
+		return entrance.Claims{App: testApp, User: "ann", Room: "abc"}, nil
 	case "for def":
-		return Claims{App: testApp, User: "ann", Room: "def"}, nil
+		return entrance.Claims{App: testApp, User: "ann", Room: "def"}, nil
 	}
-	return Claims{}, errors.New("bad token")
+	return entrance.Claims{}, errors.New("bad token")
 }
 
 type outdatedAuth struct{}
 
-func (outdatedAuth) Verify([]byte) (Claims, error) { return Claims{}, ErrKeysOutdated }
+func (outdatedAuth) Verify([]byte) (entrance.Claims, error) {
+	return entrance.Claims{}, entrance.ErrKeysOutdated
+}
 
 func TestNodeWithOutdatedKeysAsksTheClientToRetry(t *testing.T) {
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Auth = outdatedAuth{} })

@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -27,7 +27,7 @@ type transport interface {
 	// appendJoined appends the confirmation that the client has joined.
 	appendJoined(b []byte) []byte
 	// appendMessage appends one message. If m is not nil, payload is m.Bytes() and need not be copied.
-	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
+	appendMessage(b, payload []byte, m *memory.Shared, unreliable bool) []byte
 	// appendPing appends a frame that the client must reply to, if the protocol has pings.
 	appendPing(b []byte) []byte
 	// appendClose appends a close frame, if the protocol has close frames.

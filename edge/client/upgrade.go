@@ -13,6 +13,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
@@ -166,7 +167,7 @@ func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nati
 
 // verifyURLToken verifies the token in the URL of a revision E client. It rejects an invalid token before the WebSocket
 // upgrade, as Hathora's server-sdk 1.1.0 does.
-func (u *upgradeRouter) verifyURLToken() (claims Claims, ok bool) {
+func (u *upgradeRouter) verifyURLToken() (claims entrance.Claims, ok bool) {
 	token, ok := tokenFromQuery(u.head.Query)
 	if !ok || !u.srv.cfg.URLTokens {
 		u.rejectURLToken("The URL has no token, or URL tokens are disabled.")
@@ -174,7 +175,7 @@ func (u *upgradeRouter) verifyURLToken() (claims Claims, ok bool) {
 	}
 	claims, err := u.srv.admitter.Verify([]byte(token))
 	switch {
-	case errors.Is(err, ErrKeysOutdated):
+	case errors.Is(err, entrance.ErrKeysOutdated):
 		u.countFailure(wire.CodeTryLater.String())
 		u.rejectHTTP(http.StatusServiceUnavailable, "not_ready", "The node cannot verify the token yet. Try again.")
 		u.recordRejection(wire.CodeTryLater, "The node may lack the token's signing key")
@@ -197,7 +198,7 @@ func (u *upgradeRouter) serveAgent(ctx context.Context, escapedRoom string) {
 	token := params.Get("token")
 	home, regionErr := gateway.ParseRegion(string(u.head.Get(gateway.RegionHeader)))
 	hs := &handshake{prelude: u.prelude}
-	var claims Claims
+	var claims entrance.Claims
 	var loginErr error
 	if token != "" && u.srv.cfg.URLTokens {
 		claims, loginErr = hs.login([]byte(token))
@@ -301,7 +302,7 @@ func (u *upgradeRouter) newPendingSocket(ctx context.Context) (*pendingSocket, *
 }
 
 // acceptDeflate returns the answer to the extensions of an upgrade that no backend sees, or "" for no compression.
-func (u *upgradeRouter) acceptDeflate(settings AppSettings) string {
+func (u *upgradeRouter) acceptDeflate(settings entrance.AppSettings) string {
 	if !settings.Compression {
 		return ""
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -36,7 +36,7 @@ type wsMessage struct {
 const opIncomplete = ws.OpContinuation
 
 func (f *wsDecoder) release() {
-	pipe.ReturnBuffer(f.part)
+	memory.ReturnBuffer(f.part)
 	f.part = nil
 	f.fragmented = false
 }
@@ -62,14 +62,14 @@ func closeReplyCode(payload []byte) wire.Code {
 
 // appendMessage appends a complete WebSocket frame.
 func appendMessage[P ~string | ~[]byte](dst []byte, op ws.OpCode, payload P) []byte {
-	dst = pipe.Grow(dst, maxWSHeader+len(payload))
+	dst = memory.Grow(dst, maxWSHeader+len(payload))
 	return append(websocket.AppendHeader(dst, op, len(payload)), payload...)
 }
 
 // appendClose appends a close frame. It truncates the reason to fit the size limit of control frames.
 func appendClose(dst []byte, code wire.Code, reason string) []byte {
 	reason = wire.ClipReason(reason)
-	dst = pipe.Grow(dst, maxWSHeader+2+len(reason))
+	dst = memory.Grow(dst, maxWSHeader+2+len(reason))
 	dst = websocket.AppendHeader(dst, ws.OpClose, 2+len(reason))
 	dst = binary.BigEndian.AppendUint16(dst, uint16(code))
 	return append(dst, reason...)
@@ -136,7 +136,7 @@ func (t *legacyWS) release()                      { t.decoder.release() }
 func (t *legacyWS) appendJoined(b []byte) []byte  { return append(b, t.joinAck...) }
 func (t *legacyWS) appendPing(b []byte) []byte    { return websocket.AppendHeader(b, ws.OpPing, 0) }
 
-func (t *legacyWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
+func (t *legacyWS) appendMessage(b, payload []byte, m *memory.Shared, _ bool) []byte {
 	return t.appendData(b, ws.OpBinary, payload, m)
 }
 

@@ -5,13 +5,14 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file implements a client's write path, which encodes messages and control frames and queues them for the socket.
 
-// minSharedSize is the size of the smallest message that Deliver wraps in a pipe.Shared, even for a single recipient.
+// minSharedSize is the size of the smallest message that Deliver wraps in a memory.Shared, even for a single recipient.
 // Package pipe then avoids further copies and gives the client more time to read the message.
 const minSharedSize = 64<<10 + 1
 
@@ -28,10 +29,12 @@ func (c *client) Deliver(payload []byte, unreliable bool) {
 	m.Release()
 }
 
-func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.Bytes(), m, unreliable) }
+func (c *client) DeliverShared(m *memory.Shared, unreliable bool) {
+	c.deliver(m.Bytes(), m, unreliable)
+}
 
 // deliver queues one message. If m is not nil, payload is m.Bytes() and is queued by reference.
-func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
+func (c *client) deliver(payload []byte, m *memory.Shared, unreliable bool) {
 	c.measureSoon()
 	b := c.w.Acquire()
 	usesStream := c.closed.Load() == nil
@@ -74,7 +77,7 @@ func (c *client) wouldBeStale(size int) bool {
 }
 
 // appendMessage appends one message as one or more Data frames.
-func (n *native) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte {
+func (n *native) appendMessage(b, payload []byte, m *memory.Shared, unreliable bool) []byte {
 	f := n.nextDataFrame(unreliable)
 	if len(payload) > wire.MaxFragment {
 		f.Flags = wire.More
@@ -118,7 +121,7 @@ func (n *native) appendFrame(b []byte, f *wire.Frame) []byte { return n.appendFr
 // appendFramePrefix is like appendFrame, but adds extra to the frame's length fields. The caller must then append that many
 // payload bytes.
 func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
-	b = pipe.Grow(b, 128+len(f.Payload))
+	b = memory.Grow(b, 128+len(f.Payload))
 	start := len(b)
 	if n.ws != nil {
 		b = append(b, 0, 0, 0, 0)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -119,7 +119,7 @@ type Out interface {
 	// congestion.
 	Deliver(payload []byte, unreliable bool)
 	// DeliverShared is like Deliver but keeps a reference to m instead of a copy.
-	DeliverShared(m *pipe.Shared, unreliable bool)
+	DeliverShared(m *memory.Shared, unreliable bool)
 	// Acked notifies a native client that the backend has handled the client's messages up to seq. Unless it returns true, it
 	// needs no Flush, and the frame leaves with the next message or after a short time.
 	Acked(seq uint64) (mustFlush bool)

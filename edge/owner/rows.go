@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -62,7 +62,7 @@ func (k *rowKeeper) ConfirmRow(key room.Key, epoch wire.Epoch) {
 
 // freezeWhile pauses the room's sessions and joins while commit runs in the background. Afterwards, it rejects the waiting
 // joins if refusal is not nil. The caller must hold r's lock.
-func (k *rowKeeper) freezeWhile(r *room.Room, refusal *client.Refusal, commit func(ctx context.Context)) {
+func (k *rowKeeper) freezeWhile(r *room.Room, refusal *entrance.Refusal, commit func(ctx context.Context)) {
 	r.Freeze()
 	r.AfterUnlock(func() {
 		k.env.Go(func(ctx context.Context) {
@@ -72,7 +72,7 @@ func (k *rowKeeper) freezeWhile(r *room.Room, refusal *client.Refusal, commit fu
 	})
 }
 
-func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, refusal *client.Refusal) {
+func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, refusal *entrance.Refusal) {
 	k.freezeWhile(r, refusal, func(ctx context.Context) {
 		if err := k.env.Placer.Remove(ctx, r.App, r.ID, epoch); err != nil {
 			k.env.LogFailedProposal("remove", r.App, r.ID, err)

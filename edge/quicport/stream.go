@@ -11,6 +11,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
@@ -101,10 +102,10 @@ func (s *Stream) SendDatagram(b []byte) {
 	defer s.mu.Unlock()
 	if len(s.sendQueue) == sendQueueSize {
 		s.droppedDatagrams.Add(1)
-		pipe.ReturnBuffer(s.sendQueue[0])
+		memory.ReturnBuffer(s.sendQueue[0])
 		s.sendQueue = slices.Delete(s.sendQueue, 0, 1)
 	}
-	s.sendQueue = append(s.sendQueue, append(pipe.TakeBuffer(len(b)), b...))
+	s.sendQueue = append(s.sendQueue, append(memory.TakeBuffer(len(b)), b...))
 	if !s.sending {
 		s.sending = true
 		go s.Serve(s.drainSendQueue)
@@ -124,6 +125,6 @@ func (s *Stream) drainSendQueue() {
 		s.sendQueue = slices.Delete(s.sendQueue, 0, 1)
 		s.mu.Unlock()
 		_ = s.datagrams.SendDatagram(b) // fails only on a closed connection or a path below QUIC's minimum MTU
-		pipe.ReturnBuffer(b)
+		memory.ReturnBuffer(b)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -58,11 +58,11 @@ type body struct {
 	trailerNames string               // the names in the client's header Trailer, joined by commas
 	invited      bool                 // a client that waits for status 100 has got it
 
-	size    int64             // bytes so far
-	kept    keptBody          // the first bytes, for the next attempt
-	buffer  []byte            // pooled; has the last read's bytes
-	reading chan readResult   // nil unless a read is in progress
-	backlog *pipe.Reservation // counts the input that can pile up between two reads; nil during a read
+	size    int64               // bytes so far
+	kept    keptBody            // the first bytes, for the next attempt
+	buffer  []byte              // pooled; has the last read's bytes
+	reading chan readResult     // nil unless a read is in progress
+	backlog *memory.Reservation // counts the input that can pile up between two reads; nil during a read
 
 	done         atomic.Bool // all has been read
 	awaitsClient atomic.Bool // next is waiting
@@ -164,7 +164,7 @@ func (b *body) maxPause() time.Duration {
 func (b *body) readSmall() *gateway.Problem {
 	r := b.request
 	b.size = r.http.ContentLength
-	b.kept.bytes = pipe.TakeBuffer(int(b.size))[:b.size]
+	b.kept.bytes = memory.TakeBuffer(int(b.size))[:b.size]
 	_ = http.NewResponseController(r.w).SetReadDeadline(time.Now().Add(b.maxPause())) // it ends with the body
 	if _, err := io.ReadFull(r.http.Body, b.kept.bytes); err != nil {
 		return b.problemOf(err)
@@ -254,8 +254,8 @@ func (b *body) next(ctx context.Context) ([]byte, error) {
 // startRead takes a larger buffer if the last read has filled its own, so that a slow client uses little memory.
 func (b *body) startRead() {
 	size := min(max(len(b.buffer)+1, maxUncharged), maxBodyRead)
-	pipe.ReturnBuffer(b.buffer)
-	buffer := pipe.TakeBuffer(size)
+	memory.ReturnBuffer(b.buffer)
+	buffer := memory.TakeBuffer(size)
 	result := make(chan readResult, 1)
 	b.buffer = buffer
 	b.reading = result
@@ -303,7 +303,7 @@ func (b *body) problemOf(err error) *gateway.Problem {
 
 // free returns the memory of a body that has been read and sent.
 func (b *body) free() {
-	pipe.ReturnBuffer(b.buffer)
+	memory.ReturnBuffer(b.buffer)
 	b.buffer = nil
 	b.kept.drop()
 	b.releaseBacklog()
@@ -324,11 +324,11 @@ var problemNoMemory = gateway.Unavailable("busy", "The node has no memory for th
 
 // keptBody is the copy of a request's body from which each attempt starts. It counts against the memory budget.
 type keptBody struct {
-	request *request          // the one whose body this is
-	bytes   []byte            // pooled; nil once dropped
-	dropped bool              // bytes lacks something that the client has sent
-	memory  *pipe.Reservation // nil while bytes is small
-	evicted chan struct{}     // closed when the budget has taken the memory back; nil without a reservation
+	request *request            // the one whose body this is
+	bytes   []byte              // pooled; nil once dropped
+	dropped bool                // bytes lacks something that the client has sent
+	memory  *memory.Reservation // nil while bytes is small
+	evicted chan struct{}       // closed when the budget has taken the memory back; nil without a reservation
 }
 
 // add reserves memory as the bytes arrive, so that announcing a large body costs nothing. If it fails, the copy is dropped.
@@ -337,18 +337,18 @@ func (k *keptBody) add(part []byte) (ok bool) {
 		return false
 	}
 	if size := len(k.bytes) + len(part); size > cap(k.bytes) {
-		grown := pipe.TakeBuffer(max(size, min(2*cap(k.bytes), k.request.maxMessage)))
+		grown := memory.TakeBuffer(max(size, min(2*cap(k.bytes), k.request.maxMessage)))
 		fits := cap(grown) <= maxUncharged
 		if !fits {
 			fits = k.reserve(cap(grown))
 		}
 		if !fits {
-			pipe.ReturnBuffer(grown)
+			memory.ReturnBuffer(grown)
 			k.drop()
 			return false
 		}
 		grown = append(grown, k.bytes...)
-		pipe.ReturnBuffer(k.bytes)
+		memory.ReturnBuffer(k.bytes)
 		k.bytes = grown
 	}
 	k.bytes = append(k.bytes, part...)
@@ -375,7 +375,7 @@ func (k *keptBody) drop() {
 	if k.dropped {
 		return
 	}
-	pipe.ReturnBuffer(k.bytes)
+	memory.ReturnBuffer(k.bytes)
 	k.memory.Release()
 	k.bytes = nil
 	k.evicted = nil

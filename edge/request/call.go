@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -147,8 +147,8 @@ func problemOfAdmission(why *entrance.Refusal) *gateway.Problem {
 
 // encodeHead returns the wire.RequestHead for the backend, with further flags and headers.
 func (c *call) encodeHead(flags wire.RequestFlags, framing wire.Headers) []byte {
-	buf := pipe.TakeBuffer(HeadSpace)
-	defer pipe.ReturnBuffer(buf)
+	buf := memory.TakeBuffer(HeadSpace)
+	defer memory.ReturnBuffer(buf)
 	head := wire.RequestHead{Flags: c.flags | flags, Method: append(buf, c.http.Method...)}
 	head.Target = c.AppendTarget(head.Method[len(head.Method):])
 	head.Headers = append(c.AppendHeaders(head.Target[len(head.Target):]), framing...)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -37,7 +37,7 @@ func TestEvictedBodyIsAnswered(t *testing.T) {
 		"before its repeat":            {sent: size, after: func(s *fakeSession) { s.Out.Close(wire.CodeUnhandled, "") }, status: 503, message: "--buffer-memory"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			memory, blocked := pipe.NewBudget(512<<10), make(chan struct{})
+			memory, blocked := memory.NewBudget(512<<10), make(chan struct{})
 			w := newFixture(t, func(_ *Config, d *Deps, rt *fakeRouter) {
 				var abandoned <-chan struct{}
 				block := func(q entrance.JoinRequest, step string) bool {

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -196,7 +196,7 @@ func TestOpenRequestsAreLimited(t *testing.T) {
 }
 
 func TestBodiesCountAgainstTheMemoryBudget(t *testing.T) {
-	memory := pipe.NewBudget(128 << 10)
+	memory := memory.NewBudget(128 << 10)
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
 	post := "POST /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 60000\r\n\r\n" + strings.Repeat("x", 60_000)
 	w.SendRaw(post)

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
 	"github.com/trunkline-edge/trunkline/edge/request"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -239,7 +239,7 @@ func TestDrainSendsALongPollAway(t *testing.T) {
 }
 
 func TestEvictionOfAResponseSparesTheOtherStreams(t *testing.T) {
-	w := newWebClient(t, 2, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(512 << 10) })
+	w := newWebClient(t, 2, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory.NewBudget(512 << 10) })
 	w.transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10}
 	expect := w.start(w.newRequest("GET", nil))
 	other := w.AwaitRequest()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -21,10 +21,10 @@ var RefusalBadResponse = &entrance.Refusal{Code: wire.CodeProtocol, Reason: "The
 // inbox is the entrance.Responder of one attempt. It takes the backend's messages from the reader of a tunnel or a link, which must never
 // wait for a client, to the request's handler.
 type inbox struct {
-	conn       pipe.Charger  // pays for large buffers
-	changed    chan struct{} // wakes the handler after Flush or End
-	acked      atomic.Uint64 // the last message of the request's body that the backend has read
-	ackArrived chan struct{} // wakes the upload when acked has risen
+	conn       memory.Charger // pays for large buffers
+	changed    chan struct{}  // wakes the handler after Flush or End
+	acked      atomic.Uint64  // the last message of the request's body that the backend has read
+	ackArrived chan struct{}  // wakes the upload when acked has risen
 
 	mu    sync.Mutex        // guards the fields below
 	queue messageQueue      // the messages that the handler has yet to take; at most one beyond maxInbox
@@ -51,7 +51,7 @@ func (q messageQueue) chargedSize() int {
 	return cap(q)
 }
 
-func newInbox(conn pipe.Charger) *inbox {
+func newInbox(conn memory.Charger) *inbox {
 	return &inbox{conn: conn, changed: make(chan struct{}, 1), ackArrived: make(chan struct{}, 1)}
 }
 
@@ -65,7 +65,7 @@ func (in *inbox) Deliver(message []byte) {
 		return
 	}
 	before := in.queue.chargedSize()
-	in.queue = binary.BigEndian.AppendUint32(pipe.Grow(in.queue, 4+len(message)), uint32(len(message)))
+	in.queue = binary.BigEndian.AppendUint32(memory.Grow(in.queue, 4+len(message)), uint32(len(message)))
 	in.queue = append(in.queue, message...)
 	in.conn.Charge(in.queue.chargedSize() - before)
 }
@@ -97,7 +97,7 @@ func (in *inbox) take() (queue messageQueue, ended *entrance.Refusal) {
 
 func (in *inbox) recycle(queue messageQueue) {
 	in.conn.Charge(-queue.chargedSize())
-	pipe.ReturnBuffer(queue)
+	memory.ReturnBuffer(queue)
 }
 
 // close drops the queued messages and all later ones.

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -329,7 +329,7 @@ func (r *request) acquire() (p *gateway.Problem) {
 
 // responseAccount returns what pays for a response that the client does not read. A stream of HTTP/2 has its own account, because
 // its connection may carry the requests of other users.
-func (r *request) responseAccount() (_ pipe.Charger, closeAccount func()) {
+func (r *request) responseAccount() (_ memory.Charger, closeAccount func()) {
 	if r.http.ProtoMajor == 1 {
 		r.conn.pc.SetConsumer(r.consumer)
 		return r.conn.pc, func() {}

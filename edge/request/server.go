@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -60,7 +60,7 @@ type Deps struct {
 	Admitter  *entrance.Admitter
 	Apps      *entrance.AppLimits // shared with the sessions
 	Addresses *entrance.Addresses // shared with the sessions
-	Memory    *pipe.Budget        // nil means unlimited
+	Memory    *memory.Budget      // nil means unlimited
 	Tasks     Tasks
 	Log       *slog.Logger
 	Counters  *metrics.Clients

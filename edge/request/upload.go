@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/inflight"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -137,8 +137,8 @@ func (u *upload) sendParts(content []byte) bool {
 }
 
 func (u *upload) send(kind byte, content []byte) bool {
-	message := append(append(pipe.TakeBuffer(1+len(content)), kind), content...)
-	defer pipe.ReturnBuffer(message)
+	message := append(append(memory.TakeBuffer(1+len(content)), kind), content...)
+	defer memory.ReturnBuffer(message)
 	u.window.Sent(len(message) + wire.RequestMessageCost)
 	return u.channel.Send(u.ctx, message)
 }

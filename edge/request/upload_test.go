@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/request"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -139,7 +139,7 @@ func TestSDKGetsASlowBodyWholeAndNoLargeOne(t *testing.T) {
 
 func TestStuckUploadUsesOneWindowAndTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		memory := pipe.NewBudget(64 << 20)
+		memory := memory.NewBudget(64 << 20)
 		w := newMemoryFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
 		for size, status := range map[int]int{10: 408, 4 << 20: 504} { // the client stops, or the server
 			c := w.SendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 5000000\r\n\r\n")
@@ -178,7 +178,7 @@ func TestStuckUploadsDelayNoOtherStream(t *testing.T) {
 
 func TestWindowOfAWaitingStreamCountsAgainstTheMemoryBudget(t *testing.T) {
 	events := make(chan string, 2)
-	w := newWebClient(t, 2, withUploads, blocksInJoin(events), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(3 * request.StreamWindow) })
+	w := newWebClient(t, 2, withUploads, blocksInJoin(events), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory.NewBudget(3 * request.StreamWindow) })
 	large := make([]byte, 4<<20)
 	w.start(w.newRequest("PUT", bytes.NewReader(large)))
 	testenv.Receive(t, events, "the first upload does not wait")

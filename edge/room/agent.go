@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -31,7 +32,7 @@ type agentPeer struct {
 }
 
 // newAgentPeer returns nil unless the transport is wire.AgentTransport.
-func newAgentPeer(q *client.JoinRequest, modes *agentModes) *agentPeer {
+func newAgentPeer(q *entrance.JoinRequest, modes *agentModes) *agentPeer {
 	if q.Transport != wire.AgentTransport {
 		return nil
 	}
@@ -41,7 +42,7 @@ func newAgentPeer(q *client.JoinRequest, modes *agentModes) *agentPeer {
 }
 
 // cameToRoom reports whether a client came to /room/ or to an app's host.
-func cameToRoom(q *client.JoinRequest) bool {
+func cameToRoom(q *entrance.JoinRequest) bool {
 	var head wire.RequestHead
 	return head.Decode(q.Request) == nil && head.Flags&wire.RequestAgentPath == 0
 }
@@ -176,15 +177,15 @@ func (p *agentPeer) kickReason(code wire.Code, reason string) string {
 }
 
 // endingOfUpgraded replaces the codes with which a later backend refuses the head of a WebSocket that is already open.
-func (p *agentPeer) endingOfUpgraded(why *client.Refusal) *client.Refusal {
+func (p *agentPeer) endingOfUpgraded(why *entrance.Refusal) *entrance.Refusal {
 	if !p.isUpgrading() && (why.Code == wire.CodeUnhandled || why.Code == wire.CodeNoRequests) {
-		return &client.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
+		return &entrance.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
 	}
 	return why
 }
 
 // ending returns how the client's connection has ended, for the session's Close frame, or nil if the backend need not know.
-func (p *agentPeer) ending(out client.Out) *tunnel.Ending {
+func (p *agentPeer) ending(out entrance.Out) *tunnel.Ending {
 	ender, ok := out.(client.Ender)
 	if p == nil || !ok {
 		return nil
@@ -194,7 +195,7 @@ func (p *agentPeer) ending(out client.Out) *tunnel.Ending {
 }
 
 // forClient returns the session with the methods that its kind of client calls.
-func (s *Session) forClient() client.Session {
+func (s *Session) forClient() entrance.Session {
 	if s.agent == nil {
 		return s
 	}
@@ -272,7 +273,7 @@ func (m *agentModes) get(key agentKey) wire.AgentMode {
 
 // mayBeReconnecting reports whether q may come from a client that had to reconnect because the given agent has ended. Such a
 // client may return with HTTP requests, as Socket.IO does.
-func (m *agentModes) mayBeReconnecting(q *client.JoinRequest, backend wire.BackendID) bool {
+func (m *agentModes) mayBeReconnecting(q *entrance.JoinRequest, backend wire.BackendID) bool {
 	isPlain := q.Transport == wire.AgentTransport || q.Transport == wire.HTTPTransport
 	return isPlain && m.get(agentKey{q.App, backend, cameToRoom(q)}) == wire.AgentReconnects
 }

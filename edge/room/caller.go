@@ -4,7 +4,7 @@ import (
 	"crypto/rand"
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -39,10 +39,10 @@ type caller struct {
 	version namedVersion // safe for concurrent use
 
 	// The room's lock guards these fields.
-	channel     Channel         // nil until the caller is admitted
-	closeReason *client.Refusal // why the caller has ended, or nil
-	wake        chan struct{}   // wakes the goroutine that sends the client's messages; nil until it first waits
-	index       int             // position in Room.sessions or Room.requests, from the admission until closeReason is set
+	channel     Channel           // nil until the caller is admitted
+	closeReason *entrance.Refusal // why the caller has ended, or nil
+	wake        chan struct{}     // wakes the goroutine that sends the client's messages; nil until it first waits
+	index       int               // position in Room.sessions or Room.requests, from the admission until closeReason is set
 }
 
 // Description implements Endpoint.

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 // This file keeps the messages of a client without an SDK, so that the node can resend them to the backend.
@@ -22,7 +22,7 @@ const (
 // keptMessages keeps consecutive messages until the backend acknowledges them, and queues those that the node resends. The methods
 // for a resend require the room's lock, and the others are safe for concurrent use.
 type keptMessages struct {
-	out client.Out // charged for the buffer; never changes
+	out entrance.Out // charged for the buffer; never changes
 
 	mu          sync.Mutex
 	buf         []byte // pooled, and nil while empty; buf[head:] has each message after its length
@@ -47,7 +47,7 @@ func (k *keptMessages) add(seq uint64, payload []byte) {
 		k.dropOldest()
 	}
 	if rest := k.buf[k.head:]; cap(k.buf)-len(k.buf) < size {
-		k.setBuffer(append(pipe.TakeBuffer(2*len(rest)+size), rest...))
+		k.setBuffer(append(memory.TakeBuffer(2*len(rest)+size), rest...))
 	}
 	k.buf = append(binary.BigEndian.AppendUint32(k.buf, uint32(len(payload))), payload...)
 	k.next = seq + 1
@@ -75,7 +75,7 @@ func (k *keptMessages) setBuffer(buf []byte) {
 	if change := max(cap(buf), unchargedSize) - max(cap(k.buf), unchargedSize); change != 0 {
 		k.out.Charge(change)
 	}
-	pipe.ReturnBuffer(k.buf)
+	memory.ReturnBuffer(k.buf)
 	k.buf = buf
 	k.head = 0
 }

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -56,7 +56,7 @@ type Channel interface {
 }
 
 // A Flusher writes queued frames to a connection without blocking.
-type Flusher = client.Flusher
+type Flusher = entrance.Flusher
 
 // Downlink is a room's queue of messages to the backend, on a tunnel or flow. Its fields never change.
 type Downlink struct {
@@ -74,9 +74,9 @@ func (l *Downlink) tooBig(payload []byte) bool {
 
 // SendState is the retry state of one message across calls to Room.Admit. It belongs to the goroutine that sends the message.
 type SendState struct {
-	Since   time.Time       // when the message started waiting for space; zero while it waits for anything else
-	Refusal *client.Refusal // if not nil, the caller must close the session
-	Space   <-chan struct{} // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
+	Since   time.Time         // when the message started waiting for space; zero while it waits for anything else
+	Refusal *entrance.Refusal // if not nil, the caller must close the session
+	Space   <-chan struct{}   // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
 
 	wake             <-chan struct{} // the caller's events; nil while the message waits behind a resend
 	timeout          time.Duration   // how long to wait before the next try, or 0 for no limit
@@ -101,7 +101,7 @@ func (s *Session) Down(payload []byte) error {
 		s.Flush()
 		retry := s.waitToRetry(&a, true)
 		if !retry {
-			return client.ErrConnectionLost
+			return entrance.ErrConnectionLost
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
 	}
 	if downlink.tooBig(payload) {
 		reason := fmt.Sprintf("Message or body exceeds the backend's limit of %d bytes; raise its option MaxMessage", downlink.MaxMessage)
-		a.Refusal = &client.Refusal{Code: wire.CodeTooBig, Reason: reason}
+		a.Refusal = &entrance.Refusal{Code: wire.CodeTooBig, Reason: reason}
 		return false
 	}
 	a.Space = downlink.Admit(len(payload))
@@ -205,7 +205,7 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
 	r.stuckSince = cmp.Or(r.stuckSince, now)
 	a.timeout = r.env.Config.Hold - min(now.Sub(a.Since), now.Sub(r.stuckSince))
 	if a.timeout <= 0 {
-		a.Refusal = &client.Refusal{Code: wire.CodeTryLater, Reason: StuckReason, ByBackend: true}
+		a.Refusal = &entrance.Refusal{Code: wire.CodeTryLater, Reason: StuckReason, ByBackend: true}
 	}
 	return false
 }
@@ -324,7 +324,7 @@ func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 }
 
 // deliver queues a message, by reference if shared is not nil.
-func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unreliable bool) {
+func (s *Session) deliver(b *Batch, payload []byte, shared *memory.Shared, unreliable bool) {
 	if !unreliable {
 		d := s.toClient.Message()
 		switch d.Action {
@@ -390,7 +390,7 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 // ToAll queues a message for every accepted session, skipping the session with channel number except. It returns the number
 // of recipients.
 func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
-	var shared *pipe.Shared
+	var shared *memory.Shared
 	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
 		shared = r.env.Memory.Share(r.memoryConsumer(), payload)
 		defer shared.Release()

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -29,7 +29,7 @@ func (tablelessPlacer) Table() *placement.Table { return nil }
 func (tablelessPlacer) LeaseID() wire.LeaseID   { return 1 }
 
 type heartbeatCounter struct {
-	client.Out
+	entrance.Out
 	sent atomic.Int32
 }
 
@@ -69,7 +69,7 @@ func TestHeldClientWaitsForItsTurn(t *testing.T) {
 
 // flushLog notes the order of the writes to a client and to its backend.
 type flushLog struct {
-	client.Out
+	entrance.Out
 	name  string
 	order *[]string
 }

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -38,7 +38,7 @@ func (l *newRoomLimits) init(cfg *env.Config, table roomCounter) {
 }
 
 // take counts a join against one limit after another, and stops at the first that refuses it. app is the consumer of q's app.
-func (l *newRoomLimits) take(q *client.JoinRequest, app ratelimit.Consumer, now time.Time) (allowed bool) {
+func (l *newRoomLimits) take(q *entrance.JoinRequest, app ratelimit.Consumer, now time.Time) (allowed bool) {
 	if l.exemptLoopback && q.Addr.Unmap().IsLoopback() {
 		return true
 	}
@@ -58,7 +58,7 @@ func (l *newRoomLimits) take(q *client.JoinRequest, app ratelimit.Consumer, now 
 	return allowed
 }
 
-func isFromServer(q *client.JoinRequest) bool {
+func isFromServer(q *entrance.JoinRequest) bool {
 	var head wire.RequestHead
 	return head.Decode(q.Request) == nil && head.Flags&wire.RequestServer != 0
 }

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -19,13 +19,13 @@ func TestEachLimitOfNewRoomsAllowsItsBurst(t *testing.T) {
 	server := (&wire.RequestHead{Flags: wire.RequestServer, Method: []byte(http.MethodGet)}).Append(nil)
 	far, loopback := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.1")
 	for name, c := range map[string]struct {
-		q    client.JoinRequest
+		q    entrance.JoinRequest
 		want int
 	}{
-		"user":     {client.JoinRequest{Addr: far, User: "ann"}, 1 * burstSeconds},
-		"address":  {client.JoinRequest{Addr: far}, 2 * burstSeconds},
-		"server":   {client.JoinRequest{Addr: far, User: "ann", Request: server}, 3 * burstSeconds},
-		"loopback": {client.JoinRequest{Addr: loopback, User: "ann"}, 100},
+		"user":     {entrance.JoinRequest{Addr: far, User: "ann"}, 1 * burstSeconds},
+		"address":  {entrance.JoinRequest{Addr: far}, 2 * burstSeconds},
+		"server":   {entrance.JoinRequest{Addr: far, User: "ann", Request: server}, 3 * burstSeconds},
+		"loopback": {entrance.JoinRequest{Addr: loopback, User: "ann"}, 100},
 	} {
 		var limits newRoomLimits
 		limits.init(&env.Config{ExemptLoopback: true, UnknownRate: env.UnknownRate{PerUser: 1, PerAddr: 2, PerApp: 3}}, noRoomLimit{})

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file has what an operator does to clients: it lists and disconnects sessions, and enforces bans.
 
-// sessionsOf returns a snapshot of a room's sessions. Callers use the snapshot to call client.Out.Info, which may make a
+// sessionsOf returns a snapshot of a room's sessions. Callers use the snapshot to call entrance.Out.Info, which may make a
 // system call, without the room's lock.
 func (g *Registry) sessionsOf(key Key) []*Session {
 	r := g.Find(key)
@@ -24,7 +24,7 @@ func (g *Registry) sessionsOf(key Key) []*Session {
 }
 
 // ListSessions describes a room's sessions on this node.
-func (g *Registry) ListSessions(key Key) (list []client.SessionInfo) {
+func (g *Registry) ListSessions(key Key) (list []entrance.SessionInfo) {
 	for _, s := range g.sessionsOf(key) {
 		list = append(list, s.out.Info())
 	}
@@ -54,7 +54,7 @@ func (g *Registry) CloseRoom(key Key) (closed int) {
 }
 
 // CheckBan returns the refusal for a banned user, or nil if the user may use the app.
-func (g *Registry) CheckBan(app wire.AppID, user string) *client.Refusal {
+func (g *Registry) CheckBan(app wire.AppID, user string) *entrance.Refusal {
 	ban, banned := g.env.Table.ActiveBan(app, user, time.Now().Unix())
 	if !banned {
 		return nil
@@ -64,7 +64,7 @@ func (g *Registry) CheckBan(app wire.AppID, user string) *client.Refusal {
 		reason += ": " + ban.Reason
 	}
 	expires := time.Unix(ban.Expires, 0).UTC().Format(time.RFC3339)
-	return &client.Refusal{Code: wire.CodeBanned, Reason: reason + "; try again after " + expires}
+	return &entrance.Refusal{Code: wire.CodeBanned, Reason: reason + "; try again after " + expires}
 }
 
 // CloseBanned closes the sessions of banned users and rejects their waiting joins. The caller must hold the room's lock.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -18,7 +19,7 @@ const WaitNoticeDelay = 500 * time.Millisecond
 type Hold struct {
 	App      wire.AppID
 	Room     wire.RoomID
-	Sessions []client.SessionInfo // the waiting sessions of this node
+	Sessions []entrance.SessionInfo // the waiting sessions of this node
 	Since    time.Time
 	Epoch    wire.Epoch // served the sessions until Since
 	Until    time.Time  // zero at the start
@@ -382,7 +383,7 @@ func (r *Room) timerFired() {
 }
 
 // markHeld sets Session.held for all sessions, and returns the clients for which it has changed.
-func (r *Room) markHeld(held bool) (changed []client.Out) {
+func (r *Room) markHeld(held bool) (changed []entrance.Out) {
 	for _, s := range r.sessions {
 		if s.held != held {
 			s.held = held
@@ -402,7 +403,7 @@ func (r *Room) reportLeave(s *Session) {
 }
 
 // reportHold completes hold, and passes it on after the room is unlocked, because Info makes a system call.
-func (r *Room) reportHold(hold Hold, clients ...client.Out) {
+func (r *Room) reportHold(hold Hold, clients ...entrance.Out) {
 	if r.registry.OnHold == nil {
 		return
 	}
@@ -422,7 +423,7 @@ func (r *Room) tellWait() {
 	}
 }
 
-func (r *Room) tellWaitTo(out client.Out) {
+func (r *Room) tellWaitTo(out entrance.Out) {
 	reporter, ok := out.(client.WaitReporter)
 	if !ok {
 		return

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -225,7 +225,7 @@ func (r *Room) startPlacement(q placement.PlaceRequest) {
 
 // place asks the cluster to assign the room to a backend. The caller must not hold the room's lock. If again is true, the
 // room may ask again at once. A result of (false, nil) means that the clients keep waiting for a backend.
-func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.PlaceRequest) (again bool, refusal *client.Refusal) {
+func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.PlaceRequest) (again bool, refusal *entrance.Refusal) {
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
@@ -240,7 +240,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 	case errors.Is(err, placement.ErrNoBackend) || ctx.Err() != nil:
 		return false, nil
 	case errors.Is(err, placement.ErrTooManyRooms):
-		return false, &client.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its room limit"}
+		return false, &entrance.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its room limit"}
 	}
 	r.env.Stats.ProposalsFailed.Add(1)
 	mayLog := r.env.MayLog("place", r.App.String())

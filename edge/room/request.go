@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -15,13 +15,13 @@ import (
 const NoRequestsReason = "The room's backend is too old for HTTP requests and for WebSockets at /room/; upgrade its SDK or agent"
 
 // Request is one attempt at an HTTP request. It is no player, and is never resumed. It reports what happens to its channel to
-// the request's state machine. The methods that implement client.Attempt must be called without the room's lock.
+// the request's state machine. The methods that implement entrance.Attempt must be called without the room's lock.
 type Request struct {
 	caller
 
-	responder client.Responder  // gets the response and the attempt's end; never changes
-	fate      *delivery.Request // used under the room's lock, and only until the attempt has ended
-	sent      uint64            // number of the body's last message, or 0; guarded by the room's lock
+	responder entrance.Responder // gets the response and the attempt's end; never changes
+	fate      *delivery.Request  // used under the room's lock, and only until the attempt has ended
+	sent      uint64             // number of the body's last message, or 0; guarded by the room's lock
 
 	unflushed Flusher // the connection that the next Flush must write to, or nil; owned by the caller of Send
 }
@@ -50,7 +50,7 @@ func (q *Request) reopen(row Row) {
 	}
 }
 
-// Send implements client.Attempt.
+// Send implements entrance.Attempt.
 func (q *Request) Send(ctx context.Context, message []byte) bool {
 	var a SendState
 	for {
@@ -60,7 +60,7 @@ func (q *Request) Send(ctx context.Context, message []byte) bool {
 		}
 		if why := a.Refusal; why != nil {
 			// The backend has not got this message, so the refusal is not its answer to one.
-			q.room.Update(func() { q.end(&client.Refusal{Code: why.Code, Reason: why.Reason}) })
+			q.room.Update(func() { q.end(&entrance.Refusal{Code: why.Code, Reason: why.Reason}) })
 			return false
 		}
 		q.Flush()
@@ -106,7 +106,7 @@ func (q *Request) trySend(message []byte, a *SendState) bool {
 	return true
 }
 
-// Flush implements client.Attempt.
+// Flush implements entrance.Attempt.
 func (q *Request) Flush() {
 	if conn := q.unflushed; conn != nil {
 		q.unflushed = nil
@@ -114,7 +114,7 @@ func (q *Request) Flush() {
 	}
 }
 
-// Received implements client.Attempt.
+// Received implements entrance.Attempt.
 func (q *Request) Received(seq uint64) {
 	q.room.Update(func() {
 		if q.closeReason == nil {
@@ -123,7 +123,7 @@ func (q *Request) Received(seq uint64) {
 	})
 }
 
-// Cancel implements client.Attempt.
+// Cancel implements entrance.Attempt.
 func (q *Request) Cancel(code wire.Code, reason string) {
 	q.room.Lock()
 	if q.closeReason != nil {
@@ -169,18 +169,18 @@ func (q *Request) PathLost(delivery.Loss) { q.Interrupted() }
 
 // Kick implements Endpoint.
 func (q *Request) Kick(code wire.Code, reason string) {
-	q.end(&client.Refusal{Code: code, Reason: reason, ByBackend: true})
+	q.end(&entrance.Refusal{Code: code, Reason: reason, ByBackend: true})
 }
 
 // end removes the request, and tells its responder. Only the first call has an effect.
-func (q *Request) end(why *client.Refusal) {
+func (q *Request) end(why *entrance.Refusal) {
 	if q.closeReason == nil {
 		q.responder.End(why)
 		q.remove(why)
 	}
 }
 
-func (q *Request) remove(why *client.Refusal) {
+func (q *Request) remove(why *entrance.Refusal) {
 	r := q.room
 	q.closeReason = why
 	r.requests = without(r.requests, q)

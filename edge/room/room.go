@@ -11,7 +11,7 @@
 //
 // These files follow a client from its join to a failover:
 //
-//   - admission.go: a session or request waits for a ready path, and gets its channel. caller.go has what both share.
+//   - join.go: a session or request waits for a ready path, and gets its channel. caller.go has what both share.
 //   - session.go and request.go: their life in the room. wake.go has the request that loads a room for its alarm.
 //   - message.go: a message in either direction. A [Batch], in batch.go, flushes those to the clients.
 //   - reconcile.go: the room drops its path, is placed again and opens a new one.
@@ -45,7 +45,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
@@ -252,17 +252,17 @@ func (r *Room) WakeReaders() {
 }
 
 // CloseAll closes the sessions of this node's clients and rejects the waiting joins.
-func (r *Room) CloseAll(why *client.Refusal) {
+func (r *Room) CloseAll(why *entrance.Refusal) {
 	r.rejectJoins(why)
 	r.closeSessions(why)
 }
 
-func (r *Room) closeSessions(why *client.Refusal) {
+func (r *Room) closeSessions(why *entrance.Refusal) {
 	for _, s := range slices.Clone(r.sessions) {
 		s.Close(why.Code, why.Reason)
 	}
 	for _, q := range slices.Clone(r.requests) {
-		q.end(&client.Refusal{Code: why.Code, Reason: why.Reason})
+		q.end(&entrance.Refusal{Code: why.Code, Reason: why.Reason})
 	}
 }
 
@@ -273,7 +273,7 @@ func (r *Room) Freeze() { r.frozen = true }
 func (r *Room) Frozen() bool { return r.frozen }
 
 // Unfreeze resumes the sessions and joins that Freeze paused. A non-nil refusal rejects the waiting joins instead.
-func (r *Room) Unfreeze(refusal *client.Refusal) {
+func (r *Room) Unfreeze(refusal *entrance.Refusal) {
 	r.frozen = false
 	if refusal != nil {
 		r.rejectJoins(refusal)
@@ -330,6 +330,6 @@ func (r *Room) playersWithoutBackend() (n int, waits bool) {
 }
 
 // Refusal returns a refusal with the default reason for code.
-func Refusal(code wire.Code) *client.Refusal {
-	return &client.Refusal{Code: code, Reason: code.Reason()}
+func Refusal(code wire.Code) *entrance.Refusal {
+	return &entrance.Refusal{Code: code, Reason: code.Reason()}
 }

@@ -3,19 +3,19 @@ package room
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session represents one client in a room. The methods that implement client.Session must be called without the room's lock.
+// Session represents one client in a room. The methods that implement entrance.Session must be called without the room's lock.
 type Session struct {
 	caller
 
 	// These fields never change.
-	out     client.Out    // the client's connection
+	out     entrance.Out  // the client's connection
 	agent   *agentPeer    // nil unless the transport is wire.AgentTransport
 	kept    *keptMessages // nil for an SDK client
 	usesSDK bool          // the client can resend messages and handle gaps
@@ -43,7 +43,7 @@ type Session struct {
 }
 
 // newSession returns a session that Registry.describe must complete.
-func newSession(q *client.JoinRequest, modes *agentModes) *Session {
+func newSession(q *entrance.JoinRequest, modes *agentModes) *Session {
 	s := &Session{out: q.Out, usesSDK: q.Native, agent: newAgentPeer(q, modes)}
 	s.output.To = q.Out
 	numbering := delivery.Unnumbered
@@ -169,15 +169,15 @@ func (s *Session) canResume() bool { return s.usesSDK && s.room.row.acks() }
 
 // Close ends the session and disconnects the client.
 func (s *Session) Close(code wire.Code, reason string) {
-	s.close(&client.Refusal{Code: s.agent.codeForClient(code), Reason: reason})
+	s.close(&entrance.Refusal{Code: s.agent.codeForClient(code), Reason: reason})
 }
 
 // Kick is like Close, but records the backend as the cause.
 func (s *Session) Kick(code wire.Code, reason string) {
-	s.close(&client.Refusal{Code: code, Reason: s.agent.kickReason(code, reason), ByBackend: true})
+	s.close(&entrance.Refusal{Code: code, Reason: s.agent.kickReason(code, reason), ByBackend: true})
 }
 
-func (s *Session) close(why *client.Refusal) {
+func (s *Session) close(why *entrance.Refusal) {
 	if s.closeReason != nil {
 		return
 	}
@@ -190,7 +190,7 @@ func (s *Session) close(why *client.Refusal) {
 }
 
 // closeConnection disconnects the client. The caller must not hold the room's lock.
-func (s *Session) closeConnection(why *client.Refusal) {
+func (s *Session) closeConnection(why *entrance.Refusal) {
 	if why.ByBackend {
 		s.out.Kick(why.Code, why.Reason)
 	} else {
@@ -198,7 +198,7 @@ func (s *Session) closeConnection(why *client.Refusal) {
 	}
 }
 
-func (s *Session) remove(why *client.Refusal) {
+func (s *Session) remove(why *entrance.Refusal) {
 	if s.closeReason != nil {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -41,7 +41,7 @@ func (c *caller) requiredVersion() string {
 }
 
 // checkVersion returns a refusal if the client requires another version than the backend in row has.
-func (c *caller) checkVersion(row Row) *client.Refusal {
+func (c *caller) checkVersion(row Row) *entrance.Refusal {
 	required := c.requiredVersion()
 	if required == "" || required == row.Version {
 		return nil
@@ -50,7 +50,7 @@ func (c *caller) checkVersion(row Row) *client.Refusal {
 	if row.Version == "" {
 		reason = fmt.Sprintf("The room's backend has no version; restart the backend with version %q", required)
 	}
-	return &client.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
+	return &entrance.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
 }
 
 // settleVersion is called when the client reaches a backend.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -17,14 +17,14 @@ const NoAlarmsReason = "The room's backend is too old for alarms; upgrade its SD
 
 var (
 	wakeHead           = (&wire.RequestHead{Flags: wire.RequestWake | wire.RequestAnonymous, Method: []byte(http.MethodGet)}).Append(nil)
-	refusalWakeTimeout = &client.Refusal{Code: wire.CodeTryLater, Reason: "The backend has not loaded the room in time"}
+	refusalWakeTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The backend has not loaded the room in time"}
 )
 
 // Wake has a backend load the room, with one request that carries wire.RequestWake. It returns the epoch in which the room was loaded.
-func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *client.Refusal) {
+func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *entrance.Refusal) {
 	result := make(wakeResult, 1)
 	fate := &delivery.Request{Idempotence: delivery.Safe}
-	q, why := g.Request(ctx, &client.JoinRequest{App: key.App, Room: key.ID, Transport: wire.HTTPTransport, Request: wakeHead, Fate: fate}, result)
+	q, why := g.Request(ctx, &entrance.JoinRequest{App: key.App, Room: key.ID, Transport: wire.HTTPTransport, Request: wakeHead, Fate: fate}, result)
 	if why != nil {
 		return 0, why
 	}
@@ -38,25 +38,25 @@ func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *client.Refus
 	q.Cancel(wire.CodeGoingAway, "")
 	if why != nil && why != refusalWakeTimeout {
 		_, code := fate.Ended(why.Code, why.ByBackend) // the caller has its own schedule for repeats
-		why = &client.Refusal{Code: code, Reason: cmp.Or(why.Reason, code.Reason()), ByBackend: why.ByBackend}
+		why = &entrance.Refusal{Code: code, Reason: cmp.Or(why.Reason, code.Reason()), ByBackend: why.ByBackend}
 	}
 	return q.Info.Epoch, why
 }
 
-// wakeResult is the client.Responder of a wake. It takes the response's head or the request's end, whichever comes first. Nil
+// wakeResult is the entrance.Responder of a wake. It takes the response's head or the request's end, whichever comes first. Nil
 // stands for success.
-type wakeResult chan *client.Refusal
+type wakeResult chan *entrance.Refusal
 
 func (w wakeResult) Deliver(message []byte) {
 	var head wire.ResponseHead
 	if _, err := head.Cut(message); err != nil || head.Status != http.StatusNoContent {
-		w.End(&client.Refusal{Code: wire.CodeProtocol, Reason: fmt.Sprintf("The backend has answered with status %d", head.Status)})
+		w.End(&entrance.Refusal{Code: wire.CodeProtocol, Reason: fmt.Sprintf("The backend has answered with status %d", head.Status)})
 		return
 	}
 	w.End(nil)
 }
 
-func (w wakeResult) End(why *client.Refusal) { chans.TrySend(w, why) }
+func (w wakeResult) End(why *entrance.Refusal) { chans.TrySend(w, why) }
 
 func (wakeResult) Acked(uint64) {}
 

@@ -10,7 +10,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 // handlePlain passes an unencrypted packet to its connection, or replies with a new connection ID if its ID is 0.
@@ -71,9 +71,9 @@ type plainConn struct {
 }
 
 func (c *plainConn) queue(datagram []byte) {
-	b := append(binary.BigEndian.AppendUint64(pipe.TakeBuffer(idSize+len(datagram)), c.id), datagram...)
+	b := append(binary.BigEndian.AppendUint64(memory.TakeBuffer(idSize+len(datagram)), c.id), datagram...)
 	c.l.out.add(c.addr, b)
-	pipe.ReturnBuffer(b)
+	memory.ReturnBuffer(b)
 }
 
 func (c *plainConn) flush() { c.l.out.flush() }

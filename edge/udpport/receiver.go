@@ -3,7 +3,7 @@ package udpport
 import (
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 const (
@@ -50,7 +50,7 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 		return false
 	}
 	if size := int(end - r.read); size > len(r.buf) {
-		r.buf = pipe.Grow(r.buf, size-len(r.buf))[:size]
+		r.buf = memory.Grow(r.buf, size-len(r.buf))[:size]
 	}
 	copy(r.buf[offset-r.read:], b)
 	if s.from > r.next {
@@ -68,7 +68,7 @@ func (r *receiver) discard(n int) {
 	r.read += uint64(n)
 	r.buf = r.buf[:copy(r.buf, r.buf[n:])]
 	if len(r.buf) == 0 {
-		pipe.ReturnBuffer(r.buf)
+		memory.ReturnBuffer(r.buf)
 		r.buf = nil
 	}
 }

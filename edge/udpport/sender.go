@@ -3,7 +3,7 @@ package udpport
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 const (
@@ -53,7 +53,7 @@ func (s *sender) enqueue(p []byte, now time.Time) int {
 	if len(s.buf) == 0 {
 		s.waitingSince, s.retransmitAt = now, now.Add(s.retransmitTimeout())
 	}
-	s.buf = append(pipe.Grow(s.buf, n), p[:n]...)
+	s.buf = append(memory.Grow(s.buf, n), p[:n]...)
 	return n
 }
 
@@ -94,7 +94,7 @@ func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 	got, full := int(n-s.acked), len(s.buf) > s.window-maxSegmentSize
 	s.buf = s.buf[:copy(s.buf, s.buf[got:])]
 	if len(s.buf) == 0 {
-		pipe.ReturnBuffer(s.buf)
+		memory.ReturnBuffer(s.buf)
 		s.buf = nil
 	}
 	s.acked, s.next = n, max(s.next, n)

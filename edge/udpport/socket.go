@@ -7,9 +7,8 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"golang.org/x/net/ipv4"
-
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 const (
@@ -94,7 +93,7 @@ func (o *outbox) add(to *net.UDPAddr, b []byte) {
 	}
 	o.waiting = o.waiting[:len(o.waiting)+1]
 	p := &o.waiting[len(o.waiting)-1]
-	p.Addr, p.Buffers[0] = to, append(pipe.TakeBuffer(len(b)), b...)
+	p.Addr, p.Buffers[0] = to, append(memory.TakeBuffer(len(b)), b...)
 	o.mu.Unlock()
 }
 
@@ -114,7 +113,7 @@ func (o *outbox) extend(to *net.UDPAddr, record []byte) bool {
 			if len(p.Buffers[0])+len(record) > maxSharedPacket {
 				return false
 			}
-			p.Buffers[0] = append(pipe.Grow(p.Buffers[0], len(record)), record...)
+			p.Buffers[0] = append(memory.Grow(p.Buffers[0], len(record)), record...)
 			return true
 		}
 	}
@@ -140,7 +139,7 @@ func (o *outbox) flush() {
 		rest = rest[max(n, 1):]
 	}
 	for i := range batch {
-		pipe.ReturnBuffer(batch[i].Buffers[0])
+		memory.ReturnBuffer(batch[i].Buffers[0])
 		batch[i].Addr, batch[i].Buffers[0] = nil, nil
 	}
 }

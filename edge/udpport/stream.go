@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
@@ -152,12 +153,12 @@ func (s *Stream) sendLocked(now time.Time) {
 
 // sendSegmentLocked queues b together with an acknowledgement.
 func (s *Stream) sendSegmentLocked(offset uint64, b []byte) {
-	d := append(pipe.TakeBuffer(segmentHeaderSize+len(b)), kindStream)
+	d := append(memory.TakeBuffer(segmentHeaderSize+len(b)), kindStream)
 	d = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(d, s.in.next), offset)
 	d = append(d, b...)
 	s.bytesOut.Add(uint64(len(d)))
 	s.conn.queue(d)
-	pipe.ReturnBuffer(d)
+	memory.ReturnBuffer(d)
 	s.unackedSegments = 0
 }
 
@@ -196,7 +197,7 @@ func (s *Stream) closeWithError(err error) {
 				t.Stop()
 			}
 		}
-		pipe.ReturnBuffer(s.out.buf)
+		memory.ReturnBuffer(s.out.buf)
 		s.out.buf = nil
 		s.changed.Broadcast()
 	}
@@ -264,10 +265,10 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 
 // SendDatagram queues a copy of b as a single datagram, which is never retransmitted. The caller must call Flush.
 func (s *Stream) SendDatagram(b []byte) {
-	d := append(append(pipe.TakeBuffer(1+len(b)), kindUnreliable), b...)
+	d := append(append(memory.TakeBuffer(1+len(b)), kindUnreliable), b...)
 	s.bytesOut.Add(uint64(len(d)))
 	s.conn.queue(d)
-	pipe.ReturnBuffer(d)
+	memory.ReturnBuffer(d)
 }
 
 // Flush sends the queued datagrams, together with those for the socket's other clients.

@@ -20,14 +20,14 @@ type Slots struct {
 
 	mu          sync.Mutex
 	free        int
-	generation  Slot // rises when stuck consumers are replaced
+	generation  Slot // rises when stuck slots are replaced
 	held, fresh queue
 	overtaken   int    // how many held clients have gone ahead of the oldest handshake
 	handovers   uint64 // counts the slots that went to a waiter
 	watching    bool   // a timer checks that handovers rises
 }
 
-// Slot is the right to compute. It is never zero, so its consumer can use zero for none.
+// Slot is the right to compute. It is never zero, so a caller can use zero for none.
 type Slot uint32
 
 // queue has a channel for each waiter, oldest first.
@@ -111,7 +111,7 @@ func (s *Slots) handOverLocked() {
 	}
 }
 
-// watchLocked replaces the consumers if none of them releases its slot within stuckAfter. It repeats that while there are waiters.
+// watchLocked replaces the slots if none is released within stuckAfter. It repeats that while there are waiters.
 func (s *Slots) watchLocked() {
 	s.watching = true
 	before := s.handovers

@@ -145,8 +145,8 @@ func wait(d time.Duration) {
 	synctest.Wait()
 }
 
-// consumers returns the other nodes that have all records of n.
-func (c *cluster) consumers(n *testNode) []*testNode {
+// copiesOf returns the other nodes that have all records of n.
+func (c *cluster) copiesOf(n *testNode) []*testNode {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(other *testNode) bool {
 		return other == n || other.records.Seen(n.records.origin) != n.records.Seen(n.records.origin)
 	})
@@ -165,7 +165,7 @@ func TestRecordReachesEachNodeOnceInHalfARoundTrip(t *testing.T) {
 		c.calls.Store(0)
 		c.nodes[0].create(1).Publish()
 		wait(delay)
-		expect(t, "copies", len(c.consumers(c.nodes[0])), 11)
+		expect(t, "copies", len(c.copiesOf(c.nodes[0])), 11)
 		expect(t, "calls", c.calls.Load(), 11)
 		c.nodes[0].create(25).Publish()
 		wait(10 * repairInterval)
@@ -196,7 +196,7 @@ func TestNewNodeCopiesTheRecordsOfADeadNodeOnce(t *testing.T) {
 		c.kill(dead)
 		late := c.add("test")
 		c.connect()
-		expect(t, "copies", len(c.consumers(dead)), 6)
+		expect(t, "copies", len(c.copiesOf(dead)), 6)
 		expect(t, "received records", late.records.received, 95)
 	})
 }
@@ -207,12 +207,12 @@ func TestBackupsSupplyTheRecordsOfANodeThatDies(t *testing.T) {
 		dead := c.nodes[0]
 		dead.create(1).BackUp()
 		wait(time.Second)
-		expect(t, "backups", len(c.consumers(dead)), backupCount)
-		for _, n := range c.consumers(dead) {
+		expect(t, "backups", len(c.copiesOf(dead)), backupCount)
+		for _, n := range c.copiesOf(dead) {
 			expect(t, "a backup shares the region", n.self.Region == dead.self.Region, false)
 		}
 		c.kill(dead)
-		expect(t, "copies", len(c.consumers(dead)), 11)
+		expect(t, "copies", len(c.copiesOf(dead)), 11)
 	})
 }
 
@@ -225,11 +225,11 @@ func TestRepairPassesACutAndPushesResume(t *testing.T) {
 		wait(time.Second)
 		expect(t, "unreached peers", len(from.Unreached()), 1)
 		wait(40 * repairInterval)
-		expect(t, "copies during the cut", len(c.consumers(from)), 2)
+		expect(t, "copies during the cut", len(c.copiesOf(from)), 2)
 		from.create(1).Publish()
 		to.cutFrom.Store(nil)
 		wait(maxRetry + 4*delay)
-		expect(t, "copies after the cut", len(c.consumers(from)), 2)
+		expect(t, "copies after the cut", len(c.copiesOf(from)), 2)
 		expect(t, "unreached peers", len(from.Unreached()), 0)
 	})
 }
@@ -244,7 +244,7 @@ func TestPushAfterAGapCausesAPull(t *testing.T) {
 		clear(to.records.seen)
 		from.create(1).Publish()
 		wait(time.Second)
-		expect(t, "copies", len(c.consumers(from)), 1)
+		expect(t, "copies", len(c.copiesOf(from)), 1)
 	})
 }
 

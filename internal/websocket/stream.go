@@ -13,6 +13,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
@@ -175,13 +176,13 @@ func (c *Stream) pongLater(payload []byte) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		latest := c.ping.Swap(nil)
-		_ = c.send(c.appendFrame(pipe.TakeBuffer(ws.MaxHeaderSize), ws.OpPong, *latest)) // the next Read fails too
+		_ = c.send(c.appendFrame(memory.TakeBuffer(ws.MaxHeaderSize), ws.OpPong, *latest)) // the next Read fails too
 	}()
 }
 
 // WriteFrame sends one unfragmented frame of any size, for a peer that minds the boundaries of messages.
 func (c *Stream) WriteFrame(op ws.OpCode, payload []byte) error {
-	b := c.appendFrame(pipe.TakeBuffer(len(payload)+ws.MaxHeaderSize), op, payload)
+	b := c.appendFrame(memory.TakeBuffer(len(payload)+ws.MaxHeaderSize), op, payload)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.send(b)
@@ -189,7 +190,7 @@ func (c *Stream) WriteFrame(op ws.OpCode, payload []byte) error {
 
 // Write sends p with one write to the connection.
 func (c *Stream) Write(p []byte) (int, error) {
-	b := pipe.TakeBuffer(len(p) + (len(p)/maxFrame+1)*ws.MaxHeaderSize)
+	b := memory.TakeBuffer(len(p) + (len(p)/maxFrame+1)*ws.MaxHeaderSize)
 	for part := range slices.Chunk(p, maxFrame) {
 		b = c.appendFrame(b, ws.OpBinary, part)
 	}
@@ -205,7 +206,7 @@ func (c *Stream) Write(p []byte) (int, error) {
 func (c *Stream) CloseWrite() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := c.send(c.appendFrame(pipe.TakeBuffer(ws.MaxHeaderSize), ws.OpClose, ws.NewCloseFrameBody(ws.StatusNormalClosure, "")))
+	err := c.send(c.appendFrame(memory.TakeBuffer(ws.MaxHeaderSize), ws.OpClose, ws.NewCloseFrameBody(ws.StatusNormalClosure, "")))
 	c.sentClose = true
 	if secured, ok := c.Conn.(*tls.Conn); ok && err == nil {
 		return secured.CloseWrite()
@@ -224,7 +225,7 @@ func (c *Stream) appendFrame(b []byte, op ws.OpCode, payload []byte) []byte {
 
 // send writes frames and recycles their buffer. The caller holds c.mu.
 func (c *Stream) send(frames []byte) (err error) {
-	defer pipe.ReturnBuffer(frames)
+	defer memory.ReturnBuffer(frames)
 	switch base := pipe.Base(c.Conn); {
 	case c.sentClose:
 		err = net.ErrClosed

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -79,7 +79,7 @@ type sessionFilter struct {
 	Limit int
 }
 
-func (f sessionFilter) matches(s client.SessionInfo) bool {
+func (f sessionFilter) matches(s entrance.SessionInfo) bool {
 	return (f.App.IsZero() || f.App == s.App) &&
 		(f.User == "" || f.User == s.User || strings.EqualFold(f.User, s.Name)) &&
 		(f.Room == "" || s.Room != "" && roomID(s.App, f.Room) == roomID(s.App, s.Room))

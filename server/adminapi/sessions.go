@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -45,7 +45,7 @@ func (h *roomHandler) listLocalSessions(_ context.Context, f sessionFilter) part
 }
 
 // localSessions returns the router's sessions in a room, or in all rooms of the app if room is empty.
-func localSessions(router *edge.Router, app wire.AppID, room string) (sessions []client.SessionInfo) {
+func localSessions(router *edge.Router, app wire.AppID, room string) (sessions []entrance.SessionInfo) {
 	if room != "" {
 		return router.ListSessions(app, roomID(app, room))
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
@@ -32,7 +32,7 @@ type Config struct {
 	Table    *placement.Table
 	IsLeader func() bool
 	// Wake loads a room, and returns the epoch in which it was loaded.
-	Wake func(context.Context, wire.AppID, wire.RoomID) (wire.Epoch, *client.Refusal)
+	Wake func(context.Context, wire.AppID, wire.RoomID) (wire.Epoch, *entrance.Refusal)
 	// KeptVersion returns the version that a room without a backend waits for.
 	KeptVersion func(wire.AppID, wire.RoomID) edge.KeptVersion
 	Log         *slog.Logger

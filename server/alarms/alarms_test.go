@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -29,7 +29,7 @@ type fixture struct {
 	log      bytes.Buffer
 
 	mu     sync.Mutex
-	load   func(context.Context, wire.AppID, wire.RoomID) *client.Refusal // nil for immediate success
+	load   func(context.Context, wire.AppID, wire.RoomID) *entrance.Refusal // nil for immediate success
 	wakes  int
 	lapses sync.Map // maps a room to the time until which it waits for its version
 }
@@ -91,7 +91,7 @@ func (f *fixture) rest(app wire.AppID, id wire.RoomID, at time.Time) {
 	f.apply(&placement.Rest{ReleaseAttached: release, At: max(at.UnixMilli(), 0), Seen: f.table.Index()})
 }
 
-func (f *fixture) wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire.Epoch, *client.Refusal) {
+func (f *fixture) wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire.Epoch, *entrance.Refusal) {
 	f.mu.Lock()
 	f.wakes++
 	load := f.load
@@ -104,7 +104,7 @@ func (f *fixture) wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wir
 	return f.hold(app, id), nil
 }
 
-func (f *fixture) setLoad(load func(context.Context, wire.AppID, wire.RoomID) *client.Refusal) {
+func (f *fixture) setLoad(load func(context.Context, wire.AppID, wire.RoomID) *entrance.Refusal) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.load = load
@@ -191,8 +191,8 @@ func TestAppWithoutBackendsAsksForOneAndWaits(t *testing.T) {
 
 func TestFailingRoomBacksOffUntilANewBackendAttaches(t *testing.T) {
 	withWaker(t, func(f *fixture) {
-		f.setLoad(func(context.Context, wire.AppID, wire.RoomID) *client.Refusal {
-			return &client.Refusal{Code: wire.CodeNoRequests, Reason: "upgrade its SDK", ByBackend: true}
+		f.setLoad(func(context.Context, wire.AppID, wire.RoomID) *entrance.Refusal {
+			return &entrance.Refusal{Code: wire.CodeNoRequests, Reason: "upgrade its SDK", ByBackend: true}
 		})
 		f.rest(chess, 7, time.Now())
 		f.expectWakes(time.Minute, 10, "in the first minute")
@@ -238,12 +238,12 @@ func TestVisitsDoNotDelayAnAlarm(t *testing.T) {
 
 func TestAppWithManyAlarmsIsPacedAndDelaysNoOther(t *testing.T) {
 	withWaker(t, func(f *fixture) {
-		f.setLoad(func(ctx context.Context, app wire.AppID, _ wire.RoomID) *client.Refusal {
+		f.setLoad(func(ctx context.Context, app wire.AppID, _ wire.RoomID) *entrance.Refusal {
 			if app != chess {
 				return nil
 			}
 			<-ctx.Done()
-			return &client.Refusal{Code: wire.CodeTryLater}
+			return &entrance.Refusal{Code: wire.CodeTryLater}
 		})
 		f.attach(poker, 2)
 		for id := range wire.RoomID(1000) {

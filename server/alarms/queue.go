@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge"
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -201,7 +201,7 @@ func (q *queue) succeed(r *room, epoch wire.Epoch, row placement.Row) {
 	q.setFailure(r, 0)
 }
 
-func (q *queue) fail(r *room, why *client.Refusal) {
+func (q *queue) fail(r *room, why *entrance.Refusal) {
 	r.epoch = 0
 	q.setFailure(r, why.Code)
 	q.waker.stats.Failed.Add(1)

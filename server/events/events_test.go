@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -118,7 +119,7 @@ func TestEachChangeOfABackendIsOneLocalEvent(t *testing.T) {
 
 func TestOneReportOfAWaitFeedsTheLogAndTheHistory(t *testing.T) {
 	withFixture(t, func(w *fixture) {
-		hold := edge.Hold{App: game, Room: 7, Sessions: []client.SessionInfo{{App: game, User: "ann"}}, Since: time.Now(), Epoch: w.epoch}
+		hold := edge.Hold{App: game, Room: 7, Sessions: []entrance.SessionInfo{{App: game, User: "ann"}}, Since: time.Now(), Epoch: w.epoch}
 		w.Held(hold)
 		hold.Next = w.failOver(time.Second)
 		hold.Until, hold.EpochEnded = time.Now(), true
@@ -135,8 +136,8 @@ func TestPrivateDisconnectsStayOutOfTheLog(t *testing.T) {
 		var recent Disconnects
 		w.Stream.Subscribe(Local, recent.Add)
 		byBackend := client.Cause{Code: 4000, Reason: "checkmate", Fault: client.FaultBackend}
-		w.Disconnected(client.Disconnect{SessionInfo: client.SessionInfo{App: game, User: "ann"}, Cause: byBackend, ByBackend: true})
-		w.Disconnected(client.Disconnect{SessionInfo: client.SessionInfo{App: wire.AppID{2}}, Rejected: true})
+		w.Disconnected(client.Disconnect{SessionInfo: entrance.SessionInfo{App: game, User: "ann"}, Cause: byBackend, ByBackend: true})
+		w.Disconnected(client.Disconnect{SessionInfo: entrance.SessionInfo{App: wire.AppID{2}}, Rejected: true})
 		w.expect(w.logged, "left")
 		if text := fmt.Sprint(w.logged[0].Event); strings.Contains(text, "checkmate") {
 			w.t.Errorf("the log has the backend's text: %s", text)
@@ -153,7 +154,7 @@ func TestPrivateDisconnectsStayOutOfTheLog(t *testing.T) {
 func TestLimitAppliesOnlyToTheLog(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		for range 1000 {
-			w.Joined(client.Join{SessionInfo: client.SessionInfo{App: game, User: "ann"}})
+			w.Joined(client.Join{SessionInfo: entrance.SessionInfo{App: game, User: "ann"}})
 		}
 		w.expect(w.logged, strings.Repeat("joined, ", MaxPerMinute)+"limited")
 		if last := w.logged[MaxPerMinute]; last.App != game.String() || last.User != "ann" || last.Text == "" || len(w.local) != 1001 {
@@ -176,7 +177,7 @@ func TestRejectedJoinsEvictOnlyOlderRejectedJoins(t *testing.T) {
 	var recent Disconnects
 	recent.Add(Event{Disconnect: &client.Disconnect{}})
 	for id := range uint64(2500) {
-		recent.Add(Event{Disconnect: &client.Disconnect{SessionInfo: client.SessionInfo{ID: id}, Rejected: true}})
+		recent.Add(Event{Disconnect: &client.Disconnect{SessionInfo: entrance.SessionInfo{ID: id}, Rejected: true}})
 	}
 	list := recent.All()
 	if len(list) != 1001 || slices.ContainsFunc(list, func(d *client.Disconnect) bool { return d.Rejected && d.ID < 1500 }) {

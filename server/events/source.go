@@ -8,6 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -146,7 +147,7 @@ func (s *Source) Disconnected(d client.Disconnect) {
 	s.Stream.Publish(e)
 }
 
-func (s *Source) sessionEvent(kind string, at time.Time, info client.SessionInfo) Event {
+func (s *Source) sessionEvent(kind string, at time.Time, info entrance.SessionInfo) Event {
 	d := DescribeSession(s.NodeID, info)
 	e := Event{AppID: info.App, Event: admin.Event{
 		Time: at, Kind: kind, User: d.User, Name: d.Name, SessionID: d.SessionID, Transport: d.Transport, Room: d.Room, RoomName: d.RoomName,
@@ -159,14 +160,14 @@ func (s *Source) sessionEvent(kind string, at time.Time, info client.SessionInfo
 }
 
 // backendOf returns the name of the backend that has a session's room, or "".
-func (s *Source) backendOf(info client.SessionInfo) string {
+func (s *Source) backendOf(info entrance.SessionInfo) string {
 	row, _ := s.Table.Lookup(info.App, roomOf(info))
 	backend, _ := s.Table.Backend(row.Backend)
 	return backend.BackendName
 }
 
 // DescribeSession returns a session of a node with the IDs that its events have.
-func DescribeSession(nodeID string, s client.SessionInfo) admin.Session {
+func DescribeSession(nodeID string, s entrance.SessionInfo) admin.Session {
 	out := admin.Session{
 		User: s.User, Name: s.Name, NodeID: nodeID, Transport: s.Transport, RTTMillis: millis(s.RTT),
 		SessionID: strconv.FormatUint(s.ID, 36), JoinedAt: s.JoinedAt.UTC(),
@@ -184,7 +185,7 @@ func DescribeSession(nodeID string, s client.SessionInfo) admin.Session {
 }
 
 // roomOf returns 0 if the client has named no valid room.
-func roomOf(s client.SessionInfo) wire.RoomID {
+func roomOf(s entrance.SessionInfo) wire.RoomID {
 	id, _ := wire.RoomOf(s.App, s.Room)
 	return id
 }

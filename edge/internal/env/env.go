@@ -12,10 +12,10 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/panics"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -28,7 +28,7 @@ type Env struct {
 	Config Config
 	Tunnel tunnel.Config
 	Log    *slog.Logger
-	Memory *pipe.Budget    // nil means unlimited
+	Memory *memory.Budget  // nil means unlimited
 	Slots  *overload.Slots // nil means unlimited
 	Placer Placer
 	Table  *placement.Table

@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/flate"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -95,8 +95,8 @@ func (c *Cache) clear() {
 func deflate(content []byte) []byte {
 	w := compressors.Get().(*flate.Writer)
 	defer compressors.Put(w)
-	space := pipe.TakeBuffer(MaxCompressed(len(content)))
-	defer pipe.ReturnBuffer(space)
+	space := memory.TakeBuffer(MaxCompressed(len(content)))
+	defer memory.ReturnBuffer(space)
 	out := bytes.NewBuffer(space)
 	w.Reset(out)
 	_, _ = w.Write(content) // a buffer never fails

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -54,7 +54,7 @@ func (f *Frame) AppendPiece(dst []byte) (_ []byte, ok bool) {
 	if f.due < 0 || isLast && f.due > 0 {
 		return dst, false
 	}
-	return append(pipe.Grow(dst, len(blocks)), blocks...), true
+	return append(memory.Grow(dst, len(blocks)), blocks...), true
 }
 
 func (f *Frame) compressedSize(content []byte) (size int) {
@@ -74,7 +74,7 @@ func (f *Frame) appendHeader(dst []byte) []byte {
 		prefixSize = storedHeaderSize + len(f.Prefix)
 	}
 	start := len(dst)
-	dst = websocket.AppendHeader(pipe.Grow(dst, ws.MaxHeaderSize+prefixSize), f.Op, prefixSize+f.due)
+	dst = websocket.AppendHeader(memory.Grow(dst, ws.MaxHeaderSize+prefixSize), f.Op, prefixSize+f.due)
 	dst[start] |= CompressedBit
 	if n := uint16(len(f.Prefix)); n > 0 {
 		dst = binary.LittleEndian.AppendUint16(append(dst, 0), n)

@@ -11,8 +11,7 @@ import (
 
 	"github.com/gobwas/ws/wsflate"
 	"github.com/klauspost/compress/flate"
-
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
 var (
@@ -60,8 +59,8 @@ func (f *Inflater) Inflate(w io.Writer, message []byte, limit int) error {
 	d.source.Reset(io.MultiReader(bytes.NewReader(message), strings.NewReader(streamEnd)))
 	defer d.source.Reset(nil)
 	_ = d.flate.(flate.Resetter).Reset(d.source, f.window) // never fails
-	buffer := pipe.TakeBuffer(wsflate.MaxLZ77WindowSize)
-	defer pipe.ReturnBuffer(buffer)
+	buffer := memory.TakeBuffer(wsflate.MaxLZ77WindowSize)
+	defer memory.ReturnBuffer(buffer)
 	for {
 		n, readErr := d.flate.Read(buffer[:wsflate.MaxLZ77WindowSize])
 		if n > limit {

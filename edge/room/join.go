@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -20,11 +20,11 @@ import (
 // and waits there until reconcile has a ready path and gives it a channel.
 
 var (
-	refusalNoLease    = &client.Refusal{Code: wire.CodeTryLater, Reason: "The node has lost contact with its cluster; connect to another node"}
-	refusalOldCluster = &client.Refusal{
+	refusalNoLease    = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The node has lost contact with its cluster; connect to another node"}
+	refusalOldCluster = &entrance.Refusal{
 		Code: wire.CodeNoRequests, Reason: "Requests to rooms need feature level 3; " + placement.LevelAdvice,
 	}
-	refusalLegacyBackend = &client.Refusal{
+	refusalLegacyBackend = &entrance.Refusal{
 		Code: wire.CodeNoRequests, Reason: "The room's backend has a Hathora SDK, which takes no requests; upgrade it to a Trunkline SDK",
 	}
 )
@@ -40,7 +40,7 @@ type newcomer struct {
 }
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
-func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Session, *client.Refusal) {
+func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
 	if refusal := g.checkJoin(q); refusal != nil {
 		return nil, refusal
 	}
@@ -61,7 +61,7 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 }
 
 // Request begins an attempt at a request. It waits up to Config.BackendWait for a backend.
-func (g *Registry) Request(ctx context.Context, join *client.JoinRequest, to client.Responder) (*Request, *client.Refusal) {
+func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to entrance.Responder) (*Request, *entrance.Refusal) {
 	if refusal := g.checkJoin(join); refusal != nil {
 		return nil, refusal
 	}
@@ -76,12 +76,12 @@ func (g *Registry) Request(ctx context.Context, join *client.JoinRequest, to cli
 }
 
 // checkJoin returns a refusal if the room is known not to exist, or if the cluster is too old for q.
-func (g *Registry) checkJoin(q *client.JoinRequest) *client.Refusal {
+func (g *Registry) checkJoin(q *entrance.JoinRequest) *entrance.Refusal {
 	if _, denied := g.denied.Get(Key{q.App, q.Room}); denied {
 		return Refusal(wire.CodeRoomNotFound)
 	}
 	if q.BackendVersion != "" && g.env.Table.Level() < placement.VersionsLevel {
-		return &client.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}
+		return &entrance.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}
 	}
 	if len(q.Request) > 0 && g.env.Table.Level() < placement.RequestsLevel {
 		return refusalOldCluster
@@ -90,7 +90,7 @@ func (g *Registry) checkJoin(q *client.JoinRequest) *client.Refusal {
 }
 
 // describe fills in a new caller.
-func (g *Registry) describe(c *caller, q *client.JoinRequest) {
+func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	body := wire.JoinBody{
 		Room: []byte(q.RoomName), Name: []byte(q.Name), Data: q.Data, Transport: []byte(q.Transport),
 		RTTMs: uint32(q.RTT.Milliseconds()), Version: []byte(q.Version), Request: q.Request, RoomRules: q.RoomRules,
@@ -118,7 +118,7 @@ func (g *Registry) describe(c *caller, q *client.JoinRequest) {
 }
 
 // admit adds a caller to its room, and waits until it has a channel.
-func (g *Registry) admit(ctx context.Context, c newcomer, q *client.JoinRequest) *client.Refusal {
+func (g *Registry) admit(ctx context.Context, c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	g.Update(Key{q.App, q.Room}, func(r *Room) {
 		c.room = r
 		c.closeReason = r.enqueue(c, q)
@@ -127,7 +127,7 @@ func (g *Registry) admit(ctx context.Context, c newcomer, q *client.JoinRequest)
 }
 
 // enqueue makes c wait for a ready path, unless its user is banned or it would add a room beyond the limits.
-func (r *Room) enqueue(c newcomer, q *client.JoinRequest) *client.Refusal {
+func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	g := r.registry
 	// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
 	if refusal := g.CheckBan(q.App, q.User); refusal != nil {
@@ -138,7 +138,7 @@ func (r *Room) enqueue(c newcomer, q *client.JoinRequest) *client.Refusal {
 		allowed := g.newRooms.take(q, r.env.Consumer(q.App), time.Now())
 		if !allowed {
 			r.env.Stats.JoinsRateLimited.Add(1)
-			return &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
+			return &entrance.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
 		}
 	}
 	r.joining = append(r.joining, c)
@@ -148,7 +148,7 @@ func (r *Room) enqueue(c newcomer, q *client.JoinRequest) *client.Refusal {
 
 // awaitAdmission blocks until reconcile admits c, or returns the reason why the join failed. The caller must not
 // hold the room's lock.
-func (c *caller) awaitAdmission(ctx context.Context, q *client.JoinRequest) (refusal *client.Refusal) {
+func (c *caller) awaitAdmission(ctx context.Context, q *entrance.JoinRequest) (refusal *entrance.Refusal) {
 	r := c.room
 	r.Lock()
 	if c.channel != nil {
@@ -190,7 +190,7 @@ func (c *caller) awaitAdmission(ctx context.Context, q *client.JoinRequest) (ref
 
 // admissionWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
 // hold that it has missed. It does not require the room's lock.
-func (r *Room) admissionWait(q *client.JoinRequest) time.Duration {
+func (r *Room) admissionWait(q *entrance.JoinRequest) time.Duration {
 	if g := r.registry; g.agentModes.mayBeReconnecting(q, g.Row(r.Key).Backend) {
 		return max(r.env.Config.Hold, r.env.Config.BackendWait)
 	}
@@ -198,7 +198,7 @@ func (r *Room) admissionWait(q *client.JoinRequest) time.Duration {
 }
 
 // noBackendRefusal explains why c has waited in vain for a backend. It does not require the room's lock.
-func (c *caller) noBackendRefusal() *client.Refusal {
+func (c *caller) noBackendRefusal() *entrance.Refusal {
 	if !c.room.env.Lease.Held() {
 		return refusalNoLease
 	}
@@ -216,7 +216,7 @@ func (c *caller) noBackendRefusal() *client.Refusal {
 	return refusal
 }
 
-func (r *Room) rejectJoins(why *client.Refusal) {
+func (r *Room) rejectJoins(why *entrance.Refusal) {
 	for _, c := range r.joining {
 		c.closeReason = why
 		chans.Wake(c.wake)
@@ -246,12 +246,12 @@ func (r *Room) admitNext(row Row) {
 }
 
 // checkBackend returns a refusal if the backend in row cannot serve the caller. Only the owner node knows a native backend's features.
-func (c *caller) checkBackend(row Row) *client.Refusal {
+func (c *caller) checkBackend(row Row) *entrance.Refusal {
 	switch {
 	case c.Info.Kind != tunnel.Player && !row.Native:
 		return refusalLegacyBackend
 	case c.Info.Kind == tunnel.StreamedRequest && !c.room.path.StreamsBodies():
-		return &client.Refusal{Code: wire.CodeNoProxy}
+		return &entrance.Refusal{Code: wire.CodeNoProxy}
 	}
 	return c.checkVersion(row)
 }
