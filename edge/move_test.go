@@ -238,7 +238,7 @@ func TestMoveFailsWithoutAWorkingSource(t *testing.T) {
 		if m.clients != m.nodes[0] {
 			m.cluster.cut(1, 0, true)
 			m.cluster.cut(0, 1, true)
-			m.expectResult(m.start(0), "another node")
+			m.expectResult(m.start(0), "another node were still due after 3s, so the room stays; check 'trunkline members'")
 		}
 		m.expect(0, "open 7 ann")
 		result := m.start(0)

@@ -36,7 +36,7 @@ var (
 	errCannotStore  = errors.New("the room's backend cannot save rooms on command; it needs a native SDK newer than 0.1.0")
 	errNoSave       = errors.New("the room's backend has no save handler, so the room would lose its state; add the handler, or use --discard-state")
 	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
-	errDrainTimeout = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline sessions' and retry", drainTimeout)
+	errDrainTimeout = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline members' and retry", drainTimeout)
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
 )
 
