@@ -123,5 +123,5 @@ func (r *Router) CrashCase(app wire.AppID, id wire.RoomID) crashes.Case {
 
 // CrashingRooms returns the records of the rooms that have recently crashed backends, by app.
 func (r *Router) CrashingRooms() map[wire.AppID][]crashes.Record {
-	return r.rooms.Crashes.Guilty(time.Now())
+	return r.rooms.Crashes.CrashingRooms(time.Now())
 }

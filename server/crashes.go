@@ -19,7 +19,7 @@ func collectCrashingRooms(emit admin.Emit, router *edge.Router) {
 		records = slices.DeleteFunc(records, func(r crashes.Record) bool { return r.Lifted })
 		slices.SortFunc(records, func(a, b crashes.Record) int { return cmp.Compare(b.At, a.At) })
 		for _, r := range records[:min(len(records), maxCrashingRooms)] {
-			labels := []string{"app", app.String(), "room", r.Room.String(), "handler", r.Guilty[0].Handler.String()}
+			labels := []string{"app", app.String(), "room", r.Room.String(), "handler", r.Fatal[0].Handler.String()}
 			metrics.Collect(emit, &metrics.CrashingRoom{Found: true}, labels...)
 		}
 	}

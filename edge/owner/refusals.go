@@ -45,7 +45,7 @@ func (o *Owner) publish(report crashes.Report) {
 // LiftRefusals lets a room's calls reach its backends again, on all nodes. It returns false if none is refused.
 func (o *Owner) LiftRefusals(key room.Key) bool {
 	record := o.rooms.Crashes.Lookup(key.App, key.ID, time.Now()).Record
-	if !record.IsGuilty() || record.Lifted {
+	if !record.HasFatalCall() || record.Lifted {
 		return false
 	}
 	record.Lifted = true

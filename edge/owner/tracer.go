@@ -67,7 +67,7 @@ func (x *tracer) admit(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (res
 	now := time.Now()
 	call := callOf(s)
 	if c.Refuses(call, t.Backend, t.Version, now) {
-		result.refusal = fmt.Sprintf("The room's handler %q has crashed its backends; try again later", c.Guilty[0].Handler)
+		result.refusal = fmt.Sprintf("The room's handler %q has crashed its backends; try again later", c.Fatal[0].Handler)
 		return result
 	}
 	if !x.isOn() {
@@ -84,7 +84,7 @@ func (x *tracer) admit(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (res
 		return result
 	}
 	x.startTrace(c, epoch, isSender || c.HasSuspect() && call == c.Suspect)
-	if s != nil && c.IsGuilty() {
+	if s != nil && c.HasFatalCall() {
 		for _, seq := range c.Dropped(room.SenderOf(s)) {
 			x.sender.SendTrace(tunnel.Trace{Kind: wire.TraceSkip, Room: id, Epoch: epoch, Index: seq, Client: s.Client, User: s.User})
 		}
@@ -179,8 +179,8 @@ func (x *tracer) ended(id wire.RoomID) {
 		return
 	}
 	record := x.lookup(id).Record
-	isAcquitted := record.Acquit(call)
-	if isAcquitted {
+	isCleared := record.CallEnded(call)
+	if isCleared {
 		x.tunnel.owner.publish(crashes.Report{Header: crashes.Header{App: x.tunnel.backend.App}, Records: []crashes.Record{record}})
 	}
 }
@@ -212,7 +212,7 @@ func (x *tracer) report(orderly bool) {
 
 func (x *tracer) judgeCrash() []crashes.Record {
 	t := x.tunnel
-	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: t.Backend, NoVerdicts: t.env.Config.NameCrashesOnly}
+	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: t.Backend, OnlySuspects: t.env.Config.NameCrashesOnly}
 	for _, c := range t.env.Table.Candidates(t.backend.App, nil) {
 		end.Newest = max(end.Newest, c.ID)
 	}

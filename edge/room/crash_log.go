@@ -28,12 +28,12 @@ func (t tableBackends) Oldest(app wire.AppID) wire.BackendID {
 	return 0
 }
 
-func (g *Registry) logAccused(app wire.AppID, record crashes.Record, isVerdict bool) {
+func (g *Registry) logCrashCause(app wire.AppID, record crashes.Record, isFatal bool) {
 	log := g.env.Log.With("app", app.String(), "room", record.Room.String())
 	g.env.Go(func(context.Context) { // the caller may hold a room's lock
-		if isVerdict {
+		if isFatal {
 			log.Warn("a room's handler crashes or blocks its backends; see 'trunkline rooms why'",
-				"handler", record.Guilty[0].Handler.String(), "action", string(record.Action(time.Now())))
+				"handler", record.Fatal[0].Handler.String(), "action", string(record.Action(time.Now())))
 		} else {
 			log.Warn("a backend has crashed again, while a room's handler was running; see 'trunkline rooms why'", "handler", record.Suspect.Handler.String())
 		}

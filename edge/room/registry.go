@@ -63,7 +63,7 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 	g.Versions.init(e)
 	g.InFlight.init(e)
 	g.Crashes.Backends = tableBackends{e}
-	g.Crashes.OnAccused = g.logAccused
+	g.Crashes.OnCause = g.logCrashCause
 	g.denied.Limit = maxDenied
 	g.denied.ShareBy(e, func(k Key) wire.AppID { return k.App })
 	g.newRooms.init(&e.Config, e.Table)

@@ -15,7 +15,7 @@ const (
 	// untracedCrashes is the number of crashes in a row after which an app's rooms are traced. One is no sign of a faulty room.
 	untracedCrashes = 2
 	// shortestTrace covers what a room repeats after a failover. The SDKs leave out calls if it slows a room, and may then miss the
-	// guilty call. So the time doubles while crashes go on without a verdict.
+	// fatal call. So the time doubles while crashes go on without a finding.
 	shortestTrace     = 30 * time.Second
 	maxTraceDoublings = 4
 
@@ -36,9 +36,9 @@ type Report struct {
 type Header struct {
 	App     wire.AppID
 	Backend wire.BackendID // 0 if the report is of no crash, and counts at once
-	Gen     wire.Gen
-	Version uint64 // see VersionHash
-	Orderly bool   // the backend has announced its shutdown
+	Gen     wire.Gen       // of the tunnel that has ended
+	Version uint64         // the VersionHash of the backend's version
+	Orderly bool           // the backend has announced its shutdown
 }
 
 // Backends tells a Log which backends are alive.
@@ -49,34 +49,36 @@ type Backends interface {
 	Oldest(app wire.AppID) wire.BackendID
 }
 
-// A Log holds the records that a node knows. It is safe for concurrent use.
+// A Log has the records that a node knows. It is safe for concurrent use.
 type Log struct {
 	// Backends must be set before the Log is used.
 	Backends Backends
-	// OnAccused, if set, is called with the Log locked, and with the most probable cause of a crash. isVerdict tells whether that crash
-	// has found a call guilty.
-	OnAccused func(app wire.AppID, record Record, isVerdict bool)
+	// OnCause, if set, is called with the Log locked, and with the most probable cause of a crash. isFatal tells whether that crash
+	// has shown the call to be fatal.
+	OnCause func(app wire.AppID, record Record, isFatal bool)
 
-	mu   sync.Mutex
-	apps map[wire.AppID]*appLog
-	size int // the records of all apps, those in pending reports included
+	mu   sync.Mutex             // guards the fields below, and each appLog
+	apps map[wire.AppID]*appLog // nil until the first report; Sweep removes an app of which nothing is left
+	size int                    // the records of all apps, those in pending reports included
 }
 
+// appLog is one app's part of a Log.
 type appLog struct {
-	records map[wire.RoomID]entry
-	pending []Report
-	size    int
+	records map[wire.RoomID]entry // has no record that says nothing
+	pending []Report              // those whose backend is still live, and has not returned
+	size    int                   // the records in both
 
-	lastCrash Header
-	versions  [4]uint64 // of the last crashes, the newest first
-	crashedAt time.Time
-	streak    int // the crashes in a row; a verdict sets it back to untracedCrashes
+	// These fields are zero until a crash has counted.
+	lastCrash    Header    // tells a further part of its report from a new crash
+	versions     [4]uint64 // the hashes of the last crashes' versions, the newest first
+	crashedAt    time.Time // when lastCrash came to count
+	crashesInRow int       // each within TTL of the one before; a finding sets it back to untracedCrashes
 }
 
 type entry struct {
 	Record
-	crashedAt time.Time // see Case
-	expires   time.Time
+	crashedAt time.Time // when the last crash of a backend that had the room came to count, or zero
+	expires   time.Time // TTL after the room's last report
 }
 
 // Add records a report, or a part of one.
@@ -92,8 +94,8 @@ func (l *Log) Add(report Report, now time.Time) {
 		l.apps[report.App] = a
 	}
 	space := max(min(maxAppRecords-a.size, maxRecords-l.size), minAppRecords-a.size, 0)
-	if len(report.Records) > space && report.Records[0].IsGuilty() && a.size < 2*maxAppRecords {
-		space = max(space, 1) // suspects must not keep a guilty room out
+	if len(report.Records) > space && report.Records[0].HasFatalCall() && a.size < 2*maxAppRecords {
+		space = max(space, 1) // suspects must not keep a room with a fatal call out
 	}
 	report.Records = report.Records[:min(len(report.Records), space)]
 	l.resize(a, len(report.Records))
@@ -132,18 +134,18 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 	}
 	for i, record := range report.Records {
 		old := a.records[record.Room]
-		if record.At < old.At { // the room has been found guilty on another backend meanwhile
+		if record.At < old.At { // another backend has shown a fatal call of the room meanwhile
 			continue
 		}
-		isVerdict := record.At > old.At
-		if isVerdict {
+		isFatal := record.At > old.At
+		if isFatal {
 			record.Versions = a.versions // the first crashes are not traced, so any of these may have been the room's
-			a.streak = untracedCrashes
+			a.crashesInRow = untracedCrashes
 		} else { // the owner node's copy may be older than a deploy
 			record.Lifted = record.Lifted || old.Lifted
 		}
-		if l.OnAccused != nil && isNewCrash && i == 0 && (isVerdict || record.Crashes > old.Crashes) {
-			l.OnAccused(report.App, record, isVerdict)
+		if l.OnCause != nil && isNewCrash && i == 0 && (isFatal || record.Crashes > old.Crashes) {
+			l.OnCause(report.App, record, isFatal)
 		}
 		updated := entry{Record: record, crashedAt: old.crashedAt, expires: now.Add(TTL)}
 		if report.Backend != 0 {
@@ -166,10 +168,11 @@ func (l *Log) store(a *appLog, e entry) {
 
 func (a *appLog) addCrash(crash Header, now time.Time) {
 	if now.Sub(a.crashedAt) >= TTL {
-		a.streak = 0
+		a.crashesInRow = 0
 	}
-	a.streak++
-	a.lastCrash, a.crashedAt = crash, now
+	a.crashesInRow++
+	a.lastCrash = crash
+	a.crashedAt = now
 	copy(a.versions[1:], a.versions[:])
 	a.versions[0] = crash.Version
 }
@@ -177,7 +180,7 @@ func (a *appLog) addCrash(crash Header, now time.Time) {
 // liftAfterDeploy ends the refusals that are older than every live backend. Backends that only crash and restart thus lift nothing.
 func (a *appLog) liftAfterDeploy(oldest wire.BackendID) {
 	for id, e := range a.records {
-		if e.IsGuilty() && (oldest == 0 || oldest > e.Newest) {
+		if e.HasFatalCall() && (oldest == 0 || oldest > e.Newest) {
 			e.Lifted = true
 			a.records[id] = e
 		}
@@ -196,26 +199,26 @@ func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	e, known := a.records[id]
 	c := Case{Record: e.Record, CrashedAt: e.crashedAt}
 	c.Room = id
-	if known || a.streak >= untracedCrashes && now.Sub(a.crashedAt) < TTL {
-		c.TraceFor = shortestTrace << min(max(a.streak-untracedCrashes-1, 0), maxTraceDoublings)
+	if known || a.crashesInRow >= untracedCrashes && now.Sub(a.crashedAt) < TTL {
+		c.TraceFor = shortestTrace << min(max(a.crashesInRow-untracedCrashes-1, 0), maxTraceDoublings)
 	}
 	return c
 }
 
-// Guilty returns the records of the guilty rooms, by app.
-func (l *Log) Guilty(now time.Time) map[wire.AppID][]Record {
+// CrashingRooms returns the records that have a fatal call, by app.
+func (l *Log) CrashingRooms(now time.Time) map[wire.AppID][]Record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	guilty := make(map[wire.AppID][]Record)
+	crashing := make(map[wire.AppID][]Record)
 	for app, a := range l.apps {
 		l.settle(a, now)
 		for e := range maps.Values(a.records) {
-			if e.IsGuilty() {
-				guilty[app] = append(guilty[app], e.Record)
+			if e.HasFatalCall() {
+				crashing[app] = append(crashing[app], e.Record)
 			}
 		}
 	}
-	return guilty
+	return crashing
 }
 
 // Sweep applies the reports that have come to count, and forgets what has expired.

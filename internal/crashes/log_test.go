@@ -29,7 +29,7 @@ var start = time.Unix(1e9, 0)
 // quarantine returns the report that the load of room 7 has crashed backend 3, while backend 4 was the newest.
 func quarantine() Report {
 	record := Record{Room: 7, Suspect: Call{Handler: wire.HandlerLoad}, Crashes: 2, Blocked: true}
-	record.convict(record.Suspect, End{At: start, Newest: 4})
+	record.markFatal(record.Suspect, End{At: start, Newest: 4})
 	return Report{Header{Backend: 3, Gen: 1, Version: VersionHash("v1")}, []Record{record}}
 }
 
@@ -105,7 +105,7 @@ func TestStaleRecordDoesNotEndAQuarantine(t *testing.T) {
 	}
 }
 
-func TestFullLogKeepsGuiltyRoomsAndOtherApps(t *testing.T) {
+func TestFullLogKeepsCrashingRoomsAndOtherApps(t *testing.T) {
 	l := &Log{Backends: liveBackends{}}
 	suspects := make([]Record, 2*maxAppRecords)
 	for i := range suspects {
@@ -118,8 +118,8 @@ func TestFullLogKeepsGuiltyRoomsAndOtherApps(t *testing.T) {
 	l.Add(late, start)
 	late.App = wire.AppID{200}
 	l.Add(late, start)
-	if guilty := l.Guilty(start); len(guilty) != 2 || l.size > maxRecords+20*minAppRecords {
-		t.Errorf("the log has %d records, and the guilty rooms of %d apps", l.size, len(guilty))
+	if crashing := l.CrashingRooms(start); len(crashing) != 2 || l.size > maxRecords+20*minAppRecords {
+		t.Errorf("the log has %d records, and the crashing rooms of %d apps", l.size, len(crashing))
 	}
 }
 
@@ -136,7 +136,7 @@ func TestReportOfVersion040IsDecoded(t *testing.T) {
 	part, _ := hex.DecodeString(goldenReport("02", "08cf0b07b5709128", "08cf0b07b5709128"))
 	want := quarantine()
 	record := &want.Records[0]
-	record.Crashes, record.Verdicts, record.Blocked, record.Versions[0] = 2, 0, false, VersionHash("v1")
+	record.Crashes, record.Findings, record.Blocked, record.Versions[0] = 2, 0, false, VersionHash("v1")
 	if got, ok := Decode(part[1:]); !ok || !reflect.DeepEqual(got, want) {
 		t.Errorf("the report is decoded as %+v", got)
 	}
@@ -172,10 +172,10 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestSuspectThatEndsIsAcquitted(t *testing.T) {
+func TestSuspectThatEndsIsCleared(t *testing.T) {
 	load := Call{Handler: wire.HandlerLoad}
 	record := Record{Room: 7, Suspect: load, Crashes: 1, Blames: 1}
-	if record.Acquit(Call{Handler: wire.HandlerSave}) || !record.Acquit(load) || record != (Record{Room: 7}) {
+	if record.CallEnded(Call{Handler: wire.HandlerSave}) || !record.CallEnded(load) || record != (Record{Room: 7}) {
 		t.Errorf("the room has the record %+v", record)
 	}
 }

@@ -1,9 +1,12 @@
 // Package crashes finds the room whose code crashes or blocks its backends, and decides how it is contained.
 // docs/internals/design/crashes.md has the reasons for its rules.
 //
-// A [Trace] follows the handlers of one tunnel. When the tunnel ends, it yields a new [Record] for each room involved. The owner node
-// sends these to all nodes as a [Report], and each node keeps them in its [Log]. A room's next owner node looks up its [Case], which
-// says what must wait and what is refused.
+// A call that runs in a crash is a suspect. It waits for a probation, and its next run is its try. If it crashes that backend too, it
+// is fatal, and the crash is a finding.
+//
+// A [Trace] (trace.go) follows the handlers of one tunnel. When the tunnel ends, [Trace.Crash] (crash.go) yields a new [Record]
+// (record.go) for each room involved. The owner node sends these to all nodes as a [Report] (encoding.go), and each node keeps them in
+// its [Log] (log.go). A room's next owner node looks up its [Case] (case.go), which says what must wait and what is refused.
 //
 // The package has no goroutine, clock or I/O. The caller passes the time, and serializes the calls of a Trace.
 package crashes
@@ -43,7 +46,7 @@ func (c Call) repeats(earlier Call) bool {
 const (
 	// maxBlames is the number of crashes after which a room is quarantined, even if each had another call.
 	maxBlames = 4
-	// firstRefusal is how long the first verdict lasts. Each further one lasts twice as long, and the longest is below TTL.
+	// firstRefusal is how long the first finding lasts. Each further one lasts twice as long, and the longest is below TTL.
 	firstRefusal        = 15 * time.Second
 	maxRefusalDoublings = 5
 )
@@ -59,47 +62,47 @@ type Record struct {
 	Room wire.RoomID
 
 	Suspect  Call    // was running in a crash, and has not ended since
-	Crashes  uint8   // the crashes in a row during the room's suspects; 0 without a suspect, and 1 after a verdict
+	Crashes  uint8   // the crashes in a row during the room's suspects; 0 without a suspect, and 1 after a finding
 	Rank     uint16  // from 0 for the suspect of a crash that had started last, evenly up to lastRank for the first
 	Blames   uint8   // crashes in a row that have pointed to a call of the room
-	Verdicts uint8   // how often in a row a call of the room was found guilty
+	Findings uint8   // how often in a row a call of the room was found to be fatal
 	Blocked  bool    // the backend fell silent at the start of Suspect
-	Uptime   uint16  // of that backend; see End.uptime
-	Unused   [4]byte // zero, except in the records of version 0.4.0; see Decode
+	Uptime   uint16  // how long that backend had been up, in uptimeUnit; 0 if unknown
+	Unused   [4]byte // zero; only version 0.4.0 sends something here, which Decode drops
 
-	Guilty       [3]Call        // the calls that have crashed backends, the newest first
-	AlarmCrashes uint8          // the failed runs that the newest alarm in Guilty must be told of
+	Fatal        [3]Call        // the calls that have crashed backends, the newest first
+	AlarmCrashes uint8          // the failed runs that the newest alarm in Fatal must be told of
 	AlarmRuns    uint8          // the failed runs that the room's alarms were told of since one has ended
 	Quarantined  bool           // no call of the room may start
 	Lifted       bool           // a deploy, an operator or a harmless try has ended the refusals
-	At           int64          // when Guilty[0] was found, in Unix milliseconds
+	At           int64          // when Fatal[0] was found, in Unix milliseconds
 	Versions     [4]uint64      // hashes of the versions whose backends had crashed by then
 	Newest       wire.BackendID // the app's newest backend at that time
 }
 
-// IsGuilty reports whether a call of the room is known to crash backends.
-func (r *Record) IsGuilty() bool { return r.Guilty[0] != Call{} }
+// HasFatalCall reports whether a call of the room is known to crash backends.
+func (r *Record) HasFatalCall() bool { return r.Fatal[0] != Call{} }
 
 // HasSuspect reports whether a call of the room has yet to show that it is harmless.
 func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
 
-// HasBlocked reports whether a backend that the room blocks may end its process. A load must be guilty for that, because the first one
+// HasBlocked reports whether a backend that the room blocks may end its process. A load must be fatal for that, because the first one
 // of each process may compute for long.
 func (r *Record) HasBlocked() bool {
-	return r.Blocked && (r.Suspect.Handler != wire.HandlerLoad || r.IsGuilty())
+	return r.Blocked && (r.Suspect.Handler != wire.HandlerLoad || r.HasFatalCall())
 }
 
 func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Suspect) }
 
-// RefusedUntil returns when a guilty room's calls get their next try.
+// RefusedUntil returns when the room's refused calls get their next try.
 func (r *Record) RefusedUntil() time.Time {
-	return time.UnixMilli(r.At).Add(firstRefusal << min(max(r.Verdicts, 1)-1, maxRefusalDoublings))
+	return time.UnixMilli(r.At).Add(firstRefusal << min(max(r.Findings, 1)-1, maxRefusalDoublings))
 }
 
-// IsRefusing reports whether a verdict keeps a join, a request or the whole room from its backends.
+// IsRefusing reports whether a finding keeps a join, a request or the whole room from its backends.
 func (r *Record) IsRefusing(now time.Time) bool {
 	isJoinOrRequest := func(c Call) bool { return c.hasSource() && c.Handler != wire.HandlerMessage }
-	return !r.Lifted && now.Before(r.RefusedUntil()) && (r.Quarantined || slices.ContainsFunc(r.Guilty[:], isJoinOrRequest))
+	return !r.Lifted && now.Before(r.RefusedUntil()) && (r.Quarantined || slices.ContainsFunc(r.Fatal[:], isJoinOrRequest))
 }
 
 // Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. Another version alone is no sign
@@ -109,12 +112,12 @@ func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now tim
 		return false
 	}
 	mayBeRepaired := backend > r.Newest && !slices.Contains(r.Versions[:], VersionHash(version))
-	return !mayBeRepaired && (r.Quarantined || c.hasSource() && slices.Contains(r.Guilty[:], c))
+	return !mayBeRepaired && (r.Quarantined || c.hasSource() && slices.Contains(r.Fatal[:], c))
 }
 
 // Dropped returns the numbers of a sender's messages that must reach no handler.
 func (r *Record) Dropped(sender [16]byte) (numbers []uint64) {
-	for _, c := range r.Guilty {
+	for _, c := range r.Fatal {
 		if c.Handler == wire.HandlerMessage && c.Source == sender {
 			numbers = append(numbers, c.Index)
 		}
@@ -124,7 +127,7 @@ func (r *Record) Dropped(sender [16]byte) (numbers []uint64) {
 
 // FailedAlarm returns the time of the alarm whose AlarmCrashes count as failed runs, or 0.
 func (r *Record) FailedAlarm() uint64 {
-	for _, c := range r.Guilty {
+	for _, c := range r.Fatal {
 		if c.Handler == wire.HandlerAlarm {
 			return c.Index
 		}
@@ -132,50 +135,60 @@ func (r *Record) FailedAlarm() uint64 {
 	return 0
 }
 
-// accuse records that c was running in a crash.
-func (r *Record) accuse(c Call, rank int, end End, blocked bool) {
+// setSuspect records that c was running in a crash.
+func (r *Record) setSuspect(c Call, rank int, end End, blocked bool) {
 	r.Suspect = c
 	r.Crashes = min(r.Crashes, 254) + 1
 	r.Rank = uint16(rank)
-	r.Blocked, r.Uptime = blocked, end.uptime()
+	r.Blocked = blocked
+	r.Uptime = end.uptime()
 }
 
-func (r *Record) dropSuspicion() {
-	r.Suspect, r.Crashes, r.Rank, r.Blocked, r.Uptime = Call{}, 0, 0, false, 0
+func (r *Record) clearSuspect() {
+	r.Suspect = Call{}
+	r.Crashes = 0
+	r.Rank = 0
+	r.Blocked = false
+	r.Uptime = 0
 }
 
-// Acquit records that c has ended, and reports whether that has changed the record.
-func (r *Record) Acquit(c Call) bool {
+// CallEnded clears the suspect if c is its run, and reports whether it was.
+func (r *Record) CallEnded(c Call) bool {
 	if !r.suspects(c) {
 		return false
 	}
-	r.dropSuspicion()
+	r.clearSuspect()
 	if !c.isRepeated() { // the next call of its handler may still crash
 		return true
 	}
 	r.Blames = 0
-	if c.repeats(r.Guilty[0]) {
-		r.Lifted, r.Verdicts, r.AlarmRuns = true, 0, 0
+	if c.repeats(r.Fatal[0]) {
+		r.Lifted = true
+		r.Findings = 0
+		r.AlarmRuns = 0
 	}
 	return true
 }
 
-// convict records that c has crashed a backend. Only a message never returns. Any other call stays a suspect, so that its next try
+// markFatal records that c has crashed a backend. Only a message never returns. Any other call stays a suspect, so that its next try
 // costs one backend.
-func (r *Record) convict(c Call, end End) {
-	earlier := slices.DeleteFunc(slices.Clone(r.Guilty[:]), c.repeats)
-	r.Guilty = [3]Call{c}
-	copy(r.Guilty[1:], earlier)
+func (r *Record) markFatal(c Call, end End) {
+	earlier := slices.DeleteFunc(slices.Clone(r.Fatal[:]), c.repeats)
+	r.Fatal = [3]Call{c}
+	copy(r.Fatal[1:], earlier)
 	if c.Handler == wire.HandlerAlarm {
 		r.countAlarmRuns(end.At)
 	} else {
 		r.Quarantined = !c.hasSource() || r.Blames >= maxBlames
 	}
-	r.At, r.Newest, r.Lifted = end.At.UnixMilli(), end.Newest, false
-	r.Verdicts = min(r.Verdicts, 254) + 1
-	r.Crashes, r.Rank = 1, 0
+	r.At = end.At.UnixMilli()
+	r.Newest = end.Newest
+	r.Lifted = false
+	r.Findings = min(r.Findings, 254) + 1
+	r.Crashes = 1
+	r.Rank = 0
 	if c.Handler == wire.HandlerMessage && c.hasSource() {
-		r.dropSuspicion()
+		r.clearSuspect()
 	}
 }
 
@@ -185,7 +198,7 @@ func (r *Record) countAlarmRuns(now time.Time) {
 	r.AlarmCrashes = r.Crashes
 	r.Quarantined = false
 	if r.AlarmRuns > 0 {
-		r.AlarmCrashes-- // the last verdict has left one in Crashes
+		r.AlarmCrashes-- // the last finding has left one in Crashes
 		r.Quarantined = r.AlarmRuns >= maxAlarmRuns || now.Sub(time.UnixMilli(r.At)) < firstAlarmPause<<(r.AlarmRuns-1)
 	}
 	r.AlarmRuns = min(r.AlarmRuns+min(r.AlarmCrashes, maxAlarmRuns), maxAlarmRuns)
@@ -198,7 +211,7 @@ func VersionHash(version string) uint64 {
 	return h.Sum64()
 }
 
-// Action is how the cluster contains a room's newest guilty call.
+// Action is how the cluster contains a room's newest fatal call.
 type Action string
 
 // The actions, with the names that operators see.
@@ -211,10 +224,10 @@ const (
 	Lifted         Action = "lifted" // the room gets all its calls again
 )
 
-// Action returns how a guilty room is contained.
+// Action returns how a room with a fatal call is contained.
 func (r *Record) Action(now time.Time) Action {
 	isLifted := !r.IsRefusing(now)
-	switch handler := r.Guilty[0].Handler; {
+	switch handler := r.Fatal[0].Handler; {
 	case r.Quarantined && !isLifted:
 		return Quarantined
 	case !r.Quarantined && handler == wire.HandlerMessage:

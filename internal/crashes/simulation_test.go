@@ -209,7 +209,7 @@ func (m *model) finish(r *modelRoom) (stopped bool) {
 		return true
 	}
 	if call, maybeSuspect := m.trace.End(r.id, m.now); maybeSuspect {
-		m.acquit(r.id, call)
+		m.callEnded(r.id, call)
 	}
 	if r.loaded {
 		r.jobs = r.jobs[1:]
@@ -218,14 +218,14 @@ func (m *model) finish(r *modelRoom) (stopped bool) {
 	return false
 }
 
-func (m *model) acquit(id wire.RoomID, call Call) {
+func (m *model) callEnded(id wire.RoomID, call Call) {
 	record := m.lookup(id).Record
-	if record.Acquit(call) {
+	if record.CallEnded(call) {
 		m.log.Add(Report{Records: []Record{record}}, m.now)
 	}
 }
 
-// calm exceeds a second probation, and ends before the next try of a guilty call.
+// calm exceeds a second probation, and ends before the next try of a fatal call.
 const calm = 13 * time.Second
 
 // settle runs backends until one lasts for the given time.
@@ -238,8 +238,8 @@ func (m *model) settle(t *testing.T, calm time.Duration) {
 	}
 }
 
-// checkInnocent fails if any but the guilty rooms have lost something, or were found guilty.
-func (m *model) checkInnocent(t *testing.T, guilty ...*modelRoom) {
+// checkUnharmed fails if any but the crashing rooms have lost something, or have a fatal call.
+func (m *model) checkUnharmed(t *testing.T, crashing ...*modelRoom) {
 	t.Helper()
 	for _, j := range m.dropped {
 		if !j.fatal {
@@ -247,15 +247,15 @@ func (m *model) checkInnocent(t *testing.T, guilty ...*modelRoom) {
 		}
 	}
 	for _, r := range m.rooms {
-		if c := m.lookup(r.id); !slices.Contains(guilty, r) && c.IsGuilty() {
+		if c := m.lookup(r.id); !slices.Contains(crashing, r) && c.HasFatalCall() {
 			t.Errorf("the harmless room %d has the record %+v", r.id, c.Record)
 			return
 		}
 	}
 }
 
-// addGuiltyRoom adds a room whose handler stops the backend after the given time.
-func (m *model) addGuiltyRoom(handler wire.Handler, after time.Duration) *modelRoom {
+// addCrashingRoom adds a room whose handler stops the backend after the given time.
+func (m *model) addCrashingRoom(handler wire.Handler, after time.Duration) *modelRoom {
 	r := m.addRoom(4, 20*ms)
 	fatal := job{Call: Call{Handler: handler}, takes: after, fatal: true}
 	switch handler {
@@ -302,8 +302,8 @@ func TestOneCallStopsFourBackends(t *testing.T) {
 		for _, after := range []time.Duration{0, 30 * ms, 300 * ms, 2500 * ms} {
 			t.Run(fmt.Sprint(handler, " after ", after), func(t *testing.T) {
 				forEachNeighbourhood(t, func(t *testing.T, m *model) {
-					r := m.addGuiltyRoom(handler, after)
-					for c := m.lookup(r.id); !c.IsGuilty() && m.crashes < 10; c = m.lookup(r.id) {
+					r := m.addCrashingRoom(handler, after)
+					for c := m.lookup(r.id); !c.HasFatalCall() && m.crashes < 10; c = m.lookup(r.id) {
 						m.runBackend(time.Minute, true)
 					}
 					limit := 4
@@ -314,13 +314,13 @@ func TestOneCallStopsFourBackends(t *testing.T) {
 						limit++
 					}
 					c := m.lookup(r.id)
-					if m.crashes < 4 || m.crashes > limit || c.Guilty[0].Handler != handler || c.Action(m.now) != action {
+					if m.crashes < 4 || m.crashes > limit || c.Fatal[0].Handler != handler || c.Action(m.now) != action {
 						t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
 					}
 					if m.runBackend(5*time.Second, false) || action != Quarantined && len(r.jobs) > 0 {
 						t.Errorf("the room is not contained, or its other calls are left: %+v", r.jobs)
 					}
-					m.checkInnocent(t, r)
+					m.checkUnharmed(t, r)
 				})
 			})
 		}
@@ -333,28 +333,28 @@ func TestSlowCallOfAnotherRoomIsNotBlamed(t *testing.T) {
 			forEachNeighbourhood(t, func(t *testing.T, m *model) {
 				slow := m.addRoom(1, 0)
 				slow.jobs[0].takes = 8 * time.Second
-				r := m.addGuiltyRoom(wire.HandlerMessage, after)
+				r := m.addCrashingRoom(wire.HandlerMessage, after)
 				m.settle(t, 2*calm)
 				if m.crashes > 6 || after == 0 && m.crashes > 4 || len(m.dropped) != 1 || len(slow.jobs) > 0 {
 					t.Errorf("%d backends have stopped, and %+v was dropped", m.crashes, m.dropped)
 				}
-				m.checkInnocent(t, r, slow)
+				m.checkUnharmed(t, r, slow)
 			})
 		})
 	}
 }
 
-func TestSeveralGuiltyRoomsAreEachFound(t *testing.T) {
+func TestSeveralCrashingRoomsAreEachFound(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
-		var guilty []*modelRoom
+		var crashing []*modelRoom
 		for i := range 4 {
-			guilty = append(guilty, m.addGuiltyRoom(wire.HandlerMessage, time.Duration(i)*20*ms))
+			crashing = append(crashing, m.addCrashingRoom(wire.HandlerMessage, time.Duration(i)*20*ms))
 		}
 		m.settle(t, 2*time.Minute)
-		if m.crashes > 4*len(guilty) || len(m.dropped) != len(guilty) {
+		if m.crashes > 4*len(crashing) || len(m.dropped) != len(crashing) {
 			t.Errorf("%d backends have stopped, and %+v was dropped", m.crashes, m.dropped)
 		}
-		m.checkInnocent(t, guilty...)
+		m.checkUnharmed(t, crashing...)
 	})
 }
 
@@ -393,20 +393,20 @@ func TestCrashesOfAnAlarmCountAsItsRuns(t *testing.T) {
 			for range n.rooms {
 				m.addRoom(5000, n.takes)
 			}
-			r := m.addGuiltyRoom(wire.HandlerAlarm, after)
+			r := m.addCrashingRoom(wire.HandlerAlarm, after)
 			m.settle(t, 80*time.Second)
 			runs := m.fatalRun
 			if len(runs) != untracedCrashes+maxAlarmRuns || len(m.dropped) != 1 || runs[len(runs)-1].Sub(runs[0]) < 2*time.Minute {
 				t.Errorf("beside %d rooms, an alarm of %v has run %d times in %v", n.rooms, after, len(runs), runs[len(runs)-1].Sub(runs[0]))
 			}
-			m.checkInnocent(t, r)
+			m.checkUnharmed(t, r)
 		}
 	}
 }
 
 func TestAlarmThatEachLoadSetsAnewIsQuarantined(t *testing.T) {
 	m := newModel(1)
-	r := m.addGuiltyRoom(wire.HandlerAlarm, 0)
+	r := m.addCrashingRoom(wire.HandlerAlarm, 0)
 	r.rearms = true
 	m.settle(t, calm)
 	if c := m.lookup(r.id); m.crashes != 6 || c.Action(m.now) != Quarantined {
@@ -424,7 +424,7 @@ func TestRoomWithManyFatalMessagesIsQuarantined(t *testing.T) {
 		if c := m.lookup(r.id); m.crashes != untracedCrashes+maxBlames || c.Action(m.now) != Quarantined {
 			t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
 		}
-		m.checkInnocent(t, r)
+		m.checkUnharmed(t, r)
 	})
 }
 
@@ -438,13 +438,13 @@ func TestHandlerThatCrashesNowAndThenIsQuarantined(t *testing.T) {
 		if c := m.lookup(r.id); m.crashes != untracedCrashes+maxBlames || c.Action(m.now) != Quarantined {
 			t.Errorf("%d backends have stopped, and the room has the record %+v", m.crashes, c.Record)
 		}
-		m.checkInnocent(t, r)
+		m.checkUnharmed(t, r)
 	})
 }
 
-func TestGuiltyRoomGetsTriesAfterDoublingPauses(t *testing.T) {
+func TestCrashingRoomGetsTriesAfterDoublingPauses(t *testing.T) {
 	m := newModel(1)
-	r := m.addGuiltyRoom(wire.HandlerLoad, 0)
+	r := m.addCrashingRoom(wire.HandlerLoad, 0)
 	for range 8 {
 		m.runBackend(TTL, false)
 	}
@@ -471,7 +471,7 @@ func (m *model) harmlessRooms(takes time.Duration) {
 
 func (m *model) checkAllDone(t *testing.T) {
 	t.Helper()
-	m.checkInnocent(t)
+	m.checkUnharmed(t)
 	for _, r := range m.rooms {
 		if c := m.lookup(r.id); len(r.jobs) > 0 || r.retries > 0 || c.HasSuspect() {
 			t.Errorf("room %d has the calls %+v left, %d failed alarms and the record %+v", r.id, r.jobs, r.retries, c.Record)
@@ -492,7 +492,7 @@ func TestTwoKillsPostponeNothing(t *testing.T) {
 }
 
 // Each backend of the deploy exits for a reason outside all rooms, before their slow calls have ended.
-func TestBadDeployConvictsNoRoom(t *testing.T) {
+func TestBadDeployMakesNoCallFatal(t *testing.T) {
 	for _, lifetime := range []time.Duration{50 * ms, time.Second, 3500 * ms} {
 		m := newModel(1)
 		m.harmlessRooms(4 * time.Second)
@@ -505,7 +505,7 @@ func TestBadDeployConvictsNoRoom(t *testing.T) {
 }
 
 // Each backend of the deploy outlives the probation, but not the call that starts then.
-func TestDeployThatExitsAfterTheProbationConvictsNoRoom(t *testing.T) {
+func TestDeployThatExitsAfterTheProbationMakesNoCallFatal(t *testing.T) {
 	for _, lifetime := range []time.Duration{5 * time.Second, 10 * time.Second} {
 		for _, isLoad := range []bool{false, true} {
 			m := newModel(1)
@@ -529,7 +529,7 @@ func TestRequestThatReturnsAfterAFixedPauseStopsFourBackends(t *testing.T) {
 	for _, pause := range []time.Duration{5 * time.Second, 20 * time.Second} {
 		m := newModel(1)
 		r := m.addRoom(0, 0)
-		for c := m.lookup(r.id); !c.IsGuilty() && m.crashes < 10; c = m.lookup(r.id) {
+		for c := m.lookup(r.id); !c.HasFatalCall() && m.crashes < 10; c = m.lookup(r.id) {
 			r.jobs = []job{
 				{Call: Call{Handler: wire.HandlerDo}, takes: pause},
 				{Call: Call{Handler: wire.HandlerRequest, Source: [16]byte{1}}, takes: 300 * ms, fatal: true},
@@ -542,7 +542,7 @@ func TestRequestThatReturnsAfterAFixedPauseStopsFourBackends(t *testing.T) {
 	}
 }
 
-func TestKilledBackendsConvictNoRoom(t *testing.T) {
+func TestKilledBackendsMakeNoCallFatal(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
 		busy := m.addRoom(5000, 50*ms)
 		for i := 1; i < len(busy.jobs); i += 2 {
@@ -551,11 +551,11 @@ func TestKilledBackendsConvictNoRoom(t *testing.T) {
 		for range 20 {
 			m.runBackend(2*time.Second+m.upTo(time.Second), true)
 		}
-		m.checkInnocent(t)
+		m.checkUnharmed(t)
 	})
 }
 
-// No client repeats these requests, so no suspect is ever acquitted.
+// No client repeats these requests, so no suspect is ever cleared.
 func TestKillsDuringDifferentRequestsDoNotAddUp(t *testing.T) {
 	m := newModel(1)
 	r := m.addRoom(0, 0)
@@ -566,7 +566,7 @@ func TestKillsDuringDifferentRequestsDoNotAddUp(t *testing.T) {
 		}
 		m.runBackend(7*time.Second+time.Duration(request)*2*time.Second, true)
 	}
-	m.checkInnocent(t)
+	m.checkUnharmed(t)
 	if len(m.waited) > 0 {
 		t.Errorf("the room has waited: %v", m.waited)
 	}
@@ -580,7 +580,7 @@ func TestKillsDuringTicksPostponeNoRoom(t *testing.T) {
 	for range 20 {
 		m.runBackend(time.Second+m.upTo(time.Second), true)
 	}
-	m.checkInnocent(t)
+	m.checkUnharmed(t)
 	if len(m.waited) > 0 {
 		t.Errorf("rooms have waited: %v", m.waited)
 	}

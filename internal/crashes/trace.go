@@ -9,21 +9,21 @@ import (
 
 // A Trace follows the calls on one tunnel. Its zero value is ready for use.
 type Trace struct {
-	rooms  map[wire.RoomID]*room
-	starts uint64 // counts the calls that have started
+	rooms  map[wire.RoomID]*room // those that are traced or wait for their try; nil until the first
+	starts uint64                // counts the calls that have started
 }
 
 // room is the state of a traced room.
 type room struct {
 	id         wire.RoomID
 	epoch      wire.Epoch // 0 while the room waits for its try
-	since      time.Time
-	hadSuspect bool // at since
+	since      time.Time  // when its trace last started; zero while epoch is 0
+	hadSuspect bool       // its record had a suspect at that time
 
-	call  Call   // zero if the room is idle
-	order uint64 // Trace.starts when the call started
-	began time.Time
-	busy  [16]time.Duration
+	call  Call              // zero if the room is idle
+	order uint64            // Trace.starts when the last call started, or 0 before the first
+	began time.Time         // when that call started
+	busy  [16]time.Duration // by handler, the total time of the calls that have ended since the trace started
 }
 
 func (r *room) isRunning() bool { return r.call != Call{} }
@@ -40,7 +40,9 @@ func (t *Trace) Has(id wire.RoomID, epoch wire.Epoch) bool {
 // Add starts to trace a room in an epoch.
 func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r := t.findOrAdd(record.Room)
-	r.epoch, r.since, r.hadSuspect = epoch, now, record.HasSuspect()
+	r.epoch = epoch
+	r.since = now
+	r.hadSuspect = record.HasSuspect()
 	clear(r.busy[:])
 }
 
@@ -64,17 +66,20 @@ func (t *Trace) Start(id wire.RoomID, c Call, now time.Time) {
 		return
 	}
 	t.starts++
-	r.call, r.order, r.began = c, t.starts, now
+	r.call = c
+	r.order = t.starts
+	r.began = now
 }
 
-// End records that the room's call has ended. If that may have been a suspect, the caller must pass it to Record.Acquit.
+// End records that the room's call has ended. If that may have been a suspect, the caller must pass it to Record.CallEnded.
 func (t *Trace) End(id wire.RoomID, now time.Time) (ended Call, maybeSuspect bool) {
 	r := t.rooms[id]
 	if r == nil || !r.isRunning() {
 		return Call{}, false
 	}
 	*r.busyTime(r.call.Handler) += now.Sub(r.began)
-	ended, r.call = r.call, Call{}
+	ended = r.call
+	r.call = Call{}
 	return ended, r.hadSuspect
 }
 

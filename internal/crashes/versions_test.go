@@ -11,7 +11,7 @@ func checkCrashes(t *testing.T, versions string, running wire.BackendID, want in
 	for _, handler := range []wire.Handler{wire.HandlerLoad, wire.HandlerJoin, wire.HandlerRequest} {
 		m := newModel(1)
 		m.versions, m.running = versions, running
-		m.addGuiltyRoom(handler, 0)
+		m.addCrashingRoom(handler, 0)
 		if m.settle(t, calm); m.crashes != want {
 			t.Errorf("%s has stopped %d backends of the versions %s, want %d", handler, m.crashes, versions, want)
 		}

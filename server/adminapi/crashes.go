@@ -10,16 +10,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// describeCrashes returns a room's guilty call, and a suspect that has no verdict. Each is nil if the room has none.
+// describeCrashes returns a room's fatal call, and a suspect that is not known to be fatal. Each is nil if the room has none.
 func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.RoomSuspect) {
 	now := time.Now()
-	if c.IsGuilty() {
-		crash = &admin.RoomCrash{Handler: c.Guilty[0].Handler.String(), Action: string(c.Action(now)), Time: time.UnixMilli(c.At).UTC()}
+	if c.HasFatalCall() {
+		crash = &admin.RoomCrash{Handler: c.Fatal[0].Handler.String(), Action: string(c.Action(now)), Time: time.UnixMilli(c.At).UTC()}
 		if c.IsRefusing(now) {
 			crash.RetryAt = c.RefusedUntil().UTC()
 		}
 	}
-	if c.HasSuspect() && c.Suspect != c.Guilty[0] {
+	if c.HasSuspect() && c.Suspect != c.Fatal[0] {
 		suspect = &admin.RoomSuspect{Handler: c.Suspect.Handler.String(), Time: c.CrashedAt.UTC()}
 	}
 	return crash, suspect

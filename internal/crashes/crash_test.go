@@ -7,23 +7,23 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestVerdictNeedsATryBesideNoOtherSuspect(t *testing.T) {
+func TestFindingNeedsATryBesideNoOtherSuspect(t *testing.T) {
 	load, tick := Call{Handler: wire.HandlerLoad}, Call{Handler: wire.HandlerDo}
 	message := Call{Handler: wire.HandlerMessage, Source: [16]byte{1}, Index: 1}
 	for name, c := range map[string]struct {
-		startsAfter time.Duration
-		other       Record
-		otherCall   Call
-		noVerdicts  bool
-		isGuilty    bool
+		startsAfter  time.Duration
+		other        Record
+		otherCall    Call
+		onlySuspects bool
+		isFatal      bool
 	}{
-		"alone":                        {startsAfter: probation, isGuilty: true},
-		"beside a harmless call":       {startsAfter: probation, otherCall: message, isGuilty: true},
-		"beside a suspect's neighbour": {startsAfter: probation, other: Record{Suspect: message, Crashes: 1}, otherCall: tick, isGuilty: true},
+		"alone":                        {startsAfter: probation, isFatal: true},
+		"beside a harmless call":       {startsAfter: probation, otherCall: message, isFatal: true},
+		"beside a suspect's neighbour": {startsAfter: probation, other: Record{Suspect: message, Crashes: 1}, otherCall: tick, isFatal: true},
 		"before its try":               {startsAfter: probation - ms},
 		"beside another suspect":       {startsAfter: probation, other: Record{Suspect: message, Crashes: 1}, otherCall: message},
-		"beside a guilty room":         {startsAfter: probation, other: Record{Guilty: [3]Call{load}}, otherCall: message},
-		"where crashes are only named": {startsAfter: probation, noVerdicts: true},
+		"beside a crashing room":       {startsAfter: probation, other: Record{Fatal: [3]Call{load}}, otherCall: message},
+		"where crashes are only named": {startsAfter: probation, onlySuspects: true},
 	} {
 		c.other.Room = 1
 		records := map[wire.RoomID]Record{1: c.other, 2: {Room: 2, Suspect: load, Crashes: 1}}
@@ -32,11 +32,11 @@ func TestVerdictNeedsATryBesideNoOtherSuspect(t *testing.T) {
 		trace.Add(records[2], 1, start)
 		trace.Start(2, load, start.Add(c.startsAfter))
 		trace.Start(1, c.otherCall, start.Add(c.startsAfter+ms))
-		end := End{At: start.Add(time.Minute), UpSince: start, NoVerdicts: c.noVerdicts}
+		end := End{At: start.Add(time.Minute), UpSince: start, OnlySuspects: c.onlySuspects}
 		for _, got := range trace.Crash(end, func(id wire.RoomID) Case { return Case{Record: records[id]} }) {
 			records[got.Room] = got
 		}
-		if got := records[2]; got.IsGuilty() != c.isGuilty || !got.HasSuspect() || records[1].Guilty != c.other.Guilty {
+		if got := records[2]; got.HasFatalCall() != c.isFatal || !got.HasSuspect() || records[1].Fatal != c.other.Fatal {
 			t.Errorf("%s: got the records %+v", name, records)
 		}
 	}
