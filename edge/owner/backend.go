@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -35,7 +33,7 @@ type backend struct {
 	// tunnel ended otherwise.
 	silentSince atomic.Pointer[time.Time]
 
-	departed env.Expiring[room.Sender, room.InFlight] // the unacknowledged messages of closed sessions; has its own lock
+	departed departedMessages // shared by the byAcks of its tunnels; has its own lock
 
 	mu    sync.Mutex
 	rooms map[wire.RoomID]*HostedRoom // guarded by mu; an entry changes only under its room's lock too

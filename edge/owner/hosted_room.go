@@ -179,12 +179,12 @@ func (o *Owner) Path(r *room.Room, row room.Row) room.Path {
 // localPath implements room.Path with direct calls to the hosted room.
 type localPath struct{ hosted *HostedRoom }
 
-func (l localPath) Ready() bool               { return l.hosted.tunnel != nil }
-func (l localPath) Stale(room.Row) bool       { return l.hosted.ended.Load() }
-func (l localPath) Isolation() *room.Isolator { return l.hosted.tunnel.isolation }
-func (l localPath) ShuttingDown() bool        { return l.hosted.backend.shuttingDown.Load() }
-func (l localPath) StreamsBodies() bool       { return true }
-func (l localPath) Close()                    { l.hosted.local = false }
+func (l localPath) Ready() bool              { return l.hosted.tunnel != nil }
+func (l localPath) Stale(room.Row) bool      { return l.hosted.ended.Load() }
+func (l localPath) Isolation() *room.Isolator { return l.hosted.tunnel.byAcks.isolator }
+func (l localPath) ShuttingDown() bool       { return l.hosted.backend.shuttingDown.Load() }
+func (l localPath) StreamsBodies() bool      { return true }
+func (l localPath) Close()                   { l.hosted.local = false }
 
 func (l localPath) Open(e room.Endpoint, _ room.Channel) room.Channel {
 	c, isSession := e.(Client)

@@ -62,12 +62,11 @@ type HostedSession struct {
 	response    responseProgress   // zero unless the session is a request; needs no lock
 	toBackend   delivery.ToBackend // which of the client's messages are in flight; its Acked needs no lock
 
-	onProbation bool           // the session is open, but its messages wait until the room's probation ends
-	turn        *turn          // nil until a suspect message has waited on the current tunnel
-	isolation   room.Isolation // has the tunnel's semaphore while such a message is in flight; needs no lock
+	onProbation bool        // the session is open, but its messages wait until the room's probation ends
+	turn        suspectTurn // zero until a message of a peer's client is suspect
 }
 
-// memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
+// sessionKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
 // node's session. The relayed ConnID then carries the peer's lease ID and can collide with one of the peer's own sessions.
 type sessionKey struct {
 	conn   wire.ConnID
@@ -161,8 +160,7 @@ func (s *HostedSession) Open(sendFrame bool) {
 	if h.backend.Sessions {
 		s.info.Channel = h.tunnel.channels.Add(s)
 		if s.info.Resumed {
-			s.toBackend.Suspect(h.owner.rooms.InFlight.LastSuspect(h.room.App, s.info))
-			s.turn = nil
+			h.tunnel.byAcks.resumed(s.info, &s.toBackend, &s.turn)
 		}
 	}
 	if !h.loading || !s.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
@@ -275,7 +273,9 @@ func (s *HostedSession) remove() {
 	h := s.hosted
 	if h.backend.Sessions && s.state == sessionOpen {
 		h.tunnel.channels.Remove(s.info.Channel)
-		s.noteDeparture()
+		if _, count := s.toBackend.InFlight(); count > 0 {
+			h.tunnel.byAcks.noteDeparture(s.inFlight())
+		}
 	}
 	if h.sessions[s.key()] == s {
 		delete(h.sessions, s.key())
@@ -288,3 +288,9 @@ func (s *HostedSession) remove() {
 }
 
 func (s *HostedSession) isOpen() bool { return s.state == sessionOpen }
+
+// inFlight returns the session's unacknowledged messages. The range is empty if First exceeds Last.
+func (s *HostedSession) inFlight() room.InFlight {
+	first, _ := s.toBackend.InFlight()
+	return room.InFlight{Sender: room.SenderOf(s.info), Epoch: s.hosted.epoch, First: first, Last: s.toBackend.Next() - 1}
+}

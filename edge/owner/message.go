@@ -41,6 +41,15 @@ func (s *HostedSession) ShouldDrop(seq uint64) bool {
 	return s.state == sessionClosed || s.state == sessionOpen && s.toBackend.Offer(seq) == delivery.Skip
 }
 
+// AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspect, and the caller must call AwaitTurn
+// again when the channel is closed. Each node isolates only its own clients, so the owner node isolates them from each other.
+func (s *HostedSession) AwaitTurn(seq uint64) <-chan struct{} {
+	if s.toBackend.Offer(seq) != delivery.Isolate || s.Downlink() == nil {
+		return nil
+	}
+	return s.hosted.tunnel.byAcks.awaitTurn(&s.turn, seq)
+}
+
 // Send implements room.Channel.
 func (s *HostedSession) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
@@ -88,7 +97,7 @@ func (t *Tunnel) Acked(channel uint32, seq uint64) {
 	action, isNew := s.toBackend.Acked(seq)
 	if action == delivery.Send {
 		if isNew {
-			s.isolation.End()
+			s.turn.End()
 		}
 		s.client.Acked(&t.batch, seq)
 	}

@@ -54,7 +54,7 @@ func (nativeTunnel) Attached()            {}
 func (nativeTunnel) Creating(wire.RoomID) {}
 
 func (n nativeTunnel) SendLeave(s *tunnel.Session) {
-	cleared := n.t.tracer.admit(s.Room, s.Epoch, s)
+	cleared := n.t.byTrace.admit(s.Room, s.Epoch, s)
 	if cleared.allowsFrame() {
 		downlink := n.t.Conn.Downlink(s.Room, s.Epoch)
 		channel := n.t.channels.Add(nil)
@@ -72,9 +72,9 @@ func (n nativeTunnel) Ended(string) bool {
 	if t.env.Stopping.Load() || t.superseded.Load() {
 		return false
 	}
-	t.env.CallWithRecover(func() { t.tracer.report(orderly) })
+	t.env.CallWithRecover(func() { t.byTrace.report(orderly) })
 	if !orderly {
-		t.env.CallWithRecover(t.reportInFlight)
+		t.env.CallWithRecover(func() { t.byAcks.report(t.byTrace.isOn(), t.inFlight) })
 	}
 	return false
 }

@@ -14,6 +14,7 @@
 //     (move_failure.go), and receives rooms (handover.go, arrival.go).
 //   - [Leaves] (leaves.go) notifies a backend of the sessions that ended while it was unreachable.
 //   - waitReporter (waits.go) says why rooms wait.
+//   - crashReports (crash_reports.go) tells all nodes which rooms crash their backends.
 //   - playerRegions (players_region.go) records the region of each room's players, and follower (follow.go) moves rooms there.
 //
 // Each tunnel has one of each of these, which know it only as a backendConn (backend_conn.go):
@@ -22,9 +23,10 @@
 //   - failureReports (failures.go) commits the failures of handlers.
 //   - stopper (stopper.go) prepares a planned end. Like a move, it waits for requests with a requestWaiter (request_waiter.go), by
 //     the rules of stop_time.go.
+//   - byTrace (by_trace.go) finds a room that crashes its backends. The room's suspect waits for its try in probation.go.
+//   - byAcks (by_acks.go) finds a message that crashes backends which cannot be traced.
 //
-// tracer.go, suspects.go, probation.go and refusals.go find a room that crashes its backends. What differs between kinds of backends
-// lies behind [Protocol] (protocol.go, native.go).
+// What differs between kinds of backends lies behind [Protocol] (protocol.go, native.go).
 //
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].
@@ -122,6 +124,7 @@ type Owner struct {
 	rowKeeper    // confirms and removes rows
 	mover        // moves rooms away, and receives them
 	waitReporter // says why rooms wait
+	crashReports // tells all nodes which rooms crash their backends
 
 	Leaves    Leaves    // the leave notifications that backends have yet to receive
 	Creations Creations // the new rooms that backends have yet to accept
@@ -155,6 +158,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 		handovers: newHandovers(), arrivals: newArrivals(), tried: newTriedBackends(e), failures: newHandlerFailures(),
 	}
 	o.waitReporter = waitReporter{env: e, rooms: rooms, backends: backends}
+	o.crashReports = crashReports{env: e, deps: deps, log: &rooms.Crashes}
 	o.Leaves = Leaves{env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, ledgers: make(map[Process]*ledger)}
 	o.Creations = Creations{env: e, rooms: rooms, rows: &o.rowKeeper, entries: make(map[assignment]*creation)}
 	o.follower = follower{env: e, deps: deps, backends: backends}
@@ -175,7 +179,7 @@ func (o *Owner) newBackend(entry *placement.Backend) *backend {
 func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) *Tunnel {
 	t := &Tunnel{
 		RemoteAddr: remote.String(), owner: o, named: reg.Named, maxMessage: reg.MaxMessage,
-		batch: room.NewBatch(o.env, p.App), isolation: room.NewIsolator(),
+		batch: room.NewBatch(o.env, p.App),
 	}
 	t.backendConn = backendConn{
 		Conn: conn, Version: reg.Version, env: o.env, process: p, store: reg.Store, rowOf: o.rooms.Row, ended: make(chan struct{}),
@@ -185,7 +189,11 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	t.stalls = stallReports{conn: c}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
 	t.releaser = releaser{conn: c, rooms: o.rooms, rows: &o.rowKeeper, reminders: &t.reminders, failures: &t.failures}
-	t.tracer.init(t, len(reg.KeptRooms) > 0)
+	t.byAcks = byAcks{conn: c, deps: &o.Deps, log: &o.rooms.InFlight, isolator: room.NewIsolator()}
+	t.byTrace = byTrace{conn: c, reports: &o.crashReports, sessionOn: t.sessionOn}
+	if len(reg.KeptRooms) == 0 {
+		t.byTrace.upSince = time.Now()
+	}
 	return t
 }
 

@@ -7,46 +7,27 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A probation is the wait of a room's suspect for its try on one tunnel. The room's lock guards it. Package crashes has the rules.
+// This file carries out the clearances of byTrace in a hosted room: a session opens, waits for its try, or is closed.
+
+// A probation times the wait of a room's suspect for its try on one tunnel. The room's lock guards it.
 type probation struct {
 	timer *time.Timer // nil unless a session waits
 }
 
-// start makes the room's sessions go on at the given time.
-func (p *probation) start(h *HostedRoom, tryAt time.Time) {
-	if p.timer != nil {
-		return
-	}
-	h.tunnel.tracer.announcePostponement(h.room.ID, h.epoch, tryAt)
-	h.room.FlushLater(h.downlink.Conn)
+func (p *probation) isRunning() bool { return p.timer != nil }
+
+// start calls end at tryAt, unless stop comes first. update must run its argument under the room's lock.
+func (p *probation) start(tryAt time.Time, update func(func()), end func()) {
 	var timer *time.Timer
 	timer = time.AfterFunc(time.Until(tryAt), func() {
-		h.owner.env.Go(func(context.Context) {
-			h.room.Update(func() {
-				if p.timer == timer {
-					p.end(h)
-				}
-			})
+		update(func() {
+			if p.timer == timer {
+				p.timer = nil
+				end()
+			}
 		})
 	})
 	p.timer = timer
-}
-
-// end opens the sessions that have waited, and lets the messages of the others pass. During a move, they stay closed until it ends.
-func (p *probation) end(h *HostedRoom) {
-	p.timer = nil
-	for _, s := range h.Sessions() {
-		switch {
-		case s.state == sessionWaiting && h.move == nil:
-			s.Open(true)
-		case s.state == sessionOpen && s.onProbation:
-			isCleared := s.passCrashCheck()
-			if isCleared {
-				s.resume()
-				h.room.FlushLater(h.downlink.Conn)
-			}
-		}
-	}
 }
 
 // stop must be called when the hosted room leaves its tunnel.
@@ -60,13 +41,40 @@ func (p *probation) stop() {
 // passCrashCheck reports whether the session may be open on its room's tunnel. If not, it waits or has been closed.
 func (s *HostedSession) passCrashCheck() bool {
 	h := s.hosted
-	c := h.tunnel.tracer.admit(h.room.ID, h.epoch, s.info)
+	c := h.tunnel.byTrace.admit(h.room.ID, h.epoch, s.info)
 	s.onProbation = c.onlyMessages
 	if c.refusal != "" {
 		s.Discard()
 		s.Kick(wire.CodeTryLater, c.refusal)
-	} else if !c.tryAt.IsZero() {
-		h.probation.start(h, c.tryAt)
+	} else if !c.tryAt.IsZero() && !h.probation.isRunning() {
+		h.startProbation(c.tryAt)
 	}
 	return c.allowsFrame()
+}
+
+// startProbation tells the backend of the wait, and makes the room's sessions go on at tryAt.
+func (h *HostedRoom) startProbation(tryAt time.Time) {
+	h.tunnel.byTrace.announcePostponement(h.room.ID, h.epoch, tryAt)
+	h.room.FlushLater(h.downlink.Conn)
+	update := func(change func()) {
+		h.owner.env.Go(func(context.Context) { h.room.Update(change) })
+	}
+	h.probation.start(tryAt, update, h.endProbation)
+}
+
+// endProbation opens the sessions that have waited, and lets the messages of the others pass. During a move, they stay closed until
+// it ends.
+func (h *HostedRoom) endProbation() {
+	for _, s := range h.Sessions() {
+		switch {
+		case s.state == sessionWaiting && h.move == nil:
+			s.Open(true)
+		case s.state == sessionOpen && s.onProbation:
+			isCleared := s.passCrashCheck()
+			if isCleared {
+				s.resume()
+				h.room.FlushLater(h.downlink.Conn)
+			}
+		}
+	}
 }

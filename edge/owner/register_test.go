@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -57,7 +58,7 @@ func TestAppOfARegistration(t *testing.T) {
 		"no secret, hash of empty": {"", wire.AppIDOf(""), wire.AppIDOf(""), refusedApp, refusedApp},
 	} {
 		for open, wanted := range map[bool]string{true: c.whenOpen, false: c.whenClose} {
-			o := New(&env.Env{Table: table, Config: env.Config{OpenApps: open}}, nil)
+			o := New(&env.Env{Table: table, Config: env.Config{OpenApps: open}}, new(room.Registry))
 			app, refusal := o.authenticate(&tunnel.Registration{Secret: wire.Secret(c.secret), AppID: c.claims})
 			if refusal != wanted || app != c.opens {
 				t.Errorf("%s, open %v: %q, app %v; want %q, %v", name, open, refusal, app, wanted, c.opens)
@@ -68,7 +69,7 @@ func TestAppOfARegistration(t *testing.T) {
 
 func TestPanicWhileRegisteringEndsItsConnectionOnly(t *testing.T) {
 	ln := testnet.Listen(t)
-	o := New(&env.Env{Table: placement.New(), Tunnel: tunnel.Default()}, nil)
+	o := New(&env.Env{Table: placement.New(), Tunnel: tunnel.Default()}, new(room.Registry))
 	o.env.Config.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	var log bytes.Buffer
 	o.env.Log = slog.New(slog.NewTextHandler(&log, nil))

@@ -23,17 +23,17 @@ type Tunnel struct {
 
 	failures failureReports // commits the failures of handlers
 	stalls   stallReports   // has the rooms that stand still
-	tracer   tracer         // finds a room that crashes its backends
+	byTrace  byTrace        // finds a room that crashes its backends
+	byAcks   byAcks         // finds a message that crashes backends which cannot be traced
 
 	// These fields are constant before any room uses the tunnel.
 	RemoteAddr string
 	owner      *Owner
-	backend    *backend       // nil until bind
-	driver     Driver         // nil until bind
-	named      bool           // the backend chose its own name, so it is recognized when it reconnects
-	maxMessage int            // 0 if the backend did not state a limit
-	debug      *debugWait     // nil unless the backend is native, and Config.WaitForDebugger is set
-	isolation  *room.Isolator // lets one suspect message at a time reach the backend
+	backend    *backend   // nil until bind
+	driver     Driver     // nil until bind
+	named      bool       // the backend chose its own name, so it is recognized when it reconnects
+	maxMessage int        // 0 if the backend did not state a limit
+	debug      *debugWait // nil unless the backend is native, and Config.WaitForDebugger is set
 
 	// Any goroutine may use these fields.
 	channels     room.Channels[HostedSession] // the open sessions; an entry changes only under its room's lock
@@ -51,6 +51,7 @@ type Tunnel struct {
 // it comes from another node.
 func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool) {
 	t.backend = b
+	t.byAcks.departed = &b.departed
 	t.TunnelID = TunnelID{b.id, gen}
 	t.grace.Store(int64(b.graceFor(grace)))
 	o := t.owner
@@ -104,7 +105,7 @@ func (t *Tunnel) IsCurrent() bool { return t.owner.Tunnel(t.Backend) == t }
 func (t *Tunnel) DeferLeaves(defers bool) { t.defersLeaves.Store(defers) }
 
 // Isolation returns the semaphore that serializes retries after a crash of the backend.
-func (t *Tunnel) Isolation() chan struct{} { return t.isolation.Turn }
+func (t *Tunnel) Isolation() chan struct{} { return t.byAcks.isolator.Turn }
 
 func (t *Tunnel) closeSuperseded() {
 	wasSuperseded := t.superseded.Swap(true)
@@ -135,6 +136,28 @@ func (t *Tunnel) updateSession(channel uint32, change func(s *HostedSession)) {
 			}
 		})
 	}
+}
+
+// sessionOn returns the description of a channel's session, or nil if the channel has closed.
+func (t *Tunnel) sessionOn(channel uint32) *tunnel.Session {
+	if s := t.channels.Get(channel); s != nil {
+		return s.info
+	}
+	return nil
+}
+
+// inFlight returns the unacknowledged messages of each session that is open on t. It locks the rooms.
+func (t *Tunnel) inFlight() (open []room.InFlight) {
+	for _, h := range t.backend.allRooms() {
+		h.room.Lock()
+		for _, s := range h.sessions {
+			if h.tunnel == t && s.isOpen() {
+				open = append(open, s.inFlight())
+			}
+		}
+		h.room.Unlock()
+	}
+	return open
 }
 
 // SessionAccepted subscribes a session to the room's broadcasts.
@@ -240,7 +263,7 @@ func (t *Tunnel) Load(load tunnel.Load) {
 		t.debug.heard(t.env.Table.Index())
 	}
 	t.logHealth(load.Permille)
-	t.tracer.heard()
+	t.byTrace.heard()
 	t.env.Placer.Report(t.Backend, load.Permille, load.Sessions)
 }
 
@@ -303,8 +326,25 @@ func (t *Tunnel) CurrentGrace() time.Duration { return time.Duration(t.grace.Loa
 func (t *Tunnel) sweep() {
 	t.reminders.sweep()
 	t.releaser.sweep()
-	t.tracer.sweep()
+	t.byTrace.sweep()
 	t.owner.rowKeeper.fillStore(&t.backendConn)
+}
+
+// Traced handles a Trace frame.
+func (t *Tunnel) Traced(f tunnel.Trace) {
+	if !t.byTrace.hasFeature() {
+		return
+	}
+	switch f.Kind {
+	case wire.TraceFailed:
+		t.handlerFailed(failure{f.Room, f.Epoch, wire.Handler(f.Code)})
+	case wire.TraceStart:
+		t.byTrace.started(f)
+	case wire.TraceEnd:
+		t.byTrace.ended(f.Room)
+	case wire.TraceAsk:
+		t.byTrace.answerAsk(f)
+	}
 }
 
 // handlerFailed handles the backend's announcement that it gives up a room, because a handler has failed.

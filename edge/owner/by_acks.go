@@ -1,0 +1,116 @@
+package owner
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+const (
+	// departedTTL is how long the messages of a closed session count as in flight. Their acknowledgements no longer arrive.
+	departedTTL = 30 * time.Second
+	maxDeparted = 10_000
+)
+
+// departedMessages has the unacknowledged messages of a backend's closed sessions.
+type departedMessages = env.Expiring[room.Sender, room.InFlight]
+
+// byAcks finds a message that crashes its backends, from what one tunnel's backend has not acknowledged. It is the owner node's
+// part in the rules of edge/room/by_acks.go, and is safe for concurrent use.
+//
+// A traced tunnel has one too, because it may get messages that are suspect from the crashes of other backends.
+type byAcks struct {
+	// These fields are constant before any room uses the tunnel.
+	conn     *backendConn
+	deps     *Deps
+	log      *room.InFlightLog // this node's
+	isolator *room.Isolator    // lets one suspect message at a time reach the backend
+	departed *departedMessages // the backend's, so they outlast the tunnel; nil until Tunnel.bind
+}
+
+// suspectTurn is a session's state in byAcks. The room's lock guards it, except for the Isolation.
+type suspectTurn struct {
+	room.Isolation           // has the tunnel's turn while a suspect message is in flight
+	wait           *turnWait // nil until a suspect message has waited on the current tunnel
+}
+
+// A turnWait is the wait of one suspect message for its turn. Its fields are constant.
+type turnWait struct {
+	seq   uint64
+	ready chan struct{} // closed when the message has its turn, or waits no longer
+}
+
+// resumed marks the suspect messages of a session that returns, and forgets its wait on an earlier tunnel.
+func (x *byAcks) resumed(info *tunnel.Session, messages *delivery.ToBackend, turn *suspectTurn) {
+	messages.Suspect(x.log.LastSuspect(x.conn.process.App, info))
+	turn.wait = nil
+}
+
+// awaitTurn returns nil if the suspect message seq may be sent now, and otherwise a channel that is closed once it may.
+func (x *byAcks) awaitTurn(turn *suspectTurn, seq uint64) <-chan struct{} {
+	if turn.wait == nil || turn.wait.seq != seq {
+		ready := make(chan struct{})
+		turn.wait = &turnWait{seq, ready}
+		x.conn.env.Go(func(ctx context.Context) {
+			defer close(ready)
+			select {
+			case x.isolator.Turn <- struct{}{}:
+				turn.Begin(x.isolator)
+			case <-time.After(x.conn.env.Config.Hold):
+			case <-x.conn.ended:
+			case <-ctx.Done():
+			}
+		})
+	}
+	select {
+	case <-turn.wait.ready:
+		return nil
+	default:
+		return turn.wait.ready
+	}
+}
+
+// noteDeparture keeps the unacknowledged messages of a session that closes, because its client may resend them.
+func (x *byAcks) noteDeparture(f room.InFlight) {
+	earlier := x.departed.Take(f.Sender)
+	x.departed.Add(f.Sender, merge(earlier, f), departedTTL)
+}
+
+// report tells all nodes which messages count as in flight on a tunnel that has ended. open returns those of its open sessions. None
+// count if the trace has judged the crash. An empty report keeps the clients' nodes from counting the crash themselves.
+func (x *byAcks) report(wasTraced bool, open func() []room.InFlight) {
+	c := x.conn
+	var report []room.InFlight
+	if !wasTraced && !x.isolator.GaveUp() && !c.env.Config.NameCrashesOnly {
+		report = x.takeUnacknowledged(open)
+	}
+	x.log.Add(c.process.App, c.Backend, report)
+	x.deps.Remote.AnnounceInFlight(c.process.App, c.Backend, report)
+}
+
+// takeUnacknowledged returns one range for each client that has messages in flight, and forgets the closed sessions.
+func (x *byAcks) takeUnacknowledged(open func() []room.InFlight) (report []room.InFlight) {
+	all := x.departed.TakeAll()
+	for _, f := range open() {
+		all[f.Sender] = merge(all[f.Sender], f)
+	}
+	for _, f := range all {
+		if f.First <= f.Last {
+			report = append(report, f)
+		}
+	}
+	return report
+}
+
+// merge combines the ranges of two sessions of one client. An old that is zero or from another epoch has no effect.
+func merge(old, f room.InFlight) room.InFlight {
+	if old.Epoch == f.Epoch {
+		f.First = max(f.First, old.First)
+		f.Last = max(f.Last, old.Last)
+	}
+	return f
+}

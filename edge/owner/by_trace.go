@@ -1,0 +1,231 @@
+package owner
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/crashes"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxRenewalGap exceeds the time between two frames of a backend that runs.
+const maxRenewalGap = 600 * time.Millisecond
+
+// byTrace finds a room that crashes its backends, from the calls that one tunnel's backend reports. It runs the rules of package
+// crashes, and is safe for concurrent use, also under a room's lock.
+//
+// A tunnel that cannot be traced has one too, because it must refuse the calls that other tunnels have shown to be fatal.
+type byTrace struct {
+	// These fields are constant.
+	conn      *backendConn
+	reports   *crashReports
+	sessionOn func(channel uint32) *tunnel.Session // returns nil unless the channel is open
+	upSince   time.Time                            // when the backend attached, or zero if it has brought rooms from an earlier tunnel
+
+	mu      sync.Mutex
+	trace   crashes.Trace // the traced rooms and their running calls; guarded by mu
+	heardAt time.Time     // the backend's last heartbeat or Trace frame, or zero before the first; guarded by mu
+}
+
+// hasFeature reports whether the backend knows Trace frames.
+func (x *byTrace) hasFeature() bool { return x.conn.Conn.Features()&wire.FeatureTrace != 0 }
+
+// isOn reports whether the tunnel's crash is judged by its trace, and not by byAcks. It may become true while the tunnel runs.
+func (x *byTrace) isOn() bool {
+	return x.hasFeature() && x.conn.env.Table.Level() >= placement.CrashesLevel
+}
+
+func (x *byTrace) lookup(id wire.RoomID) crashes.Case { return x.reports.caseOf(x.conn.key(id)) }
+
+func (x *byTrace) send(f tunnel.Trace) { x.conn.Conn.SendTrace(f) }
+
+// A clearance says what may be sent to a room's backend. Its zero value allows everything.
+type clearance struct {
+	refusal      string    // if set, the reason for which nothing may be sent
+	tryAt        time.Time // if set, the frame must wait until then
+	onlyMessages bool      // the session may open at once, and only its messages wait for tryAt
+}
+
+func (c clearance) allowsFrame() bool { return c.refusal == "" && (c.tryAt.IsZero() || c.onlyMessages) }
+
+// admit must precede each frame that can load a room. s is the session that the frame opens, or nil. If the frame may be sent, admit
+// starts the room's trace if it needs one.
+func (x *byTrace) admit(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
+	c := x.lookup(id)
+	if c.TraceFor == 0 {
+		return result
+	}
+	now := time.Now()
+	call := callOf(s)
+	if c.Refuses(call, x.conn.Backend, x.conn.Version, now) {
+		result.refusal = fmt.Sprintf("The room's handler %q has crashed its backends; try again later", c.Fatal[0].Handler)
+		return result
+	}
+	if !x.isOn() {
+		return result
+	}
+	isSender := s != nil && c.PostponesMessages(room.SenderOf(s))
+	tryAt := c.TryAt(x.upSince)
+	if (c.Postpones(call) || isSender) && now.Before(tryAt) && !x.conn.env.Config.NameCrashesOnly {
+		result.tryAt = tryAt
+		result.onlyMessages = !c.Postpones(call)
+	}
+	if !result.allowsFrame() {
+		x.addWaiting(id)
+		return result
+	}
+	x.startTrace(c, epoch, isSender || c.HasSuspect() && call == c.Suspect)
+	if s != nil && c.HasFatalCall() {
+		for _, seq := range c.Dropped(room.SenderOf(s)) {
+			x.send(tunnel.Trace{Kind: wire.TraceSkip, Room: id, Epoch: epoch, Index: seq, Client: s.Client, User: s.User})
+		}
+	}
+	return result
+}
+
+func (x *byTrace) addWaiting(id wire.RoomID) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.trace.AddWaiting(id)
+}
+
+// startTrace traces a room once in an epoch, and again for the try of its suspect.
+func (x *byTrace) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.trace.Has(c.Room, epoch) && !isTry {
+		return
+	}
+	x.trace.Add(c.Record, epoch, time.Now())
+	on := tunnel.Trace{Kind: wire.TraceOn, Room: c.Room, Epoch: epoch, Index: uint64(c.TraceFor.Milliseconds())}
+	if c.HasBlocked() && !x.conn.env.Config.NameCrashesOnly {
+		on.Code = wire.TraceHasBlocked
+	}
+	x.send(on)
+	if at := c.FailedAlarm(); at != 0 {
+		x.send(tunnel.Trace{Kind: wire.TraceAlarmFailed, Room: c.Room, Epoch: epoch, Index: at, Code: uint16(c.AlarmCrashes)})
+	}
+}
+
+// announcePostponement tells the backend why a room's suspect does not arrive.
+func (x *byTrace) announcePostponement(id wire.RoomID, epoch wire.Epoch, tryAt time.Time) {
+	handler := x.lookup(id).Suspect.Handler
+	wait := max(time.Until(tryAt), 0)
+	x.send(tunnel.Trace{Kind: wire.TracePostponed, Room: id, Epoch: epoch, Code: uint16(handler), Index: uint64(wait.Milliseconds())})
+}
+
+// callIn returns the call that a backend's frame announces.
+func (x *byTrace) callIn(f tunnel.Trace) crashes.Call {
+	c := crashes.Call{Handler: max(wire.Handler(f.Code), 1)} // the zero Call would mean no call
+	switch {
+	case c.Handler == wire.HandlerJoin:
+		return joinCall(f.Room, f.User)
+	case c.Handler == wire.HandlerAlarm:
+		c.Index = f.Index
+	case c.Handler == wire.HandlerMessage && f.Index != 0:
+		c.Index = f.Index
+		c.Source = room.SenderOf(&tunnel.Session{Room: f.Room, Client: f.Client, User: f.User})
+	case c.Handler == wire.HandlerRequest:
+		if s := x.sessionOn(uint32(f.Index)); s != nil && s.Kind.IsRequest() && s.Kind != tunnel.Wake {
+			return callOf(s)
+		}
+	}
+	return c
+}
+
+// answerAsk lets a room go on. An older node has made it ask, before the backend came here.
+func (x *byTrace) answerAsk(f tunnel.Trace) {
+	x.send(tunnel.Trace{Kind: wire.TraceGoOn, Room: f.Room, Epoch: f.Epoch})
+	x.conn.Conn.Flush()
+}
+
+// started records the call that a TraceStart frame announces.
+func (x *byTrace) started(f tunnel.Trace) {
+	call := x.callIn(f)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.heardAt = time.Now()
+	x.trace.Start(f.Room, call, x.heardAt)
+}
+
+// ended tells all nodes if the call was a suspect.
+func (x *byTrace) ended(id wire.RoomID) {
+	x.mu.Lock()
+	x.heardAt = time.Now()
+	call, maybeSuspect := x.trace.End(id, x.heardAt)
+	x.mu.Unlock()
+	if !maybeSuspect {
+		return
+	}
+	record := x.lookup(id).Record
+	isCleared := record.CallEnded(call)
+	if isCleared {
+		x.reports.publishRecord(x.conn.process.App, record)
+	}
+}
+
+// heard records a heartbeat.
+func (x *byTrace) heard() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.heardAt = time.Now()
+}
+
+func (x *byTrace) sweep() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.trace.Sweep(func(id wire.RoomID) bool { return x.conn.row(id).Backend != x.conn.Backend })
+}
+
+// report tells all nodes how the tunnel has ended.
+func (x *byTrace) report(orderly bool) {
+	c := x.conn
+	header := crashes.Header{App: c.process.App, Backend: c.Backend, Gen: c.Gen, Version: crashes.VersionHash(c.Version), Orderly: orderly}
+	report := crashes.Report{Header: header}
+	if !orderly {
+		report.Records = x.judgeCrash()
+	}
+	x.reports.publish(report)
+}
+
+// judgeCrash takes a backend that has been silent before its tunnel's end as blocked since its last frame.
+func (x *byTrace) judgeCrash() []crashes.Record {
+	c := x.conn
+	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: c.Backend, OnlySuspects: c.env.Config.NameCrashesOnly}
+	for _, b := range c.env.Table.Candidates(c.process.App, nil) {
+		end.Newest = max(end.Newest, b.ID)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if end.At.Sub(x.heardAt) > maxRenewalGap {
+		end.At = x.heardAt
+		end.Blocked = true
+	}
+	return x.trace.Crash(end, x.lookup)
+}
+
+// callOf returns the call that opening a session causes, or the zero Call.
+func callOf(s *tunnel.Session) crashes.Call {
+	if s == nil || s.Kind == tunnel.Wake {
+		return crashes.Call{}
+	}
+	if !s.Kind.IsRequest() {
+		return joinCall(s.Room, s.User)
+	}
+	var join wire.JoinBody
+	var head wire.RequestHead
+	_ = join.Decode(s.Join) // a node has encoded both
+	_ = head.Decode(join.Request)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", s.User, head.Method, head.Target, head.Headers.Get("Idempotency-Key")))
+	return crashes.Call{Handler: wire.HandlerRequest, Source: [16]byte(sum[:])}
+}
+
+// joinCall ignores the client, because a user who reloads a page returns as another one.
+func joinCall(id wire.RoomID, user string) crashes.Call {
+	return crashes.Call{Handler: wire.HandlerJoin, Source: room.SenderOf(&tunnel.Session{Room: id, User: user})}
+}

@@ -1,0 +1,47 @@
+package owner
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/crashes"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// crashReports connects this node's byTrace finders to the crashes.Log of every node. Its fields are constant, and it is safe for
+// concurrent use, also under a room's lock.
+type crashReports struct {
+	env  *env.Env
+	deps *Deps
+	log  *crashes.Log // this node's
+}
+
+func (cr *crashReports) caseOf(key room.Key) crashes.Case {
+	return cr.log.Lookup(key.App, key.ID, time.Now())
+}
+
+// publish adds a report to the logs of all nodes, if all of them know such reports.
+func (cr *crashReports) publish(report crashes.Report) {
+	if cr.env.Table.Level() >= placement.CrashesLevel {
+		cr.log.Add(report, time.Now())
+		cr.deps.Remote.AnnounceCrash(report)
+	}
+}
+
+// publishRecord publishes a change that no crash has caused, so it counts at once.
+func (cr *crashReports) publishRecord(app wire.AppID, record crashes.Record) {
+	cr.publish(crashes.Report{Header: crashes.Header{App: app}, Records: []crashes.Record{record}})
+}
+
+// LiftRefusals lets a room's calls reach its backends again, on all nodes. It returns false if none is refused.
+func (cr *crashReports) LiftRefusals(key room.Key) bool {
+	record := cr.caseOf(key).Record
+	if !record.HasFatalCall() || record.Lifted {
+		return false
+	}
+	record.Lifted = true
+	cr.publishRecord(key.App, record)
+	return true
+}
