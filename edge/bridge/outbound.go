@@ -53,10 +53,10 @@ type Outbound struct {
 	done   chan struct{} // closed when the flow has shut down
 
 	// These parts are safe for concurrent use.
-	channels  room.Channels[channel] // those that are open, on a path that is open
-	creates   owner.PendingCreates   // the creates that await the backend's answer
-	waits     announcedWaits         // why the backend's rooms wait, as far as the peer has said
-	isolation *room.Isolator         // the turns of suspect messages
+	channels room.Channels[channel] // those that are open, on a path that is open
+	creates  owner.PendingCreates   // the creates that await the backend's answer
+	waits    announcedWaits         // why the backend's rooms wait, as far as the peer has said
+	isolator *room.Isolator         // the turns of suspect messages
 
 	state             atomic.Int32  // flowOpen, and then for good flowBroken or flowClosed
 	gen               atomic.Uint32 // generation of the backend's latest tunnel to the peer
@@ -102,7 +102,7 @@ func (b *Bridge) Connect(id wire.BackendID) *Outbound {
 func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out := &Outbound{
 		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.NewBatch(b.env, entry.App),
-		opened: make(chan struct{}), done: make(chan struct{}), isolation: room.NewIsolator(),
+		opened: make(chan struct{}), done: make(chan struct{}), isolator: room.NewIsolator(),
 		paths: make(map[wire.RoomID]*path), pendingReleases: make(map[wire.RoomID]wire.Epoch),
 	}
 	defer close(out.opened)

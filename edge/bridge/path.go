@@ -31,7 +31,7 @@ type path struct {
 
 func (p *path) Ready() bool { return !p.out.peerUnreachable.Load() }
 
-func (p *path) Isolation() *room.Isolator { return p.out.isolation }
+func (p *path) Isolator() *room.Isolator { return p.out.isolator }
 
 func (p *path) StreamsBodies() bool { return p.out.level >= placement.UploadsLevel }
 

@@ -181,7 +181,7 @@ type localPath struct{ hosted *HostedRoom }
 
 func (l localPath) Ready() bool              { return l.hosted.tunnel != nil }
 func (l localPath) Stale(room.Row) bool      { return l.hosted.ended.Load() }
-func (l localPath) Isolation() *room.Isolator { return l.hosted.tunnel.byAcks.isolator }
+func (l localPath) Isolator() *room.Isolator { return l.hosted.tunnel.byAcks.isolator }
 func (l localPath) ShuttingDown() bool       { return l.hosted.backend.shuttingDown.Load() }
 func (l localPath) StreamsBodies() bool      { return true }
 func (l localPath) Close()                   { l.hosted.local = false }

@@ -58,7 +58,7 @@ func (s *Session) reopen(previous Row) {
 		return
 	}
 	if moved && !left.stoppedInOrder && !left.live {
-		s.noteCrash(previous)
+		s.byAcks.noteCrash(&r.registry.InFlight, previous, &s.toBackend)
 	}
 	s.applyCrashes()
 	if s.closeReason == nil {
@@ -75,6 +75,24 @@ func (s *Session) reopen(previous Row) {
 	} else {
 		s.open(old)
 		old.Discard()
+	}
+}
+
+// applyCrashes marks the session's suspect messages, and drops one that has been in flight in a third crash.
+func (s *Session) applyCrashes() {
+	r := s.room
+	drop := s.byAcks.markSuspects(&r.registry.InFlight, r.App, &s.Info, &s.toBackend)
+	loss, then := s.toBackend.Drop(drop, s.clientKind())
+	s.applyToBackend(loss)
+	s.applyToBackend(then)
+	if loss.Action != delivery.Gap {
+		return
+	}
+	mayLog := r.env.MayLog("dropped", r.App.String())
+	if mayLog {
+		r.AfterUnlock(func() {
+			r.env.Log.Warn("dropping a message: three backends died while handling it", "app", r.App.String(), "room", r.ID.String())
+		})
 	}
 }
 

@@ -23,10 +23,10 @@ type Isolator struct {
 	// Turn is a semaphore. After sending to it, a message must call Isolation.Begin.
 	Turn chan struct{}
 
-	mu       sync.Mutex
-	spent    time.Duration
-	lastTurn time.Time
-	gaveUp   bool
+	mu       sync.Mutex    // guards the fields below
+	spent    time.Duration // the total time of the turns that have ended since the last rest
+	lastTurn time.Time     // when the last turn began, or zero before the first
+	gaveUp   bool          // spent had reached maxIsolation by then
 }
 
 // NewIsolator returns an Isolator for a tunnel or a flow.
@@ -86,3 +86,40 @@ func (i *Isolation) End() {
 		(*release)()
 	}
 }
+
+// A turnWait is the wait of one suspect message for its turn, across the tries to send it. It belongs to the goroutine that sends
+// the message. A message waits once at each Isolator, so it waits again if its path changes meanwhile.
+type turnWait struct {
+	at       *Isolator // where the message needs a turn before the next try, or nil
+	waitedAt *Isolator // where it last got its turn or timed out, or nil
+}
+
+func (w *turnWait) hasWaitedAt(g *Isolator) bool { return w.waitedAt == g }
+
+func (w *turnWait) isWaiting() bool { return w.at != nil }
+
+func (w *turnWait) begin(g *Isolator) { w.at = g }
+
+// semaphore returns the channel to which the message must send, or nil if it does not wait.
+func (w *turnWait) semaphore() chan<- struct{} {
+	if w.at == nil {
+		return nil
+	}
+	return w.at.Turn
+}
+
+// acquired gives the turn to the message's session. It must follow a send to the semaphore.
+func (w *turnWait) acquired(session *Isolation) {
+	session.Begin(w.at)
+	w.waitedAt = w.at
+}
+
+// timedOut lets a message that waits pass without a turn.
+func (w *turnWait) timedOut() {
+	if w.at != nil {
+		w.waitedAt = w.at
+	}
+}
+
+// end precedes the next try, whatever has ended the wait.
+func (w *turnWait) end() { w.at = nil }

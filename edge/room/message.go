@@ -78,10 +78,9 @@ type SendState struct {
 	Refusal *entrance.Refusal // if not nil, the caller must close the session
 	Space   <-chan struct{}   // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
 
-	wake             <-chan struct{} // the caller's events; nil while the message waits behind a resend
-	timeout          time.Duration   // how long to wait before the next try, or 0 for no limit
-	isolation        *Isolator       // where the message needs a turn before the next try, or nil
-	awaitedIsolation *Isolator       // where the message has already waited, or nil
+	wake    <-chan struct{} // the caller's events; nil while the message waits behind a resend
+	timeout time.Duration   // how long to wait before the next try, or 0 for no limit
+	turn    turnWait        // zero unless the message is suspect
 }
 
 // Down forwards a client's message to the backend. It blocks while the backend is unreachable or slow, which applies
@@ -156,8 +155,8 @@ func (s *Session) missingLease() <-chan struct{} {
 func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 	r := s.room
 	seq := s.toBackend.Next()
-	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.acks() && a.awaitedIsolation != r.path.Isolation() {
-		a.isolation = r.path.Isolation()
+	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.acks() && !a.turn.hasWaitedAt(r.path.Isolator()) {
+		a.turn.begin(r.path.Isolator())
 		a.timeout = r.env.Config.Hold
 		return false
 	}
@@ -218,10 +217,6 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)
 	}
-	var turn chan struct{}
-	if a.isolation != nil {
-		turn = a.isolation.Turn
-	}
 	for {
 		var heartbeat <-chan time.Time
 		if isReader {
@@ -237,21 +232,20 @@ func (s *Session) waitToRetry(a *SendState, isReader bool) (retry bool) {
 				return false
 			}
 			continue
-		case turn <- struct{}{}:
-			s.isolation.Begin(a.isolation)
-			a.awaitedIsolation = a.isolation
+		case a.turn.semaphore() <- struct{}{}:
+			a.turn.acquired(&s.byAcks.turn)
 		case <-timeout:
-			a.awaitedIsolation = cmp.Or(a.isolation, a.awaitedIsolation)
+			a.turn.timedOut()
 		case <-a.Space:
 		case <-a.wake:
 		case <-s.room.env.Done():
 			a.Refusal = Refusal(wire.CodeRestart)
 		}
-		if a.Since.IsZero() && a.isolation == nil { // a hold ends for many clients at once; an isolated message is timed
+		if a.Since.IsZero() && !a.turn.isWaiting() { // a hold ends for many clients at once; an isolated message is timed
 			s.room.env.Slots.Pass()
 		}
 		a.Space = nil
-		a.isolation = nil
+		a.turn.end()
 		a.timeout = 0
 		return true
 	}
@@ -361,7 +355,7 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 		return
 	}
 	if isNew {
-		s.isolation.End()
+		s.byAcks.turn.End()
 	}
 	if !s.usesSDK {
 		s.kept.dropThrough(seq)

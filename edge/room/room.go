@@ -27,7 +27,8 @@
 //   - Of the [Registry]: [Waiters] (demand.go) knows what waits for a backend, [Versions] (version.go) which version it waits
 //     for, newRoomLimits (new_rooms.go) who may add a room, and lingeringRooms (linger.go) which rooms await another request.
 //   - Of a tunnel or flow: [Stalls] and [Channels].
-//   - crashes.go, crash_log.go and isolation.go find what crashes backends.
+//   - Of the search for what crashes backends: a session's byAcks and the node's [InFlightLog] (by_acks.go) find a message, which an
+//     [Isolator] (isolation.go) sends alone. crash_log.go connects the node to package crashes, which finds a room.
 //
 // # Locking
 //
@@ -93,9 +94,9 @@ type Path interface {
 	Open(e Endpoint, previous Channel) Channel
 	// StreamsBodies reports whether the owner node knows wire.RequestStreamed.
 	StreamsBodies() bool
-	// Isolation returns what serializes the resending of messages that may have crashed a previous backend.
+	// Isolator returns what serializes the resending of messages that may have crashed a previous backend.
 	// The path must be ready.
-	Isolation() *Isolator
+	Isolator() *Isolator
 	// ShuttingDown reports whether the backend has announced a graceful shutdown.
 	ShuttingDown() bool
 	// WaitReason returns why the backend handles no messages, if the path knows.

@@ -28,13 +28,12 @@ type Session struct {
 	held         bool     // Registry.OnHold has reported that the session waits, and not yet that the wait has ended
 	roundTrip    uint32   // the client's round trip in microseconds, which each backend learns; 0 until it is measured
 	next         *Session // the same user's next older session in Room.users, or nil
-	unreported   []crash  // the crashes that are missing from Registry.InFlight, oldest first
 
 	// The room's lock guards these state machines, except for their lock-free methods.
 	toBackend delivery.ToBackend // the client's messages
 	toClient  delivery.ToClient  // the backend's messages
 
-	isolation Isolation // the turn of a suspect message; safe for concurrent use
+	byAcks byAcks // finds a message that crashes backends which cannot be traced; zero until one has crashed
 
 	// Only the goroutine that reads from the client uses these fields.
 	unflushed    Flusher   // the connection that the next Flush must write to, or nil

@@ -5,7 +5,7 @@ var pauseMutants = []mutant{
 	{"a grace period counts from the last tunnel's end", "edge/owner/graces.go", "b.endedTunnels.Load() == ended", "b.endedTunnels.Load() >= ended", "edge", "EarlierGracePeriod"},
 	{"a silent backend waits for a replacement", "edge/owner/graces.go", "g.replacements.await(ctx, b, gen)", "", "edge", "ThroughAPause"},
 	{"a replacement must respond", "edge/owner/silence.go", "r.responds(ctx, other.ID)", "other.ID != 0", "edge", "CannotRunThem"},
-	{"a backend that returns has not crashed", "edge/room/crashes.go", "l.env.LiveBackend(c.backend); live", "l.env.LiveBackend(c.backend); live && false", "edge", "IsNoCrash"},
+	{"a backend that returns has not crashed", "edge/room/by_acks.go", "l.env.LiveBackend(c.backend); live", "l.env.LiveBackend(c.backend); live && false", "edge", "IsNoCrash"},
 	{"all nodes count a message's crashes", "edge/owner/by_acks.go", "x.deps.Remote.AnnounceInFlight(c.process.App, c.Backend, report)", "", "edge", "StopsThreeAtMost"},
 	{"a closed session's messages stay in flight", "edge/owner/hosted_session.go", "h.tunnel.byAcks.noteDeparture(s.inFlight())", "", "edge", "StopsThreeAtMost"},
 	{"the owner node isolates the messages of all nodes", "edge/owner/message.go", "s.toBackend.Offer(seq) != delivery.Isolate", "s.toBackend.Offer(seq) != delivery.None", "edge", "StopsThreeAtMost"},

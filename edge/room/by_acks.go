@@ -23,6 +23,9 @@ import (
 //
 // When a tunnel ends, its owner node reports the unacknowledged messages to all nodes. So the count follows a client to any
 // node. A report counts only once its backend is gone: a backend that returns with its rooms has not crashed.
+//
+// So the search has three parts. The owner node's byAcks reports a tunnel's end, the InFlightLog of each node keeps the reports, and
+// each session's byAcks applies them on the client's node. isolation.go has the turns.
 
 const (
 	crashTTL = 10 * time.Minute
@@ -48,6 +51,7 @@ type InFlight struct {
 	First, Last uint64
 }
 
+// A crash is the end of a backend that had messages of a client in flight.
 type crash struct {
 	InFlight
 	backend wire.BackendID
@@ -62,10 +66,10 @@ func withCrash(crashes []crash, c crash) []crash {
 
 // InFlightLog has the reports of all owner nodes. It is safe for concurrent use.
 type InFlightLog struct {
-	env *env.Env
+	env *env.Env // never changes after init
 
-	mu       sync.Mutex // makes Add atomic
-	crashes  env.Expiring[appSender, []crash]
+	mu       sync.Mutex                         // makes Add atomic
+	crashes  env.Expiring[appSender, []crash]   // at most one for each epoch, oldest first
 	reported env.Expiring[wire.BackendID, bool] // false if a part of the report did not fit
 }
 
@@ -94,7 +98,9 @@ func (l *InFlightLog) Add(app wire.AppID, backend wire.BackendID, report []InFli
 	complete = complete || !known
 	for _, f := range report {
 		key := appSender{app, f.Sender}
-		complete = l.crashes.Add(key, withCrash(l.crashes.Take(key), crash{f, backend}), crashTTL) && complete
+		earlier := l.crashes.Take(key)
+		fits := l.crashes.Add(key, withCrash(earlier, crash{f, backend}), crashTTL)
+		complete = complete && fits
 	}
 	l.reported.Take(backend)
 	l.reported.Add(backend, complete, crashTTL)
@@ -136,30 +142,28 @@ func (l *InFlightLog) judge(app wire.AppID, s *tunnel.Session, unreported []cras
 	return lastSuspect, drop
 }
 
-// noteCrash records the end of the backend in previous, unless its owner node has reported it. That node may have died too, or
-// may run an older version.
-func (s *Session) noteCrash(previous Row) {
-	wasShared := s.isolation.shared.Swap(false)
-	if first, count := s.toBackend.InFlight(); count > 0 && !wasShared && !s.room.registry.InFlight.hasReport(previous.Backend) {
-		s.unreported = withCrash(s.unreported, crash{InFlight{Epoch: previous.Epoch, First: first, Last: s.toBackend.Next() - 1}, previous.Backend})
-	}
+// byAcks is one session's state in this search, on its client's node.
+type byAcks struct {
+	unreported []crash   // the crashes that are missing from the InFlightLog, oldest first; guarded by the room's lock
+	turn       Isolation // has the Isolator of the session's path while a suspect message is in flight; needs no lock
 }
 
-// applyCrashes marks the session's suspect messages, and drops one that has been in flight in a third crash.
-func (s *Session) applyCrashes() {
-	r := s.room
-	lastSuspect, drop := r.registry.InFlight.judge(r.App, &s.Info, s.unreported)
-	s.toBackend.Suspect(lastSuspect)
-	loss, then := s.toBackend.Drop(drop, s.clientKind())
-	s.applyToBackend(loss)
-	s.applyToBackend(then)
-	if loss.Action != delivery.Gap {
+// noteCrash records the end of the backend in previous, unless its owner node has reported it. That node may have died too, or
+// may run an older version. A crash proves nothing against a suspect message that has passed beside others.
+func (x *byAcks) noteCrash(log *InFlightLog, previous Row, messages *delivery.ToBackend) {
+	wasShared := x.turn.shared.Swap(false)
+	first, count := messages.InFlight()
+	if count == 0 || wasShared || log.hasReport(previous.Backend) {
 		return
 	}
-	mayLog := r.env.MayLog("dropped", r.App.String())
-	if mayLog {
-		r.AfterUnlock(func() {
-			r.env.Log.Warn("dropping a message: three backends died while handling it", "app", r.App.String(), "room", r.ID.String())
-		})
-	}
+	inFlight := InFlight{Epoch: previous.Epoch, First: first, Last: messages.Next() - 1}
+	x.unreported = withCrash(x.unreported, crash{inFlight, previous.Backend})
+}
+
+// markSuspects marks the session's suspect messages. It returns the last one that has been in flight in a third crash, which the
+// caller must drop, or 0.
+func (x *byAcks) markSuspects(log *InFlightLog, app wire.AppID, info *tunnel.Session, messages *delivery.ToBackend) (drop uint64) {
+	lastSuspect, drop := log.judge(app, info, x.unreported)
+	messages.Suspect(lastSuspect)
+	return drop
 }
