@@ -41,3 +41,44 @@ func TestEachLimitOfNewRoomsAllowsItsBurst(t *testing.T) {
 		}
 	}
 }
+
+// hundredRooms is a limit of 100 rooms, of which the last 10 are spare.
+type hundredRooms struct {
+	left    int
+	counted bool
+}
+
+func (h hundredRooms) RoomsLeft(wire.AppID, wire.RoomID) (int, int, bool) {
+	return h.left, 100, h.counted
+}
+
+func TestUserGetsFewerSpareRoomsThanAreLeft(t *testing.T) {
+	spare := spareRooms{taken: make(map[wire.AppID]*ratelimit.Tally)}
+	for _, step := range []struct {
+		name  string
+		user  string
+		table hundredRooms
+		want  int // of 20 joins
+	}{
+		{"before the last tenth", "ann", hundredRooms{left: 11}, 20},
+		{"in the last tenth", "ann", hundredRooms{left: 5}, 5},
+		{"with her share taken", "ann", hundredRooms{left: 5}, 0},
+		{"another user", "bob", hundredRooms{left: 3}, 3},
+		{"a room that counts already", "ann", hundredRooms{left: 3, counted: true}, 20},
+		{"at the limit, where the leader refuses", "ann", hundredRooms{}, 20},
+		{"below the tenth again", "bob", hundredRooms{left: 11}, 20},
+		{"with her share forgotten", "ann", hundredRooms{left: 5}, 5},
+	} {
+		spare.table = step.table
+		got := 0
+		for range 20 {
+			allowed := spare.take(Key{}, ratelimit.AppConsumer(wire.AppID{}, true).AsUser(step.user))
+			if allowed {
+				got++
+			}
+		}
+		if got != step.want {
+			t.Errorf("%s: %d joins have passed, want %d", step.name, got, step.want)
+		}
+	}
+}
