@@ -5,6 +5,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -12,7 +13,7 @@ import (
 // budget.
 func TestLegacyLeaveDropsTheJoinBody(t *testing.T) {
 	e := new(env.Env)
-	o := owner.New(e, nil)
+	o := owner.New(e, new(room.Registry))
 	o.Legacy = New(e, nil, &o.Leaves, nil)
 	o.Legacy.Leave(owner.Process{}, &tunnel.Session{Room: 7, User: "ann", Join: make([]byte, 1024)}, owner.TunnelID{})
 	var sent []tunnel.Session
