@@ -180,7 +180,7 @@ func (a *roomAlarm) countCrashes(crashes uint8) {
 	}
 	a.mu.Unlock()
 	if isStored {
-		a.stored.Changed()
+		a.stored.Changed(commit.Plain)
 		a.stored.SaveWithRetries()
 		a.logFailure(crashed, crashes, errCrashed)
 	}
@@ -225,7 +225,7 @@ func (a *roomAlarm) freeze() {
 	defer a.mu.Unlock()
 	a.frozen = true
 	if st := a.stored; st != nil && (a.current != st.CheckpointAlarm() || a.room.isDeleting()) {
-		st.Changed()
+		st.Changed(commit.Plain)
 	}
 }
 
@@ -287,7 +287,7 @@ func (a *roomAlarm) update() {
 	}
 	a.mu.Unlock()
 	if changed {
-		st.Changed()
+		st.Changed(commit.Plain)
 	}
 	if due || first {
 		a.stored.Hurry()
@@ -335,7 +335,7 @@ func (a *roomAlarm) run() {
 	}
 	err := a.room.callAlarm(AlarmInfo{Retries: int(alarm.Retries)})
 	if err == nil {
-		st.RequireWrite() // the handler may have set the same time again
+		st.Changed(commit.MustWrite) // the handler may have set the same time again
 		a.ranAt = st.LastChange()
 		if a.room.isDeleting() {
 			return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -76,9 +77,9 @@ func (fl *failures) catch(name string, handler func()) (p *caughtPanic) {
 		}
 		fl.room.trace.end()
 		if name == handlerEvery || name == handlerSave { // ticks and their commits would never let a room become idle
-			fl.room.commits.Changed()
+			fl.room.commits.Changed(commit.Plain)
 		} else {
-			fl.room.commits.Used()
+			fl.room.commits.Changed(commit.Use)
 		}
 	}()
 	handler()

@@ -146,11 +146,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		r.callGone()
 		return errLeft
 	}
-	firstCommit := r.commits.Save
-	if loading && !r.deleting.Load() { // only a creator waits for the first commit
-		firstCommit = r.commits.Start
-	}
-	if err := firstCommit(); err != nil {
+	if err := r.commitFirst(loading); err != nil {
 		r.callGone()
 		return r.failStart(err)
 	}
@@ -191,6 +187,17 @@ func (r *Room) restore(loading bool) error {
 	r.name = cmp.Or(state.Name, r.name)
 	r.alarm.restore(state.Alarm)
 	return nil
+}
+
+// commitFirst makes a room's first commit, if the backend has a store.
+func (r *Room) commitFirst(loading bool) error {
+	if r.stored == nil {
+		return nil
+	}
+	if loading && !r.deleting.Load() { // only a creator waits for the first commit
+		return r.stored.Start()
+	}
+	return r.stored.Save()
 }
 
 // failStart logs an error of the store, and returns the error for the room's clients.
@@ -274,7 +281,7 @@ func (r *Room) handleMove(att *attachment) {
 // saveForMove commits a stored room. Without a store it only calls Handlers.Save, which then stores the content itself.
 func (r *Room) saveForMove() (err error) {
 	if r.stored != nil {
-		return r.commits.Save()
+		return r.stored.Save()
 	}
 	if r.b.handlers.Save != nil {
 		_, err = r.callSave()

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -29,7 +30,7 @@ func (s *Session) HadGap() bool { return s.presence.hadGap.Load() }
 func (s *Session) setConnected(connected bool) bool {
 	changed := s.presence.connected.Swap(connected) != connected
 	if changed && s.room.rejoins.enabled { // the commits list the connected players
-		s.room.commits.Changed()
+		s.room.commits.Changed(commit.Plain)
 	}
 	return changed
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"runtime/debug"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -170,14 +171,14 @@ func (q *request) handleOnce() bool {
 		return true
 	case anonymous && !failed && w.status == 0: // a detached handler decides
 		q.admits = true
-		r.commits.KeepEvenIfUnwanted()
+		r.commits.Changed(commit.EvenIfUnwanted)
 	case !anonymous || !failed:
 		r.expiry.admit()
 	}
 	if keyed {
 		q.remember(entry)
 	} else if !q.readOnly && w.status != 0 && w.status < http.StatusBadRequest {
-		r.commits.RequireWrite() // only a commit shows that no later backend has changed the room
+		r.commits.Changed(commit.MustWrite) // only a commit shows that no later backend has changed the room
 	}
 	return true
 }

@@ -208,7 +208,7 @@ func (rs *roomRequests) respondAfterCommit(q *request) {
 func (rs *roomRequests) commitDetached(done chan<- error) {
 	r := rs.room
 	if r.stored.HasUnsavedDo() || r.deleting.Load() {
-		r.commits.RequireWrite()
+		r.commits.Changed(commit.MustWrite)
 	}
 	r.commits.Hurry()
 	r.commits.After(func(saved bool) {

@@ -101,7 +101,7 @@ func (u *unsavableSearch) watches(e *event, acceptedAt time.Time) bool {
 // watch handles an event between two checkpoints.
 func (u *unsavableSearch) watch(e *event, payload []byte) {
 	u.timeInbox()
-	u.stored.Changed() // an earlier checkpoint would not show that Save works now
+	u.stored.Changed(commit.Plain) // an earlier checkpoint would not show that Save works now
 	before := u.stored.TryCheckpoint()
 	if before != nil {
 		u.cause = new(*e)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -177,7 +178,7 @@ func (r *Room) handleDo(f func()) error {
 	if !active {
 		return ErrGone
 	}
-	r.commits.BeginDo()
+	r.commits.Changed(commit.Do)
 	err := r.failures.call("Do", nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
 		r.releaseAfterPanic(wire.HandlerDo)

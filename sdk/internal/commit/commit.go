@@ -23,76 +23,87 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Commits is what a room calls whether or not it has a store. What exists only with a store, such as alarms and keyed requests, uses
-// the further methods of [Committer].
+// Commits is what a room calls whether or not it has a store. Its own four methods are enough to keep every acknowledgement and
+// response behind its commit, and each embedded group says what it adds. What exists only with a store, such as opening, alarms and
+// keyed requests, uses the further methods of [Committer].
 type Commits interface {
-	Changes
-	Messages
-
+	// Changed records that the room may differ from its last checkpoint.
+	Changed(kind Change)
 	// After calls finish when the changes so far are committed, or when they never will be. finish may run on the commit's goroutine.
 	After(finish func(saved bool))
-	// Hurry lets the next commit start as soon as none is in flight.
-	Hurry()
-	// Ticked records how late a tick has started. A room whose ticks are late commits less often.
-	Ticked(late time.Duration)
 	// Advance takes the result of a finished commit, and starts or schedules the next. It blocks only in an abandoned room.
 	Advance()
-	// AdvanceWithoutLease is like Advance, but calls Content.Save only if something waits. The result is signaled when the worker
-	// should call again.
-	AdvanceWithoutLease() <-chan struct{}
-	// Pause blocks the room while it is too far ahead of its commits for its next event. It reports whether it has waited.
-	Pause(now time.Time, next Message) (waited bool)
-
-	// Start begins to commit the room as it is now. No commit may be in flight.
-	Start() error
-	// Save blocks the room for one attempt to commit its changes or its deletion.
-	Save() error
-	// SaveWithRetries blocks the room until its changes are committed, or until the room must end.
-	SaveWithRetries()
-	// DelayRelease backs off if the room has failed on several backends without a commit. Its next backend gets the same messages,
-	// and would fail at once.
-	DelayRelease()
 	// Close is the last call, for a room that is gone. Whatever still waits afterwards fails.
 	Close(how Ending)
+
+	Duplicates
+	Pacing
+	Leaving
+	Progress
 }
 
-// Changes records what happens to a room's content.
-type Changes interface {
-	// Changed records that the room may differ from its last checkpoint.
-	Changed()
-	// Used is like Changed, for a handler that keeps the room from being idle.
-	Used()
-	// BeginDo is like Changed, for a function of sdk.Room.Do that is about to run.
-	BeginDo()
-	// RequireWrite makes the next commit write even the same content.
-	RequireWrite()
-	// KeepEvenIfUnwanted makes the next commit write a room that has admitted no one.
-	KeepEvenIfUnwanted()
-	// Abandon drops the changes since the last checkpoint, and all later ones.
-	Abandon()
+// Change says what a change means for its commit.
+type Change uint8
 
-	// Uncommitted reports whether the store may lack a change.
-	Uncommitted() bool
-	// Abandoned reports whether the room's content must never be saved again.
-	Abandoned() bool
-	// Saved returns the content of the last commit, or nil if the store has none. The caller must not modify it.
-	Saved() []byte
-}
+const (
+	Plain          Change = iota // the store needs it only if the checkpoint differs
+	Use                          // like Plain, and its write keeps the room from being idle
+	Do                           // like Plain, for a function of sdk.Room.Do that is about to run
+	MustWrite                    // the next commit writes even the same content
+	EvenIfUnwanted               // the next commit writes even a room that has admitted no one
+)
 
-// Messages records the messages of a room's clients. seq is 0 for an unreliable message.
-type Messages interface {
+// Duplicates keeps a message from running twice, because its client resends it to the room's next backend. seq is 0 for an
+// unreliable message.
+type Duplicates interface {
 	// Admit records a message for the next commit, and reports whether its handler should run.
 	Admit(client ClientKey, seq uint64) bool
 	// RecordFailure makes the next backend skip a message when it repeats the uncommitted ones.
 	RecordFailure(client ClientKey, seq uint64)
 	// HasFailed reports whether a backend has called RecordFailure for a message.
 	HasFailed(client ClientKey, seq uint64) bool
+}
+
+// Pacing keeps the room and its commits in step. Without it, a commit would start a second after a change whoever waits for it, and
+// the room could run ahead of its store without a limit.
+type Pacing interface {
+	// Hurry lets the next commit start as soon as none is in flight.
+	Hurry()
 	// Received records a reliable message, whose acknowledgement waits for a commit.
 	Received(client ClientKey, size int)
 	// ExpectAck records that a client waits for the acknowledgement of its messages.
 	ExpectAck(client ClientKey)
 	// Left records the end of a session. Nobody would resend its messages after a crash.
 	Left(client ClientKey)
+	// Ticked records how late a tick has started. A room whose ticks are late commits less often.
+	Ticked(late time.Duration)
+
+	// Pause blocks the room while it is too far ahead of its commits for its next event. It reports whether it has waited.
+	Pause(now time.Time, next Message) (waited bool)
+	// AdvanceWithoutLease is like Advance, but calls Content.Save only if something waits. The result is signaled when the worker
+	// should call again.
+	AdvanceWithoutLease() <-chan struct{}
+}
+
+// Leaving decides what the room's next backend finds. It precedes Close, because the node may place the room again before that.
+type Leaving interface {
+	// Abandon drops the changes since the last checkpoint, and all later ones.
+	Abandon()
+	// SaveWithRetries blocks the room until its changes are committed, or until the room must end.
+	SaveWithRetries()
+	// DelayRelease backs off if the room has failed on several backends without a commit. Its next backend gets the same messages,
+	// and would fail at once.
+	DelayRelease()
+}
+
+// Progress tells how far the commits have got, and changes nothing.
+type Progress interface {
+	// Uncommitted reports whether the store may lack a change.
+	Uncommitted() bool
+	// Abandoned reports whether the room's content must never be saved again.
+	Abandoned() bool
+	// Saved returns the content of the last commit, or nil if the store has none. The caller must not modify it.
+	Saved() []byte
 }
 
 // ClientKey identifies a client. Client IDs are not secret, so the key includes the user. Otherwise one user could take over
@@ -177,32 +188,27 @@ type Content interface {
 // NoStore is the Commits of a backend without a store. It admits every message, and nothing waits.
 type NoStore struct{}
 
+func (NoStore) Changed(Change)                {}
 func (NoStore) After(finish func(saved bool)) { finish(true) }
-func (NoStore) Admit(ClientKey, uint64) bool  { return true }
+func (NoStore) Advance()                      {}
+func (NoStore) Close(Ending)                  {}
 
-func (NoStore) Changed()            {}
-func (NoStore) Used()               {}
-func (NoStore) BeginDo()            {}
-func (NoStore) RequireWrite()       {}
-func (NoStore) KeepEvenIfUnwanted() {}
-func (NoStore) Abandon()            {}
-func (NoStore) Uncommitted() bool   { return false }
-func (NoStore) Abandoned() bool     { return false }
-func (NoStore) Saved() []byte       { return nil }
-
+func (NoStore) Admit(ClientKey, uint64) bool     { return true }
 func (NoStore) RecordFailure(ClientKey, uint64)  {}
 func (NoStore) HasFailed(ClientKey, uint64) bool { return false }
-func (NoStore) Received(ClientKey, int)          {}
-func (NoStore) ExpectAck(ClientKey)              {}
-func (NoStore) Left(ClientKey)                   {}
 
 func (NoStore) Hurry()                               {}
+func (NoStore) Received(ClientKey, int)              {}
+func (NoStore) ExpectAck(ClientKey)                  {}
+func (NoStore) Left(ClientKey)                       {}
 func (NoStore) Ticked(time.Duration)                 {}
-func (NoStore) Advance()                             {}
-func (NoStore) AdvanceWithoutLease() <-chan struct{} { return nil }
 func (NoStore) Pause(time.Time, Message) bool        { return false }
-func (NoStore) Start() error                         { return nil }
-func (NoStore) Save() error                          { return nil }
-func (NoStore) SaveWithRetries()                     {}
-func (NoStore) DelayRelease()                        {}
-func (NoStore) Close(Ending)                         {}
+func (NoStore) AdvanceWithoutLease() <-chan struct{} { return nil }
+
+func (NoStore) Abandon()         {}
+func (NoStore) SaveWithRetries() {}
+func (NoStore) DelayRelease()    {}
+
+func (NoStore) Uncommitted() bool { return false }
+func (NoStore) Abandoned() bool   { return false }
+func (NoStore) Saved() []byte     { return nil }

@@ -253,6 +253,7 @@ func (c *Committer) startIfDue() {
 	}
 }
 
+// Start begins to commit the room as it is now. No commit may be in flight.
 func (c *Committer) Start() error {
 	c.schedule.started(lease.Now())
 	if err := c.TakeCheckpoint(); err != nil {
@@ -468,6 +469,7 @@ func (c *Committer) pauseWhile(why Wait, isAhead func() bool) bool {
 	return true
 }
 
+// Save blocks the room for one attempt to commit its changes or its deletion.
 func (c *Committer) Save() error {
 	c.handleFailure(c.AwaitFlight())
 	switch {

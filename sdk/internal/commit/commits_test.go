@@ -122,7 +122,7 @@ func TestEffectsOfACommitKeepTheirOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := openFakeRoom(t)
-				f.Changed()
+				f.Changed(Plain)
 				f.After(func(saved bool) { f.record(fmt.Sprint("saved ", saved)) })
 				c.prepare(f)
 				c.finish(f)

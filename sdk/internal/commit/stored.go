@@ -22,8 +22,8 @@ type storedRoom struct {
 	changes    uint64 // the last one
 	saved      uint64 // the last one that is committed
 	requiredAt uint64 // the last one that needs a write even if the content is the same
-	doAt       uint64 // the last call of BeginDo
-	usedAt     uint64 // the last call of Used
+	doAt       uint64 // the last one of kind Do
+	usedAt     uint64 // the last one of kind Use
 
 	latest        checkpoint  // the newest one; at first, what the store had
 	checkpointDue bool        // a handler that fails must not undo the changes so far
@@ -36,10 +36,10 @@ type storedRoom struct {
 	abandoned     bool // a handler has failed or the room was fenced, so the content must never be saved again
 	amended       bool // latest records the failure of a handler
 
-	// WrittenAt is the time of the last write that included a call of Used, or zero.
+	// WrittenAt is the time of the last write that included a change of kind Use, or zero.
 	WrittenAt time.Time
 
-	unsavedDo atomic.Bool // BeginDo was called since the last write; any goroutine may read it
+	unsavedDo atomic.Bool // a change of kind Do has followed the last write; any goroutine may read it
 }
 
 // checkpoint is a copy of a stored room between two handlers. If a later handler fails, the room goes back to here.
@@ -58,26 +58,23 @@ func (st *storedRoom) restore(state store.State) {
 	st.handled.restore(state.Handled)
 }
 
-func (st *storedRoom) Uncommitted() bool   { return st.changes > st.saved }
-func (st *storedRoom) Abandoned() bool     { return st.abandoned }
-func (st *storedRoom) Saved() []byte       { return st.committed.Content }
-func (st *storedRoom) KeepEvenIfUnwanted() { st.keepsUnwanted = true }
-func (st *storedRoom) Changed()            { st.changes++ }
+func (st *storedRoom) Uncommitted() bool { return st.changes > st.saved }
+func (st *storedRoom) Abandoned() bool   { return st.abandoned }
+func (st *storedRoom) Saved() []byte     { return st.committed.Content }
 
-func (st *storedRoom) Used() {
+func (st *storedRoom) Changed(kind Change) {
 	st.changes++
-	st.usedAt = st.changes
-}
-
-func (st *storedRoom) RequireWrite() {
-	st.changes++
-	st.requiredAt = st.changes
-}
-
-func (st *storedRoom) BeginDo() {
-	st.changes++
-	st.doAt = st.changes
-	st.unsavedDo.Store(true)
+	switch kind {
+	case Use:
+		st.usedAt = st.changes
+	case Do:
+		st.doAt = st.changes
+		st.unsavedDo.Store(true)
+	case MustWrite:
+		st.requiredAt = st.changes
+	case EvenIfUnwanted:
+		st.keepsUnwanted = true
+	}
 }
 
 func (st *storedRoom) Abandon() {
@@ -91,7 +88,7 @@ func (st *storedRoom) LastChange() uint64 { return st.changes }
 // IsCommitted reports whether the store has a change.
 func (st *storedRoom) IsCommitted(change uint64) bool { return change <= st.saved }
 
-// HasUnsavedDo reports whether BeginDo was called since the last write. Any goroutine may call it.
+// HasUnsavedDo reports whether a change of kind Do has followed the last write. Any goroutine may call it.
 func (st *storedRoom) HasUnsavedDo() bool { return st.unsavedDo.Load() }
 
 // CheckpointDue reports whether the next handler must follow a checkpoint, because its failure must not undo the changes so far.
@@ -170,7 +167,7 @@ func (st *storedRoom) Admit(client ClientKey, seq uint64) bool {
 		return false
 	}
 	st.handled.add(client, seq)
-	st.RequireWrite()
+	st.Changed(MustWrite)
 	failed := st.HasFailed(client, seq)
 	st.checkpointDue = st.checkpointDue || failed // otherwise further panics could push the message out of the list, and repeat forever
 	return !failed
@@ -202,7 +199,7 @@ func (st *storedRoom) RecordAlarmFailure(next store.Alarm) { st.amend().Alarm = 
 
 // amend returns the state that an abandoned room leaves to its next backend, for a change.
 func (st *storedRoom) amend() *store.State {
-	st.RequireWrite()
+	st.Changed(MustWrite)
 	st.amended = true
 	return &st.latest.state
 }
@@ -214,11 +211,11 @@ func (st *storedRoom) FindKey(key [16]byte) *store.Request { return st.keyed.fin
 func (st *storedRoom) AddKey(entry store.Request) {
 	st.keyed.added = append(st.keyed.added, entry)
 	st.checkpointDue = true
-	st.RequireWrite()
+	st.Changed(MustWrite)
 }
 
 // RemoveKey makes the next commit drop a committed key.
 func (st *storedRoom) RemoveKey(key [16]byte) {
 	st.keyed.remove(key)
-	st.RequireWrite()
+	st.Changed(MustWrite)
 }
