@@ -17,14 +17,15 @@ import (
 // on old in the meantime. It returns the first new tunnel after closing old, or nil if old has ended without a replacement.
 func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *backoff) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
-	seeker := newSeeker(c, old)
+	seeker := &seeker{old: old, cfg: c.cfg, nodes: &c.nodes, region: &c.region, backoff: &c.homeBackoff}
+	seeker.start()
 	defer seeker.stop()
 	for {
 		select {
 		case <-old.tun.Done():
 			return nil
 		case <-seeker.timer.C:
-			next, keepOld := seeker.round(ctx, retry)
+			next, keepOld := c.tryNearer(ctx, old, seeker, retry)
 			if keepOld {
 				continue
 			}
@@ -50,6 +51,30 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 			}
 		}
 	}
+}
+
+// tryNearer lets the seeker make a round, and registers at the node that it finds. Unless keepOld is true, the old tunnel must end.
+func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, retry *backoff) (next *registered, keepOld bool) {
+	node, found := s.round(ctx)
+	if !found {
+		return nil, true
+	}
+	tryCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
+	defer cancel()
+	old.prepareReplacement(retry.timeout / 3)
+	next, err := c.registerAt(tryCtx, node.Result, node.roundTrip, retry)
+	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
+		s.moved = err == nil
+		return next, next == nil
+	}
+	wait := s.moveFailed()
+	keepOld = hadNoEffect(err) || isPermanentRejection(err)
+	if keepOld {
+		old.cancelReplacement()
+	}
+	err = c.refusedBy(node.Result, err)
+	c.cfg.Log.Warn("cannot move to the nearer node "+addrOf(node.Result).String(), "err", err, "retry_after", wait.Round(time.Second))
+	return nil, keepOld
 }
 
 // tryReplacement registers at addr, after a probe if asked to. keepOld is true if the registration certainly had no effect.

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
-// This file moves a backend to the nearest node. sdk/js/backend/seeker.js has the same rules.
+// This file finds the nearest node for a backend. sdk/js/backend/seeker.js has the same rules.
 
 const (
 	// probeDelay lets the end of a handshake pass. A probe right behind it would wait for the node's work, or for a proxy's delayed ACK.
@@ -46,12 +46,16 @@ type probed struct {
 	roundTrip time.Duration
 }
 
-// seeker looks for a nearer node during one tunnel's life, and moves the backend there. connector.awaitReplacement owns it.
+// seeker looks for a nearer node during one tunnel's life. connector.awaitReplacement owns it, and makes the move.
 type seeker struct {
-	c     *connector  // opens the next tunnel; never changes
-	old   *attachment // never changes
-	timer *time.Timer // for the next round; it stays stopped once the backend is at a near node
+	// These never change. All but old outlive the tunnel.
+	old     *attachment
+	cfg     *BackendConfig
+	nodes   *dial.Nodes[net.Conn]
+	region  *backendRegion
+	backoff *homing.Backoff
 
+	timer       *time.Timer             // for the next round; it stays stopped once the backend is at a near node
 	survey      homing.Survey[nodeAddr] // the probes since the last failed move
 	wait        time.Duration           // for which a node must have been ready
 	lists       int                     // how many lists of nodes the backend had learned at the last round
@@ -60,66 +64,61 @@ type seeker struct {
 	postponed   loglimit.Limiter        // for the warning that requests prevent a move
 }
 
-func newSeeker(c *connector, old *attachment) *seeker {
-	return &seeker{
-		c: c, old: old, timer: time.NewTimer(homing.FirstDelay()), wait: c.homeBackoff.Wait(),
-		postponed: loglimit.Limiter{Interval: postponedLogInterval},
-	}
+// start plans the first round.
+func (s *seeker) start() {
+	s.timer = time.NewTimer(homing.FirstDelay())
+	s.wait = s.backoff.Wait()
+	s.postponed.Interval = postponedLogInterval
 }
 
 // stop must be called when the tunnel has ended.
 func (s *seeker) stop() {
 	s.timer.Stop()
-	s.c.region.release(s.old.tun)
+	s.region.release(s.old.tun)
 	if s.moved {
-		s.c.homeBackoff.Returned(time.Now())
+		s.backoff.Returned(time.Now())
 	} else {
-		s.c.homeBackoff.Lost(time.Now())
+		s.backoff.Lost(time.Now())
 	}
 }
 
-// round probes the nodes that are due, and moves the backend if one qualifies. Unless keepOld is true, the old tunnel must end.
-func (s *seeker) round(ctx context.Context, retry *backoff) (next *registered, keepOld bool) {
+// round probes the nodes that are due. It returns a connection to one that qualifies, and has then paused the tunnel's requests.
+func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	if s.old.tun.LeastRTT() == 0 {
 		s.timer.Reset(homing.Interval)
-		return nil, true
+		return node, false
 	}
 	addrs, limit := s.candidates()
 	if limit == 0 {
-		return nil, true
+		return node, false
 	}
 	s.timer.Reset(homing.Interval)
 	s.hadRequests = s.old.sawRequests.Swap(false)
-	node, ok := s.find(ctx, addrs, limit)
-	if !ok {
-		return nil, true
-	}
-	return s.move(ctx, node, retry)
+	return s.find(ctx, addrs, limit)
 }
 
 // candidates returns the nodes to consider, and the round trip that they must beat. That is 0 if the backend has nothing to gain.
 func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
-	c := s.c
 	own := s.old.tun.LeastRTT()
-	if homing.Nearer(own, c.region.distance()) { // only another registration gives the backend this node's region
-		return []nodeAddr{s.old.addr}, c.region.distance()
+	if homing.Nearer(own, s.region.distance()) { // only another registration gives the backend this node's region
+		return []nodeAddr{s.old.addr}, s.region.distance()
 	}
-	if c.cfg.StayAtNode || own <= homing.Near {
+	if s.cfg.StayAtNode || own <= homing.Near {
 		return nil, 0
 	}
-	origin, learned, lists := c.nodes.Learned()
+	origin, learned, lists := s.nodes.Learned()
 	if lists != s.lists {
 		s.lists = lists
 		s.survey.Changed()
 	}
-	for _, configured := range c.cfg.Addrs {
+	for _, configured := range s.cfg.Addrs {
 		// The current address may be a load balancer's, and lead to a nearer node by now.
 		if addr := (nodeAddr{origin: configured}); addr != s.old.addr || !slices.Contains(learned, s.old.remote) {
 			addrs = append(addrs, addr)
 		}
 	}
 	for _, at := range learned {
-		if at != s.old.remote && !slices.Contains(c.cfg.Addrs, at.String()) {
+		if at != s.old.remote && !slices.Contains(s.cfg.Addrs, at.String()) {
 			addrs = append(addrs, nodeAddr{origin, at})
 		}
 	}
@@ -139,7 +138,7 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 	if node.Err != nil {
 		return node, false
 	}
-	_, learned, _ := s.c.nodes.Learned()
+	_, learned, _ := s.nodes.Learned()
 	isSameNode := slices.Contains(learned, node.Remote) // any other address may be a load balancer's
 	if !isSameNode && !homing.Nearer(node.roundTrip, limit) {
 		node.Discard()
@@ -151,7 +150,7 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 		return node, false
 	}
 	node.roundTrip = min(node.roundTrip, leastRoundTrip)
-	s.c.cfg.Log.Info("moving to the nearer node "+addr.String(), "round_trip", node.roundTrip.Round(time.Millisecond),
+	s.cfg.Log.Info("moving to the nearer node "+addr.String(), "round_trip", node.roundTrip.Round(time.Millisecond),
 		"instead_of", limit.Round(time.Millisecond))
 	return node, true
 }
@@ -196,7 +195,7 @@ func (s *seeker) probeAll(ctx context.Context, addrs []nodeAddr, limit time.Dura
 func (s *seeker) probe(ctx context.Context, addr nodeAddr) probed {
 	ctx, cancel := context.WithTimeout(ctx, homing.Interval)
 	defer cancel()
-	d := s.c.nodes.DialOne(ctx, addr.origin, addr.learned)
+	d := s.nodes.DialOne(ctx, addr.origin, addr.learned)
 	if d.Err != nil {
 		return probed{Result: d}
 	}
@@ -224,28 +223,15 @@ func (s *seeker) pauseRequests(ctx context.Context, to nodeAddr) bool {
 	}
 	mayLog := s.postponed.Allow("postponed", "")
 	if mayLog {
-		s.c.cfg.Log.Warn("staying at " + s.old.addr.String() + " while requests or streams are open, although " + to.String() + " is nearer")
+		s.cfg.Log.Warn("staying at " + s.old.addr.String() + " while requests or streams are open, although " + to.String() + " is nearer")
 	}
 	return false
 }
 
-func (s *seeker) move(ctx context.Context, node probed, retry *backoff) (next *registered, keepOld bool) {
-	tryCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
-	defer cancel()
-	s.old.prepareReplacement(retry.timeout / 3)
-	next, err := s.c.registerAt(tryCtx, node.Result, node.roundTrip, retry)
-	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
-		s.moved = err == nil
-		return next, next == nil
-	}
-	s.c.homeBackoff.Failed()
+// moveFailed starts the search anew, and returns for how long a node must be ready from now on.
+func (s *seeker) moveFailed() (wait time.Duration) {
+	s.backoff.Failed()
 	s.survey = homing.Survey[nodeAddr]{}
-	s.wait = s.c.homeBackoff.Wait()
-	keepOld = hadNoEffect(err) || isPermanentRejection(err)
-	if keepOld {
-		s.old.cancelReplacement()
-	}
-	err = s.c.refusedBy(node.Result, err)
-	s.c.cfg.Log.Warn("cannot move to the nearer node "+addrOf(node.Result).String(), "err", err, "retry_after", s.wait.Round(time.Second))
-	return nil, keepOld
+	s.wait = s.backoff.Wait()
+	return s.wait
 }
