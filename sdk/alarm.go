@@ -2,8 +2,6 @@ package sdk
 
 import (
 	"errors"
-	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
@@ -38,7 +36,7 @@ type AlarmInfo struct {
 func (r *Room) SetAlarm(at time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.alarm.frozen || r.deleting.Load() {
+	if r.alarm.frozen || r.deletion.isAsked() {
 		return ErrGone
 	}
 	var next store.Alarm
@@ -67,15 +65,10 @@ func (r *Room) SetAlarm(at time.Time) error {
 
 // Alarm returns the time of the room's alarm, or the zero time if it has none. An alarm is unset when its handler starts.
 func (r *Room) Alarm() time.Time {
-	if at := r.alarm.get().Time; at != 0 && !r.deleting.Load() {
+	if at := r.alarm.get().Time; at != 0 && !r.deletion.isAsked() {
 		return time.UnixMilli(at)
 	}
 	return time.Time{}
-}
-
-// mayRunAlarm reports whether Handlers.Alarm could start now. The caller holds r.mu.
-func (r *Room) mayRunAlarm() bool {
-	return r.phase == phaseActive && r.b.handlers.Alarm != nil && !r.b.messagesStopped.Load()
 }
 
 // callAlarm returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
@@ -96,24 +89,19 @@ func (r *Room) callAlarm(info AlarmInfo) error {
 
 // alarmedRoom is what an alarm needs of its room.
 type alarmedRoom interface {
-	postLocked(event) bool
-	mayRunAlarm() bool
-	isDeleting() bool
-	awaitLease() phase
 	callAlarm(AlarmInfo) error
 	releaseAfterPanic(wire.Handler)
 }
 
-// roomAlarm has a room's alarm, and decides when its handler runs.
+// roomAlarm has a room's alarm, and decides when its handler runs. Without a store, no alarm can be set.
 type roomAlarm struct {
 	// These never change.
-	room   alarmedRoom
-	id     wire.RoomID
-	stored *commit.Committer // nil without a store, and then no alarm can be set
-	trace  *roomTrace
-	log    *slog.Logger
+	*roomEnv
+	room     alarmedRoom
+	worker   *worker
+	deletion *deletion
 
-	mu       *sync.Mutex // Room.mu; it guards this group
+	// Guarded by mu.
 	current  store.Alarm // zero without an alarm, and while its handler runs
 	saved    store.Alarm // the alarm of the last commit
 	frozen   bool        // the room's last commit has begun
@@ -145,7 +133,7 @@ func (a *roomAlarm) unsaved() bool {
 // post makes the worker call update. The caller holds a.mu.
 func (a *roomAlarm) post() {
 	if !a.posted {
-		a.posted = a.room.postLocked(event{kind: evAlarm})
+		a.posted = a.worker.postLocked(event{kind: evAlarm})
 	}
 }
 
@@ -162,7 +150,7 @@ func (a *roomAlarm) start(hasHandler bool) {
 		return
 	}
 	if !hasHandler {
-		a.log.Error("a room's alarm cannot run on this backend; set Handlers.Alarm", "room", a.id)
+		a.b.cfg.Log.Error("a room's alarm cannot run on this backend; set Handlers.Alarm", "room", a.id)
 	}
 	if crashes := a.trace.crashesOf(stored); crashes > 0 {
 		a.countCrashes(crashes)
@@ -202,9 +190,9 @@ func retryPause(retries int) time.Duration { return firstAlarmRetry << (retries 
 func (a *roomAlarm) logFailure(failed store.Alarm, runs uint8, cause error) {
 	retries := int(failed.Retries) + int(runs)
 	if retries > maxAlarmRetries {
-		a.log.Error("dropping an alarm whose handler keeps failing", "room", a.id, "runs", retries, "err", cause)
+		a.b.cfg.Log.Error("dropping an alarm whose handler keeps failing", "room", a.id, "runs", retries, "err", cause)
 	} else {
-		a.log.Warn("an alarm's handler has failed, retrying", "room", a.id, "in", retryPause(retries), "err", cause)
+		a.b.cfg.Log.Warn("an alarm's handler has failed, retrying", "room", a.id, "in", retryPause(retries), "err", cause)
 	}
 }
 
@@ -224,7 +212,7 @@ func (a *roomAlarm) freeze() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.frozen = true
-	if st := a.stored; st != nil && (a.current != st.CheckpointAlarm() || a.room.isDeleting()) {
+	if st := a.stored; st != nil && (a.current != st.CheckpointAlarm() || a.deletion.isAsked()) {
 		st.Changed(commit.Plain)
 	}
 }
@@ -244,8 +232,10 @@ func stopTimer(t *time.Timer) {
 // left returns the time until the alarm by the wall clock. The caller holds a.mu.
 func (a *roomAlarm) left() time.Duration { return time.Until(time.UnixMilli(a.current.Time)) }
 
-// canRun ignores the alarm's time. The caller holds a.mu.
-func (a *roomAlarm) canRun() bool { return a.current.Time != 0 && a.room.mayRunAlarm() }
+// canRun reports whether Handlers.Alarm could start now, but for the alarm's time. The caller holds a.mu.
+func (a *roomAlarm) canRun() bool {
+	return a.current.Time != 0 && a.life.phase == phaseActive && a.b.handlers.Alarm != nil && !a.b.messagesStopped.Load()
+}
 
 // keepsRoom reports whether an idle room must stay, because its alarm is near or nothing would wake it. The caller holds a.mu.
 func (a *roomAlarm) keepsRoom() bool {
@@ -300,7 +290,7 @@ func (a *roomAlarm) update() {
 		return
 	}
 	a.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
-	current := a.room.awaitLease()
+	current := a.worker.awaitLease()
 	if current == phaseActive {
 		a.run()
 	}
@@ -337,7 +327,7 @@ func (a *roomAlarm) run() {
 	if err == nil {
 		st.Changed(commit.MustWrite) // the handler may have set the same time again
 		a.ranAt = st.LastChange()
-		if a.room.isDeleting() {
+		if a.deletion.isAsked() {
 			return
 		}
 		err = st.TakeCheckpoint()

@@ -44,7 +44,7 @@ func TestWaitForTheHoldEndsWithTheRoom(t *testing.T) {
 			f.silent.Store(true)
 			f.started("a 1h")
 			end(f)
-			testenv.Receive(t, f.room.Load().finished, "%s has not ended the room", name)
+			testenv.Receive(t, f.room.Load().life.finished, "%s has not ended the room", name)
 			f.until(time.Minute)
 		})
 	}
@@ -246,7 +246,7 @@ func TestAlarmSettingsAreChecked(t *testing.T) {
 	_, err := NewBackend(BackendConfig{Addrs: []string{refusingAddr}, Secret: "s", ReleaseAfter: sec}, Handlers{})
 	expectError(err, "needs a Store")
 	expectError((&Room{}).SetAlarm(time.Now()), "set BackendConfig.Store")
-	expectError((&Room{b: &Backend{}, stored: &commit.Committer{}}).SetAlarm(time.Now()), "set Handlers.Alarm")
+	expectError((&Room{roomEnv: roomEnv{b: &Backend{}, stored: &commit.Committer{}}}).SetAlarm(time.Now()), "set Handlers.Alarm")
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.started("a")
 		r, last := f.room.Load(), time.UnixMilli(store.MaxAlarmTime)
@@ -256,7 +256,8 @@ func TestAlarmSettingsAreChecked(t *testing.T) {
 			t.Errorf("the alarm is at %v", r.Alarm())
 		}
 	})
-	old := &Room{b: &Backend{handlers: Handlers{Alarm: func(*Room, AlarmInfo) error { return nil }}}, stored: &commit.Committer{}}
+	b := &Backend{handlers: Handlers{Alarm: func(*Room, AlarmInfo) error { return nil }}}
+	old := &Room{roomEnv: roomEnv{b: b, stored: &commit.Committer{}}}
 	old.uplinkAtt = &attachment{tun: &tunnel.Attachment{}}
 	expectError(old.SetAlarm(time.Now()), "the node does not support alarms")
 }

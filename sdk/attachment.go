@@ -29,7 +29,7 @@ type attachment struct {
 	inputs   map[uint32]*inboundChannel // by channel, until the node has closed it
 	requests map[uint32]*request        // the same
 	traces   map[wire.RoomID]*roomTrace // of the rooms that are about to be loaded
-	dirty    []*Room                    // idle rooms that have got events since the last call to Flush, which starts their workers
+	dirty    []*worker                  // idle workers that have got events since the last call to Flush, which starts them
 
 	hadRequests     atomic.Bool               // the tunnel has carried a request; never cleared
 	sawRequests     atomic.Bool               // a request has been open since the seeker has last cleared this
@@ -113,7 +113,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 // postToAll lets the worker of each room call f.
 func (att *attachment) postToAll(f func(*Room, *attachment)) {
 	for _, r := range att.b.allRooms() {
-		r.post(event{kind: evTask, do: func() { f(r, att) }})
+		r.worker.post(event{kind: evTask, do: func() { f(r, att) }})
 	}
 }
 
@@ -130,10 +130,10 @@ func (att *attachment) keepLimit() int {
 func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 	e.att = att
 	r.mu.Lock()
-	first, queued := r.inbox.add(e, payload)
+	first, queued := r.worker.inbox.add(e, payload)
 	r.mu.Unlock()
 	if first {
-		att.dirty = append(att.dirty, r)
+		att.dirty = append(att.dirty, &r.worker)
 	}
 	return queued
 }
@@ -143,9 +143,9 @@ func (att *attachment) Flush() {
 	if len(att.requests) > 0 {
 		att.sawRequests.Store(true)
 	}
-	for i, r := range att.dirty {
+	for i, w := range att.dirty {
 		att.dirty[i] = nil
-		att.b.workers.start(r)
+		att.b.workers.start(w)
 	}
 	att.dirty = att.dirty[:0]
 }
@@ -189,7 +189,7 @@ func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
 	delete(att.inputs, o.Channel) // a room that ended without Close frames may have used the number
 	att.requests[o.Channel] = q
 	att.hadRequests.Store(true)
-	r.requests.add(q)
+	q.register()
 }
 
 // Data queues a message for its room. It drops duplicates and requests a resend if a reliable message is missing.
@@ -330,7 +330,7 @@ func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.evict(id
 // CreateCanceled evicts and deletes a room whose creator will not learn its ID.
 func (att *attachment) CreateCanceled(id wire.RoomID, epoch wire.Epoch) {
 	if r := att.b.findRoom(id, epoch); r != nil {
-		r.createCanceled.Store(true)
+		r.life.createCanceled.Store(true)
 		att.evict(id, epoch)
 	}
 }
@@ -361,7 +361,7 @@ func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	case att.b.handlers.Moving != nil:
 		att.b.workers.Go(func() {
 			att.b.handlers.Moving(r)
-			r.post(event{kind: evMove, att: att}) // a stopped room has already left
+			r.worker.post(event{kind: evMove, att: att}) // a stopped room has already left
 		})
 	default:
 		queued := att.enqueue(r, event{kind: evMove}, nil)

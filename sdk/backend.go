@@ -36,9 +36,10 @@ const (
 //   - Backend opens tunnels with its connector, which uses secretSearch, backendRegion, backendGrace and, in replace.go, a seeker. It
 //     keeps its rooms in a roomTable, runs them in a workerPool, and reports those that wait through stalls.
 //   - An attachment is one tunnel. It turns each frame into an event in a room's inbox, and its flusher decides when to write.
-//   - Room has its API in room.go, its events in worker.go, and its start, move and end in lifecycle.go and deletion.go. Its parts are
-//     roomSessions, roomRequests, roomAlarm with its reminder, expiry, rejoins, ticker, failures, roomTrace and unsavableSearch.
-//     stored.go connects it to package commit.
+//   - Room has its API in room.go, what it does for each event in room_events.go, and its start, move and end in room_life.go. Its
+//     worker takes the events from the inbox and acknowledges them. Its other parts are roomSessions, roomRequests, roomAlarm with its
+//     reminder, deletion, expiry, rejoins, ticker, failures, roomTrace and unsavableSearch. They share a roomEnv, which has the lock,
+//     the tunnel and the lifecycle. stored.go connects the room to package commit.
 //   - Session has its API in session.go, and its handlers in session_events.go. Its parts are presence, lostMessages and, for
 //     resend.go, sentMessages.
 //   - A request runs the handler and its exchange has the channel. It may have an upload, and a key, for which there is keyed.go.
@@ -90,7 +91,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	b := &Backend{
 		cfg: cfg, handlers: h, warnings: loglimit.New(cfg.Log, loglimit.Interval),
 		roomTable: roomTable{rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{})},
-		workers:   workerPool{handoff: make(chan *Room)},
+		workers:   workerPool{handoff: make(chan *worker)},
 	}
 	if cfg.Store != nil {
 		b.store = commit.NewStoreMonitor(cfg.Store, cfg.Log)

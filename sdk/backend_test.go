@@ -122,7 +122,7 @@ func TestHandlerErrorRejectsTheRoom(t *testing.T) {
 	c.expect(t, "refused 2 1 4000 ")
 	l.Close(s, 2, 4000)
 	a.Flush()
-	<-(<-rejected).finished // the backend sends the rejection before it discards the sessions
+	<-(<-rejected).life.finished // the backend sends the rejection before it discards the sessions
 	if b.Rooms() != 0 || b.Sessions() != 0 {
 		t.Errorf("%d rooms, %d sessions", b.Rooms(), b.Sessions())
 	}

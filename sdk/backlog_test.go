@@ -48,7 +48,7 @@ func TestClientsThatLeaveWhileAHandlerHangsAreForgotten(t *testing.T) {
 	j.awaitLine(t, "new 3 x ") // the backend has read all earlier frames
 	s := b.findRoom(2, 1)
 	s.mu.Lock()
-	events, sessions := cap(s.inbox.events), len(s.sessions.open)
+	events, sessions := cap(s.worker.inbox.events), len(s.sessions.open)
 	s.mu.Unlock()
 	if events > 4*backlogThreshold || sessions > backlogThreshold {
 		t.Errorf("the room has memory for %d events, and %d sessions", events, sessions)

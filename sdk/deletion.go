@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -24,50 +25,64 @@ func (r *Room) Delete() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case r.alarm.frozen || r.phase > phaseSaving:
+	case r.alarm.frozen || r.life.phase > phaseSaving:
 		return ErrGone
 	case r.att == nil:
 		return ErrDetached
 	}
-	r.deleting.Store(true)
-	if r.phase == phaseActive {
+	r.deletion.ask()
+	if r.life.phase == phaseActive {
 		r.releaseInOrder()
 	}
 	return nil
 }
 
-func (r *Room) isDeleting() bool { return r.deleting.Load() }
-
-// isDeleted reports whether Delete was called, and no store has the room any more. It runs on the room's worker.
-func (r *Room) isDeleted() bool {
-	return r.deleting.Load() && (r.stored == nil || r.stored.IsDeleted())
-}
-
 // closeDeleted runs on the room's worker after the deletion.
 func (r *Room) closeDeleted() {
-	r.sendAcks()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.att == nil || r.phase == phaseLoading { // the node closes the sessions of a rejected room
+	r.worker.sendAcks()
+	r.deletion.closeSessions(&r.sessions)
+}
+
+// deletion knows how far a call of Room.Delete has got, and closes the players of the deleted room. Package commit removes the room
+// from the store in between. sdk/js/backend/deletion.js is its twin. The room's worker calls the methods that do not say otherwise.
+type deletion struct {
+	*roomEnv
+	asked     atomic.Bool // Delete was called; set with mu held, and never cleared
+	wasStored bool        // the store had the room when this backend loaded it, so players may return to it; owned by the worker
+}
+
+// ask records a call of Delete, on any goroutine. The caller holds d.mu.
+func (d *deletion) ask() { d.asked.Store(true) }
+
+// isAsked reports whether Delete was called. Any goroutine may call it.
+func (d *deletion) isAsked() bool { return d.asked.Load() }
+
+// isDone reports whether Delete was called, and no store has the room any more.
+func (d *deletion) isDone() bool { return d.isAsked() && (d.stored == nil || d.stored.IsDeleted()) }
+
+// closeSessions tells all clients that their room is deleted.
+func (d *deletion) closeSessions(sessions *roomSessions) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.att == nil || d.life.phase == phaseLoading { // the node closes the sessions of a rejected room
 		return
 	}
-	for _, s := range r.sessions.open {
+	for _, s := range sessions.open {
 		if !s.kicked {
 			s.closeChannels(wire.CodeRoomNotFound, deletedReason)
 		}
 	}
-	r.att.scheduleFlush()
+	d.att.scheduleFlush()
 }
 
-// closeLateSessions keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one
-// else, and runs on the room's worker.
-func (r *Room) closeLateSessions() {
-	if !r.wasStored || !r.stored.IsDeleted() {
+// closeLateSessions keeps a room that was deleted just after its load, and closes the players who still arrive. It delays no one else.
+func (d *deletion) closeLateSessions(sessions *roomSessions, requests *roomRequests) {
+	if !d.wasStored || !d.stored.IsDeleted() {
 		return
 	}
 	for {
-		mustLeave := r.closeResumed()
-		if mustLeave || time.Since(r.acceptedAt) >= arrivalTime {
+		mustLeave := d.closeResumed(sessions, requests)
+		if mustLeave || d.life.age() >= arrivalTime {
 			return
 		}
 		time.Sleep(arrivalCheck)
@@ -75,18 +90,18 @@ func (r *Room) closeLateSessions() {
 }
 
 // closeResumed closes the sessions whose clients were in the deleted room. It reports whether anything waits for the room's end.
-func (r *Room) closeResumed() (mustLeave bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.att == nil {
+func (d *deletion) closeResumed(sessions *roomSessions, requests *roomRequests) (mustLeave bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.att == nil {
 		return true
 	}
-	for _, s := range r.sessions.open {
+	for _, s := range sessions.open {
 		if s.resumed && !s.kicked {
 			s.closeChannels(wire.CodeRoomNotFound, deletedReason)
 		}
 		mustLeave = mustLeave || !s.kicked
 	}
-	r.att.scheduleFlush()
-	return mustLeave || len(r.requests.open) > 0 || r.b.messagesStopped.Load()
+	d.att.scheduleFlush()
+	return mustLeave || len(requests.open) > 0 || d.b.messagesStopped.Load()
 }

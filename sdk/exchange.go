@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,8 @@ const (
 // exchange is the tunnel's side of a request: its channel, its lifetime, and the flow control of its response.
 type exchange struct {
 	// The first group never changes once the request is among those of its room.
-	room     *Room
+	mu       *sync.Mutex   // Room.mu
+	requests *roomRequests // has the exchange until it ends
 	att      *attachment
 	up       tunnel.Uplink
 	channel  uint32
@@ -38,7 +40,7 @@ type exchange struct {
 	admits    bool        // a status below 400 admits an anonymous caller to the room; set before the response starts to leave
 	mayDetach atomic.Bool // Handlers.Request is running, and has not called Detach
 
-	// Guarded by room.mu.
+	// Guarded by mu.
 	state    exchangeState   // only rises
 	endless  bool            // the response is a stream for which no planned stop waits
 	sent     uint64          // number of the last message
@@ -48,7 +50,7 @@ type exchange struct {
 }
 
 // chunkSize returns the size limit of the response's messages.
-func (x *exchange) chunkSize() int { return min(wire.MaxFragment, x.room.b.cfg.MaxMessage) }
+func (x *exchange) chunkSize() int { return min(wire.MaxFragment, x.att.b.cfg.MaxMessage) }
 
 // send sends a message of the response, and completes the response if last is set. It waits for the client and for the tunnel.
 func (x *exchange) send(message []byte, last bool) error {
@@ -80,8 +82,8 @@ func hasExpired(deadline time.Time) bool { return !deadline.IsZero() && !time.No
 var errMustWait = errors.New("the response must wait")
 
 func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{}, deadline time.Time, err error) {
-	x.room.mu.Lock()
-	defer x.room.mu.Unlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	if hasExpired(x.deadline) {
 		x.endLocked(wire.CodeInternal)
 		return nil, deadline, os.ErrDeadlineExceeded
@@ -116,15 +118,15 @@ func (x *exchange) costOf(message []byte) int {
 
 // acked records that the client has received the messages up to seq.
 func (x *exchange) acked(seq uint64) {
-	x.room.mu.Lock()
-	defer x.room.mu.Unlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	x.window.Acked(seq)
 	chans.Wake(x.changed)
 }
 
 func (x *exchange) setDeadline(deadline time.Time) {
-	x.room.mu.Lock()
-	defer x.room.mu.Unlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	x.deadline = deadline
 	chans.Wake(x.changed)
 }
@@ -132,17 +134,17 @@ func (x *exchange) setDeadline(deadline time.Time) {
 // describe records what the head of a detached response reveals.
 func (x *exchange) describe(status int, endless bool) {
 	if x.admits && status < 400 {
-		x.room.expiry.admit()
+		x.requests.expiry.admit()
 	}
-	x.room.mu.Lock()
-	defer x.room.mu.Unlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	x.endless = endless && x.readOnly
 }
 
 // end closes the channel. Only the first call has an effect.
 func (x *exchange) end(code wire.Code) {
-	x.room.mu.Lock()
-	defer x.room.mu.Unlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	x.endLocked(code)
 }
 
@@ -155,10 +157,10 @@ func (x *exchange) endLocked(code wire.Code) {
 }
 
 // drop ends the exchange without a frame. Nothing is sent afterwards, so the node can reuse the channel's number. The caller
-// holds room.mu.
+// holds x.mu.
 func (x *exchange) drop() {
 	if x.state != exchangeEnded {
-		x.room.requests.remove(x)
+		x.requests.remove(x)
 		x.state = exchangeEnded
 		x.cancel(nil)
 		x.window.Close()

@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -45,6 +50,41 @@ func TestOnlyFailuresMayPass(t *testing.T) {
 	} {
 		if got := mayPass(err); got != want {
 			t.Errorf("mayPass(%T) = %v, want %v", err, got, want)
+		}
+	}
+}
+
+// decidingRoom has a Handlers.Error, and records whether its commits were abandoned.
+type decidingRoom struct {
+	commit.NoStore
+	decide    func() Recovery
+	abandoned bool
+}
+
+func (r *decidingRoom) callError(Failure) Recovery { return r.decide() }
+func (r *decidingRoom) Abandon()                   { r.abandoned = true }
+
+func TestPanicAbandonsARoomUnlessErrorContinues(t *testing.T) {
+	for name, c := range map[string]struct {
+		decide func() Recovery
+		phase  phase
+		want   error
+	}{
+		"continue":         {func() Recovery { return Continue }, phaseActive, errContinued},
+		"reload":           {func() Recovery { return Reload }, phaseActive, errPanic},
+		"Error panics":     {func() Recovery { panic("again") }, phaseActive, errPanic},
+		"the room is gone": {func() Recovery { return Continue }, phaseGone, errPanic},
+	} {
+		r := &decidingRoom{decide: c.decide}
+		b := &Backend{cfg: BackendConfig{Log: slog.New(slog.NewTextHandler(io.Discard, nil))}}
+		b.handlers.Error = func(*Room, Failure) Recovery { return Reload } // only shows that there is one
+		b.lease.Extend(lease.Now(), time.Hour)
+		fl := failures{roomEnv: &roomEnv{b: b, commits: r, trace: &roomTrace{}}, room: r}
+		fl.life.begin()
+		fl.life.phase = c.phase
+		got := fl.call("Join", nil, func() error { panic("broken") })
+		if got != c.want || r.abandoned != (c.want == errPanic) {
+			t.Errorf("%s: got %v, and abandoned is %v", name, got, r.abandoned)
 		}
 	}
 }

@@ -14,10 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // minRoomAge limits how often a room whose ticks fail is reloaded.
@@ -61,10 +59,16 @@ type caughtPanic struct {
 	stack []byte
 }
 
+// failingRoom is what failures needs of its room.
+type failingRoom interface {
+	callError(Failure) Recovery
+}
+
 // failures calls the application's handlers for a room, and decides what follows from their errors and panics. The room's worker
 // owns it.
 type failures struct {
-	room      *Room            // the argument of the handlers; never changes
+	*roomEnv
+	room      failingRoom      // never changes
 	continued loglimit.Limiter // for the failures after which the room goes on
 }
 
@@ -75,11 +79,11 @@ func (fl *failures) catch(name string, handler func()) (p *caughtPanic) {
 		if value != nil {
 			p = &caughtPanic{value, debug.Stack()}
 		}
-		fl.room.trace.end()
+		fl.trace.end()
 		if name == handlerEvery || name == handlerSave { // ticks and their commits would never let a room become idle
-			fl.room.commits.Changed(commit.Plain)
+			fl.commits.Changed(commit.Plain)
 		} else {
-			fl.room.commits.Changed(commit.Use)
+			fl.commits.Changed(commit.Use)
 		}
 	}()
 	handler()
@@ -101,8 +105,8 @@ func (fl *failures) handlePanic(name string, s *Session, p *caughtPanic) error {
 	if goesOn {
 		return errContinued
 	}
-	p.log(fl.room, name)
-	fl.room.commits.Abandon()
+	p.log(fl.roomEnv, name)
+	fl.commits.Abandon()
 	return errPanic
 }
 
@@ -110,37 +114,24 @@ func (fl *failures) handlePanic(name string, s *Session, p *caughtPanic) error {
 func (fl *failures) callWithoutRecovery(name string, handler func() error) (err error) {
 	p := fl.catch(name, func() { err = handler() })
 	if p != nil {
-		p.log(fl.room, name)
-		fl.room.commits.Abandon()
-		fl.callError(p.failure(name, nil))
+		p.log(fl.roomEnv, name)
+		fl.commits.Abandon()
+		fl.ask(p.failure(name, nil))
 		return errPanic
 	}
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended {
-		fl.callError(Failure{Handler: name, Err: err})
+		fl.ask(Failure{Handler: name, Err: err})
 	}
 	return err
 }
 
-// callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
-// client's doing, so the room stays until it has reached minRoomAge.
-func (fl *failures) callTimer(name string, reported wire.Handler, f func()) {
-	r := fl.room
-	err := fl.call(name, nil, func() error { f(); return nil })
-	if errors.Is(err, errPanic) {
-		r.beginRelease()
-		chans.Sleep(r.ctx, minRoomAge-time.Since(r.acceptedAt))
-		r.releaseAfterPanic(reported)
-	}
-}
-
-// callError calls Handlers.Error. It waits for the lease without Room.awaitLease, which could commit what the handler has left.
-func (fl *failures) callError(f Failure) Recovery {
-	r := fl.room
-	if r.b.handlers.Error == nil {
+// ask calls Handlers.Error. It waits for the lease without worker.awaitLease, which could commit what the handler has left.
+func (fl *failures) ask(f Failure) Recovery {
+	if fl.b.handlers.Error == nil {
 		return Reload
 	}
-	hasLease := r.b.lease.Wait(r.ctx.Done())
-	if !hasLease || r.inPhase(phaseGone) {
+	hasLease := fl.b.lease.Wait(fl.life.ctx.Done())
+	if !hasLease || fl.inPhase(phaseGone) {
 		return Reload
 	}
 	if f.Handler == handlerMessage {
@@ -148,23 +139,22 @@ func (fl *failures) callError(f Failure) Recovery {
 	}
 	recovery := Reload
 	// The call counts as a use of the room only if the failed handler does.
-	p := fl.catch(f.Handler, func() { recovery = r.b.handlers.Error(r, f) })
+	p := fl.catch(f.Handler, func() { recovery = fl.room.callError(f) })
 	if p != nil {
-		p.log(r, "Error")
+		p.log(fl.roomEnv, "Error")
 	}
 	return recovery
 }
 
 // report calls Handlers.Error, and returns whether that lets the room go on.
 func (fl *failures) report(f Failure) (goesOn bool) {
-	r := fl.room
-	recovery := fl.callError(f)
+	recovery := fl.ask(f)
 	if recovery != Continue {
 		return false
 	}
 	mayLog := fl.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) // any client may be able to cause the failure
 	if mayLog {
-		r.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", r.id, f.Handler, f.Err, f.Stack))
+		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.id, f.Handler, f.Err, f.Stack))
 	}
 	return true
 }
@@ -177,13 +167,13 @@ func (p *caughtPanic) failure(handler string, s *Session) Failure {
 	return Failure{Handler: handler, Session: s, Err: err, Stack: p.stack}
 }
 
-func (p *caughtPanic) log(r *Room, handler string) {
-	log := r.b.cfg.Log
+func (p *caughtPanic) log(env *roomEnv, handler string) {
+	log := env.b.cfg.Log
 	if !log.Enabled(context.Background(), slog.LevelError) {
 		log = slog.Default() // report the panic even if the configured logger discards errors
 	}
 	// The default log handler preserves line breaks in the message, but escapes them in attributes.
-	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, r.id, p.value, p.stack))
+	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.id, p.value, p.stack))
 }
 
 var passingErrors = []error{

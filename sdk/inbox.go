@@ -14,6 +14,7 @@ const (
 	evExpireSession                  // a client that lost its connection was closed, or its RejoinWait has expired
 	evRepeat                         // a client lacks messages
 	evDo                             // Do was called
+	evRejoined                       // the players of a loaded room have returned, or their time is up
 	evMove                           // the node asks the backend to save and release the room
 	evTask                           // the SDK itself has work for the room
 	evSave                           // a commit is due or has ended
@@ -33,7 +34,7 @@ type event struct {
 	channel     uint32      // the session's channel on att
 	att         *attachment // the tunnel that has caused the event, or nil
 	session     *Session    // nil unless the event concerns one
-	request     *request    // evRequest
+	request     *request    // evRequest, evCommit
 	seq         uint64      // evData, evRepeat: the message's number; evExpireSession: Session.binds when the wait began
 	from, to    int
 	user        string     // evNew: the creator

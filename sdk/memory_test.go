@@ -47,7 +47,7 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 		err := r.Do(func() { // only the room's worker may read the spare batch
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if n := cap(r.inbox.events) + cap(r.inbox.spare.events); n > 4*backlogThreshold {
+			if n := cap(r.worker.inbox.events) + cap(r.worker.inbox.spare.events); n > 4*backlogThreshold {
 				t.Errorf("the room has memory for %d events", n)
 			}
 		})

@@ -10,17 +10,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// rejoinedRoom is what rejoins needs of its room.
-type rejoinedRoom interface {
-	post(event) bool
-	beginTask() (active bool)
-	callRejoined()
-}
-
-// rejoins calls Handlers.Rejoined when the players of a loaded room have returned. For that, each commit lists the connected
-// players. It does nothing without the handler. The room's worker owns it.
+// rejoins decides when Handlers.Rejoined runs: once the players of a loaded room have returned. For that, each commit lists the
+// connected players. It does nothing without the handler. The room's worker owns it.
 type rejoins struct {
-	room    rejoinedRoom          // never changes
+	worker  *worker               // never changes
 	missing map[store.Player]bool // those who have not returned; nil if the room's earlier players are unknown, and after the handler
 	timer   *time.Timer           // limits the wait; nil without one
 	enabled bool                  // the backend has the handler; never changes
@@ -72,19 +65,20 @@ func (j *rejoins) check() {
 }
 
 // post lets the joins that are already waiting come first.
-func (j *rejoins) post() { j.room.post(event{kind: evTask, do: j.finish}) }
+func (j *rejoins) post() { j.worker.post(event{kind: evRejoined}) }
 
-func (j *rejoins) finish() {
+// finish takes an evRejoined, and reports whether the handler must run now.
+func (j *rejoins) finish() (due bool) {
 	if j.done {
-		return
+		return false
 	}
 	j.stop()
-	active := j.room.beginTask()
+	active := j.worker.beginTask()
 	if active {
 		j.done = true
 		j.missing = nil
-		j.room.callRejoined()
 	}
+	return active
 }
 
 func (j *rejoins) stop() { stopTimer(j.timer) }

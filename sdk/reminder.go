@@ -2,13 +2,10 @@ package sdk
 
 import (
 	"errors"
-	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file is the backend's side of "Alarms" in the comment of package wire.
@@ -36,12 +33,9 @@ const (
 
 // reminder makes sure that the cluster loads a room again for its alarm. Its methods need mu, unless they say otherwise.
 type reminder struct {
-	// These never change.
-	id  wire.RoomID
-	log *slog.Logger
+	*roomEnv
 
-	mu      *sync.Mutex // Room.mu; it guards the fields below, and what via points to
-	via     *roomTunnel
+	// Guarded by mu.
 	state   reminderState // only rises
 	woken   bool          // a wake has shown that the cluster has a reminder
 	stopped bool          // the room was released or evicted, so the timers do nothing
@@ -80,7 +74,7 @@ func (m *reminder) want() {
 
 // ask sends PinReminder, and repeats it until the node has echoed it.
 func (m *reminder) ask() {
-	att := m.via.att
+	att := m.att
 	if m.state == reminderNone || m.state == reminderPinned || att == nil {
 		return
 	}
@@ -88,7 +82,7 @@ func (m *reminder) ask() {
 		m.refused(errOldNode.Error())
 		return
 	}
-	m.via.up.PinReminder()
+	m.up.PinReminder()
 	att.scheduleFlush()
 	m.askAfter(pinTimeout)
 }
@@ -110,7 +104,7 @@ func (m *reminder) refused(reason string) {
 	if m.state == reminderAsked {
 		m.state = reminderRefused
 		m.changed.Broadcast()
-		m.log.Warn("the cluster cannot wake a room, so its alarm runs only while it is loaded", "room", m.id, "reason", reason)
+		m.b.cfg.Log.Warn("the cluster cannot wake a room, so its alarm runs only while it is loaded", "room", m.id, "reason", reason)
 	}
 	if m.state == reminderRefused {
 		m.askAfter(pinRefusedPause)
@@ -142,8 +136,8 @@ func (m *reminder) report(at int64) {
 	}
 	m.reportTimer = m.after(reportDelay, func() {
 		m.reportTimer = nil
-		if att := m.via.att; att != nil && att.tun.SupportsAlarms() {
-			m.via.up.AlarmReport(m.time)
+		if att := m.att; att != nil && att.tun.SupportsAlarms() {
+			m.up.AlarmReport(m.time)
 			att.scheduleFlush()
 		}
 	})
@@ -160,7 +154,7 @@ func (m *reminder) resume() {
 // release sends RoomRelease. If known is set, the store certainly has the given alarm, and the room rests. Otherwise
 // a pinned reminder has the room loaded again.
 func (m *reminder) release(up tunnel.Uplink, known bool, alarm int64) {
-	if known && (m.state != reminderNone || m.woken) && m.via.att.tun.SupportsAlarms() {
+	if known && (m.state != reminderNone || m.woken) && m.att.tun.SupportsAlarms() {
 		up.AlarmRest(alarm)
 	}
 	m.stop()
@@ -185,7 +179,7 @@ func restRooms(all []*Room) {
 	defer timeout.Stop()
 	for _, r := range rooms {
 		select {
-		case <-r.finished:
+		case <-r.life.finished:
 		case <-timeout.C:
 			return
 		}

@@ -62,6 +62,7 @@ type request struct {
 	exchange
 
 	// These never change.
+	room *Room
 	user string // empty for an anonymous caller
 	join wire.JoinBody
 	head wire.RequestHead // zero if it was invalid
@@ -74,9 +75,10 @@ type request struct {
 }
 
 func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
-	q := &request{user: o.User}
+	q := &request{room: r, user: o.User}
 	_ = q.join.Decode(o.Join) // already validated by the tunnel
-	q.room = r
+	q.mu = &r.mu
+	q.requests = &r.requests
 	q.att = att
 	q.channel = o.Channel
 	q.response.out = &q.exchange
@@ -236,7 +238,7 @@ func (q *request) respondDetached() {
 		case p == nil, p == ErrUnhandled, p == http.ErrAbortHandler:
 			q.end(wire.CodeInternal)
 		default:
-			(&caughtPanic{p, debug.Stack()}).log(q.room, "a detached request")
+			(&caughtPanic{p, debug.Stack()}).log(&q.room.roomEnv, "a detached request")
 			w.fail(http.StatusInternalServerError, handlerFailed)
 			w.finish()
 		}
@@ -283,15 +285,34 @@ func (q *request) mayStartDetached() bool {
 
 // awaitCommit reports whether the store has what a detached handler may have changed.
 func (q *request) awaitCommit() bool {
-	if r := q.room; r.stored == nil || q.readOnly || !r.stored.HasUnsavedDo() && !r.deleting.Load() && !r.alarm.unsaved() {
+	if r := q.room; r.stored == nil || q.readOnly || !r.stored.HasUnsavedDo() && !r.deletion.isAsked() && !r.alarm.unsaved() {
 		return true
 	}
 	done := make(chan error, 1)
-	q.room.post(event{kind: evCommit, done: done}) // a room that has stopped has canceled its requests
+	q.room.worker.post(event{kind: evCommit, request: q, done: done}) // a room that has stopped has canceled its requests
 	select {
 	case err := <-done:
 		return err == nil
 	case <-q.ctx.Done():
 		return false
+	}
+}
+
+// commitDetached runs on the worker for awaitCommit. It sends an error to done if the room can never commit again.
+func (q *request) commitDetached(done chan<- error) {
+	r := q.room
+	if r.stored.HasUnsavedDo() || r.deletion.isAsked() {
+		r.commits.Changed(commit.MustWrite)
+	}
+	r.commits.Hurry()
+	r.commits.After(func(saved bool) {
+		if saved {
+			done <- nil
+		} else {
+			done <- commit.ErrAbandoned
+		}
+	})
+	if !r.inPhase(phaseActive) { // no further commit is scheduled
+		r.commits.SaveWithRetries()
 	}
 }

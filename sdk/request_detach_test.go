@@ -30,7 +30,7 @@ func TestFencedBackendCompletesNoDetachedResponse(t *testing.T) {
 			if req.URL.Path == "/fence" {
 				_, _, _ = store.Open(t.Context(), dir, 2, 9)
 				_ = r.Do(func() {})
-				r.post(event{kind: evSave}) // finds the content unchanged
+				r.worker.post(event{kind: evSave}) // finds the content unchanged
 				w.Header().Set("Content-Length", "40000")
 				_, _ = w.Write(make([]byte, 40000))
 				for r.b.workers.busy.Load() > 0 {

@@ -51,8 +51,8 @@ func (att *attachment) isStopping() bool {
 // a GET whose response has not begun, and the client reopens an event stream. Unless cut is set, the requests that have begun
 // count as ended, but continue for as long as their tunnel.
 func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
-	rs.room.mu.Lock()
-	defer rs.room.mu.Unlock()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	done = true
 	for x := range rs.open {
 		if x.state != exchangeBegun {
@@ -75,29 +75,29 @@ func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 }
 
 // finishForRelease ends a released room's requests within the timeout, or within finishTimeout once a client waits for the room.
-func (rs *roomRequests) finishForRelease(timeout time.Duration) {
+func (rs *roomRequests) finishForRelease(timeout time.Duration, sessions *roomSessions) {
 	deadline := time.Now().Add(timeout)
-	for time.Now().Before(deadline) && !rs.delaysClients() {
+	for time.Now().Before(deadline) && !rs.delaysClients(sessions) {
 		done := rs.interrupt(false, true)
 		if done {
 			break
 		}
 		time.Sleep(finishPoll)
 	}
-	finishRequests([]*Room{rs.room}, min(finishTimeout, time.Until(deadline)), true)
+	finishRequests([]*roomRequests{rs}, min(finishTimeout, time.Until(deadline)), true)
 }
 
-func (rs *roomRequests) delaysClients() bool {
-	rs.room.mu.Lock()
-	defer rs.room.mu.Unlock()
-	return rs.waiting > 0 || len(rs.room.sessions.open) > 0
+func (rs *roomRequests) delaysClients(sessions *roomSessions) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return rs.waiting > 0 || len(sessions.open) > 0
 }
 
 // finishRequests interrupts all requests of the rooms, within the timeout. It modifies the slice.
-func finishRequests(rooms []*Room, timeout time.Duration, cut bool) {
+func finishRequests(rooms []*roomRequests, timeout time.Duration, cut bool) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(finishPoll) {
 		late := time.Now().After(deadline)
-		rooms = slices.DeleteFunc(rooms, func(r *Room) bool { return r.requests.interrupt(late, cut) })
+		rooms = slices.DeleteFunc(rooms, func(rs *roomRequests) bool { return rs.interrupt(late, cut) })
 		if len(rooms) == 0 {
 			return
 		}
@@ -110,7 +110,11 @@ func (att *attachment) finishRequests(timeout time.Duration, cut bool) {
 	if !att.hadRequests.Load() {
 		return
 	}
-	finishRequests(att.b.allRooms(), timeout, cut)
+	var rooms []*roomRequests
+	for _, r := range att.b.allRooms() {
+		rooms = append(rooms, &r.requests)
+	}
+	finishRequests(rooms, timeout, cut)
 	ctx, cancel := context.WithTimeout(context.Background(), roundTripTimeout)
 	defer cancel()
 	_ = att.tun.Probe(ctx) // the tunnel closes in any case

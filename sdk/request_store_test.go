@@ -93,7 +93,7 @@ func TestKeysHaveTheDocumentedHashes(t *testing.T) {
 		keyed("k2", testRequest{line: "PUT ", flags: wire.RequestAnonymous, headers: "Cookie: a=1\r\nAuthorization: Basic x\r\ncookie: b=2\r\n"}),
 	} {
 		q := &request{user: req.user, head: *req.head(), body: []byte(req.body)}
-		q.room = &Room{stored: new(commit.Committer)}
+		q.room = &Room{roomEnv: roomEnv{stored: new(commit.Committer)}}
 		entry, _ := q.keyEntry()
 		if hashes := fmt.Sprintf("%x %x", entry.Key, entry.Fingerprint); !strings.Contains(string(text), hashes) ||
 			!strings.Contains(string(text), fmt.Sprintf("%x 6b49d200", entry.Caller)) {

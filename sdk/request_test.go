@@ -68,7 +68,7 @@ func TestHungRoomKeepsFewRequestsAndSkipsAbandonedOnes(t *testing.T) {
 	f.send(testRequest{line: "GET /", headers: "Accept: text/event-stream\r\n"}).expect(closedWith(wire.CodeTryLater))
 	r := f.backend.findRoom(2, 1)
 	r.mu.Lock()
-	queued := len(r.inbox.events)
+	queued := len(r.worker.inbox.events)
 	r.mu.Unlock()
 	if queued > 4*maxWaitingRequests {
 		t.Errorf("the inbox has %d events", queued)
@@ -162,7 +162,7 @@ func TestIdleRoomIsReleasedOnlyWithAStore(t *testing.T) {
 				if r.expiry.lastUsed = time.Now().Add(-idle); r.stored != nil {
 					r.stored.WrittenAt = r.expiry.lastUsed
 				}
-				r.postLocked(event{kind: evUnused})
+				r.worker.postLocked(event{kind: evUnused})
 			}))
 			return r.Do(func() {}) == nil
 		}

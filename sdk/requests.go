@@ -6,51 +6,58 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // maxWaitingRequests limits the requests that wait for a room's handler or for its commit. Further ones get status 503.
 const maxWaitingRequests = 1024
 
-// roomRequests has a room's requests.
+// roomRequests has a room's requests, and limits those that wait.
 type roomRequests struct {
-	room *Room // never changes
+	// These never change.
+	*roomEnv
+	worker *worker
+	expiry *expiry
 
-	// Guarded by room.mu.
+	// Guarded by mu.
 	open    map[*exchange]*request // the requests that have not ended
-	waiting int                    // number of requests in exchangeWaiting
+	waiting int32                  // number of requests in exchangeWaiting
 
 	uncommitted atomic.Int32 // number of responses that wait for a commit
 }
 
-// add registers a new request, unless it can be answered or refused at once.
+// add takes a new request. The caller holds rs.mu.
 func (rs *roomRequests) add(q *request) {
-	r := rs.room
+	if rs.open == nil {
+		rs.open = make(map[*exchange]*request)
+	}
+	q.up = rs.up
+	rs.open[&q.exchange] = q
+}
+
+// register adds a new request to its room, and answers or refuses it at once if it can.
+func (q *request) register() {
+	r := q.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.name == "" {
 		r.name = string(q.join.Room)
 	}
-	if rs.open == nil {
-		rs.open = make(map[*exchange]*request)
-	}
-	q.up = r.up
-	rs.open[&q.exchange] = q
+	r.requests.add(q)
 	switch {
-	case r.phase == phaseGone: // the node closes the room's channels
+	case r.life.phase == phaseGone: // the node closes the room's channels
 		q.drop()
 	case q.att.refusesRequests.Load():
 		q.endLocked(wire.CodeUnhandled)
 	case q.has(wire.RequestWake):
 		r.alarm.reminder.woken = true
-		if r.phase == phaseActive {
+		if r.life.phase == phaseActive {
 			q.answerAtOnce(http.StatusNoContent, "", "")
 		}
 	}
 }
 
-// answerWakes tells the nodes that have woken the room that it is loaded. The caller holds room.mu.
+// answerWakes tells the nodes that have woken the room that it is loaded. The caller holds rs.mu.
 func (rs *roomRequests) answerWakes() {
 	for _, q := range rs.open {
 		if q.has(wire.RequestWake) {
@@ -97,7 +104,7 @@ func (q *request) queue(body []byte) bool {
 	r := q.room
 	r.mu.Lock()
 	expected := q.state == exchangeOpened
-	queued := expected && r.requests.waiting+int(r.requests.uncommitted.Load()) < maxWaitingRequests
+	queued := expected && r.requests.waiting+r.requests.uncommitted.Load() < maxWaitingRequests
 	if queued {
 		q.state = exchangeWaiting
 		q.body = bytes.Clone(body)
@@ -137,7 +144,7 @@ func (q *request) closedByNode(code wire.Code, reason []byte) {
 	if string(reason) == wire.ReasonRequestTimeout {
 		q.cancel(context.DeadlineExceeded)
 	}
-	if q.sent > 0 && q.room.phase != phaseGone { // the reply must follow the queued messages
+	if q.sent > 0 && q.room.life.phase != phaseGone { // the reply must follow the queued messages
 		q.endLocked(wire.CodeNormal)
 	}
 	q.drop()
@@ -148,10 +155,9 @@ func (q *request) closedByNode(code wire.Code, reason []byte) {
 // begin reports whether the request's handler may run. Otherwise the request has ended, or waits for the end of its room or
 // tunnel, because the node would repeat it on this backend.
 func (rs *roomRequests) begin(q *request) bool {
-	r := rs.room
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if q.state != exchangeWaiting || r.phase != phaseActive || r.b.messagesStopped.Load() {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if q.state != exchangeWaiting || rs.life.phase != phaseActive || rs.b.messagesStopped.Load() {
 		return false
 	}
 	rs.stopWaiting(q)
@@ -166,7 +172,7 @@ func (rs *roomRequests) stopWaiting(q *request) {
 	}
 }
 
-// remove forgets a request that ends. The caller holds room.mu.
+// remove forgets a request that ends. The caller holds rs.mu.
 func (rs *roomRequests) remove(x *exchange) {
 	q := rs.open[x]
 	if x.state == exchangeWaiting {
@@ -177,13 +183,13 @@ func (rs *roomRequests) remove(x *exchange) {
 	if len(rs.open) > 0 || q.has(wire.RequestWake) {
 		return
 	}
-	mustCheck := rs.room.expiry.lastRequestEnded()
-	if mustCheck && rs.room.phase <= phaseActive {
-		rs.room.postLocked(event{kind: evUnused})
+	mustCheck := rs.expiry.lastRequestEnded()
+	if mustCheck && rs.life.phase <= phaseActive {
+		rs.worker.postLocked(event{kind: evUnused})
 	}
 }
 
-// dropAll cancels the requests after their tunnel or room has ended. The caller holds room.mu.
+// dropAll cancels the requests after their tunnel or room has ended. The caller holds rs.mu.
 func (rs *roomRequests) dropAll() {
 	for x := range rs.open {
 		x.drop()
@@ -193,8 +199,8 @@ func (rs *roomRequests) dropAll() {
 // respondAfterCommit sends the response when the room's changes so far are committed. If they never are, the request fails.
 func (rs *roomRequests) respondAfterCommit(q *request) {
 	rs.uncommitted.Add(1)
-	rs.room.commits.Hurry()
-	rs.room.commits.After(func(saved bool) {
+	rs.commits.Hurry()
+	rs.commits.After(func(saved bool) {
 		rs.uncommitted.Add(-1)
 		if saved {
 			q.respond()
@@ -202,23 +208,4 @@ func (rs *roomRequests) respondAfterCommit(q *request) {
 			q.end(wire.CodeUndelivered)
 		}
 	})
-}
-
-// commitDetached runs on the worker for request.awaitCommit. It sends an error to done if the room can never commit again.
-func (rs *roomRequests) commitDetached(done chan<- error) {
-	r := rs.room
-	if r.stored.HasUnsavedDo() || r.deleting.Load() {
-		r.commits.Changed(commit.MustWrite)
-	}
-	r.commits.Hurry()
-	r.commits.After(func(saved bool) {
-		if saved {
-			done <- nil
-		} else {
-			done <- commit.ErrAbandoned
-		}
-	})
-	if !r.inPhase(phaseActive) { // no further commit is scheduled
-		r.commits.SaveWithRetries()
-	}
 }

@@ -81,7 +81,7 @@ func (s *Session) awaitResume() {
 	s.att = nil
 	s.channels = nil
 	expire := event{kind: evExpireSession, session: s, seq: s.binds}
-	time.AfterFunc(s.room.b.cfg.RejoinWait, func() { s.room.post(expire) })
+	time.AfterFunc(s.room.b.cfg.RejoinWait, func() { s.room.worker.post(expire) })
 }
 
 // pendingClose keeps the last messages and the close code of a closed session, until a node confirms the close.

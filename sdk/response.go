@@ -187,7 +187,7 @@ func (w *responseWriter) complete() {
 
 // statusIfInvalid returns the status that replaces a response which cannot be sent. A proxy has it from its server.
 func (w *responseWriter) statusIfInvalid() int {
-	if w.out.room.b.cfg.Proxy {
+	if w.out.att.b.cfg.Proxy {
 		return http.StatusBadGateway
 	}
 	return http.StatusInternalServerError
@@ -233,7 +233,7 @@ func (w *responseWriter) finish() {
 // send sends what is buffered, and completes the response if last is set.
 func (w *responseWriter) send(last bool) error {
 	if w.streaming {
-		defer w.out.att.flushOutput(!last || w.out.room.b.workers.busy.Load() > 0) // streams of one event share a write
+		defer w.out.att.flushOutput(!last || w.out.att.b.workers.busy.Load() > 0) // streams of one event share a write
 	}
 	if !w.headSent && !w.completed {
 		w.completeHead()

@@ -3,13 +3,11 @@ package sdk
 import (
 	"bytes"
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -19,78 +17,49 @@ type Room struct {
 	// Data is the application's state for the room. Handlers can access it without a lock.
 	Data any
 
-	// These never change.
-	b        *Backend
-	id       wire.RoomID
-	epoch    wire.Epoch
-	ctx      context.Context // ends when the room begins to leave, so before phase exceeds phaseActive
-	cancel   context.CancelFunc
-	finished chan struct{}     // closed when Gone has returned
-	commits  commit.Commits    // stored, or else commit.NoStore; only the worker calls it
-	stored   *commit.Committer // nil without a store
-	trace    *roomTrace        // never nil
+	roomEnv
 
-	// mu guards this group, and the fields of the parts and sessions that say so. It is taken after the locks of roomTable and stalls.
-	mu    sync.Mutex
-	name  string // empty if only the ID is known
-	phase phase  // only rises
-	roomTunnel
+	// Guarded by mu.
+	name     string // empty if only the ID is known
 	sessions roomSessions
-	inbox    inbox
 
 	// These parts say what guards their fields.
+	worker   worker
 	requests roomRequests
 	expiry   expiry
 	alarm    roomAlarm
+	deletion deletion
 
-	deleting       atomic.Bool  // Delete was called; set with mu held
-	tickers        atomic.Int32 // calls of Every that have not stopped
-	createCanceled atomic.Bool  // the node has given up the creation. Nobody learns the room's ID, so the store must not keep it
+	// Owned by the worker.
+	failures  failures
+	rejoins   rejoins
+	unsavable *unsavableSearch // nil without a store
 
+	tickers  atomic.Int32        // calls of Every that have not stopped
 	channels map[uint32]struct{} // the open channels on att, or nil; owned by the tunnel's reader
-
-	// Owned by the worker that runs the room's handlers. The tunnel's reader sets the first two before it starts.
-	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID; nil after that, or without one
-	byWake           bool            // a wake loads the room
-	unborn           bool            // NewRoom has begun for a room that the store lacks, and the room is not accepted yet
-	wasStored        bool            // the store had the room when this backend loaded it
-	moving           bool            // the room is released for a move, so it does not rest
-	acceptedAt       time.Time       // when the room became active, or zero
-	pendingAcks      []pendingAck    // one for each session whose unacked is set
-	rejoins          rejoins
-	unsavable        unsavableSearch
-	failures         failures
-}
-
-// roomTunnel is a room's way to its node. Room.mu guards it.
-type roomTunnel struct {
-	att       *attachment   // nil while the tunnel is down, and once the room is gone
-	uplinkAtt *attachment   // the most recent non-nil att
-	up        tunnel.Uplink // the room's uplink on uplinkAtt
 }
 
 func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	b := att.b
 	r := &Room{
-		b: b, id: id, epoch: epoch, finished: make(chan struct{}), commits: commit.NoStore{},
-		roomTunnel: roomTunnel{att: att, uplinkAtt: att, up: att.tun.Uplink(id, epoch)},
-		sessions:   roomSessions{open: make(map[clientKey]*Session), total: &b.sessions},
-		expiry:     expiry{releaseAfter: b.cfg.ReleaseAfter},
+		roomEnv:  roomEnv{b: b, id: id, epoch: epoch, commits: commit.NoStore{}, trace: att.takeTrace(id, epoch)},
+		sessions: roomSessions{open: make(map[clientKey]*Session), total: &b.sessions},
+		expiry:   expiry{releaseAfter: b.cfg.ReleaseAfter},
 	}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
+	env := &r.roomEnv
+	r.life.begin()
+	r.useTunnel(att)
+	r.trace.env = env
+	r.worker = worker{roomEnv: env, room: r}
+	r.requests = roomRequests{roomEnv: env, worker: &r.worker, expiry: &r.expiry}
+	r.alarm = roomAlarm{roomEnv: env, room: r, worker: &r.worker, deletion: &r.deletion, reminder: reminder{roomEnv: env}}
+	r.deletion = deletion{roomEnv: env}
+	r.failures = failures{roomEnv: env, room: r}
+	r.rejoins = rejoins{worker: &r.worker, enabled: b.handlers.Rejoined != nil}
 	if b.cfg.Store != nil {
 		r.stored = newCommitter(r)
 		r.commits = r.stored
-	}
-	r.trace = att.takeTrace(id, epoch)
-	r.trace.room = r
-	r.requests.room = r
-	r.failures.room = r
-	r.rejoins = rejoins{room: r, enabled: b.handlers.Rejoined != nil}
-	r.unsavable = unsavableSearch{room: r, id: id, stored: r.stored, memory: &b.unsavable, log: b.cfg.Log}
-	r.alarm = roomAlarm{
-		room: r, id: id, stored: r.stored, trace: r.trace, log: b.cfg.Log, mu: &r.mu,
-		reminder: reminder{id: id, log: b.cfg.Log, mu: &r.mu, via: &r.roomTunnel},
+		r.unsavable = &unsavableSearch{roomEnv: env, worker: &r.worker}
 	}
 	if b.cfg.ReleaseAfter > 0 {
 		r.startExpiry()
@@ -127,7 +96,7 @@ func (r *Room) Saved() []byte { return bytes.Clone(r.commits.Saved()) }
 // Context returns a context that is canceled when the room leaves this backend, before Handlers.Gone is called. A broken
 // tunnel does not cancel the context. If the room moves while the tunnel is down, the context is canceled when the backend
 // reconnects.
-func (r *Room) Context() context.Context { return r.ctx }
+func (r *Room) Context() context.Context { return r.life.ctx }
 
 // Do runs f and waits for it to return. f never runs concurrently with the room's handlers, so it needs no lock. Use Do from
 // timers and other goroutines. Calling Do from one of the room's handlers deadlocks.
@@ -138,7 +107,7 @@ func (r *Room) Context() context.Context { return r.ctx }
 // [ErrGone], or another error if Handlers.Error lets the room go on.
 func (r *Room) Do(f func()) error {
 	done := make(chan error, 1)
-	queued := r.post(event{kind: evDo, do: f, done: done})
+	queued := r.worker.post(event{kind: evDo, do: f, done: done})
 	if !queued {
 		return ErrGone
 	}
@@ -156,31 +125,17 @@ func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (sto
 	}
 	now := lease.Now()
 	t := &ticker{interval: interval, last: now, due: now.Add(interval)}
-	t.ctx, stop = context.WithCancel(r.ctx)
+	t.ctx, stop = context.WithCancel(r.life.ctx)
 	r.mu.Lock() // the first tick must find t.timer
 	defer r.mu.Unlock()
 	tick := event{kind: evTask, do: func() { r.tick(t, f) }}
-	t.timer = time.AfterFunc(interval, func() { r.post(tick) })
+	t.timer = time.AfterFunc(interval, func() { r.worker.post(tick) })
 	r.tickers.Add(1)
 	context.AfterFunc(t.ctx, func() {
 		t.timer.Stop()
 		r.tickers.Add(-1)
 	})
 	return stop
-}
-
-// tick runs on the room's worker, for a call of Every.
-func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
-	active := r.beginTask()
-	if !active || t.ctx.Err() != nil {
-		return
-	}
-	elapsed, late := t.begin(lease.Now())
-	r.commits.Ticked(late)
-	r.failures.callTimer(handlerEvery, wire.HandlerEvery, func() { f(elapsed) })
-	if t.ctx.Err() == nil {
-		t.timer.Reset(t.planNext(lease.Now()))
-	}
 }
 
 // Sessions returns the room's sessions in unspecified order. During Join, the result includes the joining session.
@@ -235,27 +190,6 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 	})
 }
 
-// sendToAll sends one Broadcast frame. The frame can exclude one channel, so the session's other channels leave the room's
-// broadcasts for that frame. The caller holds r.mu.
-func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
-	var newest uint32
-	var older []uint32
-	if except != nil && len(except.openChannels()) > 0 {
-		last := len(except.channels) - 1
-		newest = except.channels[last]
-		if except.joined && r.att.tun.Resumes() {
-			older = except.channels[:last]
-		}
-	}
-	for _, channel := range older {
-		r.up.Mute(channel)
-	}
-	r.up.ToAll(newest, data, unreliable)
-	for _, channel := range older {
-		r.up.Join(channel)
-	}
-}
-
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
 	var sessions []*Session
@@ -292,7 +226,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 	for {
 		r.mu.Lock()
 		switch {
-		case r.phase > phaseActive, to != nil && (to.left || to.kicked):
+		case r.life.phase > phaseActive, to != nil && (to.left || to.kicked):
 			r.mu.Unlock()
 			return ErrGone
 		case r.att == nil: // write only keeps the message
@@ -307,7 +241,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 		if wait == nil {
 			write()
 			att := r.att
-			running := r.inbox.running
+			running := r.worker.inbox.running
 			r.mu.Unlock()
 			if running {
 				att.scheduleFlush()
@@ -319,46 +253,6 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 		att := r.att
 		r.mu.Unlock()
 		att.tun.Flush()
-		r.awaitSpace(wait) // also closed when the tunnel closes
+		r.worker.awaitSpace(wait) // also closed when the tunnel closes
 	}
-}
-
-// awaitSpace blocks a sender until the tunnel has space. That stops the room only if its worker is busy.
-func (r *Room) awaitSpace(space <-chan struct{}) {
-	r.mu.Lock()
-	running := r.inbox.running
-	r.mu.Unlock()
-	if running {
-		defer r.beginStall(&stallCongestion)()
-	}
-	<-space
-}
-
-func (r *Room) inPhase(p phase) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.phase == p
-}
-
-func (r *Room) isActiveOn(att *attachment) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.phase == phaseActive && r.att == att
-}
-
-// withUplink calls write with the room's uplink if the room is still attached to att.
-func (r *Room) withUplink(att *attachment, write func(up tunnel.Uplink)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.att == att && att != nil {
-		write(r.up)
-		att.scheduleFlush()
-	}
-}
-
-// lastTunnel returns the room's tunnel, even if that has closed.
-func (r *Room) lastTunnel() *attachment {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.uplinkAtt
 }

@@ -54,7 +54,7 @@ func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 	f := openStored(t, dir, epoch, func(*storedFixture) error { return nil })
 	f.expect(t, fmt.Sprint("accepted 2 ", uint64(epoch)), "joined 1")
 	r, firstCommit := f.room.Load(), make(chan error, 1)
-	r.post(event{kind: evTask, do: func() { firstCommit <- r.stored.AwaitFlight() }})
+	r.worker.post(event{kind: evTask, do: func() { firstCommit <- r.stored.AwaitFlight() }})
 	testenv.Check(t, testenv.Receive(t, firstCommit, "the first commit has not ended"))
 	return f
 }

@@ -14,7 +14,7 @@ import (
 type roomTable struct {
 	mu           sync.Mutex                      // guards the fields below; taken before Room.mu
 	rooms        map[wire.RoomID]*Room           // each ID's newest room, until it is removed
-	closingRooms map[wire.RoomID]<-chan struct{} // Room.finished of the removed rooms whose handlers are still running
+	closingRooms map[wire.RoomID]<-chan struct{} // lifecycle.finished of the removed rooms whose handlers are still running
 }
 
 func (t *roomTable) countRooms() int {
@@ -42,9 +42,9 @@ func (t *roomTable) findOrCreateRoom(att *attachment, id wire.RoomID, epoch wire
 		return old, false
 	}
 	r = newRoom(att, id, epoch)
-	r.previousFinished = t.closingRooms[id]
+	r.worker.previousFinished = t.closingRooms[id]
 	if old != nil {
-		r.previousFinished = old.finished
+		r.worker.previousFinished = old.life.finished
 	}
 	t.rooms[id] = r
 	t.mu.Unlock()
@@ -116,17 +116,17 @@ func (t *roomTable) removeRoomLocked(r *Room) {
 		return
 	}
 	delete(t.rooms, r.id)
-	if !chans.IsClosed(r.finished) {
-		t.closingRooms[r.id] = r.finished
+	if !chans.IsClosed(r.life.finished) {
+		t.closingRooms[r.id] = r.life.finished
 	}
 }
 
 // markFinished records that r's last handler has returned. This unblocks any new room with the same ID.
 func (t *roomTable) markFinished(r *Room) {
-	close(r.finished)
+	close(r.life.finished)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closingRooms[r.id] == r.finished {
+	if t.closingRooms[r.id] == r.life.finished {
 		delete(t.closingRooms, r.id)
 	}
 }

@@ -45,7 +45,7 @@ type Session struct {
 
 	// Owned by the worker that runs the room's handlers.
 	lastHandled uint64            // sequence number of the last handled message, or 0
-	unacked     bool              // Room.pendingAcks has the session
+	unacked     bool              // worker.pendingAcks has the session
 	withheld    []withheldMessage // oldest first; empty before Backend.StopMessages
 
 	presence  presence
@@ -148,7 +148,7 @@ func (s *Session) Request() *http.Request {
 	if err := head.Decode(body.Request); err != nil {
 		return nil
 	}
-	return newHTTPRequest(s.room.ctx, &head, string(body.Addr))
+	return newHTTPRequest(s.room.life.ctx, &head, string(body.Addr))
 }
 
 // Room returns the room that the client joined.
@@ -207,7 +207,7 @@ func (s *Session) closeLocked(code wire.Code, reason string) error {
 	if s.att == nil { // s.channel is closed, and a later tunnel may use its number for another client
 		end = event{kind: evExpireSession, session: s, seq: s.binds}
 	}
-	r.postLocked(end) // the worker also flushes the tunnel
+	r.worker.postLocked(end) // the worker also flushes the tunnel
 	return nil
 }
 
@@ -253,7 +253,7 @@ func (s *Session) closeAfterAck() {
 	if delayed == nil {
 		return
 	}
-	r.sendAcks()
+	r.worker.sendAcks()
 	r.commits.Hurry()
 	r.commits.After(func(bool) {
 		r.mu.Lock()

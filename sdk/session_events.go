@@ -15,12 +15,12 @@ import (
 
 // isCurrent reports whether an event from att still concerns the session. The caller holds s.room.mu.
 func (s *Session) isCurrent(att *attachment) bool {
-	return s.room.phase == phaseActive && s.room.att == att && !s.left && !s.kicked && s.delayed.close == nil
+	return s.room.life.phase == phaseActive && s.room.att == att && !s.left && !s.kicked && s.delayed.close == nil
 }
 
-// awaitTurn is like Room.awaitLease, and reports whether a handler may start for an event from att.
+// awaitTurn is like worker.awaitLease, and reports whether a handler may start for an event from att.
 func (s *Session) awaitTurn(att *attachment) bool {
-	s.room.awaitLease()
+	s.room.worker.awaitLease()
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
 	return s.isCurrent(att)
@@ -83,7 +83,7 @@ func (s *Session) handleOpen(e *event) {
 		}
 	})
 	r.mu.Lock()
-	aborted := !joined && !s.joined && r.phase == phaseActive
+	aborted := !joined && !s.joined && r.life.phase == phaseActive
 	r.mu.Unlock()
 	if aborted { // the session or the tunnel closed during Join, so a returning client must join again
 		r.setJoining(nil)
@@ -134,7 +134,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 		r.trace.begin(wire.HandlerMessage, s.client, e.seq)
 	}
 	if len(s.withheld) > 0 { // these messages share one event
-		r.awaitLease()
+		r.worker.awaitLease()
 	}
 	r.mu.Lock()
 	current := s.isCurrent(e.att) && s.joined
@@ -157,10 +157,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 		if failed || skipped || r.commits.HasFailed(s.client, e.seq) {
 			s.reportLost(e.seq)
 		}
-		if !s.unacked {
-			s.unacked = true
-			r.pendingAcks = append(r.pendingAcks, pendingAck{session: s})
-		}
+		r.worker.oweAck(s)
 		r.commits.Received(s.client, len(payload))
 		if e.seq == s.awaited.Load() {
 			r.commits.ExpectAck(s.client)
@@ -173,7 +170,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 		s.closeAfterAck()
 	}
 	if failed {
-		r.sendAcks()
+		r.worker.sendAcks()
 		r.releaseAfterPanic(wire.HandlerMessage)
 	}
 }
@@ -275,7 +272,7 @@ func (s *Session) handleClose(e *event) {
 func (s *Session) remove(resumed func() bool) {
 	r := s.room
 	r.mu.Lock()
-	if s.left || r.phase == phaseGone || resumed() {
+	if s.left || r.life.phase == phaseGone || resumed() {
 		r.mu.Unlock()
 		return
 	}
@@ -310,7 +307,7 @@ func (s *Session) call(name string, traced, failed wire.Handler, handler func(*R
 	}
 	r := s.room
 	r.trace.begin(traced, s.client, 0)
-	current := r.awaitLease()
+	current := r.worker.awaitLease()
 	if current != phaseActive { // a room that leaves calls Gone instead
 		return
 	}

@@ -35,13 +35,6 @@ var (
 	stallCongestion    = stallCause{wire.WaitCongested, "the tunnel is congested, because the room sends more than its node can pass on"}
 )
 
-// stalledRoom is what stalls needs of a room.
-type stalledRoom interface {
-	ID() wire.RoomID
-	Epoch() wire.Epoch
-	inPhase(phase) bool
-}
-
 // stalls knows which rooms stand still because of the SDK, and tells the log and the node of those that do so for long. Every wait
 // of a room's worker, except in a handler's own code, belongs between begin and its end. It is safe for concurrent use.
 type stalls struct {
@@ -50,9 +43,9 @@ type stalls struct {
 	attached *atomic.Pointer[attachment] // the backend's tunnel
 	logger   *slog.Logger
 
-	mu       sync.Mutex             // guards the fields below, and each stall
-	rooms    map[stalledRoom]*stall // the rooms that have a wait
-	watching bool                   // watch is running
+	mu       sync.Mutex          // guards the fields below, and each stall
+	rooms    map[*roomEnv]*stall // the rooms that have a wait
+	watching bool                // watch is running
 	log      stallLog
 }
 
@@ -71,11 +64,11 @@ func (st *stall) cause() *stallCause {
 }
 
 // begin records that r waits, until end is called or r is gone. The caller must not hold Room.mu.
-func (s *stalls) begin(r stalledRoom, cause *stallCause) (end func()) {
+func (s *stalls) begin(r *roomEnv, cause *stallCause) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rooms == nil {
-		s.rooms = make(map[stalledRoom]*stall)
+		s.rooms = make(map[*roomEnv]*stall)
 	}
 	st := s.rooms[r]
 	if st == nil {
@@ -90,7 +83,7 @@ func (s *stalls) begin(r stalledRoom, cause *stallCause) (end func()) {
 	return func() { s.end(r, st, cause) }
 }
 
-func (s *stalls) end(r stalledRoom, st *stall, cause *stallCause) {
+func (s *stalls) end(r *roomEnv, st *stall, cause *stallCause) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.Index(st.causes, cause)
@@ -101,10 +94,10 @@ func (s *stalls) end(r stalledRoom, st *stall, cause *stallCause) {
 }
 
 // remove is called with s.mu held.
-func (s *stalls) remove(r stalledRoom, st *stall) {
+func (s *stalls) remove(r *roomEnv, st *stall) {
 	delete(s.rooms, r)
 	if st.toldOn != nil {
-		st.toldOn.tun.ReportStall(r.ID(), r.Epoch(), wire.NotWaiting, "")
+		st.toldOn.tun.ReportStall(r.id, r.epoch, wire.NotWaiting, "")
 		st.toldOn.scheduleFlush()
 	}
 }
@@ -156,14 +149,14 @@ func (s *stalls) check() (lines []stallLine, more bool) {
 }
 
 // report passes on a new cause, and repeats the current one on a new tunnel. It is called with s.mu held.
-func (s *stalls) report(r stalledRoom, st *stall) {
+func (s *stalls) report(r *roomEnv, st *stall) {
 	cause := st.cause()
 	att := s.attached.Load()
 	if cause != st.told {
-		s.log.add(cause, r.ID())
+		s.log.add(cause, r.id)
 	}
 	if att != nil && (cause != st.told || att != st.toldOn) {
-		att.tun.ReportStall(r.ID(), r.Epoch(), cause.reason, cause.text)
+		att.tun.ReportStall(r.id, r.epoch, cause.reason, cause.text)
 		att.scheduleFlush()
 	}
 	st.told = cause

@@ -230,7 +230,7 @@ func TestThousandStalledRoomsShareOneLine(t *testing.T) {
 			var rooms sync.WaitGroup
 			for id := range n {
 				rooms.Go(func() {
-					defer s.begin(&Room{id: wire.RoomID(id)}, &stallLease)()
+					defer s.begin(&roomEnv{id: wire.RoomID(id)}, &stallLease)()
 					time.Sleep(d)
 				})
 			}

@@ -35,8 +35,8 @@ func (c committedRoom) Status() commit.Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return commit.Status{
-		Active: r.phase == phaseActive, Gone: r.phase == phaseGone,
-		Deleting: r.deleting.Load(), Unwanted: r.expiry.unwanted.Load(),
+		Active: r.life.phase == phaseActive, Gone: r.life.phase == phaseGone,
+		Deleting: r.deletion.isAsked(), Unwanted: r.expiry.unwanted.Load(),
 	}
 }
 
@@ -46,7 +46,7 @@ var commitStalls = [...]*stallCause{
 
 func (c committedRoom) Stall(why commit.Wait) func() { return c.room.beginStall(commitStalls[why]) }
 func (c committedRoom) HasTicks() bool               { return c.room.tickers.Load() > 0 }
-func (c committedRoom) Wake()                        { c.room.post(event{kind: evSave}) }
+func (c committedRoom) Wake()                        { c.room.worker.post(event{kind: evSave}) }
 func (c committedRoom) AwaitReminder() error         { return c.room.alarm.reminder.await() }
 func (c committedRoom) Committed(alarm store.Alarm)  { c.room.alarm.committed(alarm) }
 func (c committedRoom) Deleted()                     { c.room.closeDeleted() }
@@ -57,7 +57,7 @@ func (c committedRoom) GiveUp()                      { c.room.releaseOrEvict() }
 // roomContent implements commit.Content.
 type roomContent struct{ room *Room }
 
-func (c roomContent) DeferAcks()            { c.room.sendAcks() }
+func (c roomContent) DeferAcks()            { c.room.worker.sendAcks() }
 func (c roomContent) Save() ([]byte, error) { return c.room.callSave() }
 func (c roomContent) Name() string          { return c.room.givenName() }
 func (c roomContent) Alarm() store.Alarm    { return c.room.alarm.get() }
@@ -70,7 +70,7 @@ func (c roomContent) Clients() map[clientKey]bool {
 	r := c.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.phase == phaseGone {
+	if r.life.phase == phaseGone {
 		return nil
 	}
 	clients := make(map[clientKey]bool, len(r.sessions.open))
@@ -106,7 +106,7 @@ func commitRooms(rooms []*Room) (wait func()) {
 		for r, done := range committed {
 			select {
 			case <-done:
-			case <-r.finished:
+			case <-r.life.finished:
 			case <-timeout:
 				return
 			}

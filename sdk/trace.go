@@ -21,17 +21,10 @@ const (
 	firstMessageTime = 1875 * time.Millisecond
 )
 
-// tracedRoom is what a trace needs of its room.
-type tracedRoom interface {
-	lastTunnel() *attachment
-	hasLease() bool
-	regainLease()
-}
-
 // A roomTrace tells the node which handler of a room runs, so that the node can find a room that crashes its backends. The node
 // turns it on for a while after repeated crashes. sdk/js/backend/trace.js is its twin.
 type roomTrace struct {
-	room       tracedRoom  // nil until the frame that loads the room has arrived
+	env        *roomEnv    // nil until the frame that loads the room has arrived
 	id         wire.RoomID // never changes
 	epoch      wire.Epoch  // the same
 	on         atomic.Bool // until may lie ahead; it spares an untraced room the lock
@@ -87,13 +80,13 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !isEssential && !isAffordable {
 		return
 	}
-	att := t.room.lastTunnel()
+	att := t.env.lastTunnel()
 	if !att.tun.SupportsTraces() {
 		return
 	}
 	t.told = att
 	start := time.Now()
-	hadLease := t.room.hasLease()
+	hadLease := t.env.hasLease()
 	att.tun.SendTrace(tunnel.Trace{
 		Kind: wire.TraceStart, Room: t.id, Epoch: t.epoch, Code: uint16(handler), Index: index, Client: from.ID, User: from.User,
 	})
@@ -101,8 +94,8 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	if !isEssential {
 		t.charge(time.Since(start))
 	}
-	if hadLease && !t.room.hasLease() {
-		t.room.regainLease()
+	if hadLease && !t.env.hasLease() {
+		t.env.regainLease()
 	}
 }
 
@@ -139,7 +132,7 @@ func (t *roomTrace) end() {
 
 // reportFailure tells the node which handler's failure is about to end the room. Later failures follow from the first one.
 func (t *roomTrace) reportFailure(handler wire.Handler) {
-	att := t.room.lastTunnel()
+	att := t.env.lastTunnel()
 	if !att.tun.SupportsTraces() {
 		return
 	}

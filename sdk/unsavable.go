@@ -2,7 +2,6 @@ package sdk
 
 import (
 	"fmt"
-	"log/slog"
 	"maps"
 	"sync"
 	"time"
@@ -55,24 +54,12 @@ func (u *unsavableRooms) find(id wire.RoomID) (candidates, bool) {
 	return nil, false
 }
 
-// searchedRoom is what an unsavableSearch needs of its room.
-type searchedRoom interface {
-	post(event) bool
-	awaitLease() phase
-	handleEvent(e *event, payload []byte)
-	beginStall(*stallCause) (end func())
-}
-
 // unsavableSearch finds the message, join or request that makes Handlers.Save fail. A commit covers many of them, so a room that was
 // reloaded for that failure calls Save before and after each. One is the cause if Save has worked just before it, and never again
 // until the room gives up. The room's worker owns it.
 type unsavableSearch struct {
-	// These never change.
-	room   searchedRoom
-	id     wire.RoomID
-	stored *commit.Committer // nil without a store, and then the search never starts
-	memory *unsavableRooms
-	log    *slog.Logger
+	*roomEnv
+	worker *worker // never changes
 
 	searches bool   // this backend has lately failed to save the room
 	timing   bool   // the end of timeInbox is in the inbox
@@ -84,34 +71,34 @@ type unsavableSearch struct {
 
 // start begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy.
 func (u *unsavableSearch) start() {
-	u.candidates, u.searches = u.memory.find(u.id)
+	u.candidates, u.searches = u.b.unsavable.find(u.id)
 	if u.searches {
-		u.log.Warn("a room could not be saved, so Save runs around each message", "room", u.id, "for", unsavableSearchTime)
+		u.b.cfg.Log.Warn("a room could not be saved, so Save runs around each message", "room", u.id, "for", unsavableSearchTime)
 	}
 }
 
 // watches reports whether the room must pass an event to watch.
-func (u *unsavableSearch) watches(e *event, acceptedAt time.Time) bool {
-	if !u.searches || u.cause != nil || time.Since(acceptedAt) >= unsavableSearchTime {
+func (u *unsavableSearch) watches(e *event) bool {
+	if !u.searches || u.cause != nil || u.life.age() >= unsavableSearchTime {
 		return false
 	}
 	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest
 }
 
-// watch handles an event between two checkpoints.
-func (u *unsavableSearch) watch(e *event, payload []byte) {
+// watch lets handle run an event between two checkpoints.
+func (u *unsavableSearch) watch(e *event, handle func()) {
 	u.timeInbox()
 	u.stored.Changed(commit.Plain) // an earlier checkpoint would not show that Save works now
 	before := u.stored.TryCheckpoint()
 	if before != nil {
 		u.cause = new(*e)
 	}
-	u.room.awaitLease()
-	u.room.handleEvent(e, payload)
+	u.worker.awaitLease()
+	handle()
 	if u.cause == nil {
 		return
 	}
-	u.room.awaitLease()
+	u.worker.awaitLease()
 	after := u.stored.TryCheckpoint()
 	if after != nil {
 		u.cause = nil
@@ -123,8 +110,8 @@ func (u *unsavableSearch) timeInbox() {
 	if u.timing {
 		return
 	}
-	endStall := u.room.beginStall(&stallSearch) // also ends with the room
-	u.timing = u.room.post(event{kind: evTask, do: func() {
+	endStall := u.beginStall(&stallSearch) // also ends with the room
+	u.timing = u.worker.post(event{kind: evTask, do: func() {
 		u.timing = false
 		endStall()
 	}})
@@ -158,12 +145,12 @@ func (u *unsavableSearch) gaveUp() {
 	}
 	u.cause = nil
 	u.saveFailed()
-	u.memory.add(u.id, u.next)
+	u.b.unsavable.add(u.id, u.next)
 }
 
 // skip keeps an event from the reloaded room, as after a panic of its handler.
 func (u *unsavableSearch) skip(e *event) {
-	log := u.log.With("room", u.id)
+	log := u.b.cfg.Log.With("room", u.id)
 	switch e.kind {
 	case evData:
 		log.Error("skipping a message after which its room cannot be saved", "user", e.session.User(), "number", e.seq)

@@ -48,7 +48,7 @@ func newUpload(x *exchange, headers wire.Headers) *upload {
 	if length, err := strconv.ParseUint(string(headers.Get("Content-Length")), 10, 63); err == nil {
 		u.length = int64(length)
 	}
-	budget := &x.room.b.uploads
+	budget := &x.att.b.uploads
 	u.buffer.memory = &budget.memory
 	budget.open.Store(u, nil)
 	return u
@@ -75,12 +75,12 @@ func (u *upload) attachTo(req *http.Request) {
 func (u *upload) receive(message []byte) {
 	x := u.exchange
 	if err := u.add(message); err != nil {
-		x.room.b.warnings.Warn("ending a request with an invalid body", "err", err)
+		x.att.b.warnings.Warn("ending a request with an invalid body", "err", err)
 		x.end(wire.CodeInternal)
 	}
 	u.acknowledge() // empty parts need no reader
 	chans.Wake(u.changed)
-	x.room.b.uploads.enforce()
+	x.att.b.uploads.enforce()
 }
 
 func (u *upload) add(message []byte) error {
@@ -206,7 +206,7 @@ func (u *upload) fail(err error) {
 	defer u.mu.Unlock()
 	u.err = cmp.Or(u.err, err)
 	u.buffer.discard()
-	u.exchange.room.b.uploads.open.Delete(u)
+	u.exchange.att.b.uploads.open.Delete(u)
 	chans.Wake(u.changed)
 }
 

@@ -100,7 +100,7 @@ func (b *uploadBudget) enforce() {
 		if u == nil {
 			return
 		}
-		u.exchange.room.b.warnings.Warn("ending a stalled upload, because unread uploads hold 256 MiB; check that the server reads request bodies")
+		u.exchange.att.b.warnings.Warn("ending a stalled upload, because unread uploads hold 256 MiB; check that the server reads request bodies")
 		u.exchange.end(wire.CodeInternal)
 	}
 }

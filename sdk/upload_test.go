@@ -182,7 +182,7 @@ func TestProxyExcludesAStore(t *testing.T) {
 }
 
 func newLooseUpload(headers string) *upload {
-	return newUpload(&exchange{room: &Room{b: new(Backend)}}, wire.Headers(headers))
+	return newUpload(&exchange{att: &attachment{b: new(Backend)}}, wire.Headers(headers))
 }
 
 func TestUploadAllocatesNothingForAPart(t *testing.T) {

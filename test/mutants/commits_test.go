@@ -3,7 +3,7 @@ package mutants
 var commitMutants = []mutant{
 	{"a commit confirms only what it has captured", "sdk/internal/commit/commits.go", "c.waiters[n].change <= change", "true", "test/scripts", "TestScripts/commits/.*only_what/go"},
 	{"a room is saved only as far as its commit", "sdk/internal/commit/stored.go", "st.saved = c.change", "st.saved = st.changes", "test/scripts", "TestScripts/commits/.*only_what/go"},
-	{"an acknowledgement has the number at its commit", "sdk/worker.go", "r.up.Ack(channel, ack.seq)", "r.up.Ack(channel, s.lastHandled)", "test/scripts", "TestScripts/commits/.*only_what/go"},
+	{"an acknowledgement has the number at its commit", "sdk/worker.go", "w.up.Ack(channel, ack.seq)", "w.up.Ack(channel, s.lastHandled)", "test/scripts", "TestScripts/commits/.*only_what/go"},
 	{"one commit is in flight", "sdk/internal/commit/commits.go", "case c.flight == nil && c.Uncommitted()", "case c.Uncommitted()", "test/scripts", "TestScripts/commits/.*only_what/go"},
 	{"a failed commit confirms nothing", "sdk/internal/commit/commits.go", "next.err == nil {", "true {", "test/scripts", "TestScripts/commits/a_fenced/go"},
 	{"a release waits for the commit in flight", "sdk/internal/commit/commits.go", "Save() error {\n\tc.handleFailure(c.AwaitFlight())", "Save() error {", "test/scripts", "TestScripts/commits/a_(release|move|deletion)_waits/go"},
@@ -15,7 +15,7 @@ var commitMutants = []mutant{
 	{"saveEvery stalls no sender", "sdk/internal/commit/schedule.go", "s.unsaved[client] >= maxUnsaved", "false", "test/scripts", "TestScripts/commits/.*sent_much/go"},
 	{"a stop commits before its tunnel closes", "sdk/internal/commit/commits.go", "c.stopping.Store(true)", "", "test/scripts", "TestScripts/commits/a_stop/go"},
 	{"a deletion waits for its files", "sdk/internal/commit/room_writer.go", "w.cleaner.await(0)", "nil", "test/scripts", "TestScripts/commits/a_deleted_room/go"},
-	{"the handler Error waits for the lease", "sdk/failures.go", "r.b.lease.Wait(r.ctx.Done())", "true", "test/scripts", "TestScripts/errors/.*waits_for_the_lease/go"},
+	{"the handler Error waits for the lease", "sdk/failures.go", "fl.b.lease.Wait(fl.life.ctx.Done())", "true", "test/scripts", "TestScripts/errors/.*waits_for_the_lease/go"},
 	{"a player is expected until the join", "sdk/rejoins.go", "slices.AppendSeq([]store.Player{}, maps.Keys(j.missing))", "slices.AppendSeq([]store.Player{}, maps.Keys(map[store.Player]bool{}))", "test/scripts", "TestScripts/presence/.*second_crash/go"},
 	{"a checkpoint copies the result of Save", "sdk/internal/commit/stored.go", "bytes.Clone(content)", "content[:]", "sdk", "CommitCopies"},
 }

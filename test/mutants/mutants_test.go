@@ -27,7 +27,7 @@ var mutants = []mutant{
 	{"a backend's lease ends with its tunnel", "tunnel/attachment.go", "defer a.renewer.end()", "", "tunnel", "Lease"},
 	{"a backend's lease is shorter than the grace", "tunnel/grace.go", "grace / 10 * 9", "grace", "edge", "Lease"},
 	{"the grace is long enough for a lease", "edge/internal/env/config.go", "c.Grace < minGrace", "false", "edge", "Lease"},
-	{"a handler waits for the backend's lease", "sdk/worker.go", "!r.b.lease.HeldAt(now)", "false", "sdk", "Lease"},
+	{"a handler waits for the backend's lease", "sdk/worker.go", "!w.b.lease.HeldAt(now)", "false", "sdk", "Lease"},
 	{"a backend ignores the grants of a replaced tunnel", "tunnel/lease.go", "!l.ignoresGrants.Load()", "true", "sdk", "UnansweredRegistration"},
 	{"the clock counts a suspension", "internal/lease/clock.go", "next.suspended = suspended", "", "internal/lease", "Clock"},
 

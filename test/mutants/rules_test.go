@@ -11,7 +11,7 @@ var storeMutants = []mutant{
 	{"a later room has its own name file", "sdk/store/store.go", "if w.current > 0 { // otherwise", "if true { //", "sdk/store", "NeitherRevive"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
-	{"an acknowledgement waits for the commit", "sdk/worker.go", "r.commits.Uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
+	{"an acknowledgement waits for the commit", "sdk/worker.go", "w.commits.Uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
 	{"a backend skips committed messages", "sdk/internal/commit/handled.go", "seq <= h.last[client].seq", "false", "sdk", "SkipsCommitted"},
 	{"a response leaves after the commit", "sdk/internal/commit/commits.go", "if !c.Uncommitted() {\n\t\tfinish", "if true {\n\t\tfinish", "test/scripts", "TestScripts/requests/.*wait_for_the_commit_of/go"},
 	{"a failed commit gives no response", "sdk/requests.go", "if saved {\n\t\t\tq.respond", "if true {\n\t\t\tq.respond", "test/scripts", "TestScripts/requests/a_fenced/go"},

@@ -1,0 +1,118 @@
+package sdk
+
+import (
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// roomEnv is what the parts of one room share: its identity, lock, life, commits and way to the node. Room embeds it, and the parts
+// embed a pointer to it, so an idle room keeps one copy. It cannot call a handler, or reach the room's worker, sessions or requests.
+type roomEnv struct {
+	// These never change.
+	b       *Backend
+	id      wire.RoomID
+	epoch   wire.Epoch
+	commits commit.Commits    // stored, or else commit.NoStore; only the worker calls it
+	stored  *commit.Committer // nil without a store
+	trace   *roomTrace        // never nil
+
+	life lifecycle // says what guards its fields
+
+	// mu guards this group, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of
+	// roomTable and stalls.
+	mu        sync.Mutex
+	att       *attachment   // nil while the tunnel is down, and once the room is gone
+	uplinkAtt *attachment   // the most recent non-nil att
+	up        tunnel.Uplink // the room's uplink on uplinkAtt
+}
+
+// useTunnel makes att the room's tunnel. The caller holds env.mu, unless the room is new.
+func (env *roomEnv) useTunnel(att *attachment) {
+	env.att = att
+	env.uplinkAtt = att
+	env.up = att.tun.Uplink(env.id, env.epoch)
+}
+
+func (env *roomEnv) inPhase(p phase) bool {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.life.phase == p
+}
+
+func (env *roomEnv) isActiveOn(att *attachment) bool {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.life.phase == phaseActive && env.att == att
+}
+
+// withUplink calls write with the room's uplink if the room is still attached to att.
+func (env *roomEnv) withUplink(att *attachment, write func(up tunnel.Uplink)) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	if env.att == att && att != nil {
+		write(env.up)
+		att.scheduleFlush()
+	}
+}
+
+// lastTunnel returns the room's tunnel, even if that has closed.
+func (env *roomEnv) lastTunnel() *attachment {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.uplinkAtt
+}
+
+// sendToAll sends one Broadcast frame. The frame can exclude one channel, so the session's other channels leave the room's
+// broadcasts for that frame. The caller holds env.mu.
+func (env *roomEnv) sendToAll(except *Session, data []byte, unreliable bool) {
+	var newest uint32
+	var older []uint32
+	if except != nil && len(except.openChannels()) > 0 {
+		last := len(except.channels) - 1
+		newest = except.channels[last]
+		if except.joined && env.att.tun.Resumes() {
+			older = except.channels[:last]
+		}
+	}
+	for _, channel := range older {
+		env.up.Mute(channel)
+	}
+	env.up.ToAll(newest, data, unreliable)
+	for _, channel := range older {
+		env.up.Join(channel)
+	}
+}
+
+// returnCredit returns the flow control credit for an n-byte message to the node, even if the room has ended.
+func (env *roomEnv) returnCredit(att *attachment, n int) {
+	env.mu.Lock()
+	up := env.up
+	same := env.uplinkAtt == att
+	env.mu.Unlock()
+	if same {
+		up.Consumed(n)
+		att.scheduleFlush()
+	}
+}
+
+// reportUnsaved lets the node take the room, if another backend can try it.
+func (env *roomEnv) reportUnsaved() {
+	env.mu.Lock()
+	att := env.att
+	env.mu.Unlock()
+	env.withUplink(att, tunnel.Uplink.SaveFailed)
+}
+
+func (env *roomEnv) hasLease() bool { return env.b.lease.Held() }
+
+// regainLease is like worker.awaitLease, but neither acknowledges nor commits meanwhile.
+func (env *roomEnv) regainLease() {
+	defer env.beginStall(&stallLease)()
+	env.b.lease.Wait(env.life.ctx.Done())
+}
+
+// beginStall records that the room stands still, until end is called. The caller must not hold env.mu.
+func (env *roomEnv) beginStall(cause *stallCause) (end func()) { return env.b.stalls.begin(env, cause) }

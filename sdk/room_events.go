@@ -1,0 +1,143 @@
+package sdk
+
+import (
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file says what a room does for each event, and calls the handlers that concern no session. It all runs on the room's worker.
+
+// dispatch handles an event, between two checkpoints if the room searches for a change that cannot be saved.
+func (r *Room) dispatch(e *event, payload []byte) {
+	if r.unsavable != nil && r.unsavable.watches(e) {
+		r.unsavable.watch(e, func() { r.handleEvent(e, payload) })
+	} else {
+		r.handleEvent(e, payload)
+	}
+}
+
+// handleEvent has nothing to do for evSave, because each batch ends with a call of Commits.Advance.
+func (r *Room) handleEvent(e *event, payload []byte) {
+	switch e.kind {
+	case evNew:
+		r.initialize(e, payload)
+	case evLoad:
+		r.initialize(e, nil)
+	case evOpen:
+		e.session.handleOpen(e)
+	case evData, evUnreliable:
+		if r.b.messagesStopped.Load() {
+			e.session.withhold(e, payload)
+		} else {
+			e.session.handleMessage(e, payload)
+		}
+	case evClose:
+		e.session.handleClose(e)
+	case evExpireSession:
+		e.session.remove(func() bool { return e.session.binds != e.seq })
+	case evRepeat:
+		e.session.resend(e)
+	case evRequest:
+		e.request.run()
+	case evUnused:
+		r.releaseIfUnused()
+	case evAlarm:
+		r.alarm.update()
+	case evDo:
+		e.done <- r.handleDo(e.do)
+	case evRejoined:
+		r.handleRejoined()
+	case evMove:
+		r.handleMove(e.att)
+	case evTask:
+		e.do()
+	case evRelease:
+		r.handleRelease(e.att)
+	case evCommit:
+		e.request.commitDetached(e.done)
+	case evGone:
+		r.handleGone(e.initialized)
+	}
+}
+
+func (r *Room) handleDo(f func()) error {
+	r.worker.sendAcks() // the caller may close the tunnel as soon as Do returns
+	active := r.worker.beginTask()
+	if !active {
+		return ErrGone
+	}
+	r.commits.Changed(commit.Do)
+	err := r.failures.call("Do", nil, func() error { f(); return nil })
+	if errors.Is(err, errPanic) {
+		r.releaseAfterPanic(wire.HandlerDo)
+		return ErrGone
+	}
+	return err
+}
+
+// tick runs the function of a call of Every.
+func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
+	active := r.worker.beginTask()
+	if !active || t.ctx.Err() != nil {
+		return
+	}
+	elapsed, late := t.begin(lease.Now())
+	r.commits.Ticked(late)
+	r.callTimer(handlerEvery, wire.HandlerEvery, func() { f(elapsed) })
+	if t.ctx.Err() == nil {
+		t.timer.Reset(t.planNext(lease.Now()))
+	}
+}
+
+func (r *Room) handleRejoined() {
+	due := r.rejoins.finish()
+	if due {
+		r.callTimer("Rejoined", wire.HandlerRejoined, func() { r.b.handlers.Rejoined(r) })
+	}
+}
+
+// callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
+// client's doing, so the room stays until it has reached minRoomAge.
+func (r *Room) callTimer(name string, reported wire.Handler, f func()) {
+	err := r.failures.call(name, nil, func() error { f(); return nil })
+	if errors.Is(err, errPanic) {
+		r.beginRelease()
+		chans.Sleep(r.life.ctx, minRoomAge-r.life.age())
+		r.releaseAfterPanic(reported)
+	}
+}
+
+// callError runs Handlers.Error, which must be set.
+func (r *Room) callError(f Failure) Recovery { return r.b.handlers.Error(r, f) }
+
+// callSave runs Handlers.Save. A room without a store stays, even after a panic.
+func (r *Room) callSave() (content []byte, err error) {
+	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
+	err = r.failures.callWithoutRecovery(handlerSave, func() (err error) {
+		content, err = r.b.handlers.Save(r)
+		return err
+	})
+	if r.stored == nil {
+		return content, err
+	}
+	if errors.Is(err, errPanic) {
+		r.reportUnsavable()
+	} else if err == nil {
+		err = r.unsavable.checkContent(content)
+	}
+	if err != nil {
+		r.unsavable.saveFailed()
+	}
+	return content, err
+}
+
+// reportUnsavable is called when the room has been abandoned because it cannot be saved.
+func (r *Room) reportUnsavable() {
+	r.trace.reportFailure(wire.HandlerSave)
+	r.unsavable.gaveUp()
+}
