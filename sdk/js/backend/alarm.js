@@ -67,7 +67,7 @@ export class RoomAlarm {
     // An exception would end the process if it came from a timer that has lost a race with the release.
     if (stored.closed) return this.#router.log.warn(`trunkline: room ${api.id} has left, so setAlarm has no effect; call it in a handler or in room.do`);
     this.current = time ? { time, retries: 0 } : undefined;
-    stored.markChanged();
+    stored.changed();
     if (time && !this.#room.reminder.asked) this.#room.commits?.hurry(); // only that commit makes the cluster load the room after a crash
     this.schedule();
   }
@@ -93,7 +93,7 @@ export class RoomAlarm {
     if (alarm && stored && crashes) {
       this.#router.log.warn(`trunkline: the alarm of room ${api.id} has crashed or blocked its backend, which counts as a failed run`);
       this.current = this.#putOff(alarm, crashes);
-      stored.markChanged();
+      stored.changed();
       await this.#room.commits?.saveWithRetries();
     }
     await this.fire();
@@ -121,7 +121,7 @@ export class RoomAlarm {
   async #run(alarm, stored) {
     const room = this.#room;
     this.current = undefined;
-    stored.markChanged();
+    stored.changed();
     try {
       try {
         await room.failures.call("alarm", () => this.#router.handlers.alarm?.(room.api, { retries: alarm.retries }));

@@ -36,7 +36,7 @@ export class Room {
 
   /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */
   get paused() {
-    return this.#state.paused || Boolean(this.#state.commits?.stalled);
+    return this.#state.paused || Boolean(this.#state.commits?.overdue);
   }
 
   /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */

@@ -65,19 +65,19 @@ export class Committer {
   /** Lets the next commit start as soon as none is in flight. */
   hurry() {
     this.#schedule.urgent = true;
-    this.plan();
+    this.advance();
   }
 
   /** Records a reliable message. @param {string} client @param {number} size */
   received(client, size) {
     this.#schedule.received(client, size);
-    this.plan();
+    this.advance();
   }
 
   /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
   expectAck(client) {
     this.#schedule.expectAck(client);
-    this.plan();
+    this.advance();
   }
 
   /** Records how late a tick has started. @param {number} late */
@@ -88,11 +88,11 @@ export class Committer {
   /** Records the end of a session. @param {string} client */
   left(client) {
     this.#schedule.left(client);
-    this.plan();
+    this.advance();
   }
 
   /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */
-  plan() {
+  advance() {
     if (!this.#stored.uncommitted) return this.#schedule.clear();
     if (this.#queued || !this.#mayStart) return;
     const now = performance.now(), due = this.#schedule.due(now);
@@ -104,25 +104,25 @@ export class Committer {
     }
     const handle = setTimeout(() => {
       this.#timer = undefined;
-      this.plan();
+      this.advance();
     }, due - now).unref();
     this.#timer = { handle, due };
   }
 
   /** Whether the room's commits have hung or failed for too long. */
-  get stalled() {
+  get overdue() {
     return this.#schedule.pauseAt < Infinity && performance.now() >= this.#schedule.pauseAt && this.#running;
   }
 
   /** Whether the room must call `catchUp` before its next task. */
   get behind() {
-    return this.stalled || this.#queued !== undefined && performance.now() - this.#queued.since > MAX_COMMIT_DELAY_MS && !this.#room.paused;
+    return this.overdue || this.#queued !== undefined && performance.now() - this.#queued.since > MAX_COMMIT_DELAY_MS && !this.#room.paused;
   }
 
-  /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
+  /** Starts a commit that has waited behind too many tasks, or pauses an overdue room until a commit succeeds. */
   async catchUp() {
-    if (!this.stalled) return this.#startQueued();
-    await this.#stall(CAUSES.overdueCommit, this.#commitWhile(() => this.stalled));
+    if (!this.overdue) return this.#startQueued();
+    await this.#stall(CAUSES.overdueCommit, this.#commitWhile(() => this.overdue));
   }
 
   /**
@@ -252,7 +252,7 @@ export class Committer {
       this.#handleFailure(error);
     } finally {
       this.#queued = undefined;
-      this.plan();
+      this.advance();
     }
   }
 
@@ -274,7 +274,7 @@ export class Committer {
     this.#flight = this.#write(commit).then(() => this.#succeed(commit), (error) => this.#fail(error)).finally(() => {
       clearTimeout(pause);
       this.#flight = undefined;
-      this.plan();
+      this.advance();
     });
     return this.#flight;
   }
@@ -300,7 +300,7 @@ export class Committer {
   #fail(error) {
     this.#schedule.failed(performance.now());
     if (this.#stored.writer.fenced) this.#stored.abandon();
-    this.plan();
+    this.advance();
     throw error;
   }
 

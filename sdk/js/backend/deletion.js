@@ -22,7 +22,7 @@ export class Deletion {
   }
 
   closeSessions() {
-    // A session that a deleted room has passed on is resumed too, but the store does not have the room in which it arrives.
+    // A session that a deleted room has left to its successor is resumed too, but the store does not have the room in which it arrives.
     const { sessions, wasStored } = this.#room, returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed);
     for (const session of [...this.#present, ...returning]) sessions.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }

@@ -70,7 +70,7 @@ export class Failures {
   /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
   async #recoverFromRejection(handler, error, session) {
     const room = this.#room, key = `${room.id} ${handler}`;
-    if (this.#router.handlers.error) room.stored?.markChanged();
+    if (this.#router.handlers.error) room.stored?.changed();
     const goesOn = await this.#ask(handler, error, session);
     if (goesOn) return;
     if (handler === "request" && !room.stored) return; // as after its exception
@@ -87,7 +87,7 @@ export class Failures {
    * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
    */
   async run(handler, call, session) {
-    this.#room.stored?.markChanged();
+    this.#room.stored?.changed();
     try {
       await this.call(handler, call, session);
       return true;

@@ -55,7 +55,7 @@ export class Rejoins {
 
   /** Call it when a session has connected or disconnected. */
   changed() {
-    if (this.#router.handlers.rejoined) this.#room.stored?.markChanged();
+    if (this.#router.handlers.rejoined) this.#room.stored?.changed();
   }
 
   /** Returns the list for a checkpoint, with the players who are still expected. */

@@ -212,7 +212,7 @@ export class RoomRequests {
   async #respond(exchange, caller) {
     const { stored, expiry } = this.#room, { head } = exchange, body = exchange.takeBody();
     const identity = stored && identify(head, caller, body), replayed = identity && stored.keyed.replay(identity);
-    if (!replayed) stored?.markChanged();
+    if (!replayed) stored?.changed();
     let reply = replayed;
     try {
       if (!reply) {

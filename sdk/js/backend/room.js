@@ -14,7 +14,7 @@ import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { LAST_WAIT_MS, RoomRequests } from "./requests.js";
-import { Sessions } from "./sessions.js";
+import { RoomSessions } from "./sessions.js";
 import { CAUSES } from "./stalls.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
@@ -71,8 +71,8 @@ export class RoomState {
     this.stored = router.store && new StoredRoom(this, router, router.store);
     /** @type {Committer | undefined} */
     this.commits = this.stored && new Committer(this, this.stored, router);
-    /** @type {Sessions} */
-    this.sessions = new Sessions(this, router);
+    /** @type {RoomSessions} */
+    this.sessions = new RoomSessions(this, router);
     /** @type {Rejoins} */
     this.rejoins = new Rejoins(this, router);
     /** @type {Failures} */
@@ -222,7 +222,7 @@ export class RoomState {
       if (this.phase !== "loading") return;
       this.#accept("active");
       this.expiry.start();
-      this.commits?.plan();
+      this.commits?.advance();
       this.rejoins.start(handler === "load");
       await this.alarm.start(); // an overdue alarm precedes the waiting messages
     });
@@ -312,7 +312,7 @@ export class RoomState {
       return this.#router.log.warn(`trunkline: room ${this.api.id} has left, so delete has no effect; call it in a handler or in room.do`);
     }
     this.deletion = new Deletion(this, this.#router);
-    this.stored?.markChanged();
+    this.stored?.changed();
     this.release();
   }
 

@@ -36,7 +36,7 @@ const splitSessionKey = (key) => ({ client: Buffer.from(key.slice(0, 32), "hex")
 const isThenable = (value) => typeof value?.then === "function";
 
 /** The sessions of one room. It turns their frames into tasks of the room. */
-export class Sessions {
+export class RoomSessions {
   /** The newest session of each client, by `sessionKey`. @type {Map<string, SessionState>} */
   byKey = new Map();
   /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
@@ -136,7 +136,7 @@ export class Sessions {
     const stayedConnected = previous?.connection === session.connection;
     const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
     if ((stayedConnected || mayBeForgotten) && !channel.uplink.tunnel.resumes) channel.reportGap();
-    this.#room.stored?.markChanged();
+    this.#room.stored?.changed();
     if (session.upgrade) session.send(session.upgrade, false);
     session.upgrade = undefined;
     this.#joining = session;

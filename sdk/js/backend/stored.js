@@ -91,7 +91,7 @@ export class StoredRoom {
     room.reminder.stored(state.alarm?.time);
     room.rejoins.expect(state);
     room.unsavable.start();
-    this.markChanged();
+    this.changed();
     if (state.content) return Buffer.from(state.content);
     this.keyed.forgetOld(); // only a prompt retry is meant for a deleted room, and not for its successor
     this.#keysAt = this.changes;
@@ -122,14 +122,14 @@ export class StoredRoom {
   }
 
   /** Records that a handler is about to run, or that the room differs from its last checkpoint in another way. */
-  markChanged() {
+  changed() {
     this.changes++;
-    this.#room.commits?.plan();
+    this.#room.commits?.advance();
   }
 
   /** Makes the next commit write even the same content. */
   requireWrite() {
-    this.markChanged();
+    this.changed();
     this.#requiredAt = this.changes;
   }
 
@@ -144,7 +144,7 @@ export class StoredRoom {
   /** Records a message for the next commit, and reports whether its handler should run. @param {SessionState} session @param {number} [seq] */
   admit(session, seq) {
     if (!seq) {
-      this.markChanged();
+      this.changed();
       return true;
     }
     if (seq <= (this.#handled.get(session.key) ?? 0)) return false;

@@ -54,7 +54,7 @@ export class UnsavableSearch {
   async watch(task, input) {
     const room = this.#room;
     void this.#timeInbox();
-    room.stored?.markChanged(); // an earlier checkpoint would not show that `save` works now
+    room.stored?.changed(); // an earlier checkpoint would not show that `save` works now
     const before = await room.stored?.tryCheckpoint();
     if (before) this.#cause = input;
     await room.awaitLease();

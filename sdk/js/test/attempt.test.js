@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeRegistration } from "../backend/bodies.js";
 
-test("the last held room numbers the registration", () => {
+test("the last kept room numbers the registration", () => {
   const registration = { incarnation: Buffer.alloc(16), capacity: 0, maxMessage: 1, texts: [] };
   const lastEntry = (rooms) => encodeRegistration(registration, rooms).subarray(-16).toString("hex");
   assert.equal(lastEntry([]), "ffffffffffffffff0000000000000001");

@@ -16,7 +16,7 @@ test("an invalid grace is rejected at once", () => {
   }
 });
 
-test("the grace precedes the store in the list of held rooms", () => {
+test("the grace precedes the store in the list of kept rooms", () => {
   const registration = { incarnation: Buffer.alloc(16), capacity: 0, maxMessage: 1, texts: [], grace: 200, storeID: 9 };
   const entries = encodeRegistration(registration, []).subarray(-48, -16).toString("hex");
   assert.equal(entries, "fffffffffffffffd00000000000000c8" + "fffffffffffffffe0000000000000009");

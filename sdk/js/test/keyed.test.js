@@ -76,17 +76,17 @@ test("a record with keyed requests has the golden bytes, and one without stays T
 });
 
 test("the golden record is read and written unchanged, and a newer one is refused unharmed", async () => {
-  const holding = (record) => new Map([[recordName(1), record]]), files = holding(GOLDEN);
+  const filesWith = (record) => new Map([[recordName(1), record]]), files = filesWith(GOLDEN);
   const { writer, state } = await openStore(memoryBucket(files), "2", 7n);
   await writer.commit({ ...state, requests: new KeyedRequests(state.requests).encode() });
   assert.deepEqual(newest(files).subarray(21, -32), GOLDEN.subarray(21, -32));
-  const { ask } = startRequests({ save: () => "hi", request: assert.fail }, memoryBucket(holding(GOLDEN)));
+  const { ask } = startRequests({ save: () => "hi", request: assert.fail }, memoryBucket(filesWith(GOLDEN)));
   const { status, headers, body } = await ask("POST", "/add?n=1", key("k1", { body: "{}", frame: { epoch: 8n } }));
   assert.deepEqual([status, headers[0], body], [201, "A: b", "ok"]);
 
   for (const [at, value, error] of [[3, 0x33, /newer SDK/], [30, 3, /newer SDK/], [30, 2, /damaged/], [29, 2, /damaged/], [31, 1, /damaged/]]) {
     const start = Buffer.from(GOLDEN.subarray(0, -32)).fill(value, at, at + 1);
-    const changed = holding(Buffer.concat([start, createHash("sha256").update(start).digest()]));
+    const changed = filesWith(Buffer.concat([start, createHash("sha256").update(start).digest()]));
     await assert.rejects(openStore(memoryBucket(changed), "2", 8n), error);
     assert.equal(changed.size, 1);
   }
@@ -100,7 +100,7 @@ test("the list keeps 4,096 keys and the newest 256 KiB of responses", () => {
   assert.deepEqual([0, 1, 3840, 3841].map((n) => restored.replay(identity(n))?.body.length), [undefined, 0, 0, 1022]);
 });
 
-test("a full list forgets old keys before recent ones, unless one caller holds much of it", (t) => {
+test("a full list forgets old keys before recent ones, unless one caller has much of it", (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
   const list = new KeyedRequests(), hash = (text) => createHash("sha256").update(text).digest();
   const identity = (caller, n) => Buffer.concat([hash(`${caller} ${n}`), hash(caller)], 40);

@@ -7,7 +7,7 @@ import { BINARY } from "./node.js";
 
 process.env.TRUNKLINE = BINARY;
 
-const PATIENT = { timeout: 30_000 };
+const LONG_TIMEOUT = { timeout: 30_000 };
 
 /** Returns the handlers of a counter, which write their names into `calls`. */
 function counter(calls = []) {
@@ -35,7 +35,7 @@ function fakeContext(t) {
 
 describe("the test kit", { concurrency: 4 }, () => {
   test("each step waits for its handler", async (t) => {
-    const calls = [], app = await startApp(t, { ...counter(calls), save: undefined }, PATIENT);
+    const calls = [], app = await startApp(t, { ...counter(calls), save: undefined }, LONG_TIMEOUT);
     const ann = await app.join("room", "ann"), bob = await app.join("room", "bob");
     assert.deepEqual(calls.splice(0), ["join ann", "join bob"]);
     await ann.drop();
@@ -52,7 +52,7 @@ describe("the test kit", { concurrency: 4 }, () => {
   });
 
   test("a crash calls no handler, and loses what was not committed", async (t) => {
-    const calls = [], context = fakeContext(t), app = await startApp(context, counter(calls), { ...PATIENT, saveEvery: 600_000 });
+    const calls = [], context = fakeContext(t), app = await startApp(context, counter(calls), { ...LONG_TIMEOUT, saveEvery: 600_000 });
     const ann = await app.join("room", "ann"), bob = await app.join("room", "bob");
     await ann.send("1");
     await bob.drop();
@@ -73,14 +73,14 @@ describe("the test kit", { concurrency: 4 }, () => {
   });
 
   test("the node blames no handler for many crashes in a row", async (t) => {
-    const app = await startApp(t, counter(), PATIENT), ann = await app.join("room", "ann");
+    const app = await startApp(t, counter(), LONG_TIMEOUT), ann = await app.join("room", "ann");
     for (let i = 0; i < 7; i++) await app.crash();
     await ann.send("1");
     assert.equal(await ann.next(), "1");
   });
 
   test("apps share no rooms", async (t) => {
-    const apps = await Promise.all([startApp(t, counter(), PATIENT), startApp(t, counter(), PATIENT)]);
+    const apps = await Promise.all([startApp(t, counter(), LONG_TIMEOUT), startApp(t, counter(), LONG_TIMEOUT)]);
     await apps[0].do("room", (room) => room.data = 5);
     await Promise.all(apps.map((app) => app.crash()));
     assert.deepEqual(await Promise.all(apps.map((app) => app.do("room", (room) => room.data))), [5, 0]);
@@ -88,7 +88,7 @@ describe("the test kit", { concurrency: 4 }, () => {
 
   test("an alarm fires on demand, also in a room that no backend has", async (t) => {
     const alarm = (room) => ++room.data === 2 ? room.delete() : room.setAlarm(Date.now() + 3_600_000);
-    const app = await startApp(t, { ...counter(), alarm }, PATIENT);
+    const app = await startApp(t, { ...counter(), alarm }, LONG_TIMEOUT);
     await assert.rejects(app.fireAlarm("room"), /room 'room' has none/);
     await app.do("room", (room) => room.setAlarm(Date.now() + 3_600_000));
     await app.do("room", (room) => room.release());
@@ -107,7 +107,7 @@ describe("the test kit", { concurrency: 4 }, () => {
         if (request.url.endsWith("/forward")) return fetchRoom(access, "other", "/");
         return Response.json([room.data, caller.server ? "server" : caller.user, new URL(request.url).search, await request.text()]);
       },
-    }), PATIENT);
+    }), LONG_TIMEOUT);
     const id = await app.create("ann", "chess"), json = async (...args) => (await app.request(...args)).json();
     assert.deepEqual(await json(id, "/?a=1", { method: "POST", body: "e4", user: "bob" }), ["ann chess", "bob", "?a=1", "e4"]);
     assert.deepEqual(await json(id, "/forward"), [" ", "server", "", ""]);
@@ -115,12 +115,12 @@ describe("the test kit", { concurrency: 4 }, () => {
 
   test("messages are text, JSON or bytes of any size", async (t) => {
     const echo = { message: (room, session, message) => session.send(message) };
-    const json = await (await startApp(t, echo, { ...PATIENT, messages: "json" })).join("room", "ann");
+    const json = await (await startApp(t, echo, { ...LONG_TIMEOUT, messages: "json" })).join("room", "ann");
     for (const turn of [1, 2, 3, 4]) json.post({ turn });
     assert.deepEqual(await json.next(({ turn }) => turn > 1), { turn: 2 });
     assert.deepEqual(await json.next(/3/), { turn: 3 });
     assert.deepEqual(await json.next({ turn: 4 }), { turn: 4 });
-    const bytes = await (await startApp(t, echo, { ...PATIENT, messages: "bytes" })).join("room", "ann");
+    const bytes = await (await startApp(t, echo, { ...LONG_TIMEOUT, messages: "bytes" })).join("room", "ann");
     for (const message of [Buffer.alloc(0), Buffer.alloc(100_000, "\xfe\x00\x01", "latin1")]) {
       await bytes.send(message);
       assert.deepEqual(await bytes.next(), message);
@@ -135,7 +135,7 @@ describe("the test kit", { concurrency: 4 }, () => {
       message() {
         throw new CloseError(4601, "Cheat");
       },
-    }, PATIENT);
+    }, LONG_TIMEOUT);
     for (const code of [4100, 4600]) await assert.rejects(app.join("room", { user: "eve", data: { code } }), { code, message: "Full" });
     const eve = await app.join("room", "eve");
     await eve.send("x");
@@ -144,13 +144,13 @@ describe("the test kit", { concurrency: 4 }, () => {
   });
 
   test("a join that closes its session is a refusal", async (t) => {
-    const app = await startApp(t, { join: (room, session) => session.close(4600, "Full") }, PATIENT);
+    const app = await startApp(t, { join: (room, session) => session.close(4600, "Full") }, LONG_TIMEOUT);
     for (let i = 0; i < 30; i++) await assert.rejects(app.join(`room ${i}`, "eve"), { code: 4600 });
   });
 
   test("closed waits for the handler leave", async (t) => {
     const calls = [], leave = () => sleep(100).then(() => calls.push("leave"));
-    const app = await startApp(t, { message: (room, session) => session.close(4600), leave }, PATIENT), eve = await app.join("room", "eve");
+    const app = await startApp(t, { message: (room, session) => session.close(4600), leave }, LONG_TIMEOUT), eve = await app.join("room", "eve");
     eve.post("x");
     await eve.closed();
     assert.deepEqual(calls, ["leave"]);
@@ -163,14 +163,14 @@ describe("the test kit", { concurrency: 4 }, () => {
         session.send(this.#greeting);
       }
     }
-    const ann = await (await startApp(t, new Greeter(), PATIENT)).join("room", "ann");
+    const ann = await (await startApp(t, new Greeter(), LONG_TIMEOUT)).join("room", "ann");
     await ann.send("hi");
     assert.equal(await ann.next(), "hello");
   });
 
   test("an exception ends the current wait, and the test", async (t) => {
     const context = fakeContext(t), cause = new Error("broken");
-    const app = await startApp(context, { join: () => Promise.reject(cause) }, PATIENT);
+    const app = await startApp(context, { join: () => Promise.reject(cause) }, LONG_TIMEOUT);
     await assert.rejects(app.join("room", "ann"), { message: "exception in join of room 'room': broken", cause });
     await assert.rejects(context.end(), { cause });
     assert.match(context.printed, /'ann' in room 'room':/);
@@ -178,8 +178,8 @@ describe("the test kit", { concurrency: 4 }, () => {
 
   test("a test can expect an exception", async (t) => {
     const message = (room, session, text) => session.send(String(room.data += JSON.parse(text)));
-    const allowing = await startApp(t, { ...counter(), message }, { ...PATIENT, allowFailures: true });
-    const continuing = await startApp(t, { ...counter(), message, error: () => "continue" }, PATIENT);
+    const allowing = await startApp(t, { ...counter(), message }, { ...LONG_TIMEOUT, allowFailures: true });
+    const continuing = await startApp(t, { ...counter(), message, error: () => "continue" }, LONG_TIMEOUT);
     for (const app of [allowing, continuing]) {
       const ann = await app.join("room", "ann");
       await ann.send("not json");
@@ -205,6 +205,6 @@ describe("the test kit", { concurrency: 4 }, () => {
     await assert.rejects(startApp(t, { onJoin() {} }), /unknown handler onJoin/);
     await assert.rejects(startApp(t, {}, { timeOut: 1 }), /unknown option timeOut/);
     await assert.rejects(startApp(t, {}, { messages: "xml" }), /invalid messages xml/);
-    await assert.rejects((await startApp(t, {}, PATIENT)).join("room"), /missing user/);
+    await assert.rejects((await startApp(t, {}, LONG_TIMEOUT)).join("room"), /missing user/);
   });
 });

@@ -153,7 +153,7 @@ test("a response is not complete if its room leaves before its bytes", async () 
   assert.deepEqual(responses.slice(33).map(({ now }) => now.code), [1000, UNDELIVERED, UNDELIVERED]);
 });
 
-test("a room with a hung handler holds 1,024 requests, and skips those whose client has left", async () => {
+test("a room with a hung handler keeps 1,024 requests, and skips those whose client has left", async () => {
   const hung = gate(), handled = [];
   const { send, ask } = startRequests({ request: (_, { url }) => (handled.push(url.slice(16)), hung.then(() => new Response())) });
   send("GET", "/first");

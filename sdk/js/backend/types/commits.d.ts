@@ -23,12 +23,12 @@ export declare class Committer {
     /** Records the end of a session. @param {string} client */
     left(client: string): void;
     /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */
-    plan(): void;
+    advance(): void;
     /** Whether the room's commits have hung or failed for too long. */
-    get stalled(): boolean;
+    get overdue(): boolean;
     /** Whether the room must call `catchUp` before its next task. */
     get behind(): boolean;
-    /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
+    /** Starts a commit that has waited behind too many tasks, or pauses an overdue room until a commit succeeds. */
     catchUp(): Promise<void>;
     /**
      * Whether the room must call `shortenLead` before a reliable message. One client's upload never stops a game that has ticks.

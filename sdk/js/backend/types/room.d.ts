@@ -7,7 +7,7 @@ import { Failures } from "./failures.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
-import { Sessions } from "./sessions.js";
+import { RoomSessions } from "./sessions.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
 import { UnsavableSearch } from "./unsavable.js";
@@ -29,8 +29,8 @@ export declare class RoomState {
     stored: StoredRoom | undefined;
     /** @type {Committer | undefined} */
     commits: Committer | undefined;
-    /** @type {Sessions} */
-    sessions: Sessions;
+    /** @type {RoomSessions} */
+    sessions: RoomSessions;
     /** @type {Rejoins} */
     rejoins: Rejoins;
     /** @type {Failures} */

@@ -10,7 +10,7 @@ export type FailedMessage = {
     close?: CloseError;
 };
 /** The sessions of one room. It turns their frames into tasks of the room. */
-export declare class Sessions {
+export declare class RoomSessions {
     #private;
     /** The newest session of each client, by `sessionKey`. @type {Map<string, SessionState>} */
     byKey: Map<string, SessionState>;

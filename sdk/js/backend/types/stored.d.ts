@@ -51,7 +51,7 @@ export declare class StoredRoom {
     /** Reports whether an error of `open` means that a few more assignments give the room a high enough epoch. @param {unknown} error */
     needsHigherEpoch(error: unknown): boolean;
     /** Records that a handler is about to run, or that the room differs from its last checkpoint in another way. */
-    markChanged(): void;
+    changed(): void;
     /** Makes the next commit write even the same content. */
     requireWrite(): void;
     /** Drops the changes since the last checkpoint. */
