@@ -19,14 +19,14 @@ const (
 	sec  = time.Second
 )
 
-func TestAlarmIsCommittedOnlyAfterItsHold(t *testing.T) {
+func TestAlarmIsCommittedOnlyAfterItsPin(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.silent.Store(true)
 		_, say := f.join()
 		say("a 1h")
-		f.until(3*sec, `load ""`, `commit "" none`, "hold", "hold")
+		f.until(3*sec, `load ""`, `commit "" none`, "pin", "pin")
 		f.sync() // the tunnel's reader is not blocked
-		f.answerHold("")
+		f.answerPin("")
 		f.until(4*sec, `commit "a" 1h0m0s`, "acked 1 1", "report 1h0m0s")
 		say("2h")
 		f.until(4*sec+10*msec, `commit "a" 2h0m0s`, "acked 1 2")
@@ -35,10 +35,10 @@ func TestAlarmIsCommittedOnlyAfterItsHold(t *testing.T) {
 	})
 }
 
-func TestWaitForTheHoldEndsWithTheRoom(t *testing.T) {
+func TestWaitForThePinEndsWithTheRoom(t *testing.T) {
 	for name, end := range map[string]func(f *alarmFixture){
 		"eviction": func(f *alarmFixture) { f.tun.Downlink(2, 1).NotOwner(); f.tun.Flush() },
-		"shutdown": func(f *alarmFixture) { _ = f.stop(); f.expect(t, "leaving", "hold") },
+		"shutdown": func(f *alarmFixture) { _ = f.stop(); f.expect(t, "leaving", "pin") },
 	} {
 		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 			f.silent.Store(true)
@@ -50,29 +50,29 @@ func TestWaitForTheHoldEndsWithTheRoom(t *testing.T) {
 	}
 }
 
-func TestHoldAndReportAreRepeatedOnANewTunnel(t *testing.T) {
+func TestPinAndReportAreRepeatedOnANewTunnel(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.silent.Store(true)
 		f.started("a 1h")
 		f.silent.Store(false)
 		f.tun.raw.Close()
 		f.tun = f.nextTunnel(t)
-		f.until(1900*msec, "hold", `commit "a" 1h0m0s`, "report 1h0m0s")
+		f.until(1900*msec, "pin", `commit "a" 1h0m0s`, "report 1h0m0s")
 		f.tun.raw.Close()
 		f.until(5*sec, "report 1h0m0s")
 	})
 }
 
-func TestRefusedHoldIsLoggedAndKeepsTheRoomLoaded(t *testing.T) {
+func TestRefusedPinIsLoggedAndKeepsTheRoomLoaded(t *testing.T) {
 	alarmTest(t, BackendConfig{ReleaseAfter: sec}, func(f *alarmFixture) {
 		f.silent.Store(true)
 		resp := f.send(post("/", "1h"))
-		f.until(sec, `load ""`, `commit "" none`, "hold")
-		f.answerHold("too many rooms")
+		f.until(sec, `load ""`, `commit "" none`, "pin")
+		f.answerPin("too many rooms")
 		resp.expect("200")
 		f.until(30*sec, `commit "" 1h0m0s`)
 		f.silent.Store(false)
-		f.until(33*sec, "hold", "rest 1h0m0s", "released")
+		f.until(33*sec, "pin", "rest 1h0m0s", "released")
 		if f.logged("too many rooms") != 1 {
 			t.Error("the reason was not logged once")
 		}
@@ -117,7 +117,7 @@ func TestAlarmCanBeSetInLoadAndInSave(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.onLoad = func(r *Room) { f.obey(r, "1h") }
 		_, say := f.join()
-		f.until(5*sec, `load ""`, "hold", `commit "" 1h0m0s`)
+		f.until(5*sec, `load ""`, "pin", `commit "" 1h0m0s`)
 		f.onSave = func(r *Room) { _ = r.SetAlarm(time.Now().Add(time.Hour)) }
 		say("a")
 		f.until(time.Minute, `commit "a" 1h0m5s`, "acked 1 1")
@@ -154,7 +154,7 @@ func TestFailingAlarmRunsSevenTimesWithoutAChange(t *testing.T) {
 				}
 				f.until(at+sec, append(loaded, fmt.Sprintf("alarm at %v, retries %d, unset true", at, retries), commit, "released")...)
 				f.wake().expect("204")
-				at, loaded = next, []string{`load "a"`, "hold"}
+				at, loaded = next, []string{`load "a"`, "pin"}
 			}
 			f.until(time.Hour, `load "a"`, "rest none", "released")
 			if f.logged(`level=ERROR msg="dropping an alarm`) != 1 {
@@ -183,7 +183,7 @@ func TestWakeLoadsARoomUntilItsAlarmHasRun(t *testing.T) {
 		f.until(9 * sec)
 		f.wake().expect("204 .")
 		f.send(wakeRequest).expect("204 .")
-		f.until(11*sec, `load "a"`, "hold", "alarm at 10s, retries 0, unset true", `commit "a!" 1m10s`, "rest 1m10s", "released")
+		f.until(11*sec, `load "a"`, "pin", "alarm at 10s, retries 0, unset true", `commit "a!" 1m10s`, "rest 1m10s", "released")
 
 		f.until(time.Hour) // an overdue alarm precedes the request that loads its room
 		f.epoch++
@@ -206,7 +206,7 @@ func TestLoadCanPutOffAnOverdueAlarmUntilClientsHaveReturned(t *testing.T) {
 		}
 		f.onAlarm = func(r *Room) error { f.record("%d present", len(r.Sessions())); return nil }
 		f.wake().expect("204")
-		f.until(15*sec, `load ""`, "0 present, overdue true", "hold", `commit "" 20s`)
+		f.until(15*sec, `load ""`, "0 present, overdue true", "pin", `commit "" 20s`)
 		f.join()
 		f.until(21*sec, "alarm at 20s, retries 0, unset true", "1 present", `commit "!" none`)
 	})
@@ -215,7 +215,7 @@ func TestLoadCanPutOffAnOverdueAlarmUntilClientsHaveReturned(t *testing.T) {
 func TestEmptyRoomRestsAtAShutdown(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.send(post("/detach", "1h")).expect("200")
-		f.until(0, `load ""`, `commit "" none`, "hold", `commit "" 1h0m0s`)
+		f.until(0, `load ""`, `commit "" none`, "pin", `commit "" 1h0m0s`)
 		_ = f.stop()
 		f.until(0, "leaving", "rest 1h0m0s", "released")
 	})

@@ -106,7 +106,7 @@ func TestBrokenUploadNeverLooksComplete(t *testing.T) {
 		}
 	}
 	if n := f.backend.uploads.memory.Load(); n != 0 {
-		t.Errorf("ended uploads hold %d bytes", n)
+		t.Errorf("ended uploads use %d bytes", n)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestFullUploadMemoryEndsOnlyTheStalledUpload(t *testing.T) {
 	slowClient.write(fullPart, bodyEnd).expect("200 -1 32767 <nil>")
 }
 
-func TestStalledUploadHoldsOnlyItsWindowAndNotItsRoom(t *testing.T) {
+func TestStalledUploadUsesOnlyItsWindowAndNotItsRoom(t *testing.T) {
 	f := startProxy(t, BackendConfig{}, describeBody)
 	u := f.upload("/stall", "", fullPart)
 	for _, size := range []int{wire.MaxWindow, wire.RequestWindow} {

@@ -25,7 +25,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// memoryBucket holds files by "folder/name".
+// memoryBucket keeps files by "folder/name".
 type memoryBucket struct {
 	mu    sync.Mutex
 	files map[string][]byte
@@ -240,7 +240,7 @@ func (s *alarmSink) AlarmReport(_ wire.RoomID, _ wire.Epoch, at int64) {
 }
 
 func (s *alarmSink) PinReminder(_ wire.RoomID, epoch wire.Epoch) {
-	if s.record("hold"); !s.f.silent.Load() {
+	if s.record("pin"); !s.f.silent.Load() {
 		s.tun.AnswerPin(2, epoch, "")
 		go s.tun.Flush()
 	}
@@ -253,7 +253,7 @@ func (s *alarmSink) RoomReleased(_ wire.RoomID, epoch wire.Epoch) {
 	go s.tun.Flush()
 }
 
-func (f *alarmFixture) answerHold(refusal string) {
+func (f *alarmFixture) answerPin(refusal string) {
 	f.tun.Tunnel.AnswerPin(2, f.epoch, refusal)
 	f.tun.Flush()
 }

@@ -13,7 +13,7 @@ import (
 
 // While a room has no backend, the node stops reading from the client. The node's heartbeats must keep the client's write
 // from timing out.
-func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
+func TestClientStaysWhileTheNodeDelaysItsMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := NewClient(ClientConfig{Addrs: []string{"tcp://node:1"}, App: testApp, Room: "5"})
 		if err != nil {

@@ -149,7 +149,7 @@ func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
 	broken.Data(u, 1, []byte("boom"), false)
 	a.Flush()
 	got := logs.await(t, "panic in Message of room 1: out of luck")
-	if !strings.Contains(got, "log_test.go:") {
+	if !strings.Contains(got, "backend_log_test.go:") {
 		t.Errorf("no stack: %s", got)
 	}
 	c.awaitLine(t, "released 1 1")

@@ -33,7 +33,7 @@ type faultySocket struct {
 	down       atomic.Bool
 	dropped    chan struct{} // closed after the first dropped read
 	dropOnce   sync.Once
-	lastPacket chan struct{} // holds a token that permits one outgoing packet while the node is down
+	lastPacket chan struct{} // has a token that permits one outgoing packet while the node is down
 	dropCount  atomic.Int32  // number of incoming packets to drop
 	delay      atomic.Int64  // delay of outgoing packets, as a time.Duration
 }
