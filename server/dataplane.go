@@ -164,12 +164,14 @@ func (n *node) onAttached(id wire.BackendID) {
 	n.events.Attached(id)
 }
 
-// initClients creates the public HTTP API and the server for client connections, which both verify tokens alike.
+// initClients creates the public HTTP API and the server for client connections, which admit by the same tokens and policy.
 func (n *node) initClients(p *dataPlane) (err error) {
 	s, isListed := n.cfg, n.cluster.Table().IsListed
 	apiConfig := api.Config{Listed: s.Apps == "listed", PublicURL: s.PublicURL, LoginsPerSecond: float64(s.LimitLoginsPerIP)}
+	verifier := entrance.TokenVerifier{Tokens: n.hooks.WrapTokens(p.tokens), CheckKeys: n.checkClusterReady}
+	admitter := &entrance.Admitter{Auth: verifier, Policy: p.apps.Limits}
 	public := api.Deps{
-		Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps,
+		Admitter: admitter, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps,
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
@@ -178,14 +180,15 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certs.DevHash
 	}
-	n.hooks.ConfigureAPI(&apiConfig, &public)
-	if p.endpoints, err = api.New(apiConfig, public); err != nil {
+	n.hooks.ConfigureAPI(&apiConfig)
+	p.endpoints, err = api.New(apiConfig, public)
+	if err != nil {
 		return err
 	}
 	cfg := s.clientConfig()
 	cfg.PathPrefix = p.endpoints.PathPrefix()
 	deps := client.Deps{
-		Router: p.router.ForClients(), Auth: tokenVerifier{public.Tokens, n.checkClusterReady}, Policy: p.apps.Limits, Handler: p.endpoints,
+		Router: p.router.ForClients(), Auth: admitter.Auth, Policy: admitter.Policy, Handler: p.endpoints,
 		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
 		Loops: p.loops, Slots: p.slots, Load: p.load,
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 
@@ -18,7 +19,8 @@ type hooks interface {
 	ConfigureAdmin(*adminapi.Node)
 	PlainAdminListener(net.Listener) net.Listener
 	ConfigureRouter(*edge.Config, *edge.Deps)
-	ConfigureAPI(*api.Config, *api.Deps)
+	WrapTokens(entrance.Tokens) entrance.Tokens
+	ConfigureAPI(*api.Config)
 	ConfigureClients(*client.Config, *client.Deps)
 	Joined(context.Context) error
 	AdoptsAnyStore() bool
@@ -36,7 +38,8 @@ func (p production) ConfigureCluster(cfg *cluster.Config) {
 func (production) ConfigureAdmin(*adminapi.Node)                   {}
 func (production) PlainAdminListener(ln net.Listener) net.Listener { return ln }
 func (production) ConfigureRouter(*edge.Config, *edge.Deps)        {}
-func (production) ConfigureAPI(*api.Config, *api.Deps)             {}
+func (production) WrapTokens(t entrance.Tokens) entrance.Tokens    { return t }
+func (production) ConfigureAPI(*api.Config)                        {}
 func (production) ConfigureClients(*client.Config, *client.Deps)   {}
 func (production) Joined(context.Context) error                    { return nil }
 func (production) AdoptsAnyStore() bool                            { return false }

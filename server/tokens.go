@@ -5,17 +5,13 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/edge/api"
-	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // initTokens sets up tokens and login providers. It generates a new signing key on each start, and keeps the private key
@@ -95,38 +91,3 @@ func (t tokenKeys) all() map[string]ed25519.PublicKey {
 }
 
 func (n *node) tokenKeys() tokenKeys { return tokenKeys{n.cluster, n.cfg.keyLifetime()} }
-
-// tokenVerifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
-type tokenVerifier struct {
-	tokens            api.Tokens
-	checkClusterReady func() error
-}
-
-func (v tokenVerifier) Verify(token []byte) (entrance.Claims, error) {
-	got, err := v.tokens.Verify(token)
-	if errors.Is(err, auth.RefusedKey) && v.checkClusterReady() != nil {
-		return entrance.Claims{}, entrance.ErrKeysOutdated
-	}
-	if err != nil {
-		return entrance.Claims{}, explainRejectedToken(err)
-	}
-	app, err := wire.ParseAppID(got.App)
-	if err != nil {
-		return entrance.Claims{}, fmt.Errorf("parse token audience: %w", err)
-	}
-	return entrance.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server}, nil
-}
-
-// explainRejectedToken adds the next step to an error of [auth.Tokens.Verify]. An unknown key and a wrong signature share
-// one text, so that the text does not reveal which apps exist.
-func explainRejectedToken(err error) error {
-	switch {
-	case errors.Is(err, auth.RefusedTime):
-		return entrance.TokenError("The token has expired, is not valid yet or lasts too long; get a new token, and check the issuer's clock")
-	case errors.Is(err, auth.RefusedKey), errors.Is(err, auth.RefusedSignature):
-		return entrance.TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret")
-	case errors.Is(err, auth.RefusedClaims):
-		return entrance.TokenError("A claim of the token is missing or too long; check aud, exp, sub (255 bytes), name (256), room (64) and data (1024)")
-	}
-	return err
-}

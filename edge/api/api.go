@@ -14,7 +14,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"strings"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -64,8 +66,8 @@ func clientAddr(r *http.Request) netip.Addr {
 
 // New validates cfg and deps, and returns an API with all endpoints registered.
 func New(cfg Config, deps Deps) (*API, error) {
-	if deps.Tokens == nil || deps.Providers == nil || deps.Logins == nil || deps.Apps == nil || deps.Rooms == nil || deps.Keys == nil ||
-		deps.Ready == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil || deps.ClientJS == nil || deps.AutoJS == nil {
+	if deps.Admitter == nil || deps.Tokens == nil || deps.Providers == nil || deps.Logins == nil || deps.Apps == nil || deps.Rooms == nil ||
+		deps.Keys == nil || deps.Ready == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil || deps.ClientJS == nil || deps.AutoJS == nil {
 		return nil, errors.New("api: Deps lacks a required field")
 	}
 	cfg.LoginsPerSecond = cmp.Or(cfg.LoginsPerSecond, DefaultLogins)
@@ -121,6 +123,39 @@ func (a *API) registerRoutes() {
 	} {
 		a.mux.Handle(r.pattern, a.wrapHandler(r.name, r.handle))
 	}
+}
+
+// forApp adapts the handler of a route with {app} in its path. It rejects apps that the node does not serve.
+func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID) error) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		app, err := wire.ParseAppID(r.PathValue("app"))
+		if err != nil {
+			return problemApp
+		}
+		if _, refusal := a.deps.Admitter.CheckPolicy(app); refusal != nil {
+			return problemApp
+		}
+		return handle(w, r, app)
+	}
+}
+
+// authenticateUser returns the claims of the request's token. Whatever the Admitter's reason for a refusal, the error is
+// the endpoint's own problem, refused.
+func (a *API) authenticateUser(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
+	claims, err := a.deps.Admitter.VerifyForApp([]byte(requestCredential(r)), app)
+	if err != nil {
+		return entrance.Claims{}, refused
+	}
+	return claims, nil
+}
+
+// requestCredential returns the token or secret in the Authorization header, after removing an optional "Bearer " prefix.
+func requestCredential(r *http.Request) string {
+	value := strings.TrimSpace(r.Header.Get("Authorization"))
+	if len(value) > 7 && strings.EqualFold(value[:7], "Bearer ") {
+		return strings.TrimSpace(value[7:])
+	}
+	return value
 }
 
 // wrapHandler adapts handle to http.Handler. The wrapper counts responses, and turns errors and panics into error responses.

@@ -120,6 +120,7 @@ func TestJWKS(t *testing.T) {
 func TestNewRefuses(t *testing.T) {
 	good := newTestAPI(t, nil).deps
 	for name, change := range map[string]func(*Config, *Deps){
+		"admitter":   func(_ *Config, d *Deps) { d.Admitter = nil },
 		"tokens":     func(_ *Config, d *Deps) { d.Tokens = nil },
 		"ready":      func(_ *Config, d *Deps) { d.Ready = nil },
 		"log":        func(_ *Config, d *Deps) { d.Log = nil },

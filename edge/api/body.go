@@ -12,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -96,10 +95,6 @@ type bodyLimit struct {
 }
 
 var loginLimit = bodyLimit{bytes: maxLoginBody, setting: "fixed for logins"}
-
-func (a *API) roomDataLimit(app wire.AppID) bodyLimit {
-	return bodyLimit{bytes: a.deps.Apps.MaxMessage(app), setting: "--max-message"}
-}
 
 func (l bodyLimit) problem() *problem {
 	return problemTooLarge.withMessage("The request body exceeds the limit of %d bytes (%s).", l.bytes, l.setting)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -22,49 +22,19 @@ const (
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
 )
 
-// forApp adapts the handler of a route with {app} in its path. It rejects apps that the node does not serve.
-func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID) error) func(http.ResponseWriter, *http.Request) error {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		app, err := wire.ParseAppID(r.PathValue("app"))
-		if err != nil || !a.deps.Apps.Allowed(app) {
-			return problemApp
-		}
-		return handle(w, r, app)
-	}
-}
-
-// requestCredential returns the token or secret in the Authorization header, after removing an optional "Bearer " prefix.
-func requestCredential(r *http.Request) string {
-	value := strings.TrimSpace(r.Header.Get("Authorization"))
-	if len(value) > 7 && strings.EqualFold(value[:7], "Bearer ") {
-		return strings.TrimSpace(value[7:])
-	}
-	return value
-}
-
-// authenticateUser returns the claims of the request's token. If the token is invalid, belongs to another app or is
-// restricted to one room, the error is the problem passed as otherwise.
-func (a *API) authenticateUser(r *http.Request, app wire.AppID, otherwise *problem) (auth.Verified, error) {
-	v, err := a.deps.Tokens.Verify([]byte(requestCredential(r)))
-	if err != nil || v.App != app.String() || v.Room != "" {
-		return auth.Verified{}, otherwise
-	}
-	return v, nil
-}
-
 // handleCreate creates a room and forwards the request body to its backend.
 func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
-	user, err := a.authenticateUser(r, app, problemForbidden)
+	claims, err := a.authenticateUser(r, app, problemForbidden)
 	if err != nil {
 		return err
 	}
-	memory := a.reserve(w, r, a.consumerOf(r, app, user.ID))
+	memory := a.reserve(w, r, a.consumerOf(r, app, claims.User))
 	defer memory.Release()
 	body, err := readBody(w, r, a.roomDataLimit(app), memory)
 	if err != nil {
 		return err
 	}
-	result, err := a.createOnce(r, user, memory, "create", body, CreateRequest{App: app, Data: body})
+	result, err := a.createOnce(r, claims, memory, "create", body, CreateRequest{App: app, Data: body})
 	if err != nil {
 		return err
 	}
@@ -74,9 +44,14 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	return nil
 }
 
+func (a *API) roomDataLimit(app wire.AppID) bodyLimit {
+	maxMessage, _ := a.deps.Admitter.CheckPolicy(app) // forApp has handled a refusal
+	return bodyLimit{bytes: maxMessage, setting: "--max-message"}
+}
+
 // createOnce creates at most one room per Idempotency-Key. If the request has a key, creation continues after the client
 // disconnects, because a retry may be waiting for the result. Any creation ends if its memory is evicted.
-func (a *API) createOnce(r *http.Request, user auth.Verified, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
+func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {
 		return createResult{}, problemKeyLength
@@ -89,9 +64,9 @@ func (a *API) createOnce(r *http.Request, user auth.Verified, memory *bodyMemory
 		return createResult{}, problemRegion
 	}
 	q.Home = home
-	consumer := a.consumerOf(r, q.App, user.ID)
-	q.User = user.ID
-	if !user.Server {
+	consumer := a.consumerOf(r, q.App, claims.User)
+	q.User = claims.User
+	if !claims.Server {
 		q.Consumer = consumer
 	}
 	run := func(ctx context.Context) (createResult, error) {
@@ -159,13 +134,13 @@ func lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
 // handleCreateLobby creates a room, sends initialConfig to the room's backend, and records the room as a lobby. The lobby
 // keeps initialConfig only if the lobby is public and the value fits in MaxLobbyConfig bytes.
 func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
-	user, err := a.authenticateUser(r, app, problemToken)
+	claims, err := a.authenticateUser(r, app, problemToken)
 	if err != nil {
 		return err
 	}
 	limit := a.roomDataLimit(app)
 	limit.overhead = lobbyOverhead
-	memory := a.reserve(w, r, a.consumerOf(r, app, user.ID))
+	memory := a.reserve(w, r, a.consumerOf(r, app, claims.User))
 	defer memory.Release()
 	body, err := readBody(w, r, limit, memory)
 	if err != nil {
@@ -191,12 +166,12 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if in.InitialConfig == nil {
 		in.InitialConfig = json.RawMessage("{}")
 	}
-	l := Lobby{Visibility: in.Visibility, Region: in.Region, CreatedBy: user.ID, CreatedAt: a.deps.Clock()}
+	l := Lobby{Visibility: in.Visibility, Region: in.Region, CreatedBy: claims.User, CreatedAt: a.deps.Clock()}
 	listed := l // Rooms.Create gets a copy, because l is modified below
 	if l.Visibility == "public" && len(in.InitialConfig) <= MaxLobbyConfig {
 		listed.InitialConfig = in.InitialConfig
 	}
-	result, err := a.createOnce(r, user, memory, "lobby", body, CreateRequest{App: app, Data: in.InitialConfig, Region: in.Region, Lobby: &listed})
+	result, err := a.createOnce(r, claims, memory, "lobby", body, CreateRequest{App: app, Data: in.InitialConfig, Region: in.Region, Lobby: &listed})
 	if err != nil {
 		return err
 	}

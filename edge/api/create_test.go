@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -58,7 +59,7 @@ func TestCreateIsVerbatim(t *testing.T) {
 }
 
 // oneRoomTokens wraps Tokens and treats the literal "one room" as a valid token with a room restriction.
-type oneRoomTokens struct{ Tokens }
+type oneRoomTokens struct{ entrance.Tokens }
 
 func (o oneRoomTokens) Verify(token []byte) (auth.Verified, error) {
 	if string(token) == "one room" {
@@ -71,7 +72,7 @@ func TestCreateRefuses(t *testing.T) {
 	r := newTestAPI(t, nil)
 	path := "/" + testApp.String() + "/create"
 	good := r.token(testApp, "ann")
-	r.deps.Tokens = oneRoomTokens{r.deps.Tokens}
+	r.deps.Admitter.Auth = r.verifier(oneRoomTokens{r.tokens})
 	for name, token := range map[string]string{
 		"for one room":   "one room",
 		"missing":        "",

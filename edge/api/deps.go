@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -30,10 +31,9 @@ type BanError string
 
 func (e BanError) Error() string { return string(e) }
 
-// Tokens issues and verifies tokens. *auth.Tokens implements it.
+// Tokens issues and renews tokens. *auth.Tokens implements it.
 type Tokens interface {
 	Mint(app string, id auth.Identity) (string, error)
-	Verify(token []byte) (auth.Verified, error)
 	VerifyGuest(app, token string) (auth.Identity, error)
 }
 
@@ -53,13 +53,9 @@ type Logins interface {
 
 // Apps provides the settings of apps. Its methods are cheap and do not block.
 type Apps interface {
-	// Allowed reports whether the node serves the app. With --apps open it always returns true.
-	Allowed(app wire.AppID) bool
 	// Login returns the app's login configuration. An operator's setting takes precedence. Otherwise Login merges the
 	// configurations of the live backends, or uses the last backend's configuration if none is live.
 	Login(app wire.AppID) auth.LoginConfig
-	// MaxMessage returns the app's maximum message size in bytes, which also limits the body of a create request.
-	MaxMessage(app wire.AppID) int
 	// HasSecret reports whether the secret belongs to the app.
 	HasSecret(app wire.AppID, secret wire.Secret) bool
 }
@@ -110,6 +106,9 @@ type Region struct{ Name, URL string }
 type Deps struct {
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
 	IsListed func(wire.AppID) bool
+
+	// Admitter checks apps and tokens, as at every entrance. An app's size limit for a message also limits the body of a create.
+	Admitter *entrance.Admitter
 
 	Tokens    Tokens
 	Providers Providers

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -80,9 +81,8 @@ type testApps struct {
 	max   int
 }
 
-func (a *testApps) Allowed(app wire.AppID) bool       { return app != unlistedApp }
+func (a *testApps) policy(app wire.AppID) (bool, int) { return app != unlistedApp, a.max }
 func (a *testApps) Login(wire.AppID) auth.LoginConfig { return a.login }
-func (a *testApps) MaxMessage(wire.AppID) int         { return a.max }
 func (a *testApps) HasSecret(app wire.AppID, s wire.Secret) bool {
 	return app == wire.AppIDOf(string(s))
 }
@@ -121,6 +121,8 @@ type testAPI struct {
 	apps  *testApps
 	log   *bytes.Buffer
 	ready error
+
+	tokens *auth.Tokens
 }
 
 func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
@@ -145,9 +147,11 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.tokens = tokens
 	cfg := Config{LoginsPerSecond: 1000}
 	deps := Deps{
-		Tokens: tokens, Providers: providers, Logins: testLogins{}, Apps: r.apps, Rooms: r.rooms,
+		Admitter: &entrance.Admitter{Auth: r.verifier(tokens), Policy: r.apps.policy},
+		Tokens:   tokens, Providers: providers, Logins: testLogins{}, Apps: r.apps, Rooms: r.rooms,
 		Keys:  func() map[string]ed25519.PublicKey { return map[string]ed25519.PublicKey{"n1.1": public} },
 		Ready: func() error { return r.ready }, Regions: func() []Region { return nil },
 		Clock:    r.clock.Now,
@@ -161,6 +165,10 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 		t.Fatal(err)
 	}
 	return r
+}
+
+func (r *testAPI) verifier(tokens entrance.Tokens) entrance.TokenVerifier {
+	return entrance.TokenVerifier{Tokens: tokens, CheckKeys: func() error { return r.ready }}
 }
 
 // do sends a request to the API and returns the recorded response. The header arguments alternate between names and values.

@@ -63,7 +63,7 @@ func TestLoginBodies(t *testing.T) {
 			if c.status != 200 || w.Code != 200 {
 				continue
 			}
-			v, err := r.deps.Tokens.Verify([]byte(decode[tokenResponse](t, w).Token))
+			v, err := r.tokens.Verify([]byte(decode[tokenResponse](t, w).Token))
 			if err != nil || v.App != testApp.String() || v.Type != c.method {
 				t.Errorf("%s: token has %+v, %v", name, v, err)
 			}
@@ -198,7 +198,7 @@ func TestUsers(t *testing.T) {
 	r := newTestAPI(t, nil)
 	login := func(app wire.AppID, method, body string) auth.Verified {
 		w := r.do("POST", "/"+app.String()+"/login/"+method, body)
-		v, err := r.deps.Tokens.Verify([]byte(decode[tokenResponse](t, w).Token))
+		v, err := r.tokens.Verify([]byte(decode[tokenResponse](t, w).Token))
 		if err != nil {
 			t.Fatal(err)
 		}

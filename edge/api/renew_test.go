@@ -20,7 +20,7 @@ func (r *testAPI) renew(token, body string) *httptest.ResponseRecorder {
 func (r *testAPI) tokenIn(w *httptest.ResponseRecorder) (string, auth.Verified) {
 	r.t.Helper()
 	token := decode[struct{ Token string }](r.t, w).Token
-	claims, err := r.deps.Tokens.Verify([]byte(token))
+	claims, err := r.tokens.Verify([]byte(token))
 	if err != nil {
 		r.t.Fatalf("%d %s: %v", w.Code, w.Body, err)
 	}

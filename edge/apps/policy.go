@@ -37,12 +37,6 @@ func (p Policy) Allowed(app wire.AppID) bool {
 	return allowed
 }
 
-// MaxMessage returns the app's maximum message size in bytes.
-func (p Policy) MaxMessage(app wire.AppID) int {
-	_, size := p.Limits(app)
-	return size
-}
-
 // Login returns the app's login configuration.
 func (p Policy) Login(app wire.AppID) auth.LoginConfig { return parseLogin(p.Table.Login(app)) }
 

@@ -20,6 +20,11 @@ import (
 //
 // The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
 // already applies to that message.
+//
+// The HTTP API names the app in its path and enters no room, so it takes the first two steps in the other order:
+//
+//	Admitter.CheckPolicy     the node serves the app
+//	Admitter.VerifyForApp    the token is valid for all rooms of that app
 
 // HandshakeTimeout is how long a client has to send its request after connecting.
 const HandshakeTimeout = 10 * time.Second
@@ -88,6 +93,26 @@ func (a *Admitter) Verify(token []byte) (Claims, error) {
 	if len(token) > wire.MaxToken {
 		return Claims{}, ErrTokenSize
 	}
+	return a.authenticate(token)
+}
+
+// VerifyForApp returns the claims of a token that is valid for the app, and not only for one of its rooms. It leaves a token's size
+// to the Authenticator, which counts the tokens that it refuses.
+func (a *Admitter) VerifyForApp(token []byte, app wire.AppID) (Claims, error) {
+	claims, err := a.authenticate(token)
+	if err != nil {
+		return Claims{}, err
+	}
+	if err := claims.CheckApp(app); err != nil {
+		return Claims{}, err
+	}
+	if claims.isForOneRoom() {
+		return Claims{}, TokenError(reasonWrongRoom)
+	}
+	return claims, nil
+}
+
+func (a *Admitter) authenticate(token []byte) (Claims, error) {
 	claims, err := a.Auth.Verify(token)
 	switch {
 	case err != nil:
@@ -146,8 +171,10 @@ func (c *Claims) CheckApp(named wire.AppID) error {
 	return nil
 }
 
+func (c *Claims) isForOneRoom() bool { return c.Room != "" }
+
 func (c *Claims) allowsRoom(room wire.RoomID) bool {
-	if c.Room == "" {
+	if !c.isForOneRoom() {
 		return true
 	}
 	only, err := wire.RoomOf(c.App, c.Room)
@@ -188,11 +215,20 @@ type Admission struct {
 	admitter *Admitter // nil only in the zero value
 }
 
+// CheckPolicy refuses an app that the node does not serve. In either case it returns the app's size limit for a message, in bytes.
+func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal) {
+	allowed, maxMessage := a.Policy(app)
+	if !allowed {
+		return maxMessage, &Refusal{Code: wire.CodeUnknownApp, Reason: "App is not served here"}
+	}
+	return maxMessage, nil
+}
+
 // Admit applies the app's policy to verified claims.
 func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) {
-	allowed, maxMessage := a.Policy(claims.App)
-	if !allowed {
-		return Admission{}, &Refusal{Code: wire.CodeUnknownApp, Reason: "App is not served here"}
+	maxMessage, refusal := a.CheckPolicy(claims.App)
+	if refusal != nil {
+		return Admission{}, refusal
 	}
 	return Admission{Claims: claims, MaxMessage: maxMessage, admitter: a}, nil
 }
@@ -208,7 +244,7 @@ func (a *Admission) FindRoom(name string) (wire.RoomID, *Refusal) {
 
 // CheckCreate refuses a new room to a client whose token is for one room.
 func (a *Admission) CheckCreate() *Refusal {
-	if a.Room != "" {
+	if a.isForOneRoom() {
 		return &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}
 	}
 	return nil
@@ -220,7 +256,7 @@ func (a *Admission) Join(room wire.RoomID, from netip.Addr, transport string) (J
 		return JoinRequest{}, &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}
 	}
 	join := JoinRequest{App: a.App, Room: room, User: a.User, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1}
-	if a.Room != "" {
+	if a.isForOneRoom() {
 		join.RoomRules = a.admitter.routesFor(&a.Claims).RoomRules
 	}
 	return join, nil

@@ -155,3 +155,15 @@ func TestCachedTokenIsCheckedAgainAfterASecond(t *testing.T) {
 		}
 	})
 }
+
+func TestTokenForAnAppMustOpenAllItsRooms(t *testing.T) {
+	a := newAdmitter(tokens{"any room": {App: app, User: "ann"}, "one room": {App: app, Room: "abc"}, "other": {App: otherApp}})
+	for token, want := range map[string]error{
+		"any room": nil, "one room": TokenError(reasonWrongRoom), "other": errOtherApp, "new key": ErrKeysOutdated,
+	} {
+		claims, err := a.VerifyForApp([]byte(token), app)
+		if !errors.Is(err, want) || (claims.User == "ann") != (want == nil) {
+			t.Errorf("%s: got %+v and %v", token, claims, err)
+		}
+	}
+}

@@ -1,11 +1,12 @@
-// Package entrance has what all entrances of a node share, whether a client comes by WebSocket, TCP, QUIC, WebTransport, UDP or an
-// HTTP request.
+// Package entrance has what all entrances of a node share, whether a client comes by WebSocket, TCP, QUIC, WebTransport, UDP, a
+// request to a room or the HTTP API.
 //
-//	admit.go      Admitter     the one check of a token, its app's policy and its room
-//	apps.go       AppLimits    the sessions and requests of each app
-//	addresses.go  Addresses    a client's address behind proxies, and the connections of each address
-//	throttle.go   Throttle     the rate of one client's input
-//	router.go     Router       the way from an entrance to the rooms, and back
+//	admit.go      Admitter       the one check of a token, its app's policy and its room
+//	tokens.go     TokenVerifier  the claims of a signed token, and the reason for its rejection
+//	apps.go       AppLimits      the sessions and requests of each app
+//	addresses.go  Addresses      a client's address behind proxies, and the connections of each address
+//	throttle.go   Throttle       the rate of one client's input
+//	router.go     Router         the way from an entrance to the rooms, and back
 //
 // The package decides, and each entrance tells its client in its own protocol. It has no I/O and no goroutine.
 package entrance

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/bots"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -28,7 +28,7 @@ func (n *Node) warnOfMistypedSecret(id wire.BackendID) {
 
 // warningTokens warns of clients' mistakes while it verifies their tokens. Joins and creates over all transports pass through it.
 type warningTokens struct {
-	api.Tokens
+	entrance.Tokens
 	node *Node
 }
 

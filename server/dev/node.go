@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
@@ -84,10 +85,11 @@ func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	}
 }
 
-// ConfigureAPI exempts this machine from the limits, and adds the warnings about tokens.
-func (n *Node) ConfigureAPI(cfg *api.Config, deps *api.Deps) {
-	cfg.ExemptLoopback, deps.Tokens = true, warningTokens{deps.Tokens, n}
-}
+// WrapTokens adds the warnings about tokens.
+func (n *Node) WrapTokens(tokens entrance.Tokens) entrance.Tokens { return warningTokens{tokens, n} }
+
+// ConfigureAPI exempts this machine from the limits.
+func (n *Node) ConfigureAPI(cfg *api.Config) { cfg.ExemptLoopback = true }
 
 // ConfigureClients exempts this machine from the limits, helps a user who has chosen the wrong port, and adds the bad network
 // and the dev app's route.

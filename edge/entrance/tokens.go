@@ -1,0 +1,50 @@
+package entrance
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Tokens checks a token's signature and lifetime. *auth.Tokens implements it.
+type Tokens interface {
+	Verify(token []byte) (auth.Verified, error)
+}
+
+// TokenVerifier is the Authenticator of a node. Its fields never change.
+type TokenVerifier struct {
+	Tokens    Tokens       // never nil
+	CheckKeys func() error // fails while the node may lack a new signing key; never nil
+}
+
+// Verify implements Authenticator.
+func (v TokenVerifier) Verify(token []byte) (Claims, error) {
+	got, err := v.Tokens.Verify(token)
+	if errors.Is(err, auth.RefusedKey) && v.CheckKeys() != nil {
+		return Claims{}, ErrKeysOutdated
+	}
+	if err != nil {
+		return Claims{}, explainRejectedToken(err)
+	}
+	app, err := wire.ParseAppID(got.App)
+	if err != nil {
+		return Claims{}, fmt.Errorf("parse token audience: %w", err)
+	}
+	return Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server}, nil
+}
+
+// explainRejectedToken adds the next step to an error of [auth.Tokens.Verify]. An unknown key and a wrong signature share
+// one text, so that the text does not reveal which apps exist.
+func explainRejectedToken(err error) error {
+	switch {
+	case errors.Is(err, auth.RefusedTime):
+		return TokenError("The token has expired, is not valid yet or lasts too long; get a new token, and check the issuer's clock")
+	case errors.Is(err, auth.RefusedKey), errors.Is(err, auth.RefusedSignature):
+		return TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret")
+	case errors.Is(err, auth.RefusedClaims):
+		return TokenError("A claim of the token is missing or too long; check aud, exp, sub (255 bytes), name (256), room (64) and data (1024)")
+	}
+	return err
+}
