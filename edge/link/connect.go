@@ -56,7 +56,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 // awaitMainLane blocks an extra lane while the main lane is disconnected, so that only one stream keeps dialing a dead peer.
 func (s *stream) awaitMainLane(ctx context.Context) {
 	main := s.link.s
-	for changed := main.connChanged.Next(); s != main && !main.hasConn.Load(); changed = main.connChanged.Next() {
+	for changed := main.conn.changed.Next(); s != main && !main.conn.isUp.Load(); changed = main.conn.changed.Next() {
 		select {
 		case <-changed:
 		case <-s.done:
@@ -99,9 +99,9 @@ func (s *stream) handshake(nc net.Conn) error {
 		return err
 	}
 	s.mu.Lock()
-	ever := s.everConnected
+	ever := s.conn.everConnected()
 	s.mu.Unlock()
-	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.deps.Self, to: s.peer, received: s.received.Load()}
+	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.deps.Self, to: s.peer, received: s.in.received.Load()}
 	h.knowsLanes = s.link.knowsLanes
 	h.extra = s.lane != mainLane
 	began := time.Now()
@@ -221,7 +221,7 @@ func (s *stream) accept(ctx context.Context, nc net.Conn, h *hello) error {
 	if err := s.detach(ctx); err != nil {
 		return err
 	}
-	if _, err := nc.Write(encodeAnswer(statusOK, s.received.Load())); err != nil {
+	if _, err := nc.Write(encodeAnswer(statusOK, s.in.received.Load())); err != nil {
 		return err
 	}
 	if err := nc.SetDeadline(time.Time{}); err != nil {

@@ -6,11 +6,19 @@
 //
 // A [Flow] carries the frames of one backend on a link. All flows and notices for a backend use the same link, which keeps
 // them in order. Sending never blocks, so senders must check [Flow.Pending] and pause while the backlog is large. The code
-// that runs for every message is in send.go and receive.go.
+// that runs for every message is in send.go, receive.go and items.go.
 //
-// [Links] has all links of a node (links.go). A link (flow.go) has one or more streams (stream.go), each with a ring (ring.go) and at
-// most one connection (connect.go). Its lanes choose the stream for each strand (lanes.go, strand.go, stripe.go), and open and
-// retire streams (pool.go). stale.go drops unreliable frames, quiet.go slows the heartbeats, and memory.go counts the rings.
+// [Links] has all links of a node (links.go). A link (flow.go) has one or more streams (stream.go), and passes their items to its flows
+// (items.go). Its lanes choose the stream for each strand (lanes.go, strand.go, stripe.go), and open and retire streams (pool.go).
+// memory.go counts their rings. A stream dials and accepts (connect.go), writes (send.go) and reads (receive.go) for these parts:
+//
+//	sender.go        sender        the outgoing bytes, in a ring (ring.go) until they are acknowledged
+//	acknowledger.go  acknowledger  the count of incoming bytes, and when to acknowledge them
+//	connection.go    connState     the current connection, and the times of the last changes
+//	quiet.go         readDeadline  how long the peer may be silent
+//	stale.go         lag           whether an unreliable frame would arrive too late
+//
+// The package does not know whether a connection is direct or leads through a relay. [Deps].Dial chooses.
 //
 // # Lanes
 //

@@ -55,7 +55,7 @@ type Flow struct {
 
 	receiver Receiver    // nil during Deps.Accept and once the flow is removed; guarded by link.mu
 	toFlush  Receiver    // the receiver that needs a flush, or nil; guarded by link.handling
-	paused   bool        // the flow is in stream.pausedFlows; guarded by stream.mu
+	paused   bool        // the flow is in link.paused; guarded by the main lane's lock
 	closed   atomic.Bool // the flow has ended, so Send fails; it stays set
 }
 
@@ -133,6 +133,9 @@ type link struct {
 	lanes      lanes       // chooses the stream for what this end sends
 	memory     ringMemory  // counts the rings of all its streams
 	hasFlows   atomic.Bool // mirrors len(flows) > 0
+
+	reserved atomic.Int64 // bytes that Flow.Send is about to queue
+	paused   []*Flow      // the flows that wait for Receiver.Writable, oldest first; guarded by the main lane's lock
 
 	mu         sync.Mutex       // guards the next three fields, and Flow.receiver
 	flows      map[uint32]*Flow // the open flows, by ID

@@ -43,8 +43,8 @@ func TestLinkWritesGoldenBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Close()
-	b := make([]byte, link.s.out.len())
-	link.s.out.read(b, 0)
+	b := make([]byte, link.s.out.ring.len())
+	link.s.out.ring.read(b, 0)
 	if got := hex.EncodeToString(b); got != golden {
 		t.Errorf("got  %s\nwant %s", got, golden)
 	}
@@ -65,7 +65,7 @@ func TestLinkParsesSplitInput(t *testing.T) {
 		var have []byte
 		for at := 0; at < len(b); at += step {
 			have = append(have, b[at:min(at+step, len(b))]...)
-			used, _, err := link.s.handleItems(have)
+			used, _, err := link.handleItems(link.s, have)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -90,14 +90,14 @@ func TestItemsThatEndTheLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, link := unstartedLink(t, func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver { return newInbox("o") }, nil)
-		if _, _, err := link.s.handleItems(b); !errors.Is(err, errProtocol) {
+		if _, _, err := link.handleItems(link.s, b); !errors.Is(err, errProtocol) {
 			t.Errorf("%s: accepted", name)
 		}
 	}
 	_, link := unstartedLink(t, refuseAll, nil)
 	link.s.outgoing = true
 	if b, _ := hex.DecodeString(open); true {
-		if _, _, err := link.s.handleItems(b); !errors.Is(err, errProtocol) {
+		if _, _, err := link.handleItems(link.s, b); !errors.Is(err, errProtocol) {
 			t.Error("a flow against the direction of the link: accepted")
 		}
 	}
@@ -119,7 +119,7 @@ func FuzzLink(f *testing.F) {
 			}
 			return newInbox("o")
 		}, func(wire.LeaseID, []byte) {})
-		used, _, err := link.s.handleItems(data)
+		used, _, err := link.handleItems(link.s, data)
 		if err != nil && !errors.Is(err, errProtocol) {
 			t.Fatal(err) // the input caused a panic, which the link recovered from
 		}

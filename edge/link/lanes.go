@@ -138,7 +138,7 @@ func (ls *lanes) activate(st *strand) {
 func (ls *lanes) leastUsed() *lane {
 	best := ls.list[0]
 	for _, l := range ls.list[1:] {
-		if l.s.hasConn.Load() && (l.load < best.load || !best.s.hasConn.Load()) {
+		if l.s.conn.isUp.Load() && (l.load < best.load || !best.s.conn.isUp.Load()) {
 			best = l
 		}
 	}
@@ -151,7 +151,7 @@ func (ls *lanes) balance() {
 	best := ls.leastUsed()
 	for _, weight := range [...]int{1, heavyWeight} {
 		for _, st := range ls.active {
-			if st.weight == weight && best.load+weight < st.lane.load && st.lane.s.hasConn.Load() {
+			if st.weight == weight && best.load+weight < st.lane.load && st.lane.s.conn.isUp.Load() {
 				st.moveTo(best)
 				best = ls.leastUsed()
 			}
@@ -182,6 +182,6 @@ func (ls *lanes) setSpreading(on bool) {
 func (ls *lanes) lanesChanged() {
 	ls.balance()
 	ls.fillStripes()
-	ls.several.Store(ls.spreading && slices.ContainsFunc(ls.list[1:], func(l *lane) bool { return l.s.hasConn.Load() }))
+	ls.several.Store(ls.spreading && slices.ContainsFunc(ls.list[1:], func(l *lane) bool { return l.s.conn.isUp.Load() }))
 	ls.link.s.wakeWriter() // wakes the paused flows
 }

@@ -190,7 +190,7 @@ func TestQueuedBytesWaitForAConnection(t *testing.T) {
 		t.Errorf("not reached are %v, want session 2", n)
 	}
 	mustWrite(t, out, "abc")
-	if n := out.pending.Load(); n != 3 {
+	if n := out.out.pending.Load(); n != 3 {
 		t.Errorf("%d bytes wait, want 3", n)
 	}
 	w.partition(false)
@@ -417,7 +417,7 @@ func BenchmarkStream(b *testing.B) {
 			}()
 			for range b.N {
 				window <- struct{}{}
-				for out.pending.Load() > 1<<20 {
+				for out.out.pending.Load() > 1<<20 {
 					runtime.Gosched()
 				}
 				if err := out.queueAndWakeWriter(nil, msgs); err != nil {

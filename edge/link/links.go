@@ -113,7 +113,7 @@ func New(cfg Config, deps Deps) *Links {
 		opened: make(map[streamKey]*stream), accepted: make(map[streamKey]*stream),
 		counts: make(map[wire.LeaseID]*peerCounters),
 	}
-	l.startReader = func(s *stream) bool { return l.spawn(s.readLoop) }
+	l.startReader = func(s *stream) bool { return l.spawn(func(context.Context) { s.link.readLoop(s) }) }
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l
 }

@@ -13,7 +13,7 @@ const scarceAllowance = 1 << 20
 // ringMemory counts the rings of one link against the node's budget, and says when its senders must pause. It is safe for concurrent use.
 type ringMemory struct {
 	budget    *memory.Budget            // nil means unlimited; constant after open, like account and ample
-	account   *memory.StandaloneAccount // charged with the sum of stream.charged
+	account   *memory.StandaloneAccount // charged with the sum of sender.charged
 	ample     int64                     // the allowance while memory is not scarce
 	allowance atomic.Int64              // unacknowledged bytes that pause no sender
 	unacked   atomic.Int64              // sum over the lanes

@@ -115,7 +115,7 @@ func (ls *lanes) retireSurplus() {
 		return
 	}
 	for _, l := range slices.Clone(ls.list[needed:]) {
-		if l.s.hasConn.Load() && l.load < heavyWeight {
+		if l.s.conn.isUp.Load() && l.load < heavyWeight {
 			ls.retire(l.s)
 		}
 	}
@@ -195,7 +195,7 @@ func (ls *lanes) noticeLongLine() {
 		return
 	}
 	main.mu.Lock()
-	fastest := main.out.takeFastest()
+	fastest := main.out.ring.takeFastest()
 	main.mu.Unlock()
 	if fastest >= main.links.cfg.LongLine {
 		ls.setRoundTrip(fastest)

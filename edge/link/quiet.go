@@ -1,6 +1,7 @@
 package link
 
 import (
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,12 +10,39 @@ import (
 // This file slows the heartbeats of a link without flows, so that one that is open ahead costs almost nothing. Both ends know the
 // flows, so they need no agreement.
 
-// readDeadline is the state of a connection's read timeout.
+// readDeadline is a connection's read timeout. The reader extends it, and a sender may shorten it. Both ask for the timeout under mu,
+// so that an outdated answer cannot replace a newer one.
 type readDeadline struct {
-	extended time.Time // owned by the reader
+	extended time.Time // when the reader last restarted the timeout, or zero; owned by the reader
 
-	mu      sync.Mutex
-	silence atomic.Int64 // the timeout in force; written under mu
+	mu      sync.Mutex   // orders the changes of the connection's deadline
+	silence atomic.Int64 // the timeout in force, or 0 before the first read; written under mu
+}
+
+// extend restarts the timeout. To save work, it does nothing if it has set the same one within slack.
+func (d *readDeadline) extend(nc net.Conn, slack time.Duration, silence func() time.Duration) {
+	now := time.Now()
+	if now.Sub(d.extended) < slack && d.silence.Load() == int64(silence()) {
+		return
+	}
+	d.extended = now
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.setLocked(nc, silence())
+}
+
+// shorten restarts the timeout if a shorter one applies by now.
+func (d *readDeadline) shorten(nc net.Conn, silence func() time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.silence.Load() > int64(silence()) {
+		d.setLocked(nc, silence())
+	}
+}
+
+func (d *readDeadline) setLocked(nc net.Conn, silence time.Duration) {
+	d.silence.Store(int64(silence))
+	_ = nc.SetReadDeadline(time.Now().Add(silence))
 }
 
 func (s *stream) isQuiet() bool {
@@ -28,45 +56,20 @@ func (s *stream) heartbeatInterval() time.Duration {
 	return s.links.cfg.Heartbeat
 }
 
-func (s *stream) quietSilence() time.Duration { return 3 * s.links.cfg.Quiet }
+func (c *Config) quietSilence() time.Duration { return 3 * c.Quiet }
 
 // silence returns how long the peer may send nothing. Even on a quiet link, it must acknowledge a notice soon.
 func (s *stream) silence() time.Duration {
-	if s.isQuiet() && s.unacked.Load() == 0 {
-		return s.quietSilence()
+	if s.isQuiet() && s.out.unacked.Load() == 0 {
+		return s.links.cfg.quietSilence()
 	}
 	return s.links.cfg.Silence
-}
-
-// extendDeadline restarts the read timeout. To save work, it does nothing if it has recently set the same timeout.
-func (s *stream) extendDeadline(c *connection) {
-	d := &c.deadline
-	now := time.Now()
-	if now.Sub(d.extended) < min(time.Second, s.links.cfg.Heartbeat) && d.silence.Load() == int64(s.silence()) {
-		return
-	}
-	d.extended = now
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	s.setDeadlineLocked(c)
-}
-
-func (s *stream) setDeadlineLocked(c *connection) {
-	silence := s.silence()
-	c.deadline.silence.Store(int64(silence))
-	_ = c.nc.SetReadDeadline(time.Now().Add(silence))
 }
 
 // itemQueued has an item sent that may have ended the link's quiet.
 func (s *stream) itemQueued() {
 	s.wakeWriter()
-	c := s.currentConn()
-	if c == nil {
-		return
-	}
-	c.deadline.mu.Lock()
-	defer c.deadline.mu.Unlock()
-	if c.deadline.silence.Load() > int64(s.silence()) {
-		s.setDeadlineLocked(c)
+	if c := s.currentConn(); c != nil {
+		c.deadline.shorten(c.nc, s.silence)
 	}
 }

@@ -120,3 +120,22 @@ func readAnswer(r io.Reader) (status byte, received uint64, err error) {
 func encodeAnswer(status byte, received uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{status}, received)
 }
+
+func appendRecordHeader(b []byte, kind byte, n int) []byte {
+	return append(b, kind, byte(n>>16), byte(n>>8), byte(n))
+}
+
+func appendAck(b []byte, received uint64) []byte {
+	return binary.BigEndian.AppendUint64(appendRecordHeader(b, kindAck, 8), received)
+}
+
+// parseRecordHeader validates a record header and returns its kind and payload length.
+func parseRecordHeader(b []byte) (kind byte, n int, err error) {
+	kind = b[0]
+	n = int(b[1])<<16 | int(b[2])<<8 | int(b[3])
+	switch {
+	case kind == kindData && n > 0 && n <= maxRecord, kind == kindAck && n == 8, (kind == kindPing || kind == kindEnd) && n == 0:
+		return kind, n, nil
+	}
+	return 0, 0, fmt.Errorf("%w: invalid record header (kind %d, length %d)", errProtocol, kind, n)
+}

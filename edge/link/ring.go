@@ -63,9 +63,9 @@ func (r *ring) write(p []byte) {
 	}
 }
 
-// needsPing reports whether the sampled write has just been sent. The caller then sends a ping, which makes the peer
+// takePing reports, once, that the sampled write has been sent. The caller then sends a ping, which makes the peer
 // acknowledge immediately. This keeps AckDelay out of the measured latency.
-func (r *ring) needsPing(sent uint64) bool {
+func (r *ring) takePing(sent uint64) bool {
 	if r.sampleStart.IsZero() || r.pinged || sent < r.sampleEnd {
 		return false
 	}

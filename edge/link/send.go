@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/memory"
 )
 
-// This file implements the sending side of a link. Flows copy their frames into a ring buffer, and flush writes the buffer
+// This file implements the sending side of a link. Flows queue their frames in a stream's sender, and flush writes them
 // to the connection.
 
 // Send sends a batch of complete frames, and does not retain the slice. The link buffers any bytes that it cannot write
@@ -20,14 +20,14 @@ import (
 func (f *Flow) Send(batch []byte) error {
 	s := f.link.s
 	n := int64(len(batch))
-	s.reserved.Add(n) // makes the bytes visible to Pending before they are queued
+	f.link.reserved.Add(n) // makes the bytes visible to Pending before they are queued
 	touched, err := f.queue(batch, make([]*stream, 0, 8))
-	s.reserved.Add(-n)
+	f.link.reserved.Add(-n)
 	for _, lane := range touched {
 		lane.flush(false)
 	}
 	if len(touched) == 0 || !f.link.lanes.several.Load() {
-		s.flush(false) // flush even after an error, to wake flows that paused because of s.reserved
+		s.flush(false) // flush even after an error, to wake flows that paused because of the reserved bytes
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (f *Flow) Pending() int {
 	n := f.link.backlog()
 	if n >= pauseThreshold && !f.paused && !f.closed.Load() && s.err == nil {
 		f.paused = true
-		s.pausedFlows = append(s.pausedFlows, f)
+		f.link.paused = append(f.link.paused, f)
 	}
 	return n
 }
@@ -126,12 +126,30 @@ func (l *link) backlog() int {
 	if l.lanes.several.Load() {
 		return max(l.memory.excess(), 0)
 	}
-	return max(int(l.s.pending.Load()), l.memory.excess()) + int(l.s.reserved.Load())
+	return max(int(l.s.out.pending.Load()), l.memory.excess()) + int(l.reserved.Load())
+}
+
+// wakeFlows calls Writable for paused flows in FIFO order, as long as the link has space.
+func (l *link) wakeFlows() {
+	for l.backlog() < pauseThreshold { // must match Pending, or the flow would pause again immediately
+		l.s.mu.Lock()
+		if len(l.paused) == 0 {
+			l.s.mu.Unlock()
+			return
+		}
+		f := l.paused[0]
+		l.paused = slices.Delete(l.paused, 0, 1)
+		f.paused = false
+		l.s.mu.Unlock()
+		if to := l.receiverOf(f); to != nil {
+			to.Writable()
+		}
+	}
 }
 
 // Connected reports whether the link has a connection. Frames sent while the link is disconnected are lost if the peer's
 // lease expires before the link reconnects.
-func (f *Flow) Connected() bool { return f.link.s.hasConn.Load() }
+func (f *Flow) Connected() bool { return f.link.s.conn.isUp.Load() }
 
 // queue copies a header and its payload to the ring. The caller must then call flush or wakeWriter.
 func (s *stream) queue(head, p []byte) error {
@@ -140,18 +158,16 @@ func (s *stream) queue(head, p []byte) error {
 		s.mu.Unlock()
 		return err
 	}
-	if s.out.len()+len(head)+len(p) > s.links.cfg.Ring {
+	if s.out.ring.len()+len(head)+len(p) > s.links.cfg.Ring {
 		s.mu.Unlock()
 		s.links.stats.Overflows.Add(1)
 		s.fail(ErrOverflow)
 		return ErrOverflow
 	}
-	if s.out.end == 0 && !s.everConnected {
-		s.disconnectedAt = time.Now() // nobody has waited for a link that was opened ahead
+	if !s.out.hasQueued() && !s.conn.everConnected() {
+		s.conn.downSince = time.Now() // nobody has waited for a link that was opened ahead
 	}
-	s.out.write(head)
-	s.out.write(p)
-	s.ringChangedLocked()
+	s.out.queue(head, p)
 	s.mu.Unlock()
 	return nil
 }
@@ -160,19 +176,19 @@ func (s *stream) queue(head, p []byte) error {
 func (s *stream) end() position {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return position{s.lane, s.out.end}
+	return position{s.lane, s.out.ring.end}
 }
 
 func (s *stream) isAcked(offset uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return offset <= s.out.acked
+	return offset <= s.out.ring.acked
 }
 
 func (s *stream) fastestAck() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.out.fastest
+	return s.out.ring.fastest
 }
 
 func (s *stream) wakeWriter() { chans.Wake(s.wake) }
@@ -206,7 +222,7 @@ func (s *stream) writeLoop(ctx context.Context) {
 			s.shutdown()
 			return
 		}
-		main.wakeFlows()
+		s.link.wakeFlows()
 		if next := s.heartbeatInterval(); next != interval {
 			interval = next
 			beat.Reset(interval)
@@ -240,7 +256,8 @@ func (s *stream) flush(ping bool) {
 		s.mu.Lock()
 	}
 	s.writing = false
-	more := wrote == maxWritesPerFlush || s.shuttingDown && wrote > 0 || len(s.pausedFlows) > 0 && s.link.backlog() < pauseThreshold
+	mayWakeFlows := s.lane == mainLane && len(s.link.paused) > 0 && s.link.backlog() < pauseThreshold
+	more := wrote == maxWritesPerFlush || s.shuttingDown && wrote > 0 || mayWakeFlows
 	s.mu.Unlock()
 	if more { // leave the remaining work to writeLoop, because the caller may hold locks
 		s.wakeWriter()
@@ -250,33 +267,24 @@ func (s *stream) flush(ping bool) {
 // nextRecordsLocked encodes the records for the next write. It returns nil if there is nothing to send, or if the connection
 // is down or congested.
 func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
-	c := s.conn
+	c := s.conn.current
 	if c == nil || s.err != nil || c.endSent || c.base.Pending() >= maxBacklog {
 		return nil, nil
 	}
-	received := s.received.Load()
-	ackDue := received != s.ackSent.Load()
-	n := int(min(s.out.end-s.sent, maxWrite))
+	ackDue := s.in.unacked() > 0
+	n := int(min(s.out.unsent(), maxWrite))
 	if n == 0 && !ackDue && !ping && !s.shuttingDown {
 		return nil, nil
 	}
 	b := memory.TakeBuffer(n + 64)
 	if ackDue {
-		s.ackSent.Store(received)
+		received := s.in.markSent()
 		b = appendAck(b, received)
 	}
 	if n > 0 {
-		b = appendRecordHeader(b, kindData, n)
-		at := len(b)
-		b = b[:at+n]
-		s.out.read(b[at:], s.sent)
-		s.sent += uint64(n)
-		s.pending.Store(int64(s.out.end - s.sent))
-		if s.out.needsPing(s.sent) {
-			b = appendRecordHeader(b, kindPing, 0)
-		}
+		b = s.out.appendData(b, n)
 	}
-	if s.shuttingDown && s.sent == s.out.end {
+	if s.shuttingDown && s.out.unsent() == 0 {
 		b = appendRecordHeader(b, kindEnd, 0)
 		c.endSent = true
 	}
@@ -286,14 +294,6 @@ func (s *stream) nextRecordsLocked(ping bool) (*connection, []byte) {
 	return c, b
 }
 
-func appendRecordHeader(b []byte, kind byte, n int) []byte {
-	return append(b, kind, byte(n>>16), byte(n>>8), byte(n))
-}
-
-func appendAck(b []byte, received uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendRecordHeader(b, kindAck, 8), received)
-}
-
 // writeRecords writes records to a connection, and drops the connection if that fails.
 func (s *stream) writeRecords(c *connection, b []byte) {
 	if _, err := c.base.WriteLayered(c.nc, b); err != nil {
@@ -301,22 +301,4 @@ func (s *stream) writeRecords(c *connection, b []byte) {
 		return
 	}
 	s.counts.bytesOut.Add(uint64(len(b)))
-}
-
-// wakeFlows calls Writable for paused flows in FIFO order, as long as the link has space. s is the main lane.
-func (s *stream) wakeFlows() {
-	for s.link.backlog() < pauseThreshold { // must match Pending, or the flow would pause again immediately
-		s.mu.Lock()
-		if len(s.pausedFlows) == 0 {
-			s.mu.Unlock()
-			return
-		}
-		f := s.pausedFlows[0]
-		s.pausedFlows = slices.Delete(s.pausedFlows, 0, 1)
-		f.paused = false
-		s.mu.Unlock()
-		if to := s.link.receiverOf(f); to != nil {
-			to.Writable()
-		}
-	}
 }

@@ -89,7 +89,7 @@ func TestFlowWaitsWhileAnotherOneIsAboutToSend(t *testing.T) {
 	f := a.Flow(2, 5, 1, e)
 	e.flow.Store(f)
 	s := f.link.s
-	s.reserved.Add(pauseThreshold) // simulates another flow in the middle of Send
+	f.link.reserved.Add(pauseThreshold) // simulates another flow in the middle of Send
 	if f.Pending() < pauseThreshold {
 		t.Error("the flow does not wait")
 	}
@@ -99,7 +99,7 @@ func TestFlowWaitsWhileAnotherOneIsAboutToSend(t *testing.T) {
 		t.Error("Writable is called in a busy loop")
 	case <-time.After(50 * time.Millisecond):
 	}
-	s.reserved.Add(-pauseThreshold)
+	f.link.reserved.Add(-pauseThreshold)
 	s.flush(false)
 	select {
 	case <-e.writable:
@@ -122,7 +122,7 @@ func TestMessagesToOtherNodesAreTimed(t *testing.T) {
 	go func() { _, _ = in.Read(make([]byte, 16)) }() // reads the ping, which triggers the acknowledgement
 	testenv.WaitFor(t, "the message is timed", func() bool {
 		counted := 0.0
-		out.out.latency.Collect("x", func(name string, value float64, labels ...string) {
+		out.out.ring.latency.Collect("x", func(name string, value float64, labels ...string) {
 			if len(labels) == 2 && labels[1] == "+Inf" {
 				counted = value
 			}
@@ -150,7 +150,7 @@ func TestReaderAcknowledgesLongInput(t *testing.T) {
 	noTimers := func(c *Config) { c.AckDelay, c.Heartbeat, c.Silence = time.Hour, time.Hour, 2*time.Hour }
 	_, _, out, in := connectedPair(t, newNetwork(t), noTimers)
 	out.mu.Lock()
-	out.out.latency = nil // a sample would ask for an acknowledgement
+	out.out.ring.latency = nil // a sample would ask for an acknowledgement
 	out.mu.Unlock()
 	go func() { _, _ = io.Copy(io.Discard, out) }()
 	go func() { _, _ = io.Copy(io.Discard, in) }()
@@ -158,7 +158,7 @@ func TestReaderAcknowledgesLongInput(t *testing.T) {
 	testenv.WaitFor(t, "the ring is almost empty", func() bool {
 		out.mu.Lock()
 		defer out.mu.Unlock()
-		return out.out.len() < ackBytes
+		return out.out.ring.len() < ackBytes
 	})
 }
 
@@ -167,7 +167,9 @@ func TestLatencySamplesAreSpacedInTime(t *testing.T) {
 		r, pings := ring{latency: new(metrics.Histogram)}, 0
 		for range 3 {
 			for range 10 * sampleEvery {
-				if r.write([]byte("x")); r.needsPing(r.end) {
+				r.write([]byte("x"))
+				needsPing := r.takePing(r.end)
+				if needsPing {
 					pings++
 				}
 				r.ack(r.end)

@@ -24,14 +24,37 @@ const (
 
 // lag follows two recent places in a stream, to see how long the one takes to be sent and the other to be acknowledged.
 type lag struct {
-	toSend, toAck landmark
-	received      uint64 // the stream's input at toAck.at
+	toSend, toAck landmark // each moves to the stream's end once it is passed in time; zero before the first check
+	received      uint64   // the stream's input at toAck.at
 }
 
 // landmark is the end that a stream had at some time.
 type landmark struct {
 	offset uint64
 	at     time.Time
+}
+
+// checkAck reports whether an acknowledgement takes much longer than usual. received is the stream's input so far.
+func (l *lag) checkAck(now time.Time, at offsets, received uint64, usual time.Duration) (isLate bool) {
+	if at.acked < l.toAck.offset && received-l.received < ackExcuse {
+		return now.Sub(l.toAck.at) > usual+maxAckWait
+	}
+	l.toAck = landmark{at.end, now}
+	l.received = received
+	return false
+}
+
+// checkSend reports whether bytes have waited for maxSendWait on this machine. buffered returns how many of the sent ones are still in
+// the connection or the kernel. It costs a system call, so checkSend asks only when it must.
+func (l *lag) checkSend(now time.Time, at offsets, buffered func() int) (isLate bool) {
+	if now.Sub(l.toSend.at) < maxSendWait {
+		return false
+	}
+	if at.acked < l.toSend.offset && at.end-at.sent+uint64(buffered()) > at.end-l.toSend.offset {
+		return true
+	}
+	l.toSend = landmark{at.end, now}
+	return false
 }
 
 func isUnreliable(frame []byte) bool {
@@ -45,7 +68,10 @@ func isUnreliable(frame []byte) bool {
 // queueFrames queues complete frames that fit in one item. If some may be unreliable and the stream lags, it leaves those out. The
 // caller holds the lock of the link's lanes.
 func (s *stream) queueFrames(flow uint32, frames []byte, unreliable bool) error {
-	drops := unreliable && s.checkLag()
+	drops := false
+	if unreliable {
+		drops = s.checkLag()
+	}
 	if !drops {
 		return s.queueItem(itemFrames, flow, frames)
 	}
@@ -72,32 +98,19 @@ func (s *stream) countStale() {
 	}
 }
 
-// checkLag reports whether a frame would be stale by the time it arrives. It advances the landmarks that the stream has passed.
+// checkLag reports whether a frame would be stale by the time it arrives.
 func (s *stream) checkLag() bool {
 	s.mu.Lock()
-	c := s.conn
-	end := s.out.end
-	sent := s.sent
-	acked := s.out.acked
+	c := s.conn.current
+	at := s.out.offsets()
 	s.mu.Unlock()
-	if c == nil || end-sent >= maxBacklog {
+	if c == nil || at.end-at.sent >= maxBacklog {
 		return true
 	}
 	now := time.Now()
-	lag := &s.lag
-	received := s.received.Load()
-	if acked >= lag.toAck.offset || received-lag.received >= ackExcuse {
-		lag.toAck = landmark{end, now}
-		lag.received = received
-	} else if now.Sub(lag.toAck.at) > s.link.lanes.roundTrip+s.links.cfg.AckDelay+maxAckWait {
+	ackIsLate := s.lag.checkAck(now, at, s.in.received.Load(), s.link.lanes.roundTrip+s.links.cfg.AckDelay)
+	if ackIsLate {
 		return true
 	}
-	if now.Sub(lag.toSend.at) < maxSendWait {
-		return false
-	}
-	if acked < lag.toSend.offset && end-sent+uint64(c.base.Pending()+c.base.Unsent()) > end-lag.toSend.offset {
-		return true
-	}
-	lag.toSend = landmark{end, now}
-	return false
+	return s.lag.checkSend(now, at, func() int { return c.base.Pending() + c.base.Unsent() })
 }

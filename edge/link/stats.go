@@ -70,7 +70,7 @@ func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 		if !s.outgoing || s.lane != mainLane || s.isSpare() {
 			continue
 		}
-		if connected, since := s.connState(); !connected && time.Since(since) >= d && !slices.Contains(out, s.peer) {
+		if connected, since := s.isConnected(); !connected && time.Since(since) >= d && !slices.Contains(out, s.peer) {
 			out = append(out, s.peer)
 		}
 	}

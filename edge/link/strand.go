@@ -98,7 +98,7 @@ func (st *strand) setWeight(weight int) {
 
 // review ends an interval, and reports whether the strand is still active. It stays heavy until its volume has arrived.
 func (st *strand) review() (active bool) {
-	if st.bytes < heavyBytes && st.lane.s.unacked.Load() < heavyBytes {
+	if st.bytes < heavyBytes && st.lane.s.out.unacked.Load() < heavyBytes {
 		st.setWeight(1)
 	}
 	st.bytes = 0

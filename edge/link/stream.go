@@ -3,14 +3,12 @@ package link
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -31,67 +29,40 @@ var (
 var errPeerClosed = errors.New("peer closed the stream")
 
 // stream is one end of a reliable byte stream that outlives its connections. Writing never blocks. One goroutine must keep
-// calling read, which also processes acknowledgements.
+// calling read, which also processes acknowledgements. Its parts keep the state, and the stream does their I/O.
 type stream struct {
 	// These are constant once the stream is registered.
-	links     *Links
+	links     *Links        // has the configuration
 	id        streamID      // the same at both ends
 	number    int           // index among the links to this peer
 	lane      laneID        // mainLane, or the end of id
 	link      *link         // shared by all its lanes
 	peer      wire.LeaseID  // the other node
+	counts    *peerCounters // shared by all streams of the peer
 	outgoing  bool          // this node opened the stream
 	wake      chan struct{} // wakes writeLoop
 	attachSem chan struct{} // held while attaching a connection
 	done      chan struct{} // closed when the stream has ended
 
-	received atomic.Uint64 // bytes returned by read
-	ackSent  atomic.Uint64 // received bytes acknowledged to the peer
-	pending  atomic.Int64  // queued bytes that are not sent yet
-	unacked  atomic.Int64  // queued bytes that are not acknowledged yet
-	handled  atomic.Uint64 // bytes of the items that the reader has handled
-	progress chans.Signal  // at each change of handled
-	retired  atomic.Bool   // the peer has sent its last item on this extra lane
-	lag      lag           // decides on unreliable frames; guarded by the lock of the link's lanes
-	reserved atomic.Int64  // bytes that Flow.Send is about to queue
-	hasConn  atomic.Bool   // mirrors conn != nil, for use without mu
-	counts   *peerCounters // shared by all streams of the peer
-	ackTimer *time.Timer   // wakes writeLoop when an acknowledgement has waited for Config.AckDelay
+	in      acknowledger // counts the bytes that read has returned
+	handled progress     // how far the link has handled their items
+	retired atomic.Bool  // the peer has sent its last item on this extra lane
+	lag     lag          // decides on unreliable frames; guarded by the lock of the link's lanes
 
-	mu             sync.Mutex   // guards the fields below
-	out            ring         // the bytes that the peer has not acknowledged
-	charged        int          // bytes of the ring that count against the memory budget
-	sent           uint64       // position of the next byte to send
-	writing        bool         // a goroutine is in flush
-	idle           bool         // no writes since the last heartbeat tick
-	shuttingDown   bool         // the node is shutting down, so kindEnd follows the queued bytes
-	conn           *connection  // nil while the stream is disconnected
-	connChanged    chans.Signal // at each change of conn
-	reading        *connection  // the connection that read is using, or nil
-	readDone       chans.Signal // lets detach wait for read
-	err            error        // why the stream has ended; nil until then, and set only once
-	pausedFlows    []*Flow      // those that wait for Receiver.Writable, oldest first; only on the main lane
-	connectedAt    time.Time    // when it got its last connection, or zero
-	disconnectedAt time.Time    // when it lost one; before the first, when it was created or first had bytes to send
-	everConnected  bool         // it has had a connection, so the peer must know it
-}
-
-// connection has the state of a stream's current network connection.
-type connection struct {
-	nc            net.Conn
-	base          *pipe.Conn    // the pipe.Conn underneath nc
-	r             *pipe.Reader  // owned by the reader
-	endSent       bool          // the end of the stream was written; guarded by the stream's lock
-	dataRemaining int           // unread bytes of the current data record; owned by the reader
-	deadline      readDeadline  // how long the peer may be silent
-	gotRecord     atomic.Bool   // the peer has sent a valid record, so the dial has succeeded
-	dropped       chan struct{} // closed when the stream drops the connection
+	mu           sync.Mutex // guards the fields below
+	out          sender     // closed exactly if err is set
+	conn         connState  // the stream stays open without a connection
+	writing      bool       // a goroutine is in flush
+	idle         bool       // no writes since the last heartbeat tick
+	shuttingDown bool       // the node is shutting down, so kindEnd follows the queued bytes
+	err          error      // why the stream has ended; nil until then, and set only once
 }
 
 // newStream returns the main lane of a new link. The caller holds l.mu.
 func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
-	s := l.newBareStream(id, number, peer, l.peerCountersLocked(peer))
-	s.link = &link{s: s, handling: make(turn, 1), flows: make(map[uint32]*Flow)}
+	shared := &link{handling: make(turn, 1), flows: make(map[uint32]*Flow)}
+	s := l.newBareStream(shared, id, number, peer, l.peerCountersLocked(peer))
+	s.link.s = s
 	s.link.lanes.link = s.link
 	s.link.lanes.list = []*lane{{s: s}}
 	s.link.memory.open(l.deps.Memory, l.cfg.Ring, func() { s.fail(ErrOverflow) })
@@ -100,22 +71,22 @@ func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 
 // newLane returns an extra lane for the link.
 func (l *link) newLane(id streamID) *stream {
-	s := l.s.links.newBareStream(id, l.s.number, l.s.peer, l.s.counts)
-	s.link = l
+	s := l.s.links.newBareStream(l, id, l.s.number, l.s.peer, l.s.counts)
 	s.lane = id.lane()
 	s.outgoing = l.s.outgoing
 	return s
 }
 
-func (l *Links) newBareStream(id streamID, number int, peer wire.LeaseID, counts *peerCounters) *stream {
+func (l *Links) newBareStream(shared *link, id streamID, number int, peer wire.LeaseID, counts *peerCounters) *stream {
 	s := &stream{
-		links: l, id: id, number: number, peer: peer, counts: counts,
+		links: l, link: shared, id: id, number: number, peer: peer, counts: counts,
 		wake: make(chan struct{}, 1), attachSem: make(chan struct{}, 1), done: make(chan struct{}),
-		disconnectedAt: time.Now(), idle: true,
+		idle: true,
 	}
-	s.out.latency = &l.stats.ForwardTime
-	s.ackTimer = time.AfterFunc(time.Hour, s.wakeWriter)
-	s.ackTimer.Stop()
+	s.conn.downSince = time.Now()
+	s.out.memory = &shared.memory
+	s.out.ring.latency = &l.stats.ForwardTime
+	s.in.init(l.cfg.AckDelay, s.wakeWriter)
 	return s
 }
 
@@ -127,27 +98,20 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 		nc = base
 	}
 	base.OnDrained(s.wakeWriter)
-	base.KeepAlive(s.quietSilence(), 1) // heartbeats find a dead peer, and probes would double a quiet link's packets
+	base.KeepAlive(s.links.cfg.quietSilence(), 1) // heartbeats find a dead peer, and probes would double a quiet link's packets
 	s.mu.Lock()
 	if s.err != nil {
 		defer s.mu.Unlock()
 		return s.err
 	}
-	if peerReceived < s.out.acked || peerReceived > s.out.end {
-		defer s.mu.Unlock()
-		return fmt.Errorf("%w: peer is at position %d, outside the buffered range [%d, %d]", ErrLost, peerReceived, s.out.acked, s.out.end)
+	if err := s.out.resume(peerReceived); err != nil {
+		s.mu.Unlock()
+		return err
 	}
-	s.out.ack(peerReceived)
-	s.out.forgetSamples()
-	s.sent = peerReceived
-	s.ringChangedLocked()
-	s.conn = &connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dropped: make(chan struct{})}
-	s.everConnected = true
-	s.connectedAt = time.Now()
-	s.hasConn.Store(true)
-	s.ackSent.Store(s.received.Load()) // the handshake carried this count
+	s.conn.install(&connection{nc: nc, base: base, r: pipe.NewReader(nc, readBuffer), dropped: make(chan struct{})})
+	s.in.markSent() // the handshake carried this count
 	s.mu.Unlock()
-	s.connChanged.Broadcast()
+	s.conn.changed.Broadcast()
 	s.wakeWriter()
 	s.link.lanes.connected(s, roundTrip)
 	if s.lane == mainLane {
@@ -159,14 +123,7 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64, roundTrip time.Duratio
 // dropConn closes c. The stream stays open and waits for a new connection.
 func (s *stream) dropConn(c *connection, cause error) {
 	s.mu.Lock()
-	current := s.conn == c
-	if current {
-		s.conn = nil
-		s.disconnectedAt = time.Now()
-		s.hasConn.Store(false)
-		close(c.dropped)
-		s.connChanged.Broadcast()
-	}
+	current := s.conn.drop(c)
 	s.mu.Unlock()
 	c.nc.Close()
 	s.wakeWriter()                     // shutdown may be waiting for the connection
@@ -178,19 +135,14 @@ func (s *stream) dropConn(c *connection, cause error) {
 	}
 }
 
-// detach drops the current connection and waits until read stops using it. After that, s.received is stable.
+// detach drops the current connection and waits until read stops using it. After that, the count of received bytes is stable.
 func (s *stream) detach(ctx context.Context) error {
 	if c := s.currentConn(); c != nil {
 		s.dropConn(c, errors.New("replaced by a new connection"))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.reading != nil {
-		if err := s.readDone.Await(ctx, &s.mu); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.conn.awaitReader(ctx, &s.mu)
 }
 
 // fail ends the stream with err, unless the stream has already ended. It unregisters the stream first, so that a caller that
@@ -206,21 +158,21 @@ func (s *stream) fail(err error) {
 		return
 	}
 	s.err = err
-	s.ringChangedLocked()
-	c := s.conn
+	s.out.close()
+	c := s.conn.current
 	s.mu.Unlock()
 	close(s.done)
-	s.ackTimer.Stop()
+	s.in.stop()
 	if c != nil {
 		s.dropConn(c, err)
 	}
 }
 
-// connState reports whether the stream has a connection, and returns the time of the last disconnection.
-func (s *stream) connState() (connected bool, since time.Time) {
+// isConnected reports whether the stream has a connection, and returns the time of the last disconnection.
+func (s *stream) isConnected() (connected bool, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.conn != nil, s.disconnectedAt
+	return s.conn.current != nil, s.conn.downSince
 }
 
 // endError returns the error that ended the stream, or nil while the stream is open.
@@ -231,7 +183,6 @@ func (s *stream) endError() error {
 }
 
 const (
-	readBuffer = 64 << 10
 	// maxWrite is the maximum number of data bytes in one write. It leaves space for record headers in a 256 KiB buffer.
 	maxWrite = 256<<10 - 64
 	// maxBacklog is the number of bytes that a connection may buffer before flush stops writing. maxBacklog+maxWrite must
@@ -242,7 +193,7 @@ const (
 func (s *stream) currentConn() *connection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.conn
+	return s.conn.current
 }
 
 // heartbeat pings the peer if the stream has been idle since the last tick. It also shrinks the ring.
@@ -251,7 +202,6 @@ func (s *stream) heartbeat() {
 	idle := s.idle
 	s.idle = true
 	s.out.shrink(idle)
-	s.ringChangedLocked()
 	s.mu.Unlock()
 	s.flush(idle)
 }
@@ -284,13 +234,13 @@ func (s *stream) shutdown() {
 func (s *stream) finishedSending() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.conn
+	c := s.conn.current
 	return c == nil || c.endSent && !s.writing && c.base.Pending() == 0
 }
 
 // expireOrphan ends an accepted stream that has been disconnected for Config.Orphan, and a stranded lane.
 func (s *stream) expireOrphan() {
-	connected, since := s.connState()
+	connected, since := s.isConnected()
 	if !connected && (!s.outgoing && time.Since(since) > s.links.cfg.Orphan || s.isStranded(since)) {
 		s.fail(ErrLost)
 	}
@@ -305,36 +255,18 @@ func (s *stream) isStranded(since time.Time) bool {
 	}
 	main.mu.Lock()
 	defer main.mu.Unlock()
-	return main.conn != nil && time.Since(main.connectedAt) >= limit
+	return main.conn.current != nil && time.Since(main.conn.upSince) >= limit
 }
 
 func (s *stream) key() streamKey { return streamKey{s.peer, s.number, s.lane} }
-
-// ringChangedLocked publishes the state of the stream's ring. As elsewhere, the smallest buffer is free.
-func (s *stream) ringChangedLocked() {
-	m := &s.link.memory
-	unacked := int64(s.out.len())
-	size := max(len(s.out.buf)-minRingSize, 0)
-	if s.err != nil {
-		unacked, size = 0, 0
-	}
-	s.pending.Store(int64(s.out.end - max(s.sent, s.out.acked)))
-	before := s.unacked.Swap(unacked)
-	m.unacked.Add(unacked - before)
-	if size != s.charged {
-		m.account.Charge(size - s.charged)
-		s.charged = size
-		m.review()
-	}
-}
 
 // isSpare reports whether the stream says nothing about its peer: it was opened ahead and has yet to connect, it is retired, or it is an
 // extra lane that has been without a connection only briefly.
 func (s *stream) isSpare() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isConnecting := s.lane != mainLane && s.conn == nil && time.Since(s.disconnectedAt) < s.links.cfg.Silence
-	return s.retired.Load() || isConnecting || !s.everConnected && s.out.end == 0 && (s.outgoing || s.lane != mainLane)
+	isConnecting := s.lane != mainLane && s.conn.current == nil && time.Since(s.conn.downSince) < s.links.cfg.Silence
+	return s.retired.Load() || isConnecting || !s.conn.everConnected() && !s.out.hasQueued() && (s.outgoing || s.lane != mainLane)
 }
 
 func (s *stream) addStatsTo(p *Peer) {
@@ -347,11 +279,11 @@ func (s *stream) addStatsTo(p *Peer) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p.Unacked += s.out.len()
+	p.Unacked += s.out.ring.len()
 	switch {
-	case s.conn != nil:
+	case s.conn.current != nil:
 		p.Connected++
-	case p.Since.IsZero() || s.disconnectedAt.Before(p.Since):
-		p.Since = s.disconnectedAt
+	case p.Since.IsZero() || s.conn.downSince.Before(p.Since):
+		p.Since = s.conn.downSince
 	}
 }

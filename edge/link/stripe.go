@@ -53,7 +53,7 @@ func (st *strand) laneFor(frames []byte) *lane {
 		sp.sent = 0
 	}
 	sp.sent += len(frames)
-	if inBulk || sp.turn >= len(sp.lanes) || !sp.lanes[sp.turn].s.hasConn.Load() {
+	if inBulk || sp.turn >= len(sp.lanes) || !sp.lanes[sp.turn].s.conn.isUp.Load() {
 		return st.lane
 	}
 	return sp.lanes[sp.turn]

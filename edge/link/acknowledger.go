@@ -1,0 +1,45 @@
+package link
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// acknowledger counts a stream's incoming bytes, and knows how many of them still need an acknowledgement. Only the stream's reader
+// calls add, and only a holder of the stream's lock calls markSent. Anyone may read it.
+type acknowledger struct {
+	received atomic.Uint64 // bytes that the reader has taken, over all connections
+	sent     atomic.Uint64 // the last count that the peer was told; at most received
+	delay    time.Duration // how long an acknowledgement may wait for data to travel with; constant after init
+	timer    *time.Timer   // runs from the first byte beyond sent; never nil after init
+}
+
+// init prepares a. It calls onDue when a byte has been unacknowledged for delay, and may do so although an acknowledgement has left since.
+func (a *acknowledger) init(delay time.Duration, onDue func()) {
+	a.delay = delay
+	a.timer = time.AfterFunc(time.Hour, onDue)
+	a.timer.Stop()
+}
+
+// add counts n received bytes and schedules their acknowledgement.
+func (a *acknowledger) add(n int) {
+	received := a.received.Add(uint64(n))
+	if received-a.sent.Load() == uint64(n) { // the first unacknowledged bytes
+		a.timer.Reset(a.delay)
+	}
+}
+
+// unacked returns the number of received bytes of which the peer has not been told.
+func (a *acknowledger) unacked() uint64 {
+	sent := a.sent.Load() // first, so that it cannot overtake received
+	return a.received.Load() - sent
+}
+
+// markSent returns the count of received bytes, which the caller tells the peer.
+func (a *acknowledger) markSent() uint64 {
+	received := a.received.Load()
+	a.sent.Store(received)
+	return received
+}
+
+func (a *acknowledger) stop() { a.timer.Stop() }

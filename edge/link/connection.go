@@ -1,0 +1,84 @@
+package link
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+)
+
+const readBuffer = 64 << 10
+
+// connection is one network connection of a stream. Deps.Dial decides whether it is direct or leads through a relay.
+type connection struct {
+	nc            net.Conn      // constant, like base and r
+	base          *pipe.Conn    // the pipe.Conn underneath nc
+	r             *pipe.Reader  // owned by the reader
+	endSent       bool          // the end of the stream was written; guarded by the stream's lock
+	dataRemaining int           // unread bytes of the current data record; owned by the reader
+	deadline      readDeadline  // how long the peer may be silent
+	gotRecord     atomic.Bool   // the peer has sent a valid record, so the dial has succeeded
+	dropped       chan struct{} // closed when the stream drops the connection
+}
+
+// takeData moves as much of data, the buffered part of the current record, to buf as fits. If buf is nil, it takes a pooled one.
+func (c *connection) takeData(buf, data []byte) (_ []byte, n int) {
+	if buf == nil {
+		buf = memory.TakeBuffer(itemBufferSize)
+	}
+	n = min(len(data), cap(buf)-len(buf))
+	buf = append(buf, data[:n]...)
+	c.r.Discard(n)
+	c.dataRemaining -= n
+	return buf, n
+}
+
+// connState knows which connection a stream has, and since when. The stream's lock guards it, except for the last three fields.
+type connState struct {
+	current   *connection // nil while the stream is disconnected
+	reading   *connection // the one that the reader is using, or nil; it may have been dropped
+	upSince   time.Time   // when the stream got its last connection; zero until the first
+	downSince time.Time   // when it lost one; before the first, when it was created or first had bytes to send
+
+	isUp     atomic.Bool  // mirrors current != nil
+	changed  chans.Signal // at each change of current
+	readDone chans.Signal // when reading has become nil
+}
+
+// everConnected reports whether the stream has had a connection, so that the peer must know it.
+func (cs *connState) everConnected() bool { return !cs.upSince.IsZero() }
+
+// install makes c the current connection. The caller signals changed once it has released the lock.
+func (cs *connState) install(c *connection) {
+	cs.current = c
+	cs.upSince = time.Now()
+	cs.isUp.Store(true)
+}
+
+// drop reports whether c was the current connection. An older one does not affect its successor.
+func (cs *connState) drop(c *connection) (wasCurrent bool) {
+	if cs.current != c {
+		return false
+	}
+	cs.current = nil
+	cs.downSince = time.Now()
+	cs.isUp.Store(false)
+	close(c.dropped)
+	cs.changed.Broadcast()
+	return true
+}
+
+// awaitReader waits until the reader uses no connection. The caller holds mu, the stream's lock, which is free during the wait.
+func (cs *connState) awaitReader(ctx context.Context, mu *sync.Mutex) error {
+	for cs.reading != nil {
+		if err := cs.readDone.Await(ctx, mu); err != nil {
+			return err
+		}
+	}
+	return nil
+}

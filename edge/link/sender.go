@@ -1,0 +1,104 @@
+package link
+
+import (
+	"fmt"
+	"sync/atomic"
+)
+
+// sender keeps a stream's outgoing bytes until the peer has acknowledged them, and knows which of them the current connection has
+// got. It does no I/O. The stream's lock guards it, except that anyone may read the atomic fields.
+type sender struct {
+	memory  *ringMemory // of the stream's link; constant
+	ring    ring        // the bytes that the peer has not acknowledged
+	sent    uint64      // position of the next byte to send, from ring.acked to ring.end; only resume lowers it
+	charged int         // bytes of the ring that count against memory; 0 once closed
+	closed  bool        // the stream has ended; it stays set
+
+	pending atomic.Int64 // queued bytes that are not sent yet
+	unacked atomic.Int64 // queued bytes that are not acknowledged yet; 0 once closed
+}
+
+// offsets are the positions of a sender at one moment, with acked <= sent <= end.
+type offsets struct{ acked, sent, end uint64 }
+
+func (s *sender) offsets() offsets { return offsets{s.ring.acked, s.sent, s.ring.end} }
+
+func (s *sender) unsent() uint64 { return s.ring.end - s.sent }
+
+// hasQueued reports whether the sender has ever had a byte.
+func (s *sender) hasQueued() bool { return s.ring.end > 0 }
+
+// queue copies a header and its payload to the ring. The caller enforces the size limit.
+func (s *sender) queue(head, p []byte) {
+	s.ring.write(head)
+	s.ring.write(p)
+	s.publish()
+}
+
+// appendData appends a record with the next n unsent bytes to b, which must have the capacity. A ping follows a write that is timed.
+func (s *sender) appendData(b []byte, n int) []byte {
+	b = appendRecordHeader(b, kindData, n)
+	at := len(b)
+	b = b[:at+n]
+	s.ring.read(b[at:], s.sent)
+	s.sent += uint64(n)
+	s.pending.Store(int64(s.unsent()))
+	needsPing := s.ring.takePing(s.sent)
+	if needsPing {
+		b = appendRecordHeader(b, kindPing, 0)
+	}
+	return b
+}
+
+// ack frees the bytes before the given position. It fails if the peer cannot have received exactly those.
+func (s *sender) ack(to uint64) error {
+	if to < s.ring.acked || to > s.sent {
+		return fmt.Errorf("%w: peer acknowledged position %d, want %d to %d", errProtocol, to, s.ring.acked, s.sent)
+	}
+	s.ring.ack(to)
+	s.memory.review()
+	s.publish()
+	return nil
+}
+
+// resume goes back to the first byte that the peer has not received, for a new connection.
+func (s *sender) resume(peerReceived uint64) error {
+	if peerReceived < s.ring.acked || peerReceived > s.ring.end {
+		return fmt.Errorf("%w: peer is at position %d, outside the buffered range [%d, %d]", ErrLost, peerReceived, s.ring.acked, s.ring.end)
+	}
+	s.ring.ack(peerReceived)
+	s.ring.forgetSamples()
+	s.sent = peerReceived
+	s.publish()
+	return nil
+}
+
+// shrink gives back the memory that the ring no longer needs.
+func (s *sender) shrink(idle bool) {
+	s.ring.shrink(idle)
+	s.publish()
+}
+
+// close takes the ring out of the link's memory.
+func (s *sender) close() {
+	s.closed = true
+	s.publish()
+}
+
+// publish follows each change of the ring, and updates the atomic fields and the link's memory. As elsewhere, the smallest buffer is free.
+func (s *sender) publish() {
+	unacked := int64(s.ring.len())
+	size := max(len(s.ring.buf)-minRingSize, 0)
+	if s.closed {
+		unacked = 0
+		size = 0
+	}
+	s.pending.Store(int64(s.ring.end - max(s.sent, s.ring.acked)))
+	before := s.unacked.Swap(unacked)
+	s.memory.unacked.Add(unacked - before)
+	if size != s.charged {
+		s.memory.account.Charge(size - s.charged)
+		s.charged = size
+		s.memory.review()
+	}
+}
