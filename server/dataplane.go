@@ -58,7 +58,7 @@ type dataPlane struct {
 	departure drain.Departure
 	tunnels   *tunnel.Counters
 	router    *edge.Router
-	mover     *moves.Mover
+	moves     *moves.Dispatcher
 	stores    *stores.Watcher
 	endpoints *api.API
 	client    *client.Server
@@ -99,7 +99,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	}
 	p.drain.PublishMark()
 	n.api.Join(adminapi.Services{
-		Router: p.router, Disconnects: &p.disconnects, Mover: p.mover, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
+		Router: p.router, Disconnects: &p.disconnects, Moves: p.moves, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
 		Scaling: p.scaling, Waker: p.waker, Usage: p.usage, DNS: p.dns,
 	}, p.rpcHandlers(n.spread)...)
 	n.joined.Store(p)
@@ -116,7 +116,7 @@ func (p *dataPlane) initAdmission(log *slog.Logger) {
 
 // rpcHandlers returns the handlers for the calls that fail with adminapi.ErrStarting before the join.
 func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
-	return slices.Concat(p.mover.Handlers(), p.stores.Handlers(), routerHandlers(p.router), []rpc.Handler{
+	return slices.Concat(p.moves.Handlers(), p.stores.Handlers(), routerHandlers(p.router), []rpc.Handler{
 		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 			return topics.Serve(from.NodeID, body)
 		}),
@@ -144,12 +144,12 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
-	p.mover = &moves.Mover{Cluster: n.cluster, Log: n.log}
-	deps.Follow, deps.Gate, deps.Probe = p.mover.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
-	deps.Targets, deps.Slots = p.mover, p.slots
+	p.moves = &moves.Dispatcher{Cluster: n.cluster, Log: n.log}
+	deps.Follow, deps.Gate, deps.Probe = p.moves.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
+	deps.Targets, deps.Slots = p.moves, p.slots
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
-	p.mover.Router = p.router
+	p.moves.Router = p.router
 	p.stores = &stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}
 	return err
 }

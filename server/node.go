@@ -125,8 +125,8 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	run, tcp, udp := n.components, n.sockets.tcp, n.sockets.udp
 	run.start(ctx, "announcements", func(ctx context.Context) error { return mesh.Announce(ctx, n.cluster, &p.directory) })
 	run.start(ctx, "router", p.router.Run)
-	run.start(ctx, "evacuation", p.mover.Evacuate)
-	run.start(ctx, "homecoming", p.mover.ReturnHome)
+	run.start(ctx, "evacuation", p.moves.Evacuate)
+	run.start(ctx, "homecoming", p.moves.ReturnHome)
 	run.start(ctx, "stores", p.stores.Run)
 	run.start(ctx, "alarms", p.waker.Run)
 	run.start(ctx, "scaling", p.scaling.Run)

@@ -77,7 +77,7 @@ func (d *Dev) hasBots() bool { return d != nil && d.StopBackend != nil }
 type Services struct {
 	Router      *edge.Router
 	Disconnects *events.Disconnects
-	Mover       *moves.Mover
+	Moves       *moves.Dispatcher
 	Tokens      *auth.Tokens
 	Providers   *auth.Providers
 	Logins      *logins.Store
@@ -140,7 +140,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		node: id, cluster: c, policy: policy, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,
 		deletions: ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst), log: log,
 	}
-	a.rooms = roomHandler{describer: describe, mover: s.Mover, waker: s.Waker, history: a.node.History, disconnects: s.Disconnects, usage: s.Usage, log: log}
+	a.rooms = roomHandler{describer: describe, moves: s.Moves, waker: s.Waker, history: a.node.History, disconnects: s.Disconnects, usage: s.Usage, log: log}
 	a.overview = overview{describer: describe, started: a.node.Started, locations: a.node.Locations, localNodes: 1}
 	if a.node.Dev != nil {
 		a.overview.localNodes = a.node.Dev.Nodes

@@ -45,20 +45,20 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	}
 	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
 	q.App, q.ID = f.App, id
-	err = h.mover.Move(r.Context(), from.ID, q)
+	err = h.moves.Move(r.Context(), from.ID, q)
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
-		if to, _ = h.mover.ChooseTarget(from, id, row, tried...); to.ID == 0 {
+		if to, _ = h.moves.ChooseTarget(from, id, row, tried...); to.ID == 0 {
 			break
 		}
 		q.To = to.ID
-		err = h.mover.Move(r.Context(), from.ID, q)
+		err = h.moves.Move(r.Context(), from.ID, q)
 	}
 	if err != nil {
 		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), moves.Timeout)
 	defer cancel()
-	err = h.mover.AwaitArrival(ctx, q)
+	err = h.moves.AwaitArrival(ctx, q)
 	took := time.Since(start)
 	_ = h.cluster.Barrier(ctx) // lets the next request see the move; a failure only leaves this node's table behind
 	if err != nil {
@@ -82,7 +82,7 @@ func (h *roomHandler) checkLevel(subject string, level uint16) error {
 // findTarget checks the backend that the operator has named. Without a name, it chooses a backend.
 func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row placement.Row, name string) (to placement.Backend, err error) {
 	if name == "" {
-		return h.mover.ChooseTarget(from, id, row)
+		return h.moves.ChooseTarget(from, id, row)
 	}
 	switch to, err = findBackend(h.cluster.Table().Backends(from.App), name); {
 	case err != nil:
@@ -141,7 +141,7 @@ func (h *roomHandler) drainBackend(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := h.mover.ChooseTarget(backend, 0, placement.Row{}); err != nil && !req.Cancel {
+	if _, err := h.moves.ChooseTarget(backend, 0, placement.Row{}); err != nil && !req.Cancel {
 		return nil, admin.Refused.Errorf("drain backend %q: %v", req.Backend, err)
 	}
 	if !req.DryRun {

@@ -110,7 +110,7 @@ func (h *roomHandler) findObstacle(r placement.Room, home string, owner roomRepo
 	if !h.isKnownRegion(home) {
 		return admin.ObstacleUnknownRegion
 	}
-	_, obstacle := h.mover.HomeTargets(r, home)
+	_, obstacle := h.moves.HomeTargets(r, home)
 	if obstacle == "" && owner.CannotSave {
 		return admin.ObstacleCannotSave
 	}

@@ -27,7 +27,7 @@ var methodCountSessions = rpc.Method[sessionsRequest, sessionCounts]{Name: "sess
 // roomHandler serves the backends and rooms, with their sessions on all nodes, their moves and their past.
 type roomHandler struct {
 	describer
-	mover       *moves.Mover
+	moves       *moves.Dispatcher
 	waker       *alarms.Waker
 	history     *history.History
 	disconnects *events.Disconnects

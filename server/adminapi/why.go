@@ -112,8 +112,8 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 	}
 	report.TunnelRTT = h.router.Attachment(row.Backend).RTT
 	report.Sessions = h.router.SessionsIn(f.App, id)
-	report.CannotSave = h.mover.CannotSave(row.Backend)
-	if err := h.mover.ReturnFailure(room.Key{App: f.App, ID: id}); err != nil {
+	report.CannotSave = h.moves.CannotSave(row.Backend)
+	if err := h.moves.ReturnFailure(room.Key{App: f.App, ID: id}); err != nil {
 		report.ReturnFailure = err.Error()
 	}
 	report.Alarm = h.router.ReportedAlarm(f.App, id)

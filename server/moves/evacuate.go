@@ -30,7 +30,7 @@ type settleRequest struct {
 
 // Evacuate moves the rooms of this node's backends that report wire.LoadFailed, until ctx ends. An empty room without a
 // store moves only when a client joins, because its content may return with its backend.
-func (m *Mover) Evacuate(ctx context.Context) error {
+func (m *Dispatcher) Evacuate(ctx context.Context) error {
 	var running ratelimit.Quota[wire.BackendID]
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -49,12 +49,12 @@ func (m *Mover) Evacuate(ctx context.Context) error {
 	return nil
 }
 
-func (m *Mover) load(id wire.BackendID) uint32 {
+func (m *Dispatcher) load(id wire.BackendID) uint32 {
 	load, _, _ := m.Cluster.Loads.Of(id)
 	return load
 }
 
-func (m *Mover) evacuateBackend(ctx context.Context, t *owner.Tunnel) {
+func (m *Dispatcher) evacuateBackend(ctx context.Context, t *owner.Tunnel) {
 	from, _ := m.Cluster.Table().Backend(t.Backend)
 	firstWindow := 1
 	if t.Conn.Features()&wire.FeatureProxy != 0 { // an agent loads a room without its server, so a step would prove nothing
@@ -66,7 +66,7 @@ func (m *Mover) evacuateBackend(ctx context.Context, t *owner.Tunnel) {
 
 // failedBackend implements source for a backend of this node.
 type failedBackend struct {
-	mover    *Mover
+	mover    *Dispatcher
 	app      wire.AppID
 	id       wire.BackendID
 	hasStore bool
@@ -155,7 +155,7 @@ func (b failedBackend) handOver(ctx context.Context, q owner.Handover) error {
 }
 
 // settle begins the stay of an evacuated room, and waits until its target has loaded it.
-func (m *Mover) settle(ctx context.Context, q settleRequest) error {
+func (m *Dispatcher) settle(ctx context.Context, q settleRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	err := peers.CallOwner(ctx, m.Cluster.Nodes(), q.Move.To, methodSettle, q)
@@ -166,7 +166,7 @@ func (m *Mover) settle(ctx context.Context, q settleRequest) error {
 }
 
 // settleLocal waits for as long as its caller does, because a slow load is no failure.
-func (m *Mover) settleLocal(ctx context.Context, q settleRequest) error {
+func (m *Dispatcher) settleLocal(ctx context.Context, q settleRequest) error {
 	start := time.Now()
 	m.stays.begin(q.Move.Key, q.Stay)
 	err := m.awaitLocalArrival(ctx, q.Move)
@@ -180,7 +180,7 @@ func (m *Mover) settleLocal(ctx context.Context, q settleRequest) error {
 }
 
 // HealthyTarget implements owner.Targets. It prefers the version that the room has, because its clients may be about to require it.
-func (m *Mover) HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
+func (m *Dispatcher) HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
 	table := m.Cluster.Table()
 	row, _ := table.Lookup(key.App, key.ID)
 	from, _ := table.Backend(row.Backend)

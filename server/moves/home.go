@@ -14,12 +14,12 @@ import (
 // This file finds the backends in a room's home, and changes the home when an operator moves the room.
 
 // HomeTargets returns the backends in a room's home that may take it from its backend, or the reason why there is none.
-func (m *Mover) HomeTargets(r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
+func (m *Dispatcher) HomeTargets(r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
 	return m.homeTargetsAmong(m.Cluster.Loads.Candidates(r.App), r, home)
 }
 
 // homeTargetsAmong overwrites all.
-func (m *Mover) homeTargetsAmong(all cluster.Candidates, r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
+func (m *Dispatcher) homeTargetsAmong(all cluster.Candidates, r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
 	table := m.Cluster.Table()
 	from, _ := table.Backend(r.Backend)
 	isNative := func(c placement.Candidate) bool {
@@ -49,7 +49,7 @@ func (m *Mover) homeTargetsAmong(all cluster.Candidates, r placement.Room, home 
 
 // handOverWithHome returns a HandOver that also makes the target's region the home of the room with the given epoch. It does so between
 // the save and the transfer, so a move that is refused changes no home, and the room never runs on the target with its old one.
-func (m *Mover) handOverWithHome(epoch wire.Epoch) func(context.Context, owner.Handover) error {
+func (m *Dispatcher) handOverWithHome(epoch wire.Epoch) func(context.Context, owner.Handover) error {
 	return func(ctx context.Context, q owner.Handover) error {
 		if err := m.HandOver(ctx, q); err != nil || q.Probe {
 			return err

@@ -1,7 +1,7 @@
 // Package moves moves rooms between backends: on an operator's command, towards their players or their home, and off a failed backend.
 //
 // The owner node of a room's backend runs the move, and hands the room over to the owner node of the target. Package edge/owner
-// has the steps on each node. [Mover.Evacuate] and [Mover.ReturnHome] own the only goroutines.
+// has the steps on each node. [Dispatcher.Evacuate] and [Dispatcher.ReturnHome] own the only goroutines.
 package moves
 
 import (
@@ -38,8 +38,8 @@ var (
 	methodArrival  = rpc.Method[owner.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
 )
 
-// Mover moves rooms. The router needs [Mover.Follow] when it is created, so Router may be set later, but before the router runs.
-type Mover struct {
+// Dispatcher moves rooms. The router needs [Dispatcher.Follow] when it is created, so Router may be set later, but before the router runs.
+type Dispatcher struct {
 	Cluster *cluster.Node
 	Router  *edge.Router
 	Log     *slog.Logger
@@ -49,7 +49,7 @@ type Mover struct {
 }
 
 // Handlers returns this node's part in the moves that any node starts.
-func (m *Mover) Handlers() []rpc.Handler {
+func (m *Dispatcher) Handlers() []rpc.Handler {
 	return []rpc.Handler{
 		methodMove.Action(m.moveLocal), methodHandover.Action(m.acceptHandover),
 		methodArrival.Action(m.awaitLocalArrival), methodSettle.Action(m.settleLocal),
@@ -58,14 +58,14 @@ func (m *Mover) Handlers() []rpc.Handler {
 
 // Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],
 // another target may succeed.
-func (m *Mover) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
+func (m *Dispatcher) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout+methodMove.ExtraTime)
 	defer cancel()
 	return peers.CallOwner(ctx, m.Cluster.Nodes(), from, methodMove, q)
 }
 
 // AwaitArrival waits until the target of a finished Move has loaded the room.
-func (m *Mover) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
+func (m *Dispatcher) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
 	err := peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodArrival, q)
 	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell
 		return nil
@@ -74,7 +74,7 @@ func (m *Mover) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
 }
 
 // ChooseTarget chooses the next backend for the room with the given row. It prefers the room's home, and then the region nearest to it.
-func (m *Mover) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
+func (m *Dispatcher) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
 	home := m.Cluster.Table().Home(from.App, id)
 	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: m.Cluster.Loads.Distances(), Taint: row.Taint}
 	in.Needs.AppStore = from.Store // only a preference, because --discard-state allows any store
@@ -95,7 +95,7 @@ func (m *Mover) ChooseTarget(from placement.Backend, id wire.RoomID, row placeme
 }
 
 // Follow moves a room from a backend of this node to the region of its users.
-func (m *Mover) Follow(ctx context.Context, q owner.FollowRequest) error {
+func (m *Dispatcher) Follow(ctx context.Context, q owner.FollowRequest) error {
 	table := m.Cluster.Table()
 	row, _ := table.Lookup(q.App, q.ID)
 	// The target must be a native backend in that region, with the same version and spare capacity.
@@ -118,7 +118,7 @@ func (m *Mover) Follow(ctx context.Context, q owner.FollowRequest) error {
 	return m.Router.Owner().Move(ctx, owner.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, handOver)
 }
 
-func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
+func (m *Dispatcher) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	tableCtx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if err := m.Cluster.Table().WaitIndex(tableCtx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
@@ -141,13 +141,13 @@ func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 }
 
 // HandOver implements owner.Targets.
-func (m *Mover) HandOver(ctx context.Context, q owner.Handover) error {
+func (m *Dispatcher) HandOver(ctx context.Context, q owner.Handover) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	return peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodHandover, q)
 }
 
-func (m *Mover) acceptHandover(ctx context.Context, q owner.Handover) error {
+func (m *Dispatcher) acceptHandover(ctx context.Context, q owner.Handover) error {
 	if err := m.Router.Owner().AcceptHandover(q); err != nil || !q.Probe {
 		return err
 	}
@@ -159,7 +159,7 @@ func (m *Mover) acceptHandover(ctx context.Context, q owner.Handover) error {
 	return m.Router.Owner().ProbeStore(ctx, q.To)
 }
 
-func (m *Mover) awaitLocalArrival(ctx context.Context, q owner.MoveRequest) error {
+func (m *Dispatcher) awaitLocalArrival(ctx context.Context, q owner.MoveRequest) error {
 	if err := m.Cluster.Table().WaitIndex(ctx, q.Epoch.Index()); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 // This file connects the homecoming to the cluster.
 
 // ReturnHome moves the rooms of this node's backends back to their named homes, until ctx ends.
-func (m *Mover) ReturnHome(ctx context.Context) error {
+func (m *Dispatcher) ReturnHome(ctx context.Context) error {
 	h := newHomecoming(&localHost{mover: m, away: awayRooms{table: m.Cluster.Table()}}, m.Log)
 	m.homecoming.Store(h)
 	defer h.workers.Wait()
@@ -28,7 +28,7 @@ func (m *Mover) ReturnHome(ctx context.Context) error {
 }
 
 // ReturnFailure returns why this node's recent attempt to return a room to its home has failed, or nil.
-func (m *Mover) ReturnFailure(key room.Key) error {
+func (m *Dispatcher) ReturnFailure(key room.Key) error {
 	if h := m.homecoming.Load(); h != nil {
 		return h.lastFailure(key)
 	}
@@ -36,14 +36,14 @@ func (m *Mover) ReturnFailure(key room.Key) error {
 }
 
 // CannotSave reports whether a backend has a tunnel to this node, and would lose the state of a room that moves.
-func (m *Mover) CannotSave(id wire.BackendID) bool {
+func (m *Dispatcher) CannotSave(id wire.BackendID) bool {
 	t := m.Router.Owner().Tunnel(id)
 	return t != nil && !tunnel.SavesRooms(t.Conn)
 }
 
 // localHost implements host for this node.
 type localHost struct {
-	mover *Mover
+	mover *Dispatcher
 	away  awayRooms
 }
 
