@@ -5,6 +5,17 @@
 // retries are deduplicated by Idempotency-Key. Errors are JSON objects with "code" and "message". Any origin may call the
 // API, because cookies are never credentials. Tokens, secrets and bodies are never logged.
 //
+// api.go has the routes, and asks the node's [entrance.Admitter] about apps and tokens. The handlers are in login.go (logins,
+// renewals and users), create.go (rooms and lobbies) and discovery.go (health, keys and addresses). They use these parts:
+//
+//	body.go          bodyMemory, minRateReader  a request's body, within the limits of size, memory and time
+//	login_body.go    loginBody                  a login's JSON or form
+//	idempotency.go   idempotencyCache           one room for each Idempotency-Key
+//	peer_lobbies.go  peerLobbies                the lobbies of other nodes
+//	endpoint.go      endpoint                   the address at which clients reach the node
+//	script.go        module                     a file of the JavaScript client
+//	response.go      problem, counters          errors as JSON, and the count of responses
+//
 // The package starts no goroutines. Its handlers run on the http.Server's goroutines.
 package api
 
@@ -40,16 +51,16 @@ type Config struct {
 	ExemptLoopback bool
 }
 
-// API is the http.Handler that serves all endpoints.
+// API is the http.Handler that serves all endpoints. New sets its fields, and each part is safe for concurrent use.
 type API struct {
-	cfg          Config
-	deps         Deps
-	mux          *http.ServeMux
-	public       *endpoint // parsed Config.PublicURL; nil means use each request's Host
-	loginBuckets ratelimit.AddrBuckets
-	attempts     *idempotencyCache
-	counters     counters
-	sizeWarning  *loglimit.Logger
+	cfg          Config                // with its defaults
+	deps         Deps                  // has all required fields
+	mux          *http.ServeMux        // has all routes
+	public       *endpoint             // parsed Config.PublicURL; nil means use each request's Host
+	loginBuckets ratelimit.AddrBuckets // the rate of logins, renewals and registrations of each address
+	keyedCreates *idempotencyCache     // never nil
+	counters     counters              // IdempotencyKeys is current only during Collect
+	sizeWarning  *loglimit.Logger      // for each response with status 413
 }
 
 // consumerOf returns the parties against which a request counts in all that it shares with others.
@@ -79,7 +90,7 @@ func New(cfg Config, deps Deps) (*API, error) {
 		deps:         deps,
 		mux:          http.NewServeMux(),
 		loginBuckets: ratelimit.NewAddrBuckets(cfg.LoginsPerSecond, int(2*cfg.LoginsPerSecond)),
-		attempts:     newIdempotencyCache(maxIdempotencyEntries),
+		keyedCreates: newIdempotencyCache(maxIdempotencyEntries),
 		sizeWarning:  loglimit.New(deps.Log, loglimit.Interval),
 	}
 	if cfg.PublicURL != "" {

@@ -25,14 +25,14 @@ const (
 type bodyMemory struct {
 	*memory.Reservation
 	evicted context.Context // ends when the budget takes the memory back
-	isRead  atomic.Bool
+	isRead  atomic.Bool     // readBody has finished reading; it stays set
 }
 
-// reserve returns the memory for the body of r. The caller must call its Release.
-func (a *API) reserve(w http.ResponseWriter, r *http.Request, consumer ratelimit.Consumer) *bodyMemory {
+// reserveBody returns the memory for the body of r. The caller must call its Release.
+func reserveBody(budget *memory.Budget, w http.ResponseWriter, r *http.Request, consumer ratelimit.Consumer) *bodyMemory {
 	evicted, cancel := context.WithCancel(context.Background())
 	m := &bodyMemory{evicted: evicted}
-	m.Reservation = a.deps.Memory.Reserve(consumer, r.ContentLength, func() {
+	m.Reservation = budget.Reserve(consumer, r.ContentLength, func() {
 		cancel()
 		if !m.isRead.Load() { // afterwards, an expired deadline would cancel the connection's later requests
 			_ = http.NewResponseController(w).SetReadDeadline(time.Unix(1, 0)) // fails only in tests, which have no connection
@@ -43,7 +43,10 @@ func (a *API) reserve(w http.ResponseWriter, r *http.Request, consumer ratelimit
 
 // growTo reports whether the body may have a buffer of size bytes. A small one is free, as on any connection.
 func (m *bodyMemory) growTo(size int) bool {
-	return m == nil || size <= initialBodyBuffer || m.GrowTo(size)
+	if m == nil || size <= initialBodyBuffer {
+		return true
+	}
+	return m.GrowTo(size)
 }
 
 func (m *bodyMemory) isEvicted() bool { return m != nil && m.Evicted() }
@@ -60,7 +63,8 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 	for err == nil && !memory.isEvicted() {
 		if len(body) == cap(body) {
 			size := nextBufferSize(cap(body), int(r.ContentLength), max)
-			if !memory.growTo(size) {
+			grown := memory.growTo(size)
+			if !grown {
 				break
 			}
 			body = append(make([]byte, 0, size), body...)
@@ -89,9 +93,9 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 
 // bodyLimit is the size limit of a request's content.
 type bodyLimit struct {
-	bytes    int
-	overhead int // further bytes, for the JSON around the content
-	setting  string
+	bytes    int    // the most that the content may have
+	overhead int    // further bytes, for the JSON around the content
+	setting  string // what has set the limit, for the error message
 }
 
 var loginLimit = bodyLimit{bytes: maxLoginBody, setting: "fixed for logins"}
@@ -130,9 +134,9 @@ func bodyProblem(err error) error {
 // more than maxBodyPause away, so a client cannot bank time with a fast start. Connection deadlines use real time, so the
 // reader ignores Deps.Clock.
 type minRateReader struct {
-	body     io.Reader
-	control  *http.ResponseController
-	deadline time.Time
+	body     io.Reader                // of the request
+	control  *http.ResponseController // of its connection
+	deadline time.Time                // the read deadline, until clearDeadline
 }
 
 func newMinRateReader(w http.ResponseWriter, r *http.Request) *minRateReader {

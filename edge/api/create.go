@@ -28,7 +28,7 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	if err != nil {
 		return err
 	}
-	memory := a.reserve(w, r, a.consumerOf(r, app, claims.User))
+	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, claims.User))
 	defer memory.Release()
 	body, err := readBody(w, r, a.roomDataLimit(app), memory)
 	if err != nil {
@@ -56,7 +56,8 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 	if len(key) > maxIdempotencyKey {
 		return createResult{}, problemKeyLength
 	}
-	if q.BackendVersion = r.URL.Query().Get("backendVersion"); len(q.BackendVersion) > wire.MaxVersionText {
+	q.BackendVersion = r.URL.Query().Get("backendVersion")
+	if len(q.BackendVersion) > wire.MaxVersionText {
 		return createResult{}, problemVersionLength
 	}
 	home, err := gateway.ParseRegion(cmp.Or(r.Header.Get(gateway.RegionHeader), r.URL.Query().Get("region")))
@@ -89,7 +90,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 	if key == "" {
 		return run(r.Context())
 	}
-	result, replayed, err := a.attempts.runOnce(r.Context(), consumer,
+	result, replayed, err := a.keyedCreates.runOnce(r.Context(), consumer,
 		hashParts(q.App[:], []byte(q.User), []byte(key)),
 		hashParts([]byte(kind), []byte(q.BackendVersion), []byte(q.Home), request),
 		a.deps.Clock(),
@@ -140,13 +141,14 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	}
 	limit := a.roomDataLimit(app)
 	limit.overhead = lobbyOverhead
-	memory := a.reserve(w, r, a.consumerOf(r, app, claims.User))
+	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, claims.User))
 	defer memory.Release()
 	body, err := readBody(w, r, limit, memory)
 	if err != nil {
 		return err
 	}
-	if body, err = bodyText(body); err != nil {
+	body, err = bodyText(body)
+	if err != nil {
 		return err
 	}
 	var in struct {
@@ -154,7 +156,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 		Region        string          `json:"region"`
 		InitialConfig json.RawMessage `json:"initialConfig"`
 	}
-	if json.Unmarshal(body, &in) != nil {
+	if err := json.Unmarshal(body, &in); err != nil {
 		return problemJSON
 	}
 	if in.Visibility != "private" && in.Visibility != "public" && in.Visibility != "local" || !validRegion(in.Region) {
@@ -175,7 +177,8 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if err != nil {
 		return err
 	}
-	l.Room, l.CreatedAt = result.room, result.at
+	l.Room = result.room
+	l.CreatedAt = result.at
 	out := lobbyToJSON(app, &l)
 	out.InitialConfig = in.InitialConfig
 	writeJSON(w, http.StatusCreated, out)
@@ -236,8 +239,8 @@ func (a *API) handleRegisterApp(w http.ResponseWriter, r *http.Request) error {
 	if a.cfg.Listed {
 		return problemRegister
 	}
-	if !a.allowLogin(r) {
-		return problemRate
+	if err := a.chargeLogin(r); err != nil {
+		return err
 	}
 	secret := wire.NewSecret()
 	writeJSON(w, http.StatusOK, struct {

@@ -54,7 +54,7 @@ func TestCreateIsVerbatim(t *testing.T) {
 		t.Errorf("the largest room is written %q", got)
 	}
 	if used, _ := r.deps.Memory.Used(); used != 0 {
-		t.Errorf("%d bytes of bodies are still held", used)
+		t.Errorf("%d bytes of bodies are still reserved", used)
 	}
 }
 
@@ -168,8 +168,8 @@ func TestIdempotencyKey(t *testing.T) {
 	answers("just before ten minutes", create("ann", longest, "a"), "1")
 	r.clock.Add(time.Second)
 	answers("after ten minutes", create("ann", longest, "a"), "7")
-	if n := r.attempts.size(); n != 1 {
-		t.Errorf("%d attempts remembered", n)
+	if n := r.keyedCreates.size(); n != 1 {
+		t.Errorf("%d creates remembered", n)
 	}
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { return 0, ErrNoBackend }
 	checkResponse(t, "fails", create("ann", "f", "a"), 503, "no_backend")
@@ -227,7 +227,7 @@ func TestDuplicatesInFlightWait(t *testing.T) {
 	}
 }
 
-func TestAttemptsAreBounded(t *testing.T) {
+func TestKeyedCreatesAreBounded(t *testing.T) {
 	const most = 100
 	at := newIdempotencyCache(most)
 	now := time.Unix(0, 0)
@@ -239,12 +239,12 @@ func TestAttemptsAreBounded(t *testing.T) {
 		}
 	}
 	if n := at.size(); n != most || len(at.byKey) != most {
-		t.Errorf("%d attempts, %d keys", n, len(at.byKey))
+		t.Errorf("%d entries, %d keys", n, len(at.byKey))
 	}
 	if _, replayed, _ := at.runOnce(context.Background(), ratelimit.Consumer{}, key(0), key(0), now, made); replayed {
 		t.Error("the oldest was not forgotten")
 	}
-	// A cache that is full of unfinished attempts rejects new requests.
+	// A cache that is full of unfinished creates rejects new requests.
 	full := newIdempotencyCache(most)
 	for i := range most {
 		if _, first, err := full.findOrAdd(ratelimit.Consumer{}, key(i), key(i), now); !first || err != nil {
@@ -256,7 +256,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 	}
 }
 
-func TestAttemptThatPanics(t *testing.T) {
+func TestKeyedCreateThatPanics(t *testing.T) {
 	r := newTestAPI(t, nil)
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) { panic("secret-canary") }
 	token := r.token(testApp, "ann")
@@ -264,8 +264,8 @@ func TestAttemptThatPanics(t *testing.T) {
 		w := r.do("POST", "/"+testApp.String()+"/create", "", "Authorization", token, "Idempotency-Key", "k")
 		checkResponse(t, "panic", w, 500, "internal")
 	}
-	if n := r.counters.Panics.Load(); n != 2 || r.attempts.size() != 0 {
-		t.Errorf("%d panics, %d attempts left", n, r.attempts.size())
+	if n := r.counters.Panics.Load(); n != 2 || r.keyedCreates.size() != 0 {
+		t.Errorf("%d panics, %d entries left", n, r.keyedCreates.size())
 	}
 	if strings.Contains(r.log.String(), "secret-canary") || !strings.Contains(r.log.String(), "handler panicked") {
 		t.Errorf("log: %s", r.log)
@@ -456,10 +456,10 @@ func TestBodyBudget(t *testing.T) {
 	path := "/" + testApp.String() + "/create"
 	token := r.token(testApp, "ann")
 	checkResponse(t, "over the budget", r.do("POST", path, strings.Repeat("x", 300<<10), "Authorization", token), 503, "busy")
-	hold, held := make(chan struct{}), make(chan struct{})
+	finish, begun := make(chan struct{}), make(chan struct{})
 	r.rooms.create = func(context.Context, int) (wire.RoomID, error) {
-		close(held)
-		<-hold
+		close(begun)
+		<-finish
 		return 1, nil
 	}
 	done := make(chan struct{})
@@ -467,16 +467,16 @@ func TestBodyBudget(t *testing.T) {
 		defer close(done)
 		r.do("POST", path, strings.Repeat("x", 80<<10), "Authorization", token)
 	}()
-	<-held
-	checkResponse(t, "while its user holds most of the memory", r.do("POST", path, strings.Repeat("x", 80<<10), "Authorization", token), 503, "busy")
+	<-begun
+	checkResponse(t, "while its user has most of the memory", r.do("POST", path, strings.Repeat("x", 80<<10), "Authorization", token), 503, "busy")
 	r.rooms.create = nil
 	other := "/" + otherApp.String() + "/create"
 	checkResponse(t, "another app", r.do("POST", other, strings.Repeat("x", 20_000), "Authorization", r.token(otherApp, "ann")), 200, "")
-	close(hold)
+	close(finish)
 	<-done
 	checkResponse(t, "when it is given back", r.do("POST", path, strings.Repeat("x", 80<<10), "Authorization", token), 200, "")
 	if used, _ := memory.Used(); used != 0 {
-		t.Errorf("%d bytes are still held", used)
+		t.Errorf("%d bytes are still reserved", used)
 	}
 }
 

@@ -99,10 +99,10 @@ type Rooms interface {
 	IsJoinable(app wire.AppID, room wire.RoomID) bool
 }
 
-// Region holds a region's name and the URL of one of its nodes. An empty URL means this node.
+// Region has a region's name and the URL of one of its nodes. An empty URL means this node.
 type Region struct{ Name, URL string }
 
-// Deps holds the dependencies of the API. Only IsListed, Memory and WebTransport are optional.
+// Deps has the dependencies of the API. Only IsListed, Memory, WebTransport, Slots and Load are optional.
 type Deps struct {
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
 	IsListed func(wire.AppID) bool

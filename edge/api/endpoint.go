@@ -16,7 +16,7 @@ import (
 // endpoint is the address that clients connect to.
 type endpoint struct {
 	host      string // an IPv6 address is in brackets
-	port      int
+	port      int    // from 1 to 65535
 	transport string // "tls" for wss, or "tcp" for ws
 	path      string // the escaped path prefix, such as "/edge", or ""
 }
@@ -35,7 +35,8 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 	secure := r.TLS != nil
 	if origin.Scheme != "" {
 		var ok bool
-		if secure, ok = secureSchemes[origin.Scheme]; !ok {
+		secure, ok = secureSchemes[origin.Scheme]
+		if !ok {
 			return nil, badForwardedHeader("X-Forwarded-Proto or Forwarded", "https or http as the protocol")
 		}
 	}
@@ -48,11 +49,13 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 	}
 	// A port in the forwarded host is the one that the client used. X-Forwarded-Port is often just the proxy's listener.
 	if _, _, err := net.SplitHostPort(origin.Host); err != nil && origin.Port != "" {
-		if e.port, ok = parsePort(origin.Port); !ok {
+		e.port, ok = parsePort(origin.Port)
+		if !ok {
 			return nil, badForwardedHeader("X-Forwarded-Port", "a number from 1 to 65535")
 		}
 	}
-	if e.path, ok = forwarded.CleanPrefix(origin.Prefix); !ok {
+	e.path, ok = forwarded.CleanPrefix(origin.Prefix)
+	if !ok {
 		return nil, badForwardedHeader("X-Forwarded-Prefix", fmt.Sprintf("a URL path of at most %d bytes", forwarded.MaxPrefix))
 	}
 	return e, nil
@@ -82,7 +85,8 @@ func parsePublicURL(s string) (*endpoint, error) {
 	if !ok {
 		return nil, fmt.Errorf("invalid host or port in public URL %q: use the form https://edge.example.com:8443", s)
 	}
-	if e.path, ok = forwarded.CleanPrefix(u.EscapedPath()); !ok {
+	e.path, ok = forwarded.CleanPrefix(u.EscapedPath())
+	if !ok {
 		return nil, fmt.Errorf("invalid path in public URL %q: use at most %d bytes, without empty or dot segments", s, forwarded.MaxPrefix)
 	}
 	return e, nil
@@ -125,14 +129,16 @@ var hostNamePattern = regexp.MustCompile(`^[A-Za-z0-9.-]{1,253}$`)
 func parseHost(hostport string, secure bool) (*endpoint, bool) {
 	e := &endpoint{host: hostport, port: 80, transport: "tcp"}
 	if secure {
-		e.port, e.transport = 443, "tls"
+		e.port = 443
+		e.transport = "tls"
 	}
 	if i := strings.LastIndexByte(hostport, ':'); i >= 0 && !strings.HasSuffix(hostport, "]") {
 		port, ok := parsePort(hostport[i+1:])
 		if !ok {
 			return nil, false
 		}
-		e.host, e.port = hostport[:i], port
+		e.host = hostport[:i]
+		e.port = port
 	}
 	if inner, ok := strings.CutPrefix(e.host, "["); ok {
 		ip := net.ParseIP(strings.TrimSuffix(inner, "]"))

@@ -63,7 +63,7 @@ func TestEvictedCreateGets503(t *testing.T) {
 
 func TestKeysOfOneUserEvictNoOthers(t *testing.T) {
 	r := newTestAPI(t, nil)
-	r.attempts.max = 20
+	r.keyedCreates.max = 20
 	create := func(app wire.AppID, user, key string) string {
 		return decode[roomResponse](t, r.do("POST", "/"+app.String()+"/create", "", "Authorization", r.token(app, user), "Idempotency-Key", key)).RoomID
 	}
@@ -81,11 +81,11 @@ func TestLoginsOfASubnetAreLimited(t *testing.T) {
 	r := newTestAPI(t, func(c *Config, _ *Deps) { c.LoginsPerSecond = 1 })
 	allowed := 0
 	for i := range 100 {
-		if r.allowLogin(&http.Request{RemoteAddr: fmt.Sprintf("[2001:db8:1:%x::1]:1", i)}) {
+		if err := r.chargeLogin(&http.Request{RemoteAddr: fmt.Sprintf("[2001:db8:1:%x::1]:1", i)}); err == nil {
 			allowed++
 		}
 	}
-	if allowed != 8 || !r.allowLogin(&http.Request{RemoteAddr: "[2001:db8:2::1]:1"}) {
+	if allowed != 8 || r.chargeLogin(&http.Request{RemoteAddr: "[2001:db8:2::1]:1"}) != nil {
 		t.Errorf("one /48 got %d logins, want 8 and one for another /48", allowed)
 	}
 }

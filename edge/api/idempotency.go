@@ -21,32 +21,33 @@ const (
 	evictionSample = 32
 )
 
+// createResult is what a retry of a create gets again.
 type createResult struct {
-	room wire.RoomID
-	at   time.Time
+	room wire.RoomID // the new room
+	at   time.Time   // when the lobby was created; zero for another room
 }
 
-// attempt tracks a create request that has an Idempotency-Key.
-type attempt struct {
-	key         [sha256.Size]byte
-	requestHash [sha256.Size]byte
-	consumer    ratelimit.Consumer
-	startedAt   time.Time
-	done        chan struct{} // closed when the fields below are set
-	result      createResult
-	err         error
+// keyedCreate is a create request that has an Idempotency-Key. The fields up to done are constant.
+type keyedCreate struct {
+	key         [sha256.Size]byte  // the hash of app, user and Idempotency-Key
+	requestHash [sha256.Size]byte  // a retry must have the same
+	consumer    ratelimit.Consumer // whom the entry counts against
+	startedAt   time.Time          // the entry expires idempotencyTTL later, once it is done
+	done        chan struct{}      // closed when the fields below are set; until then only the first request uses them
+	result      createResult       // valid if err is nil
+	err         error              // if it is set, the entry has left the cache
 }
 
 // idempotencyCache remembers the results of create requests for idempotencyTTL, keyed by app, user and Idempotency-Key.
 // Failures are not cached, so clients can retry. A full cache evicts the oldest finished entry of the app, user or address
 // that has the most, or rejects the new request if all entries are in progress.
 type idempotencyCache struct {
-	max int
+	max int // the most entries; constant
 
-	mu    sync.Mutex
-	byKey map[[sha256.Size]byte]*list.Element
-	order *list.List // of *attempt, oldest first
-	held  ratelimit.Tally
+	mu     sync.Mutex                          // guards the fields below
+	byKey  map[[sha256.Size]byte]*list.Element // exactly the elements of order
+	order  *list.List                          // of *keyedCreate, oldest first
+	shares ratelimit.Tally                     // how many entries each consumer has
 }
 
 func newIdempotencyCache(max int) *idempotencyCache {
@@ -66,61 +67,64 @@ func hashParts(parts ...[]byte) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// runOnce calls run and caches the result under key. If key already has an attempt, runOnce waits for that result instead,
+// runOnce calls run and caches the result under key. If key already has an entry, runOnce waits for that result instead,
 // and sets replayed. request is a hash of the request, and detects a key reused for different content.
-func (t *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
-	a, first, err := t.findOrAdd(consumer, key, request, now)
+func (c *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
+	create, first, err := c.findOrAdd(consumer, key, request, now)
 	if err != nil {
 		return createResult{}, false, err
 	}
 	if !first {
 		select {
-		case <-a.done:
-			return a.result, true, a.err
+		case <-create.done:
+			return create.result, true, create.err
 		case <-ctx.Done():
 			return createResult{}, true, ctx.Err()
 		}
 	}
-	a.err = problemInternal // stays if run panics
+	create.err = problemInternal // stays if run panics
 	defer func() {
-		if a.err != nil {
-			t.forget(a)
+		if create.err != nil {
+			c.forget(create)
 		}
-		close(a.done)
+		close(create.done)
 	}()
-	a.result, a.err = run()
-	return a.result, false, a.err
+	create.result, create.err = run()
+	return create.result, false, create.err
 }
 
-// findOrAdd returns the attempt for a key, and reports whether the attempt is new. It fails if the key belongs to a
+// findOrAdd returns the entry for a key, and reports whether the entry is new. It fails if the key belongs to a
 // different request or the cache has no space.
-func (t *idempotencyCache) findOrAdd(consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time) (a *attempt, first bool, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.expire(now)
-	if e, ok := t.byKey[key]; ok {
-		a = e.Value.(*attempt)
-		if a.requestHash != request {
+func (c *idempotencyCache) findOrAdd(consumer ratelimit.Consumer, key, request [sha256.Size]byte, now time.Time) (create *keyedCreate, first bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expire(now)
+	if e, ok := c.byKey[key]; ok {
+		create = e.Value.(*keyedCreate)
+		if create.requestHash != request {
 			return nil, false, problemKeyReused
 		}
-		return a, false, nil
+		return create, false, nil
 	}
-	if t.order.Len() >= t.max && !t.evict() {
-		return nil, false, problemBusy
+	if c.order.Len() >= c.max {
+		evicted := c.evict()
+		if !evicted {
+			return nil, false, problemBusy
+		}
 	}
-	a = &attempt{key: key, requestHash: request, consumer: consumer, startedAt: now, done: make(chan struct{})}
-	t.held.Add(consumer, 1)
-	t.byKey[key] = t.order.PushBack(a)
-	return a, true, nil
+	create = &keyedCreate{key: key, requestHash: request, consumer: consumer, startedAt: now, done: make(chan struct{})}
+	c.shares.Add(consumer, 1)
+	c.byKey[key] = c.order.PushBack(create)
+	return create, true, nil
 }
 
 // evict removes the oldest finished entry that ranks as high as any of a random sample, and reports whether there was one.
-func (t *idempotencyCache) evict() bool {
+func (c *idempotencyCache) evict() bool {
 	var highest ratelimit.Rank
 	sampled := 0
-	for _, e := range t.byKey {
-		a := e.Value.(*attempt)
-		if rank := t.held.Rank(a.consumer, 1); rank.Above(highest) && chans.IsClosed(a.done) {
+	for _, e := range c.byKey {
+		create := e.Value.(*keyedCreate)
+		if rank := c.shares.Rank(create.consumer, 1); rank.Above(highest) && chans.IsClosed(create.done) {
 			highest = rank
 		}
 		sampled++
@@ -128,40 +132,40 @@ func (t *idempotencyCache) evict() bool {
 			break
 		}
 	}
-	for e := t.order.Front(); e != nil; e = e.Next() {
-		if a := e.Value.(*attempt); !highest.Above(t.held.Rank(a.consumer, 1)) && chans.IsClosed(a.done) {
-			t.remove(e)
+	for e := c.order.Front(); e != nil; e = e.Next() {
+		if create := e.Value.(*keyedCreate); !highest.Above(c.shares.Rank(create.consumer, 1)) && chans.IsClosed(create.done) {
+			c.remove(e)
 			return true
 		}
 	}
 	return false
 }
 
-func (t *idempotencyCache) expire(now time.Time) {
-	for e := t.order.Front(); e != nil; e = t.order.Front() {
-		if a := e.Value.(*attempt); now.Sub(a.startedAt) < idempotencyTTL || !chans.IsClosed(a.done) {
+func (c *idempotencyCache) expire(now time.Time) {
+	for e := c.order.Front(); e != nil; e = c.order.Front() {
+		if create := e.Value.(*keyedCreate); now.Sub(create.startedAt) < idempotencyTTL || !chans.IsClosed(create.done) {
 			return
 		}
-		t.remove(e)
+		c.remove(e)
 	}
 }
 
-func (t *idempotencyCache) remove(e *list.Element) {
-	a := t.order.Remove(e).(*attempt)
-	delete(t.byKey, a.key)
-	t.held.Add(a.consumer, -1)
+func (c *idempotencyCache) remove(e *list.Element) {
+	create := c.order.Remove(e).(*keyedCreate)
+	delete(c.byKey, create.key)
+	c.shares.Add(create.consumer, -1)
 }
 
-func (t *idempotencyCache) forget(a *attempt) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if e, ok := t.byKey[a.key]; ok && e.Value.(*attempt) == a {
-		t.remove(e)
+func (c *idempotencyCache) forget(create *keyedCreate) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e, ok := c.byKey[create.key]; ok && e.Value.(*keyedCreate) == create {
+		c.remove(e)
 	}
 }
 
-func (t *idempotencyCache) size() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.order.Len()
+func (c *idempotencyCache) size() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.order.Len()
 }

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"errors"
 	"net/http"
+	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -12,22 +14,27 @@ const (
 	maxUserID    = 255
 )
 
-// allowLogin reports whether the client's address is within the login rate limit, and counts the request against that limit.
-func (a *API) allowLogin(r *http.Request) bool {
+// chargeLogin counts the request against the login rate of the client's address, and fails if that is exceeded.
+func (a *API) chargeLogin(r *http.Request) error {
 	from := clientAddr(r)
-	if a.cfg.ExemptLoopback && from.IsLoopback() || a.loginBuckets.Allow(from, a.deps.Clock()) {
-		return true
+	if a.cfg.ExemptLoopback && from.IsLoopback() {
+		return nil
 	}
-	a.counters.LoginsLimited.Add(1)
-	return false
+	allowed := a.loginBuckets.Allow(from, a.deps.Clock())
+	if !allowed {
+		a.counters.LoginsLimited.Add(1)
+		return problemRate
+	}
+	return nil
 }
 
 // handleLogin authenticates a user and responds with a token.
 func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
-	if !a.allowLogin(r) {
-		return problemRate
+	if err := a.chargeLogin(r); err != nil {
+		return err
 	}
-	if a.deps.Load.RefusesNewcomer() {
+	refused := a.deps.Load.RefusesNewcomer()
+	if refused {
 		return problemOverloaded
 	}
 	q := auth.LoginRequest{App: app.String(), Method: r.PathValue("method"), Config: a.deps.Apps.Login(app)}
@@ -48,13 +55,64 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 		}
 		q.Nickname = in.Nickname
 	}
-	q.IDToken, q.Nonce = in.IDToken, in.Nonce
+	q.IDToken = in.IDToken
+	q.Nonce = in.Nonce
 	id, err := a.deps.Providers.Login(r.Context(), q)
 	if err != nil {
 		return err
 	}
 	id.Renewable = in.Renewable && id.IsGuest()
 	return a.writeToken(w, app, id)
+}
+
+// handleRenew exchanges a guest's token for a new one of the same user. A nickname in the body renames the user.
+//
+// A client gives up its user after problemNotRenewable or problemDisabled, so no passing failure may cause those.
+func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
+	if err := a.chargeLogin(r); err != nil {
+		return err
+	}
+	id, err := a.renewableGuest(r, app)
+	if err != nil {
+		return err
+	}
+	body, err := readBody(w, r, loginLimit, nil)
+	if err != nil {
+		return err
+	}
+	in, err := parseLoginBody(r.Header.Get("Content-Type"), body)
+	if err != nil {
+		return err
+	}
+	if len(in.Nickname) > auth.MaxNickname || !utf8.ValidString(in.Nickname) {
+		return problemNickname
+	}
+	if in.Nickname != "" {
+		id.Type = auth.TypeNickname
+		id.Name = in.Nickname
+	}
+	if config := a.deps.Apps.Login(app); !config.Enabled(id.Type) {
+		return problemDisabled
+	}
+	return a.writeToken(w, app, id)
+}
+
+// renewableGuest returns the user of the request's token, if that user may stay logged in.
+func (a *API) renewableGuest(r *http.Request, app wire.AppID) (auth.Identity, error) {
+	id, err := a.deps.Tokens.VerifyGuest(app.String(), requestCredential(r))
+	if errors.Is(err, auth.RefusedKey) && a.deps.Ready() != nil { // this node's table may lack a new key
+		return id, problemNotReady
+	}
+	if err != nil {
+		return id, problemNotRenewable
+	}
+	if err := a.deps.Rooms.CheckBan(app, id.ID); err != nil {
+		return id, err
+	}
+	if a.deps.Logins.IsDeleted(app.String(), id.ID) {
+		return id, problemNotRenewable
+	}
+	return id, nil
 }
 
 // writeToken responds with a new token for the user, and records the login.
@@ -65,8 +123,11 @@ func (a *API) writeToken(w http.ResponseWriter, app wire.AppID, id auth.Identity
 	if err != nil {
 		return err
 	}
-	if id.Type != auth.TypeAnonymous && !a.deps.Logins.Put(app.String(), id) {
-		a.counters.LoginsNotStored.Add(1)
+	if id.Type != auth.TypeAnonymous {
+		stored := a.deps.Logins.Put(app.String(), id)
+		if !stored {
+			a.counters.LoginsNotStored.Add(1)
+		}
 	}
 	writeJSON(w, http.StatusOK, struct {
 		Token string `json:"token"`

@@ -36,7 +36,7 @@ func parseLoginBody(contentType string, body []byte) (loginBody, error) {
 
 func parseLoginJSON(body []byte) (loginBody, error) {
 	var in loginBody
-	if json.Unmarshal(body, &in) != nil {
+	if err := json.Unmarshal(body, &in); err != nil {
 		return loginBody{}, problemLoginBody
 	}
 	return in, nil

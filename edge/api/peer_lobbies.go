@@ -27,13 +27,14 @@ func WithPeerLobbies(local Rooms, fetch func(LobbyQuery) []Lobby) Rooms {
 	return &peerLobbies{Rooms: local, fetch: fetch}
 }
 
+// peerLobbies is the result of WithPeerLobbies. It is safe for concurrent use.
 type peerLobbies struct {
-	Rooms
-	fetch   func(LobbyQuery) []Lobby
-	fetches singleflight.Group
+	Rooms                            // of this node; constant, like fetch
+	fetch   func(LobbyQuery) []Lobby // asks the other nodes
+	fetches singleflight.Group       // at most one runs for each query
 
-	mu    sync.Mutex
-	cache map[LobbyQuery]cachedLobbies
+	mu    sync.Mutex                   // guards cache
+	cache map[LobbyQuery]cachedLobbies // at most lobbyCacheSize entries; nil until the first fetch
 }
 
 // LobbyQuery selects an app's public lobbies. An empty Region matches all regions.
@@ -43,8 +44,8 @@ type LobbyQuery struct {
 }
 
 type cachedLobbies struct {
-	list    []Lobby
-	expires time.Time
+	list    []Lobby   // newest first, and at most MaxPeerLobbies; read-only
+	expires time.Time // lobbyCacheTTL after the fetch
 }
 
 // Lobbies returns up to limit public lobbies from all nodes, newest first.

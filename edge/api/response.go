@@ -17,10 +17,10 @@ import (
 
 // problem is an error with an HTTP status. The API sends it to the client as JSON.
 type problem struct {
-	status     int
-	code       string
-	message    string
-	retryAfter int // minimum value of the Retry-After header in seconds, or 0 to omit the header
+	status     int    // 400 or above
+	code       string // for programs
+	message    string // for people, as whole sentences
+	retryAfter int    // minimum value of the Retry-After header in seconds, or 0 to omit the header
 }
 
 func (p *problem) Error() string { return p.code }
@@ -90,7 +90,8 @@ func writeProblem(w http.ResponseWriter, p *problem) {
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
-		status, body = http.StatusInternalServerError, []byte(`{"code":"internal","message":"The response could not be encoded."}`)
+		status = http.StatusInternalServerError
+		body = []byte(`{"code":"internal","message":"The response could not be encoded."}`)
 	}
 	writeRaw(w, status, body)
 }
@@ -111,30 +112,8 @@ const TooBigReason = "The room's data exceeds the limit that the app's backends 
 
 // writeError writes the error response that matches err. If err is unexpected, it logs err and responds with status 500.
 func (a *API) writeError(w http.ResponseWriter, name string, err error) {
-	var p *problem
-	switch {
-	case errors.As(err, &p):
-	case errors.Is(err, ErrNoBackend):
-		p = problemNoBackend
-	case errors.Is(err, ErrTooManyRooms):
-		p = problemRooms
-	case errors.Is(err, ErrTooBig):
-		p = problemTooLarge
-	case errors.Is(err, ErrVersionsDisabled):
-		p = problemVersionsDisabled
-	case errors.Is(err, ErrBusy):
-		p = problemBusy
-	case errors.As(err, new(BanError)):
-		p = &problem{status: http.StatusForbidden, code: "banned", message: err.Error()}
-	case errors.Is(err, auth.ErrLoginDisabled):
-		p = problemDisabled
-	case errors.Is(err, auth.ErrUnavailable):
-		p = problemIssuer
-	case errors.Is(err, auth.ErrCredential):
-		p = problemCredential
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		p = problemUnavailable
-	default:
+	p := problemOf(err)
+	if p == nil {
 		p = problemInternal
 		a.deps.Log.Error("a request failed", "endpoint", name, "err", truncateForLog(err.Error()))
 	}
@@ -144,16 +123,48 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	writeProblem(w, p)
 }
 
+// problemOf returns what a client learns of err, or nil if err is unexpected.
+func problemOf(err error) *problem {
+	if p, ok := errors.AsType[*problem](err); ok {
+		return p
+	}
+	switch {
+	case errors.Is(err, ErrNoBackend):
+		return problemNoBackend
+	case errors.Is(err, ErrTooManyRooms):
+		return problemRooms
+	case errors.Is(err, ErrTooBig):
+		return problemTooLarge
+	case errors.Is(err, ErrVersionsDisabled):
+		return problemVersionsDisabled
+	case errors.Is(err, ErrBusy):
+		return problemBusy
+	case errors.As(err, new(BanError)):
+		return &problem{status: http.StatusForbidden, code: "banned", message: err.Error()}
+	case errors.Is(err, auth.ErrLoginDisabled):
+		return problemDisabled
+	case errors.Is(err, auth.ErrUnavailable):
+		return problemIssuer
+	case errors.Is(err, auth.ErrCredential):
+		return problemCredential
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return problemUnavailable
+	}
+	return nil
+}
+
 func truncateForLog(s string) string { return s[:min(len(s), 256)] }
 
+// statusRecorder notes the status of a response for the metrics. Only the request's goroutine uses it.
 type statusRecorder struct {
 	http.ResponseWriter
-	status int
-	wrote  bool
+	status int  // 200 until WriteHeader
+	wrote  bool // WriteHeader has run
 }
 
 func (r *statusRecorder) WriteHeader(status int) {
-	r.status, r.wrote = status, true
+	r.status = status
+	r.wrote = true
 	r.ResponseWriter.WriteHeader(status)
 }
 
@@ -162,15 +173,15 @@ func (r *statusRecorder) Unwrap() http.ResponseWriter { return r.ResponseWriter 
 
 // headerRecorder is a ResponseWriter that records the status and headers, and drops the body.
 type headerRecorder struct {
-	header http.Header
-	status int
+	header http.Header // never nil
+	status int         // 0 until WriteHeader
 }
 
 func (d *headerRecorder) Header() http.Header         { return d.header }
 func (d *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
 func (d *headerRecorder) WriteHeader(status int)      { d.status = status }
 
-// counters holds the API's metrics. Endpoint names and statuses come from fixed sets, so the responses map stays small.
+// counters has the API's metrics. Endpoint names and statuses come from fixed sets, so the responses map stays small.
 type counters struct {
 	metrics.API
 	responses sync.Map // responseKey -> *metrics.Responses
@@ -195,6 +206,6 @@ func (a *API) Collect(emit metrics.Emit) {
 		k := key.(responseKey)
 		metrics.Collect(emit, responses, "endpoint", k.endpoint, "status", strconv.Itoa(k.status))
 	}
-	a.counters.IdempotencyKeys.Store(int64(a.attempts.size()))
+	a.counters.IdempotencyKeys.Store(int64(a.keyedCreates.size()))
 	metrics.Collect(emit, &a.counters.API)
 }

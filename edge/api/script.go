@@ -11,9 +11,10 @@ import (
 	"time"
 )
 
+// module is a file of the JavaScript client. It never changes.
 type module struct {
-	text, gzipped []byte
-	etag          string
+	text, gzipped []byte // the same content
+	etag          string // of text
 }
 
 func newModule(text []byte) (m module) {
@@ -25,34 +26,6 @@ func newModule(text []byte) (m module) {
 	_ = w.Close()
 	m.gzipped = b.Bytes()
 	return m
-}
-
-// handleWebTransportInfo serves the WebTransport URL and the certificate hash that browsers must pin. The response is an
-// empty object if pinning is unnecessary.
-func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) error {
-	if a.deps.WebTransport == nil {
-		return problemNotFound
-	}
-	var info struct {
-		URL             string `json:"url,omitempty"`
-		CertificateHash string `json:"certificateHash,omitempty"`
-	}
-	hash, err := a.deps.WebTransport()
-	if err != nil {
-		return err
-	}
-	if hash != "" {
-		at, err := requestedEndpoint(r)
-		if err != nil {
-			return err
-		}
-		if at.host == "localhost" { // for WebTransport, browsers resolve localhost only to ::1, which some machines lack
-			at.host = "127.0.0.1"
-		}
-		info.URL, info.CertificateHash = fmt.Sprintf("https://%s:%d", at.host, at.port), hash
-	}
-	writeJSON(w, http.StatusOK, info)
-	return nil
 }
 
 // serveScript returns the handler for a module of the JavaScript client. Browsers must revalidate their cached copy on each load,

@@ -15,7 +15,7 @@ func listOnlyTestApp(_ *Config, d *Deps) {
 
 func TestUnlistedAppsEvictNoIdempotencyKeysOfListedOnes(t *testing.T) {
 	r := newTestAPI(t, listOnlyTestApp)
-	r.attempts.max = 3
+	r.keyedCreates.max = 3
 	create := func(app wire.AppID) string {
 		return decode[roomResponse](t, r.do("POST", "/"+app.String()+"/create", "", "Authorization", r.token(app, "ann"), "Idempotency-Key", "k")).RoomID
 	}
@@ -33,15 +33,15 @@ func TestUnlistedAppsLeaveMemoryForBodiesOfListedOnes(t *testing.T) {
 		listOnlyTestApp(c, d)
 		d.Memory = memory.NewBudget(400 << 10)
 	})
-	hold := func(app wire.AppID) error {
+	keepBody := func(app wire.AppID) error {
 		w, q := httptest.NewRecorder(), httptest.NewRequest("POST", "/", strings.NewReader(strings.Repeat("x", 40<<10)))
-		_, err := readBody(w, q, bodyLimit{bytes: 1 << 20}, r.reserve(w, q, r.consumerOf(q, app, "ann")))
+		_, err := readBody(w, q, bodyLimit{bytes: 1 << 20}, reserveBody(r.deps.Memory, w, q, r.consumerOf(q, app, "ann")))
 		return err
 	}
 	for i := range byte(10) {
-		_ = hold(wire.AppID{i})
+		_ = keepBody(wire.AppID{i})
 	}
-	if err := hold(testApp); err != nil {
+	if err := keepBody(testApp); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
 
 	"github.com/trunkline-edge/trunkline/auth"
@@ -42,7 +43,8 @@ func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 		}
 		at := own
 		if known.URL != "" {
-			if at, err = parsePublicURL(known.URL); err != nil {
+			at, err = parsePublicURL(known.URL)
+			if err != nil {
 				continue // another node advertised an invalid URL
 			}
 		}
@@ -63,4 +65,33 @@ func (a *API) handleMissingUpgrade(w http.ResponseWriter, r *http.Request) error
 		return problemMethod
 	}
 	return problemUpgrade
+}
+
+// handleWebTransportInfo serves the WebTransport URL and the certificate hash that browsers must pin. The response is an
+// empty object if pinning is unnecessary.
+func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) error {
+	if a.deps.WebTransport == nil {
+		return problemNotFound
+	}
+	var info struct {
+		URL             string `json:"url,omitempty"`
+		CertificateHash string `json:"certificateHash,omitempty"`
+	}
+	hash, err := a.deps.WebTransport()
+	if err != nil {
+		return err
+	}
+	if hash != "" {
+		at, err := requestedEndpoint(r)
+		if err != nil {
+			return err
+		}
+		if at.host == "localhost" { // for WebTransport, browsers resolve localhost only to ::1, which some machines lack
+			at.host = "127.0.0.1"
+		}
+		info.URL = fmt.Sprintf("https://%s:%d", at.host, at.port)
+		info.CertificateHash = hash
+	}
+	writeJSON(w, http.StatusOK, info)
+	return nil
 }
