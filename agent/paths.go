@@ -86,7 +86,8 @@ func (m *pathMap) rewriteLocation(header http.Header) {
 		if !leadsToServer {
 			return
 		}
-		u.Scheme, u.Host = m.scheme, m.host
+		u.Scheme = m.scheme
+		u.Host = m.host
 		location.Origin = u.String()
 	}
 	_, knowsPrefix := rawurl.CutSegments(location.Path, m.prefix) // the server has used X-Forwarded-Prefix

@@ -28,21 +28,12 @@ var (
 	errNoLease       = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The agent has lost contact with its cluster; reconnect"}
 )
 
-// perRoom implements servers for an agent with a ProcessConfig. It runs a match for each room. The fields before mu are constant,
-// or safe for concurrent use.
+// perRoom implements servers for an agent with a ProcessConfig. It decides when a room gets a match. The fields before mu are
+// constant, or safe for concurrent use.
 type perRoom struct {
-	cfg       ProcessConfig       // with its defaults
-	serverURL string              // Config.ServerURL, which still has the port's placeholder
-	hostname  string              // of serverURL
-	hangWait  time.Duration       // Config.HangWait
-	leaseWait time.Duration       // how long the processes outlive the agent's lease
-	template  programTemplate     // what each process is started with
-	limits    *roomLimits         // has a place for each match that has not ended
-	failures  failureHistory      // bans rooms, and shows a broken command
-	slots     *semaphore.Weighted // processes. One that is stopping has its slot, but no longer counts in limits
-	log       *slog.Logger        // never nil
-	refusals  *loglimit.Logger    // log at a limited rate
-	running   sync.WaitGroup      // the goroutines of all matches
+	*matchEnv                  // never nil
+	leaseWait time.Duration    // how long the processes outlive the agent's lease
+	refusals  *loglimit.Logger // log at a limited rate
 
 	mu         sync.Mutex             // guards the fields below; it is taken before a match's lock
 	matches    map[wire.RoomID]*match // each room's latest, until its process has ended
@@ -60,11 +51,13 @@ func newPerRoom(cfg Config) (*perRoom, error) {
 		return nil, err
 	}
 	process := cfg.Process.withDefaults()
-	return &perRoom{
-		cfg: process, serverURL: cfg.ServerURL, hostname: u.Hostname(), hangWait: cfg.HangWait, leaseWait: cfg.ServerWait,
+	env := &matchEnv{
+		cfg: process, serverURL: cfg.ServerURL, hostname: u.Hostname(), hangWait: cfg.HangWait, log: cfg.Backend.Log,
 		template: programTemplate{command: process.Command, env: inheritedEnvironment(os.Environ(), secret)},
-		limits:   newRoomLimits(process), slots: semaphore.NewWeighted(int64(process.MaxRooms)), matches: map[wire.RoomID]*match{},
-		log: cfg.Backend.Log, refusals: loglimit.New(cfg.Backend.Log, loglimit.Interval),
+		limits:   newRoomLimits(process), slots: semaphore.NewWeighted(int64(process.MaxRooms)),
+	}
+	return &perRoom{
+		matchEnv: env, leaseWait: cfg.ServerWait, refusals: loglimit.New(env.log, loglimit.Interval), matches: map[wire.RoomID]*match{},
 	}, nil
 }
 
@@ -89,7 +82,7 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", "room", room.ID().String(), "reason", reasonOf(err))
 		return nil, err
 	}
-	m := newMatch(p, room, admitted, data)
+	m := newMatch(p.matchEnv, room, admitted, data)
 	p.matches[room.ID()] = m
 	useOf(room).match = m
 	p.running.Go(func() {

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -33,11 +35,25 @@ var (
 	errRoomLeaves = errors.New("the room leaves this agent")
 )
 
+// matchEnv is what all matches of an agent share. Its fields are constant, or safe for concurrent use.
+type matchEnv struct {
+	cfg       ProcessConfig       // with its defaults
+	serverURL string              // Config.ServerURL, which still has the port's placeholder
+	hostname  string              // of serverURL
+	hangWait  time.Duration       // Config.HangWait
+	template  programTemplate     // what each process is started with
+	limits    *roomLimits         // has a place for each match that has not ended
+	failures  failureHistory      // bans rooms, and shows a broken command
+	slots     *semaphore.Weighted // processes. One that is stopping has its slot, but no longer counts in limits
+	log       *slog.Logger        // never nil
+	running   sync.WaitGroup      // the goroutines of all matches
+}
+
 // match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
 // It implements roomServer.
 type match struct {
 	// These are constant.
-	servers  *perRoom      // has the configuration, and the limits that all matches share
+	env      *matchEnv     // the same for all matches of the agent
 	room     *sdk.Room     // it may have left the agent
 	use      *roomUse      // the room's Data, for calls outside its handlers
 	data     []byte        // the body of the create, or nil
@@ -52,16 +68,16 @@ type match struct {
 
 	mu        sync.Mutex   // guards the fields below
 	place     place        // for whom the room counts; a creator's changes with the first client
-	isCounted bool         // place is taken in servers.limits; false once the match has ended
+	isCounted bool         // place is taken in env.limits; false once the match has ended
 	listening *upstream    // nil while no process listens
 	changed   chans.Signal // at each change of listening
 }
 
-// newMatch takes over a place from the limits of servers.
-func newMatch(servers *perRoom, room *sdk.Room, p place, data []byte) *match {
+// newMatch takes over a place from env.limits.
+func newMatch(env *matchEnv, room *sdk.Room, p place, data []byte) *match {
 	m := &match{
-		servers: servers, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
-		log: servers.log.With("room", room.ID().String()), mayStart: make(chan struct{}), done: make(chan struct{}),
+		env: env, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
+		log: env.log.With("room", room.ID().String()), mayStart: make(chan struct{}), done: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(room.Context())
 	m.killed, m.kill = context.WithCancel(context.Background())
@@ -78,7 +94,7 @@ func (m *match) admitClient(s starter) error {
 	if !m.isCounted || !m.place.isCreator {
 		return nil
 	}
-	joined, err := m.servers.limits.admitFirstClient(m.room.ID(), m.place, s.addr)
+	joined, err := m.env.limits.admitFirstClient(m.room.ID(), m.place, s.addr)
 	if err != nil {
 		return err
 	}
@@ -96,7 +112,7 @@ func (m *match) end(cause error) {
 	defer m.mu.Unlock()
 	if m.isCounted {
 		m.isCounted = false
-		m.servers.limits.release(m.place)
+		m.env.limits.release(m.place)
 	}
 	if m.ctx.Err() == nil {
 		m.use.shorten(rejectedRoomTTL)
@@ -126,7 +142,7 @@ func (m *match) endUse() {
 	if m.ctx.Err() != nil {
 		m.use.end(rejectedRoomTTL)
 	} else {
-		m.use.end(m.servers.cfg.Idle)
+		m.use.end(m.env.cfg.Idle)
 	}
 }
 
@@ -141,10 +157,10 @@ func (m *match) run(previous *match) {
 	if !chans.Wait(m.ctx, m.mayStart) {
 		return
 	}
-	if err := m.servers.slots.Acquire(m.ctx, 1); err != nil {
+	if err := m.env.slots.Acquire(m.ctx, 1); err != nil {
 		return
 	}
-	defer m.servers.slots.Release(1)
+	defer m.env.slots.Release(1)
 	for m.ctx.Err() == nil {
 		output := newProcessOutput(m.log)
 		hasListened, err := m.runProcess(output)
@@ -158,7 +174,7 @@ func (m *match) run(previous *match) {
 
 // handleExit logs the end of a process, and returns the reason to end the match, or nil for a restart.
 func (m *match) handleExit(hasListened bool, err error, output string) error {
-	failures := &m.servers.failures
+	failures := &m.env.failures
 	id := m.room.ID()
 	switch {
 	case m.ctx.Err() != nil:
@@ -192,12 +208,12 @@ func stopReason(ctx context.Context) string {
 
 // runProcess returns when one process and its descendants have ended. The error is nil if it has listened and exited with 0.
 func (m *match) runProcess(output *processOutput) (hasListened bool, err error) {
-	reservation, err := reservePort(m.servers.hostname) // a crashed process's port may be unusable for a minute
+	reservation, err := reservePort(m.env.hostname) // a crashed process's port may be unusable for a minute
 	if err != nil {
 		return false, err
 	}
 	defer reservation.release()
-	program, err := m.servers.template.fill(m.room, reservation.port, m.data)
+	program, err := m.env.template.fill(m.room, reservation.port, m.data)
 	if err != nil {
 		return false, err
 	}
@@ -211,7 +227,7 @@ func (m *match) runProcess(output *processOutput) (hasListened bool, err error) 
 	hasListened = m.serve(tree, reservation.port)
 	switch hasExited := chans.IsClosed(tree.Done()); {
 	case m.ctx.Err() != nil:
-		tree.Stop(m.servers.cfg.StopTimeout)
+		tree.Stop(m.env.cfg.StopTimeout)
 		return hasListened, nil
 	case hasExited && !hasListened && tree.Err() == nil:
 		return false, errors.New("it exited with status 0 before it listened; it must stay in the foreground")
@@ -222,7 +238,7 @@ func (m *match) runProcess(output *processOutput) (hasListened bool, err error) 
 	if hasListened {
 		return true, errHung
 	}
-	return false, fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", reservation.port, m.servers.hostname, m.servers.cfg.StartTimeout)
+	return false, fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", reservation.port, m.env.hostname, m.env.cfg.StartTimeout)
 }
 
 // serve offers a process to the clients once it listens. It returns when the process exits, hangs or is late, or the match ends.
@@ -230,24 +246,24 @@ func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
 	began := time.Now()
 	ctx, cancel := context.WithCancel(m.ctx)
 	defer cancel()
-	m.servers.running.Go(func() {
+	m.env.running.Go(func() {
 		<-tree.Done()
 		cancel()
 	})
-	text := withPort(m.servers.serverURL, port)
+	text := withPort(m.env.serverURL, port)
 	u, _ := parseServerURL(text) // newPerRoom has checked it with another port
 	server := newUpstream(text, u, func(sdk.Health) {}, func(health sdk.Health) {
 		if health == sdk.Failed {
 			cancel()
 		}
 	})
-	server.hang.limit.fixed = m.servers.hangWait
+	server.hang.limit.fixed = m.env.hangWait
 	listens := m.awaitListening(ctx, server)
 	if !listens {
 		return false
 	}
 	m.log.Info("a room's process listens", "after", time.Since(began).Round(time.Millisecond))
-	m.servers.failures.addStart()
+	m.env.failures.addStart()
 	m.publish(server)
 	server.watch(ctx)
 	return true
@@ -257,7 +273,7 @@ func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
 func (m *match) awaitListening(ctx context.Context, server *upstream) bool {
 	m.use.begin()
 	defer m.endUse()
-	ctx, cancel := context.WithTimeout(ctx, m.servers.cfg.StartTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.env.cfg.StartTimeout)
 	defer cancel()
 	return awaitPort(ctx, server.health.probe)
 }

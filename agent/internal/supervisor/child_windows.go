@@ -8,7 +8,8 @@ type child struct{ cmd *exec.Cmd }
 func takeOver() {}
 
 func startChild(p Program, cmd *exec.Cmd) (*child, error) {
-	cmd.Path, cmd.Args = p.Path, p.Args
+	cmd.Path = p.Path
+	cmd.Args = p.Args
 	return &child{cmd}, cmd.Start()
 }
 
