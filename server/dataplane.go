@@ -144,14 +144,17 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
-	p.moves = &moves.Dispatcher{Cluster: n.cluster, Log: n.log}
+	p.moves = moves.NewDispatcher(n.cluster, n.log)
 	deps.Follow, deps.Gate, deps.Probe = p.moves.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
 	deps.Targets, deps.Slots = p.moves, p.slots
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
-	p.moves.Router = p.router
+	if err != nil {
+		return err
+	}
+	p.moves.SetOwner(p.router.Owner())
 	p.stores = &stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}
-	return err
+	return nil
 }
 
 func (n *node) onAttached(id wire.BackendID) {

@@ -23,7 +23,7 @@ const (
 	quickGain = 3
 	// A slow load shows a congested target if it takes this many times as long as one without a queue. It narrows the window.
 	congestionFactor = 1.25
-	// stuckAfter is how long a full window holds back the next room, because a load may hang for a reason of its room. A target
+	// stuckAfter is how long a full window delays the next room, because a load may hang for a reason of its room. A target
 	// whose store hangs has reported that by then.
 	stuckAfter = 6 * time.Second
 	// A target that has closed the window gets no room for firstPause, and for pauseFactor times longer after each further failure.
@@ -56,20 +56,21 @@ type source interface {
 
 // An evacuation moves the rooms off one backend. A target's health proves little, because the fault may be in a store that all
 // backends share, and may show only under load. So the rooms on their way are limited to a window, which only loaded rooms widen.
+// Only the goroutine of run uses the fields that change.
 type evacuation struct {
-	source      source
-	log         *slog.Logger
-	firstWindow int
+	source      source       // constant, like the next two
+	log         *slog.Logger // names the backend
+	firstWindow int          // the window whenever no room is on its way; at least 1
 
-	queue     []wire.RoomID
-	moving    map[wire.RoomID]bool
-	window    int
-	startedAt time.Time        // of the latest move
-	slowLoad  time.Duration    // the first load above quickLoad, or the longest that began alone; or 0
-	unfit     []wire.BackendID // targets that have declined a room before it paused
-	pauses    map[wire.BackendID]pause
-	outcomes  chan outcome
-	workers   sync.WaitGroup
+	queue     []wire.RoomID            // the rooms that should leave, the most urgent first; refilled only when it is empty
+	moving    map[wire.RoomID]bool     // the rooms on their way, until their outcome is handled
+	window    int                      // no move starts while moving has this many; from 1 to maxWindow
+	startedAt time.Time                // of the latest move
+	slowLoad  time.Duration            // the first load above quickLoad, or the longest that began alone; or 0
+	unfit     []wire.BackendID         // targets that have declined a room before it paused; nil whenever no room is on its way
+	pauses    map[wire.BackendID]pause // each target's last, until it loads a room
+	outcomes  chan outcome             // has space for all rooms in moving, so no worker blocks
+	workers   sync.WaitGroup           // one for each move
 
 	obstacle     error  // why rooms of the queue have stayed, or nil
 	moved        int    // since the last line in the log
@@ -78,19 +79,19 @@ type evacuation struct {
 
 // pause keeps rooms from a target that has done no better.
 type pause struct {
-	length time.Duration
-	until  time.Time
-	cause  error
+	length time.Duration // from firstPause to maxPause
+	until  time.Time     // the target gets no room earlier
+	cause  error         // wraps errNoBetter and the last room's error
 }
 
 // outcome is the result of one room's move.
 type outcome struct {
 	room     wire.RoomID
-	to       wire.BackendID
-	hasMoved bool
-	wasAlone bool // no other room was on its way when the move began
-	loadTime time.Duration
-	err      error
+	to       wire.BackendID // the target
+	hasMoved bool           // the target has the room, even if it has failed to load it
+	wasAlone bool           // no other room was on its way when the move began
+	loadTime time.Duration  // 0 unless hasMoved
+	err      error          // of the load if hasMoved, and otherwise of the move
 }
 
 func newEvacuation(s source, firstWindow int, log *slog.Logger) *evacuation {
@@ -114,7 +115,7 @@ func (e *evacuation) run(ctx context.Context) {
 		}
 		select {
 		case o := <-e.outcomes:
-			e.judge(o)
+			e.handleOutcome(o)
 		case <-tick:
 			e.refill(ctx)
 			e.passStuckRooms()
@@ -139,7 +140,8 @@ func (e *evacuation) passStuckRooms() {
 // startMoves fills the window. It drops the rooms that have no target from the queue, until the next refill.
 func (e *evacuation) startMoves(ctx context.Context) {
 	if e.source.load() != wire.LoadFailed {
-		e.queue, e.obstacle = nil, errRecovered
+		e.queue = nil
+		e.obstacle = errRecovered
 	}
 	except, obstacle := e.excludedTargets()
 	for len(e.queue) > 0 && len(e.moving) < e.window {
@@ -154,14 +156,16 @@ func (e *evacuation) startMoves(ctx context.Context) {
 			continue
 		}
 		isAlone := len(e.moving) == 0
-		e.moving[id], e.startedAt = true, time.Now()
+		e.moving[id] = true
+		e.startedAt = time.Now()
 		e.workers.Go(func() { e.outcomes <- e.moveRoom(ctx, id, to, isAlone) })
 	}
 }
 
 // excludedTargets also returns the explanation for a room that has no other target.
 func (e *evacuation) excludedTargets() (targets []wire.BackendID, obstacle error) {
-	targets, obstacle = slices.Clone(e.unfit), errNoTarget
+	targets = slices.Clone(e.unfit)
+	obstacle = errNoTarget
 	var latest time.Time
 	for id, p := range e.pauses {
 		if !time.Now().Before(p.until) {
@@ -169,7 +173,8 @@ func (e *evacuation) excludedTargets() (targets []wire.BackendID, obstacle error
 		}
 		targets = append(targets, id)
 		if p.until.After(latest) {
-			latest, obstacle = p.until, p.cause
+			latest = p.until
+			obstacle = p.cause
 		}
 	}
 	return targets, obstacle
@@ -186,7 +191,7 @@ func (e *evacuation) moveRoom(ctx context.Context, id wire.RoomID, to wire.Backe
 	return outcome{room: id, to: to, hasMoved: true, wasAlone: isAlone, loadTime: time.Since(start), err: err}
 }
 
-func (e *evacuation) judge(o outcome) {
+func (e *evacuation) handleOutcome(o outcome) {
 	delete(e.moving, o.room)
 	if o.hasMoved {
 		e.moved++
@@ -233,12 +238,14 @@ func (e *evacuation) narrow(o outcome) {
 	e.window = 1 // for another target
 }
 
-// stop logs why no room is on its way, unless that is no news, and lets the next attempt begin with a small step.
+// stop logs why no room is on its way, unless that is no news, and lets the next moves begin with a small step.
 func (e *evacuation) stop() {
-	e.window, e.unfit = e.firstWindow, nil
+	e.window = e.firstWindow
+	e.unfit = nil
 	reason := cmp.Or(e.obstacle, errEmptied)
 	if e.moved > 0 || reason.Error() != e.loggedReason {
 		e.log.Warn("no more rooms leave a backend that has failed", "moved", e.moved, "reason", reason)
 	}
-	e.moved, e.loggedReason = 0, reason.Error()
+	e.moved = 0
+	e.loggedReason = reason.Error()
 }

@@ -207,7 +207,7 @@ func TestEvacuationStopsWhenTheTargetIsNoBetter(t *testing.T) {
 	})
 }
 
-func TestRoomsThatLoadNowhereHoldUpNoOthers(t *testing.T) {
+func TestRoomsThatLoadNowhereDelayNoOthers(t *testing.T) {
 	for name, c := range map[string]struct{ failsAfter, within time.Duration }{
 		"fail": {0, 2 * time.Second},
 		"hang": {time.Hour, stuckAfter + 2*time.Second},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -17,116 +18,124 @@ const (
 	returnInterval = 500 * time.Millisecond
 	maxStarts      = 40
 	maxReturns     = 100
-	// busyDelay is the time between the attempts of a room that has not paused for them.
+	// busyDelay is how long a room waits after a return that has ended before it paused.
 	busyDelay = 3 * time.Second
-	// A room that may have paused waits for firstDelay until its next attempt, and twice as long after each further one.
+	// A room that may have paused waits for firstDelay until its next return, and twice as long after each further one.
 	firstDelay = 5 * time.Second
 	maxDelay   = 10 * time.Minute
 )
 
-// errNotNow marks an attempt that has ended before the room paused.
+// errNotNow marks a return that has ended before the room paused.
 var errNotNow = errors.New("the room has not moved yet")
 
-// exile is a room that runs outside its named home.
-type exile struct {
+// awayRoom is a room that runs outside its named home.
+type awayRoom struct {
 	room.Key
-	epoch wire.Epoch
-	home  string
+	epoch wire.Epoch // of its row when it was found, so that a return fails if the room has moved since
+	home  string     // the region; never empty
 }
 
-func (e exile) region() appRegion { return appRegion{e.App, e.home} }
+func (r awayRoom) region() appRegion { return appRegion{r.App, r.home} }
 
-// host is a node as its homecoming sees it.
-type host interface {
-	// exiles returns the rooms of the node's backends that are away and can be saved, the most urgent first.
-	exiles() []exile
+// homecomingNode is a node as its homecoming sees it.
+type homecomingNode interface {
+	// listAway returns the rooms of the node's backends that are away and can be saved, the most urgent first.
+	listAway() []awayRoom
 	// healthy returns the backends of a region that want rooms.
-	healthy(appRegion) []attachment
+	healthy(appRegion) []backendTunnel
 	// target returns one of the backends among that may take the room, or 0. arriving counts the rooms on their way to each.
-	target(e exile, among []wire.BackendID, arriving map[wire.BackendID]int) wire.BackendID
+	target(r awayRoom, among []wire.BackendID, arriving map[wire.BackendID]int) wire.BackendID
 	// move assigns a room to a target. It then returns a function that waits until the target has loaded the room.
-	move(ctx context.Context, e exile, to wire.BackendID) (awaitLoad func() error, err error)
+	move(ctx context.Context, r awayRoom, to wire.BackendID) (awaitLoad func() error, err error)
 }
 
 // A homecoming returns the rooms of one node's backends to their named homes.
 type homecoming struct {
-	host    host
-	log     *slog.Logger
-	workers sync.WaitGroup
+	node    homecomingNode // constant, like log
+	log     *slog.Logger   // never nil
+	workers sync.WaitGroup // one for each room in moving
 
-	mu       sync.Mutex
-	regions  map[appRegion]*homeRegion
-	attempts map[room.Key]attempt
-	moving   map[room.Key]wire.BackendID
+	mu      sync.Mutex                  // guards the fields below, and each regionTrial
+	regions map[appRegion]*regionTrial  // has the home of each room that is away or in moving, and those that lately had one
+	returns map[room.Key]lastReturn     // only the recent ones
+	moving  map[room.Key]wire.BackendID // the rooms on their way, with their targets; at most maxReturns
 }
 
-// attempt is a room's last return. It outlives a success, because the room may be sent away again at once.
-type attempt struct {
-	delay time.Duration
-	next  time.Time
-	err   error
+// lastReturn is the result of a room's last return. It outlives a success, because the room may be sent away again at once.
+type lastReturn struct {
+	delay time.Duration // doubles with each return that may have paused the room; 0 until the first
+	next  time.Time     // no return begins earlier
+	err   error         // nil after a success
 }
 
-func newHomecoming(h host, log *slog.Logger) *homecoming {
+func newHomecoming(node homecomingNode, log *slog.Logger) *homecoming {
 	return &homecoming{
-		host: h, log: log,
-		regions: map[appRegion]*homeRegion{}, attempts: map[room.Key]attempt{}, moving: map[room.Key]wire.BackendID{},
+		node: node, log: log,
+		regions: map[appRegion]*regionTrial{}, returns: map[room.Key]lastReturn{}, moving: map[room.Key]wire.BackendID{},
 	}
 }
 
-// step starts the returns that are due. Its caller repeats it in each returnInterval, and waits for h.workers in the end.
+// run returns when ctx and all returns have ended.
+func (h *homecoming) run(ctx context.Context) {
+	defer h.workers.Wait()
+	for tick := time.Tick(returnInterval); chans.Wait(ctx, tick); {
+		h.step(ctx)
+	}
+}
+
+// step starts the returns that are due.
 func (h *homecoming) step(ctx context.Context) {
-	exiles := h.host.exiles()
+	away := h.node.listAway()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	maps.DeleteFunc(h.attempts, func(_ room.Key, a attempt) bool { return time.Since(a.next) > max(a.delay, time.Minute) })
-	h.watchRegions(exiles)
+	maps.DeleteFunc(h.returns, func(_ room.Key, last lastReturn) bool { return time.Since(last.next) > max(last.delay, time.Minute) })
+	h.watchRegions(away)
 	arriving := map[wire.BackendID]int{}
 	for _, to := range h.moving {
 		arriving[to]++
 	}
 	limit := min(len(h.moving)+maxStarts, maxReturns)
-	for _, e := range exiles {
-		region := h.regions[e.region()]
-		if len(h.moving) >= limit || !region.takesRoom() || h.moving[e.Key] != 0 || time.Now().Before(h.attempts[e.Key].next) {
+	for _, r := range away {
+		region := h.regions[r.region()]
+		if len(h.moving) >= limit || !region.takesRoom() || h.moving[r.Key] != 0 || time.Now().Before(h.returns[r.Key].next) {
 			continue
 		}
-		to := h.host.target(e, region.steady, arriving)
+		to := h.node.target(r, region.steady, arriving)
 		if to == 0 {
 			continue
 		}
 		arriving[to]++
-		h.moving[e.Key] = to
+		h.moving[r.Key] = to
 		region.moving++
-		h.workers.Go(func() { h.bringHome(ctx, e, to) })
+		h.workers.Go(func() { h.bringHome(ctx, r, to) })
 	}
 }
 
-// watchRegions updates the homes of the exiles, and the regions that had some lately.
-func (h *homecoming) watchRegions(exiles []exile) {
-	for _, e := range exiles {
-		if h.regions[e.region()] == nil {
-			h.regions[e.region()] = newHomeRegion(h.log.With("app", e.App.String(), "region", e.home))
+// watchRegions updates the homes of the rooms that are away, and the regions that had some lately.
+func (h *homecoming) watchRegions(away []awayRoom) {
+	for _, r := range away {
+		if h.regions[r.region()] == nil {
+			h.regions[r.region()] = newRegionTrial(h.log.With("app", r.App.String(), "region", r.home))
 		}
-		h.regions[e.region()].neededAt = time.Now()
+		h.regions[r.region()].neededAt = time.Now()
 	}
-	maps.DeleteFunc(h.regions, func(_ appRegion, r *homeRegion) bool { return r.isForgotten() })
-	for key, r := range h.regions {
-		r.observe(h.host.healthy(key))
+	maps.DeleteFunc(h.regions, func(_ appRegion, trial *regionTrial) bool { return trial.isForgotten() })
+	for key, trial := range h.regions {
+		trial.observe(h.node.healthy(key))
 	}
 }
 
 // bringHome runs on its own goroutine.
-func (h *homecoming) bringHome(ctx context.Context, e exile, to wire.BackendID) {
-	awaitLoad, err := h.host.move(ctx, e, to)
+func (h *homecoming) bringHome(ctx context.Context, r awayRoom, to wire.BackendID) {
+	awaitLoad, err := h.node.move(ctx, r, to)
 	hasMoved := err == nil
 	if hasMoved {
 		err = awaitLoad()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.moving, e.Key)
-	region := h.regions[e.region()]
+	delete(h.moving, r.Key)
+	region := h.regions[r.region()]
 	region.moving--
 	if ctx.Err() != nil {
 		return
@@ -134,14 +143,14 @@ func (h *homecoming) bringHome(ctx context.Context, e exile, to wire.BackendID) 
 	if hasMoved {
 		region.noteArrival(to, err)
 	}
-	delay := h.attempts[e.Key].delay
+	delay := h.returns[r.Key].delay
 	if errors.Is(err, errNotNow) {
-		h.attempts[e.Key] = attempt{delay: delay, next: time.Now().Add(busyDelay), err: err}
+		h.returns[r.Key] = lastReturn{delay: delay, next: time.Now().Add(busyDelay), err: err}
 		return
 	}
 	delay = min(max(firstDelay, 2*delay), maxDelay)
-	h.attempts[e.Key] = attempt{delay: delay, next: time.Now().Add(delay), err: err}
-	log := region.log.With("room", e.ID.String(), "backend", uint64(to))
+	h.returns[r.Key] = lastReturn{delay: delay, next: time.Now().Add(delay), err: err}
+	log := region.log.With("room", r.ID.String(), "backend", uint64(to))
 	if err != nil {
 		log.Warn("a room failed to return to its home", "retry", delay, "err", err)
 		return
@@ -149,9 +158,9 @@ func (h *homecoming) bringHome(ctx context.Context, e exile, to wire.BackendID) 
 	log.Info("a room returned to its home")
 }
 
-// lastFailure returns why a room's recent attempt has failed, or nil.
+// lastFailure returns why a room's recent return has failed, or nil.
 func (h *homecoming) lastFailure(key room.Key) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.attempts[key].err
+	return h.returns[key].err
 }

@@ -15,33 +15,33 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// fakeHost has rooms whose home is one region with at most one backend. A move takes half a second, and so does a load.
-type fakeHost struct {
-	mu       sync.Mutex
-	away     []wire.RoomID
-	backend  attachment // zero while the home has none
-	moveErr  func(wire.RoomID) error
-	loadErr  func(wire.RoomID) error // such a room comes back
-	attempts []time.Time
-	looks    int // at the home's backends
+// fakeNode has rooms whose home is one region with at most one backend. A move takes half a second, and so does a load.
+type fakeNode struct {
+	mu      sync.Mutex
+	away    []wire.RoomID
+	backend backendTunnel // zero while the home has none
+	moveErr func(wire.RoomID) error
+	loadErr func(wire.RoomID) error // such a room comes back
+	moves   []time.Time
+	looks   int // at the home's backends
 }
 
-func (f *fakeHost) locked(do func()) {
+func (f *fakeNode) locked(do func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	do()
 }
 
-func (f *fakeHost) exiles() (list []exile) {
+func (f *fakeNode) listAway() (list []awayRoom) {
 	f.locked(func() {
 		for _, id := range f.away {
-			list = append(list, exile{Key: room.Key{ID: id}, home: "syd"})
+			list = append(list, awayRoom{Key: room.Key{ID: id}, home: "syd"})
 		}
 	})
 	return list
 }
 
-func (f *fakeHost) healthy(appRegion) (list []attachment) {
+func (f *fakeNode) healthy(appRegion) (list []backendTunnel) {
 	f.locked(func() {
 		f.looks++
 		if f.backend.id != 0 {
@@ -51,51 +51,51 @@ func (f *fakeHost) healthy(appRegion) (list []attachment) {
 	return list
 }
 
-func (f *fakeHost) target(_ exile, among []wire.BackendID, _ map[wire.BackendID]int) wire.BackendID {
+func (f *fakeNode) target(_ awayRoom, among []wire.BackendID, _ map[wire.BackendID]int) wire.BackendID {
 	return among[0]
 }
 
-func (f *fakeHost) move(_ context.Context, e exile, _ wire.BackendID) (func() error, error) {
-	f.locked(func() { f.attempts = append(f.attempts, time.Now()) })
+func (f *fakeNode) move(_ context.Context, r awayRoom, _ wire.BackendID) (func() error, error) {
+	f.locked(func() { f.moves = append(f.moves, time.Now()) })
 	time.Sleep(time.Second / 2)
-	if err := f.moveErr(e.ID); err != nil {
+	if err := f.moveErr(r.ID); err != nil {
 		return nil, err
 	}
-	f.locked(func() { f.away = slices.DeleteFunc(f.away, func(id wire.RoomID) bool { return id == e.ID }) })
+	f.locked(func() { f.away = slices.DeleteFunc(f.away, func(id wire.RoomID) bool { return id == r.ID }) })
 	return func() error {
 		time.Sleep(time.Second / 2)
-		err := f.loadErr(e.ID)
+		err := f.loadErr(r.ID)
 		if err != nil {
-			f.locked(func() { f.away = append(f.away, e.ID) })
+			f.locked(func() { f.away = append(f.away, r.ID) })
 		}
 		return err
 	}, nil
 }
 
-// loseHome ends the home's backend, which exiles all rooms.
-func (f *fakeHost) loseHome(rooms int) {
+// loseHome ends the home's backend, so that all rooms are away.
+func (f *fakeNode) loseHome(rooms int) {
 	f.locked(func() {
-		f.backend, f.away = attachment{}, nil
+		f.backend, f.away = backendTunnel{}, nil
 		for i := range rooms {
 			f.away = append(f.away, wire.RoomID(i+1))
 		}
 	})
 }
 
-func (f *fakeHost) attach(id wire.BackendID, gen wire.Gen) {
-	f.locked(func() { f.backend = attachment{id, gen} })
+func (f *fakeNode) attach(id wire.BackendID, gen wire.Gen) {
+	f.locked(func() { f.backend = backendTunnel{id, gen} })
 }
 
-func (f *fakeHost) counts() (away, attempts int) {
-	f.locked(func() { away, attempts = len(f.away), len(f.attempts) })
-	return away, attempts
+func (f *fakeNode) counts() (away, moves int) {
+	f.locked(func() { away, moves = len(f.away), len(f.moves) })
+	return away, moves
 }
 
 // testHomecoming runs test in fake time, with the given number of rooms away. Its function run lets the homecoming work.
-func testHomecoming(t *testing.T, rooms int, test func(t *testing.T, f *fakeHost, run func(time.Duration))) {
+func testHomecoming(t *testing.T, rooms int, test func(t *testing.T, f *fakeNode, run func(time.Duration))) {
 	synctest.Test(t, func(t *testing.T) {
 		succeed := func(wire.RoomID) error { return nil }
-		f := &fakeHost{moveErr: succeed, loadErr: succeed}
+		f := &fakeNode{moveErr: succeed, loadErr: succeed}
 		f.loseHome(rooms)
 		h := newHomecoming(f, slog.New(slog.DiscardHandler))
 		defer h.workers.Wait()
@@ -110,29 +110,29 @@ func testHomecoming(t *testing.T, rooms int, test func(t *testing.T, f *fakeHost
 }
 
 func TestHomecomingDoesNothingWhileNoRoomIsAway(t *testing.T) {
-	testHomecoming(t, 0, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+	testHomecoming(t, 0, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		f.attach(1, 1)
 		run(time.Minute)
-		if _, attempts := f.counts(); attempts != 0 || f.looks != 0 {
-			t.Errorf("%d moves and %d looks at backends", attempts, f.looks)
+		if _, moves := f.counts(); moves != 0 || f.looks != 0 {
+			t.Errorf("%d moves and %d looks at backends", moves, f.looks)
 		}
 	})
 }
 
 func TestHundredsOfRoomsReturnSoonButNotAtOnce(t *testing.T) {
-	testHomecoming(t, 300, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+	testHomecoming(t, 300, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		run(time.Minute)
 		f.attach(1, 1)
 		run(firstTrial)
-		if _, attempts := f.counts(); attempts != 0 {
-			t.Fatalf("%d rooms moved during the backend's trial", attempts)
+		if _, moves := f.counts(); moves != 0 {
+			t.Fatalf("%d rooms moved during the backend's trial", moves)
 		}
 		run(10 * time.Second)
-		if away, attempts := f.counts(); away != 0 || attempts != 300 {
-			t.Fatalf("%d rooms are away after %d moves", away, attempts)
+		if away, moves := f.counts(); away != 0 || moves != 300 {
+			t.Fatalf("%d rooms are away after %d moves", away, moves)
 		}
-		for i := maxStarts; i < len(f.attempts); i++ {
-			if f.attempts[i].Sub(f.attempts[i-maxStarts]) < returnInterval {
+		for i := maxStarts; i < len(f.moves); i++ {
+			if f.moves[i].Sub(f.moves[i-maxStarts]) < returnInterval {
 				t.Fatalf("more than %d moves began together", maxStarts)
 			}
 		}
@@ -140,27 +140,27 @@ func TestHundredsOfRoomsReturnSoonButNotAtOnce(t *testing.T) {
 }
 
 func TestBackendWhoseTunnelFlapsGetsNoRooms(t *testing.T) {
-	testHomecoming(t, 10, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+	testHomecoming(t, 10, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		for gen := range wire.Gen(50) {
 			f.attach(1, gen)
 			run(firstTrial - time.Second)
 		}
-		if _, attempts := f.counts(); attempts != 0 {
-			t.Errorf("%d moves", attempts)
+		if _, moves := f.counts(); moves != 0 {
+			t.Errorf("%d moves", moves)
 		}
 	})
 }
 
 func TestCrashingBackendGetsItsRoomsOnlyOnce(t *testing.T) {
-	testHomecoming(t, 10, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+	testHomecoming(t, 10, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		for id := range wire.BackendID(50) {
 			f.attach(id+1, 1)
 			run(9 * time.Second)
 			f.loseHome(10)
 			run(time.Second)
 		}
-		if _, attempts := f.counts(); attempts != 10 {
-			t.Errorf("%d moves of 10 rooms", attempts)
+		if _, moves := f.counts(); moves != 10 {
+			t.Errorf("%d moves of 10 rooms", moves)
 		}
 		f.attach(99, 1)
 		run(15 * time.Second)
@@ -171,7 +171,7 @@ func TestCrashingBackendGetsItsRoomsOnlyOnce(t *testing.T) {
 }
 
 func TestOrdinaryDeploysDoNotDelayTheReturn(t *testing.T) {
-	testHomecoming(t, 10, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+	testHomecoming(t, 10, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		for id := range wire.BackendID(10) {
 			f.attach(id+1, 1)
 			run(9 * time.Second)
@@ -185,12 +185,12 @@ func TestOrdinaryDeploysDoNotDelayTheReturn(t *testing.T) {
 }
 
 func TestHomeThatLoadsNothingGetsFewRooms(t *testing.T) {
-	testHomecoming(t, 300, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+	testHomecoming(t, 300, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		f.loadErr = func(wire.RoomID) error { return errors.New("no database") }
 		f.attach(1, 1)
 		run(10 * time.Minute)
-		if _, attempts := f.counts(); attempts == 0 || attempts > 7*firstReturns {
-			t.Errorf("%d moves", attempts)
+		if _, moves := f.counts(); moves == 0 || moves > 7*firstReturns {
+			t.Errorf("%d moves", moves)
 		}
 	})
 }
@@ -203,7 +203,7 @@ func TestRoomThatFailsToReturnBacksOffAlone(t *testing.T) {
 		return nil
 	}
 	for _, step := range []string{"save", "load"} {
-		testHomecoming(t, 50, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+		testHomecoming(t, 50, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 			if step == "save" {
 				f.moveErr = failFirst
 			} else {
@@ -215,15 +215,15 @@ func TestRoomThatFailsToReturnBacksOffAlone(t *testing.T) {
 				t.Errorf("%s: %d rooms are away", step, away)
 			}
 			run(10 * time.Minute)
-			if _, attempts := f.counts(); attempts-49 < 2 || attempts-49 > 8 {
-				t.Errorf("%s: the room had %d attempts", step, attempts-49)
+			if _, moves := f.counts(); moves-49 < 2 || moves-49 > 8 {
+				t.Errorf("%s: the room had %d moves", step, moves-49)
 			}
 		})
 	}
 }
 
 func TestBusyRoomReturnsSoonAfterItsStreamHasEnded(t *testing.T) {
-	testHomecoming(t, 1, func(t *testing.T, f *fakeHost, run func(time.Duration)) {
+	testHomecoming(t, 1, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		end := time.Now().Add(10 * time.Minute)
 		f.moveErr = func(wire.RoomID) error {
 			if time.Now().Before(end) {

@@ -1,167 +1,189 @@
 // Package moves moves rooms between backends: on an operator's command, towards their players or their home, and off a failed backend.
 //
 // The owner node of a room's backend runs the move, and hands the room over to the owner node of the target. Package edge/owner
-// has the steps on each node. [Dispatcher.Evacuate] and [Dispatcher.ReturnHome] own the only goroutines.
+// has the steps on each node. This package decides which room moves when and where, and connects the nodes:
+//
+//	moves.go            Dispatcher     assembles the parts, and answers the calls of other nodes
+//	calls.go            ownerCalls     the calls to the owner nodes
+//	targets.go          targets        the choice of a target, for each cause of a move
+//	evacuator.go        evacuator      finds this node's failed backends, and moves their rooms
+//	evacuation.go       evacuation     how fast the rooms leave one failed backend
+//	stays.go            stays          keeps an evacuated room from going back at once
+//	homecoming.go       homecoming     when each room returns to its named home
+//	homecoming_node.go  localRooms     moves this node's rooms for the homecoming
+//	away_rooms.go       awayRooms      which of those run outside their named home
+//	region_trial.go     regionTrial    whether a region's backends are steady enough to get rooms back
+//
+// [Dispatcher.Evacuate] and [Dispatcher.ReturnHome] own the only goroutines.
 package moves
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const (
-	// Timeout exceeds the sum of the owner node's timeouts, without its wait for requests.
-	Timeout         = 45 * time.Second
-	handoverTimeout = 3 * time.Second
-)
-
-// unfitTarget lists the failures after which a move to another backend may succeed.
-var unfitTarget = map[rpc.Code]error{"other-store": owner.ErrOtherStore, "target-silent": owner.ErrTargetSilent}
-
-var (
-	methodMove     = rpc.Method[owner.MoveRequest, struct{}]{Name: "move", Bulk: true, ExtraTime: tunnel.MaxFinishTime, Failures: unfitTarget}
-	methodHandover = rpc.Method[owner.Handover, struct{}]{Name: "handover", Bulk: true, Failures: unfitTarget}
-	methodArrival  = rpc.Method[owner.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
-)
-
-// Dispatcher moves rooms. The router needs [Dispatcher.Follow] when it is created, so Router may be set later, but before the router runs.
+// Dispatcher chooses the targets of moves, and has the owner nodes run them. It is safe for concurrent use.
 type Dispatcher struct {
-	Cluster *cluster.Node
-	Router  *edge.Router
-	Log     *slog.Logger
+	ownerCalls // provides Move, HandOver and AwaitArrival
+	targets    // provides ChooseTarget, HealthyTarget and HomeTargets
 
-	stays      stays
-	homecoming atomic.Pointer[homecoming] // nil until ReturnHome runs
+	cluster *cluster.Node // constant, like log
+	log     *slog.Logger  // never nil
+	stays   stays         // of the rooms that evacuations have brought to this node
+
+	// These are nil until SetOwner, and constant afterwards.
+	owner      *owner.Owner // runs the moves off this node's backends
+	evacuator  *evacuator   // starts those off a failed backend
+	homecoming *homecoming  // starts those back to a named home
 }
+
+// NewDispatcher returns a Dispatcher that still needs SetOwner, because the router needs the Dispatcher when it is created.
+func NewDispatcher(node *cluster.Node, log *slog.Logger) *Dispatcher {
+	return &Dispatcher{ownerCalls: ownerCalls{node}, targets: targets{node}, cluster: node, log: log}
+}
+
+// SetOwner completes the Dispatcher. It must be called once, before the router runs.
+func (d *Dispatcher) SetOwner(o *owner.Owner) {
+	d.owner = o
+	node := localNode{cluster: d.cluster, owner: o, calls: d.ownerCalls, targets: d.targets, stays: &d.stays}
+	d.evacuator = &evacuator{localNode: node, log: d.log}
+	d.homecoming = newHomecoming(&localRooms{localNode: node, away: awayRooms{table: d.cluster.Table()}}, d.log)
+}
+
+// localNode is what the evacuator and the homecoming use of their node. Its fields are constant, and safe for concurrent use.
+type localNode struct {
+	cluster *cluster.Node // has the table and the loads
+	owner   *owner.Owner  // has the backends whose rooms move
+	calls   ownerCalls    // reaches the owner nodes of the targets
+	targets targets       // chooses them
+	stays   *stays        // bars some of them
+}
+
+// Evacuate moves the rooms of this node's backends that report wire.LoadFailed, until ctx ends. An empty room without a
+// store moves only when a client joins, because its content may return with its backend.
+func (d *Dispatcher) Evacuate(ctx context.Context) error {
+	d.evacuator.run(ctx)
+	return nil
+}
+
+// ReturnHome moves the rooms of this node's backends back to their named homes, until ctx ends.
+func (d *Dispatcher) ReturnHome(ctx context.Context) error {
+	d.homecoming.run(ctx)
+	return nil
+}
+
+// ReturnFailure returns why this node has recently failed to return a room to its home, or nil.
+func (d *Dispatcher) ReturnFailure(key room.Key) error { return d.homecoming.lastFailure(key) }
+
+// CannotSave reports whether a backend has a tunnel to this node, and would lose the state of a room that moves.
+func (d *Dispatcher) CannotSave(id wire.BackendID) bool { return cannotSave(d.owner.Tunnel(id)) }
+
+func cannotSave(t *owner.Tunnel) bool { return t != nil && !tunnel.SavesRooms(t.Conn) }
 
 // Handlers returns this node's part in the moves that any node starts.
-func (m *Dispatcher) Handlers() []rpc.Handler {
+func (d *Dispatcher) Handlers() []rpc.Handler {
 	return []rpc.Handler{
-		methodMove.Action(m.moveLocal), methodHandover.Action(m.acceptHandover),
-		methodArrival.Action(m.awaitLocalArrival), methodSettle.Action(m.settleLocal),
-	}
-}
-
-// Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],
-// another target may succeed.
-func (m *Dispatcher) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout+methodMove.ExtraTime)
-	defer cancel()
-	return peers.CallOwner(ctx, m.Cluster.Nodes(), from, methodMove, q)
-}
-
-// AwaitArrival waits until the target of a finished Move has loaded the room.
-func (m *Dispatcher) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
-	err := peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodArrival, q)
-	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell
-		return nil
-	}
-	return err
-}
-
-// ChooseTarget chooses the next backend for the room with the given row. It prefers the room's home, and then the region nearest to it.
-func (m *Dispatcher) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
-	home := m.Cluster.Table().Home(from.App, id)
-	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: m.Cluster.Loads.Distances(), Taint: row.Taint}
-	in.Needs.AppStore = from.Store // only a preference, because --discard-state allows any store
-	if row.VersionRequired {
-		in.Version = row.Version
-	}
-	others := slices.DeleteFunc(m.Cluster.Loads.Candidates(from.App), func(c placement.Candidate) bool {
-		return c.ID == from.ID || slices.Contains(except, c.ID)
-	})
-	switch to, found := m.Cluster.Table().Backend(others.Choose(in)); {
-	case found:
-		return to, nil
-	case in.Version != "":
-		return to, fmt.Errorf("no other backend with the required version %q can take rooms; start such a backend", in.Version)
-	default:
-		return to, errors.New("no other backend of the app can take rooms; start another backend")
+		methodMove.Action(d.moveLocal), methodHandover.Action(d.acceptHandover),
+		methodArrival.Action(d.awaitLocalArrival), methodSettle.Action(d.settleLocal),
 	}
 }
 
 // Follow moves a room from a backend of this node to the region of its users.
-func (m *Dispatcher) Follow(ctx context.Context, q owner.FollowRequest) error {
-	table := m.Cluster.Table()
-	row, _ := table.Lookup(q.App, q.ID)
-	// The target must be a native backend in that region, with the same version and spare capacity.
-	to := slices.DeleteFunc(m.Cluster.Loads.Candidates(q.App), func(c placement.Candidate) bool {
-		backend, _ := table.Backend(c.ID)
-		return c.Region != q.Region || c.Version != row.Version || !backend.Native || !c.HasCapacity()
-	}).Choose(placement.Inputs{})
+func (d *Dispatcher) Follow(ctx context.Context, q owner.FollowRequest) error {
+	to := d.followTarget(q)
 	if to == 0 {
 		return owner.ErrNoTarget
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	if err := m.Cluster.Barrier(ctx); err != nil { // without a leader, the move would pause the room and then fail
+	if err := d.cluster.Barrier(ctx); err != nil { // without a leader, the move would pause the room and then fail
 		return err
 	}
-	handOver := m.HandOver
-	if table.Home(q.App, q.ID).Source == placement.HomeOfOperator { // otherwise each rebalance would undo this move
-		handOver = m.handOverWithHome(q.Epoch)
+	handOver := d.HandOver
+	if d.cluster.Table().Home(q.App, q.ID).Source == placement.HomeOfOperator { // otherwise each rebalance would undo this move
+		handOver = d.handOverWithHome(q.Epoch)
 	}
-	return m.Router.Owner().Move(ctx, owner.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, handOver)
+	return d.owner.Move(ctx, owner.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, handOver)
 }
 
-func (m *Dispatcher) moveLocal(ctx context.Context, q owner.MoveRequest) error {
+func (d *Dispatcher) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	tableCtx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	if err := m.Cluster.Table().WaitIndex(tableCtx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
+	if err := d.cluster.Table().WaitIndex(tableCtx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
 		return err
 	}
-	handOver := m.HandOver
+	handOver := d.HandOver
 	if q.Cause == "move" {
-		handOver = m.handOverWithHome(q.Epoch)
+		handOver = d.handOverWithHome(q.Epoch)
 	}
-	err := m.Router.Owner().Move(ctx, q, handOver)
-	if row, found := m.Cluster.Table().Lookup(q.App, q.ID); found && errors.Is(err, owner.ErrOvertaken) {
+	err := d.owner.Move(ctx, q, handOver)
+	if row, found := d.cluster.Table().Lookup(q.App, q.ID); found && errors.Is(err, owner.ErrOvertaken) {
 		q.Epoch = row.Epoch
-		return m.Move(ctx, row.Backend, q)
+		return d.Move(ctx, row.Backend, q)
 	}
 	if err != nil {
 		return err
 	}
-	m.Log.Info("an operator moved a room", "app", q.App.String(), "room", q.ID.String(), "backend", uint64(q.To))
+	d.log.Info("an operator moved a room", "app", q.App.String(), "room", q.ID.String(), "backend", uint64(q.To))
 	return nil
 }
 
-// HandOver implements owner.Targets.
-func (m *Dispatcher) HandOver(ctx context.Context, q owner.Handover) error {
-	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
-	defer cancel()
-	return peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodHandover, q)
+// handOverWithHome returns a HandOver that also makes the target's region the home of the room with the given epoch. It does so between
+// the save and the transfer, so a move that is refused changes no home, and the room never runs on the target with its old one.
+func (d *Dispatcher) handOverWithHome(epoch wire.Epoch) func(context.Context, owner.Handover) error {
+	return func(ctx context.Context, q owner.Handover) error {
+		if err := d.HandOver(ctx, q); err != nil || q.Probe {
+			return err
+		}
+		table := d.cluster.Table()
+		to, _ := table.Backend(q.To)
+		if table.Level() < placement.HomesLevel || to.Region == "" || to.Region == table.Home(q.App, q.ID).Region {
+			return nil
+		}
+		home := placement.Home{Region: to.Region, Source: placement.HomeOfOperator}
+		return d.cluster.SetHomes(ctx, []placement.SetHome{{App: q.App, Room: q.ID, Epoch: epoch, Home: home}})
+	}
 }
 
-func (m *Dispatcher) acceptHandover(ctx context.Context, q owner.Handover) error {
-	if err := m.Router.Owner().AcceptHandover(q); err != nil || !q.Probe {
+func (d *Dispatcher) acceptHandover(ctx context.Context, q owner.Handover) error {
+	if err := d.owner.AcceptHandover(q); err != nil || !q.Probe {
 		return err
 	}
-	if err := m.Router.Owner().ProbeTarget(ctx, q.To); err != nil || !q.ProbesStore {
+	if err := d.owner.ProbeTarget(ctx, q.To); err != nil || !q.ProbesStore {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
-	return m.Router.Owner().ProbeStore(ctx, q.To)
+	return d.owner.ProbeStore(ctx, q.To)
 }
 
-func (m *Dispatcher) awaitLocalArrival(ctx context.Context, q owner.MoveRequest) error {
-	if err := m.Cluster.Table().WaitIndex(ctx, q.Epoch.Index()); err != nil {
+func (d *Dispatcher) awaitLocalArrival(ctx context.Context, q owner.MoveRequest) error {
+	if err := d.cluster.Table().WaitIndex(ctx, q.Epoch.Index()); err != nil {
 		return err
 	}
-	return m.Router.Owner().AwaitArrival(ctx, q)
+	return d.owner.AwaitArrival(ctx, q)
+}
+
+// settleLocal waits for as long as its caller does, because a slow load is no failure.
+func (d *Dispatcher) settleLocal(ctx context.Context, q settleRequest) error {
+	start := time.Now()
+	d.stays.begin(q.Move.Key, q.Stay)
+	err := d.awaitLocalArrival(ctx, q.Move)
+	for errors.Is(err, owner.ErrArrivalTimeout) {
+		err = d.awaitLocalArrival(ctx, q.Move)
+	}
+	if err == nil {
+		d.stays.begin(q.Move.Key, q.Stay.afterLoad(time.Since(start)))
+	}
+	return err
 }

@@ -21,7 +21,7 @@ const (
 // A stay keeps an evacuated room from returning. A backend that was only overloaded looks healthy as soon as its rooms have left.
 type stay struct {
 	Left   []wire.BackendID // the backends to which no evacuation takes the room
-	Length time.Duration
+	Length time.Duration    // from minStay to maxStay
 }
 
 // afterLoad returns the stay of a room whose load has taken the given time.
@@ -32,13 +32,13 @@ func (s stay) afterLoad(took time.Duration) stay {
 
 // stays has the stays of the rooms that were evacuated to this node's backends. It is safe for concurrent use.
 type stays struct {
-	mu    sync.Mutex
-	rooms map[room.Key]begunStay
+	mu    sync.Mutex             // guards rooms
+	rooms map[room.Key]begunStay // each room's last, until maxStay after its end; nil until the first
 }
 
 type begunStay struct {
 	stay
-	end time.Time
+	end time.Time // Length after its begin; zero for a room without a stay
 }
 
 func (s *stays) begin(key room.Key, next stay) {

@@ -7,29 +7,29 @@ import (
 )
 
 // awayRooms knows which rooms of one node's backends run outside their named home. It follows the table's changes, and searches the
-// whole table only when a backend has brought rooms to the node.
+// whole table only when a backend has brought rooms to the node. One goroutine at a time may use it.
 type awayRooms struct {
-	table *placement.Table
-	index uint64 // of the last entry whose changes are known
-	keys  map[room.Key]bool
+	table *placement.Table  // constant
+	index uint64            // of the last entry whose changes are known; 0 before the first update
+	keys  map[room.Key]bool // all rooms that were away at index, and perhaps some that have left; nil until the first
 }
 
 // update returns the rooms that are away, by their backend.
-func (a *awayRooms) update(node wire.LeaseID) map[wire.BackendID][]exile {
+func (a *awayRooms) update(node wire.LeaseID) map[wire.BackendID][]awayRoom {
 	a.followChanges(node)
 	if len(a.keys) == 0 {
 		return nil
 	}
-	exiles := map[wire.BackendID][]exile{}
+	away := map[wire.BackendID][]awayRoom{}
 	for key := range a.keys {
 		row, _ := a.table.Lookup(key.App, key.ID)
 		if home := a.distantHome(key, row, node); home != "" {
-			exiles[row.Backend] = append(exiles[row.Backend], exile{Key: key, epoch: row.Epoch, home: home})
+			away[row.Backend] = append(away[row.Backend], awayRoom{Key: key, epoch: row.Epoch, home: home})
 		} else {
 			delete(a.keys, key)
 		}
 	}
-	return exiles
+	return away
 }
 
 func (a *awayRooms) followChanges(node wire.LeaseID) {

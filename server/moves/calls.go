@@ -1,0 +1,74 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// Timeout exceeds the sum of the owner node's timeouts, without its wait for requests.
+	Timeout         = 45 * time.Second
+	handoverTimeout = 3 * time.Second
+)
+
+// unfitTarget lists the failures after which a move to another backend may succeed.
+var unfitTarget = map[rpc.Code]error{"other-store": owner.ErrOtherStore, "target-silent": owner.ErrTargetSilent}
+
+var (
+	methodMove     = rpc.Method[owner.MoveRequest, struct{}]{Name: "move", Bulk: true, ExtraTime: tunnel.MaxFinishTime, Failures: unfitTarget}
+	methodHandover = rpc.Method[owner.Handover, struct{}]{Name: "handover", Bulk: true, Failures: unfitTarget}
+	methodArrival  = rpc.Method[owner.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
+	methodSettle   = rpc.Method[settleRequest, struct{}]{Name: "settle", Bulk: true, Failures: unfitTarget}
+)
+
+// settleRequest tells the owner node of a target about a room that an evacuation has moved there.
+type settleRequest struct {
+	Move owner.MoveRequest // has assigned the room to the target
+	Stay stay              // begins with this request
+}
+
+// ownerCalls asks the owner node of a backend for a step of a move. That may be this node. [Dispatcher.Handlers] answers.
+type ownerCalls struct{ cluster *cluster.Node }
+
+// Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],
+// another target may succeed.
+func (c ownerCalls) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout+methodMove.ExtraTime)
+	defer cancel()
+	return peers.CallOwner(ctx, c.cluster.Nodes(), from, methodMove, q)
+}
+
+// HandOver implements owner.Targets.
+func (c ownerCalls) HandOver(ctx context.Context, q owner.Handover) error {
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	defer cancel()
+	return peers.CallOwner(ctx, c.cluster.Nodes(), q.To, methodHandover, q)
+}
+
+// AwaitArrival waits until the target of a finished Move has loaded the room.
+func (c ownerCalls) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
+	err := peers.CallOwner(ctx, c.cluster.Nodes(), q.To, methodArrival, q)
+	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell
+		return nil
+	}
+	return err
+}
+
+// settle begins the stay of an evacuated room, and waits until its target has loaded it.
+func (c ownerCalls) settle(ctx context.Context, q settleRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	err := peers.CallOwner(ctx, c.cluster.Nodes(), q.Move.To, methodSettle, q)
+	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.4.0 keeps no stays
+		return c.AwaitArrival(ctx, q.Move)
+	}
+	return err
+}

@@ -1,0 +1,150 @@
+package moves
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// evacuator runs an evacuation for each backend of this node that has failed.
+type evacuator struct {
+	localNode
+	log *slog.Logger // never nil
+
+	running ratelimit.Quota[wire.BackendID] // the backends that have an evacuation, each at most once
+	workers sync.WaitGroup                  // one for each of those
+}
+
+// run returns when ctx and all evacuations have ended.
+func (e *evacuator) run(ctx context.Context) {
+	defer e.workers.Wait()
+	for tick := time.Tick(evacuateInterval); chans.Wait(ctx, tick); {
+		e.stays.sweep()
+		for _, id := range e.cluster.Table().BackendsAt(e.cluster.LeaseID()) {
+			e.startIfFailed(ctx, id)
+		}
+	}
+}
+
+func (e *evacuator) startIfFailed(ctx context.Context, id wire.BackendID) {
+	t := e.owner.Tunnel(id)
+	if t == nil || e.targets.load(id) != wire.LoadFailed {
+		return
+	}
+	isFirst := e.running.Acquire(id, 1)
+	if !isFirst {
+		return
+	}
+	e.workers.Go(func() {
+		defer e.running.Release(id)
+		e.evacuate(ctx, t)
+	})
+}
+
+func (e *evacuator) evacuate(ctx context.Context, t *owner.Tunnel) {
+	from, _ := e.cluster.Table().Backend(t.Backend)
+	firstWindow := 1
+	if t.Conn.Features()&wire.FeatureProxy != 0 { // an agent loads a room without its server, so a step would prove nothing
+		firstWindow = maxWindow
+	}
+	log := e.log.With("app", from.App.String(), "backend", uint64(from.ID), "name", from.BackendName)
+	newEvacuation(failedBackend{localNode: e.localNode, app: from.App, id: from.ID, hasStore: t.HasStore()}, firstWindow, log).run(ctx)
+}
+
+// failedBackend implements source for a backend of this node. Its fields are constant.
+type failedBackend struct {
+	localNode
+	app      wire.AppID     // of the backend
+	id       wire.BackendID // never 0
+	hasStore bool           // as its tunnel said when the evacuation began; without one, a move discards the room's state
+}
+
+// load is 0 for a backend that has left this node, which ends its evacuation.
+func (b failedBackend) load() uint32 {
+	if b.owner.Tunnel(b.id) == nil {
+		return 0
+	}
+	return b.targets.load(b.id)
+}
+
+func (b failedBackend) key(id wire.RoomID) room.Key { return room.Key{App: b.app, ID: id} }
+
+func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
+	if entry, _ := b.cluster.Table().Backend(b.id); entry.Rows == 0 {
+		return nil, nil
+	}
+	hasTarget := slices.ContainsFunc(b.cluster.Loads.Candidates(b.app), func(c placement.Candidate) bool {
+		return !c.Draining && c.ReportedLoad < wire.LoadDegraded
+	})
+	if !hasTarget || b.cluster.Table().Level() < placement.TransferLevel {
+		return nil, errNoTarget
+	}
+	rooms := b.usedThenEmpty()
+	if len(rooms) == 0 {
+		return nil, nil
+	}
+	if err := b.cluster.Barrier(ctx); err != nil { // without a leader, a move would pause the room and then fail
+		return nil, err
+	}
+	return rooms, nil
+}
+
+// usedThenEmpty returns the rooms that have clients, and then the others if they are stored.
+func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
+	isUsed := map[wire.RoomID]bool{}
+	for _, r := range b.owner.Rooms(b.id) {
+		isUsed[r.ID] = true
+		rooms = append(rooms, r.ID)
+	}
+	if !b.hasStore {
+		return rooms
+	}
+	for r := range b.cluster.Table().All() {
+		if r.Backend == b.id && !r.Tentative && !isUsed[r.Room] { // an unused tentative row expires
+			rooms = append(rooms, r.Room)
+		}
+	}
+	return rooms
+}
+
+func (b failedBackend) target(id wire.RoomID, except []wire.BackendID) wire.BackendID {
+	return b.targets.HealthyTarget(b.key(id), slices.Concat(except, b.stays.barred(b.key(id))))
+}
+
+func (b failedBackend) move(ctx context.Context, id wire.RoomID, to wire.BackendID) (awaitLoad func() error, err error) {
+	row, _ := b.cluster.Table().Lookup(b.app, id)
+	if row.Backend != b.id || row.Pending {
+		return nil, errRoomGone
+	}
+	moveCtx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if row.Tentative { // only a firm row can be transferred
+		if err := b.cluster.Confirm(moveCtx, b.app, id, row.Epoch); err != nil {
+			return nil, err
+		}
+	}
+	q := owner.MoveRequest{Key: b.key(id), Epoch: row.Epoch, To: to, Cause: "failed", Force: true, DiscardState: !b.hasStore}
+	if err := b.owner.Move(moveCtx, q, b.handOver); err != nil {
+		return nil, err
+	}
+	return func() error { return b.calls.settle(ctx, settleRequest{Move: q, Stay: b.stays.next(q.Key, b.id)}) }, nil
+}
+
+// handOver marks the errors after which the room can try another target.
+func (b failedBackend) handOver(ctx context.Context, q owner.Handover) error {
+	err := b.calls.HandOver(ctx, q)
+	if err != nil && q.Probe {
+		return fmt.Errorf("%w: %w", errUnfitTarget, err)
+	}
+	return err
+}

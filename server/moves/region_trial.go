@@ -1,0 +1,105 @@
+package moves
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// A backend gets rooms back once it has been healthy for firstTrial. Each setback doubles that time for its region.
+	firstTrial = 5 * time.Second
+	maxTrial   = 5 * time.Minute
+	// A backend that fails within provenAfter of getting a room back is a setback.
+	provenAfter = time.Minute
+	// firstReturns is how many rooms go to a region before it has loaded one.
+	firstReturns = 8
+)
+
+// appRegion is a region as the home of one app's rooms.
+type appRegion struct {
+	app    wire.AppID
+	region string
+}
+
+// backendTunnel names one tunnel of a backend, so a backend that reconnects begins its trial anew.
+type backendTunnel struct {
+	id  wire.BackendID
+	gen wire.Gen
+}
+
+// regionTrial decides how far a homecoming trusts one app's backends in one region. The homecoming's lock guards it.
+type regionTrial struct {
+	log      *slog.Logger // names the app and the region
+	neededAt time.Time    // when a room of this home was last away
+
+	length       time.Duration                // how long a backend must be healthy, from firstTrial to maxTrial; it never falls
+	healthySince map[backendTunnel]time.Time  // the backends of the last observe; empty after a setback
+	steady       []wire.BackendID             // those of them that have passed their trial
+	lastArrival  map[wire.BackendID]time.Time // when each backend last loaded a room, until provenAfter later
+
+	window int // how many rooms may be on their way, from 1 to maxReturns
+	moving int // how many are; it may exceed a window that has shrunk
+}
+
+func newRegionTrial(log *slog.Logger) *regionTrial {
+	return &regionTrial{log: log, length: firstTrial, window: firstReturns, lastArrival: map[wire.BackendID]time.Time{}}
+}
+
+func (r *regionTrial) takesRoom() bool { return len(r.steady) > 0 && r.moving < r.window }
+
+func (r *regionTrial) isForgotten() bool {
+	return r.moving == 0 && time.Since(r.neededAt) > provenAfter
+}
+
+// observe takes the backends that are healthy now.
+func (r *regionTrial) observe(healthy []backendTunnel) {
+	maps.DeleteFunc(r.lastArrival, func(_ wire.BackendID, at time.Time) bool { return time.Since(at) > provenAfter })
+	for id := range r.lastArrival {
+		if !slices.ContainsFunc(healthy, func(a backendTunnel) bool { return a.id == id }) {
+			r.setBack("a backend has ended or failed soon after rooms returned to it")
+		}
+	}
+	before := r.healthySince
+	r.healthySince = map[backendTunnel]time.Time{}
+	r.steady = nil
+	for _, a := range healthy {
+		since, wasHealthy := before[a]
+		if !wasHealthy {
+			since = time.Now()
+		}
+		r.healthySince[a] = since
+		if time.Since(since) >= r.length {
+			r.steady = append(r.steady, a.id)
+		}
+	}
+}
+
+// noteArrival blames the region only if no room that it has loaded makes up for a failure, which may be the room's own.
+func (r *regionTrial) noteArrival(to wire.BackendID, loadErr error) {
+	if loadErr == nil {
+		r.lastArrival[to] = time.Now()
+		r.window = min(r.window+quickGain, maxReturns)
+		return
+	}
+	if len(r.steady) == 0 { // the room was on its way before the last setback
+		return
+	}
+	r.window--
+	if r.window == 0 {
+		r.setBack("the backends fail to load the rooms")
+	}
+}
+
+// setBack begins a longer trial for all backends.
+func (r *regionTrial) setBack(reason string) {
+	r.length = min(2*r.length, maxTrial)
+	r.window = firstReturns
+	r.healthySince = nil
+	r.steady = nil
+	clear(r.lastArrival)
+	r.log.Warn("rooms wait longer before they return to their home", "wait", r.length, "reason", reason)
+}

@@ -1,0 +1,110 @@
+package moves
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// targets chooses the backend to which a room moves. It only reads the table and the loads, and never blocks.
+type targets struct{ cluster *cluster.Node }
+
+// ChooseTarget chooses the next backend for the room with the given row. It prefers the room's home, and then the region nearest to it.
+func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
+	home := t.cluster.Table().Home(from.App, id)
+	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: t.cluster.Loads.Distances(), Taint: row.Taint}
+	in.Needs.AppStore = from.Store // only a preference, because --discard-state allows any store
+	if row.VersionRequired {
+		in.Version = row.Version
+	}
+	others := slices.DeleteFunc(t.cluster.Loads.Candidates(from.App), func(c placement.Candidate) bool {
+		return c.ID == from.ID || slices.Contains(except, c.ID)
+	})
+	to, found := t.cluster.Table().Backend(others.Choose(in))
+	switch {
+	case found:
+		return to, nil
+	case in.Version != "":
+		return to, fmt.Errorf("no other backend with the required version %q can take rooms; start such a backend", in.Version)
+	default:
+		return to, errors.New("no other backend of the app can take rooms; start another backend")
+	}
+}
+
+// HealthyTarget implements owner.Targets. It prefers the version that the room has, because its clients may be about to require it.
+func (t targets) HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
+	table := t.cluster.Table()
+	row, _ := table.Lookup(key.App, key.ID)
+	from, _ := table.Backend(row.Backend)
+	unfit := slices.Clone(except)
+	var otherVersion []wire.BackendID
+	for _, b := range table.Backends(key.App) {
+		if !b.Native || t.load(b.ID) >= wire.LoadDegraded {
+			unfit = append(unfit, b.ID)
+		} else if b.Version != from.Version {
+			otherVersion = append(otherVersion, b.ID)
+		}
+	}
+	to, err := t.ChooseTarget(from, key.ID, row, slices.Concat(unfit, otherVersion)...)
+	if err != nil {
+		to, _ = t.ChooseTarget(from, key.ID, row, unfit...)
+	}
+	return to.ID
+}
+
+// HomeTargets returns the backends in a room's home that may take it from its backend, or the reason why there is none.
+func (t targets) HomeTargets(r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
+	return t.homeTargetsAmong(t.cluster.Loads.Candidates(r.App), r, home)
+}
+
+// homeTargetsAmong is like HomeTargets for the given candidates, which it overwrites.
+func (t targets) homeTargetsAmong(all cluster.Candidates, r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
+	table := t.cluster.Table()
+	from, _ := table.Backend(r.Backend)
+	isNative := func(c placement.Candidate) bool {
+		backend, _ := table.Backend(c.ID)
+		return backend.Native
+	}
+	conditions := []struct {
+		obstacle admin.Obstacle
+		isMet    func(placement.Candidate) bool
+	}{
+		{admin.ObstacleNoBackend, func(c placement.Candidate) bool { return c.Region == home }},
+		{admin.ObstacleLegacy, isNative},
+		{admin.ObstacleVersion, func(c placement.Candidate) bool { return !r.VersionRequired || c.Version == r.Version }},
+		{admin.ObstacleStore, func(c placement.Candidate) bool { return from.Store == 0 || c.Store == from.Store }},
+		{admin.ObstacleDraining, func(c placement.Candidate) bool { return !c.Draining }},
+		{admin.ObstacleUnhealthy, func(c placement.Candidate) bool { return c.ReportedLoad < wire.LoadDegraded }},
+		{admin.ObstacleFull, func(c placement.Candidate) bool { return c.HasCapacity() }},
+	}
+	for _, condition := range conditions {
+		all = slices.DeleteFunc(all, func(c placement.Candidate) bool { return !condition.isMet(c) })
+		if len(all) == 0 {
+			return nil, condition.obstacle
+		}
+	}
+	return all, ""
+}
+
+// followTarget returns a native backend in the users' region, with the room's version and spare capacity, or 0.
+func (t targets) followTarget(q owner.FollowRequest) wire.BackendID {
+	table := t.cluster.Table()
+	row, _ := table.Lookup(q.App, q.ID)
+	return slices.DeleteFunc(t.cluster.Loads.Candidates(q.App), func(c placement.Candidate) bool {
+		backend, _ := table.Backend(c.ID)
+		return c.Region != q.Region || c.Version != row.Version || !backend.Native || !c.HasCapacity()
+	}).Choose(placement.Inputs{})
+}
+
+// load returns what a backend has last reported, or 0.
+func (t targets) load(id wire.BackendID) uint32 {
+	load, _, _ := t.cluster.Loads.Of(id)
+	return load
+}
