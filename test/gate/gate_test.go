@@ -154,7 +154,7 @@ func parseTestFuncs(t *testing.T, name string) []*ast.FuncDecl {
 	if !strings.HasSuffix(name, "_test.go") {
 		return nil
 	}
-	file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil, parser.SkipObjectResolution)
+	file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
