@@ -9,6 +9,7 @@ import (
 	"time"
 )
 
+// Rule membership.11: Operators can query any node through any other node.
 func TestAdminReadsAreForwarded(t *testing.T) {
 	local, peer := newFakeNode(), newFakeNode()
 	local.status.NodeID, peer.status.NodeID = "n1", "n2"
@@ -80,6 +81,7 @@ func TestSnapshotIsCompleteOrFails(t *testing.T) {
 	}
 }
 
+// Proves rule 21.7.
 func TestStatusNamesTheRelayOfAPair(t *testing.T) {
 	st := ClusterStatus{Nodes: []NodeStatus{
 		{NodeID: "n1", Links: []Link{{Peer: "n2", Connected: true, Via: "n3"}, {Peer: "n4", Connected: true, Via: "n3"}}},
@@ -92,6 +94,7 @@ func TestStatusNamesTheRelayOfAPair(t *testing.T) {
 	}
 }
 
+// Proves rule 21.7.
 func TestStatusNamesPairsThatCannotReachEachOther(t *testing.T) {
 	since := time.Unix(1_800_000_000, 0).UTC()
 	st := ClusterStatus{Nodes: []NodeStatus{

@@ -12,6 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 17.6: A client cannot make a server count as down with a path that the server ignores or answers with 503.
+//
 // A client at /room/ chooses the path, and many servers never answer an upgrade at a path that they do not know.
 func TestOneClientsPathDoesNotMakeTheServerCountAsDown(t *testing.T) {
 	for _, test := range []struct {

@@ -47,6 +47,7 @@ func TestBlockedServerKeepsItsRoomsForAMinute(t *testing.T) {
 	}
 }
 
+// Proves rule 38.6.
 func TestBlockedServerKeepsItsRoomsUntilItsRequestTimesOut(t *testing.T) {
 	for _, timeout := range []time.Duration{10 * time.Second, 5 * time.Minute} {
 		withSilentServer(t, func(_ *testing.T, h *hangFixture) {
@@ -69,6 +70,8 @@ func TestHangWaitEndsARequestThatStillWaits(t *testing.T) {
 }
 
 // The queue of a blocked server's port fills up, and an upgrade gets no response either.
+//
+// Proves rule 38.6.
 func TestTimeoutsDoNotTakeTheRoomsOfABlockedServer(t *testing.T) {
 	for _, err := range []error{context.DeadlineExceeded, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}} {
 		withHealth(t, func(_ *testing.T, h *healthFixture) {

@@ -59,6 +59,7 @@ func (h *hangFixture) expectAfter(d time.Duration, want ...sdk.Health) {
 	h.reports = h.reports[len(h.reports)-1:]
 }
 
+// Rule 38.2: An agent reports a server that hangs, but not a slow endpoint.
 func TestHungServerGivesWayAndReturns(t *testing.T) {
 	for name, use := range map[string]func(*hangFixture){
 		"a request waits":       func(h *hangFixture) { h.beginWait() },
@@ -78,6 +79,7 @@ func TestHungServerGivesWayAndReturns(t *testing.T) {
 	}
 }
 
+// Proves rule 38.2.
 func TestLongPollIsNoHang(t *testing.T) {
 	withHangWatch(t, func(t *testing.T, h *hangFixture) {
 		if h.expectAfter(time.Minute); h.probes.Load() > 0 {

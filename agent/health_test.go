@@ -54,6 +54,8 @@ func (h *healthFixture) expectAfter(d time.Duration, want ...sdk.Health) {
 	h.reports = nil
 }
 
+// Rule 17.4: An agent whose server is down gives its rooms to an agent that can serve them. A client with queued messages is
+// closed with 1012. The only agent keeps its rooms.
 func TestServerKeepsItsRoomsThroughAQuickRestart(t *testing.T) {
 	withHealth(t, func(t *testing.T, h *healthFixture) {
 		h.dialed(nil)
@@ -73,6 +75,7 @@ func TestServerKeepsItsRoomsThroughAQuickRestart(t *testing.T) {
 	})
 }
 
+// Proves rule 17.5.
 func TestSocketsDoNotKeepTheRoomsOfAServerThatHasStoppedListening(t *testing.T) {
 	withHealth(t, func(t *testing.T, h *healthFixture) {
 		for range 3 {
@@ -87,6 +90,7 @@ func TestSocketsDoNotKeepTheRoomsOfAServerThatHasStoppedListening(t *testing.T) 
 	})
 }
 
+// Rule 17.5: A server that stops listening keeps its rooms for its requests, but not for its endless streams.
 func TestRequestsKeepTheRoomsOfAServerThatHasStoppedListening(t *testing.T) {
 	for name, ends := range map[string]bool{"until they end": true, "for the stop time": false} {
 		t.Run(name, func(t *testing.T) {

@@ -15,6 +15,7 @@ func newTestPaths(t testing.TB, serverURL, prefix string) *pathMap {
 	return &pathMap{server: server, pinned: pinnedParameters(template), scheme: "https", host: "edge.example.com", prefix: prefix}
 }
 
+// Rule 17.8: A client cannot replace the room in the agent's URL, and a room that the server has only rejected is released.
 func TestTargetIsAppendedToTheAgentsURL(t *testing.T) {
 	for _, test := range []struct{ server, target, want string }{
 		{"", "", "/"},
@@ -65,6 +66,7 @@ func TestRedirectsLeadThroughTheNode(t *testing.T) {
 	}
 }
 
+// Proves rule 17.8.
 func FuzzTargetKeepsItsRoom(f *testing.F) {
 	f.Add("/a%2Fb?doc=other")
 	m := newTestPaths(f, "ws://localhost:3000/{room}?doc={room}", "/room/a")

@@ -16,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule processes.2.
 func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 	for name, test := range map[string]struct {
 		caller func(i int) starter
@@ -43,6 +44,7 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 	}
 }
 
+// Proves rule processes.2.
 func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 	for _, caller := range []func(i int) starter{
 		func(int) starter { return creatorOf("ann") },
@@ -131,6 +133,7 @@ func TestFailuresExpire(t *testing.T) {
 	})
 }
 
+// Proves rule processes.6.
 func TestProcessInheritsNoSecrets(t *testing.T) {
 	kept := []string{"PATH=/bin", "DATABASE_URL=postgres://game:pw@db", "HTTP_PROXY=http://proxy:3128", "NO_PROXY=db"}
 	dropped := []string{

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule processes.1: A room has one process, which only its own clients see.
 func TestFiftyJoinsOfOneRoomStartOneProcess(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 5})
@@ -42,6 +43,7 @@ func TestFiftyJoinsOfOneRoomStartOneProcess(t *testing.T) {
 	}
 }
 
+// Rule processes.2: An agent never exceeds `--max-rooms`, and no single user or address fills it.
 func TestFiftyRoomsNeverExceedMaxRooms(t *testing.T) {
 	app := newProcessApp(t)
 	agents := []testAgent{app.startAgent(ProcessConfig{MaxRooms: 2}), app.startAgent(ProcessConfig{MaxRooms: 3})}
@@ -88,6 +90,7 @@ func TestRetriesDoNotTieARoomToAFullAgent(t *testing.T) {
 	}
 }
 
+// Rule processes.6: No room's name enters an argument, and no secret of the agent enters the environment.
 func TestRoomNamesNeverEnterAnArgument(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 5, MaxRoomsPerUser: 5})
@@ -104,6 +107,7 @@ func TestRoomNamesNeverEnterAnArgument(t *testing.T) {
 	}
 }
 
+// Proves rule processes.1.
 func TestCreateStartsAProcessWithItsData(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 3, MaxRoomsPerUser: 1})
@@ -137,6 +141,7 @@ func TestCreatesLeavePlacesForOtherClientsAndKeepTheirData(t *testing.T) {
 	}
 }
 
+// Proves rule processes.2.
 func TestIdleProcessStopsAndFreesItsPlace(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 1, Idle: 50 * time.Millisecond})
@@ -148,6 +153,7 @@ func TestIdleProcessStopsAndFreesItsPlace(t *testing.T) {
 	app.join("second", "ann")
 }
 
+// Rule processes.3: A process that exits, crashes or hangs disturbs no other room, and a node's crash restarts none.
 func TestExitWithZeroEndsTheMatch(t *testing.T) {
 	app := newProcessApp(t)
 	app.startAgent(ProcessConfig{MaxRooms: 1})
@@ -161,6 +167,7 @@ func TestExitWithZeroEndsTheMatch(t *testing.T) {
 	}
 }
 
+// Proves rule processes.3.
 func TestCrashesRestartAndThenBanOnlyTheirRoom(t *testing.T) {
 	app := newProcessApp(t)
 	app.startAgent(ProcessConfig{MaxRooms: 2})
@@ -183,6 +190,7 @@ func TestKeptClientReachesTheRestartedProcess(t *testing.T) {
 	}
 }
 
+// Proves rule processes.3.
 func TestHungProcessIsReplaced(t *testing.T) {
 	app := newProcessApp(t)
 	app.startAgent(ProcessConfig{MaxRooms: 1}, func(cfg *Config) { cfg.HangWait = time.Millisecond })
@@ -205,6 +213,7 @@ func TestRequestToAHungProcessNamesTheCause(t *testing.T) {
 	}
 }
 
+// Rule processes.4: A failed start is reported with its output.
 func TestFailedStartsAreReportedWithTheirOutput(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 1})
@@ -213,6 +222,7 @@ func TestFailedStartsAreReportedWithTheirOutput(t *testing.T) {
 	agent.awaitLog(`failed to start" room=broken err="exit status 2" output="hello from the process\nunknown option"`)
 }
 
+// Proves rule processes.4.
 func TestProcessThatNeverListensIsKilled(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 1, StartTimeout: 100 * time.Millisecond})
@@ -222,6 +232,7 @@ func TestProcessThatNeverListensIsKilled(t *testing.T) {
 	agent.awaitLog(`room=deaf err="nothing listened on port`)
 }
 
+// Rule processes.5: A stopping agent lets its matches finish, and one without a lease stops them.
 func TestStoppingAgentFinishesItsMatchesAndStartsNone(t *testing.T) {
 	app := newProcessApp(t)
 	old := app.startAgent(ProcessConfig{MaxRooms: 100, FinishWithin: time.Hour})
@@ -251,6 +262,7 @@ func TestStoppingAgentFinishesItsMatchesAndStartsNone(t *testing.T) {
 	<-old.ended
 }
 
+// Proves rule processes.5.
 func TestMatchesEndAfterFinishWithin(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 1, FinishWithin: 50 * time.Millisecond})
@@ -261,6 +273,7 @@ func TestMatchesEndAfterFinishWithin(t *testing.T) {
 	}
 }
 
+// Proves rule processes.5.
 func TestProcessesStopWithoutALease(t *testing.T) {
 	app := newProcessApp(t)
 	var cut func()

@@ -9,6 +9,7 @@ import (
 	"time"
 )
 
+// Rule 17.2: A stopping agent waits for its server's replies, or closes the session with 1012.
 func TestFlushWaitsForRepliesOrClosesTheSession(t *testing.T) {
 	const step = 500 * time.Millisecond
 	// A script has a character for each step: > is a message to the server, < one from it, and | begins the flush.

@@ -28,6 +28,7 @@ func TestRejectedClientNeitherShortensNorExtendsARoomsLife(t *testing.T) {
 	})
 }
 
+// Proves rule 17.8.
 func TestStrangersKeepARoomOnlyIfTheServerAcceptsThem(t *testing.T) {
 	session := func(flags wire.RequestFlags, age time.Duration, kicked bool) time.Duration {
 		return (&relay{upgrade: upgrade{flags: flags}, connectedAt: time.Now().Add(-age)}).roomTTL(kicked)

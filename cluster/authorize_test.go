@@ -16,6 +16,8 @@ import (
 )
 
 // A follower must accept a rebuilt leader even though its stale table still has the leader's old key.
+//
+// Proves rule membership.3.
 func TestNodeThatMissedAReplacementFollowsTheNewMachine(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 4)

@@ -75,6 +75,7 @@ func expectWaiting(t *testing.T, c *clustertest.Cluster, n *clustertest.Node, wh
 	}
 }
 
+// Proves rules membership.2 and membership.3.
 func TestFirstNodesFormOneCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := startBootstrapCluster(t, 3)
@@ -89,6 +90,10 @@ func TestFirstNodesFormOneCluster(t *testing.T) {
 	})
 }
 
+// Rule membership.2: Initial nodes with the same flags form exactly one cluster. While a node that may have the cluster's data
+// is missing, they wait and log the reason. Two clusters with the same name and secret reject each other, and their nodes keep
+// running.
+//
 // Bootstrapping waits for every node, because an unreachable node may already have the cluster's data.
 func TestFirstNodesWaitForEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -106,6 +111,8 @@ func TestFirstNodesWaitForEachOther(t *testing.T) {
 }
 
 // Nodes outside the bootstrap list must not form the cluster, even if their names sort first.
+//
+// Proves rule membership.2.
 func TestLaterNodesStartedWithTheFirstOnesJoinThem(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := newBootstrapCluster(t, 3)
@@ -119,6 +126,10 @@ func TestLaterNodesStartedWithTheFirstOnesJoinThem(t *testing.T) {
 	})
 }
 
+// Rule membership.3: A rebuilt node joins under its old name with the same command. No other node can use a live node's name. A
+// node started from a copy of a live node's data directory stops without voting. A node with an old backup does not overwrite
+// its peers' data.
+//
 // A node that loses its disk while all others are down must not form a new cluster.
 func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -135,6 +146,8 @@ func TestRebuiltNodeWaitsForItsCluster(t *testing.T) {
 
 // A node that is rebuilt without --join forms its own cluster. The old members still reach the node at its address, and must
 // not switch to the new cluster.
+//
+// Proves rule membership.2.
 func TestMembersOutliveASecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := startBootstrapCluster(t, 3)
@@ -160,6 +173,8 @@ func TestMembersOutliveASecondCluster(t *testing.T) {
 
 // The founder loses its disk after the other nodes have seen its cluster, but before they have joined. The founder must then
 // form the cluster again.
+//
+// Proves rule membership.2.
 func TestFirstNodeThatLosesItsDiskFormsTheClusterAgain(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := newBootstrapCluster(t, 3)

@@ -36,7 +36,11 @@ func create(t testing.TB, n *clustertest.Node) placement.Placed {
 	return p
 }
 
+// Rule 5.3: A create returns when the receiving node can reach the room. All live nodes can reach it soon afterwards.
+//
 // Every node creates rooms and sees the rooms of the other nodes.
+//
+// Proves rules 24.2 and membership.1.
 func TestThreeNodesFormAndJoin(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -13,11 +13,15 @@ import (
 
 // An outdated copy of a voter must not vote. If the original and a second voter crashed, the copy could form a majority with
 // the third voter and lose committed entries.
+//
+// Proves rule membership.3.
 func TestCopyOfANodeDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n2", "n1") })
 }
 
 // The leader must reject a caller that has the leader's own node ID.
+//
+// Proves rule membership.3.
 func TestCopyOfTheLeaderDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n1", "n2") })
 }
@@ -71,6 +75,8 @@ func copyData(t *testing.T, n *clustertest.Node) string {
 }
 
 // A copy of the only voter must stop, because it could elect itself and form a second cluster.
+//
+// Proves rule membership.3.
 func TestCopyOfTheOnlyNodeFormsNoSecondCluster(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

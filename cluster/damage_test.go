@@ -109,6 +109,9 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	})
 }
 
+// Rule 24.6: A snapshot always contains a member's table, never the stale or empty table of a starting node. It can be restored
+// over a damaged or missing table.
+//
 // A node that has not rejoined must reject snapshot requests, because its stale table could replace a good backup. It must
 // also reject requests to list or change secrets.
 func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
@@ -132,6 +135,7 @@ func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 	})
 }
 
+// Proves rule 24.6.
 func TestSnapshotReplacesADamagedTable(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

@@ -88,6 +88,7 @@ func TestNodeWithAStuckTableDropsOutWhileItIsRenewed(t *testing.T) {
 	})
 }
 
+// Rule 23.6: An election sends no client or backend away.
 func TestElectionIsNoDropout(t *testing.T) {
 	for name, fault := range map[string]func(*clustertest.Node){"kill": (*clustertest.Node).Kill, "crash": (*clustertest.Node).Crash} {
 		t.Run(name, func(t *testing.T) {

@@ -94,6 +94,9 @@ func (l *loadGenerator) waitForCreates(c *clustertest.Cluster, by int) {
 	c.WaitUntil("creates go on", func() bool { return l.count() >= want })
 }
 
+// Rule 24.1: No acknowledged change is lost, and no change is applied twice, even if the leader dies, all nodes die at once, or
+// a disk fails.
+//
 // After the leader is killed, the remaining nodes keep every acknowledged room and continue to create rooms.
 func TestLeaderKilledUnderLoad(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -121,6 +124,8 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 }
 
 // The table survives a restart of all nodes, and epochs keep increasing.
+//
+// Proves rule 24.1.
 func TestAllKilledAndRestarted(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -151,6 +156,8 @@ func TestAllKilledAndRestarted(t *testing.T) {
 }
 
 // A partitioned node loses its lease and its backends. After the partition heals, the node rejoins with a new lease.
+//
+// Proves rule 22.1.
 func TestSilentNodeLosesItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -177,6 +184,8 @@ func TestSilentNodeLosesItsLease(t *testing.T) {
 }
 
 // A revoked node loses its replica and stops with ErrRevoked.
+//
+// Proves rule membership.7.
 func TestRevokedNodeIsOut(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -196,6 +205,8 @@ func TestRevokedNodeIsOut(t *testing.T) {
 }
 
 // When a node leaves, the cluster shrinks to an odd number of voters. The node needs --join to start again.
+//
+// Proves rule 23.7.
 func TestLeaveShrinksTheVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -227,6 +238,7 @@ func TestLeaveShrinksTheVoters(t *testing.T) {
 	})
 }
 
+// Proves rule 23.7.
 func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -338,6 +350,8 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 }
 
 // A restore must work on a node that has left, because that node may be the only machine available.
+//
+// Proves rule 24.6.
 func TestSnapshotIsRestoredOnANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -367,6 +381,8 @@ func TestSnapshotIsRestoredOnANodeThatHasLeft(t *testing.T) {
 
 // Status lists every node even if two followers cannot reach each other. Both followers still reach the leader, so their
 // leases stay open.
+//
+// Proves rule membership.11.
 func TestStatusOfEveryNodeFromAnyNode(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -389,6 +405,8 @@ func TestStatusOfEveryNodeFromAnyNode(t *testing.T) {
 	})
 }
 
+// Rule 28.11: The secret can be rotated under load without rejecting a connection.
+//
 // Creates continue during a key rotation, and every node ends up with only the new secret.
 func TestKeyIsRotatedUnderLoad(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -440,6 +458,8 @@ func TestKeyIsRotatedUnderLoad(t *testing.T) {
 
 // Two clusters with the same name and key file never merge. A node that tries to join the other cluster stops with an error
 // that explains how to switch clusters.
+//
+// Proves rule membership.2.
 func TestTwoClustersRefuseEachOther(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
@@ -476,6 +496,8 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 }
 
 // A node with a corrupt log rejoins as a new replica and fetches the table from its peers.
+//
+// Proves rule 24.2.
 func TestCorruptLogIsRefetched(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -497,6 +519,9 @@ func TestCorruptLogIsRefetched(t *testing.T) {
 	})
 }
 
+// Rule 24.5: A cluster can recover from a lost quorum. One voter's data or a snapshot can start a new generation. Nodes with
+// older tables adopt it.
+//
 // The surviving voter starts a new generation. The other nodes join that generation when they return.
 func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

@@ -23,6 +23,9 @@ func serverOf(c *clustertest.Cluster, node string) string {
 	return ""
 }
 
+// Rule membership.6: A node that is gone for `--forget-after` is removed, even if the leader changes or the cluster is stopped
+// in between. A dead voter stays while fewer than three voters are live.
+//
 // A change of leader does not reset the ForgetAfter timer.
 func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -58,6 +61,8 @@ func TestNodeThatIsGoneForLongIsRemoved(t *testing.T) {
 
 // After the cluster was stopped for two days, absent nodes still get five sweeps to rejoin. The leader keeps a dead voter
 // while fewer than three voters are live.
+//
+// Proves rule membership.6.
 func TestNodesMayComeBackAfterTheClusterWasStopped(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 4)

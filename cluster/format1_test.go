@@ -83,6 +83,7 @@ func migratePartly(t *testing.T, root string, count int) (more bool) {
 	return count < len(steps)
 }
 
+// Rule 29.3: A crash during the migration of format 1 loses nothing, and a cluster can go back afterwards.
 func TestMigrationSurvivesACrashAtEveryStep(t *testing.T) {
 	t.Parallel()
 	for count := range len((&migration{dir: &dataDir{}}).steps()) + 1 {

@@ -90,6 +90,7 @@ func TestANodeCannotMakeItselfAVoter(t *testing.T) {
 	}
 }
 
+// Proves rule membership.2.
 func TestAClusterIsFormedOnce(t *testing.T) {
 	dir, _ := populateDataDir(t)
 	n := startNode(t, Config{DataDir: dir})
@@ -190,6 +191,7 @@ func TestFilesOfTheClusterArePrivate(t *testing.T) {
 	startNode(t, Config{DataDir: dir}).mustStop()
 }
 
+// Proves rule membership.8.
 func TestKeyFileIsSentForAnInviteOnly(t *testing.T) {
 	n := startNode(t, Config{})
 	invite, _, err := n.Invites.Create(t.Context(), time.Hour)

@@ -16,6 +16,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 23.2: A cluster of 100 nodes in ten regions survives the loss of the leader's region. No other node loses its lease, and
+// no room is lost. The test runs the control plane in one process, with simulated delays.
+//
 // A cluster of 100 nodes in ten regions forms, creates rooms at every node, and survives the loss of the leader's region.
 func TestHundredNodesSurviveTheLossOfARegion(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

@@ -35,6 +35,8 @@ func useInvites(c *clustertest.Cluster, invites map[string]*trust.Invite) {
 	}
 }
 
+// Rule membership.8: An invite admits one node, until it expires. After a restart, that node uses its key file. `revoke` and
+// `key drop` cancel all invites.
 func TestInviteLetsOneNodeJoin(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -64,6 +66,7 @@ func TestInviteLetsOneNodeJoin(t *testing.T) {
 	})
 }
 
+// Proves rule membership.8.
 func TestNodesThatShareAnInviteDoNotBothJoin(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -86,6 +89,7 @@ func TestNodesThatShareAnInviteDoNotBothJoin(t *testing.T) {
 	})
 }
 
+// Proves rule membership.8.
 func TestInviteExpires(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
@@ -105,6 +109,8 @@ func TestInviteExpires(t *testing.T) {
 }
 
 // Revoking a node cancels all invites, because the revoked node may know their secrets.
+//
+// Proves rule membership.8.
 func TestRevokeCancelsInvites(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -117,6 +123,7 @@ func TestRevokeCancelsInvites(t *testing.T) {
 	})
 }
 
+// Proves rule membership.8.
 func TestDroppedSecretCancelsInvites(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

@@ -37,6 +37,8 @@ func TestNodeWithAnotherKeyFileIsRejected(t *testing.T) {
 }
 
 // A node that reuses the name of a live node can join only after the live node has died.
+//
+// Proves rule membership.3.
 func TestNameOfALiveNodeIsNotTaken(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -62,6 +64,8 @@ func TestNameOfALiveNodeIsNotTaken(t *testing.T) {
 }
 
 // A second node with the same name must exit. If it kept retrying, it would take over the name when the first node restarts.
+//
+// Proves rule membership.3.
 func TestSecondNodeOfANameStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -79,6 +83,8 @@ func TestSecondNodeOfANameStops(t *testing.T) {
 }
 
 // A clone of a running node must stop, and the original must stay a member.
+//
+// Proves rule membership.3.
 func TestCopyOfALiveNodeIsRejected(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -104,6 +110,8 @@ func TestCopyOfALiveNodeIsRejected(t *testing.T) {
 }
 
 // After a node leaves, a machine with another key and address can reuse its name immediately.
+//
+// Proves rule membership.3.
 func TestNodeThatHasLeftFreesItsName(t *testing.T) {
 	for name, choose := range map[string]func(*clustertest.Cluster) *clustertest.Node{
 		"a follower": (*clustertest.Cluster).Follower, "the leader": (*clustertest.Cluster).Leader,

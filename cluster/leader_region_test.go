@@ -47,6 +47,8 @@ func voterRegions(c *clustertest.Cluster) string {
 	return strings.Join(regions, " ")
 }
 
+// Rule distance.5: The leadership goes to the preferred region only when a node there has stayed healthy and reaches all
+// others.
 func TestLeaderMovesToThePreferredRegion(t *testing.T) {
 	for _, tc := range []struct{ nodes, region, voters string }{
 		{"us1 eu1 ap1", "ap", "ap eu us"},
@@ -87,6 +89,7 @@ func TestLeaderMovesToThePreferredRegion(t *testing.T) {
 	}
 }
 
+// Proves rule distance.5.
 func TestLeaderAvoidsAnUnfitNodeOfThePreferredRegion(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := startWorld(t, placement.MultiRegion, "us1", "eu1", "ap1")
@@ -115,6 +118,7 @@ func TestLeaderAvoidsAnUnfitNodeOfThePreferredRegion(t *testing.T) {
 	})
 }
 
+// Proves rule distance.5.
 func TestRegionThatKeepsLosingTheLeaderWaitsLonger(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := startWorld(t, placement.MultiRegion, "us1", "eu1", "ap1")

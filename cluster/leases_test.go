@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 1.10.
 func TestTimesOfProfilesAreSafe(t *testing.T) {
 	for _, profile := range []uint8{placement.OneRegion, placement.MultiRegion} {
 		if err := TimesOf(profile).Validate(); err != nil {
@@ -43,6 +44,10 @@ func leases(ids ...wire.LeaseID) (out []placement.Lease) {
 	return out
 }
 
+// Rule 1.10: No node acts after its lease has expired, except for an app that serves without a quorum. The node counts from
+// when it sent a renewal, and the leader from when it received it. A margin covers clock drift. A new leader expires no lease
+// immediately.
+//
 // The leader never ends a lease that its node still holds, despite delays and clock drift.
 func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 	times := TimesOf(placement.OneRegion)
@@ -85,6 +90,8 @@ func TestLateResponseDoesNotShortenALease(t *testing.T) {
 }
 
 // A new leader has no record of earlier renewals, so it must treat every lease as just renewed.
+//
+// Proves rule 1.10.
 func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 	var g LeaseGranter
 	start := time.Unix(0, 0)
@@ -110,6 +117,8 @@ func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 }
 
 // The leader rejects a renewal that arrives while it is committing the end of the lease.
+//
+// Proves rule 1.10.
 func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 	var g LeaseGranter
 	start := time.Unix(0, 0)
@@ -180,6 +189,8 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 }
 
 // A renewal is granted only if the voters confirm the term that has recorded it, and its lease is still open then.
+//
+// Proves rule 1.10.
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	n := startNode(t, Config{NodeID: "a"})
 	opened, err := n.commit(t.Context(), &placement.OpenLease{NodeID: "b"})

@@ -43,6 +43,8 @@ func levelStarter(c *clustertest.Cluster, snapshotBytes int64) func(*clustertest
 	}
 }
 
+// Rule 28.10: The feature level rises only when every node supports it. After that, an older version exits without damaging
+// data.
 func TestLevelIsRaisedWhenEveryNodeKnowsIt(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -77,6 +79,7 @@ func TestLoneNodeRaisesTheLevelAsItStarts(t *testing.T) {
 	})
 }
 
+// Proves rule 28.10.
 func TestOldVersionCannotJoin(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
@@ -94,6 +97,8 @@ func TestOldVersionCannotJoin(t *testing.T) {
 }
 
 // An old version must not modify a log or snapshot that a newer version wrote, either at startup or in Recover.
+//
+// Proves rule 28.10.
 func TestOldVersionLeavesNewerDataAlone(t *testing.T) {
 	for name, snapshotBytes := range map[string]int64{"log": 0, "snapshot": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -121,6 +126,8 @@ func oldVersionLeavesNewerDataAlone(t *testing.T, snapshotBytes int64) {
 }
 
 // The old version can restore a snapshot that the new version saved before raising the level.
+//
+// Proves rule 28.10.
 func TestSnapshotLeadsBackToTheOldVersion(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)

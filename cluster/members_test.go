@@ -51,6 +51,8 @@ func membersAreListedUntilRemoved(t *testing.T) {
 }
 
 // Peers learn within a second that a node is stopping, and within ten seconds that a node has died.
+//
+// Proves rule 22.6.
 func TestPeersNoticeAStoppingNodeAtOnce(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -97,6 +99,8 @@ func nodeRejoinsWithOneLeaseAfterALongOutage(t *testing.T) {
 	}
 }
 
+// Rule membership.5: A member with a full disk stays up when another node joins.
+//
 // A node keeps running if it cannot store the address of a new peer. Disks often fill up on all nodes at once, so exiting
 // could stop the whole cluster.
 func TestNodeKeepsRunningWithAFullDisk(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 28.13: A graceful restart, an upgrade, a drain and `leave` fire no [alarm](docs/operations/alerts.md).
 func TestOnlyUnplannedStopsCountAsFailures(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -51,6 +52,8 @@ func TestOnlyUnplannedStopsCountAsFailures(t *testing.T) {
 	})
 }
 
+// Rule dns.1: A node leaves DNS if most clocks contradict its own. One wrong clock, even the leader's, removes no other node,
+// and the rule never empties the answer to an A query.
 func TestOnlyTheLeaderWithAWrongClockIsMarked(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		var ahead atomic.Int64

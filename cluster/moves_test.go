@@ -55,6 +55,8 @@ func nodesComeBackWithEachOthersAddresses(t *testing.T, moved int) {
 	c.WaitVoters(3)
 }
 
+// Rule membership.1: Joining needs one flag. A restart needs no change of flags, even at a new address.
+//
 // A node that restarts at another address keeps its replica.
 func TestNodeOnAnotherAddress(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -84,6 +86,8 @@ func TestNodeOnAnotherAddress(t *testing.T) {
 
 // Two of five voters are dead when a third voter restarts at another address. The remaining voters must find the moved
 // voter, because an election needs its vote.
+//
+// Proves rule membership.1.
 func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 5)

@@ -12,6 +12,7 @@ func SetStateProfile(n *Node, profile uint8) error {
 	return n.state.update(func(s *nodeState) { s.Cluster.Profile = profile })
 }
 
+// Proves rule 1.11.
 func TestProfileLimitsTheLeaseOfANodeThatIsBehind(t *testing.T) {
 	n := startNode(t, Config{Profile: placement.MultiRegion})
 	renew := func(profile uint8) error {

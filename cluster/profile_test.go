@@ -27,6 +27,8 @@ func checkFenced(t *testing.T, c *clustertest.Cluster, observer, cutOff *cluster
 	}
 }
 
+// Rule 1.11: A shorter profile applies only after every longer lease has expired, also across a change of leader and for a node
+// that is cut off.
 func TestProfileChangeWaitsForLongerLeases(t *testing.T) {
 	for name, changeLeader := range map[string]bool{"one leader": false, "two leaders": true} {
 		t.Run(name, func(t *testing.T) {

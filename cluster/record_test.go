@@ -85,6 +85,8 @@ func TestRecordsBeyondTheLimitsAreRejected(t *testing.T) {
 }
 
 // A waiting node acquires the lock when the holder's lease expires.
+//
+// Proves rule 28.12.
 func TestLockOfADeadNodeEndsWithItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -14,6 +14,8 @@ import (
 
 // A cluster with one voter in each of three regions can create rooms despite delay and packet loss. The new leader's lease
 // must survive an election of normal length.
+//
+// Proves rule 23.5.
 func TestThreeRegions(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)
@@ -73,6 +75,8 @@ func TestThreeRegions(t *testing.T) {
 	})
 }
 
+// Rule 23.11: A distant node keeps up with the leader, even with a 200 ms round trip and 3,000 creates per second.
+//
 // A distant node keeps up while a client near the leader creates rooms continuously.
 func TestFarNodeKeepsUp(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -149,6 +153,9 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 	})
 }
 
+// Rule 23.1: The cluster survives the loss of a region if it has live nodes in three or more regions. Each region has less than
+// half of the voters. The others elect a leader, in about 7 s with `--profile multi-region`.
+//
 // If the leader's region fails, the other regions elect a new leader without an operator.
 func TestLossOfARegion(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

@@ -142,6 +142,7 @@ func closedWithin(conn net.Conn, d time.Duration) bool {
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
+// Proves rule 21.6.
 func TestLinkIsRelayedUntilTheDirectPathWorks(t *testing.T) {
 	runRelayTest(t, 3, func(t *testing.T, c *relayCluster) {
 		c.cut("n2", "n3")
@@ -168,6 +169,8 @@ func TestLinkIsRelayedUntilTheDirectPathWorks(t *testing.T) {
 }
 
 // A slow dial, such as one that waits for DNS, loses against the relay. The link would only return to the same relay.
+//
+// Proves rule 21.6.
 func TestRelayedLinkStaysWhileTheDirectDialIsSlow(t *testing.T) {
 	runRelayTest(t, 3, func(t *testing.T, c *relayCluster) {
 		c.mu.Lock()
@@ -180,6 +183,8 @@ func TestRelayedLinkStaysWhileTheDirectDialIsSlow(t *testing.T) {
 }
 
 // The relay fails at first, for example because it restarts. The direct dial then still waits for its timeout.
+//
+// Proves rule 21.6.
 func TestRelayIsDialedAgainWhileTheDirectDialHangs(t *testing.T) {
 	runRelayTest(t, 3, func(t *testing.T, c *relayCluster) {
 		c.block("n2", "n3", nil)
@@ -197,6 +202,8 @@ func TestRelayIsDialedAgainWhileTheDirectDialHangs(t *testing.T) {
 }
 
 // The relay writes to the target exactly the bytes that it has decrypted.
+//
+// Proves rule 21.5.
 func TestRelaySeesNoPlainText(t *testing.T) {
 	runRelayTest(t, 3, func(t *testing.T, c *relayCluster) {
 		c.cut("n2", "n3")
@@ -210,6 +217,8 @@ func TestRelaySeesNoPlainText(t *testing.T) {
 }
 
 // In the chain n1-n2-n3-n4, only neighbours can connect.
+//
+// Proves rule 21.5.
 func TestLinkNeverUsesTwoRelays(t *testing.T) {
 	runRelayTest(t, 4, func(t *testing.T, c *relayCluster) {
 		for _, pair := range [][2]string{{"n1", "n3"}, {"n1", "n4"}, {"n2", "n4"}} {
@@ -227,6 +236,7 @@ func TestLinkNeverUsesTwoRelays(t *testing.T) {
 	})
 }
 
+// Rule 21.6: A relayed link survives its relay, and returns to the direct path.
 func TestAnotherRelayTakesOver(t *testing.T) {
 	runRelayTest(t, 5, func(t *testing.T, c *relayCluster) {
 		c.cut("n4", "n5")
@@ -256,6 +266,8 @@ func (c *relayCluster) replacePort(node string, cfg nodeport.Config, serve map[n
 }
 
 // A node of release 0.1.0 has no handler for relay connections.
+//
+// Proves rule 21.6.
 func TestNodeThatCannotRelayIsSkipped(t *testing.T) {
 	runRelayTest(t, 4, func(t *testing.T, c *relayCluster) {
 		c.block("n1", "n4", errors.New("refused"))

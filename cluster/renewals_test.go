@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
+// Rule membership.4: The node logs the loss of its lease with the cause, and its return.
 func TestLossAndReturnOfALeaseAreLogged(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -50,6 +51,8 @@ func checkRenewedFor(t *testing.T, d time.Duration, nodes ...*clustertest.Node) 
 	}
 }
 
+// Rule 23.8: A slow or stalled disk delays only changes of the table. Leases are renewed without a disk write, unless the
+// leader runs 0.2.0 or older. An election does need the disks: if the leader fails while all are slow, rooms can pause.
 func TestRenewalsNeedNoDisk(t *testing.T) {
 	slow := func(by time.Duration) func(*clustertest.Disk) {
 		return func(d *clustertest.Disk) { d.SetSyncDelay(by) }
@@ -107,6 +110,8 @@ func TestDeposedLeaderMissesNoRenewal(t *testing.T) {
 }
 
 // The longer stall costs the leadership, and the node renews at its successor.
+//
+// Proves rule 23.8.
 func TestLeaderOutlastsAStallOfItsDisk(t *testing.T) {
 	for _, stall := range []time.Duration{3 * time.Second, 8 * time.Second} {
 		t.Run(stall.String(), func(t *testing.T) {
@@ -126,6 +131,9 @@ func TestLeaderOutlastsAStallOfItsDisk(t *testing.T) {
 	}
 }
 
+// Rule 23.9: A leader with a stalled disk steps down after 4 s, if the other voters can commit without it. A disk that is
+// always slow adds up to 10 s.
+//
 // An election on these disks would outlast the leases.
 func TestLeaderOutlastsAStallAmongSlowDisks(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -156,6 +164,8 @@ func TestLeaderWhoseDiskDegradesIsReplaced(t *testing.T) {
 	})
 }
 
+// Rule 22.5: A node that cannot apply the log gives up its lease after 6 s, for example if its disk is full, unless the
+// leader's table stands still too. Its clients and backends then use other nodes.
 func TestNodeWhoseDiskNeverReturnsWarnsAndThenStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -172,6 +182,7 @@ func TestNodeWhoseDiskNeverReturnsWarnsAndThenStops(t *testing.T) {
 	})
 }
 
+// Proves rule 23.8.
 func TestSlowDisksCanElectALeader(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -219,6 +230,9 @@ func TestLeasesReturnWithTheElection(t *testing.T) {
 	})
 }
 
+// Rule 23.10: If that leader reaches too few voters to hand over, one of them replaces it after about 8 s. This needs that
+// voter to form a majority with those that have lost the leader.
+//
 // The leader reaches only one other voter, so it cannot know that an election would succeed. That voter can.
 func TestVotersReplaceAHungLeaderThatReachesOnlyOneOfThem(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -238,6 +252,8 @@ func TestVotersReplaceAHungLeaderThatReachesOnlyOneOfThem(t *testing.T) {
 }
 
 // An election could not succeed in the first case, and is not needed in the second.
+//
+// Proves rule 23.10.
 func TestVoterKeepsALeaderThatItCannotOrNeedNotReplace(t *testing.T) {
 	for name, fault := range map[string]func(c *clustertest.Cluster, leader, other *clustertest.Node){
 		"hung leader and dead voter": func(_ *clustertest.Cluster, leader, other *clustertest.Node) {
@@ -267,6 +283,9 @@ func TestVoterKeepsALeaderThatItCannotOrNeedNotReplace(t *testing.T) {
 	}
 }
 
+// Rule 23.3: Losing the leader expires only the leader's own lease. A partitioned node stops acting for the cluster before its
+// lease expires. A leader that reaches no majority of the voters renews no leases.
+//
 // The hung disk keeps Raft from stepping down, so only the missing confirmation ends the leader's own renewals.
 func TestCutOffLeaderWithAHungDiskLosesItsLeaseInTime(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

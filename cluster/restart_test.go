@@ -22,6 +22,8 @@ import (
 
 // Apps, keys, rows and backends survive a restart. A backend that was attached under the old lease can reattach under the
 // new lease.
+//
+// Proves rule membership.1.
 func TestRestartKeepsTheTable(t *testing.T) {
 	dir := t.TempDir()
 	l := startNode(t, Config{DataDir: dir})

@@ -41,6 +41,8 @@ func checkRestoredRecords(t *testing.T, n *cluster.Node) {
 	}
 }
 
+// Rule 24.7: A restore keeps every encrypted record, or names it. It needs no running cluster first, and ends no backend whose
+// secret is in the snapshot.
 func TestRestoreAfterRotationNamesOrReencryptsRecords(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)
@@ -77,6 +79,7 @@ func TestRestoreAfterRotationNamesOrReencryptsRecords(t *testing.T) {
 	})
 }
 
+// Proves rule 24.7.
 func TestRestoreCreatesTheDataDirectory(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

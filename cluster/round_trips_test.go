@@ -87,6 +87,7 @@ func (w *world) checkSlowest(what string, took []time.Duration, roundTrips time.
 	}
 }
 
+// Rule distance.1: A change of the table waits for the leader and its quorum once.
 func TestNewRoomWaitsForTheLeaderAndItsQuorumOnce(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -103,6 +104,8 @@ func TestNewRoomWaitsForTheLeaderAndItsQuorumOnce(t *testing.T) {
 }
 
 // A lost packet delays the rooms behind it, and leaves no lasting delay.
+//
+// Proves rule distance.1.
 func TestNewRoomsBearLoss(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -118,6 +121,8 @@ func TestNewRoomsBearLoss(t *testing.T) {
 	})
 }
 
+// Rule distance.4: A far follower that is slow, hangs or refuses entries catches up.
+//
 // Each request costs a follower a sync, so requests must not pile up before a slow disk.
 func TestFarFollowerWithASlowDiskKeepsUp(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -146,6 +151,7 @@ func TestFarFollowerWithASlowDiskKeepsUp(t *testing.T) {
 	}
 }
 
+// Rule distance.3: Rooms and drains that are not committed yet count in placement.
 func TestRoomsOnTheirWayToTheQuorumCount(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -14,6 +14,8 @@ import (
 )
 
 // A node starts from a backup in which it is the only voter. The node must not become a second leader.
+//
+// Proves rule membership.3.
 func TestDataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T) {
 	for _, join := range []bool{true, false} {
 		t.Run(fmt.Sprintf("join=%v", join), func(t *testing.T) {
@@ -48,6 +50,8 @@ func dataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T, join bool) {
 
 // A node starts from a backup made while it was the only voter. The other nodes must keep all entries committed since the
 // backup.
+//
+// Proves rule membership.3.
 func TestOldDataOfOneNodeDoesNotReplaceTheClusters(t *testing.T) {
 	for name, story := range map[string]struct {
 		nodes  int // cluster size at the time of the backup
@@ -193,6 +197,8 @@ func restoreDamaged(t *testing.T, n *clustertest.Node) {
 }
 
 // If the only voter has stale data, an operator can recover the cluster from a non-voter with newer data.
+//
+// Proves rule membership.3.
 func TestOldDataOfTheOnlyVoter(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -216,6 +222,8 @@ func TestOldDataOfTheOnlyVoter(t *testing.T) {
 }
 
 // The only voter must not wait for the other nodes, because they may never return.
+//
+// Proves rule membership.3.
 func TestOnlyVoterStartsWithoutTheOthers(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -240,6 +248,8 @@ func expectRestartWithin(t *testing.T, n *clustertest.Node, limit time.Duration)
 
 // A node starts from a backup in which it is the only voter, while the current voter is down. The newer data must survive
 // when the two nodes reconnect.
+//
+// Proves rule membership.3.
 func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 2)
@@ -261,6 +271,8 @@ func TestOldDataOfANodeThatHasLeft(t *testing.T) {
 
 // A partitioned leader dies with uncommitted entries. The cluster then shrinks to one voter, which restarts. The former
 // leader must be able to rejoin, although its log has entries that the voter lacks.
+//
+// Proves rule membership.3.
 func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 	for name, shrink := range map[string]func(t *testing.T, c *clustertest.Cluster, former string){
 		"it was removed": func(t *testing.T, c *clustertest.Cluster, former string) {

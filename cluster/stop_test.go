@@ -11,6 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
+// Rule 42.2: Every wait of a proposal can be canceled.
+//
 // A stopping node cancels the contexts of its parts, and waits for them.
 func TestEveryWaitOfAProposalEndsWithItsContext(t *testing.T) {
 	for name, block := range map[string]func(*clustertest.Cluster) *clustertest.Node{

@@ -152,6 +152,8 @@ func TestCookieOfOneNodeIsGoodAtAnother(t *testing.T) {
 	}
 }
 
+// Rule dns.2: DNS responses cannot be used to flood others. They are short, and rate-limited for unverified addresses.
+//
 // Answers to unvalidated addresses are small and rate-limited.
 func TestServerCannotAmplify(t *testing.T) {
 	now := clock{}
@@ -213,6 +215,8 @@ func TestServerCannotAmplify(t *testing.T) {
 }
 
 // Echoing every cookie would amplify traffic, because answers carry options even above the rate limit.
+//
+// Proves rule dns.2.
 func TestManyCookiesAreAnsweredWithOne(t *testing.T) {
 	w := startServer(t, config(), threeRegions())
 	many := slices.Repeat([]dns.EDNS0{cookieOption("0102030405060708")}, 30)

@@ -34,6 +34,7 @@ func TestPrivateAddressInAPublicAnswerIsLoggedOnce(t *testing.T) {
 	}
 }
 
+// Proves rule dns.1.
 func TestNodeWithAWrongClockIsTheLastResort(t *testing.T) {
 	wrong := Node{Name: "a", Region: "eu", IPv4: netip.MustParseAddr("192.0.2.1"), Live: true, WrongClock: true}
 	for other, want := range map[Node]bool{

@@ -10,6 +10,8 @@ import (
 
 // A resolver sends its A and AAAA queries together. Both must see a fresh list of nodes, even if the cached list is hours
 // old.
+//
+// Proves rule 22.6.
 func TestQueriesThatArriveTogetherSeeThatANodeHasDied(t *testing.T) {
 	cfg, nodes, now := config(), threeRegions(), time.Now()
 	cfg.Now = func() time.Time { return now }

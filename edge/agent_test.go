@@ -32,6 +32,11 @@ func (m *moveFixture) greet(p *player, mode wire.AgentMode) {
 	m.backends[0].takeFrames()
 }
 
+// Rule 17.1: A stopping agent writes acknowledged messages to its server, or closes their session with 4409. The nodes resend
+// all other messages to the next agent. Queued messages are lost without notice if the agent crashes, or stops while both its
+// tunnel and its server are down. The close code has 2 s to reach the client's node. A client that has already left gets no
+// notice. A session with a full queue may get 1013 instead. A client without an SDK is also closed with 4409 if its agent
+// crashes while one of its messages is unacknowledged. With `--on-restart reconnect`, both codes are 1012.
 func TestUnacknowledgedMessageWhenAnAgentEnds(t *testing.T) {
 	for name, test := range map[string]struct {
 		mode      wire.AgentMode
@@ -86,6 +91,7 @@ func TestOnlyAnAgentThatSentItsHelloGetsPings(t *testing.T) {
 	})
 }
 
+// Proves rule 17.3.
 func TestCloseFrameIsPassedOnlyToAnAgentThatCanTakeIt(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(joinAtAgentPath, "ann")
@@ -108,6 +114,7 @@ func TestCloseFrameIsPassedOnlyToAnAgentThatCanTakeIt(t *testing.T) {
 	})
 }
 
+// Proves rule 17.3.
 func TestReplyToACloseFrameIsNoKick(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(joinAtAgentPath, "ann")
@@ -121,6 +128,7 @@ func TestReplyToACloseFrameIsNoKick(t *testing.T) {
 	})
 }
 
+// Proves rule 17.3.
 func TestCloseFrameIsNotResentToABackendWithoutAHello(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(joinAtAgentPath, "ann")
@@ -137,6 +145,7 @@ func TestCloseFrameIsNotResentToABackendWithoutAHello(t *testing.T) {
 	})
 }
 
+// Proves rule 19.3.
 func TestClientThatMustShakeHandsAgainIsClosedWhenItsAgentEnds(t *testing.T) {
 	for name, stops := range map[string]bool{"crash": false, "stop": true} {
 		t.Run(name, func(t *testing.T) {

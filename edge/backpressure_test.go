@@ -14,6 +14,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 15.1: A hung handler affects only its own room. Clients that send to that room are closed after the hold time. Clients
+// of a slow backend stay connected.
+//
 // A backend stops accepting one room's messages. The node closes that room's blocked clients after Config.Hold, and other
 // rooms keep working.
 func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
@@ -48,6 +51,8 @@ func TestStuckRoomClosesItsOwnClientsOnly(t *testing.T) {
 }
 
 // Closing a session unblocks its reader, even if the reader is waiting for the backend.
+//
+// Proves rule 15.1.
 func TestKickedClientDoesNotWaitForTheBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -63,6 +68,8 @@ func TestKickedClientDoesNotWaitForTheBackend(t *testing.T) {
 }
 
 // Clients stay connected as long as the backend keeps accepting messages, however slowly.
+//
+// Proves rule 15.1.
 func TestSlowBackendKeepsItsClients(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")
@@ -106,6 +113,8 @@ func (f *fakeTunnel) admitOne() {
 }
 
 // When one client leaves, the clients that are waiting for a blocked backend must not wake up and retry.
+//
+// Proves rule 15.1.
 func TestClientThatLeavesWakesNoOther(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		const clients = 200

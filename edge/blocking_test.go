@@ -124,6 +124,12 @@ func (c *roamingClient) roam(ctx context.Context, nodes []*testNode, first int, 
 	}
 }
 
+// Rule 16.8: With an older SDK, a message crashes or blocks at most three backends, even if its SDK client reconnects to other
+// nodes. After the second, the next backend receives the resent messages one at a time. If it also ends, the node drops the
+// message in progress, and notifies the sender with `OnGap` or 4409. All other messages are delivered. A backend that returns
+// with its rooms does not count. Below feature level 3, or if the owner node dies with the backend, each session counts for
+// itself. A reconnect may then restart the count, and each node may drop one message. A graceful shutdown counts as a crash
+// only if the room moves before the backend's GoAway reaches the client's node, for example over a broken link.
 func TestMessageThatBlocksItsBackendStopsThreeAtMost(t *testing.T) {
 	for _, stay := range []time.Duration{time.Hour, 4700 * time.Millisecond, 2100 * time.Millisecond, 700 * time.Millisecond} {
 		t.Run(fmt.Sprint("the sender reconnects after ", stay), func(t *testing.T) {
@@ -182,6 +188,8 @@ func TestRetriesDoNotPostponeHeartbeats(t *testing.T) {
 }
 
 // Two backends die with a message. A third one pauses on it, but returns with its rooms.
+//
+// Proves rule 16.8.
 func TestPauseOfAReturningBackendIsNoCrash(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		owner.placer.apply(&placement.RaiseLevel{Level: placement.MaxLevel})

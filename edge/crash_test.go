@@ -58,6 +58,11 @@ func (w *testNode) runCrashingBackend(name string, fatal ...string) *atomic.Int3
 	return deaths
 }
 
+// Rule 16.10: A room cannot keep crashing legacy backends. If a backend crashes while loading rooms, the next one loads them
+// one at a time. If it also crashes, the node removes the room being loaded and closes its clients with 4000. After a third
+// crash, the node gives the app's backends only the rooms that they have, for ten minutes, so new players can play. Each node
+// decides independently.
+//
 // After a room has crashed its backend twice, the node closes the room's clients with code 4000. Other rooms keep working.
 func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 	for _, grace := range []time.Duration{3 * time.Second, time.Second} { // the 1.5 s restart fits only in the longer grace period
@@ -92,6 +97,7 @@ func TestRoomThatCrashesItsBackendIsRemoved(t *testing.T) {
 	}
 }
 
+// Proves rule 16.10.
 func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
 	withNode(t, func(c *Config) { c.LegacyGrace = time.Second }, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -111,6 +117,8 @@ func TestRoomThatCrashesTwoBackendsIsRemoved(t *testing.T) {
 }
 
 // A backend without persistence loses its rooms in a restart, and then crashes on each room that the node asks it to load.
+//
+// Proves rule 16.10.
 func TestBackendWithoutItsRoomsCrashesThreeTimesAtMost(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")

@@ -38,6 +38,7 @@ func TestDemandCountsWhatWaitsForABackend(t *testing.T) {
 	})
 }
 
+// Proves rule operators.3.
 func TestDemandOutlastsTheWait(t *testing.T) {
 	for name, wait := range map[string]func(*testNode){
 		"join":   func(w *testNode) { w.r.Join(w.ctx, plainJoin(secret, 7, "ann", &fakeOut{})) },

@@ -116,6 +116,8 @@ func checkEchoed(t *testing.T, p *player) {
 }
 
 // Each crash loses the rooms of the players who have arrived since the last one. Players of lost rooms also try to return.
+//
+// Proves rule 16.10.
 func TestBackendWithoutItsRoomsCrashesThreeTimesWhilePlayersArrive(t *testing.T) {
 	for _, frame := range []string{"open", "data", "close"} {
 		for _, grace := range []time.Duration{3 * time.Second, time.Second} {
@@ -198,6 +200,8 @@ func TestBackendThatLoadsRoomsIsUnaffectedByTheCrashesOfAnother(t *testing.T) {
 }
 
 // One room that crashes its backend must not end the other stored rooms, even if its player keeps returning.
+//
+// Proves rule 16.10.
 func TestOneCrashingRoomLeavesOtherRoomsAlone(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		deaths := w.runCrashingBackend("s1", "7")
@@ -211,6 +215,8 @@ func TestOneCrashingRoomLeavesOtherRoomsAlone(t *testing.T) {
 	})
 }
 
+// Rule 18.4: Rooms can end with their backend. With `--rooms-end-with-backend`, the clients of a backend that has ended are
+// closed with 4000.
 func TestRoomsEndWithTheirLegacyBackend(t *testing.T) {
 	for _, frame := range []string{"open", "data", "close", "none"} {
 		t.Run("crashes on "+frame, func(t *testing.T) {
@@ -267,6 +273,7 @@ func TestRoomsOutliveTheOwnerNodeOfTheirLegacyBackend(t *testing.T) {
 	})
 }
 
+// Proves rule 18.4.
 func TestRoomsEndWithTheirNativeBackend(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		owner.endRoomsWithBackend()

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 24.3.
 func TestRowsWaitForTheirBackendAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakePlacer(t)
@@ -84,6 +85,7 @@ func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 	})
 }
 
+// Proves rule 20.1.
 func TestNativeBackendReceivesLeavesAfterReconnecting(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -131,6 +133,7 @@ func TestManyRoomsMoveTogether(t *testing.T) {
 	})
 }
 
+// Proves rule 20.1.
 func TestFlappingTunnelMovesNothing(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -218,6 +221,8 @@ func TestLobbiesLiveAsLongAsTheirRooms(t *testing.T) {
 	})
 }
 
+// Rule 5.4: A create waits up to `--backend-wait` for a backend to reconnect to any node.
+//
 // Create waits while the app's only backend restarts, because old SDKs do not retry a failed request.
 func TestCreateWaitsForTheBackendToComeBack(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
@@ -321,6 +326,7 @@ func TestCreateWithoutABackendEndsInTime(t *testing.T) {
 	})
 }
 
+// Proves rule 5.1.
 func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1 := w.attachBackend(tunnel.Native, secret, "s1")
@@ -339,6 +345,7 @@ func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
 	})
 }
 
+// Proves rule 5.1.
 func TestFailedCreateIsRolledBackAfterAnElection(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.attachBackend(tunnel.Native, secret, "silent")
@@ -354,6 +361,7 @@ func TestFailedCreateIsRolledBackAfterAnElection(t *testing.T) {
 	})
 }
 
+// Rule 1.3: Messages from a room's former backend reach no client. A native backend receives `NotOwner`.
 func TestFramesOfStrayRoomsAreDroppedAndCounted(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -402,6 +410,9 @@ func TestRowIsMadeFirmOnce(t *testing.T) {
 	})
 }
 
+// Rule 12.1: When a backend is permanently gone, its unacknowledged messages are counted in
+// `trunkline_edge_frames_unacknowledged_total`. They are resent to the next backend, which may receive some that were already
+// handled. The next backend sees the clients join and can send them the room's contents.
 func TestUnacknowledgedFramesAreCountedWhenARoomMoves(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -469,6 +480,9 @@ func TestReleasedOldCopyIsForgotten(t *testing.T) {
 	})
 }
 
+// Rule 20.1: A backend that reconnects within its grace period keeps its rooms. It learns which users left in the meantime. A
+// legacy backend also learns who left in the 10 s before the break.
+//
 // Many clients leave just before the node notices that the tunnel is dead. The backend receives every leave on its next
 // tunnel.
 func TestAllLeavesBeforeABreakAreResent(t *testing.T) {

@@ -107,6 +107,8 @@ func (c *resendingClient) run(session entrance.Session, messages []string, stop 
 
 // After a message has crashed three backends, the node drops the message and notifies its sender. All other messages are
 // handled.
+//
+// Proves rule 16.8.
 func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		f := &crashingBackends{testNode: owner, handled: make(map[string]int)}
@@ -150,6 +152,8 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 }
 
 // A backend with a slow store has many unacknowledged messages. Its successor must get them without waiting for each commit.
+//
+// Proves rule 16.8.
 func TestFirstFailoverResendsAllMessagesAtOnce(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "first")
@@ -190,6 +194,7 @@ func TestOnlyABlockedReaderAnnouncesAWait(t *testing.T) {
 	})
 }
 
+// Proves rule 16.8.
 func TestGracefulShutdownsDropNoMessage(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "first")
@@ -209,6 +214,7 @@ func TestGracefulShutdownsDropNoMessage(t *testing.T) {
 	})
 }
 
+// Proves rule 17.1.
 func TestAgentClientIsClosedIfAMoveLosesItsMessage(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "first")
@@ -232,6 +238,9 @@ func TestAgentClientIsClosedIfAMoveLosesItsMessage(t *testing.T) {
 	})
 }
 
+// Rule 15.6: A panic while the node forwards a message does not block the room. Its other clients continue. A panic while the
+// node announces clients to a backend closes at most that room's clients.
+//
 // After a panic while forwarding one client's message or leave, the room's other clients can still reach the backend.
 func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -261,6 +270,8 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 }
 
 // A panic while opening or reopening a session affects only its room.
+//
+// Proves rule 15.6.
 func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")
@@ -301,6 +312,8 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 }
 
 // A panic while subscribing the users of a newly loaded room affects only that room.
+//
+// Proves rule 15.6.
 func TestPanicAfterARoomWasLoadedLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Legacy, secret, "s1")
@@ -326,6 +339,8 @@ func TestPanicAfterARoomWasLoadedLeavesTheOthersAlone(t *testing.T) {
 }
 
 // The backends of this test cannot be traced, and need 50 ms for each commit.
+//
+// Proves rule 16.5.
 func TestTwoCrashesDelayOtherMessagesBriefly(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "first")

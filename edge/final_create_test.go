@@ -47,6 +47,8 @@ func (c finalCreate) hasRow() bool {
 	return ok
 }
 
+// Rule 5.2: From feature level 5, a create commits once. A refused or unfinished one leaves nothing, and no session overtakes
+// it.
 func TestCreateTakesOneCommitAndReturnsWhenTheBackendHasTheRoom(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		table := c.home.placer.table
@@ -67,6 +69,7 @@ func TestCreateTakesOneCommitAndReturnsWhenTheBackendHasTheRoom(t *testing.T) {
 	})
 }
 
+// Proves rule 5.2.
 func TestRefusedFinalCreateLeavesNothing(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		table := c.home.placer.table
@@ -79,6 +82,7 @@ func TestRefusedFinalCreateLeavesNothing(t *testing.T) {
 	})
 }
 
+// Proves rule 5.2.
 func TestBackendDropsAFinalCreateThatItHasNotAnswered(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		time.Sleep(c.edge.r.env.Config.AcceptWait + time.Second)
@@ -88,6 +92,7 @@ func TestBackendDropsAFinalCreateThatItHasNotAnswered(t *testing.T) {
 	})
 }
 
+// Proves rule 5.2.
 func TestPlayerWaitsUntilTheBackendHasAcceptedTheNewRoom(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		go func() { _, _ = c.edge.r.Join(c.edge.ctx, plainJoin(secret, c.row.Room, "bob", &fakeOut{})) }()
@@ -111,6 +116,7 @@ func TestRoomThatIsReleasedAtOnceWasStillCreated(t *testing.T) {
 	})
 }
 
+// Proves rule 5.2.
 func TestRowOfACreatorThatDiedIsRemoved(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].placer.apply(&placement.RaiseLevel{Level: placement.FinalCreateLevel})
@@ -124,6 +130,7 @@ func TestRowOfACreatorThatDiedIsRemoved(t *testing.T) {
 	})
 }
 
+// Proves rule 35.9.
 func TestWakeDoesNotBringBackARoomWhoseCreateHasFailed(t *testing.T) {
 	withFinalCreate(t, func(t *testing.T, c finalCreate) {
 		c.backend.features |= wire.FeatureAlarms

@@ -41,6 +41,7 @@ func (m *moveFixture) getTarget(target string) {
 	}, "ann").send("")
 }
 
+// Rule 28.3: The room goes on meanwhile.
 func TestRoomRunsWhileItsMoveWaitsForARequest(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.setFinishTime(5 * time.Minute)
@@ -68,6 +69,7 @@ func TestRoomRunsWhileItsMoveWaitsForARequest(t *testing.T) {
 	})
 }
 
+// Proves rule 28.3.
 func TestStopUnderOverlappingRequestsCutsNone(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.post("ann")
@@ -88,6 +90,7 @@ func TestStopUnderOverlappingRequestsCutsNone(t *testing.T) {
 	})
 }
 
+// Proves rule 28.3.
 func TestWhichGetRequestsDelayAStop(t *testing.T) {
 	head := func(contentType string) *wire.ResponseHead {
 		return &wire.ResponseHead{Status: 200, Headers: wire.AppendHeader(nil, "Content-Type", contentType)}
@@ -125,6 +128,7 @@ func TestWhichGetRequestsDelayAStop(t *testing.T) {
 	}
 }
 
+// Proves rule 28.1.
 func TestEndOfAResponseArrivesAfterItsBackendHasChangedItsNode(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		if m.clients == m.nodes[0] {
@@ -192,6 +196,7 @@ func TestGetThatBeginsDuringAStopMayFinish(t *testing.T) {
 	}
 }
 
+// Proves rule 28.1.
 func TestGetFromBeforeAStopHasTheWholeTime(t *testing.T) {
 	for name, c := range map[string]struct{ isLast, isDownload bool }{
 		"a successor could repeat it": {},
@@ -218,6 +223,7 @@ func TestGetFromBeforeAStopHasTheWholeTime(t *testing.T) {
 	}
 }
 
+// Proves rule 28.1.
 func TestSlowRequestThatBeginsJustAfterAStopMayFinish(t *testing.T) {
 	withTargets(t, func(t *testing.T, m *moveFixture) {
 		m.setFinishTime(10 * time.Minute)
@@ -258,6 +264,7 @@ func TestDownloadThatBeginsDuringAStopMayFinish(t *testing.T) {
 	})
 }
 
+// Rule 28.2: An interrupted drain cuts off no request.
 func TestInterruptedDrainLeavesTheTunnelAlone(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.post("ann")

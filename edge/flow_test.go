@@ -196,6 +196,8 @@ func (r *flowPair) openSessions(t testing.TB, n int, opened <-chan struct{}) []*
 }
 
 // A 1 KiB broadcast has less than 20% overhead, including TLS and acknowledgements.
+//
+// Proves rule nodes.1.
 func TestBroadcastOfOneKiBTakesLittleMoreOnTheLink(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	t.Run("", func(t *testing.T) {
@@ -223,6 +225,8 @@ func TestBroadcastOfOneKiBTakesLittleMoreOnTheLink(t *testing.T) {
 }
 
 // Each room's messages arrive once and in order while the link's connections keep breaking.
+//
+// Proves rule 8.3.
 func TestMessagesStayInOrderAcrossBrokenConnections(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	t.Run("", func(t *testing.T) {

@@ -24,6 +24,8 @@ func (w *testNode) acceptSessions(b *fakeTunnel, all []*player) {
 	})
 }
 
+// Rule 15.5: A large broadcast does not block other rooms. The node keeps reading while it writes to the clients.
+//
 // The tunnel's reader keeps reading during a large broadcast, so the broadcast does not delay a reply to another client.
 func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {

@@ -71,6 +71,7 @@ func (m *followFixture) setResult(err error) {
 	m.result = err
 }
 
+// Proves rule 27.6.
 func TestRoomFollowsAClearAndLastingMajority(t *testing.T) {
 	withFollow(t, true, savingBackend, func(m *followFixture) {
 		m.nodes[0].join(secret, 1, "ann")
@@ -89,6 +90,7 @@ func TestRoomFollowsAClearAndLastingMajority(t *testing.T) {
 	})
 }
 
+// Proves rule 27.6.
 func TestRoomStaysUnlessItMayFollow(t *testing.T) {
 	for name, tc := range map[string]struct {
 		allowed  bool
@@ -111,6 +113,7 @@ func TestRoomStaysUnlessItMayFollow(t *testing.T) {
 	}
 }
 
+// Proves rule 27.6.
 func TestFollowingIsPacedAndBacksOff(t *testing.T) {
 	withFollow(t, true, savingBackend, func(m *followFixture) {
 		for id := range wire.RoomID(3) {

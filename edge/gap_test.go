@@ -47,6 +47,8 @@ func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode))
 
 // A tunnel loses messages, and the backend reconnects within the grace period. An SDK client is asked to resend its lost
 // messages. The node resends those of a client without the SDK.
+//
+// Proves rule 12.2.
 func TestMessagesLostInATunnelAreRepeated(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")
@@ -81,6 +83,9 @@ func TestMessagesLostInATunnelAreRepeated(t *testing.T) {
 	})
 }
 
+// Rule 11.3: Below feature level 2, or with a backend SDK of version 0.1.0, every possible loss is reported, as a gap or with
+// 4409.
+//
 // The node forwards a backend's GAP frame to an SDK client, and closes a client without the SDK.
 func TestGapsOfABackendReachItsClients(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -99,6 +104,10 @@ func TestGapsOfABackendReachItsClients(t *testing.T) {
 	})
 }
 
+// Rule 18.1: Clients of a legacy backend stay connected when its connection breaks. The backend receives SUBSCRIBE again for
+// each user, which makes it resend the room's contents. A legacy backend acknowledges nothing, so client messages sent just
+// before the break may be lost. Only SDK clients are notified, with a gap.
+//
 // A legacy backend resends the room's state after each SUBSCRIBE, so its clients can stay connected despite lost messages.
 func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -124,6 +133,8 @@ func TestClientsOfALegacyBackendStayConnected(t *testing.T) {
 
 // The flow to the clients' node breaks while the backend's tunnel stays connected. An SDK client is notified of a gap, and
 // other clients are disconnected.
+//
+// Proves rule 11.3.
 func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -143,6 +154,8 @@ func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 
 // The flow breaks after the backend has reconnected. The new tunnel has lost nothing, so the node must report the gap
 // itself.
+//
+// Proves rule 11.3.
 func TestClientGetsAGapWhenAFlowBreaksAfterItsBackendReconnected(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -157,6 +170,8 @@ func TestClientGetsAGapWhenAFlowBreaksAfterItsBackendReconnected(t *testing.T) {
 }
 
 // A client that is paused by backpressure still receives messages, so it must be notified of a gap too.
+//
+// Proves rule 11.3.
 func TestPausedClientGetsAGapWhenAFlowBreaks(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -180,6 +195,8 @@ func (w *testNode) loseMessage(b *fakeTunnel) {
 }
 
 // A backend reports a missing message on a healthy tunnel. The node closes the session, which would otherwise hang.
+//
+// Proves rule 8.4.
 func TestSessionWithAMissingMessageIsClosed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")
@@ -190,6 +207,7 @@ func TestSessionWithAMissingMessageIsClosed(t *testing.T) {
 	})
 }
 
+// Proves rule 8.4.
 func TestMessageAboveTheBackendsLimitClosesItsClient(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := newFakeTunnel(tunnel.Native)
@@ -223,6 +241,8 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 
 // A flow is blocked, and then the backend attaches to another node. The client's node must report a gap, because the backend
 // cannot know which messages its former owner node failed to forward.
+//
+// Proves rule 11.3.
 func TestClientsGetAGapAfterAFlowWasBlocked(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -266,6 +286,8 @@ func TestClientRepeatsNothingThatALegacyBackendHad(t *testing.T) {
 
 // A backend sends large messages to clients of another node faster than the link carries them. The backend is slowed down, and
 // no flow breaks.
+//
+// Proves rule 8.4.
 func TestLargeMessagesToAnotherNodeBreakNoFlow(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -319,6 +341,8 @@ func TestSmallMessageBehindLargeOnesReachesAnotherNode(t *testing.T) {
 }
 
 // Several peers stop reading. The tunnel's reader waits for all of them under one shared deadline.
+//
+// Proves rule 15.2.
 func TestBackendWaitsForSlowNodesTogether(t *testing.T) {
 	withCluster(t, 5, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")

@@ -7,6 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
+// Rule 19.1: A client stays connected when its backend dies. The room resumes on another backend after the grace period. If
+// there is no leader at that time, the room moves once one is elected.
 func TestRoomsMoveIfTheirBackendDiedWhileNoNodeLed(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")
@@ -24,6 +26,8 @@ func TestRoomsMoveIfTheirBackendDiedWhileNoNodeLed(t *testing.T) {
 
 // A registration commits, but its reply is lost and the node closes the tunnel. The table entry must expire if the backend
 // never retries.
+//
+// Proves rule 19.1.
 func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.breakTunnel(w.attachBackend(tunnel.Native, secret, "known"))
@@ -39,6 +43,8 @@ func TestRegistrationWithALostAnswerLeavesNoBackend(t *testing.T) {
 
 // The backend reconnects immediately, but an election delays its registration beyond the grace period. The backend still
 // keeps its rooms.
+//
+// Proves rule 20.1.
 func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")
@@ -53,6 +59,8 @@ func TestBackendKeepsItsRoomsWhileItsRegistrationWaits(t *testing.T) {
 	})
 }
 
+// Rule 20.5: If a tunnel breaks while there is no leader, the grace period starts after the election.
+//
 // The backend reconnects to another node, where an election delays its registration. The backend still keeps its rooms.
 func TestBackendKeepsItsRoomsAtAnotherNodeDuringAnElection(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
@@ -71,6 +79,8 @@ func TestBackendKeepsItsRoomsAtAnotherNodeDuringAnElection(t *testing.T) {
 }
 
 // A backend dies, and the cluster then has no leader for longer than a proposal waits.
+//
+// Proves rule 19.1.
 func TestSessionsOutlastFailedPlacements(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		first := w.attachBackend(tunnel.Native, secret, "s1")
@@ -92,6 +102,7 @@ func (w *testNode) attachWithGrace(name string, grace time.Duration) *fakeTunnel
 	return tun
 }
 
+// Proves rule 2.2.
 func TestBackendCanOnlyShortenItsGrace(t *testing.T) {
 	for asked, want := range map[time.Duration]time.Duration{0: time.Second, tunnel.MinGrace: tunnel.MinGrace, time.Hour: time.Second} {
 		t.Run(asked.String(), func(t *testing.T) {
@@ -113,6 +124,7 @@ func TestBackendCanOnlyShortenItsGrace(t *testing.T) {
 	}
 }
 
+// Proves rule 20.2.
 func TestBackendBackWithinItsShortGraceKeepsItsRooms(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachWithGrace("s1", tunnel.MinGrace)
@@ -127,6 +139,7 @@ func TestBackendBackWithinItsShortGraceKeepsItsRooms(t *testing.T) {
 	})
 }
 
+// Proves rule 2.6.
 func TestChangedGraceFollowsTheTunnel(t *testing.T) {
 	for asked, want := range map[time.Duration]time.Duration{700 * time.Millisecond: 700 * time.Millisecond, time.Hour: time.Second} {
 		onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {

@@ -49,6 +49,7 @@ func (m *moveFixture) fail(handler wire.Handler) {
 	synctest.Wait()
 }
 
+// Rule 38.7: A room whose handlers keep failing tries another backend.
 func TestRoomWhoseHandlerKeepsFailingTriesAnotherBackend(t *testing.T) {
 	for _, handler := range []wire.Handler{wire.HandlerEvery, wire.HandlerRejoined, wire.HandlerDo, wire.HandlerSave, wire.HandlerAlarm} {
 		for _, versions := range [][2]string{{}, {"v2", "v1"}} {
@@ -74,6 +75,7 @@ func TestRoomWhoseRejoinedFailsLateTriesAnotherBackend(t *testing.T) {
 	})
 }
 
+// Proves rule 38.7.
 func TestRareFailuresAndThoseOfClientsMoveNoRoom(t *testing.T) {
 	withFailureReports(t, [2]string{"v2", "v1"}, func(_ *testing.T, m *moveFixture) {
 		for range 10 {
@@ -87,6 +89,7 @@ func TestRareFailuresAndThoseOfClientsMoveNoRoom(t *testing.T) {
 	})
 }
 
+// Proves rule 38.7.
 func TestRoomThatFailsEverywhereComesToRest(t *testing.T) {
 	for _, versions := range [][2]string{{}, {"v2", "v1"}} {
 		withFailureReports(t, versions, func(t *testing.T, m *moveFixture) {

@@ -33,6 +33,7 @@ func (m *followFixture) expectHome(want string) {
 	}
 }
 
+// Rule 45.2: Without a named home, a room's next backend is near most of its players.
 func TestTableLearnsWhereMostPlayersAre(t *testing.T) {
 	withHomes(t, false, func(m *followFixture) {
 		m.nodes[0].join(secret, 1, "ann")
@@ -70,6 +71,7 @@ func TestPlayersAreRecordedAfterAnElection(t *testing.T) {
 	})
 }
 
+// Proves rule 45.1.
 func TestNamedHomeDoesNotFollowThePlayers(t *testing.T) {
 	withHomes(t, true, func(m *followFixture) {
 		m.setHome(placement.Home{Region: "region-1", Source: placement.HomeNamed})
@@ -79,6 +81,7 @@ func TestNamedHomeDoesNotFollowThePlayers(t *testing.T) {
 	})
 }
 
+// Proves rule 45.2.
 func TestPlacementSaysWhoAsks(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		expect := func(home string, asker placement.Asker) {
@@ -109,6 +112,7 @@ func TestPlacementSaysWhoAsks(t *testing.T) {
 	})
 }
 
+// Proves rule 45.1.
 func TestLobbyHasANamedHomeInARegionOfTheCluster(t *testing.T) {
 	for _, c := range []struct {
 		region        string
@@ -134,6 +138,7 @@ func TestLobbyHasANamedHomeInARegionOfTheCluster(t *testing.T) {
 	}
 }
 
+// Proves rule 45.1.
 func TestOnlyADeletedRoomForgetsItsHome(t *testing.T) {
 	for deleted, want := range map[bool]string{false: "ap", true: ""} {
 		withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {

@@ -16,6 +16,7 @@ func (m *moveFixture) pauseRequests() <-chan bool {
 	return answer
 }
 
+// Rule 45.5: That return cuts no request.
 func TestPauseWaitsForOverlappingRequestsAndDelaysNewOnes(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.post("ann")
@@ -39,6 +40,7 @@ func TestPauseWaitsForOverlappingRequestsAndDelaysNewOnes(t *testing.T) {
 	})
 }
 
+// Proves rule 45.5.
 func TestPauseEndsNoLongRequestAndDelaysNoOther(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.getTarget("/events")
@@ -53,6 +55,7 @@ func TestPauseEndsNoLongRequestAndDelaysNoOther(t *testing.T) {
 	})
 }
 
+// Proves rule 45.5.
 func TestPauseThatHasDelayedRequestsInVainIsNotRepeatedSoon(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		// Each request ends when the next has begun, as long polls do that another player's POST answers.
@@ -79,6 +82,7 @@ func TestPauseThatHasDelayedRequestsInVainIsNotRepeatedSoon(t *testing.T) {
 	})
 }
 
+// Proves rule 45.4.
 func TestBackendKeepsItsRegionAtABorrowedNode(t *testing.T) {
 	for name, c := range map[string]struct {
 		reg       tunnel.Registration

@@ -18,6 +18,9 @@ func (w *testNode) renewLease() {
 	synctest.Wait()
 }
 
+// Rule 1.4: A node without a lease passes no messages, in either direction. Its lease ends before its rooms can move. Its
+// clients wait for the hold time, and are then closed with 1013.
+//
 // No time passes in this test, so no timer can be what stops the frames.
 func TestNodeWithoutALeasePassesNoFrames(t *testing.T) {
 	for name, c := range map[string]struct{ clientNode, expired int }{"one node": {0, 0}, "owner node": {1, 0}, "client's node": {1, 1}} {
@@ -52,6 +55,8 @@ func TestNodeWithoutALeasePassesNoFrames(t *testing.T) {
 }
 
 // After a freeze of the node, one read has both.
+//
+// Proves rule 1.4.
 func TestMessageBehindAnAcknowledgementWaitsForTheLease(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b, ann, _ := joinNumbered(owner, edge)
@@ -65,6 +70,7 @@ func TestMessageBehindAnAcknowledgementWaitsForTheLease(t *testing.T) {
 	})
 }
 
+// Proves rule 1.4.
 func TestClientsOfANodeWithoutALeaseAreSentElsewhere(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.attachBackend(tunnel.Native, secret, "s1")
@@ -91,6 +97,8 @@ func TestJoinContinuesWhenTheLeaseIsRenewed(t *testing.T) {
 	})
 }
 
+// Rule 20.4: After an outage of the cluster, backends have up to 10 s more to reconnect.
+//
 // A backend leaves a node that has no lease. It must have time to return after the outage, or its rooms would be loaded again.
 func TestBackendKeepsItsRoomsThroughAnOutageOfTheCluster(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
@@ -109,6 +117,7 @@ func TestBackendKeepsItsRoomsThroughAnOutageOfTheCluster(t *testing.T) {
 	})
 }
 
+// Proves rule 2.1.
 func TestBackendLeaseEndsBeforeTheGracePeriod(t *testing.T) {
 	cfg := Default()
 	for _, cfg.Grace = range []time.Duration{500 * time.Millisecond, time.Second, time.Hour} {

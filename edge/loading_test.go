@@ -84,6 +84,9 @@ func (g *builderBackend) kill(w *testNode) {
 	w.breakTunnel(g.fakeTunnel)
 }
 
+// Rule 18.3: All players of a room continue after a legacy backend restarts or the room moves. This holds even if the backend
+// loads rooms lazily, as Hathora's builder does.
+//
 // All players keep playing after their legacy backend restarts, and again after their room moves.
 func TestAllPlayersResumeOnABackendThatLoadsRoomsLate(t *testing.T) {
 	for _, n := range []int{1, 3} {

@@ -17,6 +17,8 @@ import (
 
 // A peer's clients send to many rooms of a blocked backend. The backlog stays within the memory budget, and other apps keep
 // working.
+//
+// Proves rule 15.4.
 func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const rooms, budget = 40, 16 << 20
@@ -71,6 +73,8 @@ func TestMessagesFromAnotherNodeStayWithinTheMemory(t *testing.T) {
 
 // A peer stops reading while backends send to its clients. The queued messages count against the memory budget of the
 // backends' app.
+//
+// Proves rule 15.4.
 func TestMessagesForAnotherNodeStayWithinTheMemory(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		const backends, budget = 8, 32 << 20

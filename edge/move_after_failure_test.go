@@ -61,6 +61,7 @@ func expectConnected(t *testing.T, p *player) {
 	}
 }
 
+// Rule 38.3: A room that fails everywhere does not circle, and is never taken from a backend that may still run it.
 func TestRoomThatFailsToLoadTriesEachBackendOnce(t *testing.T) {
 	withTargets(t, func(t *testing.T, m *moveFixture) {
 		ann, post := m.join(plainJoin, "ann"), m.post("bob")
@@ -132,6 +133,7 @@ func TestMadeUpRoomThatMovedAfterAFailureLeavesNoRow(t *testing.T) {
 	}
 }
 
+// Proves rule 38.3.
 func TestRoomThatCannotBeCommittedTriesEachBackendOnce(t *testing.T) {
 	withTargets(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(plainJoin, "ann")
@@ -169,6 +171,7 @@ func TestMoveThatDiscardsStateNeedsNoSave(t *testing.T) {
 	}
 }
 
+// Proves rule 38.3.
 func TestRoomIsNotTakenFromABackendThatMayStillRunIt(t *testing.T) {
 	withTargets(t, func(t *testing.T, m *moveFixture) {
 		m.join(plainJoin, "ann")

@@ -103,6 +103,8 @@ func (m *moveFixture) expectResult(result <-chan error, want string) {
 }
 
 // The node resends nothing for a client of the agent, so ann's second message must wait on her own node.
+//
+// Proves rule 27.1.
 func TestMoveLosesNothingOfAClientWithoutSDK(t *testing.T) {
 	agentJoin := func(secret string, id wire.RoomID, user string, out entrance.Out) entrance.JoinRequest {
 		q := plainJoin(secret, id, user, out)
@@ -137,6 +139,7 @@ func TestMoveLosesNothingOfAClientWithoutSDK(t *testing.T) {
 	})
 }
 
+// Rule 16.9: A move does not count as a crash.
 func TestMovesDoNotCountAsCrashes(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(sdkJoin, "ann")
@@ -150,6 +153,8 @@ func TestMovesDoNotCountAsCrashes(t *testing.T) {
 	})
 }
 
+// Rule 27.2: The next SDK backend skips messages that the previous one has handled, even if their client returns after the
+// move.
 func TestRoomWithoutSessionsMovesWithItsHandledList(t *testing.T) {
 	withMove(t, func(_ *testing.T, m *moveFixture) {
 		for from, seq := range []uint64{5, 0} { // the second backend never loads the room
@@ -163,6 +168,7 @@ func TestRoomWithoutSessionsMovesWithItsHandledList(t *testing.T) {
 	})
 }
 
+// Rule 27.3: A room continues after a failed move.
 func TestRoomContinuesAfterAFailedMove(t *testing.T) {
 	for _, failure := range []string{"could not save", "within 10s"} {
 		withMove(t, func(t *testing.T, m *moveFixture) {
@@ -214,6 +220,7 @@ func TestRetryWaitsForTheAnswerToAnEarlierMove(t *testing.T) {
 	})
 }
 
+// Proves rule 27.3.
 func TestRoomIsPlacedAgainIfTheTargetDiesDuringAMove(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(plainJoin, "ann")

@@ -41,6 +41,7 @@ func (w *testNode) restOn(tun *fakeTunnel) {
 	}
 }
 
+// Proves rule 6.3.
 func TestWakeKeepsTheVersionOfARestingRoom(t *testing.T) {
 	withMemos(t, func(w []*testNode, version2 *fakeTunnel) {
 		w[0].restOn(version2)
@@ -55,6 +56,7 @@ func TestWakeKeepsTheVersionOfARestingRoom(t *testing.T) {
 	})
 }
 
+// Proves rule 6.3.
 func TestVersionOfARestingRoomLapsesAfterTheHold(t *testing.T) {
 	withMemos(t, func(w []*testNode, version2 *fakeTunnel) {
 		w[0].restOn(version2)
@@ -68,6 +70,7 @@ func TestVersionOfARestingRoomLapsesAfterTheHold(t *testing.T) {
 	})
 }
 
+// Proves rule 6.3.
 func TestClientChangesTheVersionOfARestingRoom(t *testing.T) {
 	withMemos(t, func(w []*testNode, version2 *fakeTunnel) {
 		w[0].restOn(version2)
@@ -77,6 +80,8 @@ func TestClientChangesTheVersionOfARestingRoom(t *testing.T) {
 }
 
 // The node of the player with the requirement hears of the release last, so the other node places the room.
+//
+// Proves rule 6.3.
 func TestReloadAfterAnExceptionKeepsTheVersion(t *testing.T) {
 	withMemos(t, func(w []*testNode, version2 *fakeTunnel) {
 		ann := w[1].joinVersion("ann", "2")
@@ -102,6 +107,7 @@ func (w *testNode) attachStore(name string, store wire.StoreID) *fakeTunnel {
 	return tun
 }
 
+// Proves rule 39.1.
 func TestFailoverWaitsForTheRoomsStore(t *testing.T) {
 	for _, level := range []uint16{placement.MemosLevel, placement.MemosLevel - 1} {
 		withNode(t, nil, func(w *testNode) {

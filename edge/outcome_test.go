@@ -21,6 +21,7 @@ func giveUp(s tunnel.Sink, channel uint32, seq uint64) {
 	s.Acked(channel, seq)
 }
 
+// Rule 11.5: The sender learns of a message whose handler has failed.
 func TestSenderLearnsOnceOfAMessageThatItsBackendGivesUp(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		owner.placer.apply(&placement.RaiseLevel{Level: 4})
@@ -63,6 +64,7 @@ type cancelingTunnel struct{ *fakeTunnel }
 
 func (c cancelingTunnel) CancelCreate(id wire.RoomID, _ wire.Epoch) { c.record("cancel %s", id) }
 
+// Rule 35.9: A creation that is given up leaves no room and no alarm.
 func TestCreateThatIsGivenUpLeavesNoReminderAndIsCanceled(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, home, edge *testNode) {
 		home.placer.apply(&placement.RaiseLevel{Level: placement.RemindersLevel})

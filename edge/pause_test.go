@@ -15,6 +15,7 @@ func (m *moveFixture) accept(backend int) {
 	m.nodes[backend].fromBackend(m.backends[backend], func(s tunnel.Sink) { s.SessionAccepted(m.channel) })
 }
 
+// Proves rule operators.1.
 func TestPauseAndReasonOfEachChangeOfBackend(t *testing.T) {
 	const loadTime = 30 * time.Millisecond
 	endTunnel := func(reason string) func(*moveFixture) {
@@ -76,6 +77,7 @@ func TestPauseAndReasonOfEachChangeOfBackend(t *testing.T) {
 	}
 }
 
+// Proves rule 31.6.
 func TestHoldIsReportedAtItsStartAndEndAndNeverForAMessage(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		var seen fakeOut

@@ -65,6 +65,8 @@ func (g game) checkPlays(t *testing.T, seq int) {
 	}
 }
 
+// Rule 3.1: A room continues without a pause while its backend keeps its tunnel, and the client's node reaches the owner node.
+// Clients can join it. Nothing is created or moved, and no backend can attach.
 func TestOnlyAServingAppPlaysWithoutAQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		clientNode int
@@ -107,6 +109,7 @@ func TestOnlyAServingAppPlaysWithoutAQuorum(t *testing.T) {
 	}
 }
 
+// Proves rule 3.1.
 func TestServingAppOutlastsTheHoldAndAdmitsClientsWithoutAQuorum(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].serveWithoutQuorum(secret, true)
@@ -126,6 +129,8 @@ func TestServingAppOutlastsTheHoldAndAdmitsClientsWithoutAQuorum(t *testing.T) {
 	})
 }
 
+// Rule 3.3: The older copy ends when its node learns that its lease is over. Its clients reach the newer copy, and SDK clients
+// get a gap.
 func TestServingWithoutAQuorumEnds(t *testing.T) {
 	for name, end := range map[string]func(*testNode){
 		"with the setting":                 func(w *testNode) { w.serveWithoutQuorum(secret, false) },
@@ -145,6 +150,9 @@ func TestServingWithoutAQuorumEnds(t *testing.T) {
 	}
 }
 
+// Rule 3.4: Other apps pause, even on the same link, and do not delay the serving app. Up to 64 MiB of their frames wait on a
+// node. Beyond that, their flows end, as after a broken link.
+//
 // The lease runs out during a large broadcast, so the paused flow has unfinished flushes and has read far ahead.
 func TestBroadcastOfAPausedAppBlocksNoLinkWithoutAQuorum(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
@@ -174,6 +182,7 @@ func TestBroadcastOfAPausedAppBlocksNoLinkWithoutAQuorum(t *testing.T) {
 	})
 }
 
+// Proves rule 3.4.
 func TestFloodOfAPausedAppEndsOnlyItsFlowWithoutAQuorum(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].serveWithoutQuorum(secret, true)
@@ -251,6 +260,7 @@ func TestSilentBackendOfAServingAppKeepsItsTunnelWithoutAQuorum(t *testing.T) {
 	})
 }
 
+// Proves rule 3.1.
 func TestOnlyTheBackendOfAServingAppKeepsItsLeaseWithoutAQuorum(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.serveWithoutQuorum(secret, true)

@@ -22,6 +22,8 @@ func (m *moveFixture) reattach(node *testNode, attempt wire.Gen, kept ...tunnel.
 	return tun
 }
 
+// Rule 1.6: A slow node cannot take a backend or a room from a newer tunnel. The table rejects an abandoned registration, and a
+// release from an earlier tunnel. This needs feature level 2.
 func TestAbandonedRegistrationDoesNotTakeTheBackend(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		m.reattach(m.nodes[0], 3)
@@ -32,6 +34,8 @@ func TestAbandonedRegistrationDoesNotTakeTheBackend(t *testing.T) {
 	})
 }
 
+// Rule 1.7: A returning backend continues a room only in the room's current epoch.
+//
 // A move would not stop the old copy of a claimed room, because SaveRoom names the new epoch.
 func TestReturningBackendDropsARoomOfAnEarlierEpoch(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
@@ -44,6 +48,8 @@ func TestReturningBackendDropsARoomOfAnEarlierEpoch(t *testing.T) {
 }
 
 // The backend releases the room and reattaches before the node commits the move.
+//
+// Proves rule 1.6.
 func TestMoveLeavesTheRoomWithABackendThatHasReattached(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		before, result := m.row(), make(chan error, 1)

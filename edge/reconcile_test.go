@@ -16,6 +16,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 7.6: Slow joins leak nothing. Every joined client receives messages, even if commits are delayed or a page reloads while
+// its room is being placed.
+//
 // While commits are blocked, joins time out and clients retry. Afterwards every client receives its backend's messages.
 func TestClientsReceiveMessagesAfterCommitsWereBlocked(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
@@ -50,6 +53,8 @@ func TestClientsReceiveMessagesAfterCommitsWereBlocked(t *testing.T) {
 }
 
 // A user reloads the page while the room is being placed. The user's second connection must receive the backend's messages.
+//
+// Proves rule 7.6.
 func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -77,6 +82,7 @@ func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
 	})
 }
 
+// Proves rule 7.6.
 func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -107,6 +113,8 @@ func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 
 // A user opens two sessions on a peer while the backend is disconnected. The backend reconnects and disconnects again, and
 // then the user leaves. The backend must receive UNSUBSCRIBE on its next tunnel.
+//
+// Proves rule 7.6.
 func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -267,6 +275,8 @@ func TestClientIsServedWhenItsBackendMovesThereAndBack(t *testing.T) {
 	})
 }
 
+// Rule 4.4: Moving rooms do not block other apps, whose clients can still get new rooms.
+//
 // Placements are slow, and a backend with many rooms dies. Another app's new room must not wait behind the rooms that are
 // moving.
 func TestManyRoomsThatMoveDelayNoOtherApp(t *testing.T) {

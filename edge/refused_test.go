@@ -10,6 +10,8 @@ import (
 
 // When a native backend rejects a room, the node must close the room's sessions. The backend keeps each session until it
 // receives CLOSE.
+//
+// Proves rule 5.7.
 func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")

@@ -55,6 +55,8 @@ func (r *Router) refusalCount(reason string) uint64 {
 
 // At MaxTunnels, a new connection evicts an unregistered connection. If all connections have registered, the node rejects
 // the new connection.
+//
+// Proves rule untrusted.1.
 func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	const most = 4
 	r, dial := startTunnelPort(t, func(c *Config) { c.MaxTunnels = most })

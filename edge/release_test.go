@@ -13,6 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 35.4: A released room stays frozen until its release has a known result, unless its app serves without a quorum.
+//
 // A failed proposal may still commit. It would then free the room for a second backend while the first one runs it again.
 func TestRoomStaysFrozenUntilItsReleaseHasAResult(t *testing.T) {
 	for name, release := range map[string]func(reminderFixture){
@@ -44,6 +46,8 @@ func TestRoomStaysFrozenUntilItsReleaseHasAResult(t *testing.T) {
 	}
 }
 
+// Rule 5.9: A room that is released before its create is confirmed does not hang.
+//
 // The backend waits for the answer without a limit, and ignores the room's clients meanwhile.
 func TestReleaseBeforeTheCreateIsConfirmedIsAnswered(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
@@ -70,6 +74,7 @@ func TestReleaseBeforeTheCreateIsConfirmedIsAnswered(t *testing.T) {
 	})
 }
 
+// Proves rule 35.4.
 func TestReleaseIsNotRepeatedForABackendThatIsGone(t *testing.T) {
 	withReminders(t, func(_ *testing.T, m reminderFixture) {
 		m.pin()

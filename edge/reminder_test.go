@@ -65,6 +65,7 @@ func (m reminderFixture) expectReminder(want string) {
 	}
 }
 
+// Rule 35.5: A backend cannot cause a commit for each frame.
 func TestRemindersCostTwoEntriesForEachLoad(t *testing.T) {
 	withReminders(t, func(t *testing.T, m reminderFixture) {
 		before := m.placer.table.Index()
@@ -110,6 +111,7 @@ func TestReminderIsEchoedAfterItsCommitAndBeforeTheRelease(t *testing.T) {
 	})
 }
 
+// Proves rule 35.3.
 func TestLateReleaseCannotPostponeTheReminderOfALoadedRoom(t *testing.T) {
 	withReminders(t, func(_ *testing.T, m reminderFixture) {
 		app, _ := m.placer.table.App(room7.App)
@@ -138,6 +140,7 @@ func TestReminderStaysPinnedUnlessAlarmRestPrecedesTheRelease(t *testing.T) {
 	})
 }
 
+// Proves rule 35.3.
 func TestReminderStaysPinnedDuringAMove(t *testing.T) {
 	withReminders(t, func(t *testing.T, m reminderFixture) {
 		m.pin()

@@ -120,6 +120,7 @@ func TestOneRoomStopsNoOtherOnALink(t *testing.T) {
 	})
 }
 
+// Proves rule 8.3.
 func TestBrokenLinksLoseNothing(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		const messages = 2000
@@ -164,6 +165,8 @@ func TestBrokenLinksLoseNothing(t *testing.T) {
 	})
 }
 
+// Rule 21.7: `status` lists nodes that cannot reach each other, and their relay. Without a relay, sessions between them wait
+// and resume when the path recovers. After the hold time they are closed with 4001.
 func TestUnreachableOwnerIsHeldAndServedAgain(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -196,6 +199,7 @@ func TestUnreachableOwnerIsHeldAndServedAgain(t *testing.T) {
 	})
 }
 
+// Proves rule 1.9.
 func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		old := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -221,6 +225,7 @@ func TestLivingLegacyBackendOfAnotherNodeIsNotTakenOver(t *testing.T) {
 	})
 }
 
+// Proves rule 7.4.
 func TestUserWithATabElsewhereStaysSubscribedWhenTheBackendMoves(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -263,6 +268,7 @@ func TestSyncWithASilentNodeTimesOut(t *testing.T) {
 	})
 }
 
+// Proves rule 22.1.
 func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -285,6 +291,9 @@ func TestRoomOfANodeThatDiedBeforeItsAnswerStays(t *testing.T) {
 	})
 }
 
+// Rule 22.1: A node failure loses only that node's client connections. Its backends keep their rooms if they reach another node
+// before its lease expires (7.5 s). Otherwise the rooms move. Its sessions end at their backends, unless an SDK client resumes
+// in time.
 func TestBackendOfANodeThatDiedAttachesElsewhere(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -303,6 +312,9 @@ func TestBackendOfANodeThatDiedAttachesElsewhere(t *testing.T) {
 	})
 }
 
+// Rule 9.2: A client's node holds its messages while the backend's tunnel is broken or the owner node is unreachable. The node
+// reads no further from that client.
+//
 // The node holds messages while a link is disconnected, because the peer may be dead.
 func TestMessagesForANodeThatCannotBeReachedAreHeld(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
@@ -320,6 +332,7 @@ func TestMessagesForANodeThatCannotBeReachedAreHeld(t *testing.T) {
 	})
 }
 
+// Proves rule 22.1.
 func TestRoomsOfADeadNodeMoveWhenItsLeaseEnds(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -335,6 +348,7 @@ func TestRoomsOfADeadNodeMoveWhenItsLeaseEnds(t *testing.T) {
 	})
 }
 
+// Proves rule 9.2.
 func TestRemoteSessionsStayThroughTheGraceOfTheirBackend(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -406,6 +420,8 @@ func TestLegacyBackendReturningToAnotherNodeReceivesLeaves(t *testing.T) {
 
 // While a backend is detached, messages wait on the client's node. They arrive in order whether the backend returns or its
 // rooms move.
+//
+// Proves rule 9.2.
 func TestMessagesOfAnotherNodeAreHeldWhileTheBackendIsAway(t *testing.T) {
 	const most = 20
 	speak := func(w *testNode, ann *player) (spoken chan int) {

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 21.1.
 func TestLegacyBackendOnAnotherNodeIsServed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -46,6 +47,7 @@ func withoutFrames(received, word string) string {
 	return strings.Join(out, "; ")
 }
 
+// Proves rule 21.1.
 func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")
@@ -72,6 +74,7 @@ func TestNativeBackendOnAnotherNodeIsServed(t *testing.T) {
 	})
 }
 
+// Proves rule 21.1.
 func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
@@ -106,6 +109,7 @@ func TestRoomIsCreatedOnAnotherNode(t *testing.T) {
 	}
 }
 
+// Proves rule 5.4.
 func TestCreateWaitsForABackendThatAttachesToAnotherNode(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		answers := make(chan error, 1)
@@ -148,6 +152,8 @@ func TestRefusedCreateIsRepeatedOverNodes(t *testing.T) {
 	})
 }
 
+// Rule 7.4: A user counts once, even with tabs on several nodes. The backend is notified of the first join and the last leave,
+// even if it switches nodes in between.
 func TestUserWithTabsOnTwoNodesLeavesWithTheLast(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -165,6 +171,7 @@ func TestUserWithTabsOnTwoNodesLeavesWithTheLast(t *testing.T) {
 	})
 }
 
+// Proves rule 1.8.
 func TestKickReachesEveryNode(t *testing.T) {
 	withCluster(t, 3, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
@@ -218,6 +225,8 @@ func TestTentativeRowWithoutRemoteSessionsExpires(t *testing.T) {
 	})
 }
 
+// Rule nodes.1: A broadcast crosses a link once, regardless of the number of recipients. A 1 KiB broadcast uses at most 1.2
+// KiB.
 func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")

@@ -102,6 +102,7 @@ func expectEnd(t *testing.T, p *player, before string, code wire.Code) {
 	}
 }
 
+// Rule requests.2: A request is no player, and no suspect in a crash.
 func TestRequestIsAnsweredAndIsNoPlayer(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		ann := m.post("ann")
@@ -144,6 +145,8 @@ func TestRequestIsAnsweredAndIsNoPlayer(t *testing.T) {
 	})
 }
 
+// Rule 34.1: A request whose body may have reached a backend is never sent again by the router. Its end says whether a backend
+// can have seen it.
 func TestRequestThatABackendMayHaveSeenIsNotRepeated(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		seen, unseen := m.post("ann"), m.join(httpRequest, "bob")
@@ -163,6 +166,7 @@ func TestRequestThatABackendMayHaveSeenIsNotRepeated(t *testing.T) {
 	})
 }
 
+// Proves rule 34.1.
 func TestRequestEndsWithItsFlow(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		flows := m.nodes[0].r.bridge.Inbound
@@ -181,6 +185,8 @@ func TestRequestEndsWithItsFlow(t *testing.T) {
 	})
 }
 
+// Rule requests.1: New requests wait in the last steps of a move, a shutdown or a change of tunnel, and a finished response
+// still arrives whole.
 func TestMoveCostsNoRequest(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		answered := m.post("ann")
@@ -206,6 +212,7 @@ func TestMoveCostsNoRequest(t *testing.T) {
 	})
 }
 
+// Proves rule 34.1.
 func TestRequestThatCrossesAReleaseIsUnhandled(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		ann, epoch := m.post("ann"), m.row().Epoch
@@ -214,6 +221,7 @@ func TestRequestThatCrossesAReleaseIsUnhandled(t *testing.T) {
 	})
 }
 
+// Proves rule requests.1.
 func TestRequestWaitsWhileItsBackendLeaves(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.Tunnel.AskToLeave)
@@ -286,6 +294,7 @@ func TestAbandonedRequestStopsWaiting(t *testing.T) {
 	})
 }
 
+// Proves rule requests.2.
 func TestRequestIsNoSuspectInACrash(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		post := func() (info tunnel.Session) {
@@ -316,6 +325,7 @@ func TestBanEndsARequest(t *testing.T) {
 	})
 }
 
+// Rule requests.4: Older clusters and backends refuse requests with a reason.
 func TestOldClustersAndBackendsRefuseRequests(t *testing.T) {
 	for _, request := range []func(string, wire.RoomID, string, entrance.Out) entrance.JoinRequest{httpRequest, upgradeRequest} {
 		withMove(t, func(t *testing.T, m *moveFixture) {
@@ -342,6 +352,7 @@ func TestOldClustersAndBackendsRefuseRequests(t *testing.T) {
 	}
 }
 
+// Rule requests.3: A WebSocket gets its response head before any broadcast.
 func TestUpgradeGetsItsHeadFirstAndResumesOnlyAfterIt(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		ann, bob, epoch := m.join(upgradeRequest, ""), m.join(upgradeRequest, ""), m.row().Epoch

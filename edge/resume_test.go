@@ -47,6 +47,8 @@ func (w *testNode) reconnect(b *fakeTunnel) *fakeTunnel {
 }
 
 // The tunnel loses m2. Ann resumes first, so the broadcast m3 reaches the node before bob has resumed.
+//
+// Proves rule 9.1.
 func TestNodeAsksForTheMessagesThatATunnelLost(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b, ann, bob := joinNumbered(owner, edge)
@@ -74,6 +76,7 @@ func TestNodeAsksForTheMessagesThatATunnelLost(t *testing.T) {
 	})
 }
 
+// Proves rule 11.1.
 func TestGapNamesTheMessagesThatTheBackendHasDropped(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b, ann, bob := joinNumbered(owner, edge)
@@ -106,6 +109,9 @@ func TestBrokenFlowCausesNoGapIfNothingIsMissing(t *testing.T) {
 	})
 }
 
+// Rule 11.2: An SDK client gets a gap whenever its session starts again: on another backend, or after more than 10 s away. The
+// kept messages end with the session.
+//
 // A room moves. The SDK client is sent one gap before the first message, and the other client stays connected.
 func TestNextBackendStartsNewNumbers(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -156,6 +162,9 @@ func TestClientResumesAtAnotherNode(t *testing.T) {
 	}
 }
 
+// Rule 28.6: An SDK client can resume if it is still connected when its node stops, or if its next node dies at once. A flow
+// that breaks during a failed move ends no session either.
+//
 // A client that is slow to follow GoAway is still connected when its node stops.
 func TestStoppingNodeLetsItsLastClientsResume(t *testing.T) {
 	for name, clientsAt := range map[string]int{"backend at the same node": 0, "backend at another node": 1} {
@@ -175,6 +184,8 @@ func TestStoppingNodeLetsItsLastClientsResume(t *testing.T) {
 }
 
 // During a move, the reopened session waits for its channel, so the old channel is the backend's only one.
+//
+// Proves rule 28.6.
 func TestSessionSurvivesAFlowThatBreaksDuringAFailedMove(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		if m.clients == m.nodes[0] {
@@ -194,6 +205,7 @@ func TestSessionSurvivesAFlowThatBreaksDuringAFailedMove(t *testing.T) {
 	})
 }
 
+// Proves rule 28.6.
 func TestResumedSessionSurvivesANodeThatDiesBeforeTheBackendsCount(t *testing.T) {
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		w[0].placer.apply(&placement.RaiseLevel{Level: placement.ResumeLevel})
@@ -212,6 +224,7 @@ func TestResumedSessionSurvivesANodeThatDiesBeforeTheBackendsCount(t *testing.T)
 	})
 }
 
+// Proves rule 11.3.
 func TestResumedClientGetsAGapFromABackendWithoutNumbers(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b, out := w.attachBackend(tunnel.Native, secret, "s1"), new(fakeOut)
@@ -227,6 +240,7 @@ func TestResumedClientGetsAGapFromABackendWithoutNumbers(t *testing.T) {
 	})
 }
 
+// Proves rule 11.1.
 func TestBackendLearnsWhatClientsHaveReceived(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b, ann, bob := joinNumbered(owner, edge)
@@ -263,6 +277,10 @@ func TestBackendLearnsWhatClientsHaveReceived(t *testing.T) {
 	})
 }
 
+// Rule 12.2: The node keeps 1 MiB of unacknowledged messages for a client without an SDK, and resends them to any native
+// backend. After a crash, the next backend may handle a message that was already answered. With a store, the message changes
+// the content once, but its replies can repeat.
+//
 // The room moves after a crash. The node resends the plain client's unacknowledged messages before its new ones.
 func TestNodeResendsForAClientWithoutSDK(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -282,6 +300,7 @@ func TestNodeResendsForAClientWithoutSDK(t *testing.T) {
 	})
 }
 
+// Proves rule 12.2.
 func TestNodeKeepsALimitedNumberOfBytesPerClient(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -306,6 +325,8 @@ func TestNodeKeepsALimitedNumberOfBytesPerClient(t *testing.T) {
 }
 
 // A message of a client without an SDK crashes three backends. The node then closes the client, which it cannot notify otherwise.
+//
+// Proves rule 16.8.
 func TestMessageOfAClientWithoutSDKCrashesThreeBackendsAtMost(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -324,6 +345,10 @@ func TestMessageOfAClientWithoutSDKCrashesThreeBackendsAtMost(t *testing.T) {
 	})
 }
 
+// Rule 18.2: A legacy backend gets each message at most once. Its owner node drops what an SDK client resends within a minute
+// of a broken connection. A duplicate remains possible if the owner node or the backend changes while that client is away, or
+// while it moves to another node.
+//
 // A client reconnects before the node's acknowledgement has reached it, and resends a message that the legacy backend has.
 func TestLegacyBackendGetsNoMessageTwice(t *testing.T) {
 	for _, oldSessionEnds := range []bool{true, false} {

@@ -18,6 +18,7 @@ func (l *fakeDownlink) AckNow(s *tunnel.Session, seq uint64) {
 	l.t.record("ack now %s %d", s.User, seq)
 }
 
+// Proves rule latency.1.
 func TestBackendLearnsTheRoundTripAlsoOnItsNextTunnel(t *testing.T) {
 	for name, clientNode := range map[string]int{"one node": 1, "two nodes": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -48,6 +49,8 @@ func TestBackendLearnsTheRoundTripAlsoOnItsNextTunnel(t *testing.T) {
 }
 
 // The first node of a test cluster states no feature level.
+//
+// Proves rule latency.2.
 func TestOlderNodeIsSentNoRoundTrip(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Native, secret, "s1")

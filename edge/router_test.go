@@ -15,6 +15,7 @@ import (
 
 const secret = "canary-secret-of-an-app, 22+ characters"
 
+// Rule 7.5: A client receives the join acknowledgement before any message from the backend.
 func TestClientIsNotifiedBeforeTheBackendAndLeavesWithTheLastTab(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -34,6 +35,7 @@ func TestClientIsNotifiedBeforeTheBackendAndLeavesWithTheLastTab(t *testing.T) {
 	})
 }
 
+// Rule 4.1: No app can see another app's rooms, messages, backends or users, regardless of the IDs that it sends.
 func TestMessagesKeepTheirOrderAndTheirApp(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1 := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -54,6 +56,7 @@ func TestMessagesKeepTheirOrderAndTheirApp(t *testing.T) {
 	})
 }
 
+// Proves rule 1.8.
 func TestKickDoesNotMoveAFirmRoom(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -72,6 +75,7 @@ func TestKickDoesNotMoveAFirmRoom(t *testing.T) {
 	})
 }
 
+// Proves rule 5.7.
 func TestRoomThatItsBackendDoesNotHaveLeavesNoRow(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -91,6 +95,7 @@ func TestRoomThatItsBackendDoesNotHaveLeavesNoRow(t *testing.T) {
 	})
 }
 
+// Proves rule 5.7.
 func TestUnusedTentativeRowExpiresAfterAMinute(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -113,6 +118,7 @@ func TestUnusedTentativeRowExpiresAfterAMinute(t *testing.T) {
 	})
 }
 
+// Proves rule 20.1.
 func TestBackendBackWithinItsGraceKeepsItsRooms(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -131,6 +137,7 @@ func TestBackendBackWithinItsGraceKeepsItsRooms(t *testing.T) {
 	})
 }
 
+// Proves rules 1.3 and 19.1.
 func TestRoomsMoveWhenTheGraceExpires(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1 := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -152,6 +159,7 @@ func TestRoomsMoveWhenTheGraceExpires(t *testing.T) {
 	})
 }
 
+// Rule 19.2: A backend that sends GoAway gives up its rooms immediately.
 func TestNativeGoodbyeMovesRoomsAtOnce(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1 := w.attachBackend(tunnel.Native, secret, "s1")
@@ -165,6 +173,9 @@ func TestNativeGoodbyeMovesRoomsAtOnce(t *testing.T) {
 	})
 }
 
+// Rule 19.3: When no backend is left, open sessions wait for the hold time and are then closed with 4001. New sessions wait for
+// `--backend-wait`. An [agent's clients](docs/build/agent.md#restarts) that must repeat a handshake are closed with 1012 at
+// once, and their new sessions get the hold.
 func TestOpenSessionsAreHeldAndThenClosed(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -190,6 +201,8 @@ func TestOpenSessionsAreHeldAndThenClosed(t *testing.T) {
 }
 
 // Heartbeats let a native client distinguish a waiting node from a dead one.
+//
+// Proves rule 14.3.
 func TestClientWhoseMessageWaitsGetsHeartbeats(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -209,6 +222,7 @@ func TestClientWhoseMessageWaitsGetsHeartbeats(t *testing.T) {
 	})
 }
 
+// Proves rule 19.3.
 func TestJoinWaitsForABackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		start := time.Now()
@@ -224,6 +238,8 @@ func TestJoinWaitsForABackend(t *testing.T) {
 	})
 }
 
+// Rule 1.9: Two processes never share a storeId. A new legacy process takes over from a dead one, and is rejected while the old
+// one is alive. This also holds across nodes.
 func TestSecondProcessWithOneBackendName(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		old := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -247,6 +263,8 @@ func TestSecondProcessWithOneBackendName(t *testing.T) {
 	})
 }
 
+// Rule 5.1: A create returns when the backend has the room. A native backend must accept it. For a legacy backend, NEW_STATE
+// must be written. A backend that rejects the room or times out is skipped and leaves no row behind.
 func TestCreateReturnsWhenTheBackendHasTheRoom(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		legacy := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -262,6 +280,7 @@ func TestCreateReturnsWhenTheBackendHasTheRoom(t *testing.T) {
 	})
 }
 
+// Proves rule 5.1.
 func TestCreateIsRetriedIfANativeBackendRefuses(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1, b2 := w.attachBackend(tunnel.Native, secret, "s1"), w.attachBackend(tunnel.Native, secret, "s2")
@@ -289,6 +308,7 @@ func TestCreateIsRetriedIfANativeBackendRefuses(t *testing.T) {
 	})
 }
 
+// Rule 7.7: A broadcast reaches every session that has joined, once.
 func TestBroadcastReachesJoinedSessionsOnly(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -309,6 +329,7 @@ func TestBroadcastReachesJoinedSessionsOnly(t *testing.T) {
 	})
 }
 
+// Rule 5.8: A room that its native backend releases is placed again if it still has clients.
 func TestReleasedRoomWithSessionsIsPlacedAgain(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b1 := w.attachBackend(tunnel.Native, secret, "s1")
@@ -328,6 +349,8 @@ func TestReleasedRoomWithSessionsIsPlacedAgain(t *testing.T) {
 	})
 }
 
+// Rule 15.2: A slow backend blocks only the clients of its rooms, and a slow client is disconnected. On a native tunnel, a slow
+// room blocks only its own clients.
 func TestBackPressureStopsTheReaderOnly(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Legacy, secret, "s1")
@@ -347,6 +370,7 @@ func TestBackPressureStopsTheReaderOnly(t *testing.T) {
 	})
 }
 
+// Proves rule 5.7.
 func TestUnknownRoomsAreLimitedPerAddress(t *testing.T) {
 	limit := func(c *Config) { c.UnknownRate.PerAddr = 1 }
 	withNode(t, limit, func(w *testNode) {
@@ -374,6 +398,8 @@ func TestForeignSecretsAreRefused(t *testing.T) {
 	})
 }
 
+// Rule 7.1: A backend learns who joins, even if its clients are connected to other nodes.
+//
 // The backend receives a client's details whichever node the client is on, and receives them again on each new tunnel.
 func TestBackendsReceiveClientDetails(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -412,6 +438,8 @@ func TestBackendsReceiveClientDetails(t *testing.T) {
 
 // Unreliable messages overtake blocked reliable messages, and are dropped while the backend has no tunnel. They use no
 // sequence numbers.
+//
+// Proves rule 13.1.
 func TestUnreliableMessagesNeverWait(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Native, tunnel.Legacy} {
 		onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {

@@ -31,6 +31,7 @@ func checkKeepsRoom7(t *testing.T, w *testNode, want bool) {
 	}
 }
 
+// Proves rule 20.3.
 func TestOnlyBackendKeepsItsRoomsThroughAPause(t *testing.T) {
 	for _, reason := range []string{tunnel.ReasonIdle, tunnel.ReasonStalled} {
 		t.Run(reason, func(t *testing.T) {
@@ -57,6 +58,7 @@ func TestOnlyBackendKeepsItsRoomsThroughAPause(t *testing.T) {
 	}
 }
 
+// Proves rule 20.3.
 func TestRoomsOfASilentBackendMoveWhenAnotherAttaches(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "first")
@@ -97,6 +99,7 @@ func TestEarlierGracePeriodDoesNotCountForALaterTunnel(t *testing.T) {
 	})
 }
 
+// Proves rule 20.3.
 func TestSilentBackendKeepsItsRoomsFromBackendsThatCannotRunThem(t *testing.T) {
 	for name, disable := range map[string]func(w *testNode, other *fakeTunnel){
 		"paused":   func(_ *testNode, other *fakeTunnel) { other.paused.Store(true) },
@@ -121,6 +124,12 @@ func TestSilentBackendKeepsItsRoomsFromBackendsThatCannotRunThem(t *testing.T) {
 	}
 }
 
+// Rule 20.3: A silent SDK backend loses its tunnel after 3.5 s. It loses its rooms after the grace period, if another backend
+// can run them. That backend must answer a heartbeat, must not be draining, and must have the version that the rooms require.
+// Otherwise, and in an app whose rooms end with their backend, the silent backend keeps its rooms for the hold, gets no new
+// ones while another backend exists, and handles each message once when it continues. If another backend appears in that time,
+// the grace period starts again. This does not apply if its owner node stops meanwhile.
+//
 // Backends on one machine pause together, and reconnect one after the other.
 func TestBackendsThatPauseTogetherKeepTheirRooms(t *testing.T) {
 	for name, delay := range map[string]time.Duration{"within the grace period": Default().Grace / 2, "after it": 2 * Default().Grace} {

@@ -20,6 +20,7 @@ func withRoomLimit(t *testing.T, f func(w *testNode)) {
 	})
 }
 
+// Proves rule 40.2.
 func TestJoinsOfOneUserLeaveRoomsForOthers(t *testing.T) {
 	withRoomLimit(t, func(w *testNode) {
 		for room := range wire.RoomID(100) {
@@ -33,6 +34,7 @@ func TestJoinsOfOneUserLeaveRoomsForOthers(t *testing.T) {
 	})
 }
 
+// Proves rule 40.4.
 func TestUnknownRoomsAreLimitedPerSubnet(t *testing.T) {
 	withNode(t, func(c *Config) { c.UnknownRate = UnknownRate{PerAddr: 0.25} }, func(w *testNode) {
 		w.attachBackend(tunnel.Legacy, secret, "s1")

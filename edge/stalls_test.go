@@ -16,6 +16,7 @@ func (m *moveFixture) reportStall(epoch wire.Epoch, reason wire.WaitReason) {
 	m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.Stalled(room7.ID, epoch, reason, "the detail") })
 }
 
+// Rule 44.2: The clients of all nodes learn of it.
 func TestClientLearnsOfAStall(t *testing.T) {
 	withRunningRoom(t, func(t *testing.T, m *moveFixture, ann *waitingOut) {
 		m.reportStall(m.row().Epoch, wire.WaitSlowStore)
@@ -36,6 +37,7 @@ func TestClientLearnsOfAStall(t *testing.T) {
 	})
 }
 
+// Proves rule 44.2.
 func TestFirstClientOfANodeLearnsOfAnEarlierStall(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		m.reportStall(m.row().Epoch, wire.WaitCongested)
@@ -51,6 +53,7 @@ func TestStallOfAnotherEpochIsIgnored(t *testing.T) {
 	})
 }
 
+// Proves rule 44.2.
 func TestStallEndsWithItsBackend(t *testing.T) {
 	withRunningRoom(t, func(t *testing.T, m *moveFixture, ann *waitingOut) {
 		m.reportStall(m.row().Epoch, wire.WaitSlowStore)

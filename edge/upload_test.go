@@ -89,6 +89,7 @@ func TestUploadThatHasBegunContinuesWhileItsRoomMoves(t *testing.T) {
 	})
 }
 
+// Proves rule 34.3.
 func TestUploadThatGetsStuckMayHaveBeenHandled(t *testing.T) {
 	withProxies(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(uploadRequest, "ann")

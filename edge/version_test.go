@@ -65,6 +65,7 @@ func (w *testNode) checkRoomVersion(want string) {
 	}
 }
 
+// Rule 6.2: A room with a recorded requirement fails over only to that version, until the hold time ends.
 func TestFailoverKeepsTheVersionThatAClientOfAnyNodeRequires(t *testing.T) {
 	withRollout(t, func(w []*testNode, version1 *fakeTunnel) {
 		bob, ann := w[0].joinVersion("bob", ""), w[1].joinVersion("ann", "1")
@@ -81,6 +82,7 @@ func TestFailoverKeepsTheVersionThatAClientOfAnyNodeRequires(t *testing.T) {
 	})
 }
 
+// Proves rule 6.2.
 func TestRoomChangesVersionAfterTheHold(t *testing.T) {
 	withRollout(t, func(w []*testNode, version1 *fakeTunnel) {
 		w[1].joinVersion("ann", "1").leave()
@@ -104,6 +106,8 @@ func TestRoomWithoutARequirementFailsOverToAnyVersion(t *testing.T) {
 	})
 }
 
+// Rule 6.1: A client that requires a [backend version](docs/build/rollouts.md) reaches only that version.
+//
 // The second node cannot record its client's requirement, so the first node moves the room to version 2.
 func TestSessionNeverReachesAnotherVersion(t *testing.T) {
 	withRollout(t, func(w []*testNode, version1 *fakeTunnel) {

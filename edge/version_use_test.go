@@ -37,6 +37,7 @@ func (w *testNode) checkQueryPasses(room wire.RoomID, want bool) {
 	}
 }
 
+// Rule 6.6: A query requires a version only in an app that uses versions.
 func TestQueryRequiresNoVersionOfAnAppWithoutVersions(t *testing.T) {
 	withVersionsLevel(t, func(w *testNode) {
 		go w.checkQueryPasses(1, true) // before the app has a backend
@@ -59,6 +60,7 @@ func TestQueryRequiresNoVersionOfAnAppWithoutVersions(t *testing.T) {
 	})
 }
 
+// Proves rule 6.6.
 func TestQueryWaitsForItsVersionAmongTheFirstBackends(t *testing.T) {
 	withVersionsLevel(t, func(w *testNode) {
 		go w.checkQueryPasses(versionedRoom, true)
@@ -69,6 +71,7 @@ func TestQueryWaitsForItsVersionAmongTheFirstBackends(t *testing.T) {
 	})
 }
 
+// Proves rule 6.6.
 func TestQueryRequiresAVersionWhileItsOnlyBackendRestarts(t *testing.T) {
 	withVersionsLevel(t, func(w *testNode) {
 		w.attachVersion("old", "")

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 35.8.
 func TestWakeLoadsARoomAndIsNoRequest(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.backends[0].features |= wire.FeatureAlarms
@@ -32,6 +33,7 @@ func TestWakeLoadsARoomAndIsNoRequest(t *testing.T) {
 	})
 }
 
+// Proves rule 35.8.
 func TestOldBackendGetsNoWake(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		_, why := m.clients.r.Wake(t.Context(), room7.App, 7)

@@ -52,6 +52,7 @@ func TestBalanceByCapacity(t *testing.T) {
 	}
 }
 
+// Rule 5.6: Backends in the requesting region are preferred while they have capacity, and then the nearest ones.
 func TestChoose(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -133,6 +134,7 @@ func TestChooseIsPure(t *testing.T) {
 	})
 }
 
+// Proves rule 17.4.
 func TestUnhealthyBackendIsTheLastResort(t *testing.T) {
 	for _, load := range []uint32{wire.LoadDegraded, wire.LoadFailed} {
 		unhealthy := Candidate{ID: 1, Region: "eu", ReportedLoad: load}

@@ -134,6 +134,7 @@ func (w *fixture) wantEnded(id wire.LeaseID, room wire.RoomID, at int64) {
 	}
 }
 
+// Proves rule membership.7.
 func TestRevokedNodeIsOut(t *testing.T) {
 	w := newFixture(t)
 	w.wantOutcome(Stale, &Revoke{NodeID: "n1", At: 1})
@@ -221,6 +222,8 @@ func TestEntryWithoutCommandIsATick(t *testing.T) {
 	}
 }
 
+// Rule 24.2: All nodes have the same table, byte for byte at the same index. Checksums detect a corrupt log or snapshot. The
+// node never serves such data and fetches the table again.
 func TestHashIsThatOfTheSnapshot(t *testing.T) {
 	w := sampleTable(t)
 	back := New()

@@ -24,6 +24,8 @@ func wantDuplicate(t testing.TB, rs []Result) []Result {
 }
 
 // A duplicate request returns the original results and changes nothing, even on another replica or after a restore.
+//
+// Proves rule 24.1.
 func TestRequestIsAppliedOnce(t *testing.T) {
 	w := newFixture(t)
 	n := w.openLease()

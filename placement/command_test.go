@@ -301,6 +301,9 @@ func TestMoveTaintsAndKeepsFlags(t *testing.T) {
 	}
 }
 
+// Rule 1.2: A room's backend changes only through a committed entry, at most once per index. Epochs are therefore unique and
+// increasing.
+//
 // One entry assigns a room at most once. Otherwise two backends would share an epoch.
 func TestOneOwnerChangePerRoomAndIndex(t *testing.T) {
 	w := newFixture(t)

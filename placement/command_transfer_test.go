@@ -7,6 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 6.5: A move keeps the room's app and required version.
 func TestTransferNeedsAFirmRowAndAFittingTarget(t *testing.T) {
 	w := newFixture(t)
 	node := w.openLease()
@@ -33,6 +34,7 @@ func TestTransferNeedsAFirmRowAndAFittingTarget(t *testing.T) {
 	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Gen: 1, Expect: row.Epoch, To: from})
 }
 
+// Proves rule 1.6.
 func TestReleaseOfAnEarlierTunnelChangesNoRow(t *testing.T) {
 	w := newFixture(t)
 	node := w.openLease()

@@ -54,6 +54,7 @@ func (w homeFixture) wantRegion(ask Ask, want string) {
 	}
 }
 
+// Rule 45.1: A home survives failovers and rests, and a resting room without a named one wakes where it last ran.
 func TestHomeSurvivesFailoversAndRests(t *testing.T) {
 	for _, source := range []HomeSource{HomeOfPlayers, HomeNamed, HomeOfOperator} {
 		w := newHomeFixture(t, HomesLevel, rightStore)
@@ -78,6 +79,7 @@ func TestHomeSurvivesFailoversAndRests(t *testing.T) {
 	}
 }
 
+// Proves rule 45.1.
 func TestOnlyAStoredRoomKeepsItsNamedHomeAgainstAnotherName(t *testing.T) {
 	for store, want := range map[wire.StoreID]string{0: "fra", rightStore: "syd"} {
 		w := newHomeFixture(t, HomesLevel, store)
@@ -87,6 +89,7 @@ func TestOnlyAStoredRoomKeepsItsNamedHomeAgainstAnotherName(t *testing.T) {
 	}
 }
 
+// Proves rule 45.2.
 func TestRoomWithoutStateStaysForItsPlayersAndBeginsAnewForOthers(t *testing.T) {
 	w := newHomeFixture(t, HomesLevel, 0)
 	w.mustApply(new(w.open("syd", Home{Region: "syd"})))
@@ -169,6 +172,7 @@ func TestSnapshotWithHomesGolden(t *testing.T) {
 	}
 }
 
+// Proves rule 5.6.
 func TestChooseTakesTheNearestRegion(t *testing.T) {
 	distances := distance.Map{}
 	distances.Add("fra", "iad", 90*time.Millisecond)

@@ -79,6 +79,7 @@ func TestCommandsForStoresAndMemosNeedTheirLevel(t *testing.T) {
 	}
 }
 
+// Rule 39.1: No failover, client or wake brings a stored room to another store.
 func TestStoredRoomGetsOnlyABackendWithItsStore(t *testing.T) {
 	const resting, released, free, unknown = 1, 2, 3, 4
 	for _, store := range []wire.StoreID{wrongStore, 0} {
@@ -138,6 +139,7 @@ func TestBackendThatTookNoRoomDoesNotDecideTheAppsStore(t *testing.T) {
 	w.wantChoice(2, right)
 }
 
+// Rule 39.2: That includes rooms from before feature level 4, and those that the table has forgotten.
 func TestRoomsFromBeforeTheLevelNeedTheAppsStore(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		w := newNeedsFixture(t, MemosLevel-1)
@@ -159,6 +161,7 @@ func TestRoomsFromBeforeTheLevelNeedTheAppsStore(t *testing.T) {
 	}
 }
 
+// Rule 39.3: An operator can give an app another store.
 func TestAdoptedStoreGetsAllRooms(t *testing.T) {
 	for _, store := range []wire.StoreID{thirdStore, 0} {
 		w := newNeedsFixture(t, MemosLevel)
@@ -178,6 +181,8 @@ func TestAdoptedStoreGetsAllRooms(t *testing.T) {
 	}
 }
 
+// Rule 6.3: The version stays with a reminder, and through a reload after an exception. It lapses after the hold time without
+// such a backend, or when a client requires another version of a resting room.
 func TestRequiredVersionStaysWithTheReminder(t *testing.T) {
 	w := newNeedsFixture(t, MemosLevel)
 	one, two := w.start("1", 0), w.start("2", 0)
@@ -228,6 +233,7 @@ func TestReleaseThatOvertakesTheRequirementKeepsTheVersion(t *testing.T) {
 	w.wantChoice(1, two)
 }
 
+// Proves rule 39.2.
 func TestMemosAreBoundedAndForgottenRoomsNeedTheAppsStore(t *testing.T) {
 	w := newNeedsFixture(t, MemosLevel)
 	first := w.start("2", rightStore)
@@ -255,6 +261,7 @@ func TestMemosAreBoundedAndForgottenRoomsNeedTheAppsStore(t *testing.T) {
 	w.wantChoice(2, 0)
 }
 
+// Proves rule 35.10.
 func TestCanceledReminderFreesItsPlace(t *testing.T) {
 	w := newNeedsFixture(t, MemosLevel)
 	backend := w.start("", rightStore)

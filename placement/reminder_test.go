@@ -52,6 +52,7 @@ func (w reminderFixture) want(want map[wire.RoomID]int64) {
 	}
 }
 
+// Rule 35.6: A reminder outlives its row and its backend, and keeps the room's place under `--max-rooms`.
 func TestReminderOutlivesItsRow(t *testing.T) {
 	w := newReminderFixture(t)
 	rest := w.load(1, 5000)
@@ -76,6 +77,7 @@ func TestReminderOutlivesItsRow(t *testing.T) {
 	w.want(map[wire.RoomID]int64{2: 0, 3: 0})
 }
 
+// Rule 35.3: Only a room's current epoch and tunnel change its reminder, and a late release leaves a newer hold alone.
 func TestOnlyTheCurrentLoadChangesAReminder(t *testing.T) {
 	w := newReminderFixture(t)
 	old := w.load(1, 5000)
@@ -103,6 +105,7 @@ func TestOnlyTheCurrentLoadChangesAReminder(t *testing.T) {
 	w.want(map[wire.RoomID]int64{1: 5000, 2: 0, 3: 0, 4: 0})
 }
 
+// Proves rule 35.6.
 func TestRemindersLastUntilTheirAppIsDeleted(t *testing.T) {
 	w := newReminderFixture(t)
 	rest := w.load(1, 5000)
@@ -119,6 +122,7 @@ func TestRemindersLastUntilTheirAppIsDeleted(t *testing.T) {
 	w.want(nil)
 }
 
+// Proves rule 35.6.
 func TestRestingRoomKeepsItsPlaceUnderTheLimit(t *testing.T) {
 	w := newReminderFixture(t)
 	w.mustApply(&SetApp{App: appA, Secrets: []Secret{{Hash: appA}}, Settings: AppSettings{MaxRooms: 2}})

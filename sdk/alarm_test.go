@@ -19,6 +19,7 @@ const (
 	sec  = time.Second
 )
 
+// Rule 35.1: No alarm is committed before the table has its reminder, and a room rests only after a commit with a known result.
 func TestAlarmIsCommittedOnlyAfterItsPin(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.silent.Store(true)
@@ -79,6 +80,7 @@ func TestRefusedPinIsLoggedAndKeepsTheRoomLoaded(t *testing.T) {
 	})
 }
 
+// Rule 36.1: An alarm runs at its time, and only under the lease.
 func TestAlarmRunsOnceAtItsTime(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		say := f.started("5s")
@@ -129,6 +131,7 @@ func TestAlarmCanBeSetInLoadAndInSave(t *testing.T) {
 	})
 }
 
+// Rule 35.2: A failing handler runs seven times, and changes nothing.
 func TestFailingAlarmRunsSevenTimesWithoutAChange(t *testing.T) {
 	for _, how := range []string{"error", "panic", "panic in Save"} {
 		alarmTest(t, BackendConfig{ReleaseAfter: 5 * time.Minute}, func(f *alarmFixture) {
@@ -164,6 +167,7 @@ func TestFailingAlarmRunsSevenTimesWithoutAChange(t *testing.T) {
 	}
 }
 
+// Proves rule 35.1.
 func TestRoomDoesNotRestAfterAnUnknownCommit(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		say := f.started("2h")

@@ -126,6 +126,9 @@ func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 	}
 }
 
+// Rule 13.1: Unreliable messages never wait and never delay other messages. They are dropped instead, and none arrives after a
+// newer one. Their loss causes no gap among reliable messages. Legacy backends and clients receive them as ordinary messages.
+//
 // While the node is not reading, SendUnreliable must drop messages instead of blocking. A later reliable message must still
 // arrive.
 func TestUnreliableMessagesDoNotWait(t *testing.T) {
@@ -161,6 +164,8 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 }
 
 // On a node without wire.FeatureResume, the backend reports a gap only to sessions that it has sent a message.
+//
+// Proves rule 11.3.
 func TestQuietSessionsMissNothing(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
@@ -189,6 +194,8 @@ func TestQuietSessionsMissNothing(t *testing.T) {
 }
 
 // The tunnel breaks repeatedly before any heartbeat is acknowledged. A room that sent nothing must not report a gap.
+//
+// Proves rule 11.3.
 func TestQuietSessionsMissNothingWhenTheTunnelFlaps(t *testing.T) {
 	c := newTunnelNode(t)
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})

@@ -127,6 +127,7 @@ func TestUnknownSecretIsExplained(t *testing.T) {
 	}
 }
 
+// Rule 15.7: A panic in a Go SDK handler affects only that room. The SDK prints it with its stack trace.
 func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
 	logs := captureLog(t)
 	c, j := newTunnelNode(t), newEventLog()

@@ -270,6 +270,8 @@ func TestBackendTriesEveryAddressAndHonoursGoAway(t *testing.T) {
 
 // A powered-off machine or a hung node stays silent instead of refusing the connection. The backend must still reach the
 // next node within 7.5 seconds, or it loses its rooms.
+//
+// Proves rule 22.1.
 func TestBackendSkipsAnUnresponsiveAddressInTime(t *testing.T) {
 	t.Parallel()
 	for name, plain := range map[string]bool{"TLS": false, "plain": true} {

@@ -154,6 +154,7 @@ func wantEvents(t *testing.T, got []string, want ...string) {
 	}
 }
 
+// Proves rule 45.6.
 func TestClientsReturnToTheNearestNodeOnceItHasBeenReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		seconds := map[time.Duration]bool{}
@@ -191,6 +192,7 @@ func TestClientReturnsToItsFormerNodeThatWasSlowAfterARestart(t *testing.T) {
 	})
 }
 
+// Proves rule 45.6.
 func TestClientReturnsToALearnedNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		far, near := newClientNode(1, 200*time.Millisecond), newClientNode(2, 15*time.Millisecond)
@@ -254,6 +256,7 @@ func TestClientStaysAtItsNode(t *testing.T) {
 	}
 }
 
+// Rule distance.8: A silent first node delays a client only briefly.
 func TestSilentFirstNodeDelaysAClientBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, second := newClientNode(1, 0), newClientNode(2, 0)
@@ -287,6 +290,7 @@ func TestClientsOfAProcessShareTheirProbes(t *testing.T) {
 	}
 }
 
+// Proves rule 45.6.
 func TestAutoJoinsAtTheNearestRegionFirst(t *testing.T) {
 	t.Parallel()
 	var near string

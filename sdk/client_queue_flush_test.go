@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// Rule 10.3: `Flush` of an SDK client waits for the backend. It returns when all messages sent so far are acknowledged or
+// reported as lost.
 func TestFlushWaitsUntilAllMessagesAreAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := NewClient(ClientConfig{Addrs: []string{"ws://localhost"}, App: testApp, Room: "5"})
@@ -67,6 +69,7 @@ func TestFlushWaitsUntilAllMessagesAreAcknowledged(t *testing.T) {
 	})
 }
 
+// Proves rule 10.3.
 func TestFlushWaitsForMessagesBeyondKeep(t *testing.T) {
 	c, err := NewClient(ClientConfig{Addrs: []string{"ws://localhost"}, App: testApp, Room: "5", Keep: messageOverhead + 1})
 	if err != nil {

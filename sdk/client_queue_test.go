@@ -66,6 +66,7 @@ func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
 	}
 }
 
+// Proves rule 11.4.
 func TestSentMessagesAreBoundedAndNeverDropped(t *testing.T) {
 	q := newSendQueue(defaultKeep)
 	message := make([]byte, 1<<20-messageOverhead)

@@ -8,6 +8,7 @@ import (
 
 var goAwayFrame = wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway}
 
+// Rule 22.3: A Go or JavaScript SDK that is asked to leave keeps its connection until another node has accepted it.
 func TestClientKeepsItsConnectionUntilAnotherNodeAcceptsIt(t *testing.T) {
 	a, b, j := newFakeNode(t, true), newFakeNode(t, false), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{a.addr(), b.addr()}, InOrder: true})

@@ -255,6 +255,7 @@ func TestClientConfigIsChecked(t *testing.T) {
 	}
 }
 
+// Rule 11.4: The Go client drops no message that `Send` has accepted, and logs a loss that no callback reports.
 func TestClientRepeatsMoreThanKeep(t *testing.T) {
 	n, j := newFakeNode(t, false), newEventLog()
 	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 3 * (messageOverhead + 1)})
@@ -272,6 +273,7 @@ func TestClientRepeatsMoreThanKeep(t *testing.T) {
 	}
 }
 
+// Proves rule 11.4.
 func TestClientLogsLossesThatNoCallbackReports(t *testing.T) {
 	var log strings.Builder
 	c, err := NewClient(ClientConfig{Addrs: []string{"ws://" + refusingAddr}, App: testApp, Room: "5", Log: slog.New(slog.NewTextHandler(&log, nil))})

@@ -22,6 +22,9 @@ func cachedTokens() func(context.Context, bool) (string, error) {
 	}
 }
 
+// Rule 10.2: An SDK client loses no message when its token is rejected. It gets a new token from `TokenSource` and reconnects.
+// It stops if the node rejects that token too.
+//
 // A node that restarts with new keys rejects the stored token. The client must then request a new token from TokenSource.
 func TestClientReplacesARejectedToken(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeTokenExpired} {

@@ -116,6 +116,10 @@ func TestClientWithOneAddressReachesALearnedNode(t *testing.T) {
 	}
 }
 
+// Rule 22.4: An SDK that has reached a node directly also tries the other nodes. TLS verifies the configured name there. The
+// SDK learns only addresses of the same kind: loopback, private or public. The JavaScript, C#, C and Godot clients try only
+// their configured addresses.
+//
 // The node's certificate is valid for example.com, and for the learned IP address.
 func TestTLSVerifiesTheConfiguredNameAtALearnedAddress(t *testing.T) {
 	server, roots := testnet.TLS()

@@ -11,6 +11,7 @@ func TestSetAlarmFailsAfterDelete(t *testing.T) {
 	})
 }
 
+// Rule 37.1: A deletion closes the room's sessions, and precedes its response.
 func TestResponseLeavesAfterTheDeletion(t *testing.T) {
 	for _, path := range []string{"/", "/detach"} {
 		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {

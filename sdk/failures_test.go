@@ -23,6 +23,7 @@ type startingUpError struct{}
 func (*startingUpError) Error() string    { return "the database system is starting up" }
 func (*startingUpError) SQLState() string { return "57P03" }
 
+// Proves rule 38.4.
 func TestClientsRetryAfterADatabaseError(t *testing.T) {
 	for err, want := range map[error]wire.Code{
 		fmt.Errorf("read scores: %w", &startingUpError{}):                   wire.CodeInternal,
@@ -35,6 +36,7 @@ func TestClientsRetryAfterADatabaseError(t *testing.T) {
 	}
 }
 
+// Rule 38.4: A failure that may pass gives no final close code.
 func TestOnlyFailuresMayPass(t *testing.T) {
 	_, missing := os.ReadFile("no such room")
 	for err, want := range map[error]bool{

@@ -10,6 +10,8 @@ import (
 
 // Thousands of clients join and leave while a handler hangs. To bound its memory, the room must discard the sessions that
 // closed without sending a message.
+//
+// Proves rule 15.1.
 func TestClientsThatLeaveWhileAHandlerHangsAreForgotten(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	c.quiet = true

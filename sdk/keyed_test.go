@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 33.4.
 func TestDetachedHandlerThatAsksForARetryGetsIt(t *testing.T) {
 	var runs atomic.Int64
 	f := startRequests(t, store.Dir(t.TempDir()), 1, func(r *Room, _ http.ResponseWriter, req *http.Request, _ Caller) {

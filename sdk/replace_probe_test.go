@@ -31,6 +31,7 @@ func askToLeave(t *testing.T) (b *Backend, old *nodeTunnel, accept func() net.Co
 	}
 }
 
+// Proves rule 22.3.
 func TestBackendSendsNoRegistrationToASilentNode(t *testing.T) {
 	b, old, accept := askToLeave(t)
 	sent, _ := io.ReadAll(accept()) // until the backend gives up

@@ -9,6 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 28.8: An SDK backend keeps its tunnel until another node has accepted it, or may have. The old node cannot extend its
+// lease in the meantime.
 func TestBackendKeepsItsTunnelUntilAnotherNodeAcceptsIt(t *testing.T) {
 	first, second, j := newTunnelNode(t), newTunnelNode(t), newEventLog()
 	runBackend(t, BackendConfig{
@@ -37,6 +39,7 @@ func TestBackendKeepsItsTunnelUntilAnotherNodeAcceptsIt(t *testing.T) {
 	j.expect(t, "detached")
 }
 
+// Proves rule 28.8.
 func TestBackendKeepsItsTunnelIfAnotherNodeIsFull(t *testing.T) {
 	for _, reason := range []string{tunnel.ReasonLimit, tunnel.ReasonQuota, tunnel.ReasonRate} {
 		first, second := newTunnelNode(t), newTunnelNode(t)
@@ -54,6 +57,8 @@ func TestBackendKeepsItsTunnelIfAnotherNodeIsFull(t *testing.T) {
 }
 
 // The new node may have committed the registration, and may free the rooms while the old node still grants leases.
+//
+// Proves rule 28.8.
 func TestUnansweredRegistrationEndsTheOldLeaseAndTunnel(t *testing.T) {
 	c, nodeLease := newTunnelNode(t), new(lease.Deadline)
 	nodeLease.Extend(lease.Now(), lease.Forever)

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 32.1: A response leaves only after the commit of its request. Waiting requests share a commit, and a read needs none.
 func TestDetachedResponseLeavesAfterTheCommitOfItsDo(t *testing.T) {
 	dir := store.Dir(t.TempDir())
 	f := startRequests(t, dir, 1, func(r *Room, _ http.ResponseWriter, req *http.Request, _ Caller) {

@@ -144,6 +144,7 @@ func TestDetachedHandlerCanFail(t *testing.T) {
 	f.send(post("/unhandled?flush", "")).expect(closedWith(wire.CodeInternal))
 }
 
+// Rule 25.8: A room that has only rejected anonymous callers is released, and gets no folder.
 func TestRoomWhoseDetachedHandlerRejectsAStrangerIsReleased(t *testing.T) {
 	f := startRequests(t, nil, 1, appendBody)
 	f.send(keyed("k", testRequest{line: "POST /deny-later", flags: wire.RequestAnonymous, body: "a"})).expect("404")

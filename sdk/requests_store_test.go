@@ -34,6 +34,7 @@ func keyed(key string, req testRequest) testRequest {
 	return req
 }
 
+// Proves rule 32.1.
 func TestDetachedResponseWaitsForTheCommitOfEarlierChanges(t *testing.T) {
 	dir := &watchedDir{Dir: store.Dir(t.TempDir())}
 	f := startRequests(t, dir, 1, appendBody)
@@ -52,6 +53,7 @@ func TestDetachedResponseWaitsForTheCommitOfEarlierChanges(t *testing.T) {
 	detached.expect("404")
 }
 
+// Proves rule 32.1.
 func TestWaitingRequestsShareACommitAndReadsNeedNone(t *testing.T) {
 	dir := &watchedDir{Dir: store.Dir(t.TempDir())}
 	handler, blocked, proceed := blocking(t)

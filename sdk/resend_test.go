@@ -88,6 +88,8 @@ func (f *resumeFixture) joinBob() {
 	f.handlers.expect(f.t, "join bob")
 }
 
+// Rule 11.1: An SDK backend keeps 1 MiB per session (`Keep`) until the client has received it. A client that has missed more
+// gets a gap with the exact numbers. A client without an SDK is closed with 4409 instead.
 func TestBackendKeepsOnlyTheNewestMessages(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{Keep: 2 * (1 + messageOverhead)})
 	for _, text := range []string{"a", "b", "c"} {
@@ -97,6 +99,7 @@ func TestBackendKeepsOnlyTheNewestMessages(t *testing.T) {
 	f.expect(t, "session 1 1 a", "session 1 2 b", "session 1 3 c", "sequence 1 2 from 2", "session 1 2 b", "session 1 3 c")
 }
 
+// Proves rule 10.1.
 func TestSessionWaitsForAClientThatLostItsConnection(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
 	f.close(1, wire.CodeAbnormal)
@@ -129,6 +132,7 @@ func TestClientResumesWithAnEarlierMessageThanItsLostChannel(t *testing.T) {
 	f.expect(t, "session 2 1 a", "session 9 1 b")
 }
 
+// Proves rule 11.2.
 func TestSessionEndsIfItsClientDoesNotReturn(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{RejoinWait: 50 * time.Millisecond})
 	f.close(1, wire.CodeAbnormal)

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule web.8: A redirect stays in its room, and takes its token to no other site.
 func TestRedirectStaysInItsRoom(t *testing.T) {
 	var locations map[string]string
 	data, err := os.ReadFile("js/test/testdata/locations.json")

@@ -13,6 +13,7 @@ func (s *sink) RoomHandled(id wire.RoomID, _ wire.Epoch, h tunnel.Handled) {
 
 func (s *sink) SaveFailed(id wire.RoomID, _ wire.Epoch) { s.record("not saved %v", id) }
 
+// Proves rule 27.2.
 func TestMovedRoomSkipsHandledMessagesAndPassesThemOn(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{

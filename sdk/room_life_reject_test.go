@@ -12,6 +12,8 @@ import (
 )
 
 // When a room fails to load, the backend must free the channels of the room's clients.
+//
+// Proves rule 5.7.
 func TestRefusedClientsAreForgotten(t *testing.T) {
 	c := newTunnelNode(t)
 	attached, detached := make(chan struct{}, 2), make(chan struct{}, 2)

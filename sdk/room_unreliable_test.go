@@ -42,6 +42,7 @@ func TestBackendHandlesUnreliableMessages(t *testing.T) {
 	}
 }
 
+// Proves rule 13.1.
 func TestUnreliableMessagesDoNotPileUpInABackend(t *testing.T) {
 	c := newTunnelNode(t)
 	joined, unblock, handled := make(chan struct{}), make(chan struct{}), make(chan int, 1000)
@@ -109,6 +110,8 @@ func TestClientSendsAndGetsUnreliableMessages(t *testing.T) {
 }
 
 // When the queue of unreliable messages is full, the client drops the old messages and keeps the newest.
+//
+// Proves rule 13.1.
 func TestNewestUnreliableMessageOfAClientWins(t *testing.T) {
 	o := &outbox{queue: new(sendQueue), t: dial.OverConn(nil), ready: make(chan struct{}, 1)}
 	for i := range 200 {

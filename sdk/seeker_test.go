@@ -176,6 +176,7 @@ func (w *homingWorld) borrow(cfg BackendConfig) {
 	w.expect(0, "syd as syd", "fra as syd")
 }
 
+// Rule 45.4: A backend returns to its nearest node, and keeps its region meanwhile.
 func TestBackendReturnsHomeOnceItsNodeIsReady(t *testing.T) {
 	for _, cfg := range []BackendConfig{{}, {Addrs: []string{"10.0.0.1:1", "10.0.0.4:1"}, FixedAddrs: true}} {
 		inHomingWorld(t, func(w *homingWorld) {
@@ -199,6 +200,7 @@ func TestBackendWithStayAtNodeDoesNotReturn(t *testing.T) {
 	})
 }
 
+// Proves rule 45.4.
 func TestBackendFindsItsNearestNodeAndTakesItsRegion(t *testing.T) {
 	inHomingWorld(t, func(w *homingWorld) {
 		w.run(BackendConfig{}, w.fra, w.iad, w.syd)
@@ -243,6 +245,7 @@ func TestBackendWhoseNearestNodeIsFarProbesEverLessOften(t *testing.T) {
 	})
 }
 
+// Proves rule 45.7.
 func TestBackendWaitsLongerAfterAReturnThatDidNotLast(t *testing.T) {
 	inHomingWorld(t, func(w *homingWorld) {
 		w.borrow(BackendConfig{})

@@ -11,6 +11,8 @@ import (
 )
 
 // A client must be able to rejoin with the same ID while the handler that closed its session is still running.
+//
+// Proves rule 4.3.
 func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h, closed, unblock := recordingHandlers(j), make(chan struct{}), make(chan struct{})
@@ -52,6 +54,9 @@ func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	}
 }
 
+// Rule 4.3: One user cannot impersonate another. A reconnecting SDK client is identified by its user and its client ID
+// together.
+//
 // Client IDs are public, so a client that copies another user's ID must get a separate session.
 func TestUsersWithOneClientIDAreTwoSessions(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
@@ -74,6 +79,9 @@ func TestUsersWithOneClientIDAreTwoSessions(t *testing.T) {
 	j.expect(t, "join 2 ann", "message ann one")
 }
 
+// Rule 2.4: An SDK backend has at most one copy of a room. A returning room loads only after the handlers of its previous copy
+// have returned.
+//
 // A room is reassigned to a backend on which its previous Gone handler is still running. Load must wait for Gone to return.
 func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 	for _, how := range []string{"released", "moved away", "lost while it was loaded"} {
@@ -139,6 +147,8 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 
 // A node without wire.FeatureResume cannot ask for the messages that a room sent while the tunnel was down. The backend must
 // report a gap to the affected sessions.
+//
+// Proves rule 11.3.
 func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
@@ -246,6 +256,8 @@ func joinAndBreakTunnel(t *testing.T, c *tunnelNode, j *eventLog, h Handlers) (r
 
 // The client stays connected to its node, but the node reopens the session only after RejoinWait. The backend must report a
 // gap, because the client missed any broadcasts in the meantime.
+//
+// Proves rule 11.3.
 func TestSessionThatReturnsAfterRejoinWaitGetsAGap(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h, left := recordingHandlers(j), make(chan string, 2)

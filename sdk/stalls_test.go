@@ -108,6 +108,7 @@ func (f *stallFixture) expectStallUntilTheStoreResumes(t *testing.T, cause stall
 	f.stalls.awaitLine(t, `2 "" `)
 }
 
+// Rule 44.1: A backend reports each wait that it causes, but not a slow handler.
 func TestIdleRoomReportsAnOverdueCommit(t *testing.T) {
 	f := newStallFixture(t, 50*time.Millisecond, "websocket")
 	f.start(t)
@@ -116,6 +117,7 @@ func TestIdleRoomReportsAnOverdueCommit(t *testing.T) {
 	f.expectStallUntilTheStoreResumes(t, stallOverdueCommit)
 }
 
+// Proves rule 44.1.
 func TestRoomReportsASlowLoad(t *testing.T) {
 	f := newStallFixture(t, time.Hour, "websocket")
 	f.hangStore(t)
@@ -123,6 +125,7 @@ func TestRoomReportsASlowLoad(t *testing.T) {
 	f.expectStallUntilTheStoreResumes(t, stallOpen)
 }
 
+// Proves rule 44.1.
 func TestRoomReportsASlowMove(t *testing.T) {
 	f := newStallFixture(t, time.Hour, "websocket")
 	f.start(t)
@@ -133,6 +136,7 @@ func TestRoomReportsASlowMove(t *testing.T) {
 	f.expectStallUntilTheStoreResumes(t, stallSave)
 }
 
+// Proves rule 44.1.
 func TestRoomReportsACongestedTunnel(t *testing.T) {
 	t.Parallel()
 	c, records := newTunnelNode(t), make(logRecords, 100)
@@ -158,6 +162,7 @@ func TestRoomReportsACongestedTunnel(t *testing.T) {
 	}
 }
 
+// Proves rule 44.1.
 func TestSlowHandlerIsNoStall(t *testing.T) {
 	f := newStallFixture(t, time.Hour, "websocket")
 	f.start(t)
@@ -172,6 +177,7 @@ func TestSlowHandlerIsNoStall(t *testing.T) {
 	}
 }
 
+// Proves rule 44.1.
 func TestRoomReportsASlowSearchForAnUnsavableChange(t *testing.T) {
 	f := newStallFixture(t, time.Hour, "websocket")
 	f.backend.unsavable.add(2, candidates{{User: "u", ID: clientID(1)}: 2})
@@ -181,6 +187,7 @@ func TestRoomReportsASlowSearchForAnUnsavableChange(t *testing.T) {
 	f.stalls.awaitLine(t, `2 "" `)
 }
 
+// Rule 43.8: A room's lead over its commit is limited in bytes too, unless it has ticks.
 func TestLeadOverTheCommitIsLimitedInBytes(t *testing.T) {
 	for name, c := range map[string]struct {
 		transport  string
@@ -211,6 +218,7 @@ func TestLeadOverTheCommitIsLimitedInBytes(t *testing.T) {
 	}
 }
 
+// Proves rule 43.8.
 func TestUploadPausesNoRoomThatHasTicks(t *testing.T) {
 	f := newStallFixture(t, time.Hour, "websocket")
 	f.start(t)

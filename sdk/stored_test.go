@@ -105,6 +105,7 @@ func expectStored(t *testing.T, dir string, epoch wire.Epoch, want string) {
 	}
 }
 
+// Proves rule 25.1.
 func TestMessageIsAcknowledgedOnlyAfterItsCommit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -119,6 +120,7 @@ func TestMessageIsAcknowledgedOnlyAfterItsCommit(t *testing.T) {
 	expectStored(t, dir, 2, "~")
 }
 
+// Proves rule 26.1.
 func TestNextBackendSkipsCommittedMessagesAndFencesTheFirst(t *testing.T) {
 	dir := t.TempDir()
 	first := startStored(t, dir, 1)
@@ -161,6 +163,7 @@ func TestRoomIsReleasedIfSavePanicsDuringAMove(t *testing.T) {
 	f.expect(t, "not saved 2", "released 2 1")
 }
 
+// Rule 25.7: A room that fails before every commit is loaded again with backoff.
 func TestRoomThatNeverCommitsIsReleasedWithBackoff(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -176,6 +179,7 @@ func TestRoomThatNeverCommitsIsReleasedWithBackoff(t *testing.T) {
 	}
 }
 
+// Rule 25.11: A room that `load` rejects gets no folder, and a folder does not grow.
 func TestRejectedRoomLeavesNothingInTheStore(t *testing.T) {
 	dir := t.TempDir()
 	reject := func(*storedFixture) error { return errors.New("no such room") }
@@ -197,6 +201,7 @@ func TestLostMountDoesNotMakeARoomLookUnknown(t *testing.T) {
 	f.awaitLine(t, "refused 3 1 1011 the backend cannot use its store; try again")
 }
 
+// Rule 25.13: A backend that cannot use its store at the start gets no rooms.
 func TestBackendWithAnUnusableStoreDoesNotAttach(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -244,6 +249,7 @@ func TestSkippedMessageIsCommittedBeforeTheNextPanic(t *testing.T) {
 	expectStored(t, dir, 3, "a")
 }
 
+// Rule 25.2: A message that makes its handler panic is never stored. The next backend skips and acknowledges it.
 func TestMessageThatPanicsIsSkippedWithoutItsChanges(t *testing.T) {
 	dir := t.TempDir()
 	first := startStored(t, dir, 1)
@@ -255,6 +261,7 @@ func TestMessageThatPanicsIsSkippedWithoutItsChanges(t *testing.T) {
 	expectStored(t, dir, 3, "ab")
 }
 
+// Rule 25.9: A released room is saved first.
 func TestReleaseAndShutdownSaveTheRoom(t *testing.T) {
 	dir := t.TempDir()
 	f := startStored(t, dir, 1)
@@ -332,6 +339,7 @@ func TestBackendWithAFailedStoreReleasesARoomWithoutAcknowledging(t *testing.T) 
 	expectStored(t, dir, 2, "a")
 }
 
+// Proves rule 38.4.
 func TestEmptyDirectoryBelowALostMountLoadsNoRoom(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -37,6 +37,7 @@ func (f *alarmFixture) recordTicks(interval time.Duration, tick func(r *Room)) (
 
 func addTick(r *Room) { r.Data = r.Data.(string) + "." }
 
+// Rule 43.1: Ticks keep their rate during commits, and pause only after a stall.
 func TestTicksKeepTheirRateOnASlowStore(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		take := f.recordTicks(20*msec, addTick)
@@ -66,6 +67,7 @@ func (f *alarmFixture) storedContent() string {
 	return string(state.Content)
 }
 
+// Proves rule 43.1.
 func TestStalledStorePausesTheRoomAfterItsBound(t *testing.T) {
 	for stall, wantGap := range map[time.Duration]time.Duration{3 * sec: 20 * msec, 8 * sec: 3*sec + 10*msec} {
 		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
@@ -84,6 +86,7 @@ func TestStalledStorePausesTheRoomAfterItsBound(t *testing.T) {
 	}
 }
 
+// Rule 43.2: Ticks do not drift, skip what they miss, and keep no room loaded.
 func TestTicksSkipWhatTheyMiss(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		work := []time.Duration{7 * msec, 7 * msec, 35 * msec, 0, 0, 0}
@@ -101,6 +104,7 @@ func TestTicksSkipWhatTheyMiss(t *testing.T) {
 	})
 }
 
+// Proves rule 43.2.
 func TestTicksKeepNoRoom(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		take := f.recordTicks(sec, addTick)
@@ -112,6 +116,7 @@ func TestTicksKeepNoRoom(t *testing.T) {
 	})
 }
 
+// Rule 43.4: A room whose tick fails is reloaded at most once a second.
 func TestRoomWhoseTickPanicsIsReloadedOnceASecondAtMost(t *testing.T) {
 	alarmTest(t, BackendConfig{SaveEvery: time.Minute}, func(f *alarmFixture) {
 		f.recordTicks(10*msec, func(*Room) { panic("bad deploy") })
@@ -121,6 +126,7 @@ func TestRoomWhoseTickPanicsIsReloadedOnceASecondAtMost(t *testing.T) {
 	})
 }
 
+// Proves rule 5.9.
 func TestSlowStartDoesNotUseUpReleaseAfter(t *testing.T) {
 	alarmTest(t, BackendConfig{ReleaseAfter: sec}, func(f *alarmFixture) {
 		f.backend.handlers.NewRoom = func(r *Room, _ string, _ []byte) error {
@@ -135,6 +141,7 @@ func TestSlowStartDoesNotUseUpReleaseAfter(t *testing.T) {
 	})
 }
 
+// Rule 43.3: Neither a request, an alarm nor a deletion of old records blocks a room, and `saveEvery` stalls no sender.
 func TestSaveEverySpacesCommits(t *testing.T) {
 	alarmTest(t, BackendConfig{SaveEvery: 10 * sec}, func(f *alarmFixture) {
 		_, say := f.join()
@@ -149,6 +156,7 @@ func TestSaveEverySpacesCommits(t *testing.T) {
 	})
 }
 
+// Rule 43.5: A busy backend commits messages less often before it skips ticks.
 func TestCommitsOfMessagesYieldToLateTicks(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		f.recordTicks(10*msec, addTick)
@@ -169,6 +177,7 @@ func TestCommitsOfMessagesYieldToLateTicks(t *testing.T) {
 	})
 }
 
+// Rule 43.7: `Save` may return bytes that the room goes on changing.
 func TestCommitCopiesWhatSaveReturns(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		content := []byte("0")

@@ -78,6 +78,7 @@ func TestUploadIsAcknowledgedByQuarters(t *testing.T) {
 	u.write(bodyEnd).expect(fmt.Sprint("200 -1 ", 160*(wire.MaxFragment-1), " <nil>"))
 }
 
+// Proves rule web.4.
 func TestBrokenUploadNeverLooksComplete(t *testing.T) {
 	results := make(chan string)
 	f := startProxy(t, BackendConfig{}, func(_ http.ResponseWriter, req *http.Request) {
@@ -110,6 +111,7 @@ func TestBrokenUploadNeverLooksComplete(t *testing.T) {
 	}
 }
 
+// Proves rule web.4.
 func TestFullUploadMemoryEndsOnlyTheStalledUpload(t *testing.T) {
 	f := startProxy(t, BackendConfig{}, describeBody)
 	f.backend.uploads.memory.Store(maxUploadMemory - 3*uploadBlockSize)
@@ -121,6 +123,7 @@ func TestFullUploadMemoryEndsOnlyTheStalledUpload(t *testing.T) {
 	slowClient.write(fullPart, bodyEnd).expect("200 -1 32767 <nil>")
 }
 
+// Proves rule web.4.
 func TestStalledUploadUsesOnlyItsWindowAndNotItsRoom(t *testing.T) {
 	f := startProxy(t, BackendConfig{}, describeBody)
 	u := f.upload("/stall", "", fullPart)

@@ -8,6 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/lease"
 )
 
+// Rule 2.1: An SDK backend starts no handler of a room that another backend has. Its [lease](docs/internals/design/leases.md)
+// ends before the grace period does, and no later than its node's lease. Its rooms pause until the next renewal.
 func TestRoomsPauseWithoutALease(t *testing.T) {
 	c, nodeLease, rooms := newTunnelNode(t), new(lease.Deadline), make(chan *Room, 1)
 	nodeLease.Extend(lease.Now(), lease.Forever)

@@ -70,6 +70,7 @@ func TestSignalDuringBackoffStopsNode(t *testing.T) {
 	})
 }
 
+// Rule 42.1: A node does not restart while a part still runs, and gives up a shutdown that hangs.
 func TestNodeDoesNotRestartBesideItsRemains(t *testing.T) {
 	for _, stuck := range []error{errStuck, cluster.ErrStuck} {
 		w, runs := runner{log: discardLog}, 0
@@ -83,6 +84,7 @@ func TestNodeDoesNotRestartBesideItsRemains(t *testing.T) {
 	}
 }
 
+// Proves rule 42.1.
 func TestShutdownThatHangsIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := runner{log: discardLog, cfg: loopbackConfig()}

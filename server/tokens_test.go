@@ -17,6 +17,7 @@ func TestKeyThatIsKeptForRenewalsVerifiesNoToken(t *testing.T) {
 	}
 }
 
+// Rule 41.3: The keys of a revoked node renew no login, even after `force-remove`.
 func TestKeyOfARevokedNodeRenewsNoLogin(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

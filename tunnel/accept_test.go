@@ -197,6 +197,7 @@ func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
 	}
 }
 
+// Proves rule web.14.
 func TestSlowRegistrationMayBeRetried(t *testing.T) {
 	ours, theirs := testnet.Pair(t)
 	cfg := testConfig()

@@ -82,6 +82,8 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 
 // Rooms without credit have filled the tunnel's queues. Another room must resume sending as soon as the connection drains,
 // even without input from the backend.
+//
+// Proves rule 15.1.
 func TestRoomBesideStuckRoomsWaitsForTheConnectionOnly(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = cfg.RoomMark
@@ -157,6 +159,8 @@ func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 
 // Many rooms fill their queues because their handlers hang. Another room on the same tunnel must still be able to exchange
 // messages.
+//
+// Proves rule 15.1.
 func TestManyStuckRoomsDoNotDelayAnother(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = 4 * cfg.RoomMark

@@ -8,6 +8,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 8.4: A large message waits for buffer space instead of being dropped. A message above the backend's limit closes its
+// client with 1009. A session that still misses a message is closed with 4409.
+//
 // Many rooms send large messages in both directions, and the receiver can reassemble only a few at once. All messages
 // arrive, even while other rooms are out of credit.
 func TestLargeMessagesOfManyRoomsAllArrive(t *testing.T) {

@@ -111,6 +111,7 @@ func withFarPair(t *testing.T, grace time.Duration, lacks wire.Features, test fu
 	})
 }
 
+// Rule 2.6: A grace period that follows the round trip keeps the lease within it.
 func TestGraceFollowsTheRoundTrip(t *testing.T) {
 	const ms = time.Millisecond
 	withFarPair(t, MinGrace, 0, func(t *testing.T, p *farPair) {

@@ -13,6 +13,8 @@ func ignoreGrace(n *native) {
 	n.granter.setGrace(0)
 }
 
+// Rule 2.2: A backend's lease shrinks with a short grace period, also at a node that ignores the request. A backend cannot
+// lengthen either.
 func TestLeaseShrinksWithTheGraceAndNeverLapses(t *testing.T) {
 	for name, adapt := range map[string]func(*native){"this node": nil, "an older node": ignoreGrace} {
 		t.Run(name, func(t *testing.T) {
@@ -31,6 +33,7 @@ func TestLeaseShrinksWithTheGraceAndNeverLapses(t *testing.T) {
 	}
 }
 
+// Proves rule 2.2.
 func TestNodeGrantsLeasesWithinTheGrace(t *testing.T) {
 	for grace, want := range map[time.Duration]uint32{0: 900, time.Millisecond: 180, 300 * time.Millisecond: 270, 1 << 62: 900} {
 		withGracePair(t, time.Hour, grace, nil, func(t *testing.T, p *leasedPair) {
@@ -42,6 +45,7 @@ func TestNodeGrantsLeasesWithinTheGrace(t *testing.T) {
 	}
 }
 
+// Rule 20.2: With a short grace period, a pause of up to a second moves no room while the tunnel stays open.
 func TestShortGraceKeepsTheTunnelThroughASecondOfSilence(t *testing.T) {
 	withGracePair(t, time.Hour, MinGrace, nil, func(t *testing.T, p *leasedPair) {
 		for _, conn := range []*mutableConn{&p.backendConn, &p.nodeConn} {

@@ -38,6 +38,7 @@ func sendLarge(t *testing.T, roundTrip time.Duration, rate int, grows bool) (rou
 	return rounds, most
 }
 
+// Rule distance.7: A window grows only for a distant and fast receiver.
 func TestLargeMessageFillsADistantLine(t *testing.T) {
 	if rounds, most := sendLarge(t, 280*time.Millisecond, 1<<30, true); rounds > 6 || most > 4<<20 {
 		t.Errorf("10 MB took %d round trips, with up to %d bytes on their way", rounds, most)
@@ -51,6 +52,7 @@ func TestLargeMessageDoesNotFloodANarrowLine(t *testing.T) {
 	}
 }
 
+// Proves rule distance.7.
 func TestLargeMessageKeepsToItsCreditOnOtherLines(t *testing.T) {
 	for name, line := range map[string]struct {
 		roundTrip time.Duration

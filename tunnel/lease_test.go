@@ -119,6 +119,7 @@ func TestLateGrantDoesNotLengthenTheLease(t *testing.T) {
 	})
 }
 
+// Proves rule 2.1.
 func TestBackendLeaseEndsWithTheLeaseOfItsNode(t *testing.T) {
 	withLeasedPair(t, 2*time.Second, func(t *testing.T, p *leasedPair) {
 		time.Sleep(2 * time.Second)
@@ -137,6 +138,8 @@ func TestBackendLeaseEndsWithTheLeaseOfItsNode(t *testing.T) {
 }
 
 // The grace period starts when the node closes the tunnel. The backend's lease is long over by then.
+//
+// Proves rule 20.3.
 func TestNodeClosesTheTunnelOfASilentBackend(t *testing.T) {
 	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
 		p.backendConn.muted.Store(true)
@@ -152,6 +155,8 @@ func TestNodeClosesTheTunnelOfASilentBackend(t *testing.T) {
 }
 
 // The node's reader blocks while a peer is slow. The backend then pauses, but both ends keep the tunnel.
+//
+// Proves rule 20.3.
 func TestBusyReaderKeepsTheTunnel(t *testing.T) {
 	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
 		p.sink.onFlush.Store(new(func() { time.Sleep(SilentBackendTimeout + time.Second) }))

@@ -200,6 +200,7 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 	}
 }
 
+// Proves rule 15.2.
 func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	cfg := testConfig()
 	ours, theirs := testnet.Pair(t)

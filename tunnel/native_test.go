@@ -526,6 +526,8 @@ func nativeUnderConcurrency(t *testing.T, p *pair) {
 	}
 }
 
+// Rule 15.3: A client cannot fill a backend's memory, not even with empty messages: each one uses credit.
+//
 // Empty messages cost credit too, which limits the number of messages in transit.
 func TestEmptyMessagesTakeCredit(t *testing.T) { forEachTransport(t, emptyMessagesTakeCredit) }
 

@@ -60,6 +60,7 @@ func (c byteCounter) ToSession(channel uint32, _ uint64, payload []byte, _ bool)
 	c.received[channel] += len(payload)
 }
 
+// Proves rule requests.1.
 func TestFinishedResponseOutlivesItsRoom(t *testing.T) {
 	withInlineFlushes(t, func(t *testing.T) {
 		p := newRequestPair(t)

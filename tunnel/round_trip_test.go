@@ -10,6 +10,8 @@ import (
 )
 
 // A peer of an older release would end its tunnel or flow.
+//
+// Proves rule latency.2.
 func TestRoundTripIsSentOnlyToAPeerThatKnowsTheFrame(t *testing.T) {
 	nc, _ := net.Pipe()
 	defer nc.Close()

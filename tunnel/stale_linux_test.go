@@ -11,6 +11,8 @@ import (
 )
 
 // Both ends of a tunnel send through a connMux.
+//
+// Proves rule 13.2.
 func TestUnreliableMessagesAreDroppedWhileTheKernelHasAQueue(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testenv.Check(t, err)

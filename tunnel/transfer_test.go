@@ -43,6 +43,7 @@ func TestGrownTransferOverdrawsItsRoomsCreditUntilItIsAcknowledged(t *testing.T)
 	})
 }
 
+// Proves rule web.5.
 func TestPlainTransfersKeepTheWindowOfTheirRoom(t *testing.T) {
 	withInlineFlushes(t, func(t *testing.T) {
 		p, passed := newRequestPair(t), 0

@@ -9,6 +9,8 @@ import (
 )
 
 // The room is out of credit, so reliable messages queue. Unreliable messages overtake them in both directions.
+//
+// Proves rule 13.1.
 func TestUnreliableMessagesNeedNoCredit(t *testing.T) {
 	forEachTransport(t, unreliableMessagesNeedNoCredit)
 }

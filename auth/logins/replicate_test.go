@@ -44,6 +44,7 @@ func putMany(t *testing.T, s *Store, count int) {
 	mustFlush(t, s)
 }
 
+// Proves rule 21.4.
 func TestLoginsAndDeletionsAreCopiedOnceThroughAnyStore(t *testing.T) {
 	clock := newClock()
 	a, b, c := open(t, "", clock), open(t, "", clock), open(t, "", clock)
@@ -99,6 +100,7 @@ func downgrade(t *testing.T, s *Store) {
 	testenv.Check(t, s.Close())
 }
 
+// Proves rule nodes.2.
 func TestUpgradeCopiesNoLoginAgain(t *testing.T) {
 	const count = maxExportRecords + 5
 	clock, pathA, pathB := newClock(), filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")

@@ -24,6 +24,7 @@ func generationAfterRestore(saved, present placement.ClusterInfo) placement.Reco
 	return nextGeneration(saved)
 }
 
+// Proves rule 24.5.
 func TestBackupIsRestoredOnAllReplicas(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
@@ -160,6 +161,8 @@ func FuzzInspect(f *testing.F) {
 }
 
 // After the loss of two voters, the third starts a new generation that other replicas can join.
+//
+// Proves rule 24.5.
 func TestRecoverAfterTwoOfThreeAreLost(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// Proves rule 23.3.
 func TestConfirmationCountsOnlyLaterAnswersOfVotersInTheTerm(t *testing.T) {
 	const term = 5
 	three := []Server{{"leader", true}, {"b", true}, {"c", true}, {"learner", false}}

@@ -97,6 +97,8 @@ func (g *group) checkKeepsLeading(lead *peer) {
 }
 
 // A leader with a hung disk still sends heartbeats, so its followers would never replace it.
+//
+// Proves rule 23.9.
 func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g, disks := newGroupWithFaultyDisks(t, OneRegion)
@@ -115,6 +117,8 @@ func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
 }
 
 // Without a majority of other voters that can write, an election would only end the confirmations.
+//
+// Proves rule 23.9.
 func TestLeaderStaysWhileNoOtherVoterCouldCommit(t *testing.T) {
 	for name, hangs := range map[string][]int{"a follower": {1}, "both followers": {1, 2}, "the leader and a follower": {0, 1}, "all": {0, 1, 2}} {
 		t.Run(name, func(t *testing.T) {
@@ -168,6 +172,8 @@ func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
 }
 
 // A leader stops after a failed sync. Its successor has every acknowledged entry.
+//
+// Proves rule 24.1.
 func TestFailedSyncOfALeaderLosesNothing(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g, disks := newGroupWithFaultyDisks(t, fastTiming)
@@ -274,6 +280,7 @@ func (g *group) replaceCorruptReplica(i int) {
 	}
 }
 
+// Proves rule 24.2.
 func TestFlippedBitIsRefusedAndSyncedAgain(t *testing.T) {
 	t.Parallel()
 	flip := func(b []byte) { b[0] ^= 4 }

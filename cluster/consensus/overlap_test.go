@@ -80,6 +80,7 @@ func (g *laggingGroup) checkCatchesUp() {
 	g.waitConverged()
 }
 
+// Rule 24.4: A follower catches up after lost responses, also around a snapshot.
 func TestFollowerCatchesUpIfItsFirstResponseAfterASnapshotIsLost(t *testing.T) {
 	for name, inMemory := range map[string]bool{"on disk": false, "in memory": true} {
 		t.Run(name, func(t *testing.T) {
@@ -95,6 +96,7 @@ func TestFollowerCatchesUpIfItsFirstResponseAfterASnapshotIsLost(t *testing.T) {
 	}
 }
 
+// Proves rule 24.4.
 func TestFollowerKeepsItsSnapshotIfTheLeaderSendsAnOlderOne(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newLaggingGroup(t, false)

@@ -28,6 +28,8 @@ func dialFar(cfg *Config, roundTrip time.Duration, writes *atomic.Int64) {
 }
 
 // Raft reads no more answers after a refusal. Its sender must notice that, however many requests are in flight.
+//
+// Proves rule distance.4.
 func TestRefusalFreesThePipelinesSender(t *testing.T) {
 	for name, refusal := range map[string]raft.AppendEntriesResponse{"other log": {Term: 1}, "later term": {Term: 2}} {
 		t.Run(name, func(t *testing.T) {

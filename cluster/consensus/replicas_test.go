@@ -12,6 +12,8 @@ import (
 )
 
 // The leader is stopped repeatedly under load. Every acknowledged entry survives and the tables converge.
+//
+// Proves rule 24.1.
 func TestAcknowledgedEntriesSurviveLeaderLoss(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)

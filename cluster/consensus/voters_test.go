@@ -46,6 +46,7 @@ func parsePeers(text string) (peers []Peer, leader string) {
 	return peers, peers[0].ID
 }
 
+// Proves rules 23.1 and 23.7.
 func TestPlannedVoters(t *testing.T) {
 	for _, c := range []struct {
 		what, peers string
@@ -140,6 +141,8 @@ func formatChanges(changes []Change) string {
 	return strings.Join(out, " ")
 }
 
+// Rule 23.7: Voters are chosen and replaced automatically. They are the largest odd number of live nodes up to `--max-voters`.
+//
 // For random inputs, every step keeps a live majority and the leader's vote. The plan is independent of the input order, and
 // planning again afterwards yields no further steps. The number of voters drops only if a replica leaves or the votes are
 // spread over regions.

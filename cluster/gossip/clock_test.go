@@ -7,6 +7,7 @@ import (
 	"time"
 )
 
+// Proves rule dns.1.
 func TestClockIsWrongOnlyAgainstAMajority(t *testing.T) {
 	const noTime = -1 // a peer of release 0.2.0
 	synctest.Test(t, func(t *testing.T) {

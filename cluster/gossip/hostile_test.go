@@ -327,6 +327,7 @@ func TestInvalidMessagesAndUnknownSendersAreDropped(t *testing.T) {
 	})
 }
 
+// Proves rule 28.11.
 func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
 		names, addrs := namesAndAddrs(3)

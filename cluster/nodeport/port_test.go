@@ -108,6 +108,7 @@ func TestDialTimesOut(t *testing.T) {
 	})
 }
 
+// Proves rule membership.7.
 func TestReauthorizeClosesAllConnectionsOfANode(t *testing.T) {
 	onEachNetwork(t, func(t *testing.T, here, there nodeport.Network) {
 		cfg := config(there, "b")

@@ -80,6 +80,7 @@ func TestAdminSocketReplacesNothingInUse(t *testing.T) {
 	}
 }
 
+// Proves rule operators.4.
 func TestConsoleOfASocketNeedsItsLink(t *testing.T) {
 	t.Parallel()
 	socket := socketPath(t)

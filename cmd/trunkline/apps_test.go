@@ -21,6 +21,7 @@ func (a *testNode) mustFail(t *testing.T, why string, args ...string) {
 	}
 }
 
+// Rule 4.2: No app can take over another app's ID or secret, even if an operator sets the ID.
 func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--node-id", "n1")
@@ -75,6 +76,8 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 }
 
 // `apps create` must reject the ID of an app that a backend created implicitly, because that app may have live clients.
+//
+// Proves rule 4.2.
 func TestNewAppCannotClaimExistingID(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")

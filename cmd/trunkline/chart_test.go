@@ -149,6 +149,7 @@ func TestChartStartsNodes(t *testing.T) {
 	}
 }
 
+// Proves rule web.15.
 func TestChartTrustsProxiesOnlyBehindAnIngress(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -17,6 +17,8 @@ import (
 )
 
 // Each current SDK continues the rooms that each released SDK has stored in PostgreSQL.
+//
+// Proves rule 29.2.
 func TestPostgresRoomsOfEveryReleaseContinue(t *testing.T) {
 	t.Parallel()
 	for _, release := range formats.Releases {

@@ -36,6 +36,8 @@ func startReleased(t *testing.T, f *formats.Files, dataDir string) releasedNode 
 	return releasedNode{n, f, api}
 }
 
+// Rule 29.2: What a release has stored opens whole: the data directory, snapshots, the key file, the configuration file,
+// `logins.db`, `usage.db` and stored rooms.
 func TestDataDirectoryOfEveryReleaseOpens(t *testing.T) {
 	t.Parallel()
 	for _, release := range formats.Releases {
@@ -54,6 +56,8 @@ func TestDataDirectoryOfEveryReleaseOpens(t *testing.T) {
 }
 
 // The snapshot goes into a new node, as after the loss of a cluster.
+//
+// Proves rule 29.2.
 func TestSnapshotOfEveryReleaseRestores(t *testing.T) {
 	t.Parallel()
 	for _, release := range formats.Releases {

@@ -53,6 +53,7 @@ func TestAdminFlagAcceptsSeveralAddresses(t *testing.T) {
 	}
 }
 
+// Proves rule operators.4.
 func TestMetricsPortServesOnlyMetricsAndHealth(t *testing.T) {
 	t.Parallel()
 	token := writeFile(t, "token", "canary-admin-token-of-a-scraped-node", 0o600)

@@ -7,6 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
+// Proves rule 45.3.
 func TestRebalanceBringsRoomsHomeAndThenRests(t *testing.T) {
 	backends := []admin.Backend{
 		{Region: "iad"},

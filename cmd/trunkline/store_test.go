@@ -39,6 +39,7 @@ func saveRoom(t *testing.T, dir string, id wire.RoomID, name, content string) {
 	testenv.Check(t, writer.Commit(t.Context(), store.State{Name: name, Content: []byte(content)}))
 }
 
+// Proves rule developers.1.
 func TestStoreShowsTheRoomsOfEveryReleaseAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	for _, release := range formats.Releases {

@@ -15,6 +15,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 30.1: A node stores no game data. Messages appear in none of its files or logs.
+// [what-is-stored.md](docs/reference/what-is-stored.md) lists every file.
+//
 // Forwarded messages must never reach the disk, and docs/reference/what-is-stored.md must list every file in the data directory.
 func TestNoGameDataIsStored(t *testing.T) {
 	t.Parallel()

@@ -23,6 +23,7 @@ func TestRoomsWhyDescribesAnAlarm(t *testing.T) {
 	}
 }
 
+// Proves rule operators.2.
 func TestRoomsWhyPrintsSentencesAndTables(t *testing.T) {
 	at := func(minute int) time.Time { return time.Date(2026, 12, 25, 14, minute, 0, 0, time.Local) }
 	e := admin.RoomExplanation{Room: admin.Room{Status: "firm"}, Unresponsive: []string{"n4"}}

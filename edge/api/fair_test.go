@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 40.1.
 func TestLoginsNeedNoMemory(t *testing.T) {
 	r := newTestAPI(t, func(_ *Config, d *Deps) { d.Memory = memory.NewBudget(0) })
 	body := `{"nickname":"ann"` + strings.Repeat(" ", maxLoginBody-20) + "}"
@@ -61,6 +62,7 @@ func TestEvictedCreateGets503(t *testing.T) {
 	}
 }
 
+// Rule 40.3: One user evicts no other's key of a create, and one address has few large QUIC windows.
 func TestKeysOfOneUserEvictNoOthers(t *testing.T) {
 	r := newTestAPI(t, nil)
 	r.keyedCreates.max = 20
@@ -77,6 +79,7 @@ func TestKeysOfOneUserEvictNoOthers(t *testing.T) {
 	}
 }
 
+// Proves rule 40.4.
 func TestLoginsOfASubnetAreLimited(t *testing.T) {
 	r := newTestAPI(t, func(c *Config, _ *Deps) { c.LoginsPerSecond = 1 })
 	allowed := 0

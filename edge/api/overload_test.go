@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Proves rule untrusted.5.
 func TestOverloadedNodeRefusesLoginsButRenewsTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slots := overload.NewSlots(1, nil)

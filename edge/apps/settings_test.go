@@ -6,6 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
+// Rule web.6: A `--max-message` that is set also limits bodies, unless `--max-body` is.
 func TestExplicitMessageLimitCapsBodiesUntilMaxBodyIsSet(t *testing.T) {
 	type app = placement.AppSettings
 	for _, test := range []struct {

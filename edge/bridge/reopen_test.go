@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/link"
 )
 
+// Rule untrusted.6: A flow that keeps overflowing is reopened less and less often.
 func TestFlowThatKeepsOverflowingReopensLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r reopenings

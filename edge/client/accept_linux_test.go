@@ -21,6 +21,7 @@ func (l *countingListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
+// Proves rule untrusted.7.
 func TestListenerThatIsBehindServesTheNewestFirst(t *testing.T) {
 	const n = 10
 	w, ln := newFixture(t), &countingListener{Listener: testnet.Listen(t)}

@@ -32,6 +32,7 @@ func (l *stampede) Accept() (net.Conn, error) {
 	return nc, nil
 }
 
+// Rule untrusted.7: A stampede of connections waits in the kernel. If it falls behind, the newest goes first.
 func TestStampedeWaitsInTheListenerAndNotInTheScheduler(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	w, ln := newFixture(t), &stampede{size: 2000}
@@ -41,6 +42,7 @@ func TestStampedeWaitsInTheListenerAndNotInTheScheduler(t *testing.T) {
 	}
 }
 
+// Rule untrusted.8: Handshakes and held clients stay out of the run queue, and a long queue holds up no reader of a link.
 func TestHandshakeWaitsForASlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)
@@ -60,6 +62,8 @@ func TestHandshakeWaitsForASlot(t *testing.T) {
 }
 
 // A slot that is not released would be replaced after a while, so the fake clock must stand still.
+//
+// Proves rule untrusted.8.
 func TestSilentHandshakeKeepsNoSlot(t *testing.T) {
 	for name, input := range map[string]string{
 		"silent": "", "within TLS": "\x16\x03\x01\x02\x00\x01", "within its head": "GET / HTTP/1.1\r\n", "refused": "GET /a/b HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n",

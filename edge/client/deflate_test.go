@@ -62,6 +62,7 @@ func TestCompressionNeedsTheAppsSettingOrTheServersConsent(t *testing.T) {
 	}
 }
 
+// Rule web.19: A compressed message is one frame.
 func TestCompressedMessagesPassInBothDirections(t *testing.T) {
 	c, s := newFixture(t, withCompression).joinD(deflateOffer)
 	noise := make([]byte, 1<<20) // it grows beyond the limit when it is compressed

@@ -150,6 +150,7 @@ func TestHeaderLinesOfLaterRequestsAreCounted(t *testing.T) {
 	}
 }
 
+// Rule web.14: The node's timeouts close with a code that allows a reconnect.
 func TestSlowHandshakesEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)

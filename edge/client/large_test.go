@@ -13,6 +13,9 @@ import (
 // maxBackendMessage is the size of the largest message that a backend can send.
 const maxBackendMessage = 16<<20 - 2<<10
 
+// Rule 8.5: A client that reads steadily gets every message, however large. The node disconnects clients by how long their
+// bytes wait, not by how many.
+//
 // A client that keeps reading receives a message of the maximum size, even with a small TCP receive window.
 func TestSteadyClientGetsTheLargestMessage(t *testing.T) {
 	w := newFixture(t)
@@ -30,6 +33,8 @@ func TestSteadyClientGetsTheLargestMessage(t *testing.T) {
 	c.expect(0x82, "next")
 }
 
+// Rule 8.2: Messages sent before a close arrive before it, as long as the client keeps reading.
+//
 // A slow client gets all messages that were queued before the close, and then the close code.
 func TestCloseWaitsForASlowClient(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Linger = 100 * time.Millisecond })
@@ -69,6 +74,8 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 }
 
 // The sweep disconnects a client that is more than MaxDelay behind, even if the backend sends no further messages.
+//
+// Proves rule 15.2.
 func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	w := newFixture(t, withManualSweep, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay = time.Millisecond })
 	c, s := w.joinD(origin)

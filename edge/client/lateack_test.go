@@ -62,6 +62,7 @@ func (c *ackClient) awaitAck() time.Duration {
 	}
 }
 
+// Rule untrusted.4: An acknowledgement waits at most 50 ms, and not if its client needs it.
 func TestAcknowledgementWaitsOnlyIfNobodyNeedsIt(t *testing.T) {
 	nothing := func(*ackClient) {}
 	for name, tc := range map[string]struct {

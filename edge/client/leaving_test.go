@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 7.8.
 func TestClientThatAnnouncesItsEndLeavesCleanly(t *testing.T) {
 	for _, end := range []string{"connection drops", "client falls silent"} {
 		t.Run(end, func(t *testing.T) {
@@ -34,6 +35,8 @@ func TestClientThatAnnouncesItsEndLeavesCleanly(t *testing.T) {
 	}
 }
 
+// Rule 10.6: A client that gives up a stalled WebSocket has not left.
+//
 // The JavaScript client closes without a code when it gives up a connection that has stalled, and then resumes on another.
 func TestNativeWebSocketThatClosesWithoutACodeMayResume(t *testing.T) {
 	for payload, want := range map[string]bool{"": true, "\x03\xe9": false} {
@@ -50,6 +53,8 @@ func TestNativeWebSocketThatClosesWithoutACodeMayResume(t *testing.T) {
 	}
 }
 
+// Rule 17.3: A client that closes still receives what the agent's server sends before it closes too. The node waits 5 s for
+// that. It answers at once if the room has no tunnel or is congested, or if it has yet to receive a hello from that agent.
 func TestCloseFrameWaitsForTheAgentsServer(t *testing.T) {
 	const payload = "\x0f\xa0bye"
 	for _, end := range []string{"server replies", "agent ends", "server falls silent", "connection drops"} {

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule untrusted.5.
 func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		load := overload.NewMonitor(overload.NewSlots(1, nil), func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))

@@ -13,6 +13,7 @@ func (w *fixture) awaitParked() {
 	testenv.WaitFor(w.T, "the client is parked", func() bool { return w.srv.wheel.all()[0].live.reader.Load() == readerActive })
 }
 
+// Proves rule untrusted.2.
 func TestParkedClientIsPingedAndCut(t *testing.T) {
 	w := newFixture(t, withManualSweep)
 	c, s := w.joinD(origin)
@@ -26,6 +27,7 @@ func TestParkedClientIsPingedAndCut(t *testing.T) {
 	s.AwaitLeave(t) // the client never closes its end
 }
 
+// Proves rule untrusted.2.
 func TestSilentClientIsCutOutsideALoopToo(t *testing.T) {
 	w := newFixture(t, withManualSweep, func(_ *Config, d *Deps, _ *fakeRouter) { d.Loops = nil })
 	w.joinD(origin)

@@ -39,6 +39,8 @@ func (c *wsConn) ping(payload string) {
 	c.expect(0x8a, payload)
 }
 
+// Rule web.13: The node answers WebSocket pings while a client's message or join waits. A client that has sent more than the
+// node [reads ahead](docs/reference/limits.md#memory) gets an unsolicited pong every second instead.
 func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
 	secure, roots := testnet.TLS()
 	for name, wrap := range map[string]func(net.Conn) net.Conn{
@@ -117,6 +119,7 @@ func TestReadingAheadKeepsMessagesAndPongsInOrder(t *testing.T) {
 	})
 }
 
+// Proves rule web.13.
 func TestReadingAheadIsBounded(t *testing.T) {
 	for name, c := range map[string]struct {
 		budget *memory.Budget
@@ -151,6 +154,7 @@ func TestReadingAheadIsBounded(t *testing.T) {
 	}
 }
 
+// Proves rule web.13.
 func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
@@ -166,6 +170,7 @@ func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
 	})
 }
 
+// Proves rule web.13.
 func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
 	admit := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
@@ -206,6 +211,8 @@ func TestEmptyFragmentsAreRateLimited(t *testing.T) {
 }
 
 // The client's new token may be queued behind the waiting message, so the client must be allowed to reconnect.
+//
+// Proves rule web.14.
 func TestTokenThatExpiresDuringAHoldMeansTryLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
@@ -227,6 +234,8 @@ func TestTokenThatExpiresDuringAHoldMeansTryLater(t *testing.T) {
 }
 
 // The router's heartbeats wait for a slot, so a busy node may send none for longer than a client waits for an answer.
+//
+// Proves rule untrusted.8.
 func TestHeldNativeClientGetsAnAnswerToEachHeartbeat(t *testing.T) {
 	for name, overWebSocket := range map[string]bool{"TCP": false, "WebSocket": true} {
 		t.Run(name, func(t *testing.T) {

@@ -34,6 +34,8 @@ func (r *fakeRecorder) calls() int {
 	return len(r.joins) + len(r.measurements) + len(r.disconnects)
 }
 
+// Rule 31.6: Recording delays no message, and never waits for the disk.
+//
 // TestFramesDoNotAllocate also runs with a recorder.
 func TestMessagesNeitherCallTheRecorderNorTakeItsLocks(t *testing.T) {
 	const messages, size = 1000, 100

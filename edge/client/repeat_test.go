@@ -81,6 +81,8 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 
 // Unreliable messages are numbered separately, and may arrive between the fragments of a reliable message. The server drops
 // unreliable messages that arrive out of order.
+//
+// Proves rule 13.1.
 func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 	w := newFixture(t)
 	nc := w.DialRaw(w.TCP)

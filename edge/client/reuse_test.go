@@ -36,6 +36,8 @@ func upgradeRequest(path string, headers ...string) []byte {
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n%s\r\n", path, strings.Join(headers, ""))
 }
 
+// Rule web.1: Any request of a connection can upgrade to a WebSocket, with the address and limits of that request.
+//
 // Each client sends its frames in the same write as the upgrade. They exceed the read buffer of the HTTP server.
 func TestEveryRouteUpgradesOnAReusedConnection(t *testing.T) {
 	secure, roots := testnet.TLS()
@@ -92,6 +94,7 @@ func withHTTPProxy(c *Config, d *Deps, r *fakeRouter) {
 	c.ProxyHTTP = false
 }
 
+// Proves rule web.1.
 func TestPooledConnectionCarriesManyUsers(t *testing.T) {
 	w := newFixture(t, withHTTPProxy, withAddressEcho, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })
 	from := func(addr string) string { return "X-Forwarded-For: " + addr + "\r\n" }

@@ -94,6 +94,8 @@ func withDistantClients(t *testing.T, test func(t *testing.T, d *distantClient))
 	}
 }
 
+// Rule latency.1: A session's round trip follows its latency, for operators and for the backend, also through another node and
+// after a failover.
 func TestRoundTripFollowsTheLatencyOfAnActiveClient(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
 		receive := func() { d.Out.Deliver([]byte("state"), false); d.Out.Flush() }
@@ -110,6 +112,7 @@ func TestRoundTripFollowsTheLatencyOfAnActiveClient(t *testing.T) {
 	})
 }
 
+// Rule 7.3: A client that falls silent is reported within seconds, and one that still sends is not.
 func TestClientThatStopsAnsweringIsReportedWithinSeconds(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
 		receive := func() { d.Out.Deliver([]byte("state"), false); d.Out.Flush() }
@@ -140,6 +143,7 @@ func TestNativeClientThatNeverAnswersIsReported(t *testing.T) {
 	})
 }
 
+// Proves rule 7.3.
 func TestClientThatStillSendsIsNotSilent(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
 		play(5*time.Second, d.sendMessage)
@@ -153,6 +157,7 @@ func TestClientThatStillSendsIsNotSilent(t *testing.T) {
 	})
 }
 
+// Proves rule latency.2.
 func TestIdleClientIsNotPingedForItsRoundTrip(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
 		time.Sleep(Default().Ping)
@@ -162,6 +167,7 @@ func TestIdleClientIsNotPingedForItsRoundTrip(t *testing.T) {
 	})
 }
 
+// Rule latency.2: Measuring has a bounded cost, and older peers get no new frame.
 func TestProbesAreBoundedAndReachEveryClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)

@@ -31,6 +31,7 @@ func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
 	w.joinD()
 }
 
+// Rule 40.2: The last tenth of an app's sessions and rooms, and of a room's requests, is shared out.
 func TestOneUserLeavesSessionsForOthers(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 100 })
 	join := func(user string) *wsConn {

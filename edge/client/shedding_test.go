@@ -108,6 +108,7 @@ func playOnLateNode(t *testing.T, share float64) (result matchResult, log string
 	return result, log
 }
 
+// Rule untrusted.15: A node that is late because of other programs refuses nobody.
 func TestSheddingSparesInnocentWork(t *testing.T) {
 	var without matchResult
 	synctest.Test(t, func(t *testing.T) {

@@ -23,6 +23,7 @@ func expectSwitch(c *rawHTTP, protocol string) (*wsConn, http.Header) {
 	return &wsConn{c.T, c.Conn, c.Reader}, h
 }
 
+// Rule web.12: The backend answers an upgrade at `/room/`, and errors at `/agent/` stay close codes.
 func TestBackendAcceptsAnUpgrade(t *testing.T) {
 	w := newFixture(t, withRoutes)
 	for _, c := range []struct {
@@ -70,6 +71,7 @@ func TestUpgradeFollowsARequest(t *testing.T) {
 	ws.expectClose(4321)
 }
 
+// Proves rule web.12.
 func TestRefusedUpgradeKeepsItsStatus(t *testing.T) {
 	w := newFixture(t, withRoutes)
 	c := w.offer("/docs/abc", "open")
@@ -94,6 +96,7 @@ func TestRefusedUpgradeKeepsItsStatus(t *testing.T) {
 	s.AwaitLeave(t)
 }
 
+// Proves rule web.12.
 func TestErrorsAtAgentStayCloseCodes(t *testing.T) {
 	w := newFixture(t)
 	ws, _ := expectSwitch(w.offer("/agent/abc?token=bad", "x"), "v2")
@@ -110,6 +113,7 @@ func TestErrorsAtAgentStayCloseCodes(t *testing.T) {
 	ws.expectClose(4321)
 }
 
+// Proves rule web.12.
 func TestOldAgentServesAClientWithoutASubprotocol(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) {
 		rt.Admit = func(_ context.Context, r entrance.JoinRequest) *entrance.Refusal {

@@ -7,6 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 13.2: They do not wait in the kernel either.
 func TestUnreliableMessagesAreDroppedWhileTheKernelHasAQueue(t *testing.T) {
 	w := newFixture(t)
 	nc := w.DialRaw(w.TCP)

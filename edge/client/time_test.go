@@ -172,6 +172,7 @@ func TestDrain(t *testing.T) {
 	ns.AwaitLeave(t)
 }
 
+// Proves rule 28.7.
 func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 	w := newFixture(t)
 	w.joinD()

@@ -30,6 +30,8 @@ func (outdatedAuth) Verify([]byte) (entrance.Claims, error) {
 	return entrance.Claims{}, entrance.ErrKeysOutdated
 }
 
+// Rule 21.2: A node without a lease asks a joining client to retry if the token's key is unknown. A node with a lease waits 3 s
+// for the key, and then rejects the token. HTTP requests and tokens in URLs are rejected in both cases.
 func TestNodeWithOutdatedKeysAsksTheClientToRetry(t *testing.T) {
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Auth = outdatedAuth{} })
 	c := w.dial("/connect/" + testApp.String())

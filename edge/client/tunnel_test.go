@@ -27,6 +27,7 @@ func withTunnels(tunnels Tunnels, plainFrom string) option {
 	}
 }
 
+// Proves rule web.16.
 func TestATunnelLeavesTheClientPortWithItsRealAddress(t *testing.T) {
 	tunnels := make(fakeTunnels, 1)
 	w := newFixture(t, withTunnels(tunnels, "127.0.0.0/8"), func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerIP = 1 })

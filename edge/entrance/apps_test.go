@@ -6,6 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 40.2.
 func TestOneUnlistedAppLeavesSessionsForOthers(t *testing.T) {
 	limits := AppLimits{Unlisted: 100, IsListed: func(wire.AppID) bool { return false }}
 	acquire := func(app wire.AppID, room wire.RoomID) (refusal string) {

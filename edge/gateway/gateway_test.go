@@ -113,6 +113,7 @@ func TestClientCannotForgeHeaders(t *testing.T) {
 	}
 }
 
+// Rule 41.2: A client chooses no forwarded header.
 func TestClientCannotChooseTheForwardedHost(t *testing.T) {
 	for _, test := range []struct{ host, local, want string }{
 		{"chosen.example", "192.0.2.7", ""},
@@ -135,6 +136,7 @@ func TestClientCannotChooseTheForwardedHost(t *testing.T) {
 	}
 }
 
+// Proves rule 41.2.
 func TestForwardedPrefixIsOneEscapedPath(t *testing.T) {
 	c, _ := parse(`GET /room/%61,\x"<b>/rest HTTP/1.1` + "\nHost: x")
 	if got := string(c.headersFrom(Peer{}).Get("X-Forwarded-Prefix")); got != "/edge/room/a%2C%5Cx%22%3Cb%3E" {
@@ -205,6 +207,7 @@ func FuzzCall(f *testing.F) {
 	})
 }
 
+// Rule 6.4: A request can require a version.
 func TestRequestRequiresAVersion(t *testing.T) {
 	for start, want := range map[string]string{
 		"/room/a HTTP/1.1": "",
@@ -234,6 +237,7 @@ func TestOnlyATrustedProxyNamesTheUser(t *testing.T) {
 	}
 }
 
+// Proves rule web.8.
 func TestRedirectKeepsTheTokenOnlyOnItsSite(t *testing.T) {
 	c, _ := parse("GET /room/a/b?token=t HTTP/1.1\nHost: x")
 	c.From.Secure = true

@@ -490,6 +490,8 @@ func checkNumbered(t *testing.T, name string, done chan struct{}) func([]byte) e
 	}
 }
 
+// Rule 8.3: A broken connection between two live nodes neither loses nor reorders messages.
+//
 // Six flows on two links send frames in both directions while the connections break 100 times. Every frame must arrive
 // exactly once and in order.
 func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {

@@ -308,6 +308,7 @@ func TestALineThatBecomesLongGetsLanes(t *testing.T) {
 	})
 }
 
+// Rule distance.6: A room keeps its order on a link with many connections.
 func TestRoomsKeepTheirOrderThroughDelaysAndBreaks(t *testing.T) {
 	w := &line{t: t, oneWay: longWay}
 	w.run(func() {
@@ -344,6 +345,7 @@ func TestRoomsKeepTheirOrderThroughDelaysAndBreaks(t *testing.T) {
 	})
 }
 
+// Proves rule distance.6.
 func TestWhatConcernsAWholeFlowKeepsItsPlace(t *testing.T) {
 	for name, act := range map[string]func(w *line){
 		"notice": func(w *line) { _ = w.nodes[0].Notify(2, 7, []byte("all")) },
@@ -369,6 +371,7 @@ func TestWhatConcernsAWholeFlowKeepsItsPlace(t *testing.T) {
 	}
 }
 
+// Proves rule distance.6.
 func TestAnEndFollowsTheFramesOfAllLanes(t *testing.T) {
 	for name, end := range map[string]func(w *line){
 		"flow": func(w *line) { w.flow(1).Close() },
@@ -428,6 +431,7 @@ func TestAHeavyRoomGetsALaneToItself(t *testing.T) {
 	})
 }
 
+// Proves rule 13.2.
 func TestUnreliableFramesAreDroppedOnlyWhileTheyWouldWait(t *testing.T) {
 	for _, oneWay := range []time.Duration{time.Millisecond, longWay} {
 		for from := range 2 {
@@ -464,6 +468,7 @@ func TestUnreliableFramesAreDroppedOnlyWhileTheyWouldWait(t *testing.T) {
 	}
 }
 
+// Proves rule 13.2.
 func TestADownloadDropsNoUnreliableFramesOfTheOtherDirection(t *testing.T) {
 	for from := range 2 {
 		w := &line{t: t, oneWay: longWay, perKiB: 20 * time.Millisecond}
@@ -484,6 +489,7 @@ func TestADownloadDropsNoUnreliableFramesOfTheOtherDirection(t *testing.T) {
 	}
 }
 
+// Proves rule 13.2.
 func TestUnreliableFramesDoNotQueueBehindUnsentBytes(t *testing.T) {
 	w := &line{t: t, oneWay: longWay}
 	w.run(func() {

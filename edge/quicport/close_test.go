@@ -28,6 +28,8 @@ func (d *droppingSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 // Bytes written before CloseAfterFlush must reach the client, even if packet loss lasts longer than the linger time.
+//
+// Proves rule 8.2.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	const size, linger = 10_000, 20 * time.Millisecond
 	socket := &droppingSocket{PacketConn: testnet.ListenUDP(t)}

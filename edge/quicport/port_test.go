@@ -179,6 +179,8 @@ func TestUnfinishedHandshakesOfOneNetworkKeepNoOtherOut(t *testing.T) {
 }
 
 // The clients of a failed node all reconnect at once, so other nodes must accept their address tokens and session tickets.
+//
+// Proves rule 21.3.
 func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 	careful := func(cfg *Config, _ *Deps) { cfg.UnvalidatedPerSecond = 0 }
 	first, second := startNode(t, careful), startNode(t, careful)

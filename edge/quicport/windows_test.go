@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Proves rule 40.3.
 func TestFewWindowsOfAnAddressGrow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l windowLimiter

@@ -21,6 +21,7 @@ func allowed(response *http.Response) string {
 	return strings.Join(values, " ")
 }
 
+// Proves rule web.7.
 func TestNodeAllowsCredentialsOnlyWhereNoCookiePasses(t *testing.T) {
 	const anyone, page = "* PUT authorization", "https://page true PUT authorization"
 	agent, sdk, proxied := newFixture(t, withRoutes, withUploads), newFixture(t, withRoutes), newFixture(t, withHTTPProxy)

@@ -51,6 +51,7 @@ func countFrames(framer *http2.Framer) map[http2.FrameType]int {
 	}
 }
 
+// Proves rule web.10.
 func TestEventSourceIsSentToAnotherNodeWithoutAStatus(t *testing.T) {
 	secure, _ := testnet.TLS()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,6 +63,7 @@ func TestEventSourceIsSentToAnotherNodeWithoutAStatus(t *testing.T) {
 	})
 }
 
+// Proves rule web.10.
 func TestCanceledStreamDoesNotDelayADrain(t *testing.T) {
 	secure, _ := testnet.TLS()
 	synctest.Test(t, func(t *testing.T) {
@@ -76,6 +78,7 @@ func TestCanceledStreamDoesNotDelayADrain(t *testing.T) {
 	})
 }
 
+// Proves rule web.10.
 func TestStopAwaitsTheErrorsOfInterruptedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)

@@ -93,6 +93,7 @@ func TestEvictedBodyIsAnswered(t *testing.T) {
 	}
 }
 
+// Proves rule 40.2.
 func TestOneUserLeavesRequestsForOthers(t *testing.T) {
 	for name, served := range map[string]int{"--limit-requests-per-room": 94, "--limit-conns-per-app": 93} {
 		limit := func(c *Config, _ *Deps, _ *fakeRouter) {
@@ -113,6 +114,7 @@ func TestOneUserLeavesRequestsForOthers(t *testing.T) {
 	}
 }
 
+// Rule 40.4: An IPv6 /48 has the limits of four addresses.
 func TestConnectionsOfASubnetAreLimited(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) {
 		c.ConnsPerIP, c.ProxyFrom = 1, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}

@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 34.2: The node repeats a request only if no handler has seen it, or it is GET, HEAD, an upgrade or keyed.
 func TestRequestIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 	w := newFixture(t)
 	const key, lost, unhandled = "Idempotency-Key: k\r\n", wire.CodeUndelivered, wire.CodeUnhandled
@@ -64,6 +65,7 @@ func TestRequestIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 	}
 }
 
+// Proves rule web.2.
 func TestRoomLearnsThatTheClientHasLeft(t *testing.T) {
 	w := newFixture(t)
 	for _, streams := range []bool{false, true} {
@@ -206,6 +208,7 @@ func TestBodiesCountAgainstTheMemoryBudget(t *testing.T) {
 	testenv.WaitFor(t, "the memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
 }
 
+// Rule web.10: A node that shuts down ends its streams, and waits for its other requests.
 func TestDrainEndsStreamsAndAwaitsOtherRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var draining atomic.Bool

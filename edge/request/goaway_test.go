@@ -29,6 +29,7 @@ func countInBackground(framer *http2.Framer) <-chan map[http2.FrameType]int {
 	return counts
 }
 
+// Proves rule 28.14.
 func TestStopSendsGoAwayAndHardlyWaits(t *testing.T) {
 	secure, _ := testnet.TLS()
 	synctest.Test(t, func(t *testing.T) {
@@ -49,6 +50,7 @@ func TestStopSendsGoAwayAndHardlyWaits(t *testing.T) {
 	})
 }
 
+// Rule 28.14: A drain and a stop send GOAWAY.
 func TestEachDrainSendsGoAwayAndLetsStreamsFinish(t *testing.T) {
 	secure, _ := testnet.TLS()
 	synctest.Test(t, func(t *testing.T) {

@@ -120,6 +120,7 @@ func TestHTTP2StreamOutlastsTheTimeoutsUnlessItIsNotRead(t *testing.T) {
 	})
 }
 
+// Proves rule web.3.
 func TestInterimResponsesAndTrailersPass(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, w *webClient) {
 		for _, announced := range []string{"", "Trailer: Sum\r\nSum: header\r\n"} {
@@ -199,6 +200,7 @@ func TestRequestGetsTheSameStatusOnANewAndOnAUsedConnection(t *testing.T) {
 	}
 }
 
+// Proves rule 28.1.
 func TestDrainLetsADownloadFinishInItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t)

@@ -45,6 +45,7 @@ func TestQuietStreamEndsWithAClientThatIsNoLongerRead(t *testing.T) {
 	s.AwaitLeave(t)
 }
 
+// Proves rule web.11.
 func TestUnreadUploadEndsWithItsClient(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, withUploads, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = 160 * time.Millisecond })

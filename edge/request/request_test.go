@@ -139,6 +139,7 @@ func TestBodyIsRequestedWithStatus100(t *testing.T) {
 	c.Expect(200, "POST  hi")
 }
 
+// Rule web.2: An aborted response never looks complete, and a room learns when a request's client leaves.
 func TestResponseIsFramedForItsRequest(t *testing.T) {
 	w := newFixture(t)
 	for _, c := range []struct {
@@ -182,6 +183,7 @@ func TestResponseIsFramedForItsRequest(t *testing.T) {
 	}
 }
 
+// Proves rule web.2.
 func TestAbortedStreamIsAnErrorInHTTP10(t *testing.T) {
 	w := newFixture(t)
 	for _, code := range []wire.Code{wire.CodeNormal, wire.CodeUndelivered} {

@@ -21,6 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule untrusted.14: No node serves HTTP/2 with known holes in silence.
 func TestHTTP2OfAnOldGoIsReplacedOrNamed(t *testing.T) {
 	for goVersion, want := range map[string]bool{
 		"go1.26.0": false, "go1.26.9": false, "go1.27rc1": true, "go1.27.1 X:boringcrypto": true, "go1.27.1-X:nodwarf5": true,
@@ -71,6 +72,7 @@ func TestOptionsForTheServerHasADeadline(t *testing.T) {
 	})
 }
 
+// Rule web.20: A browser's request for another site gets 421.
 func TestBrowsersRequestForAnotherSiteIsMisdirected(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, w *webClient) {
 		w.transport.TLSClientConfig.ServerName, w.transport.TLSClientConfig.InsecureSkipVerify = "play.game.test", true

@@ -88,6 +88,7 @@ func TestServerAnswersBeforeTheUploadEnds(t *testing.T) {
 	}, withUploads)
 }
 
+// Proves rule 34.3.
 func TestLargeBodyIsRepeatedOnlyIfNoServerHasReadIt(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, w *webClient) {
 		sent := randomBody(4 << 20)
@@ -225,6 +226,7 @@ func TestRefusalOutlastsAnUploadThatBreaksOff(t *testing.T) {
 	})
 }
 
+// Rule web.11: A stalled upload ends, also after its response has begun.
 func TestPausedUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newMemoryFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")
@@ -253,6 +255,7 @@ func TestAnswerToAnUnfinishedUploadPrecedesTheResetOfItsStream(t *testing.T) {
 	})
 }
 
+// Proves rule web.11.
 func TestUnreadUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newMemoryFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")

@@ -41,6 +41,8 @@ func (c *heartbeatCounter) Heartbeat() error {
 }
 
 // A failover wakes thousands of held clients at once. The test stands for those ahead by occupying the only slot.
+//
+// Proves rule untrusted.8.
 func TestHeldClientWaitsForItsTurn(t *testing.T) {
 	for name, wantHeartbeats := range map[string]int32{"to send a heartbeat": 1, "to retry its message": 0} {
 		t.Run(name, func(t *testing.T) {

@@ -156,6 +156,7 @@ func exchange(t *testing.T, a, b *Stream, size int) {
 	}
 }
 
+// Proves rule 13.3.
 func TestLossDelaysNoLaterUnreliableMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := newLossyPath(1)
@@ -190,6 +191,8 @@ func TestLossDelaysNoLaterUnreliableMessage(t *testing.T) {
 	})
 }
 
+// Rule 13.3: A UDP client receives all reliable messages in order, regardless of packet loss. A lost unreliable message delays
+// no other message.
 func TestStreamIsCompleteAndInOrder(t *testing.T) {
 	for name, c := range map[string]struct {
 		lossy   float64
@@ -291,6 +294,8 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 }
 
 // pipe.Conn.CloseAfterFlush must keep the stream open until the peer has received all bytes.
+//
+// Proves rule 8.2.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := newLossyPath(1)

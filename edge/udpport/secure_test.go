@@ -221,6 +221,7 @@ func handshakeRecord(number int, message []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(message))), message...)
 }
 
+// Rule untrusted.10: A connected UDP client cannot fill the DTLS library with handshake records.
 func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 	c := dialRaw(t, startNode(t, nil))
 	before := testenv.HeapInUse()

@@ -52,6 +52,7 @@ func TestReportCountsOnceItsBackendIsGone(t *testing.T) {
 	}
 }
 
+// Proves rule 16.5.
 func TestBackendThatReturnsHasNotCrashed(t *testing.T) {
 	live := liveBackends{3: 1}
 	l := &Log{Backends: live}
@@ -64,6 +65,7 @@ func TestBackendThatReturnsHasNotCrashed(t *testing.T) {
 	}
 }
 
+// Proves rule 16.7.
 func TestQuarantineEndsWithADeployAnotherVersionOrItsTime(t *testing.T) {
 	live := liveBackends{4: 1, 5: 1, 6: 1}
 	l := &Log{Backends: live}
@@ -180,6 +182,7 @@ func TestSuspectThatEndsIsCleared(t *testing.T) {
 	}
 }
 
+// Rule 16.4: One crash starts no search, and the search slows no other room.
 func TestTraceBeginsWithTheSecondCrashAndEndsByTheClock(t *testing.T) {
 	l := &Log{Backends: liveBackends{}}
 	for i, want := range []time.Duration{0, shortestTrace, shortestTrace, 2 * shortestTrace} {

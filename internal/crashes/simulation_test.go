@@ -293,6 +293,7 @@ func forEachNeighbourhood(t *testing.T, test func(t *testing.T, m *model)) {
 	}
 }
 
+// Proves rule 16.1.
 func TestOneCallStopsFourBackends(t *testing.T) {
 	actions := map[wire.Handler]Action{
 		wire.HandlerLoad: Quarantined, wire.HandlerJoin: UserRefused, wire.HandlerMessage: MessageDropped,
@@ -327,6 +328,7 @@ func TestOneCallStopsFourBackends(t *testing.T) {
 	}
 }
 
+// Rule 16.5: Neither a slow call, a bad deploy nor a series of kills makes a call fatal.
 func TestSlowCallOfAnotherRoomIsNotBlamed(t *testing.T) {
 	for _, after := range []time.Duration{0, 300 * ms, 2500 * ms} {
 		t.Run(fmt.Sprint("the crash comes after ", after), func(t *testing.T) {
@@ -344,6 +346,7 @@ func TestSlowCallOfAnotherRoomIsNotBlamed(t *testing.T) {
 	}
 }
 
+// Proves rule 16.1.
 func TestSeveralCrashingRoomsAreEachFound(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
 		var crashing []*modelRoom
@@ -386,6 +389,7 @@ func TestSlowCallsThatCrashByTurnsAreEachFound(t *testing.T) {
 	}
 }
 
+// Rule 16.3: An alarm's later crashes count as its failed runs.
 func TestCrashesOfAnAlarmCountAsItsRuns(t *testing.T) {
 	for _, after := range []time.Duration{0, 300 * ms} {
 		for _, n := range neighbours[:3] {
@@ -414,6 +418,7 @@ func TestAlarmThatEachLoadSetsAnewIsQuarantined(t *testing.T) {
 	}
 }
 
+// Rule 16.7: A room with many fatal calls is quarantined, and gets tries after doubling pauses.
 func TestRoomWithManyFatalMessagesIsQuarantined(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
 		r := m.addRoom(100, 0)
@@ -428,6 +433,7 @@ func TestRoomWithManyFatalMessagesIsQuarantined(t *testing.T) {
 	})
 }
 
+// Proves rule 16.7.
 func TestHandlerThatCrashesNowAndThenIsQuarantined(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
 		r := m.addRoom(0, 0)
@@ -442,6 +448,7 @@ func TestHandlerThatCrashesNowAndThenIsQuarantined(t *testing.T) {
 	})
 }
 
+// Proves rule 16.7.
 func TestCrashingRoomGetsTriesAfterDoublingPauses(t *testing.T) {
 	m := newModel(1)
 	r := m.addCrashingRoom(wire.HandlerLoad, 0)
@@ -479,6 +486,7 @@ func (m *model) checkAllDone(t *testing.T) {
 	}
 }
 
+// Proves rule 16.4.
 func TestTwoKillsPostponeNothing(t *testing.T) {
 	m := newModel(1)
 	m.harmlessRooms(4 * time.Second)
@@ -492,6 +500,8 @@ func TestTwoKillsPostponeNothing(t *testing.T) {
 }
 
 // Each backend of the deploy exits for a reason outside all rooms, before their slow calls have ended.
+//
+// Proves rule 16.5.
 func TestBadDeployMakesNoCallFatal(t *testing.T) {
 	for _, lifetime := range []time.Duration{50 * ms, time.Second, 3500 * ms} {
 		m := newModel(1)
@@ -505,6 +515,8 @@ func TestBadDeployMakesNoCallFatal(t *testing.T) {
 }
 
 // Each backend of the deploy outlives the probation, but not the call that starts then.
+//
+// Proves rule 16.5.
 func TestDeployThatExitsAfterTheProbationMakesNoCallFatal(t *testing.T) {
 	for _, lifetime := range []time.Duration{5 * time.Second, 10 * time.Second} {
 		for _, isLoad := range []bool{false, true} {
@@ -525,6 +537,8 @@ func TestDeployThatExitsAfterTheProbationMakesNoCallFatal(t *testing.T) {
 }
 
 // The client repeats its request after a fixed pause, so all backends live equally long.
+//
+// Proves rule 16.5.
 func TestRequestThatReturnsAfterAFixedPauseStopsFourBackends(t *testing.T) {
 	for _, pause := range []time.Duration{5 * time.Second, 20 * time.Second} {
 		m := newModel(1)
@@ -542,6 +556,7 @@ func TestRequestThatReturnsAfterAFixedPauseStopsFourBackends(t *testing.T) {
 	}
 }
 
+// Proves rule 16.5.
 func TestKilledBackendsMakeNoCallFatal(t *testing.T) {
 	forEachNeighbourhood(t, func(t *testing.T, m *model) {
 		busy := m.addRoom(5000, 50*ms)
@@ -556,6 +571,8 @@ func TestKilledBackendsMakeNoCallFatal(t *testing.T) {
 }
 
 // No client repeats these requests, so no suspect is ever cleared.
+//
+// Proves rule 16.5.
 func TestKillsDuringDifferentRequestsDoNotAddUp(t *testing.T) {
 	m := newModel(1)
 	r := m.addRoom(0, 0)
@@ -572,6 +589,7 @@ func TestKillsDuringDifferentRequestsDoNotAddUp(t *testing.T) {
 	}
 }
 
+// Proves rule 16.4.
 func TestKillsDuringTicksPostponeNoRoom(t *testing.T) {
 	m := newModel(1)
 	for range 10 {

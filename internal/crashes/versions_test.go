@@ -22,14 +22,17 @@ func TestCallThatCrashesTwoVersionsStopsFourBackends(t *testing.T) {
 	checkCrashes(t, "1212", 0, 4)
 }
 
+// Rule 16.2: That also holds while several versions run.
 func TestRunningBackendOfAnotherVersionIsSpared(t *testing.T) {
 	checkCrashes(t, "22221", 5, 4)
 }
 
+// Proves rule 16.2.
 func TestVersionOfTheUntracedCrashIsSpared(t *testing.T) {
 	checkCrashes(t, "12221", 0, 4)
 }
 
+// Proves rule 16.2.
 func TestVersionThatStartsLaterGetsOneTry(t *testing.T) {
 	checkCrashes(t, "111122222", 0, 5)
 }

@@ -41,6 +41,7 @@ func play(t *testing.T, q *Request, events string) (last Verdict) {
 	return last
 }
 
+// Rule 34.3: No request is repeated after its response has begun, or without its whole body.
 func TestVerdictsOfARequest(t *testing.T) {
 	const lost = "open send backend:4409 "
 	for _, c := range []struct {

@@ -66,6 +66,7 @@ func TestNodesThatAreHardlyNearerAreLeftAlone(t *testing.T) {
 	}
 }
 
+// Rule 45.7: Nobody follows a node that flaps.
 func TestFlappingNodeIsNotChosen(t *testing.T) {
 	flaps := func(at time.Duration) time.Duration { return readyFrom(3 * time.Second)(at % (8 * time.Second)) }
 	if choice, at, _ := (network{"syd": flaps}).survey(280 * ms); choice != "" {

@@ -26,6 +26,7 @@ func newTestGuard(t testing.TB, name string, rules ...string) (*Guard, error) {
 	return NewGuard(app.RoomRules, room)
 }
 
+// Proves rule 41.1.
 func TestGuardFindsOtherRoomsInEverySpelling(t *testing.T) {
 	id, _ := wire.RoomOf(testApp, "a/b c")
 	for _, test := range []struct{ room, rules, allowed, refused string }{
@@ -58,6 +59,7 @@ func TestGuardFindsOtherRoomsInEverySpelling(t *testing.T) {
 	}
 }
 
+// Proves rule 41.1.
 func TestGuardFindsOtherRoomsInHeaders(t *testing.T) {
 	guard, _ := newTestGuard(t, "mine", "header:X-Room")
 	if !guard.Allows("/", http.Header{"X-Room": {"mine"}, "X-Rooms": {"plan"}}) {

@@ -42,6 +42,7 @@ func (p path) transfer(w *Window, size int) (most int) {
 	}
 }
 
+// Rule web.5: A body's window grows only for a distant and fast receiver, within one limit for the process.
 func TestWindowFillsADistantLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, start := &Window{Initial: initial, Grows: true}, time.Now()
@@ -54,6 +55,8 @@ func TestWindowFillsADistantLink(t *testing.T) {
 }
 
 // TCP doubles its rate in each round trip, and the window must stay ahead of that.
+//
+// Proves rule distance.7.
 func TestWindowKeepsUpWithSlowStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &Window{Initial: initial, Grows: true}
@@ -73,6 +76,7 @@ func TestWindowKeepsUpWithSlowStart(t *testing.T) {
 	})
 }
 
+// Proves rule web.5.
 func TestWindowGrowsOnlyForADistantAndFastReceiver(t *testing.T) {
 	for name, test := range map[string]struct {
 		path
@@ -111,6 +115,7 @@ func TestWindowShrinksWhenItsReceiverSlowsDown(t *testing.T) {
 	})
 }
 
+// Proves rule web.5.
 func TestStalledWindowsShareOneLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		windows, used := make([]Window, 10), 0

@@ -41,6 +41,7 @@ func TestWaitIgnoresAGrantThatHasAlreadyExpired(t *testing.T) {
 	})
 }
 
+// Rule 2.3: A lease also counts the time in which its machine is suspended. The rates of two clocks may differ by 2 %.
 func TestClockCountsSuspensionsAndIgnoresWallClockJumps(t *testing.T) {
 	sinceBoot, measurements := time.Hour, 0
 	c := newClock(func() time.Duration { measurements++; return sinceBoot })

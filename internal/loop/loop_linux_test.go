@@ -61,6 +61,7 @@ func sendAndAwait(t *testing.T, peer net.Conn, s *Socket) {
 	})
 }
 
+// Proves rule untrusted.2.
 func TestBlockedReadersDelayNoOthers(t *testing.T) {
 	for name, announces := range map[string]bool{"with notice": true, "without notice": false} {
 		t.Run(name, func(t *testing.T) {
@@ -98,6 +99,7 @@ type tunnel struct {
 
 func (c *tunnel) Flush() { c.batches <- c.queued.Swap(0) }
 
+// Rule untrusted.3: The readers of a turn share one write, loops follow the load, and a lone message never waits.
 func TestReadersOfATurnShareOneFlush(t *testing.T) {
 	const n = 20
 	g, to := newGroup(t, Config{MaxLoops: 1}).stopWatchdog(), &tunnel{batches: make(chan int32, n)}
@@ -115,6 +117,7 @@ func TestReadersOfATurnShareOneFlush(t *testing.T) {
 	}
 }
 
+// Proves rule untrusted.3.
 func TestReaderThatBlocksLosesNoFlush(t *testing.T) {
 	g, to, done := newGroup(t, Config{MaxLoops: 1}).stopWatchdog(), &tunnel{batches: make(chan int32, 1)}, make(chan struct{})
 	_, peer := parked(t, g, func(s *Socket) {
@@ -149,6 +152,7 @@ func (g *Group) countLoops() int {
 	return len(g.loops)
 }
 
+// Proves rule untrusted.3.
 func TestLoopsFollowTheLoad(t *testing.T) {
 	const n = eventsPerTurn + 1 // so that one loop cannot take all the input
 	g := newGroup(t, Config{MaxLoops: 2}).stopWatchdog()
@@ -184,6 +188,7 @@ func TestDelayRisesWhileTheLoopsAreBusy(t *testing.T) {
 	testenv.WaitFor(t, "the delay is gone", func() bool { return g.Delay() < 20*time.Millisecond })
 }
 
+// Proves rule untrusted.3.
 func TestOnlyInputOfManyClientsIsCollected(t *testing.T) {
 	for name, tc := range map[string]struct {
 		sockets int

@@ -28,6 +28,9 @@ func (c *fakeConn) Evict()         { c.cut.Store(true) }
 
 func app(id byte) ratelimit.Consumer { return ratelimit.AppConsumer([32]byte{id}, true) }
 
+// Rule 15.4: A node has one memory limit for messages. At the limit, whoever holds the most loses a connection. Others are
+// unaffected.
+//
 // An exhausted budget picks the owner that uses the most memory, and closes that owner's largest connection.
 func TestBudgetClosesTheLargestUser(t *testing.T) {
 	budget := NewBudget(1000)

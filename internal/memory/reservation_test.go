@@ -32,6 +32,8 @@ var greedyParties = map[string]func(i int) ratelimit.Consumer{
 
 var modestGuest = guest(app(1), 200, 200, ipv4(200))
 
+// Rule 40.1: Whoever holds the most memory loses first, and logins need none.
+//
 // The modest guest has the largest body of all, but its parties use less.
 func TestBodiesOfWhoeverUsesTheMostAreEvicted(t *testing.T) {
 	for name, greedy := range greedyParties {
@@ -60,6 +62,8 @@ func TestBodiesOfWhoeverUsesTheMostAreEvicted(t *testing.T) {
 }
 
 // The modest guest and its app's tunnel have the largest connections of all.
+//
+// Proves rule 40.1.
 func TestConnectionsOfWhoeverUsesTheMostAreClosed(t *testing.T) {
 	for name, greedy := range greedyParties {
 		synctest.Test(t, func(t *testing.T) {

@@ -30,6 +30,7 @@ func subscribe(t *testing.T, reached string) *Subscription {
 	return s
 }
 
+// Proves rule 22.4.
 func TestListHasTheListenerAndTheScopeThatTheSDKHasReached(t *testing.T) {
 	self := readyNode(0, 70, "203.0.113.1", "2001:db8::1", "10.0.0.1", "127.0.0.1", "100.64.0.1")
 	unready := readyNode(0, 70, "10.0.0.4")

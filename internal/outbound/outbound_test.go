@@ -70,6 +70,7 @@ func TestTheProxyGetsItsCredentials(t *testing.T) {
 	}
 }
 
+// Proves rule web.16.
 func TestErrorsExplainAndHaveNoCredentials(t *testing.T) {
 	for _, c := range []struct {
 		status      int
@@ -91,6 +92,7 @@ func TestErrorsExplainAndHaveNoCredentials(t *testing.T) {
 	}
 }
 
+// Rule web.17: A backend that reaches its tunnel port directly never uses `HTTPS_PROXY`.
 func TestTheProxyIsUsedOnlyWhileTheDirectWayFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout = 3 * time.Second

@@ -64,6 +64,7 @@ func TestStuckHolderIsReplaced(t *testing.T) {
 	})
 }
 
+// Proves rule untrusted.8.
 func TestSlotsStayBelowTheQuota(t *testing.T) {
 	for name, tc := range map[string]struct{ players, least, most float64 }{
 		"alone":                 {0, 0.38, 0.42},
@@ -90,6 +91,7 @@ func TestSlotsStayBelowTheQuota(t *testing.T) {
 	}
 }
 
+// Rule untrusted.5: An overloaded node refuses only newcomers, and asks nobody to move.
 func TestOnlyALastingDelayIsOverload(t *testing.T) {
 	var log testenv.Buffer
 	m := NewMonitor(NewSlots(1, nil), nil, slog.New(slog.NewTextHandler(&log, nil)))
@@ -122,6 +124,7 @@ func TestOnlyALastingDelayIsOverload(t *testing.T) {
 	}
 }
 
+// Proves rule untrusted.8.
 func TestSignatureWaitsForASlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		public, private, _ := ed25519.GenerateKey(nil)

@@ -7,6 +7,7 @@ import (
 	"time"
 )
 
+// Proves rule untrusted.15.
 func TestLateNodeIsOverloadedOnlyByItsOwnWork(t *testing.T) {
 	for _, test := range []struct {
 		quota, share float64 // in cores

@@ -32,6 +32,8 @@ func readN(t *testing.T, c net.Conn, n int) {
 }
 
 // Slow peers share one copy of a message. The copy is freed after the last peer has read it.
+//
+// Proves rule 15.4.
 func TestSharedMessageIsKeptOnce(t *testing.T) {
 	budget := memory.NewBudget(1 << 30)
 	message := pattern(256 << 10)
@@ -134,6 +136,8 @@ func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 }
 
 // A peer gets more time than MaxDelay to read a large message and the small messages queued behind it.
+//
+// Proves rule 8.5.
 func TestLargeMessageMayTakeLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer := memoryConn(Options{WriteTimeout: 10 * time.Second, MaxDelay: 30 * time.Second})
@@ -158,6 +162,8 @@ func TestLargeMessageMayTakeLonger(t *testing.T) {
 }
 
 // A peer that never finishes its message is disconnected once the Reader's buffer exhausts the budget.
+//
+// Proves rule 15.4.
 func TestUnfinishedMessageCountsTowardsTheBudget(t *testing.T) {
 	budget := memory.NewBudget(1 << 20)
 	a, peer := net.Pipe()

@@ -75,6 +75,8 @@ func TestParkedReaderResumes(t *testing.T) {
 	}
 }
 
+// Rule untrusted.2: A parked client loses no input, delays no other, and is still pinged and cut.
+//
 // The buffer is smaller than a record, so TLS often has input that the socket no longer shows.
 func TestParkingLosesNoInput(t *testing.T) {
 	for _, secure := range []bool{false, true} {
@@ -108,6 +110,7 @@ func TestParkingLosesNoInput(t *testing.T) {
 	}
 }
 
+// Proves rule untrusted.2.
 func TestInputBetweenTwoParkingsResumesTheReader(t *testing.T) {
 	c, peer := loopPair(t, newGroup(t), false)
 	rd, resumed := NewReader(c, memory.MinBuffer), make(chan struct{})

@@ -53,6 +53,7 @@ func TestStaleFilterDropsNothingOnAHealthyLine(t *testing.T) {
 	}
 }
 
+// Proves rule 13.2.
 func TestStaleFilterKeepsTheQueueOfANarrowLineShort(t *testing.T) {
 	const ms = time.Millisecond
 	for _, roundTrip := range []time.Duration{20 * ms, 280 * ms} {

@@ -148,6 +148,8 @@ func TestFlushSharedBatchesRunnableGoroutines(t *testing.T) {
 }
 
 // The caller stands for the reader of a link, which flushes once for each join that it passes.
+//
+// Proves rule untrusted.8.
 func TestFlushSharedDoesNotDelayItsCallerInALongRunQueue(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 )
 
 // On a single processor, Yield lets a goroutine with network input run.
+//
+// Proves rule 15.5.
 func TestYieldLetsReadersRun(t *testing.T) {
 	if !rawSockets {
 		t.Skip("needs descriptors")

@@ -159,6 +159,7 @@ func expect[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
+// Rule nodes.2: A login crosses the network once per node, and an idle node's calls for records do not grow with the cluster.
 func TestRecordReachesEachNodeOnceInHalfARoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 12)
@@ -175,6 +176,7 @@ func TestRecordReachesEachNodeOnceInHalfARoundTrip(t *testing.T) {
 	})
 }
 
+// Proves rule nodes.2.
 func TestIdleNodeMakesTheSameCallsInAnyCluster(t *testing.T) {
 	for _, size := range []int64{3, 30} {
 		synctest.Test(t, func(t *testing.T) {
@@ -216,6 +218,7 @@ func TestBackupsSupplyTheRecordsOfANodeThatDies(t *testing.T) {
 	})
 }
 
+// Proves rule 21.4.
 func TestRepairPassesACutAndPushesResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3)

@@ -109,6 +109,7 @@ func TestEachStepWaitsForItsHandler(t *testing.T) {
 	expect(t, c.take(), "leave bob")
 }
 
+// Rule developers.2: A test kit's crash loses what was not committed.
 func TestCrashCallsNoHandlerAndLosesWhatWasNotCommitted(t *testing.T) {
 	t.Parallel()
 	var c calls

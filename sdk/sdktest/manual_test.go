@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Proves rule developers.2.
 func TestManualCatchesAJoinThatIsNotSafeToRepeat(t *testing.T) {
 	page, err := os.ReadFile("../../docs/build/testing.md")
 	testenv.Check(t, err)

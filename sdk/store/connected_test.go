@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 7.2: A backend learns who drops, who returns, and when the players of a loaded room are back.
 func TestConnectedPlayersHaveGoldenBytes(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/design/store.md")
 	testenv.Check(t, err)
@@ -24,6 +25,7 @@ func TestConnectedPlayersHaveGoldenBytes(t *testing.T) {
 	}
 }
 
+// Proves rule 7.2.
 func TestConnectedPlayersOfAnotherEpochAreUnknown(t *testing.T) {
 	failed, ann := []Message{{User: "u", Client: connectedClient, Seq: 1}}, []Player{{1}}
 	for name, c := range map[string]struct {

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 37.2.
 func TestDeleteLeavesOnlyATombstone(t *testing.T) {
 	dir, named := Dir(t.TempDir()), sample
 	named.Name = "match"
@@ -62,6 +63,7 @@ func (f failingOnce) Delete(ctx context.Context, folder, name string) error {
 	return f.memory.Delete(ctx, folder, name)
 }
 
+// Proves rule 37.2.
 func TestDeleteContinuesAfterAnError(t *testing.T) {
 	for failAt := 1; failAt <= 5; failAt++ {
 		bucket := failingOnce{memory{}, new(0)}
@@ -160,6 +162,8 @@ func (l *lives) run() {
 	}
 }
 
+// Rule 37.2: A crash leaves the whole room or none, and a stale backend neither revives it nor deletes its successor. One
+// record without the room's data stays.
 func TestStaleBackendsNeitherReviveNorDeleteARoom(t *testing.T) {
 	t.Parallel()
 	random, count := rand.New(rand.NewPCG(testenv.Seed(t), 2)), testenv.Scale(2000, 200_000)

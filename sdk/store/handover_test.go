@@ -219,6 +219,9 @@ func runRaces(t *testing.T, count int, lags bool, newBucket func() Bucket) {
 	}
 }
 
+// Rule 26.2: Fencing depends on the order of a room's deletions, and not on their time.
+//
+// Proves rule 26.1.
 func TestNoStaleCommitIn100000HandOvers(t *testing.T) {
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("the race detector makes the coroutines too slow")
@@ -229,6 +232,8 @@ func TestNoStaleCommitIn100000HandOvers(t *testing.T) {
 	t.Run("lagging deletions", func(t *testing.T) { runRaces(t, 100_000, true, inMemory) })
 }
 
+// Rule 26.1: A backend that has lost a room never overwrites its successor. Its commits fail once the successor has opened the
+// room, even after a pause of any length.
 func TestNoStaleCommitInADirectory(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "store")

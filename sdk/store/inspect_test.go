@@ -144,6 +144,8 @@ func TestReadRoomNamesWhatIsWrong(t *testing.T) {
 		await assert.rejects(listRooms(directoryBucket(dir + "/room-0")), /neither rooms nor/);`, dir))
 }
 
+// Rule developers.1: Reading a store writes nothing, and returns only committed content while a backend commits.
+//
 // With more than one commit between two calls, the newest record of a listing is gone before the reader gets it.
 func TestReadRoomKeepsUpWithAFastWriter(t *testing.T) {
 	for _, commitsPerCall := range []int{1, 2, 3, 50} {
@@ -162,6 +164,8 @@ func TestReadRoomKeepsUpWithAFastWriter(t *testing.T) {
 }
 
 // A fenced writer can create a record under the number that the reader has just listed.
+//
+// Proves rule developers.1.
 func TestReadRoomSkipsTheRecordOfAFencedWriter(t *testing.T) {
 	bucket, calls := memory{}, 0
 	stale := commitRoom(t, bucket, math.MaxUint64, 1, sample)

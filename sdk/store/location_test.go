@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 25.16: No new store begins at a location with an invisible character, and one that exists there opens.
 func TestNewStoreIsRefusedAtALocationWithAHiddenCharacter(t *testing.T) {
 	data, err := os.ReadFile("testdata/hidden_locations.json")
 	testenv.Check(t, err)
@@ -33,6 +34,7 @@ func TestNewStoreIsRefusedAtALocationWithAHiddenCharacter(t *testing.T) {
 	}
 }
 
+// Proves rule 25.16.
 func TestStoreWithoutRoomsOpensAtALocationWithAHiddenCharacter(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "rooms")
 	_, err := Check(t.Context(), Dir(old+"\r"))

@@ -11,6 +11,8 @@ import (
 )
 
 // The Go SDK of 0.2.0 wrote room 1. Its JavaScript SDK wrote room 2, and opened it once more.
+//
+// Proves rule 29.2.
 func TestRoomsOfVersion020OpenAndGetAName(t *testing.T) {
 	dir := t.TempDir()
 	testenv.Check(t, os.CopyFS(dir, os.DirFS("testdata/0.2.0")))

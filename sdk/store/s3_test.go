@@ -110,6 +110,7 @@ func useStore(t *testing.T, bucket Bucket) {
 	}
 }
 
+// Rule 25.10: A temporary failure of S3 loses and repeats no commit, also if the server has executed the failed request.
 func TestS3SurvivesAFailureOfEveryRequest(t *testing.T) {
 	for _, c := range []struct {
 		status   int

@@ -82,6 +82,7 @@ func TestCallersHaveGoldenBytes(t *testing.T) {
 	}
 }
 
+// Proves rule 33.3.
 func TestTableOfCallersSurvivesAnOlderSDK(t *testing.T) {
 	first, later := Request{Key: [16]byte{1}, Caller: [8]byte{7}, Time: 9}, Request{Key: [16]byte{2}}
 	table := *callersEntry([]Request{first})
@@ -95,6 +96,7 @@ func TestTableOfCallersSurvivesAnOlderSDK(t *testing.T) {
 	}
 }
 
+// Proves rule 33.2.
 func TestRecordOfANewerSDKIsRefusedAndKept(t *testing.T) {
 	for name, offset := range map[string]int{"magic": 3, "tag": headerSize + 2*4 + 1} {
 		data := documentedRecord(t)

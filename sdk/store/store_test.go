@@ -58,6 +58,7 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
+// Rule 25.12: A backend rejects a damaged record, and a server that ignores `If-None-Match`.
 func TestDamagedRecordIsNeverLoaded(t *testing.T) {
 	bucket := memory{}
 	w, _ := open(t, bucket, 1)
@@ -72,6 +73,7 @@ func TestDamagedRecordIsNeverLoaded(t *testing.T) {
 	}
 }
 
+// Proves rule 25.11.
 func TestOnlyOneSealAndTwoStatesRemain(t *testing.T) {
 	bucket := memory{}
 	for epoch, commits := range []int{5, 0, 0, 1, 0, 5} {
@@ -127,6 +129,7 @@ func (o overwriting) Create(_ context.Context, _, name string, data []byte) erro
 	return nil
 }
 
+// Proves rule 25.12.
 func TestBucketThatOverwritesIsRejected(t *testing.T) {
 	if _, _, err := Open(t.Context(), overwriting{memory{}}, 1, 1); !errors.Is(err, errOverwrites) {
 		t.Errorf("got %v", err)
@@ -180,6 +183,7 @@ func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
 	}
 }
 
+// Rule 14.5: Go and JavaScript read each other's files.
 func TestRoomMovesBetweenGoAndJavaScript(t *testing.T) {
 	dir := t.TempDir()
 	moveThroughJavaScript(t, Dir(dir), fmt.Sprintf("directoryBucket(%q)", dir))

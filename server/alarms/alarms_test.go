@@ -136,6 +136,7 @@ func (f *fixture) expectMetric(name string, want float64) {
 	}
 }
 
+// Rule 35.7: The leader wakes a due room whenever it may be unloaded, also if that takes a new backend.
 func TestRestingRoomIsWokenJustBeforeItsTime(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		f.rest(chess, 7, time.Now().Add(time.Hour))
@@ -152,6 +153,7 @@ func TestRestingRoomIsWokenJustBeforeItsTime(t *testing.T) {
 	})
 }
 
+// Proves rule 35.7.
 func TestHeldRoomIsWokenWheneverItMayBeUnloaded(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		f.attach(chess, 2)
@@ -169,6 +171,7 @@ func TestHeldRoomIsWokenWheneverItMayBeUnloaded(t *testing.T) {
 	})
 }
 
+// Proves rule 35.7.
 func TestAppWithoutBackendsAsksForOneAndWaits(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		f.rest(chess, 7, time.Now().Add(time.Minute))
@@ -189,6 +192,7 @@ func TestAppWithoutBackendsAsksForOneAndWaits(t *testing.T) {
 	})
 }
 
+// Proves rule 35.8.
 func TestFailingRoomBacksOffUntilANewBackendAttaches(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		f.setLoad(func(context.Context, wire.AppID, wire.RoomID) *entrance.Refusal {
@@ -208,6 +212,7 @@ func TestFailingRoomBacksOffUntilANewBackendAttaches(t *testing.T) {
 	})
 }
 
+// Proves rule 35.8.
 func TestRoomThatCrashesItsBackendsBacksOff(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		f.hold(chess, 7)
@@ -223,6 +228,7 @@ func TestRoomThatCrashesItsBackendsBacksOff(t *testing.T) {
 	})
 }
 
+// Proves rule 35.7.
 func TestVisitsDoNotDelayAnAlarm(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		at := time.Now().Add(30 * time.Second)
@@ -236,6 +242,7 @@ func TestVisitsDoNotDelayAnAlarm(t *testing.T) {
 	})
 }
 
+// Rule 35.8: Wakes are paced for each app, and back off for each room.
 func TestAppWithManyAlarmsIsPacedAndDelaysNoOther(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		f.setLoad(func(ctx context.Context, app wire.AppID, _ wire.RoomID) *entrance.Refusal {
@@ -297,6 +304,7 @@ func TestRoomThatWaitsForItsVersionIsWokenWhenThatLapsesOrReturns(t *testing.T) 
 	})
 }
 
+// Proves rule 39.1.
 func TestRoomIsNotWokenWithoutItsStore(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		f.apply(&placement.RaiseLevel{Level: placement.MemosLevel})
@@ -315,6 +323,7 @@ func TestRoomIsNotWokenWithoutItsStore(t *testing.T) {
 	})
 }
 
+// Proves rule 35.9.
 func TestRoomIsNotWokenDuringItsCreation(t *testing.T) {
 	withWaker(t, func(f *fixture) {
 		create := &placement.Create{App: chess, Room: 7, Backend: f.table.Candidates(chess, nil)[0].ID, Mode: placement.PendingRow}

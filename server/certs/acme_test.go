@@ -142,6 +142,7 @@ func TestACMEFailureFallsBackToTemporaryCertificate(t *testing.T) {
 	}
 }
 
+// Proves rule 28.12.
 func TestOldCertificateIsUsedWhileTheServerRefuses(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "cert"), filepath.Join(dir, "key")

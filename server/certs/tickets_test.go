@@ -39,6 +39,7 @@ func connect(t *testing.T, server, client *tls.Config) (resumed bool) {
 	return c.ConnectionState().DidResume
 }
 
+// Rule 21.3: A client can resume its TLS session at any node, even during a rotation of the cluster's secret.
 func TestSessionTicketsWorkAcrossNodes(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")

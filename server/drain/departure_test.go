@@ -14,6 +14,7 @@ type fixedDetector struct {
 
 func (s fixedDetector) Dropout() *cluster.Dropout { return s.dropout }
 
+// Proves rule untrusted.5.
 func TestDepartureTurnsAwayOnlyThoseWhoLoseNothing(t *testing.T) {
 	type decision struct{ ready, tunnel, reachedOwner, otherOwner bool }
 	reached := []wire.LeaseID{1}

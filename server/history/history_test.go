@@ -81,6 +81,7 @@ func endBackend(id wire.BackendID, reason placement.EndReason) placement.Command
 	return &placement.EndBackend{MarkGone: placement.MarkGone{Backend: id, Gen: 1}, Reason: reason}
 }
 
+// Proves rule operators.1.
 func TestHistoryNamesWhyABackendEnded(t *testing.T) {
 	for _, tt := range []struct {
 		cause admin.Cause
@@ -114,6 +115,7 @@ func TestHistoryNamesWhyABackendEnded(t *testing.T) {
 	}
 }
 
+// Proves rule operators.1.
 func TestHistoryNamesWhyARoomLeftALiveBackend(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)
@@ -142,6 +144,7 @@ func TestUnlistedAppsLeaveHistoryForListedOnes(t *testing.T) {
 	})
 }
 
+// Rule operators.5: No app can push out another app's history.
 func TestHistoryIsBoundedAndAppsKeepTheirOwn(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		w.limits = limits{room: 2, app: 4, node: 8, shared: 7, reserve: 1}
@@ -178,6 +181,7 @@ func TestHistoryIsBoundedAndAppsKeepTheirOwn(t *testing.T) {
 	})
 }
 
+// Rule operators.2: The answer says when its history may be incomplete.
 func TestRestartedNodeAdmitsWhatItDoesNotKnow(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)

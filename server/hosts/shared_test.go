@@ -6,6 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
+// Proves rule web.20.
 func TestOnlyAnUnknownNameInTheCertificateMayBeAnotherSite(t *testing.T) {
 	d := Directory{Table: placement.New(), Own: OwnNames{
 		Hosts: map[string]string{"play.game.test": "--public-url"}, Zone: "edge.game.test",

@@ -117,6 +117,7 @@ func loadsIn(d time.Duration) func(context.Context, wire.RoomID, wire.BackendID)
 	}
 }
 
+// Rule 38.5: Rooms leave in steps, only while the target loads them, and do not return at once.
 func TestFailedBackendLosesItsRoomsQuickly(t *testing.T) {
 	for _, c := range []struct {
 		rooms        int
@@ -143,6 +144,8 @@ func TestOverloadedBackendLosesOnlyAsManyRoomsAsItMust(t *testing.T) {
 }
 
 // The target's pool runs two loads at a time, so a larger step would only make more rooms wait.
+//
+// Proves rule 38.5.
 func TestRoomsDoNotQueueAtASlowStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const loadTime = 4 * time.Second
@@ -163,6 +166,8 @@ func TestRoomsDoNotQueueAtASlowStore(t *testing.T) {
 }
 
 // The target has no queue, but a load takes longer for some rooms than for others.
+//
+// Proves rule 38.5.
 func TestLoadsOfDifferentLengthsAreNoCongestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeSource(200, 1)
@@ -176,6 +181,8 @@ func TestLoadsOfDifferentLengthsAreNoCongestion(t *testing.T) {
 }
 
 // An idle backend looks healthy until its first room shows it that the store is down.
+//
+// Proves rule 38.5.
 func TestStoreThatIsDownForAllCostsOneRoomAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeSource(50, 1)
@@ -190,6 +197,7 @@ func TestStoreThatIsDownForAllCostsOneRoomAMove(t *testing.T) {
 	})
 }
 
+// Proves rule 38.5.
 func TestEvacuationStopsWhenTheTargetIsNoBetter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeSource(50, 1)
@@ -207,6 +215,7 @@ func TestEvacuationStopsWhenTheTargetIsNoBetter(t *testing.T) {
 	})
 }
 
+// Proves rule 38.5.
 func TestRoomsThatLoadNowhereDelayNoOthers(t *testing.T) {
 	for name, c := range map[string]struct{ failsAfter, within time.Duration }{
 		"fail": {0, 2 * time.Second},
@@ -239,6 +248,7 @@ func TestTargetThatDeclinesIsPassedOver(t *testing.T) {
 	})
 }
 
+// Proves rule 38.5.
 func TestRoomReturnsLaterEachTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s stays

@@ -119,6 +119,7 @@ func TestHomecomingDoesNothingWhileNoRoomIsAway(t *testing.T) {
 	})
 }
 
+// Proves rule 45.3.
 func TestHundredsOfRoomsReturnSoonButNotAtOnce(t *testing.T) {
 	testHomecoming(t, 300, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		run(time.Minute)
@@ -151,6 +152,7 @@ func TestBackendWhoseTunnelFlapsGetsNoRooms(t *testing.T) {
 	})
 }
 
+// Proves rule 45.3.
 func TestCrashingBackendGetsItsRoomsOnlyOnce(t *testing.T) {
 	testHomecoming(t, 10, func(t *testing.T, f *fakeNode, run func(time.Duration)) {
 		for id := range wire.BackendID(50) {

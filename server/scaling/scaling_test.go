@@ -122,6 +122,7 @@ func TestEveryNodeCountsTheWholeCluster(t *testing.T) {
 	})
 }
 
+// Proves rule operators.3.
 func TestIdleClusterIsSilentAndAScrapeCostsOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 30)

@@ -7,6 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 39.5.
 func TestRoomsTellTheAppsStoreFromAnother(t *testing.T) {
 	rooms := func(epochs []wire.Epoch) (list []wire.Held) {
 		for i, epoch := range epochs {

@@ -12,6 +12,8 @@ import (
 // This file tests slow queries, failed writes and wrong clocks.
 
 // A query keeps the file from reusing freed pages, so the file looks full to a deletion that rewrites many records.
+//
+// Proves rule 31.3.
 func TestSlowQueryDuringADeletionLosesNoRecords(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	n := nodes[0]
@@ -52,6 +54,7 @@ func (s *store) waitsForReaders() bool {
 	return false
 }
 
+// Proves rule 31.2.
 func TestNodeThatCannotWriteIsSilent(t *testing.T) {
 	c, nodes := newCluster(t, "eu", "us")
 	c.replicate()
@@ -181,6 +184,7 @@ func TestDeletingAnAppDeletesItsUnwrittenEvents(t *testing.T) {
 	}
 }
 
+// Proves rule untrusted.5.
 func TestBusyNodePostponesItsRecords(t *testing.T) {
 	_, nodes := newCluster(t, "eu")
 	n := nodes[0]

@@ -29,6 +29,7 @@ func TestRecreatedAppKeepsItsBudgetAndShowsNoFalseZero(t *testing.T) {
 	checkValues(t, got["joins sum"], unknown)
 }
 
+// Proves rule 31.4.
 func TestRoomsOfOneUserPushOutNoOtherUser(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	n := nodes[0]

@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 29.2.
 func TestFileOfEveryReleaseOpens(t *testing.T) {
 	for _, release := range formats.Releases {
 		if release.Level < 2 { // these releases record no usage

@@ -31,6 +31,7 @@ func TestPlayerThatChangesItsNodeCountsOnce(t *testing.T) {
 	}
 }
 
+// Rule 31.2: A silent node is named, and never counts as zero.
 func TestSilentNodeIsNeverZero(t *testing.T) {
 	c, nodes := newCluster(t, "eu", "us")
 	eu, us := nodes[0], nodes[1]
@@ -107,6 +108,7 @@ func TestCursorReturnsEachEventOnceAtAnyNode(t *testing.T) {
 	}
 }
 
+// Rule 31.5: A deleted user also disappears from a node that was down.
 func TestDeletedUserDisappearsFromANodeThatWasDown(t *testing.T) {
 	c, nodes := newCluster(t, "eu", "us")
 	for _, n := range nodes {
@@ -137,6 +139,8 @@ func TestDeletedUserDisappearsFromANodeThatWasDown(t *testing.T) {
 	}
 }
 
+// Rule 31.3: A full file loses only the records of its largest app. A busy app can push out the records of a larger app, but
+// never those of a smaller one.
 func TestBusyAppLosesOnlyItsOwnOldestEvents(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	n := nodes[0]
@@ -158,6 +162,7 @@ func TestBusyAppLosesOnlyItsOwnOldestEvents(t *testing.T) {
 	}
 }
 
+// Proves rule 31.3.
 func TestBusyAppTakesHalfOfAFullFile(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	n := nodes[0]
@@ -189,6 +194,8 @@ func TestWaitWithoutANextBackendCountsAsAFailoverGap(t *testing.T) {
 	}
 }
 
+// Rule 31.4: One user adds at most 61 events per minute and node to the app's budget for users. Many user IDs together can
+// still exhaust it.
 func TestReconnectingUserCannotFillTheLog(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	n := nodes[0]
@@ -239,6 +246,7 @@ func TestDamagedFileIsReplacedFromPeers(t *testing.T) {
 	}
 }
 
+// Proves rule 31.6.
 func TestRecordingDoesNotWaitForTheDisk(t *testing.T) {
 	_, nodes := newCluster(t, "eu")
 	n := nodes[0]
@@ -390,6 +398,7 @@ func TestNameMatchesInAnyCase(t *testing.T) {
 	}
 }
 
+// Proves rule requests.2.
 func TestRequestsAreNoPlayersAndAnonymousPlayersNoUsers(t *testing.T) {
 	c, nodes := newCluster(t, "eu", "us")
 	nodes[0].RecordRequest(game, "2xx", time.Millisecond)

@@ -167,6 +167,9 @@ func (w *week) checkStories(t *testing.T, n *node, d int) {
 	}
 }
 
+// Rule 31.1: Any node answers for the cluster, also for the past of a dead node, within the [stated
+// errors](docs/build/usage.md#how-exact-the-numbers-are). A new node must first [copy the
+// records](docs/build/usage.md#how-long-they-are-kept).
 func TestWeekOfUsersSurvivesTheDeathOfANode(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the script is too slow with the race detector")

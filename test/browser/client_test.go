@@ -14,7 +14,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestPageTalksToItsRoom(t *testing.T)      { checkMessages(t, "websocket") }
+func TestPageTalksToItsRoom(t *testing.T) { checkMessages(t, "websocket") }
+
+// Rule 10.5: A page that uses WebTransport receives every message in order, and learns the reason if it is rejected. If its
+// node dies, it continues at another node within 3 s. If WebTransport is unavailable, it uses a WebSocket.
 func TestPageTalksByWebTransport(t *testing.T) { checkMessages(t, "webtransport", "--tls", "off") }
 
 func checkMessages(t *testing.T, transport string, flags ...string) {
@@ -77,7 +80,9 @@ func TestPageCreatesARoom(t *testing.T) {
 	}
 }
 
-func TestPageLearnsWhyItIsRefused(t *testing.T)               { checkRejection(t, 0) }
+func TestPageLearnsWhyItIsRefused(t *testing.T) { checkRejection(t, 0) }
+
+// Proves rule 10.5.
 func TestPageLearnsByWebTransportWhyItIsRefused(t *testing.T) { checkRejection(t, 1) }
 
 // checkRejection checks that the page receives the code and reason of a permanent rejection. sessions is the expected number
@@ -100,6 +105,9 @@ func checkRejection(t *testing.T, sessions int) {
 	}
 }
 
+// Rule 14.3: The JavaScript client keeps the same promises. A page stays connected while there is no backend, and switches
+// nodes when its node stops or dies. The backend receives every message once.
+//
 // The node stops reading from a client while its room has no backend. The client must not mistake this backpressure for a
 // dead node.
 func TestPageStaysConnectedWithoutABackend(t *testing.T) {
@@ -125,6 +133,8 @@ func TestPageStaysConnectedWithoutABackend(t *testing.T) {
 
 // The first node stops gracefully and the second is killed. The page must fail over to the third node, and the backend must
 // receive every message exactly once.
+//
+// Proves rules 10.1 and 14.3.
 func TestPageOutlivesItsNodes(t *testing.T) {
 	w := newFixture(t, 3)
 	w.startEchoBackend()

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Proves rule 14.3.
 func TestTwoHundredSessionsLoseNothingWhenANodeDies(t *testing.T) {
 	w := newFixture(t, 3)
 	w.nodes.WaitHealthy()

@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Proves rule web.9.
 func TestPageUsesCompression(t *testing.T) {
 	w := newFixture(t, 1)
 	w.startEchoBackend()

@@ -50,6 +50,8 @@ func startPath(t *testing.T, nodeURL string, roundTrip time.Duration, open *atom
 	return ln.Addr().String()
 }
 
+// Rule 45.6: A client returns to its nearest node, and the backend notices nothing.
+//
 // A page and a Go client share the test, because each waits up to half a minute for the near node to prove itself.
 func TestClientsReturnToTheNearNodeUnnoticed(t *testing.T) {
 	w := newFixture(t, 2)

@@ -53,6 +53,7 @@ func (w *fixture) startExample(name, dir, program string, args ...string) *harne
 	return backend
 }
 
+// Proves rule 14.4.
 func TestDrawingContinuesOnTheOtherBackend(t *testing.T) {
 	testenv.NeedTools(t, "node")
 	goProgram := harness.BuildGo(t, "examples/whiteboard")

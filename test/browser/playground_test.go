@@ -11,6 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 14.4: A JavaScript backend handles messages in order and reports gaps, like a Go backend. A room can move between the
+// two kinds.
+//
 // This test follows the first steps of the README.
 func TestWordsTypedDuringACrashArriveOnceAndInOrder(t *testing.T) {
 	testenv.NeedTools(t, "node")

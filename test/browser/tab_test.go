@@ -24,6 +24,7 @@ const tabPage = `<body><script type="module">
 	addEventListener("pagehide", () => room.send("goodbye"));
 </script>`
 
+// Rule 7.8: A closed browser tab leaves its room on both transports, after its last message.
 func TestClosedTabLeavesCleanly(t *testing.T) {
 	node, browser := harness.NewLocalDev(t).Start(), harness.StartBrowser(t)
 	var handled eventlog.Log[string]

@@ -74,6 +74,8 @@ func TestUnreliableMessagesOfPagesAreDatagrams(t *testing.T) {
 }
 
 // WebTransport fails if UDP is blocked or, as here, if the browser rejects the certificate.
+//
+// Proves rule 10.5.
 func TestPageFallsBackToWebSocket(t *testing.T) {
 	w := newFixture(t, 1)
 	w.startEchoBackend()
@@ -97,6 +99,7 @@ func TestPageFallsBackToWebSocket(t *testing.T) {
 	}
 }
 
+// Proves rule 10.5.
 func TestPageOutlivesItsNodeByWebTransport(t *testing.T) {
 	w := newFixture(t, 2)
 	w.startEchoBackend()

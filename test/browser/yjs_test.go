@@ -16,6 +16,7 @@ import (
 
 const yjsExample = "../../examples/yjs"
 
+// Proves rule 17.7.
 func TestYjsEditorsConvergeAfterTheServerIsKilled(t *testing.T) {
 	node, serverIP := harness.NewLocalDev(t).Start(), harness.NewIP()
 	url, browser := buildYjsPage(t, node), harness.StartBrowser(t)

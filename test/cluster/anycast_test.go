@@ -106,6 +106,8 @@ func (w *scenario) startAnycast(router *faultnet.Host) (speakers []*bgpSpeaker) 
 	return speakers
 }
 
+// Rule 22.7: With anycast, queries reach another region when a node drains or dies.
+//
 // The time limits allow for a busy machine, but stay below the node's drain time and the BGP hold time.
 func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 	testenv.NeedTools(t, "bird")

@@ -15,6 +15,8 @@ import (
 
 // A node is cut off together with its backend and a player. They still reach each other, but must stop before
 // the majority moves their rooms.
+//
+// Proves rule 1.4.
 func TestMinorityStopsBeforeItsRoomsMove(t *testing.T) {
 	for _, kind := range []string{native, legacy} {
 		t.Run(kind, func(t *testing.T) {
@@ -38,6 +40,8 @@ func TestMinorityStopsBeforeItsRoomsMove(t *testing.T) {
 }
 
 // A backend keeps its rooms through a short pause. After a long one, it runs nothing of the rooms that have moved.
+//
+// Proves rule 2.1.
 func TestPausedBackendDoesNotResumeItsLostRooms(t *testing.T) {
 	w := startScenario(t)
 	l := w.startWorkload(workloadConfig{backends: 2, players: 6, gameLoops: true, roomsMayMove: true})

@@ -14,6 +14,8 @@ import (
 )
 
 // These tests follow the section "From 06d001e9" of docs/operations/upgrade.md.
+//
+// Proves rule 29.3.
 func TestUpgradeFromFormat1(t *testing.T) {
 	old := buildCommit(t, "06d001e9")
 	t.Parallel()

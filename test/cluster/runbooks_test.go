@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Proves rule 24.7.
 func TestRunbookBackupRotationAndRestore(t *testing.T) {
 	p := openRunbook(t, "backup.md", "")
 	nodes, app := p.startCluster("")

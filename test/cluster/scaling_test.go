@@ -14,6 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule operators.3: The [scaling signal](docs/operations/autoscaling.md) counts the waiting clients of all nodes, and outlasts
+// their wait. It costs an idle cluster no call.
 func TestAppScalesFromZero(t *testing.T) {
 	t.Parallel()
 	nodes := harness.NewCluster(t, 3, harness.NewServe, "--backend-wait", "1m").Start()

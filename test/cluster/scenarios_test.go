@@ -111,6 +111,15 @@ var scenarios = []faultScenario{
 	{name: "F48_RollingUpgradeLosesNothing", run: upgradeNode, prepare: startAsLastRelease, keepsEpochs: true, runs: 3, shortRuns: 3, javaScript: true, world: true},
 }
 
+// Rule 3.2: With a store, no acknowledged message is lost or applied twice, even with two copies.
+//
+// Rule 22.2: SDK backends, and Go and JavaScript clients, leave a node that has dropped out, if they reach another. No room
+// moves, and no client has a gap.
+//
+// Rule 43.6: Rooms that tick on a slow store lose no acknowledged message under random faults, also with `saveEvery` and a
+// short grace.
+//
+// Proves rule 3.3.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	for _, spec := range scenarios {

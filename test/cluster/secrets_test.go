@@ -20,6 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 21.4: Every node can look up every login, even if the node that handled it is gone. A node catches up after an outage.
+//
 // A user identity must be replicated to the other nodes and survive their restarts.
 func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 	w, app := startScenario(t), harness.NewApp("logins")
@@ -107,6 +109,8 @@ func checkCannotJoin(t *testing.T, n *harness.Node) {
 	n.Kill()
 }
 
+// Rule membership.7: All nodes exclude a revoked node within 5 s.
+//
 // The other nodes close all their connections to a revoked node and prevent it from reconnecting.
 func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 	w := startScenario(t)

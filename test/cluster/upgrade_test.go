@@ -18,6 +18,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 28.9: A cluster can be upgraded and rolled back under load, one node at a time. SDK clients lose no message to a native
+// backend.
+//
 // Three nodes are upgraded under load from each of the last two releases to the current code, one at a time, and rolled back in
 // the same way. Each mix of versions creates logins and usage, and every node must keep all of them. An app with a route, keyed
 // requests and alarms in resting rooms runs throughout, and its backends follow the nodes.

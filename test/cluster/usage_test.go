@@ -15,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Proves rule 31.1.
 func TestUsageOfADeadNodeSurvives(t *testing.T) {
 	t.Parallel()
 	nodes, app := harness.NewCluster(t, 3, harness.NewServe).Start(), harness.NewApp("game")

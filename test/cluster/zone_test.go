@@ -89,6 +89,8 @@ func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.
 	}
 }
 
+// Rule 22.8: A browser that knows only the zone continues in its room when its region dies.
+//
 // A whole region fails without closing its connections. That region contains the browser's node, the room's backend, the
 // leader and a name server. To keep the test short, DNS caches expire after one second, except during a soak.
 func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
@@ -143,6 +145,8 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 
 // Two nodes are cut off from each other, but still exchange gossip through the leader. Each node must omit the other from
 // its DNS answers, even though gossip reports both as live.
+//
+// Proves rule 22.6.
 func TestASilentNodeLeavesTheAnswersWithoutGossip(t *testing.T) {
 	w := newScenario(t, threeRegions)
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)

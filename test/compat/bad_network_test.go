@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Proves rule developers.3.
 func TestLagDelaysHathoraClients(t *testing.T) {
 	t.Parallel()
 	const lag = 100 * time.Millisecond

@@ -10,6 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule 21.1: Any node accepts creates, clients, lookups, logins and backends. Each message makes at most one hop between nodes.
+// A token from one node is valid at all nodes.
+//
 // The test uses a three-node cluster like the one in the README. The backend connects to the first node, a WebSocket client
 // to the second and a TCP client to the third.
 func TestThreeNodesActAsOne(t *testing.T) {

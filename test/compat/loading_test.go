@@ -65,6 +65,8 @@ func (g *builderBackend) addUser(b *legacybackend.Backend, f legacybackend.Frame
 
 // A builder-style backend restarts, and later a different backend takes over its rooms. All players must stay connected and
 // keep receiving broadcasts.
+//
+// Proves rule 18.3.
 func TestBuilderGameSurvivesRestartAndMove(t *testing.T) {
 	t.Parallel()
 	const rooms, players = 20, 5

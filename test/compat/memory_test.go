@@ -24,6 +24,8 @@ func (a app) playInNewRoom(t *testing.T, n *target) *player {
 
 // Each process gets a new room, and then crashes on a player who follows the link of a room that an earlier process has lost.
 // Without a limit, the new rooms would keep the backend crashing.
+//
+// Proves rule 16.10.
 func TestServerSDKWithoutItsRoomsCrashesThreeTimes(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()
@@ -63,6 +65,7 @@ func TestServerSDKWithoutItsRoomsCrashesThreeTimes(t *testing.T) {
 	}
 }
 
+// Proves rule 18.4.
 func TestServerSDKRoomsEndWithTheirBackend(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()

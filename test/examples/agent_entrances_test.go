@@ -12,6 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule 41.1: The agent refuses a token if a rule finds another room in what the server would receive, and an exclusive route
+// closes `/room/` and `/agent/`.
+//
 // The agent's node differs from the client's, which alone has the token.
 func TestTokenOpensOnlyItsRoomAtEveryEntrance(t *testing.T) {
 	t.Parallel()

@@ -34,6 +34,10 @@ type agentFixture struct {
 	flags                 []string // of the agents
 }
 
+// Rule 34.4: The agent repeats only GET, HEAD and a request that has not reached its server. Such requests and new upgrades
+// wait for a server that is down, and follow their room to another agent.
+//
+// Proves rules 17.1, 17.2, 17.3, 17.4 and 17.8.
 func TestAgentAcrossTwoNodes(t *testing.T) {
 	nodes := harness.NewCluster(t, 2, harness.NewDev)
 	nodes[1].Args = append(nodes[1].Args, "--region", "eu")

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Proves rule processes.3.
 func TestMatchEndsOnlyItsOwnRoom(t *testing.T) {
 	n := harness.NewLocalDev(t).Start()
 	f := agentFixture{T: t, app: harness.NewApp("match"), agentNode: n, clientNode: n}

@@ -25,6 +25,8 @@ var wholeBackends = []struct{ whole, stops *regexp.Regexp }{
 
 var codeBlock = regexp.MustCompile("(?s)```.*?```")
 
+// Rule 28.15: Every whole backend in the docs and examples stops in order on a signal.
+//
 // The SDKs install no signal handler, so a backend that is copied without one would crash at every deploy.
 // In JavaScript, a handler must also exit, because a timer or a pool of connections would keep the process alive.
 func TestEveryBackendForUsersHandlesSignals(t *testing.T) {

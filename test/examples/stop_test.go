@@ -13,6 +13,8 @@ import (
 )
 
 // TestEveryBackendForUsersHandlesSignals checks that the other backends have the same lines as these two.
+//
+// Proves rule 28.15.
 func TestExamplesStopInOrderOnASignal(t *testing.T) {
 	testenv.NeedTools(t, "node")
 	n := harness.NewLocalDev(t).Start()

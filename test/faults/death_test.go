@@ -9,6 +9,8 @@ import (
 )
 
 // Each new leader is killed as soon as the previous leader has rejoined.
+//
+// Proves rule 24.1.
 func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(6, 20) {
@@ -39,6 +41,8 @@ func TestFollowerKilledAndRestarted(t *testing.T) {
 }
 
 // When all nodes are killed at once, the table survives and epochs keep increasing.
+//
+// Proves rule 24.1.
 func TestAllKilledAtOnce(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for range testenv.Scale(2, 6) {

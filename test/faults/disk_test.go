@@ -32,6 +32,8 @@ func TestSlowDiskAtTheLeader(t *testing.T) {
 
 // A leader with a hung disk can still send Raft heartbeats. Another node must nevertheless become the leader within six
 // seconds. The old leader keeps its lease, and catches up when its disk returns.
+//
+// Proves rule 24.1.
 func TestHangingDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -69,6 +71,8 @@ func TestFailingSyncAtTheLeader(t *testing.T) {
 
 // When the leader's disk is full, the other nodes keep serving requests. The old leader gives up its lease, because its
 // table is stuck. It rejoins the cluster once disk space is freed.
+//
+// Proves rules 22.5 and 24.1.
 func TestFullDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -106,6 +110,8 @@ func noOpBatch() []placement.Command {
 
 // A node detects a corrupt log or snapshot at startup. It rejoins with a new server ID and fetches the table from its
 // peers.
+//
+// Proves rule 24.2.
 func TestFlippedBits(t *testing.T) {
 	t.Parallel()
 	w := newScenario(t, clustertest.NewCluster(t))

@@ -15,6 +15,8 @@ import (
 var times = cluster.TimesOf(placement.OneRegion)
 
 // When the leader dies, its lease expires, but all other nodes keep their leases.
+//
+// Proves rule 23.3.
 func TestLeaderChangeEndsNoLease(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -49,6 +51,8 @@ func (w *scenario) allHoldLeases(nodes ...*clustertest.Node) bool {
 }
 
 // An isolated node must stop using its lease before the leader declares the lease expired.
+//
+// Proves rule 23.3.
 func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader, n := w.leases(), w.Leader(), w.Follower()
@@ -82,6 +86,8 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 
 // A leader must not renew leases while it is isolated, because the next leader would not know about those renewals. A hung
 // disk keeps the leader from stepping down.
+//
+// Proves rule 23.3.
 func TestIsolatedLeaderGrantsNothing(t *testing.T) {
 	for name, fault := range map[string]func(w *scenario, leader *clustertest.Node){
 		"cut off": func(w *scenario, leader *clustertest.Node) { w.cutOff(leader) },
@@ -136,6 +142,8 @@ func TestIsolatedLeaderGrantsNothing(t *testing.T) {
 }
 
 // A revoked node is removed within five seconds, and all nodes reject its key. Its lease then expires as usual.
+//
+// Proves rule membership.7.
 func TestRevokedNodeIsOut(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before := w.leases()

@@ -14,6 +14,8 @@ import (
 )
 
 // Round trips take 80 to 220 ms, and 5% of packets are lost. No live node loses its lease, even when the leader dies.
+//
+// Proves rule 24.1.
 func TestThreeRegionsWithLoss(t *testing.T) {
 	clustertest.Bubble(t, threeRegionsWithLoss)
 }
@@ -76,6 +78,8 @@ func threeRegionsWithLoss(t *testing.T) {
 
 // All nodes in the leader's region die at once. A node in another region becomes the leader, and the surviving nodes keep
 // their leases.
+//
+// Proves rule 23.1.
 func TestRegionsDieInTurn(t *testing.T) {
 	clustertest.Bubble(t, regionsDieInTurn)
 }

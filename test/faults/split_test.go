@@ -31,6 +31,9 @@ func (w *scenario) waitGossip(nodes ...*clustertest.Node) time.Duration {
 	return time.Since(began)
 }
 
+// Rule 23.4: The cluster recovers from a partition automatically. The side with most voters continues, the other nodes rejoin,
+// and gossip converges within 30 s.
+//
 // The majority keeps serving requests during a partition. Afterwards the isolated node gets a new lease, and gossip
 // converges within 30 s.
 func TestSplitHealsByItself(t *testing.T) {
@@ -56,6 +59,8 @@ func TestSplitHealsByItself(t *testing.T) {
 }
 
 // All nodes are isolated from each other for longer than a lease lasts. No node may remain leader, and no data may be lost.
+//
+// Proves rule 23.4.
 func TestEveryNodeAlone(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.Partition([]string{"n1"}, []string{"n2"}, []string{"n3"})
@@ -78,6 +83,8 @@ func TestEveryNodeAlone(t *testing.T) {
 
 // A follower loses its lease if traffic between it and the leader is cut in either direction. The other nodes keep their
 // leases.
+//
+// Proves rule 23.3.
 func TestOneWayCuts(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		for _, towards := range []bool{true, false} {
@@ -173,6 +180,8 @@ func TestVoterCutOffRemovedAndHealed(t *testing.T) {
 
 // The leader applies a proposal, but the connection breaks before the response arrives. When the follower retries, the
 // leader must not apply the proposal again.
+//
+// Proves rule 24.1.
 func TestLostResponseIsNotAppliedTwice(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, broken := w.leases(), 0

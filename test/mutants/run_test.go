@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+// Rule simulation.5: A test fails if one of the [listed rules](test/mutants) or inequalities is switched off. `make mutants`
+// checks this every night. It covers the node and both backend SDKs.
 func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 	for _, m := range allMutants {
 		t.Run(m.rule, func(t *testing.T) {
@@ -25,6 +27,8 @@ func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 }
 
 // The simulation uses every timing that the node would accept at its start. So without an inequality, it runs unsafe timings.
+//
+// Proves rule simulation.5.
 func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
 	violation := regexp.MustCompile(`schedule \d+ fails at \S+ (I\d|leases|stability|replies|alarms|requests|versions|stores|progress): .*`)
 	chosen := slices.Concat(modelMutants, simulatedRequestMutants)

@@ -17,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Proves rule developers.3.
 func TestLagDelaysRequestsOnOldAndNewConnections(t *testing.T) {
 	t.Parallel()
 	const lag = 100 * time.Millisecond
@@ -70,6 +71,7 @@ func TestABackendSeesTheLagFromTheJoinOn(t *testing.T) {
 	}
 }
 
+// Proves rule developers.3.
 func TestLagSparesTheAdminPortAndTheHandshakeOfATunnel(t *testing.T) {
 	t.Parallel()
 	n, app := harness.NewDev(t).Start(), harness.NewApp("lag")

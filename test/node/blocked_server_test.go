@@ -114,6 +114,7 @@ func (p serverPair) dial(path string) io.ReadWriter {
 	return conn
 }
 
+// Rule 38.6: A busy server keeps its rooms, and a hung one loses them.
 func TestBlockedServerKeepsItsRooms(t *testing.T) {
 	t.Parallel()
 	node := harness.NewDev(t).Start()
@@ -139,6 +140,7 @@ func TestBlockedServerKeepsItsRooms(t *testing.T) {
 	}
 }
 
+// Proves rule 38.6.
 func TestHungServerLosesItsRooms(t *testing.T) {
 	t.Parallel()
 	node := harness.NewDev(t, "--request-timeout", "12s").Start()

@@ -15,6 +15,8 @@ import (
 )
 
 // 128 MiB is the default of a machine with 512 MiB, and bodies may fill half of it.
+//
+// Proves rule 40.1.
 func TestSlowUploadsOfOneAddressLeaveMemoryForOthers(t *testing.T) {
 	t.Parallel()
 	n := harness.NewDev(t, "--buffer-memory", "128MiB").Start()

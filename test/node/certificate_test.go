@@ -146,6 +146,9 @@ func (a *acmeServer) waitNewCertificate(t *testing.T, nodes harness.Cluster, old
 	return serial
 }
 
+// Rule 28.12: A certificate is renewed without dropping a connection, and all nodes share it. The old one stays in use while
+// the ACME server fails.
+//
 // Three nodes share one certificate, which is renewed twice. A different node solves each challenge. Existing clients must
 // stay connected throughout, and new clients must be able to connect.
 func TestCertificateIsRenewedWithoutDroppingAConnection(t *testing.T) {
@@ -195,6 +198,8 @@ func TestCertificateIsRenewedWithoutDroppingAConnection(t *testing.T) {
 
 // The ACME server cannot reach the TLS port, so the nodes must use the HTTP challenge. Any node must be able to answer that
 // challenge.
+//
+// Proves rule 28.12.
 func TestCertificateIsOrderedByHTTP(t *testing.T) {
 	t.Parallel()
 	a, nodes := startWithACME(t, plainPort, 9, 2, "--acme-http-addr", fmt.Sprint(":", plainPort))

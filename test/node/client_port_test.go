@@ -13,6 +13,8 @@ import (
 )
 
 // The backend knows one node, and must learn the client port of the one other node that takes such tunnels.
+//
+// Proves rule web.16.
 func TestATunnelOnTheClientPortFollowsADrain(t *testing.T) {
 	t.Parallel()
 	nodes, app := harness.NewCluster(t, 3, harness.NewServe), harness.NewApp("client-port")

@@ -23,6 +23,9 @@ import (
 // longGrace gives the backend enough time to reconnect before its rooms move, even on a busy machine.
 const longGrace = "--grace=10s"
 
+// Rule 9.1: A broken tunnel loses no message in either direction, if an SDK backend reconnects to any node within its grace
+// period. Each message arrives once and in order. This includes clients without an SDK, and an owner node that stops or dies.
+//
 // Clients with and without an SDK exchange messages with a backend, while the tunnel repeatedly drops data and then breaks.
 func TestBrokenTunnelsLoseNothing(t *testing.T) {
 	t.Parallel()
@@ -49,6 +52,10 @@ func TestBrokenTunnelsLoseNothing(t *testing.T) {
 	}
 }
 
+// Rule 10.1: An SDK client that loses its connection resumes at any node and on any transport, and misses nothing. This needs
+// an SDK backend. The client has 10 s to return, and the backend sees neither a leave nor a join. Clients retry at least every
+// 5 s, so raise `RejoinWait` for outages above 5 s.
+//
 // The connections of SDK clients repeatedly drop data and then break. Each client resumes at another node and on another
 // transport.
 func TestClientsResumeAnywhereWithoutLoss(t *testing.T) {
@@ -70,6 +77,8 @@ func TestClientsResumeAnywhereWithoutLoss(t *testing.T) {
 }
 
 // The backend's owner node stops gracefully while clients of other nodes exchange messages with the backend.
+//
+// Proves rule 9.1.
 func TestPlannedStopLosesNothing(t *testing.T) {
 	t.Parallel()
 	all := harness.NewCluster(t, 3, harness.NewServe, longGrace).Start()

@@ -82,6 +82,7 @@ func (f *deployFixture) awaitOverdue(t *testing.T, reason string) {
 	})
 }
 
+// Proves rule 6.4.
 func TestRestingRoomsKeepTheVersionThatARequestRequires(t *testing.T) {
 	t.Parallel()
 	const rooms = 8
@@ -109,6 +110,7 @@ func TestRestingRoomsKeepTheVersionThatARequestRequires(t *testing.T) {
 	f.expectFetch(t, http.MethodGet, "lobby", "2 ü", "409 ")
 }
 
+// Proves rule 39.1.
 func TestDeployWithTheWrongStoreDestroysNothing(t *testing.T) {
 	t.Parallel()
 	f, right := newDeployFixture(t), store.Dir(t.TempDir())
@@ -136,6 +138,7 @@ func TestDeployWithTheWrongStoreDestroysNothing(t *testing.T) {
 	f.expectFetch(t, http.MethodGet, "auction", "", "200 fresh")
 }
 
+// Rule 35.10: An operator sees a room that fails to load, and can cancel its reminder.
 func TestOperatorCancelsTheReminderOfARoomThatDoesNotLoad(t *testing.T) {
 	t.Parallel()
 	f, dir := newDeployFixture(t), store.Dir(t.TempDir())

@@ -62,6 +62,8 @@ func TestNodesShareRoundTripTimes(t *testing.T) {
 	})
 }
 
+// Rule 22.6: DNS answers omit a draining node immediately, and a dead node within ten seconds.
+//
 // A draining node must disappear from all DNS answers within four seconds, and a dead node within ten seconds.
 func TestDNSLeadsClientsToNodesThatAreReady(t *testing.T) {
 	t.Parallel()

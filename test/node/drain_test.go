@@ -26,6 +26,11 @@ func startingAt(list []string, i int) []string {
 	return slices.Concat(list[i%len(list):], list[:i%len(list)])
 }
 
+// Rule 28.5: [Draining a node](docs/operations/moves.md#draining-a-node) moves no room, and disconnects no client of another
+// node, if the backends have a current SDK. Every reliable message of such a client, or of an SDK client, is handled once and
+// in order.
+//
+// Proves rule requests.1.
 func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 	t.Parallel()
 	f := new(drainFixture)
@@ -193,6 +198,8 @@ func (f *movesFixture) checkHandledOnce(t *testing.T, user string, sent int) {
 	}
 }
 
+// Rule 28.7: Without `--force`, a drain closes no tunnel and no client that it cannot redirect. The last ready node cannot be
+// drained.
 func TestNodeDrainKeepsWhatCannotBeRedirected(t *testing.T) {
 	t.Parallel()
 	f := &movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev, "--grace", "5s", "--no-announce-nodes"), app: harness.NewApp("stay")}

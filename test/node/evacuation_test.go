@@ -69,6 +69,8 @@ func awaitTickOf(t *testing.T, c *harness.Client, backend string) {
 }
 
 // The backends report their health by hand, as an SDK does that takes a slow store for a failed one.
+//
+// Proves rule 38.5.
 func TestGivingWay(t *testing.T) {
 	t.Parallel()
 	nodes := harness.NewCluster(t, 2, harness.NewDev).Start()

@@ -46,6 +46,8 @@ func startFailover(t *testing.T, kind string, grace time.Duration) *failoverFixt
 
 // One of three backends dies or loses its tunnel under load. Its rooms must move only if it fails to reconnect within the
 // grace period.
+//
+// Proves rules 19.1 and 20.1.
 func TestKilledBackendKeepsItsClients(t *testing.T) {
 	t.Parallel()
 	for kind, grace := range map[string]time.Duration{native: time.Second, legacy: 3 * time.Second} {

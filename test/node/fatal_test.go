@@ -13,6 +13,8 @@ import (
 
 // The node drops a message that has crashed four backends. The sender is notified through OnGap, and its later messages are
 // delivered.
+//
+// Proves rule 16.1.
 func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	t.Parallel()
 	c := harness.NewServe(t, "--grace", "500ms").Start()

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule 27.6: A room follows only a lasting majority of two thirds, and only if its app allows it and its backend saves it.
 func TestRoomFollowsItsPlayers(t *testing.T) {
 	t.Parallel()
 	f := &movesFixture{app: harness.NewApp("follow")}

@@ -51,6 +51,7 @@ func startAppending(t *testing.T, a harness.App, n *harness.Node, name string, b
 	return backend
 }
 
+// Proves rule 38.1.
 func TestBackendWithABrokenStoreGivesWay(t *testing.T) {
 	t.Parallel()
 	errFull := errors.New("disk full")

@@ -90,6 +90,8 @@ func (f *homesFixture) get(t *testing.T, room, path string) io.Reader {
 	return res.Body
 }
 
+// Rule 45.3: A room returns to its named home, unless it cannot be saved or an operator has moved it, and `rebalance` brings
+// back the others.
 func TestRoomsReturnToTheirHome(t *testing.T) {
 	t.Parallel()
 	f := startHomes(t)
@@ -145,6 +147,7 @@ func TestRoomsReturnToTheirHome(t *testing.T) {
 	f.expect(t, ` us .* eu \(named\)`, "where", played)
 }
 
+// Proves rule 45.3.
 func TestDrainPrefersTheHomeAndUnsavedRoomsStay(t *testing.T) {
 	t.Parallel()
 	f := startHomes(t)

@@ -58,6 +58,10 @@ func (h *connectionHolder) Run() error {
 	return nil
 }
 
+// Rule untrusted.1: Silent connections use only kilobytes, time out, and do not affect established ones. On the tunnel port,
+// they are evicted immediately to admit a backend. On the client port, a new client may have to retry for up to 10 s while
+// 10,000 connections are half open.
+//
 // Ten thousand connections stall during their handshake. The node must spend little memory on them and eventually close
 // them. Existing clients must be unaffected, and new clients must be able to connect, possibly after retrying.
 func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
@@ -108,6 +112,8 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 	}
 }
 
+// Rule untrusted.9: Every length is checked before memory is allocated for it.
+//
 // The node must close a connection that announces a 4 GiB frame, without allocating memory for the frame. This applies both
 // before and after the handshake.
 func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
@@ -157,6 +163,8 @@ func nodeClosesAfter(t *testing.T, addr string, data []byte) bool {
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
+// Rule untrusted.11: Rejected registrations are closed and counted. Retries cannot flood the log.
+//
 // The node rejects registrations with a wrong or unlisted app ID. Rapid retries do not flood the log.
 func TestRefusedRegistrationsAreLoggedOnce(t *testing.T) {
 	t.Parallel()
@@ -195,6 +203,8 @@ func TestRefusedRegistrationsAreLoggedOnce(t *testing.T) {
 	}
 }
 
+// Rule untrusted.12: The admin port accepts only the host names of its own machine.
+//
 // The admin port accepts only local host names, which prevents DNS rebinding attacks.
 func TestAdminPortRejectsForeignHostNames(t *testing.T) {
 	t.Parallel()

@@ -81,6 +81,7 @@ func (a *counterApp) expectPost(room, want string) {
 
 func (a *counterApp) deleteID() { harness.Check(a.t, os.RemoveAll(filepath.Join(a.dir, "store"))) }
 
+// Rule 39.4: Intact rooms open without the store's ID.
 func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
 	t.Parallel()
 	for name, releaseAfter := range map[string]time.Duration{"running rooms": 0, "released rooms": 50 * time.Millisecond} {
@@ -115,6 +116,7 @@ func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
 	}
 }
 
+// Proves rule 39.4.
 func TestDeletedRoomsDoNotHideACleanedUpStore(t *testing.T) {
 	t.Parallel()
 	a := newCounterApp(t, harness.NewServe, "--backend-wait", "5s")
@@ -131,6 +133,8 @@ func TestDeletedRoomsDoNotHideACleanedUpStore(t *testing.T) {
 }
 
 // The rollback reaches another node than the one that has taken the copy for the original.
+//
+// Proves rule 39.4.
 func TestRollbackFromACopyBringsTheRoomsBack(t *testing.T) {
 	t.Parallel()
 	nodes := harness.NewCluster(t, 2, harness.NewServe, "--backend-wait", "5s").Start()
@@ -150,6 +154,7 @@ func TestRollbackFromACopyBringsTheRoomsBack(t *testing.T) {
 	a.expectPost("lobby", "200 3")
 }
 
+// Proves rule 39.5.
 func TestStoreOfAnEarlierWrongDeployIsNotAdopted(t *testing.T) {
 	t.Parallel()
 	a, wrong := newCounterApp(t, harness.NewServe, "--backend-wait", "2s"), store.Dir(t.TempDir())
@@ -166,6 +171,7 @@ func TestStoreOfAnEarlierWrongDeployIsNotAdopted(t *testing.T) {
 	a.expectPost("lobby", "503 ")
 }
 
+// Proves rule 39.4.
 func TestDevTakesANewStore(t *testing.T) {
 	t.Parallel()
 	a := newCounterApp(t, harness.NewDev)
@@ -197,6 +203,8 @@ func (d hookedDir) Read(ctx context.Context, folder, name string) ([]byte, error
 }
 
 // Without checks of the store, each room would stay where it is, and commit as fast as the pool allows.
+//
+// Proves rule 38.8.
 func TestTickingRoomsStayOnASlowStore(t *testing.T) {
 	t.Parallel()
 	const rooms, latency = 16, 300 * time.Millisecond
@@ -242,6 +250,7 @@ func TestTickingRoomsStayOnASlowStore(t *testing.T) {
 	}
 }
 
+// Proves rule 38.9.
 func TestSpareWithoutRoomsLearnsThatTheStoreFailsForAll(t *testing.T) {
 	t.Parallel()
 	a := newCounterApp(t, harness.NewDev)

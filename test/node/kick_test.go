@@ -9,6 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 1.8: A kick never moves a room. It only closes the player's connections, on all nodes.
+//
 // A kick closes only the kicked user's connections and must not move the room to another backend.
 func TestKickMovesNothing(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {

@@ -72,6 +72,8 @@ func (f *movesFixture) expect(t *testing.T, pattern string, args ...string) {
 	}
 }
 
+// Rule 27.1: A successful [move](docs/operations/moves.md) disconnects no client, and every reliable client message is handled
+// once and in order. This includes clients without an SDK, on any node.
 func TestRoomsMoveOnCommand(t *testing.T) {
 	t.Parallel()
 	f := &movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev).Start(), app: harness.NewApp("moves")}
@@ -93,6 +95,7 @@ func TestRoomsMoveOnCommand(t *testing.T) {
 	t.Run("drain and rebalance", func(t *testing.T) { f.drainAndRebalance(t, rooms[0]) })
 }
 
+// Rule 27.4: A room moves only if its backend can save it, unless the operator passes `--discard-state`.
 func TestRoomsWithoutSaveMoveOnlyIfTheirStateMayBeLost(t *testing.T) {
 	t.Parallel()
 	f := &movesFixture{nodes: harness.NewCluster(t, 1, harness.NewDev).Start(), app: harness.NewApp("no-save")}

@@ -14,8 +14,13 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule 8.1: Messages arrive in the order they were sent, from client to backend and back. Without a failure, none is lost or
+// duplicated.
+//
 // Each native backend handles a client's messages in order and without duplicates. When a backend dies, the next one gets
 // all unacknowledged messages: from the SDK, or from the node for a client without an SDK.
+//
+// Proves rule 12.1.
 func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	t.Parallel()
 	const messages, killAfter, victim = 1000, 300, "backend-1"

@@ -72,6 +72,8 @@ func (r *recorder) sendDuringFault(t *testing.T, client *harness.Client, fault f
 }
 
 // Unlike TCP, UDP sends no reset when a node dies, so the client must detect the failure itself.
+//
+// Proves rule 10.4.
 func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
 	all := harness.NewCluster(t, 3, harness.NewServe, tlsFlags(t)...).Start()
@@ -88,6 +90,8 @@ func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	})
 }
 
+// Rule 10.4: A QUIC client keeps its session when its address changes. If its node dies, another one serves it within 3 s, and
+// no acknowledged message is lost.
 func TestQUICClientKeepsItsSessionWhenItsAddressChanges(t *testing.T) {
 	t.Parallel()
 	c := harness.NewDev(t).Start()

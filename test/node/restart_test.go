@@ -32,6 +32,8 @@ func TestRoomsAnswerAfterADevelopmentNodeRestarts(t *testing.T) {
 	})
 }
 
+// Rule 24.3: A node that restarts with its data directory keeps its apps, table and logins. Each room waits for its backend.
+//
 // A killed node restarts with its data directory. Apps, rooms, user identities and tokens remain valid, and no room moves.
 func TestNodeRestartKeepsTableAndLogins(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {

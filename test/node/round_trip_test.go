@@ -15,6 +15,8 @@ import (
 )
 
 // Clients that send at 30 Hz delay their acknowledgements, which adds 15 ms or more to the estimate of a transport.
+//
+// Proves rule latency.1.
 func TestRoundTripIsCurrentOnEveryTransport(t *testing.T) {
 	t.Parallel()
 	const limit = 5 * time.Millisecond

@@ -99,6 +99,8 @@ func joinFrom(t *testing.T, source string, c *harness.Node, a harness.App, token
 
 // The node must disconnect a client that stops reading, before the send buffer grows large. The node's metrics must record
 // the reason.
+//
+// Proves rule 15.2.
 func TestClientThatNeverReadsIsCut(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		const clients = 20
@@ -125,6 +127,8 @@ func TestClientThatNeverReadsIsCut(t *testing.T) {
 
 // A legacy backend that never reads blocks only its own clients. After --tunnel-stall, the node closes the backend's tunnel
 // but keeps those clients connected.
+//
+// Proves rule 15.2.
 func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	t.Parallel()
 	const stall = 3 * time.Second
@@ -155,6 +159,8 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 }
 
 // In a native backend, a handler that blocks in one room must not affect other rooms.
+//
+// Proves rule 15.2.
 func TestRoomThatNeverReadsStopsNoOther(t *testing.T) {
 	t.Parallel()
 	const clients = 10

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule 38.10: A room whose commits are rejected does not leave for a backend that shares the fault of the store.
 func TestRoomStaysIfASpareWouldNotHelp(t *testing.T) {
 	t.Parallel()
 	node := harness.NewCluster(t, 1, harness.NewDev).Start()[0]

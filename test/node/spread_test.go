@@ -14,8 +14,14 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule 1.1: A room lives on one backend at a time, and all its clients reach that one.
+//
+// Rule 5.5: New rooms spread evenly: 3,000 creates over three equal backends leave none above 1.15 times the mean.
+//
 // Two apps use the same backend names, user IDs and room IDs. New rooms spread evenly, every message reaches its room's
 // backend, and the apps stay isolated.
+//
+// Proves rule 4.1.
 func TestEveryMessageReachesTheBackendOfItsRoom(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		const rooms, clients, messages = 3000, 120, 20

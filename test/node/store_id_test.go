@@ -11,6 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule 27.5: A stored room moves only to a backend with the same store, unless the operator passes `--discard-state`. A
+// failover has no such check.
 func TestRoomMovesOnlyToABackendWithTheSameStore(t *testing.T) {
 	t.Parallel()
 	f := &movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev).Start(), app: harness.NewApp("stores")}

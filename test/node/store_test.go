@@ -60,6 +60,8 @@ func (b *logBackend) Run() error {
 	return backend.Run(context.Background())
 }
 
+// Rule 25.1: Every acknowledged message of an SDK client is in the stored content once and in order, even if backends crash.
+// The node still drops and reports a message that has [crashed its backends](docs/build/crashes.md).
 func TestKilledBackendsStoreEveryMessageOnce(t *testing.T) {
 	t.Parallel()
 	c, a, dir := harness.NewServe(t).Start(), harness.NewApp("store"), t.TempDir()

@@ -125,6 +125,8 @@ func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 }
 
 // The C and Godot example clients exchange messages through a lossy proxy. Every reliable message must arrive in order.
+//
+// Proves rule 13.3.
 func TestGodotClientLosesNothing(t *testing.T) {
 	t.Parallel()
 	c, a := harness.NewDev(t).Start(), harness.NewApp("lobby")
@@ -178,6 +180,8 @@ func TestGodotClientLosesNothing(t *testing.T) {
 
 // The network loses packets, and the client's address changes three times. With plain UDP, each change forces a
 // reconnect.
+//
+// Proves rule 13.3.
 func TestCClientLosesNothing(t *testing.T) {
 	t.Parallel()
 	c := harness.NewDev(t, "--insecure-udp").Start()

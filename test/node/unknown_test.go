@@ -16,6 +16,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule 5.7: Connecting to random IDs leaves nothing behind. A tentative room is removed immediately if its backend rejects it,
+// or after a minute without clients.
+//
 // A connection to a random room ID is either rate-limited by the node or rejected by the backend. In both cases, no row may
 // remain in the table.
 func TestConnectionsToRandomIDsLeaveNoRows(t *testing.T) {

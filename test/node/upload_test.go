@@ -36,6 +36,7 @@ type uploadFixture struct {
 	serverAddr string
 }
 
+// Rule web.4: An upload streams within its window, and an aborted one never looks complete.
 func TestUploadsThroughTwoNodesAndAnAgent(t *testing.T) {
 	t.Parallel()
 	nodes := harness.NewCluster(t, 2, harness.NewDev, "--limit-bytes-per-client", "0")

@@ -17,6 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule operators.1: [`rooms why`](docs/operations/troubleshooting.md) names the cause and the pause of each change of backend,
+// even after the former owner node has died. It names a node that does not respond.
 func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 	t.Parallel()
 	nodes, app := harness.NewCluster(t, 3, harness.NewDev, "--no-announce-nodes").Start(), harness.NewApp("why")
@@ -51,6 +53,7 @@ func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 		`.*crashed.*shut down.*on command[^\n]*\ncut-off +` + owner.Name + ` [^\n]* over [\d.]+m?s +the owner node lost its lease`)
 }
 
+// Proves rule operators.1.
 func TestRoomsWhyExplainsAReleasedRoom(t *testing.T) {
 	t.Parallel()
 	n, app := harness.NewDev(t).Start(), harness.NewApp("why-released")
@@ -68,6 +71,7 @@ func TestRoomsWhyExplainsAReleasedRoom(t *testing.T) {
 	}
 }
 
+// Rule 30.2: Every node names a failed handler, and none has the exception's text.
 func TestEveryNodeNamesAFailedHandlerAndAGoneBackend(t *testing.T) {
 	t.Parallel()
 	nodes, app := harness.NewCluster(t, 3, harness.NewDev, "--no-announce-nodes").Start(), harness.NewApp("why-failed")
@@ -123,6 +127,7 @@ func TestRoomThatCannotLoadCostsNoCommitForEachRequest(t *testing.T) {
 	expectOutput(t, n, `Its handler "load" failed`, "rooms", "why", "broken")
 }
 
+// Proves rule 35.6.
 func TestRoomsWhyShowsTheNextAlarm(t *testing.T) {
 	t.Parallel()
 	nodes, app := harness.NewCluster(t, 2, harness.NewDev).Start(), harness.NewApp("why-alarm")

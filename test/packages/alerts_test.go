@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Proves rule 28.13.
 func TestAlertsFireForFailuresAndNotForPlannedWork(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "promtool")

@@ -13,6 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule operators.4: Other local users get no invite and no snapshot from an admin socket or from `--metrics-addr`.
+//
 // This test runs install.sh in separate namespaces on an overlay file system, so the host stays unchanged.
 func TestServiceOfThePackageStarts(t *testing.T) {
 	t.Parallel()

@@ -27,6 +27,7 @@ func expectError(t *testing.T, err error, want string) {
 	}
 }
 
+// Rule 25.6: Every bucket keeps the same rules.
 func TestBucketsKeepTheRules(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
@@ -40,6 +41,8 @@ func TestBucketsKeepTheRules(t *testing.T) {
 	}
 }
 
+// Rule 25.5: A backend refuses a standby, an unlogged table and asynchronous commits. An existing row counts only once
+// synchronous standbys have it.
 func TestStartCheck(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
@@ -75,6 +78,7 @@ func TestStartCheck(t *testing.T) {
 	refuses("a standby", location{url: server.URL, table: "granted"}, "connect to the primary")
 }
 
+// Proves rule developers.1.
 func TestReadRoomOnlyReads(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
@@ -120,6 +124,7 @@ func waitForEvent(t *testing.T, server *pgtest.Server, event string, sessions in
 	})
 }
 
+// Proves rule 25.5.
 func TestOneDatabase(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)

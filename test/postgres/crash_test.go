@@ -176,6 +176,7 @@ func (g *game) waitForMessages(count int64) {
 	})
 }
 
+// Rule 25.4: A crash of PostgreSQL loses and repeats nothing that was acknowledged.
 func TestEverythingCountsOnceThroughCrashes(t *testing.T) {
 	t.Parallel()
 	t.Run("directly", func(t *testing.T) {

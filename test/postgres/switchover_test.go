@@ -62,6 +62,7 @@ func demotePool(ctx context.Context, bucket store.Postgres, setup string) error 
 	return nil
 }
 
+// Rule 25.15: A backend accepts no answer from a read-only PostgreSQL, and leaves it for the new primary.
 func TestSwitchover(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)

@@ -22,6 +22,8 @@ func startAlarmCluster(t testing.TB) harness.Cluster {
 	return nodes
 }
 
+// Rule 36.2: In both SDKs, the stored count rises once after a release, a kill, a pause across the time, and a restart of the
+// whole cluster.
 func TestAlarms(t *testing.T) {
 	t.Parallel()
 	nodes := startAlarmCluster(t)
@@ -122,6 +124,8 @@ func (a *alarmApp) fireMany(n int) (lateness, responses []time.Duration) {
 }
 
 // This test has its own cluster, because it counts the log's entries and then kills all nodes.
+//
+// Proves rule 36.2.
 func TestAlarmsCostTwoLogEntriesAndSurviveARestart(t *testing.T) {
 	t.Parallel()
 	nodes := startAlarmCluster(t)

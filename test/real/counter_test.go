@@ -143,6 +143,7 @@ func (c *counters) post(n int, key string) (status int, body string) {
 	return node.Do(http.MethodPost, "http://"+node.Client+"/room/5/add", header, "")
 }
 
+// Rule 33.1: 1,000 keyed increments count once while Go and JavaScript backends are killed before and after their commits.
 func TestRequestsToAStoredRoom(t *testing.T) {
 	t.Parallel()
 	needPackages(t)

@@ -32,6 +32,8 @@ type crashingApp struct {
 	stops           eventlog.Log[harness.Event]
 }
 
+// Rule 16.1: A message, request, join or load stops at most four backends of either SDK, and no other room loses anything.
+//
 // The test starts about 90 processes, so it does not run beside the others.
 func TestRoomThatStopsItsBackendsIsContained(t *testing.T) {
 	nodes := harness.NewCluster(t, 3, harness.NewServe, "--backend-wait", "30s").Start() // a request must outlast the start of a backend

@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule web.9: A server behind the agent keeps its compression.
 func TestServersKeepTheirCompression(t *testing.T) {
 	// Not parallel, because it keeps the processors busy, and other tests would miss their heartbeats.
 	needPackages(t)

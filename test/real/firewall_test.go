@@ -20,6 +20,9 @@ import (
 // hiddenName is a name of every proxy of startProxy. Only the forward proxy can resolve it.
 const hiddenName = "edge.trunkline.onion"
 
+// Rule web.16: A tunnel on the client port passes a forward proxy and nginx, has its real address, and follows a drain. No log
+// has the proxy's password.
+//
 // Each tunnel passes tinyproxy and then nginx. The agent stands for the Go SDK.
 func TestBackendsPassAForwardProxyAndALoadBalancer(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Proves rule 43.3.
 func TestFlushDoesNotWaitForSaveEvery(t *testing.T) {
 	t.Parallel()
 	node, app := harness.NewDev(t).Start(), harness.NewApp("flush")

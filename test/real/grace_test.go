@@ -60,6 +60,8 @@ func (b graceBackend) start(t *testing.T, language, name string) (p *harness.Pro
 }
 
 // The node's own grace period is longer than the test, so only the backend's can move the room.
+//
+// Proves rule 20.2.
 func TestShortGraceMovesARoomAfterAKillButNotAfterAPause(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node")

@@ -95,6 +95,8 @@ func forEachLanguage(t *testing.T, test func(t *testing.T, language string)) {
 
 // One process serves the same game for two apps, of which only the first has lost backends. TLS and a busy event loop make each
 // announcement of the JavaScript backend wait.
+//
+// Proves rule 16.4.
 func TestTracedRoomsKeepTheirTickRate(t *testing.T) {
 	const rooms, players, ticks = 4, 4, 300
 	t.Parallel()
@@ -138,6 +140,8 @@ func TestTracedRoomsKeepTheirTickRate(t *testing.T) {
 }
 
 // Each backend of the deploy ends as soon as it has the slow calls, or has learned that they wait.
+//
+// Proves rule 16.5.
 func TestBadDeployPunishesNoSlowCall(t *testing.T) {
 	t.Parallel()
 	node := harness.NewServe(t).Start()
@@ -183,6 +187,7 @@ func TestBadDeployPunishesNoSlowCall(t *testing.T) {
 	})
 }
 
+// Rule 16.6: `dev` refuses nothing, and the watchdog ends only a process whose room has blocked another.
 func TestDevNamesAHandlerAndPostponesNothing(t *testing.T) {
 	t.Parallel()
 	node, app := harness.NewDev(t).Start(), harness.NewApp("debugger")
@@ -203,6 +208,8 @@ func TestDevNamesAHandlerAndPostponesNothing(t *testing.T) {
 }
 
 // The load blocks each new process, and two kills have started the search.
+//
+// Proves rule 16.6.
 func TestWatchdogSparesTheFirstLoadOfASpareBackend(t *testing.T) {
 	t.Parallel()
 	node, app := harness.NewServe(t).Start(), harness.NewApp("spare")
@@ -221,6 +228,8 @@ func TestWatchdogSparesTheFirstLoadOfASpareBackend(t *testing.T) {
 }
 
 // The load is a suspect of three kills, and then blocks its process for longer than the watchdog would allow.
+//
+// Proves rule 16.6.
 func TestWatchdogSparesARoomThatHasBlockedNoOtherBackend(t *testing.T) {
 	t.Parallel()
 	node, app := harness.NewServe(t, "--hold", "44s").Start(), harness.NewApp("map")

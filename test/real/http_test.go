@@ -29,6 +29,8 @@ var (
 // trustedProxyIP is the address from which the nodes and Caddy believe X-Forwarded headers.
 const trustedProxyIP = "127.0.0.2"
 
+// Rule web.3: A request and its response change only as documented.
+//
 // Each probe goes to one server directly, through Caddy, and through two nodes and an agent. Whatever is not the same on all three
 // ways needs a row in the documentation, and each row needs a probe that shows it.
 func TestHTTPDiffersOnlyAsDocumented(t *testing.T) {

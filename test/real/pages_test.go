@@ -29,6 +29,7 @@ type foreignPage struct {
 	origin  string
 }
 
+// Rule web.7: Pages of another origin work, and only the backend allows credentials where cookies pass.
 func TestPagesOfAnotherOrigin(t *testing.T) {
 	// Not parallel, because it keeps the processors busy, and other tests would miss their heartbeats.
 	needPackages(t)

@@ -28,6 +28,8 @@ type roomProgram struct {
 
 // Two rooms fill the first agent, and a third gets the second. The test does not run beside the suite's others, because
 // Jupyter's starts would take their processor time.
+//
+// Proves rules processes.1 and processes.3.
 func TestEachRoomHasItsOwnProcess(t *testing.T) {
 	for _, program := range []roomProgram{
 		{name: "Godot", executable: "godot3-server", enter: enterGodot},

@@ -33,6 +33,8 @@ const debianPython = "/usr/bin/python3"
 // awkwardRoom survives a proxy only if the proxy leaves the escapes of the path alone.
 const awkwardRoom = "caf\u00e9 50%/a?b"
 
+// Rule web.18: Clients without an SDK recover behind nginx, HAProxy and Caddy after their server or their node is killed.
+//
 // Each client logs in, asks for the node's address and joins a room of the agent, all through the proxy. It must get replies
 // again after the server is killed, and after the node is killed.
 func TestClientsRecoverBehindProxies(t *testing.T) {
@@ -148,6 +150,8 @@ func TestClientsOfAServingAppPassHAProxyWithoutAQuorum(t *testing.T) {
 }
 
 // The recipes must pool their connections, and each request must still have its own client's address and URL.
+//
+// Proves rule web.1.
 func TestProxiesPoolAndForward(t *testing.T) {
 	t.Parallel()
 	node, app := harness.NewServe(t, behindProxy...).Start(), harness.NewApp("pooled")

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Rule developers.4: The JavaScript client needs only React Native's globals.
 func TestClientRunsWithTheGlobalsOfReactNative(t *testing.T) {
 	t.Parallel()
 	needPackages(t)

@@ -39,6 +39,9 @@ var (
 	leaderKilled    = fault{name: "leader killed", node: 1}
 )
 
+// Rule 17.7: The clients of the [tested servers](docs/build/agent.md#tested-servers) work again after a crash of the server,
+// the agent or a node.
+//
 // Each room moves to the other machine and back. Then the node fails that has one of its clients and one of its agents.
 func TestServersRecoverInACluster(t *testing.T) {
 	t.Parallel()
@@ -219,6 +222,8 @@ func documentedCommand(t testing.TB, file, library, verb string) []string {
 }
 
 // At /agent/, a server's clients also work through a proxy, and some of them stay connected while it restarts.
+//
+// Proves rule 17.7.
 func TestServersRecoverAtTheAgentPath(t *testing.T) {
 	t.Parallel()
 	needPackages(t)

@@ -27,6 +27,7 @@ func runCommand(t *testing.T, n *harness.Node, args ...string) (wait func()) {
 	return func() { harness.Check(t, <-result) }
 }
 
+// Rule 28.1: Open requests finish before a planned stop or move, within its stop time.
 func TestRequestsFinishBeforeTheirRoomLeavesItsBackend(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node")
@@ -154,6 +155,7 @@ func stopTwice(s *slowSite) {
 	<-post
 }
 
+// Proves rule 28.1.
 func TestRequestsFinishBeforeTheirTunnelLeavesItsNode(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node")
@@ -190,11 +192,13 @@ func TestRequestsFinishBeforeTheirTunnelLeavesItsNode(t *testing.T) {
 	}
 }
 
+// Proves rule 28.1.
 func TestLeavingNodeFinishesTheRequestsOfItsClients(t *testing.T) {
 	t.Parallel()
 	finishOnClientsNode(t, func(n *harness.Node) func() { return runCommand(t, n, "leave", "--yes") })
 }
 
+// Proves rule 28.1.
 func TestStoppingNodeFinishesTheRequestsOfItsClients(t *testing.T) {
 	t.Parallel()
 	finishOnClientsNode(t, func(n *harness.Node) func() {

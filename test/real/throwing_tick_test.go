@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// Proves rule 38.7.
 func TestRoomWhoseTickThrowsReachesAHealthyBackend(t *testing.T) {
 	t.Parallel()
 	node := harness.NewServe(t).Start()

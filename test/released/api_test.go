@@ -42,6 +42,8 @@ func loadPackages(t *testing.T, dir string, folders []string) map[string]*types.
 	return byFolder
 }
 
+// Rule 29.1: What a release has offered remains: its Go API, verbs, flags, variables, configuration keys, routes, JSON fields,
+// metrics, close codes and JavaScript exports. [upgrade.md](docs/operations/upgrade.md) has the exceptions.
 func TestGoAPIRemains(t *testing.T) {
 	t.Parallel()
 	today, excused := loadPackages(t, root, offeredPackages), exceptions(t)

@@ -97,6 +97,7 @@ func (p program) acceptsKey(name string) bool {
 	return !strings.Contains(p.output(nil, "config", "check", "--config", file), "unknown key")
 }
 
+// Proves rule 29.1.
 func TestCommandLineRemains(t *testing.T) {
 	t.Parallel()
 	p := program{t, harness.Binary(t), map[string]string{}}

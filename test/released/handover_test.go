@@ -103,6 +103,8 @@ func newCounters(t *testing.T) (inGo, inJS counterProgram) {
 		counterProgram{"new-js", true, []string{"node", "testdata/counter.mjs", root}}
 }
 
+// Rule 29.4: A stored room passes between the SDKs of d778872b or 40b94997 and today's, by a crash or a move, with its
+// messages, keys, failed messages and alarm. New backends also work at an old node.
 func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 	t.Parallel()
 	for _, commit := range []string{"d778872b", "40b94997"} {

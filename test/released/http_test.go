@@ -28,6 +28,8 @@ import (
 // oldBodyLimit is the default --max-message, above which d778872b takes no body.
 const oldBodyLimit = 1 << 20
 
+// Rule 28.4: HTTP passes between the last release's parts and today's.
+//
 // The release d778872b has neither streamed bodies, interim responses, trailers nor compression. The ways from a client to a
 // backend that have only parts of that release show what the mixed ones must keep.
 func TestHTTPPassesBetweenOldAndNewParts(t *testing.T) {

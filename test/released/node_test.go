@@ -101,6 +101,7 @@ func (s *scene) upgrades(path string) bool {
 	return err == nil && conn.Close() == nil
 }
 
+// Proves rule 29.1.
 func TestRoutesRemain(t *testing.T) {
 	t.Parallel()
 	s := startScene(t, harness.Binary(t))
@@ -169,6 +170,8 @@ func (s *scene) series() offer {
 }
 
 // Some fields and series appear only after a timer of the node, so the test asks again until none is missing.
+//
+// Proves rule 29.1.
 func TestResponsesRemain(t *testing.T) {
 	t.Parallel()
 	s, routes, today, recorded := startScene(t, harness.Binary(t)), offer{}, offer{}, recordedMetrics(t)
@@ -237,6 +240,7 @@ func (s *scene) outputs() offer {
 	return o
 }
 
+// Proves rule 29.1.
 func TestJSONOutputRemains(t *testing.T) {
 	t.Parallel()
 	today := startScene(t, harness.Binary(t)).outputs()

@@ -92,6 +92,7 @@ func (s source) fields() offer {
 	return o
 }
 
+// Proves rule 29.1.
 func TestJSONFieldsRemain(t *testing.T) {
 	today := parseSource(t, root).fields()
 	owners, names := map[string]bool{}, map[string]bool{}
@@ -154,11 +155,13 @@ func recordedMetrics(t *testing.T) map[string]string {
 	return recorded
 }
 
+// Proves rule 29.1.
 func TestMetricsRemain(t *testing.T) {
 	today, recorded := parseSource(t, root).metrics(), recordedMetrics(t)
 	report(t, missing(t, func(i item) bool { return today[i] || today[item{"metric", "", recorded[i.name]}] }, "metric"))
 }
 
+// Proves rule 29.1.
 func TestCloseCodesRemain(t *testing.T) {
 	today := offer{}
 	for _, c := range wire.Codes() {
@@ -209,6 +212,7 @@ func javaScriptExports(t *testing.T, dir string) offer {
 	return o
 }
 
+// Proves rule 29.1.
 func TestJavaScriptExportsRemain(t *testing.T) {
 	today := javaScriptExports(t, root)
 	report(t, missing(t, func(i item) bool { return today[i] }, "export"))

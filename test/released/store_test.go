@@ -15,6 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 33.2: A duplicate `Idempotency-Key` runs no handler, also on the next backend. An SDK that cannot read the keys leaves
+// the room unharmed.
 func TestOlderSDKRefusesKeyedRequestsWithoutDamage(t *testing.T) {
 	t.Parallel()
 	checkout, program, dir := testenv.CheckOut(t, "a99d6306"), filepath.Join(t.TempDir(), "openroom"), t.TempDir()

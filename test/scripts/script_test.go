@@ -42,6 +42,22 @@ func readScripts(t *testing.T, path string, common map[string][]step) (scripts [
 	return scripts
 }
 
+// Rule 2.5: No handler starts after a wait that has outlasted the lease or the room, in either SDK.
+//
+// Rule 11.6: `reconnect` learns of a gap.
+//
+// Rule 15.8: An exception after which a room goes on is logged. For a rejection that a JavaScript handler has started, see
+// [rejection.test.js](sdk/js/test/rejection.test.js).
+//
+// Rule 25.3: A commit confirms only what it has captured. Failed handlers, deletions, releases and moves wait for the one in
+// flight.
+//
+// Rule 25.14: A change that makes `save` fail is skipped, a passing failure costs no message, and a rollback no search.
+//
+// Rule 37.3: A deletion closes the players who have waited through a failover, but no newcomer of a successor. See also
+// sdk/js/test/delete.test.js.
+//
+// Proves rules 7.2, 11.5, 25.8, 32.1, 33.2, 33.4, 35.1, 36.1, 37.1 and 43.3.
 func TestScripts(t *testing.T) {
 	commonPath, common := filepath.Join("testdata", "common.txt"), map[string][]step{}
 	for _, s := range readScripts(t, commonPath, nil) {

@@ -115,6 +115,18 @@ func (w *world) startClients() {
 	}
 }
 
+// Rule simulation.1: The [invariants](test/simulation/check_test.go) hold in 100,000 schedules. Two epochs of a room never
+// overlap while each clock is within 1 % of the true rate. With errors of 30 %, every acknowledged message is still stored once
+// and in order. The test fails if a fault or a notable path never occurs.
+//
+// Rule simulation.2: In those schedules, no alarm is lost, fires early or changes its room twice. While the store has an alarm,
+// the table has a reminder that is not later, also for rooms that rest or are deleted.
+//
+// Rule simulation.3: In 12,500 further schedules, [requests](test/simulation/check_request_test.go) keep their rules. An unsafe
+// one reaches at most one handler, a keyed one changes its room at most once, none gets two responses, and each one on a live
+// node ends.
+//
+// Proves rules 3.2 and 43.6.
 func TestSchedulesKeepTheInvariants(t *testing.T) {
 	first, reached := testenv.Seed(t), map[string]int{}
 	if os.Getenv("TRUNKLINE_SEED") != "" {
@@ -161,6 +173,7 @@ func pathsInSource(t *testing.T) []string {
 	return slices.Sorted(maps.Keys(paths))
 }
 
+// Rule simulation.4: A seed replays its schedule exactly.
 func TestSeedReplaysExactly(t *testing.T) {
 	hashes := map[uint64]bool{}
 	var seeds []uint64

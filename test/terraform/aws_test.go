@@ -18,6 +18,8 @@ type awsDeployment struct {
 	aws *fakeAWS
 }
 
+// Rule membership.10: Nodes from Terraform form a cluster behind one-to-one NAT.
+//
 // The steps follow deploy/terraform/aws.md, and each builds on the previous one.
 func TestAWSFromApplyToDestroy(t *testing.T) {
 	aws := newFakeAWS(t)

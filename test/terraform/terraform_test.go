@@ -38,6 +38,9 @@ type deployment struct {
 	firstClient *harness.Client // stays connected through all steps
 }
 
+// Rule membership.9: Terraform's state and user data contain neither the cluster's key nor an invite. Changed settings replace
+// no machine. `nodes.sh` keeps a majority when it removes voters, and continues an apply that a failed region has interrupted.
+//
 // The steps follow deploy/terraform/README.md, and each builds on the previous one.
 func TestThreeRegionsFromApplyToDestroy(t *testing.T) {
 	d := &deployment{operator: newOperator(t, "examples/three-regions"), cloud: newCloud(t)}

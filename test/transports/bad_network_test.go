@@ -21,6 +21,8 @@ const (
 	lag       = lagMillis * time.Millisecond
 )
 
+// Rule developers.3: The bad network of `dev` reaches every client, and no tunnel.
+//
 // The clients join while the network is perfect. Their messages cross a link, and a tunnel on the client port, without further lag.
 func TestBadNetworkAffectsEveryTransport(t *testing.T) {
 	t.Parallel()

@@ -27,6 +27,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Rule 14.2: The C# client resumes while its game does not poll, raises events only in `Poll`, and renews a guest's login for
+// the same user. Its queues are bounded, and it rejects malformed frames.
+//
 // TestCSharpClient tests what the shared cases leave out. A node checks tokens only every 15 s, so all cases wait at once, and
 // beside the shared cases.
 func TestCSharpClient(t *testing.T) {

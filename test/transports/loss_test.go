@@ -22,6 +22,10 @@ const (
 	oneWay = 50 * time.Millisecond
 )
 
+// Rule 14.1: Every client keeps these promises on every transport: Go, JavaScript, C#, C and Godot. That holds with one node,
+// and with the backend at the same node of a cluster or at another one. Clients of all kinds can share a room. A lost
+// unreliable message delays no later one.
+//
 // Messages cross a lossy network in both directions. Reliable messages serve as a control: their retransmissions show that
 // the test can detect delays.
 func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {

@@ -43,6 +43,7 @@ type layout struct {
 	javaScript       bool // whether the backend uses @trunkline/backend instead of the Go SDK
 }
 
+// Proves rules 6.1, 10.1, 14.1 and 14.4.
 func TestEveryClientOnEveryTransport(t *testing.T) {
 	t.Parallel()
 	var installed []clientKind

@@ -33,6 +33,7 @@ func (f finding) String() string {
 	return fmt.Sprintf("%s %s has the vulnerability https://pkg.go.dev/vuln/%s; %s", f.module, f.version, f.id, advice)
 }
 
+// Rule untrusted.13: No imported package of a module has a known vulnerability, and in a release none of the standard library.
 func TestNoImportedPackageHasAKnownVulnerability(t *testing.T) {
 	database := downloadDatabase(t)
 	var findings []finding
@@ -60,6 +61,7 @@ func TestDatabaseKnowsAVulnerabilityOfAnOldGo(t *testing.T) {
 	}
 }
 
+// Proves rule untrusted.13.
 func TestModulesAlwaysFailAndTheStandardLibraryOnlyARelease(t *testing.T) {
 	const entry = `{"id": %q, "affected": [{
 		"package": {"name": %q, "ecosystem": "Go"}, "ranges": [{"type": "SEMVER", "events": [{"introduced": "0"}]}],

@@ -10,6 +10,8 @@ import (
 )
 
 // The visitors are in FRA, which has a backend and the leader.
+//
+// Proves rule 45.8.
 func TestRoomsLandInANamedRegion(t *testing.T) {
 	w := startWorld(t, 1)
 	app, _ := startApp(t, w, w.Regions()...)

@@ -75,6 +75,7 @@ func checkBackend(t *testing.T, what, got string, want *Region) {
 	}
 }
 
+// Rule 45.8: All of that holds across three regions with real packets.
 func TestRoomsLandAtTheirCreatorOrInTheNearestRegion(t *testing.T) {
 	w := startWorld(t, 1)
 	everywhere, _ := startApp(t, w, w.Regions()...)
@@ -90,6 +91,7 @@ func TestRoomsLandAtTheirCreatorOrInTheNearestRegion(t *testing.T) {
 	}
 }
 
+// Proves rule 45.8.
 func TestAlarmWakesARoomWhereItRan(t *testing.T) {
 	w := startWorld(t, 1)
 	app, backends := startApp(t, w, w.Regions()...)
@@ -115,6 +117,7 @@ func TestAlarmWakesARoomWhereItRan(t *testing.T) {
 	}
 }
 
+// Proves rule 45.8.
 func TestBackendsAndPlayersAreHomeAfterARollingRestart(t *testing.T) {
 	w, ctx := startWorld(t, 1), t.Context()
 	app, _ := startApp(t, w, w.Regions()...)
@@ -145,6 +148,8 @@ func timeEntry(t *testing.T, app *App, r *Region, room string) time.Duration {
 	return took
 }
 
+// Rule distance.2: The first player on a link waits for no handshake.
+//
 // Each pair of regions has only one first player, and so offers one try.
 func TestFirstPlayerOnALinkWaitsNoLongerThanTheSecond(t *testing.T) {
 	w := startWorld(t, 2)
@@ -166,6 +171,7 @@ func TestFirstPlayerOnALinkWaitsNoLongerThanTheSecond(t *testing.T) {
 	}
 }
 
+// Proves rule distance.1.
 func TestNewRoomCostsOneTripToTheLeaderAndOneToItsQuorum(t *testing.T) {
 	w := startWorld(t, 2)
 	app, _ := startApp(t, w, w.SYD)

@@ -111,6 +111,7 @@ func start(t *testing.T, p Program) (*Tree, output) {
 	return tree, out
 }
 
+// Rule processes.7: On Linux, no descendant outlives its room or the agent.
 func TestDaemonEndsWithItsProgram(t *testing.T) {
 	tree, out := start(t, program("quitter"))
 	out.rest()
@@ -119,6 +120,7 @@ func TestDaemonEndsWithItsProgram(t *testing.T) {
 	}
 }
 
+// Proves rule processes.7.
 func TestStopKillsADaemonThatIgnoresTheSignal(t *testing.T) {
 	tree, out := start(t, program("parent", "daemon"))
 	out.awaitReady()
@@ -187,6 +189,7 @@ func TestMissingProgramIsReported(t *testing.T) {
 	}
 }
 
+// Proves rule processes.7.
 func TestDaemonEndsWithAKilledCallerThatIsNotRoot(t *testing.T) {
 	file, err := os.CreateTemp("", "supervisor-test-")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 )
 
+// Proves rule operators.6.
 func TestDrillWithRealProcesses(t *testing.T) {
 	binary := buildCommand(t)
 	t.Run("report", func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Rule operators.7: Only a real failure of a proposal is counted, and its cause is logged.
 func TestOnlyARealFailureOfAProposalIsCountedAndLogged(t *testing.T) {
 	for cause, failures := range map[error]uint64{
 		placement.ErrStale: 0, placement.ErrNoApp: 0, context.Canceled: 0,

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// Proves rule web.19.
 func TestMessageIsOneFrameEvenIfTheCacheLosesItsPieces(t *testing.T) {
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	var text []byte

@@ -68,6 +68,7 @@ func (f *identityFixture) expectOtherStore(rooms ...wire.RoomID) {
 	}
 }
 
+// Proves rule 39.4.
 func TestBackendWritesADeletedStoreIDAgain(t *testing.T) {
 	for name, cleanUp := range map[string]func(*identityFixture){
 		"with a room of its own": func(f *identityFixture) {
@@ -97,6 +98,7 @@ func TestBackendWritesADeletedStoreIDAgain(t *testing.T) {
 	}
 }
 
+// Proves rule 39.4.
 func TestBackendAcceptsANewIDInItsIntactStore(t *testing.T) {
 	f := newIdentityFixture(t)
 	spare := startIdentityFixture(t, f.dir)
@@ -109,6 +111,7 @@ func TestBackendAcceptsANewIDInItsIntactStore(t *testing.T) {
 	spare.commit(4, 3)
 }
 
+// Rule 39.5: A wrong store does not pass for the right one.
 func TestCommitsBelowALostMountDoNotMakeItTheStore(t *testing.T) {
 	f := newIdentityFixture(t)
 	running := f.commit(2, 1)
@@ -123,6 +126,7 @@ func TestCommitsBelowALostMountDoNotMakeItTheStore(t *testing.T) {
 	f.expectOtherStore(2, 3, 4)
 }
 
+// Proves rule 39.5.
 func TestOtherStoreWithARoomOfTheSameNameIsNotAccepted(t *testing.T) {
 	f, other := newIdentityFixture(t), newIdentityFixture(t)
 	other.commit(2, 1)

@@ -25,6 +25,7 @@ func testKey(caller uint64, n int) [16]byte {
 	return [16]byte(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, caller), uint64(n)))
 }
 
+// Rule 33.3: A full list forgets the keys of the user with the most.
 func TestFullListForgetsTheRightKeys(t *testing.T) {
 	const ann, bob, crowd = 1, 2, 10
 	old, recent := keysOf(crowd, crowd+maxKeys-1, 1, promptRetry), keysOf(crowd, crowd+maxKeys-1, 1, 0)
@@ -47,6 +48,8 @@ func TestFullListForgetsTheRightKeys(t *testing.T) {
 	}
 }
 
+// Rule 33.4: A key outlasts another handler's exception and the room's deletion, and a 429 or 503 without a change is not
+// remembered.
 func TestOnlyRecentKeysOutliveTheirRoom(t *testing.T) {
 	k := keyedRequests{listed: keysOf(1, 1, 1, promptRetry), added: keysOf(2, 2, 1, 0)}
 	k.added[0].Response = []byte("\x00\x00secret")

@@ -37,6 +37,7 @@ func (d *slowDatabase) QueryContext(ctx context.Context, _ string, _ []driver.Na
 	}
 }
 
+// Rule 38.11: A slow database starves no room.
 func TestSlowDatabaseServesRoomsInOrder(t *testing.T) {
 	const rooms, latency = 300, 500 * time.Millisecond // the queue is longer than storeTimeout
 	for _, limit := range []int{0, 10} {

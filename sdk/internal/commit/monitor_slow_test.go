@@ -53,6 +53,7 @@ func commitFor(ctx context.Context, bucket watchedBucket, rooms int, d time.Dura
 	return commits.Load()
 }
 
+// Rule 38.8: A slow store has not failed, and reads hide no failing writes.
 func TestSlowStoreIsHealthy(t *testing.T) {
 	for _, c := range []struct {
 		rooms, connections int
@@ -84,6 +85,7 @@ func TestSlowStoreIsHealthy(t *testing.T) {
 	}
 }
 
+// Proves rule 38.8.
 func TestReadsThatSucceedDoNotHideFailingWrites(t *testing.T) {
 	for name, fail := range map[string]func(*testing.T) error{
 		"refused": func(*testing.T) error { return syscall.EROFS },
@@ -111,6 +113,8 @@ func TestReadsThatSucceedDoNotHideFailingWrites(t *testing.T) {
 }
 
 // A pool that waits for a connection, or a client that retries, takes seconds to return an error.
+//
+// Proves rule 38.1.
 func TestSlowErrorsFailTheStoreInTime(t *testing.T) {
 	for _, delay := range []time.Duration{900 * time.Millisecond, 3 * time.Second, 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -129,6 +133,7 @@ func TestSlowErrorsFailTheStoreInTime(t *testing.T) {
 	}
 }
 
+// Rule 38.9: A backend without rooms lets its store sleep, but is no way out of a store that fails for all.
 func TestBackendWithoutRoomsLetsItsStoreSleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var rooms, calls atomic.Int64
@@ -157,6 +162,7 @@ func TestBackendWithoutRoomsLetsItsStoreSleep(t *testing.T) {
 	})
 }
 
+// Proves rule 38.9.
 func TestSpareDoesNotLookHealthyWhileItsStoreHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, bucket := startMonitorWith(t, func() int { return 0 })
@@ -173,6 +179,7 @@ func TestSpareDoesNotLookHealthyWhileItsStoreHangs(t *testing.T) {
 	})
 }
 
+// Proves rule 38.8.
 func TestRoomOpensOnAStoreThatNeedsSecondsForEachCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newIdentityFixture(t)

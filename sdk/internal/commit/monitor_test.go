@@ -72,6 +72,7 @@ func nextHealth(t *testing.T, m *StoreMonitor, want Health) {
 	}
 }
 
+// Rule 38.1: A backend reports a store that fails or hangs, but not one room's problem.
 func TestHealthFollowsTheStore(t *testing.T) {
 	hang := func(t *testing.T) error { <-t.Context().Done(); return nil }
 	for name, c := range map[string]struct {
@@ -111,6 +112,7 @@ func TestHealthFollowsTheStore(t *testing.T) {
 	}
 }
 
+// Proves rule 38.1.
 func TestOneRoomsFailureLeavesTheBackendHealthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, bucket := startMonitor(t)

@@ -103,6 +103,8 @@ func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
 }
 
 // The client must detect a dead node even if it sends only datagrams, or nothing at all.
+//
+// Proves rule 10.4.
 func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 	t.Parallel()
 	position := func(flags wire.Flags) []byte {

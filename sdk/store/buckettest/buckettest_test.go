@@ -116,6 +116,7 @@ func testFlawed(t *testing.T, flaw string) (files *sync.Map, err error) {
 	return files, err
 }
 
+// Proves rule 25.6.
 func TestEachFlawBreaksItsRule(t *testing.T) {
 	flaws := map[string][]string{
 		"a file keeps its bytes":                {"stores text", "truncates", "drops empty files"},
