@@ -52,7 +52,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	}
 	switch {
 	case d.Router == nil || d.Auth == nil || d.Policy == nil || d.Handler == nil || d.Log == nil || d.Recorder == nil:
-		return nil, errors.New("client: Deps needs entrance.Router, Auth, Policy, Handler, Log and Recorder")
+		return nil, errors.New("client: Deps needs Router, Auth, Policy, Handler, Log and Recorder")
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}

@@ -299,8 +299,8 @@ func TestPlainIsRejectedIfTLSIsRequired(t *testing.T) {
 
 func TestNewRejectsInvalidServerConfig(t *testing.T) {
 	cfg := Default()
-	if _, err := New(cfg, Deps{}); err == nil {
-		t.Error("missing dependencies were accepted")
+	if _, err := New(cfg, Deps{}); err == nil || !strings.Contains(err.Error(), "Deps needs Router, Auth") {
+		t.Errorf("got %v, want an error that names the missing fields", err)
 	}
 	cfg.Ping = 0
 	if _, err := New(cfg, Deps{}); err == nil {
