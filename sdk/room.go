@@ -91,7 +91,12 @@ func (r *Room) Epoch() wire.Epoch { return r.epoch }
 
 // Saved returns the content that Handlers.Save last committed to BackendConfig.Store, or nil if nothing is stored. Call Saved
 // only in Load or NewRoom.
-func (r *Room) Saved() []byte { return bytes.Clone(r.commits.Saved()) }
+func (r *Room) Saved() []byte {
+	if r.stored == nil { // also for a zero Room, whose commits is nil
+		return nil
+	}
+	return bytes.Clone(r.stored.Saved())
+}
 
 // Context returns a context that is canceled when the room leaves this backend, before Handlers.Gone is called. A broken
 // tunnel does not cancel the context. If the room moves while the tunnel is down, the context is canceled when the backend
