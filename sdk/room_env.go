@@ -9,7 +9,7 @@ import (
 )
 
 // roomEnv is what the parts of one room share: its identity, lock, life, commits and way to the node. Room embeds it, and the parts
-// embed a pointer to it, so an idle room keeps one copy. It cannot call a handler, or reach the room's worker, sessions or requests.
+// embed a pointer to it, so an idle room keeps one copy. It has no Room, so a part asks its room to call a handler.
 type roomEnv struct {
 	// These never change.
 	b       *Backend

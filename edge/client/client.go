@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// client is one client connection. It implements [Out] and the logic that all protocols share, such as rate limiting and
+// client is one client connection. It implements [entrance.Out] and the logic that all protocols share, such as rate limiting and
 // closing. One goroutine at a time, called the reader, reads from the connection. Any goroutine may write.
 type client struct {
 	// The handshake sets these fields, and none changes once the client has joined.

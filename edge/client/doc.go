@@ -1,5 +1,5 @@
 // Package client serves client connections. It detects their protocol, has them admitted by package entrance, and forwards messages
-// between each socket and its [Session]. The [Router] decides where the messages go.
+// between each socket and its [entrance.Session]. The [entrance.Router] decides where the messages go.
 //
 // # Protocols
 //

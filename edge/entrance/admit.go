@@ -19,7 +19,8 @@ import (
 //	Admission.Join     the token opens the room, which yields the JoinRequest
 //
 // The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
-// already applies to that message.
+// already applies to that message. Each entrance also calls Claims.CheckApp if its client has named an app, and
+// Admitter.CheckSharedPath for a client at /room/ or /agent/.
 //
 // The HTTP API names the app in its path and enters no room, so it takes the first two steps in the other order:
 //

@@ -16,7 +16,7 @@ import (
 // failedFollowDelay multiplies Config.FollowAfter after a failed move, because each try may pause the room.
 const failedFollowDelay = 10
 
-// ErrNoTarget is returned by Owner.Follow if the region has no backend for the room.
+// ErrNoTarget is returned by Deps.Follow if the region has no backend for the room.
 var ErrNoTarget = errors.New("the region has no native backend with the room's version and spare capacity")
 
 // FollowRequest names a room, its current epoch and the region of most of its users.

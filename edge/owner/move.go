@@ -89,7 +89,7 @@ func (mv *mover) sweep() {
 
 // move is the state of a hosted room while it moves. New sessions wait during the whole move.
 type move struct {
-	// These fields are constant once the move has begun, and has drained its audiences.
+	// beginMove and drain set these fields under the room's lock, and they are constant afterwards.
 	tunnel     *Tunnel           // of the backend that the room leaves; never nil
 	forced     bool              // the room moves even if its backend fails to save it
 	audiences  []Audience        // the peers that pause their clients' messages until the end; none after a failure
@@ -146,7 +146,7 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 		return err
 	}
 
-	// Open requests finish, and new ones wait until the move has ended.
+	// Open requests finish, and new ones wait until the move has ended. Another move may take the room during that wait.
 	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // start refuses a move that loses state
 		began := time.Now()
 		before := mv.rooms.Row(q.Key)
@@ -267,7 +267,8 @@ func (mv *mover) currentRoom(r *room.Room, id wire.BackendID, epoch wire.Epoch) 
 	return h
 }
 
-// run calls the steps of a move that has begun. However they fail, the room continues afterwards.
+// run calls the steps of a move that has begun. If they fail before the backend has released the room, it continues there. If they
+// fail later, run commits an ordinary release, and any backend may load the room.
 func (mv *mover) run(h *HostedRoom, m *move, steps func() error) error {
 	unfreeze := func() {
 		h.room.Unfreeze(nil)
@@ -331,7 +332,8 @@ func (mv *mover) saveContext(ctx context.Context, force bool) (context.Context, 
 	return ctx, cancel
 }
 
-// save makes the backend give up the room. It returns when m is decided.
+// save makes the backend give up the room. It returns when m is decided: by Tunnel.RoomReleased in release.go, by Tunnel.SaveFailed,
+// by forceRelease, or by a cancellation.
 func (mv *mover) save(ctx context.Context, h *HostedRoom, m *move) error {
 	h.room.Update(func() {
 		isSaving := m.advance(saveAsked)
@@ -467,7 +469,8 @@ func (h *HostedRoom) releaseForMove() {
 	h.freezeForTransfer()
 }
 
-// freezeForTransfer lets reassign commit the room's next assignment, and unfreeze the room.
+// freezeForTransfer decides the move, so that reassign can commit the room's next assignment. The room stays frozen until run has
+// seen the result.
 func (h *HostedRoom) freezeForTransfer() {
 	h.move.advance(roomReleased)
 	close(h.move.decided)

@@ -75,7 +75,7 @@ func (mv *mover) commitsFailed(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 }
 
 // takeFromBackend moves a room whose backend cannot load or commit it. A loaded room loses what it has not committed, so it leaves
-// only for a backend whose store has just answered.
+// only for a backend whose store has just answered. unproven means that no backend has ever loaded the room.
 func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 	mv.moveAfterFailure(h, "a backend cannot load or save a room", unproven, func(ctx context.Context, m *move, handover Handover) error {
 		handover.ProbesStore = isLoaded

@@ -102,7 +102,7 @@ func (l *Link) Send(deliver func()) {
 	}
 }
 
-// sendReliably is like Send, but a lost packet arrives late, and holds up those behind it. The caller must bound the queue.
+// sendReliably is like Send, but a lost packet arrives late, and delays those behind it. The caller must bound the queue.
 func (l *Link) sendReliably(deliver func()) {
 	var late time.Duration
 	l.mu.Lock()

@@ -7,7 +7,7 @@ import (
 )
 
 // LimitSigning returns a copy of config whose certificates sign only in a slot. It is for the handshakes of QUIC and DTLS, which their
-// libraries run, and in which the signature is the one step that a caller can hold back. config must have GetCertificate.
+// libraries run, and in which the signature is the one step that a caller can delay. config must have GetCertificate.
 func (s *Slots) LimitSigning(config *tls.Config) *tls.Config {
 	limited, inLine := config.Clone(), make(chan struct{}, s.size)
 	limited.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {

@@ -66,7 +66,7 @@ type Conn struct {
 	err          error       // why the Conn has closed; nil while it is open
 	linger       *time.Timer // closes the Conn after CloseAfterFlush; nil before that and after the close
 	maxPending   int32       // MaxPending, which is the limit of queued
-	writeTimeout int32       // Stall in milliseconds
+	writeTimeout int32       // Options.WriteTimeout in milliseconds
 	maxDelay     int32       // MaxDelay in milliseconds; constant while a Writer is in use
 
 	// The reading goroutine owns the next five fields.
@@ -81,8 +81,8 @@ type Conn struct {
 	closing      bool // CloseAfterFlush was called
 }
 
-// NewConn wraps nc. MaxPending defaults to 1 MiB and Stall to 10 s. If nc has no file descriptor, a background goroutine
-// does all writing.
+// NewConn wraps nc. MaxPending defaults to 1 MiB and WriteTimeout to 10 s. If nc has no file descriptor, a background
+// goroutine does all writing.
 func NewConn(nc net.Conn, opt Options) *Conn {
 	c := &Conn{Conn: nc, rawFD: -1, peeked: -1}
 	c.account.Open(opt.Budget)
@@ -324,7 +324,7 @@ func (c *Conn) fail(cause error) error {
 //
 // If the peer has received everything but does not close its end, the Conn closes itself after linger. The Conn also closes
 // if the peer reads nothing for Options.WriteTimeout. A Conn without a file descriptor cannot confirm delivery, so it waits for
-// Stall instead of linger.
+// WriteTimeout instead of linger.
 func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	c.mu.Lock()
 	if c.err != nil || c.closing {

@@ -194,7 +194,7 @@ func (p *Player) require(action string, wanted ...status) {
 
 func (p *Player) note(line string) { p.journal.note(p.section, line) }
 
-// dial holds the client back until the test lets it connect.
+// dial delays the client until the test lets it connect.
 func (p *Player) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if !chans.Wait(ctx, p.mayDial) {
 		return nil, ctx.Err()

@@ -125,7 +125,7 @@ type Ending uint8
 
 const (
 	KeepLastCommit Ending = iota // the room has not finished loading, so it has nothing to add
-	KeepChanges                  // the last changes get one attempt, which fails if the next backend has opened the room
+	KeepChanges                  // the last changes get one try, which fails if the next backend has opened the room
 	Discard                      // the room's creation has failed
 )
 

@@ -98,7 +98,7 @@ type Committer struct {
 	stopped  chan struct{} // closed once stopping is set and nothing is left to commit
 }
 
-// commit is one attempt to store a checkpoint. Only err changes after its launch.
+// commit is one try to store a checkpoint. Only err changes after its launch.
 type commit struct {
 	state         store.State
 	change        uint64 // the last change that state includes
@@ -469,7 +469,7 @@ func (c *Committer) pauseWhile(why Wait, isAhead func() bool) bool {
 	return true
 }
 
-// Save blocks the room for one attempt to commit its changes or its deletion.
+// Save blocks the room for one try to commit its changes or its deletion.
 func (c *Committer) Save() error {
 	c.handleFailure(c.AwaitFlight())
 	switch {
