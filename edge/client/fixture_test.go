@@ -94,10 +94,6 @@ func withEcho(_ *Config, _ *Deps, rt *fakeRouter) { rt.OnDown = entrancetest.Ech
 
 func withRoutes(_ *Config, d *Deps, _ *fakeRouter) { d.Route = entrancetest.Routes() }
 
-func blocksInJoin(events chan<- string) option {
-	return func(_ *Config, _ *Deps, rt *fakeRouter) { rt.Admit = entrancetest.BlockInJoin(events) }
-}
-
 // awaitSession returns the next session once the server has registered its client, which happens after Router.Join has returned.
 func (w *fixture) awaitSession() *fakeSession {
 	w.T.Helper()

@@ -58,6 +58,7 @@ func receiveAll(t *testing.T, frames string) (data string, replies []string, err
 		_, _ = conn.Write(testenv.Unhex(frames))
 		_ = conn.(*net.TCPConn).CloseWrite()
 		for {
+			//lint:ignore SA1019 The test controls the size of the frames.
 			f, err := ws.ReadFrame(conn)
 			if err != nil {
 				return
