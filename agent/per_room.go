@@ -75,14 +75,14 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 	defer p.mu.Unlock()
 	previous := p.matches[room.ID()]
 	if previous != nil && previous.room == room && previous.ctx.Err() == nil {
-		return previous, previous.admitClient(s)
+		return previous, previous.countFirstClient(s)
 	}
-	admitted, err := p.admit(room.ID(), s)
+	taken, err := p.takePlace(room.ID(), s)
 	if err != nil {
 		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", "room", room.ID().String(), "reason", reasonOf(err))
 		return nil, err
 	}
-	m := newMatch(p.matchEnv, room, admitted, data)
+	m := newMatch(p.matchEnv, room, taken, data)
 	p.matches[room.ID()] = m
 	useOf(room).match = m
 	p.running.Go(func() {
@@ -99,15 +99,15 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// admit gives s a place for a new match. The caller holds p.mu.
-func (p *perRoom) admit(room wire.RoomID, s starter) (place, error) {
+// takePlace gives s a place for a new match. The caller holds p.mu.
+func (p *perRoom) takePlace(room wire.RoomID, s starter) (place, error) {
 	switch {
 	case !p.stoppingAt.IsZero():
 		return place{}, errAgentStopping
 	case p.failures.isBanned(room):
 		return place{}, errKeepsFailing
 	}
-	return p.limits.admit(room, s)
+	return p.limits.takePlace(room, s)
 }
 
 func (p *perRoom) forget(m *match) {

@@ -81,15 +81,15 @@ func newRoomLimits(cfg ProcessConfig) *roomLimits {
 	}
 }
 
-// admit gives s a place for a room, until release.
-func (l *roomLimits) admit(room wire.RoomID, s starter) (place, error) {
+// takePlace gives s a place for a room, until release.
+func (l *roomLimits) takePlace(room wire.RoomID, s starter) (place, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser {
 		return place{}, errTooManyRooms
 	}
-	admitted := l.admitAddress(s.addr, l.early)
-	if !admitted {
+	withinLimit := l.countAddress(s.addr, l.early)
+	if !withinLimit {
 		return place{}, errTooManyRooms
 	}
 	if err := l.checkStart(room, s); err != nil {
@@ -114,16 +114,16 @@ func (l *roomLimits) allowEarlyStart() bool {
 	return l.rooms < limit && l.early < limit/2 && l.earlyStarts.Allow()
 }
 
-// admitFirstClient charges the place of a created room to the address of its first client, and returns the new place.
-func (l *roomLimits) admitFirstClient(room wire.RoomID, p place, addr netip.Addr) (place, error) {
+// chargeFirstClient charges the place of a created room to the address of its first client, and returns the new place.
+func (l *roomLimits) chargeFirstClient(room wire.RoomID, p place, addr netip.Addr) (place, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	otherEarly := l.early
 	if !p.isDeferred {
 		otherEarly--
 	}
-	admitted := l.admitAddress(addr, otherEarly)
-	if !admitted {
+	withinLimit := l.countAddress(addr, otherEarly)
+	if !withinLimit {
 		return place{}, errTooManyRooms
 	}
 	joined := place{starter: starter{user: p.user, addr: addr}}
@@ -167,7 +167,7 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	return nil
 }
 
-func (l *roomLimits) admitAddress(addr netip.Addr, early int) bool {
+func (l *roomLimits) countAddress(addr netip.Addr, early int) bool {
 	return !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress-early)
 }
 

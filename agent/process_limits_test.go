@@ -35,7 +35,7 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 		for size, maxRooms := range []int{2, 20} {
 			limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms}.withDefaults())
 			for i := range 50 {
-				_, _ = limits.admit(wire.RoomID(i), test.caller(i))
+				_, _ = limits.takePlace(wire.RoomID(i), test.caller(i))
 			}
 			if isFull := limits.rooms+limits.deferred == maxRooms; limits.rooms != test.want[size] || limits.load() > 1 != isFull {
 				t.Errorf("%s: got %d of %d rooms, and the load %v", name, limits.rooms, maxRooms, limits.load())
@@ -54,13 +54,13 @@ func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 			limits := newRoomLimits(ProcessConfig{MaxRooms: 2, StartsPerMinute: 6}.withDefaults())
 			for _, want := range []int{6, 1} {
 				for i := range want {
-					p, err := limits.admit(1, caller(i))
+					p, err := limits.takePlace(1, caller(i))
 					if err != nil {
 						t.Fatal(err)
 					}
 					limits.release(p)
 				}
-				if _, err := limits.admit(1, caller(want)); !errors.Is(err, errTooManyStarts) {
+				if _, err := limits.takePlace(1, caller(want)); !errors.Is(err, errTooManyStarts) {
 					t.Errorf("after %d starts, got %v", want, err)
 				}
 				time.Sleep(11 * time.Second)
@@ -79,11 +79,11 @@ func TestGuestsAtOneAddressFillNoAgentWithCreatesAndJoins(t *testing.T) {
 			room, guest := wire.RoomID(i), fmt.Sprint(i)
 			switch step, k := random.IntN(5), random.IntN(max(len(places), 1)); {
 			case step < 3 || len(places) == 0:
-				if p, err := limits.admit(room, []starter{creatorOf(guest), starterOf(guest, addr.String(), 0)}[step%2]); err == nil {
+				if p, err := limits.takePlace(room, []starter{creatorOf(guest), starterOf(guest, addr.String(), 0)}[step%2]); err == nil {
 					places = append(places, p)
 				}
 			case step == 3 && places[k].isCreator:
-				if p, err := limits.admitFirstClient(room, places[k], addr); err == nil {
+				if p, err := limits.chargeFirstClient(room, places[k], addr); err == nil {
 					places[k] = p
 				} else if !places[k].isDeferred {
 					t.Fatalf("of %d rooms, one that runs refuses its first client: %v", maxRooms, err)
@@ -92,7 +92,7 @@ func TestGuestsAtOneAddressFillNoAgentWithCreatesAndJoins(t *testing.T) {
 				limits.release(places[k])
 				places = slices.Delete(places, k, k+1)
 			}
-			other, err := limits.admit(room, starterOf("other"+guest, "192.0.2.2", 0))
+			other, err := limits.takePlace(room, starterOf("other"+guest, "192.0.2.2", 0))
 			if err != nil || limits.rooms-1 > limits.cfg.MaxRoomsPerAddress {
 				t.Fatalf("with %d processes of %d, another address gets %v", limits.rooms, maxRooms, err)
 			}
@@ -105,7 +105,7 @@ func TestCreatesOfAllUsersShareOneRateOfStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := newRoomLimits(ProcessConfig{MaxRooms: 20, StartsPerMinute: 6}.withDefaults())
 		for i := range 12 {
-			p, err := limits.admit(1, creatorOf(fmt.Sprint(i)))
+			p, err := limits.takePlace(1, creatorOf(fmt.Sprint(i)))
 			if err != nil || p.isDeferred != (i >= 6) {
 				t.Fatalf("create %d: got %+v, %v", i, p, err)
 			}

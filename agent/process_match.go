@@ -87,14 +87,14 @@ func newMatch(env *matchEnv, room *sdk.Room, p place, data []byte) *match {
 	return m
 }
 
-// admitClient counts a created room for the address of its first client, and lets a deferred process start.
-func (m *match) admitClient(s starter) error {
+// countFirstClient counts a created room for the address of its first client, and lets a deferred process start.
+func (m *match) countFirstClient(s starter) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.isCounted || !m.place.isCreator {
 		return nil
 	}
-	joined, err := m.env.limits.admitFirstClient(m.room.ID(), m.place, s.addr)
+	joined, err := m.env.limits.chargeFirstClient(m.room.ID(), m.place, s.addr)
 	if err != nil {
 		return err
 	}

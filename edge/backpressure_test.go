@@ -85,7 +85,7 @@ func TestSlowBackendKeepsItsClients(t *testing.T) {
 		b.takeFrames()
 		for range all {
 			time.Sleep(5 * time.Second)
-			b.admitOne()
+			b.allowOne()
 		}
 		b.mu.Lock()
 		close(b.full)
@@ -102,7 +102,7 @@ func TestSlowBackendKeepsItsClients(t *testing.T) {
 	})
 }
 
-func (f *fakeTunnel) admitOne() {
+func (f *fakeTunnel) allowOne() {
 	f.mu.Lock()
 	f.allowance = 1
 	full := f.full

@@ -43,7 +43,7 @@ func (nullDownlink) RoundTrip(*tunnel.Session, uint32)              {}
 func (nullDownlink) Repeat(*tunnel.Session, uint64)                 {}
 func (nullDownlink) SaveRoom()                                      {}
 func (nullDownlink) Handled(tunnel.Handled)                         {}
-func (nullDownlink) Admit(int) <-chan struct{}                      { return nil }
+func (nullDownlink) CheckSpace(int) <-chan struct{}                 { return nil }
 func (nullDownlink) Released()                                      {}
 func (nullDownlink) NotOwner()                                      {}
 func (nullDownlink) End()                                           {}

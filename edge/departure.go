@@ -13,18 +13,18 @@ var refusalDroppedOut = &entrance.Refusal{Code: wire.CodeRestart, Reason: "The n
 // Gate turns clients and backends away from a node that has dropped out of its cluster.
 type Gate = env.Gate
 
-// Admits reports whether the node takes and keeps the clients of a room. If the app serves without a quorum, the clients stay with
+// TakesClientsOf reports whether the node takes and keeps the clients of a room. If the app serves without a quorum, the clients stay with
 // a backend on this node, which may be unable to reach another.
-func (r *Router) Admits(app wire.AppID, id wire.RoomID) bool {
+func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
 	t := r.owner.Tunnel(row.Backend)
 	switch local := row.Node == r.env.Node; {
 	case !row.Placed(), !r.env.Permit(app).Held(), local && (t == nil || t.Conn.IsQuiet()): // the room may run elsewhere by now
-		return r.env.Gate.AdmitsClient(0)
+		return r.env.Gate.TakesClient(0)
 	case local && r.env.Table.ServesWithoutQuorum(app):
 		return true
 	}
-	return r.env.Gate.AdmitsClient(row.Node)
+	return r.env.Gate.TakesClient(row.Node)
 }
 
 // AskBackendsToLeave sends GoAway to the backends that keep their tunnel until another node has accepted them. If onlyProbing is

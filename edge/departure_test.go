@@ -16,9 +16,9 @@ import (
 // cutOffGate is the gate of a node that reaches no peer.
 type cutOffGate struct{ self wire.LeaseID }
 
-func (g cutOffGate) AdmitsClient(ownerNode wire.LeaseID) bool { return ownerNode == g.self }
-func (cutOffGate) AdmitsTunnel() bool                         { return false }
-func (cutOffGate) HearsLeader() bool                          { return false }
+func (g cutOffGate) TakesClient(ownerNode wire.LeaseID) bool { return ownerNode == g.self }
+func (cutOffGate) TakesTunnel() bool                         { return false }
+func (cutOffGate) HearsLeader() bool                         { return false }
 
 func TestCutOffNodeTakesOnlyClientsThatItCanServe(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
@@ -44,7 +44,7 @@ func TestCutOffNodeTakesOnlyClientsThatItCanServe(t *testing.T) {
 // droppedOutGate is the gate of a node whose peers are renewed.
 type droppedOutGate struct{ cutOffGate }
 
-func (droppedOutGate) AdmitsClient(wire.LeaseID) bool { return false }
+func (droppedOutGate) TakesClient(wire.LeaseID) bool { return false }
 
 func TestClientsOfAServingAppStayWithTheirBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
@@ -52,10 +52,10 @@ func TestClientsOfAServingAppStayWithTheirBackend(t *testing.T) {
 		game := startGame(w, w, secret)
 		startGame(w, w, secret+"2")
 		w.r.env.Gate = droppedOutGate{}
-		if serving, other := w.r.Admits(wire.AppIDOf(secret), 7), w.r.Admits(wire.AppIDOf(secret+"2"), 7); !serving || other {
+		if serving, other := w.r.TakesClientsOf(wire.AppIDOf(secret), 7), w.r.TakesClientsOf(wire.AppIDOf(secret+"2"), 7); !serving || other {
 			t.Errorf("the node keeps the clients of the serving app: %v, and of the other: %v", serving, other)
 		}
-		if game.backend.paused.Store(true); w.r.Admits(wire.AppIDOf(secret), 7) {
+		if game.backend.paused.Store(true); w.r.TakesClientsOf(wire.AppIDOf(secret), 7) {
 			t.Error("the node keeps the clients of a backend that it no longer hears")
 		}
 	})
@@ -77,7 +77,7 @@ func TestBackendThatCannotProbeIsAskedOnlyIfAPeerIsRenewed(t *testing.T) {
 // electingGate is the gate of a node that has its lease, but no leader.
 type electingGate struct{ cutOffGate }
 
-func (electingGate) AdmitsTunnel() bool { return true }
+func (electingGate) TakesTunnel() bool { return true }
 
 func TestNodeWithoutALeaderRefusesAProbe(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {

@@ -70,7 +70,7 @@ type fakeTunnel struct {
 	downlinks   map[wire.RoomID]*atomic.Bool // whether each native downlink has ended
 	full        chan struct{}                // if set, senders block until this channel is closed
 	blockedRoom wire.RoomID                  // if set, only this room's senders block
-	allowance   int                          // number of messages to admit while the tunnel is blocked
+	allowance   int                          // number of messages to allow while the tunnel is blocked
 }
 
 func newFakeTunnel(kind tunnel.Kind) *fakeTunnel {
@@ -210,7 +210,7 @@ func (l *fakeDownlink) Repeat(s *tunnel.Session, seq uint64) {
 	l.t.record("repeat %s %d", s.User, seq)
 }
 
-func (l *fakeDownlink) Admit(int) <-chan struct{} {
+func (l *fakeDownlink) CheckSpace(int) <-chan struct{} {
 	l.t.mu.Lock()
 	defer l.t.mu.Unlock()
 	if l.t.blockedRoom != 0 && l.t.blockedRoom != l.room {

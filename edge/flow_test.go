@@ -256,7 +256,7 @@ func TestMessagesStayInOrderAcrossBrokenConnections(t *testing.T) {
 				for seq := 1; seq <= each; seq++ {
 					b := make([]byte, 20+(seq*(i+1)*997)%60_000)
 					copy(b, fmt.Sprint(seq, " "))
-					for wait := l.Admit(len(b)); wait != nil; wait = l.Admit(len(b)) {
+					for wait := l.CheckSpace(len(b)); wait != nil; wait = l.CheckSpace(len(b)) {
 						near.Flush()
 						<-wait
 					}
@@ -303,7 +303,7 @@ func TestFramesOnTheLinkDoNotAllocate(t *testing.T) {
 	send := func() {
 		l := near.Downlink(s.Room, 9)
 		for i := range frames {
-			for wait := l.Admit(len(payload)); wait != nil; wait = l.Admit(len(payload)) {
+			for wait := l.CheckSpace(len(payload)); wait != nil; wait = l.CheckSpace(len(payload)) {
 				near.Flush()
 				<-wait
 			}
@@ -349,7 +349,7 @@ func BenchmarkFlow(b *testing.B) {
 			for i := range b.N {
 				s := all[i%len(all)]
 				l := near.Downlink(s.Room, 9)
-				for wait := l.Admit(size); wait != nil; wait = l.Admit(size) {
+				for wait := l.CheckSpace(size); wait != nil; wait = l.CheckSpace(size) {
 					near.Flush()
 					<-wait
 				}

@@ -171,7 +171,7 @@ func (r *Router) Join(ctx context.Context, q entrance.JoinRequest) (entrance.Ses
 	if r.env.Draining.Load() {
 		return nil, refusalDraining
 	}
-	if !r.Admits(q.App, q.Room) {
+	if !r.TakesClientsOf(q.App, q.Room) {
 		return nil, refusalDroppedOut
 	}
 	return r.rooms.Join(ctx, &q)
@@ -182,7 +182,7 @@ func (r *Router) Request(ctx context.Context, q *entrance.JoinRequest, to entran
 	if r.env.Draining.Load() && r.env.Stopping.Load() {
 		return nil, refusalDraining
 	}
-	if !r.Admits(q.App, q.Room) {
+	if !r.TakesClientsOf(q.App, q.Room) {
 		return nil, refusalDroppedOut
 	}
 	attempt, refusal := r.rooms.Request(ctx, q, to)

@@ -37,7 +37,7 @@ type exchange struct {
 	readOnly bool    // GET or HEAD
 	upload   *upload // nil unless the body is streamed
 
-	admits    bool        // a status below 400 admits an anonymous caller to the room; set before the response starts to leave
+	mayAccept bool        // a status below 400 means that the room accepts an anonymous caller; set before the response starts to leave
 	mayDetach atomic.Bool // Handlers.Request is running, and has not called Detach
 
 	// Guarded by mu.
@@ -91,7 +91,7 @@ func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{
 		return nil, deadline, context.Canceled
 	}
 	if len(message) > 0 || !last { // an empty message precedes trailers
-		tunnelFull = x.up.Admit(len(message))
+		tunnelFull = x.up.CheckSpace(len(message))
 		if tunnelFull != nil || x.window.IsFull() {
 			if x.changed == nil {
 				x.changed = make(chan struct{}, 1)
@@ -133,8 +133,8 @@ func (x *exchange) setDeadline(deadline time.Time) {
 
 // describe records what the head of a detached response reveals.
 func (x *exchange) describe(status int, endless bool) {
-	if x.admits && status < 400 {
-		x.requests.expiry.admit()
+	if x.mayAccept && status < 400 {
+		x.requests.expiry.markWanted()
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()

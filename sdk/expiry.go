@@ -18,7 +18,7 @@ const (
 // made up. Without BackendConfig.ReleaseAfter, it does nothing for a room that was created, or loaded by a client with a token.
 type expiry struct {
 	releaseAfter time.Duration // from BackendConfig, or 0; never changes
-	unwanted     atomic.Bool   // the room has admitted no one
+	unwanted     atomic.Bool   // the room has accepted no one
 
 	// Guarded by Room.mu, which the methods that use them need.
 	timer    *time.Timer // for the next check; nil if the room's release is up to the application
@@ -48,12 +48,12 @@ func (e *expiry) stop() {
 
 func (e *expiry) limit() time.Duration { return cmp.Or(e.releaseAfter, idleRelease) }
 
-// admit records that the room has admitted a caller.
-func (e *expiry) admit() { e.unwanted.Store(false) }
+// markWanted records that the room has accepted a caller.
+func (e *expiry) markWanted() { e.unwanted.Store(false) }
 
-// joined records that the room has admitted a session, whose Leave handler may release it.
+// joined records that the room has accepted a session, whose Leave handler may release it.
 func (e *expiry) joined() {
-	e.admit()
+	e.markWanted()
 	if e.releaseAfter == 0 {
 		e.stop()
 	}

@@ -145,7 +145,7 @@ func (q *request) handleOnce() bool {
 	entry, keyed := q.keyEntry()
 	if keyed {
 		if earlier := r.stored.FindKey(entry.Key); earlier != nil {
-			r.expiry.admit()
+			r.expiry.markWanted()
 			w.replay(earlier, entry.Fingerprint)
 			return true
 		}
@@ -172,10 +172,10 @@ func (q *request) handleOnce() bool {
 	case anonymous && !failed && w.status >= http.StatusBadRequest:
 		return true
 	case anonymous && !failed && w.status == 0: // a detached handler decides
-		q.admits = true
+		q.mayAccept = true
 		r.commits.Changed(commit.EvenIfUnwanted)
 	case !anonymous || !failed:
-		r.expiry.admit()
+		r.expiry.markWanted()
 	}
 	if keyed {
 		q.remember(entry)

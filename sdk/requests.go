@@ -66,7 +66,7 @@ func (rs *roomRequests) answerWakes() {
 	}
 }
 
-// answerAtOnce sends a short response without the room's worker. A whole message needs no Admit, which would block the tunnel's
+// answerAtOnce sends a short response without the room's worker. A whole message needs no CheckSpace, which would block the tunnel's
 // reader. The caller holds room.mu.
 func (q *request) answerAtOnce(status uint16, headers, body string) {
 	head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: status, Headers: wire.Headers(headers)}

@@ -241,7 +241,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 		}
 		var wait <-chan struct{}
 		if !unreliable {
-			wait = r.up.Admit(n)
+			wait = r.up.CheckSpace(n)
 		}
 		if wait == nil {
 			write()

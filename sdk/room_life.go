@@ -214,7 +214,7 @@ func (r *Room) startExpiry() {
 	r.expiry.start(func() { r.worker.post(event{kind: evUnused}) })
 }
 
-// releaseIfUnused runs on the room's worker, so no handler can be about to admit a caller.
+// releaseIfUnused runs on the room's worker, so no handler can be about to accept a caller.
 func (r *Room) releaseIfUnused() {
 	r.mu.Lock()
 	use := roomUse{callers: len(r.sessions.open) + len(r.requests.open), alarmKeeps: r.alarm.keepsRoom()}

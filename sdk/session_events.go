@@ -142,8 +142,8 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	reliable := e.kind == evData
 	var err error
 	if current && (e.seq > s.lastHandled || !reliable) {
-		admitted := r.commits.Admit(s.client, e.seq)
-		if admitted && !skipped {
+		shouldRun := r.commits.RecordMessage(s.client, e.seq)
+		if shouldRun && !skipped {
 			err = s.callMessage(payload)
 		}
 		// Mark the message as handled even after a panic, because a resend would panic again.

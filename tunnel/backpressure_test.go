@@ -45,7 +45,7 @@ func (d *drainingCarrier) Pending() int {
 	return highWater
 }
 
-// The sender must be woken even if the carrier drains immediately after Admit finds it full.
+// The sender must be woken even if the carrier drains immediately after CheckSpace finds it full.
 func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	withInlineFlushes(t, func(t *testing.T) {
 		cfg := testConfig()
@@ -68,7 +68,7 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 		c.near.Flush()
 		c.takeBatch(1 << 20)
 		c.fills.Store(true)
-		wait := l.Admit(10)
+		wait := l.CheckSpace(10)
 		if wait == nil {
 			return
 		}
@@ -120,7 +120,7 @@ func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
 	for room := wire.RoomID(2); wait == nil; room++ {
 		l, s := open(room)
 		for seq := uint64(1); seq <= 30 && wait == nil; seq++ {
-			if wait = l.Admit(len(chunk)); wait == nil {
+			if wait = l.CheckSpace(len(chunk)); wait == nil {
 				l.Data(s, seq, chunk, false)
 				p.near.Flush()
 			}
@@ -184,7 +184,7 @@ func manyStuckRoomsDoNotDelayAnother(t *testing.T, p *pair) {
 		l := p.near.Downlink(room, 9)
 		l.Open(s)
 		for seq := uint64(1); ; seq++ {
-			wait := l.Admit(len(chunk))
+			wait := l.CheckSpace(len(chunk))
 			if wait != nil && p.nearMux.creditOf(room) < len(chunk) {
 				break
 			}
@@ -211,7 +211,7 @@ func manyStuckRoomsDoNotDelayAnother(t *testing.T, p *pair) {
 		if seq == 190 {
 			chunk = make([]byte, window) // this message exceeds the room's credit
 		}
-		for wait := l.Admit(len(chunk)); wait != nil; wait = l.Admit(len(chunk)) {
+		for wait := l.CheckSpace(len(chunk)); wait != nil; wait = l.CheckSpace(len(chunk)) {
 			p.near.Flush()
 			testenv.Receive(t, wait, "message %d of the other room has to wait", seq)
 		}

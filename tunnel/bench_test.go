@@ -66,7 +66,7 @@ func forwarders() map[string]func() func(n int) {
 	out := func(l Downlink, flush func()) func(n int) {
 		return func(n int) {
 			for i := range n {
-				if l.Admit(len(payload)) == nil {
+				if l.CheckSpace(len(payload)) == nil {
 					l.Data(session, uint64(i), payload, false)
 				}
 				if i%8 == 7 {

@@ -212,17 +212,17 @@ func TestEndedNearSendsNothing(t *testing.T) {
 		s := &Session{Channel: 1, Room: 5, Epoch: 9}
 		l.Open(s)
 		var wait <-chan struct{}
-		for wait = l.Admit(30 << 10); wait == nil; wait = l.Admit(30 << 10) {
+		for wait = l.CheckSpace(30 << 10); wait == nil; wait = l.CheckSpace(30 << 10) {
 			l.Data(s, 1, make([]byte, 30<<10), false)
 			near.Flush()
 		}
 		near.Fail(io.ErrUnexpectedEOF)
 		near.Fail(errors.New("again"))
-		testenv.Receive(t, wait, "a caller of Admit is still blocked")
+		testenv.Receive(t, wait, "a caller of CheckSpace is still blocked")
 		sends := down.sends
 		l.Data(s, 2, []byte("more"), false)
 		near.Flush()
-		if down.sends != sends || l.Admit(1<<20) != nil {
+		if down.sends != sends || l.CheckSpace(1<<20) != nil {
 			t.Error("the ended tunnel sent a frame or blocked a sender")
 		}
 		err := near.Receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearRecorder{newRecorder()})

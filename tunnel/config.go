@@ -50,9 +50,9 @@ type Config struct {
 	Nodes *nodelist.Directory
 	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.
 	OnWrongPort func(local net.Addr)
-	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, Admit makes senders wait.
+	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, CheckSpace makes senders wait.
 	RoomMark int
-	// TunnelMark is the high-water mark of all room queues combined, in bytes. Above it, Admit makes senders wait.
+	// TunnelMark is the high-water mark of all room queues combined, in bytes. Above it, CheckSpace makes senders wait.
 	TunnelMark int
 	// LegacyIdle is the read timeout of a legacy tunnel. It applies after the first PING.
 	LegacyIdle time.Duration

@@ -31,7 +31,7 @@
 //
 // Each room has a window of 1 MiB of credit. A message costs its payload size plus 64 bytes, and the receiver returns that
 // credit after consuming the message. Only a body or a large message whose own window has grown overdraws it.
-// Legacy tunnels limit queued bytes instead. On both kinds of tunnel, senders must respect [Downlink.Admit].
+// Legacy tunnels limit queued bytes instead. On both kinds of tunnel, senders must respect [Downlink.CheckSpace].
 //
 // # Errors
 //

@@ -286,8 +286,8 @@ func (r *legacyRoom) Close(s *Session, _ uint64, _ wire.Code) {
 	r.sendFrame(len(s.User), func(b []byte) []byte { return hathora.AppendUnsubscribe(b, r.id, s.User) })
 }
 
-// Admit makes the sender wait if the tunnel's queued bytes exceed TunnelMark, or if the room's queued bytes exceed RoomMark.
-func (r *legacyRoom) Admit(n int) <-chan struct{} {
+// CheckSpace makes the sender wait if the tunnel's queued bytes exceed TunnelMark, or if the room's queued bytes exceed RoomMark.
+func (r *legacyRoom) CheckSpace(n int) <-chan struct{} {
 	t := r.t
 	if t.Pending()+n <= t.cfg.RoomMark || t.closed.Load() {
 		return nil
@@ -296,7 +296,7 @@ func (r *legacyRoom) Admit(n int) <-chan struct{} {
 	defer t.w.Release(b)
 	queued := len(b) + t.Pending()
 	drained := t.appended - min(t.appended, uint64(queued))
-	// Count a message as at most half of TunnelMark, so that even the largest message is eventually admitted.
+	// Count a message as at most half of TunnelMark, so that even the largest message eventually fits.
 	if t.closed.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.estimateQueued(drained) < t.cfg.RoomMark {
 		return nil
 	}

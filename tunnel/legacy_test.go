@@ -132,31 +132,31 @@ func fillSocket(t *testing.T, tun Tunnel, backend *net.TCPConn, l Downlink, s *S
 	}
 }
 
-func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
+func TestLegacyBlocksTheRoomThatFillsTheQueue(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, run := legacyTunnel(t, cfg)
 	loud, quiet := tun.Downlink(1, 1), tun.Downlink(2, 1)
-	if loud.Admit(1000) != nil {
-		t.Fatal("an idle tunnel does not admit")
+	if loud.CheckSpace(1000) != nil {
+		t.Fatal("an idle tunnel has no space")
 	}
 	fillSocket(t, tun, theirs, loud, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
-	wait := loud.Admit(1000)
+	wait := loud.CheckSpace(1000)
 	if wait == nil {
-		t.Fatal("the room that filled the queue is admitted")
+		t.Fatal("the room that filled the queue may send")
 	}
-	if quiet.Admit(1000) != nil {
+	if quiet.CheckSpace(1000) != nil {
 		t.Error("another room has to wait too")
 	}
 	fillSocket(t, tun, theirs, loud, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
-	all := quiet.Admit(1000)
+	all := quiet.CheckSpace(1000)
 	if all == nil {
-		t.Fatal("a full tunnel admits")
+		t.Fatal("a full tunnel has space")
 	}
 	go io.Copy(io.Discard, theirs)
 	for _, w := range []<-chan struct{}{wait, all} {
-		testenv.Receive(t, w, "the channel of Admit is not closed when the tunnel has drained")
+		testenv.Receive(t, w, "the channel of CheckSpace is not closed when the tunnel has drained")
 	}
-	if loud.Admit(1000) != nil {
+	if loud.CheckSpace(1000) != nil {
 		t.Error("a drained room has to wait")
 	}
 	run.cancel()
@@ -165,23 +165,23 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 	}
 }
 
-// A message larger than TunnelMark must be admitted, or its sender would block forever.
-func TestLegacyAdmitsTheLargestMessage(t *testing.T) {
+// A message larger than TunnelMark must fit, or its sender would block forever.
+func TestLegacyHasSpaceForTheLargestMessage(t *testing.T) {
 	cfg := testConfig()
 	tun, theirs, _, _ := legacyTunnel(t, cfg)
 	l := tun.Downlink(1, 1)
-	if l.Admit(cfg.MaxMessage) != nil {
-		t.Error("an idle tunnel does not admit it")
+	if l.CheckSpace(cfg.MaxMessage) != nil {
+		t.Error("an idle tunnel has no space for it")
 	}
 	fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
-	wait := l.Admit(cfg.MaxMessage)
+	wait := l.CheckSpace(cfg.MaxMessage)
 	if wait == nil {
-		t.Fatal("a full tunnel admits it")
+		t.Fatal("a full tunnel has space for it")
 	}
 	go io.Copy(io.Discard, theirs)
-	testenv.Receive(t, wait, "the channel of Admit is not closed when the tunnel has drained")
-	if l.Admit(cfg.MaxMessage) != nil {
-		t.Error("a drained tunnel does not admit it")
+	testenv.Receive(t, wait, "the channel of CheckSpace is not closed when the tunnel has drained")
+	if l.CheckSpace(cfg.MaxMessage) != nil {
+		t.Error("a drained tunnel has no space for it")
 	}
 }
 
@@ -190,12 +190,12 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 	tun, theirs, _, run := legacyTunnel(t, cfg)
 	l := tun.Downlink(1, 1)
 	fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
-	wait := l.Admit(1)
+	wait := l.CheckSpace(1)
 	theirs.SetLinger(0)
 	theirs.Close()
 	run.awaitReason(t)
 	testenv.Receive(t, wait, "still waiting")
-	if l.Admit(1<<20) != nil {
+	if l.CheckSpace(1<<20) != nil {
 		t.Error("an ended tunnel blocks senders")
 	}
 }

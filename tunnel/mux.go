@@ -27,7 +27,7 @@ type mux struct {
 	peerWindow int                      // the initial credit of each room
 	ready      *muxRoom                 // tail of the circular list of rooms that can send, or nil
 	queued     int                      // bytes in the queues of all rooms
-	waiting    []*muxRoom               // rooms with a sender blocked by Admit
+	waiting    []*muxRoom               // rooms with a sender blocked by CheckSpace
 
 	lateReplies []byte // encoded Close frames that end requests, and wait for the next Open or control frame
 

@@ -160,13 +160,13 @@ func (m *mux) creditOf(room wire.RoomID) int {
 	return m.rooms[room].credit
 }
 
-// awaitAdmission waits until l admits n bytes or the room's credit falls below cost. It returns nil if the bytes were
-// admitted, and the channel from Admit otherwise. l must be the Downlink of room 1.
-func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
+// awaitSpace waits until l has space for n bytes or the room's credit falls below cost. It returns nil if the bytes
+// fit, and the channel from CheckSpace otherwise. l must be the Downlink of room 1.
+func (p *pair) awaitSpace(l Downlink, n, cost int) (wait <-chan struct{}) {
 	for {
-		// Read the credit before calling Admit. While credit remains, the queue may still drain and unblock the sender.
+		// Read the credit before calling CheckSpace. While credit remains, the queue may still drain and unblock the sender.
 		exhausted := p.nearMux.creditOf(1) < cost
-		if wait = l.Admit(n); wait == nil || exhausted {
+		if wait = l.CheckSpace(n); wait == nil || exhausted {
 			return wait
 		}
 		p.near.Flush()
@@ -200,7 +200,7 @@ func creditBlocksOneRoomOnly(t *testing.T, p *pair) {
 	var wait <-chan struct{}
 	sent := 0
 	for {
-		if wait = p.awaitAdmission(stuck, len(chunk), len(chunk)); wait != nil {
+		if wait = p.awaitSpace(stuck, len(chunk), len(chunk)); wait != nil {
 			break
 		}
 		stuck.Data(a, 1, chunk, false)
@@ -210,10 +210,10 @@ func creditBlocksOneRoomOnly(t *testing.T, p *pair) {
 		}
 	}
 	if sent < window {
-		t.Errorf("the window is %d bytes, but only %d were admitted", window, sent)
+		t.Errorf("the window is %d bytes, but only %d had space", window, sent)
 	}
 	for i := range 100 {
-		if other.Admit(len(chunk)) != nil {
+		if other.CheckSpace(len(chunk)) != nil {
 			t.Fatalf("the other room has to wait at message %d", i)
 		}
 		other.Data(b, uint64(i), chunk, false)
@@ -468,7 +468,7 @@ func TestEndedTunnelQueuesNothing(t *testing.T) {
 	if q := p.node.Queued(); q > highWater {
 		t.Fatalf("%d bytes are queued", q)
 	}
-	if l.Admit(1<<20) != nil {
+	if l.CheckSpace(1<<20) != nil {
 		t.Error("an ended tunnel blocks senders")
 	}
 }
@@ -504,7 +504,7 @@ func nativeUnderConcurrency(t *testing.T, p *pair) {
 			for seq := 1; seq <= each; seq++ {
 				b := make([]byte, 20+(seq*i*997)%60_000)
 				copy(b, fmt.Sprint(seq, " "))
-				for wait := l.Admit(len(b)); wait != nil; wait = l.Admit(len(b)) {
+				for wait := l.CheckSpace(len(b)); wait != nil; wait = l.CheckSpace(len(b)) {
 					p.near.Flush()
 					<-wait
 				}
@@ -548,7 +548,7 @@ func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 	line, s := p.near.Downlink(1, 9), &Session{Channel: 1, Room: 1, Epoch: 9}
 	line.Open(s)
 	sent := 0
-	for ; sent < 4*limit && p.awaitAdmission(line, 0, messageOverhead) == nil; sent++ {
+	for ; sent < 4*limit && p.awaitSpace(line, 0, messageOverhead) == nil; sent++ {
 		line.Data(s, uint64(sent+1), nil, false)
 		if sent%100 == 0 {
 			p.near.Flush()

@@ -8,27 +8,27 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file implements the sending side of a native tunnel, which admits, queues and flushes messages.
+// This file implements the sending side of a native tunnel, which applies backpressure, and queues and flushes messages.
 
-// Admit implements [Downlink].
-func (r *muxRoom) Admit(n int) <-chan struct{} {
-	wait := r.tryAdmit(n)
+// CheckSpace implements [Downlink].
+func (r *muxRoom) CheckSpace(n int) <-chan struct{} {
+	wait := r.checkSpaceOnce(n)
 	if wait == nil {
 		return nil
 	}
 	willFlush := r.m.transport.flushWhenWritable()
 	if !willFlush { // the transport has drained in the meantime
-		return r.tryAdmit(n)
+		return r.checkSpaceOnce(n)
 	}
 	return wait
 }
 
-// tryAdmit returns nil if a message of n bytes is admitted. Otherwise it registers the sender and returns the channel to wait
+// checkSpaceOnce returns nil if a message of n bytes fits. Otherwise it registers the sender and returns the channel to wait
 // on.
-func (r *muxRoom) tryAdmit(n int) <-chan struct{} {
+func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
-	// Count a message as at most half of each limit, so that even the largest message is eventually admitted.
+	// Count a message as at most half of each limit, so that even the largest message eventually fits.
 	room := r.m.cfg.RoomMark
 	tunnel := r.m.cfg.TunnelMark
 	if !r.isOpen() || r.canSendNow(len(b), n) || !r.exceedsQueueLimits(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
@@ -100,7 +100,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		b = r.appendUnreliable(b, f)
 		return
 	}
-	if !r.m.isBackend && len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores Admit and Queued
+	if !r.m.isBackend && len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores CheckSpace and Queued
 		r.m.cfg.Counters.total().DroppedOverrun.Add(1)
 		return
 	}

@@ -147,7 +147,7 @@ type Downlink interface {
 	New(user string, data []byte)
 	// Open notifies the backend of a new session (SUBSCRIBE_USER on a legacy tunnel).
 	Open(s *Session)
-	// Data sends one message of a session. Unreliable messages bypass Admit, are numbered separately, and are dropped under
+	// Data sends one message of a session. Unreliable messages bypass CheckSpace, are numbered separately, and are dropped under
 	// congestion.
 	Data(s *Session, seq uint64, payload []byte, unreliable bool)
 	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the sequence number that the session's next message
@@ -161,9 +161,9 @@ type Downlink interface {
 	RoundTrip(s *Session, micros uint32)
 	// AckNow asks the backend not to delay the acknowledgement of a message. It does nothing if the peer does not know the frame.
 	AckNow(s *Session, seq uint64)
-	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
+	// CheckSpace returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
-	Admit(n int) (wait <-chan struct{})
+	CheckSpace(n int) (wait <-chan struct{})
 	// SaveRoom asks the backend to save and release the room, after its queued messages. It requires [SupportsMoves].
 	SaveRoom()
 	// Handled reports what the room's previous backend has handled. It requires [SupportsMoves], and precedes the first Open.

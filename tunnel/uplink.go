@@ -109,8 +109,8 @@ func (u Uplink) Resume(channel uint32) { u.Ack(channel, 0) }
 // message from Handler.Data.
 func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageOverhead) }
 
-// Admit applies backpressure like [Downlink.Admit].
-func (u Uplink) Admit(n int) (wait <-chan struct{}) { return u.room.Admit(n) }
+// CheckSpace applies backpressure like [Downlink.CheckSpace].
+func (u Uplink) CheckSpace(n int) (wait <-chan struct{}) { return u.room.CheckSpace(n) }
 
 // End removes the room from the tunnel and drops its queued messages.
 func (u Uplink) End() { u.room.End() }

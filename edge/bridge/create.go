@@ -90,19 +90,19 @@ func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) 
 func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 	b := rr.in.bridge
 	t := b.owner.Tunnel(rr.in.target.Backend)
-	admitted := false
+	tracked := false
 	if t != nil && ours {
-		admitted = b.admitCreate(key, &remoteCreate{rr, t, time.Now()})
+		tracked = b.trackCreate(key, &remoteCreate{rr, t, time.Now()})
 	}
-	if !admitted {
+	if !tracked {
 		rr.replyToCreate(wire.CodeNoBackend)
 		return
 	}
 	t.Create(rr.id, rr.epoch, q.user, q.payload, rr.replyToCreate)
 }
 
-// admitCreate reports whether the row may belong to a new room. It tracks a pending row, and owner.Creations a firm one.
-func (b *Bridge) admitCreate(key room.Key, c *remoteCreate) bool {
+// trackCreate reports whether the row may belong to a new room. It tracks a pending row, and owner.Creations a firm one.
+func (b *Bridge) trackCreate(key room.Key, c *remoteCreate) bool {
 	if !b.rooms.Row(key).Pending {
 		return b.env.Table.Level() >= placement.FinalCreateLevel
 	}

@@ -123,8 +123,8 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 		return false
 	}
 	downlink := s.hosted.Downlink()
-	admitted := r.Admit(downlink, payload, a)
-	if !admitted {
+	maySend := r.CheckSend(downlink, payload, a)
+	if !maySend {
 		return false
 	}
 	s.hosted.Send(seq, payload, false)

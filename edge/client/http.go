@@ -27,11 +27,11 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 	}
 	// An HTTP proxy serves many clients, so it is exempt from ConnsPerIP. Its WebSocket clients are counted later, by their
 	// forwarded addresses.
-	admitted := p.srv.addresses.IsProxy(p.sourceAddr)
-	if !admitted {
-		admitted = p.admitAddr(p.sourceAddr)
+	withinLimit := p.srv.addresses.IsProxy(p.sourceAddr)
+	if !withinLimit {
+		withinLimit = p.countAddr(p.sourceAddr)
 	}
-	if !admitted {
+	if !withinLimit {
 		if p.srv.cfg.PlainHTTP {
 			_, _ = p.pc.Write([]byte("HTTP/1.1 429 Too Many Requests\r\nRetry-After: 5\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
 		}

@@ -30,7 +30,7 @@ type prelude struct {
 	rd         *pipe.Reader // nil until TLS is decided; closed when a client takes its bytes over
 	acceptedAt time.Time    // for a connection that comes back from net/http, the time of its return
 	sourceAddr netip.Addr   // address of the client, or of the HTTP proxy in front of the client; set by resolveAddr
-	addr       netip.Addr   // the address whose place the connection uses; invalid until admitAddr has succeeded
+	addr       netip.Addr   // the address whose place the connection uses; invalid until countAddr has succeeded
 	handedOver bool         // a client, the server for requests or the tunnels have to close the connection
 
 	http atomic.Pointer[request.Conn] // nil unless the connection serves requests; any goroutine may read it
@@ -71,8 +71,8 @@ func (p *prelude) serveTCP(ctx context.Context) {
 	if !resolved {
 		return
 	}
-	admitted := p.admitAddr(p.sourceAddr)
-	if !admitted {
+	withinLimit := p.countAddr(p.sourceAddr)
+	if !withinLimit {
 		return
 	}
 	negotiated := p.negotiateTLS(p.srv.tcpTLS, ratelimit.Contains(p.srv.cfg.PlainFrom, p.peerAddr()))
@@ -107,8 +107,8 @@ func (p *prelude) serveTCP(ctx context.Context) {
 // serveStream adds a native client to its room, and returns the result of Server.ServeStream.
 func (p *prelude) serveStream(ctx context.Context, info StreamInfo) (receive func(datagram []byte) entrance.Flusher) {
 	p.sourceAddr = p.peerAddr()
-	admitted := p.admitAddr(p.sourceAddr)
-	if !admitted {
+	withinLimit := p.countAddr(p.sourceAddr)
+	if !withinLimit {
 		return nil
 	}
 	p.enterLastMile()
@@ -148,8 +148,8 @@ func (p *prelude) resolveAddr(expectProxyHeader bool) bool {
 	return true
 }
 
-// admitAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
-func (p *prelude) admitAddr(addr netip.Addr) bool {
+// countAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
+func (p *prelude) countAddr(addr netip.Addr) bool {
 	acquired := p.srv.addresses.Acquire(addr)
 	if !acquired {
 		p.srv.counters.Refused.Add("per_ip", 1)

@@ -172,14 +172,14 @@ func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
 
 // Proves rule web.13.
 func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
-	admit := make(chan struct{})
+	finishJoin := make(chan struct{})
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-		r.OnJoin = func(q entrance.JoinRequest) { q.Out.Waiting(); <-admit }
+		r.OnJoin = func(q entrance.JoinRequest) { q.Out.Waiting(); <-finishJoin }
 	})
 	c := w.dial("/abc?token=" + goodToken)
 	c.send(0x81, "early")
 	c.ping("no backend yet")
-	close(admit)
+	close(finishJoin)
 	if got := w.awaitSession().NextMessage(t); got != "early" {
 		t.Errorf("got %q", got)
 	}
@@ -187,10 +187,10 @@ func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
 
 func TestPingsAreAnsweredWhileAJoinOutlastsTheHandshakeTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		admit := make(chan struct{})
-		defer close(admit)
+		finishJoin := make(chan struct{})
+		defer close(finishJoin)
 		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
-			r.OnJoin = func(q entrance.JoinRequest) { q.Out.Waiting(); <-admit }
+			r.OnJoin = func(q entrance.JoinRequest) { q.Out.Waiting(); <-finishJoin }
 		})
 		c := w.dial("/abc?token=" + goodToken)
 		time.Sleep(entrance.HandshakeTimeout + time.Second)

@@ -64,7 +64,7 @@ func playMatch(w *fixture) (result matchResult) {
 		if request.Response("POST").StatusCode == 200 {
 			result.responses++
 		}
-		if second >= 5 && w.admitsNewcomer() {
+		if second >= 5 && w.takesNewcomer() {
 			result.newcomers++
 		}
 	}
@@ -76,7 +76,7 @@ func playMatch(w *fixture) (result matchResult) {
 	return result
 }
 
-func (w *fixture) admitsNewcomer() bool {
+func (w *fixture) takesNewcomer() bool {
 	c := w.dial("/connect/" + testApp.String())
 	defer func() { _ = c.Close() }()
 	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)

@@ -79,7 +79,7 @@ func (p *pendingSocket) attempt(ctx context.Context, join entrance.JoinRequest) 
 	session, why := p.t.c.srv.deps.Router.Join(ctx, join)
 	if why != nil {
 		answer.end(nil)
-		return nil, p.upgrade.NotAdmitted(why)
+		return nil, p.upgrade.NoChannel(why)
 	}
 	chans.Wait(ctx, answer.decided)
 	accepted := answer.end(nil)

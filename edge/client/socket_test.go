@@ -116,7 +116,7 @@ func TestErrorsAtAgentStayCloseCodes(t *testing.T) {
 // Proves rule web.12.
 func TestOldAgentServesAClientWithoutASubprotocol(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) {
-		rt.Admit = func(_ context.Context, r entrance.JoinRequest) *entrance.Refusal {
+		rt.BeforeJoin = func(_ context.Context, r entrance.JoinRequest) *entrance.Refusal {
 			if r.Request != nil {
 				return &entrance.Refusal{Code: wire.CodeNoRequests}
 			}

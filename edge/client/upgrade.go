@@ -41,8 +41,8 @@ func (u *upgradeRouter) serve(ctx context.Context) {
 		u.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
 		return
 	}
-	admitted := u.admitForwardedAddr()
-	if !admitted {
+	withinLimit := u.countForwardedAddr()
+	if !withinLimit {
 		message := fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", u.srv.cfg.ConnsPerIP)
 		u.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", message)
 		return
@@ -77,13 +77,13 @@ func (u *upgradeRouter) serve(ctx context.Context) {
 	}
 }
 
-// admitForwardedAddr counts a proxy's connection against the address of its client. Any other connection already counts.
-func (u *upgradeRouter) admitForwardedAddr() bool {
+// countForwardedAddr counts a proxy's connection against the address of its client. Any other connection already counts.
+func (u *upgradeRouter) countForwardedAddr() bool {
 	addr := u.srv.addresses.Client(u.sourceAddr, u.head.Values("X-Forwarded-For"), u.head.Values("Forwarded"))
 	if !u.srv.addresses.IsProxy(u.sourceAddr) {
 		return true
 	}
-	return u.admitAddr(addr)
+	return u.countAddr(addr)
 }
 
 func (u *upgradeRouter) rejectNotFound() {

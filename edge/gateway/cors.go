@@ -18,7 +18,7 @@ const (
 
 var wildcard = []string{"*"}
 
-// allow admits the pages of origin with their credentials, or all pages without credentials if origin is empty.
+// allow permits the pages of origin with their credentials, or all pages without credentials if origin is empty.
 func allow(header http.Header, origin string) {
 	if origin == "" {
 		header[allowOrigin] = wildcard

@@ -114,7 +114,7 @@ func (mv *mover) requestLoad(t *Tunnel, key room.Key, epoch wire.Epoch) {
 		if h := hostedRoomOf(r); h != nil && h.epoch == epoch && h.handedOver || r.Frozen() || !t.isAssigned(key.ID, epoch) {
 			return
 		}
-		cleared := t.byTrace.admit(key.ID, epoch, nil)
+		cleared := t.byTrace.clearToLoad(key.ID, epoch, nil)
 		if !cleared.allowsFrame() { // a suspected or quarantined room moves without being loaded
 			mv.decideArrival(t, key.ID, epoch, errArrived)
 			return

@@ -53,9 +53,9 @@ type clearance struct {
 
 func (c clearance) allowsFrame() bool { return c.refusal == "" && (c.tryAt.IsZero() || c.onlyMessages) }
 
-// admit must precede each frame that can load a room. s is the session that the frame opens, or nil. If the frame may be sent, admit
+// clearToLoad must precede each frame that can load a room. s is the session that the frame opens, or nil. If the frame may be sent, clearToLoad
 // starts the room's trace if it needs one.
-func (x *byTrace) admit(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
+func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (result clearance) {
 	c := x.lookup(id)
 	if c.TraceFor == 0 {
 		return result

@@ -49,7 +49,7 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 		done(wire.CodeNoBackend)
 		return
 	}
-	cleared := t.byTrace.admit(id, epoch, nil)
+	cleared := t.byTrace.clearToLoad(id, epoch, nil)
 	if !cleared.allowsFrame() {
 		done(wire.CodeTryLater)
 		return

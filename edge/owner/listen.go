@@ -75,7 +75,7 @@ func (r *registrar) accept(nc net.Conn, tlsConfig *tls.Config) {
 		return
 	}
 	raw := pipe.NewConn(nc, r.pipeOptions())
-	r.admitConn(raw, func(ctx context.Context) (net.Conn, string) { return r.negotiateTLS(ctx, raw, tlsConfig) })
+	r.startConn(raw, func(ctx context.Context) (net.Conn, string) { return r.negotiateTLS(ctx, raw, tlsConfig) })
 }
 
 // Accepts reports whether the node takes new tunnels, and records a refusal if not.
@@ -94,17 +94,17 @@ func (r *registrar) Accepts(remote net.Addr) bool {
 // Adopt serves a tunnel that has arrived on another port. nc must have a pipe.Conn underneath. The caller is responsible for TLS.
 func (r *registrar) Adopt(nc net.Conn) {
 	pipe.Base(nc).SetLimits(r.pipeOptions())
-	r.admitConn(nc, func(context.Context) (net.Conn, string) { return nc, "" })
+	r.startConn(nc, func(context.Context) (net.Conn, string) { return nc, "" })
 }
 
 func (r *registrar) pipeOptions() pipe.Options {
 	return pipe.Options{MaxPending: maxPendingBytes, WriteTimeout: r.env.Config.TunnelStall, Budget: r.env.Memory}
 }
 
-// admitConn starts serving a connection, unless the node has too many.
-func (r *registrar) admitConn(nc net.Conn, secure securing) {
-	admitted := r.addUnregistered(nc)
-	if !admitted {
+// startConn starts serving a connection, unless the node has too many.
+func (r *registrar) startConn(nc net.Conn, secure securing) {
+	withinLimit := r.addUnregistered(nc)
+	if !withinLimit {
 		r.refuse(nc, refusedLimit)
 		return
 	}
@@ -161,7 +161,7 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 	cfg := r.env.Tunnel
 	cfg.Region = r.env.Config.Region
 	cfg.NodeLease = lease.Permit{Node: r.env.Lease, Waived: func() bool { return permit.Exempt() }}
-	cfg.CanRegister = func() bool { return r.env.AdmitsTunnel() && r.env.Gate.HearsLeader() }
+	cfg.CanRegister = func() bool { return r.env.TakesTunnel() && r.env.Gate.HearsLeader() }
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
 		_, refusal := r.authenticate(reg)
 		return refusal == ""

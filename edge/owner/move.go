@@ -228,7 +228,7 @@ func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, id wire.Roo
 	return requests.resume
 }
 
-// start stops admitting sessions, and asks the room's peers to pause their messages.
+// start stops opening sessions, and asks the room's peers to pause their messages.
 func (mv *mover) start(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom, m *move, err error) {
 	err = errRowChanged
 	mv.rooms.Update(q.Key, func(r *room.Room) {

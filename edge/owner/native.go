@@ -54,7 +54,7 @@ func (nativeTunnel) Attached()            {}
 func (nativeTunnel) Creating(wire.RoomID) {}
 
 func (n nativeTunnel) SendLeave(s *tunnel.Session) {
-	cleared := n.t.byTrace.admit(s.Room, s.Epoch, s)
+	cleared := n.t.byTrace.clearToLoad(s.Room, s.Epoch, s)
 	if cleared.allowsFrame() {
 		downlink := n.t.Conn.Downlink(s.Room, s.Epoch)
 		channel := n.t.channels.Add(nil)

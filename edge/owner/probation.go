@@ -41,7 +41,7 @@ func (p *probation) stop() {
 // passCrashCheck reports whether the session may be open on its room's tunnel. If not, it waits or has been closed.
 func (s *HostedSession) passCrashCheck() bool {
 	h := s.hosted
-	c := h.tunnel.byTrace.admit(h.room.ID, h.epoch, s.info)
+	c := h.tunnel.byTrace.clearToLoad(h.room.ID, h.epoch, s.info)
 	s.onProbation = c.onlyMessages
 	if c.refusal != "" {
 		s.Discard()

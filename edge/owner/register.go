@@ -55,7 +55,7 @@ func (r *registrar) ServeTunnel(ctx context.Context, reg *tunnel.Registration, c
 		if reg.ExistingApp {
 			return // the backend has only asked, and tries its next secret
 		}
-	case !r.env.AdmitsTunnel():
+	case !r.env.TakesTunnel():
 		refusal = refusedDraining
 		conn.Close(wire.CodeRestart.String()) // this code lets a native backend keep its previous tunnel
 	default:

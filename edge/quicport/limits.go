@@ -96,9 +96,9 @@ func pendingConnOf(conn *quic.Conn) *pendingConn {
 	return conn.Context().Value(pendingConnKey{}).(*pendingConn)
 }
 
-// admit reserves a handshake slot for a new connection, or returns an error if no slot is free. quic-go cancels ctx when the
+// reserveHandshake reserves a handshake slot for a new connection, or returns an error if no slot is free. quic-go cancels ctx when the
 // connection ends, which frees the slot.
-func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
+func (p *Port) reserveHandshake(ctx context.Context, info *quic.ClientInfo) (context.Context, error) {
 	from := unvalidatedAddr
 	if info.AddrVerified {
 		from = ratelimit.Addr(info.RemoteAddr)

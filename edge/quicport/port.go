@@ -129,7 +129,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	token, reset := quic.TokenGeneratorKey(p.cfg.TokenKey), p.resetKey(socket.LocalAddr())
 	transport := &quic.Transport{
 		Conn: socket, TokenGeneratorKey: &token, StatelessResetKey: &reset,
-		VerifySourceAddress: p.needsRetry, ConnContext: p.admit,
+		VerifySourceAddress: p.needsRetry, ConnContext: p.reserveHandshake,
 	}
 	var handlers sync.WaitGroup
 	defer handlers.Wait()

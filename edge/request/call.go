@@ -238,9 +238,9 @@ func (c *call) ended(why *entrance.Refusal) *Failure {
 	return &Failure{Why: why, verdict: verdict, problem: gateway.ProblemOf(code, why.Reason)}
 }
 
-// notAdmitted reports to the state machine that the room has refused an attempt.
-func (c *call) notAdmitted(why *entrance.Refusal) *Failure {
-	verdict := c.fate.NotAdmitted(why.Code)
+// noChannel reports to the state machine that the room has refused an attempt.
+func (c *call) noChannel(why *entrance.Refusal) *Failure {
+	verdict := c.fate.NoChannel(why.Code)
 	return c.explain(verdict, why)
 }
 

@@ -50,7 +50,7 @@ func TestEvictedBodyIsAnswered(t *testing.T) {
 					return true
 				}
 				d.Memory = memory
-				rt.Admit = func(ctx context.Context, q entrance.JoinRequest) *entrance.Refusal {
+				rt.BeforeJoin = func(ctx context.Context, q entrance.JoinRequest) *entrance.Refusal {
 					if q.User == "eve" {
 						abandoned = ctx.Done()
 					}

@@ -91,7 +91,7 @@ func withEcho(_ *Config, _ *Deps, rt *fakeRouter) { rt.OnDown = entrancetest.Ech
 func withRoutes(_ *Config, d *Deps, _ *fakeRouter) { d.Route = entrancetest.Routes() }
 
 func blocksInJoin(events chan<- string) option {
-	return func(_ *Config, _ *Deps, rt *fakeRouter) { rt.Admit = entrancetest.BlockInJoin(events) }
+	return func(_ *Config, _ *Deps, rt *fakeRouter) { rt.BeforeJoin = entrancetest.BlockInJoin(events) }
 }
 
 // withLongLinger keeps a closing connection open until the client has closed its end.

@@ -162,7 +162,7 @@ func (r *request) attempt() *Failure {
 	defer in.close()
 	channel, why := r.srv.deps.Router.Request(r.ctx, &r.join, in)
 	if why != nil {
-		return r.notAdmitted(why)
+		return r.noChannel(why)
 	}
 	complete, why := r.exchange(channel, in)
 	if complete {

@@ -44,7 +44,7 @@ func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gatewa
 }
 
 // Run calls attempt as often as the state machine says, within Config.RequestTimeout. An attempt returns nil if the backend has
-// accepted the upgrade, and otherwise the result of NotAdmitted, Declined or Ended. Meanwhile, watch calls cancel if the client leaves.
+// accepted the upgrade, and otherwise the result of NoChannel, Declined or Ended. Meanwhile, watch calls cancel if the client leaves.
 func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(context.Context, *delivery.Request) *Failure) *Failure {
 	defer u.release()
 	timeout := time.AfterFunc(u.srv.cfg.RequestTimeout, u.timeOut)
@@ -54,8 +54,8 @@ func (u *Upgrade) Run(watch func(cancel func()) (stop func()), attempt func(cont
 	return u.forward(func() *Failure { return attempt(u.ctx, &u.fate) })
 }
 
-// NotAdmitted describes an attempt that the room has refused.
-func (u *Upgrade) NotAdmitted(why *entrance.Refusal) *Failure { return u.notAdmitted(why) }
+// NoChannel describes an attempt that the room has refused.
+func (u *Upgrade) NoChannel(why *entrance.Refusal) *Failure { return u.noChannel(why) }
 
 // Declined describes an attempt that the backend has answered with another status than 101.
 func (u *Upgrade) Declined(why *entrance.Refusal) *Failure {

@@ -34,15 +34,15 @@ type caller struct {
 	// Info describes the caller to the backend. The room's lock guards it once the caller has a room.
 	Info tunnel.Session
 
-	room    *Room        // set at the start of the admission, and never changed
+	room    *Room        // set at the start of the join, and never changed
 	output  Output       // the client's connection, as a Batch flushes it; safe for concurrent use
 	version namedVersion // safe for concurrent use
 
 	// The room's lock guards these fields.
-	channel     Channel           // nil until the caller is admitted
+	channel     Channel           // nil until the caller has joined
 	closeReason *entrance.Refusal // why the caller has ended, or nil
 	wake        chan struct{}     // wakes the goroutine that sends the client's messages; nil until it first waits
-	index       int               // position in Room.sessions or Room.requests, from the admission until closeReason is set
+	index       int               // position in Room.sessions or Room.requests, from the first channel until closeReason is set
 }
 
 // Description implements Endpoint.

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file admits a session or a request. Its functions stand in the order of a join: the caller is checked, queued on its room,
+// This file joins a session or a request to its room. Its functions stand in the order of a join: the caller is checked, queued on its room,
 // and waits there until reconcile has a ready path and gives it a channel.
 
 var (
@@ -48,7 +48,7 @@ func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.
 	g.describe(&s.caller, q)
 	start := time.Now()
 	stats := &g.env.Stats
-	refusal := g.admit(ctx, newcomer{&s.caller, q.Home, s.enter}, q)
+	refusal := g.joinRoom(ctx, newcomer{&s.caller, q.Home, s.enter}, q)
 	if refusal != nil {
 		stats.JoinsRefused.Add(1)
 		return nil, refusal
@@ -68,7 +68,7 @@ func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to e
 	q := &Request{responder: to, fate: join.Fate}
 	g.describe(&q.caller, join)
 	q.output.To = to
-	refusal := g.admit(ctx, newcomer{&q.caller, join.Home, q.enter}, join)
+	refusal := g.joinRoom(ctx, newcomer{&q.caller, join.Home, q.enter}, join)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -117,13 +117,13 @@ func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	}
 }
 
-// admit adds a caller to its room, and waits until it has a channel.
-func (g *Registry) admit(ctx context.Context, c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
+// joinRoom adds a caller to its room, and waits until it has a channel.
+func (g *Registry) joinRoom(ctx context.Context, c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	g.Update(Key{q.App, q.Room}, func(r *Room) {
 		c.room = r
 		c.closeReason = r.enqueue(c, q)
 	})
-	return c.awaitAdmission(ctx, q)
+	return c.awaitChannel(ctx, q)
 }
 
 // enqueue makes c wait for a ready path, unless its user is banned or it would add a room beyond the limits.
@@ -146,9 +146,9 @@ func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	return nil
 }
 
-// awaitAdmission blocks until reconcile admits c, or returns the reason why the join failed. The caller must not
+// awaitChannel blocks until reconcile gives c a channel, or returns the reason why the join failed. The caller must not
 // hold the room's lock.
-func (c *caller) awaitAdmission(ctx context.Context, q *entrance.JoinRequest) (refusal *entrance.Refusal) {
+func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (refusal *entrance.Refusal) {
 	r := c.room
 	r.Lock()
 	if c.channel != nil {
@@ -167,7 +167,7 @@ func (c *caller) awaitAdmission(ctx context.Context, q *entrance.JoinRequest) (r
 	}
 	select {
 	case <-wake:
-	case <-time.After(r.admissionWait(q)):
+	case <-time.After(r.channelWait(q)):
 		r.env.Stats.JoinsTimedOut.Add(1)
 		r.registry.Waiters.NoteRejection(r.App)
 		refusal = c.noBackendRefusal()
@@ -188,9 +188,9 @@ func (c *caller) awaitAdmission(ctx context.Context, q *entrance.JoinRequest) (r
 	return refusal
 }
 
-// admissionWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
+// channelWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
 // hold that it has missed. It does not require the room's lock.
-func (r *Room) admissionWait(q *entrance.JoinRequest) time.Duration {
+func (r *Room) channelWait(q *entrance.JoinRequest) time.Duration {
 	if g := r.registry; g.agentModes.mayBeReconnecting(q, g.Row(r.Key).Backend) {
 		return max(r.env.Config.Hold, r.env.Config.BackendWait)
 	}
@@ -224,8 +224,8 @@ func (r *Room) rejectJoins(why *entrance.Refusal) {
 	r.joining = nil
 }
 
-// admitNext admits the oldest newcomer, or rejects it if the backend cannot serve it.
-func (r *Room) admitNext(row Row) {
+// serveNextNewcomer gives the oldest newcomer a channel, or rejects it if the backend cannot serve it.
+func (r *Room) serveNextNewcomer(row Row) {
 	if row.Backend != r.row.Backend { // a path to a peer can outlive its row
 		row = r.row
 	}

@@ -72,7 +72,7 @@ func (l *Downlink) tooBig(payload []byte) bool {
 	return l.MaxMessage > 0 && len(payload) > l.MaxMessage
 }
 
-// SendState is the retry state of one message across calls to Room.Admit. It belongs to the goroutine that sends the message.
+// SendState is the retry state of one message across calls to Room.CheckSend. It belongs to the goroutine that sends the message.
 type SendState struct {
 	Since   time.Time         // when the message started waiting for space; zero while it waits for anything else
 	Refusal *entrance.Refusal // if not nil, the caller must close the session
@@ -160,8 +160,8 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 		a.timeout = r.env.Config.Hold
 		return false
 	}
-	admitted := r.Admit(downlink, payload, a)
-	if !admitted {
+	maySend := r.CheckSend(downlink, payload, a)
+	if !maySend {
 		return false
 	}
 	s.toBackend.Sent(seq)
@@ -172,9 +172,9 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 	return true
 }
 
-// Admit reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
+// CheckSend reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
 // a.Refusal is set, and otherwise wait and retry.
-func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
+func (r *Room) CheckSend(downlink *Downlink, payload []byte, a *SendState) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
 		stats.WaitsForBackend.Add(1)
@@ -187,7 +187,7 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *SendState) bool {
 		a.Refusal = &entrance.Refusal{Code: wire.CodeTooBig, Reason: reason}
 		return false
 	}
-	a.Space = downlink.Admit(len(payload))
+	a.Space = downlink.CheckSpace(len(payload))
 	if a.Space == nil {
 		r.stuckSince = time.Time{}
 		stats.FramesDown.Add(1)

@@ -50,7 +50,7 @@ func (r *Room) reconcile() (stepped bool) {
 	case r.subscribed:
 		r.setSubscribed(false)
 	case ready && len(r.joining) > 0:
-		r.admitNext(row)
+		r.serveNextNewcomer(row)
 	case !r.HasClients() && r.Hosted == nil && !r.placing && !r.frozen && !r.lingers:
 		r.registry.remove(r, row)
 	default:

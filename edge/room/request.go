@@ -91,11 +91,11 @@ func (q *Request) trySend(message []byte, a *SendState) bool {
 	}
 	downlink := q.channel.Downlink()
 	a.Space = r.permit.Expired()
-	admitted := false
+	maySend := false
 	if a.Space == nil {
-		admitted = r.Admit(downlink, message, a)
+		maySend = r.CheckSend(downlink, message, a)
 	}
-	if !admitted {
+	if !maySend {
 		q.prepareWait(a)
 		return false
 	}

@@ -134,8 +134,8 @@ func (a attempt) interpret(code wire.Code, byBackend bool) wire.Code {
 	return code
 }
 
-// NotAdmitted decides on an attempt that has got no channel: SendWhole, Refuse or Fail. The room has already waited for a backend.
-func (q *Request) NotAdmitted(code wire.Code) Verdict {
+// NoChannel decides on an attempt that has got no channel: SendWhole, Refuse or Fail. The room has already waited for a backend.
+func (q *Request) NoChannel(code wire.Code) Verdict {
 	if code == wire.CodeNoProxy {
 		return SendWhole
 	}

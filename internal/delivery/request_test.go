@@ -25,7 +25,7 @@ func play(t *testing.T, q *Request, events string) (last Verdict) {
 		case "evict":
 			q.BodyEvicted()
 		case "room":
-			last = q.NotAdmitted(wire.Code(code))
+			last = q.NoChannel(wire.Code(code))
 		case "decline":
 			last = q.Declined()
 		case "interrupt":

@@ -79,7 +79,7 @@ type Tunnels struct {
 	DroppedChannel    atomic.Uint64 `tunnel_dropped_total:"Dropped messages to or from backends, by reason." labels:"reason=channel"` // the channel is not open
 	DroppedAssembly   atomic.Uint64 `labels:"reason=assembly"`                                                                        // the fragment belongs to an abandoned message
 	DroppedTooBig     atomic.Uint64 `labels:"reason=too_big"`
-	DroppedOverrun    atomic.Uint64 `labels:"reason=overrun"`    // the sender ignored Admit
+	DroppedOverrun    atomic.Uint64 `labels:"reason=overrun"`    // the sender ignored CheckSpace
 	DroppedUnreliable atomic.Uint64 `labels:"reason=unreliable"` // the connection is congested
 }
 

@@ -17,7 +17,7 @@ type Topic struct {
 	node     *Node
 	name     string
 	log      Log
-	pulling  chan struct{} // admits one pull, because several would fetch the same records
+	pulling  chan struct{} // allows one pull, because several would fetch the same records
 	failures atomic.Uint64
 
 	links   map[string]*link

@@ -58,14 +58,14 @@ func (d Departure) dropout() *cluster.Dropout {
 	return d.detector.Dropout()
 }
 
-// AdmitsClient implements edge.Gate.
-func (d Departure) AdmitsClient(ownerNode wire.LeaseID) bool {
+// TakesClient implements edge.Gate.
+func (d Departure) TakesClient(ownerNode wire.LeaseID) bool {
 	out := d.dropout()
 	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
 }
 
-// AdmitsTunnel implements edge.Gate.
-func (d Departure) AdmitsTunnel() bool { return d.dropout() == nil }
+// TakesTunnel implements edge.Gate.
+func (d Departure) TakesTunnel() bool { return d.dropout() == nil }
 
 // HearsLeader implements edge.Gate.
 func (d Departure) HearsLeader() bool { return d.detector.HearsLeader() }
@@ -106,7 +106,7 @@ func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients 
 			asked = time.Now()
 			router.AskBackendsToLeave(!out.PeerIsRenewed)
 		}
-		clients.AskToLeave(func(app wire.AppID, room wire.RoomID) bool { return !router.Admits(app, room) })
+		clients.AskToLeave(func(app wire.AppID, room wire.RoomID) bool { return !router.TakesClientsOf(app, room) })
 		if !chans.Wait(ctx, tick) {
 			return
 		}

@@ -29,7 +29,7 @@ func TestDepartureTurnsAwayOnlyThoseWhoLoseNothing(t *testing.T) {
 		"merely busy":         {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, true, decision{true, true, true, true}},
 	} {
 		d := Departure{detector: fixedDetector{dropout: test.dropout}, isLate: func() bool { return test.busy }}
-		if got := (decision{d.CheckReady() == nil, d.AdmitsTunnel(), d.AdmitsClient(1), d.AdmitsClient(2)}); got != test.want {
+		if got := (decision{d.CheckReady() == nil, d.TakesTunnel(), d.TakesClient(1), d.TakesClient(2)}); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}
 	}

@@ -106,13 +106,13 @@ func (s *Session) Leave(bool) {
 
 // Router accepts all clients unless Refusal is set. Tests must set the hooks before the first client connects.
 type Router struct {
-	Sessions chan *Session
-	Refusal  *entrance.Refusal
-	OnDown   func(*Session, []byte) error
-	OnJoin   func(entrance.JoinRequest)
-	Admit    func(context.Context, entrance.JoinRequest) *entrance.Refusal
-	Created  chan entrance.CreateRequest
-	Flushes  atomic.Int32
+	Sessions   chan *Session
+	Refusal    *entrance.Refusal
+	OnDown     func(*Session, []byte) error
+	OnJoin     func(entrance.JoinRequest)
+	BeforeJoin func(context.Context, entrance.JoinRequest) *entrance.Refusal
+	Created    chan entrance.CreateRequest
+	Flushes    atomic.Int32
 
 	PassesClose bool
 	IsProxy     bool // the backend takes streamed requests
@@ -124,8 +124,8 @@ func NewRouter() *Router {
 }
 
 func (f *Router) Join(ctx context.Context, r entrance.JoinRequest) (entrance.Session, *entrance.Refusal) {
-	if f.Admit != nil {
-		if refusal := f.Admit(ctx, r); refusal != nil {
+	if f.BeforeJoin != nil {
+		if refusal := f.BeforeJoin(ctx, r); refusal != nil {
 			return nil, refusal
 		}
 	}
@@ -216,7 +216,7 @@ func Echo(s *Session, body []byte) error {
 	return nil
 }
 
-// BlockInJoin returns a value for Router.Admit. It makes each Join wait as for a backend, and reports its start and its end.
+// BlockInJoin returns a value for Router.BeforeJoin. It makes each Join wait as for a backend, and reports its start and its end.
 func BlockInJoin(events chan<- string) func(context.Context, entrance.JoinRequest) *entrance.Refusal {
 	return func(ctx context.Context, r entrance.JoinRequest) *entrance.Refusal {
 		r.Out.Waiting()

@@ -50,14 +50,14 @@ const (
 	Use                          // like Plain, and its write keeps the room from being idle
 	Do                           // like Plain, for a function of sdk.Room.Do that is about to run
 	MustWrite                    // the next commit writes even the same content
-	EvenIfUnwanted               // the next commit writes even a room that has admitted no one
+	EvenIfUnwanted               // the next commit writes even a room that has accepted no one
 )
 
 // Duplicates keeps a message from running twice, because its client resends it to the room's next backend. seq is 0 for an
 // unreliable message.
 type Duplicates interface {
-	// Admit records a message for the next commit, and reports whether its handler should run.
-	Admit(client ClientKey, seq uint64) bool
+	// RecordMessage records a message for the next commit, and reports whether its handler should run.
+	RecordMessage(client ClientKey, seq uint64) bool
 	// RecordFailure makes the next backend skip a message when it repeats the uncommitted ones.
 	RecordFailure(client ClientKey, seq uint64)
 	// HasFailed reports whether a backend has called RecordFailure for a message.
@@ -144,7 +144,7 @@ type Status struct {
 	Active   bool // the room is loaded, and has not begun to leave
 	Gone     bool // the room was evicted
 	Deleting bool // a deletion takes the place of the next commit
-	Unwanted bool // the room has admitted no one, so it needs no first commit
+	Unwanted bool // the room has accepted no one, so it needs no first commit
 }
 
 // Room is a room as its Committer sees it.
@@ -185,7 +185,7 @@ type Content interface {
 	Clients() map[ClientKey]bool
 }
 
-// NoStore is the Commits of a backend without a store. It admits every message, and nothing waits.
+// NoStore is the Commits of a backend without a store. It runs every message, and nothing waits.
 type NoStore struct{}
 
 func (NoStore) Changed(Change)                {}
@@ -193,9 +193,9 @@ func (NoStore) After(finish func(saved bool)) { finish(true) }
 func (NoStore) Advance()                      {}
 func (NoStore) Close(Ending)                  {}
 
-func (NoStore) Admit(ClientKey, uint64) bool     { return true }
-func (NoStore) RecordFailure(ClientKey, uint64)  {}
-func (NoStore) HasFailed(ClientKey, uint64) bool { return false }
+func (NoStore) RecordMessage(ClientKey, uint64) bool { return true }
+func (NoStore) RecordFailure(ClientKey, uint64)      {}
+func (NoStore) HasFailed(ClientKey, uint64) bool     { return false }
 
 func (NoStore) Hurry()                               {}
 func (NoStore) Received(ClientKey, int)              {}

@@ -32,7 +32,7 @@ type storedRoom struct {
 	handled       handledMessages
 	keyed         keyedRequests
 
-	keepsUnwanted bool // the store gets a first commit even if the room has admitted no one
+	keepsUnwanted bool // the store gets a first commit even if the room has accepted no one
 	abandoned     bool // a handler has failed or the room was fenced, so the content must never be saved again
 	amended       bool // latest records the failure of a handler
 
@@ -159,7 +159,7 @@ func (st *storedRoom) recordCommit(c *commit) {
 	st.saved = c.change
 }
 
-func (st *storedRoom) Admit(client ClientKey, seq uint64) bool {
+func (st *storedRoom) RecordMessage(client ClientKey, seq uint64) bool {
 	if seq == 0 {
 		return true
 	}

@@ -89,8 +89,8 @@ export { issueToken } from "./token.js";
  * @typedef {object} Handlers
  * @property {(room: Room<R, S>, user: string, data: Buffer) => unknown} [create] initializes a room that a user has created. The default is `load`
  * @property {(room: Room<R, S>) => unknown} [load] initializes any other room, for example after a crash. The default is `create`
- * @property {(room: Room<R, S>, session: Session<S>) => unknown} [join] admits a session, or throws a CloseError
- * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an admitted session ends
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [join] accepts a session, or throws a CloseError
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an accepted session ends
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection and may still resume, or has
  *   not answered its node for a few seconds
  * @property {(room: Room<R, S>, session: Session<S>, info: { gap: boolean }) => unknown} [reconnect] runs when the client is back after `disconnect`.

@@ -9,8 +9,8 @@ const ALARM_CHECK_MS = 1000;
  * option `releaseAfter`, or else after an idle minute if the room has had only requests and wakes.
  */
 export class Expiry {
-  /** The most that the room has admitted. @type {"nobody" | "requests" | "sessions"} */
-  #admitted = "nobody";
+  /** The most that the room has accepted. @type {"nobody" | "requests" | "sessions"} */
+  #accepted = "nobody";
   #room;
   #releaseAfter;
   #checkQueued = false;
@@ -24,18 +24,18 @@ export class Expiry {
     this.#releaseAfter = releaseAfter;
   }
 
-  /** Whether only anonymous callers have come, and the room has admitted none of them. */
+  /** Whether only anonymous callers have come, and the room has accepted none of them. */
   get unproven() {
-    return this.#admitted === "nobody";
+    return this.#accepted === "nobody";
   }
 
-  admitRequest() {
-    if (this.unproven) this.#admitted = "requests";
+  acceptRequest() {
+    if (this.unproven) this.#accepted = "requests";
   }
 
   /** Leaves the room's release to the application and to its option `releaseAfter`. */
   cancel() {
-    this.#admitted = "sessions";
+    this.#accepted = "sessions";
   }
 
   /** Call it when the room has loaded, because nobody may ever join. */
@@ -54,7 +54,7 @@ export class Expiry {
   }
 
   get #idleMs() {
-    return this.#releaseAfter ?? (this.#admitted === "sessions" ? Infinity : IDLE_MS);
+    return this.#releaseAfter ?? (this.#accepted === "sessions" ? Infinity : IDLE_MS);
   }
 
   /** Call it when a request or a session has ended. A wake is no use of the room. */

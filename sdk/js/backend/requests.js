@@ -72,7 +72,7 @@ export class RoomRequests {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
     this.#room.uplink.tunnel.sawRequests = true;
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
-    if (!head.anonymous || head.wake) this.#room.expiry.admitRequest();
+    if (!head.anonymous || head.wake) this.#room.expiry.acceptRequest();
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
     if (head.wake) return this.#wake(exchange);
     const task = () => this.#runWatched(exchange, caller);
@@ -222,12 +222,12 @@ export class RoomRequests {
     } catch (error) {
       const goesOn = await this.#recover(exchange, error);
       if (!goesOn) return undefined;
-      if (!head.anonymous) expiry.admitRequest();
+      if (!head.anonymous) expiry.acceptRequest();
       if (identity) stored.addKeyed(identity, failedReply()); // the room keeps the changes, so it must keep the key
       return failedReply();
     }
     if (head.anonymous && reply.status >= 400) return reply;
-    expiry.admitRequest();
+    expiry.acceptRequest();
     if (identity && !replayed) await this.#remember(identity, reply);
     else if (!replayed && !head.onlyReads && reply.status < 400) stored?.requireWrite(); // only a write shows that no later backend has changed the room
     return reply;

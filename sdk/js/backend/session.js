@@ -120,7 +120,7 @@ export class Channel {
   closeSent = false;
   /** Whether the node has reported that the client does not answer. */
   silent = false;
-  /** The task that admits the session, while the task is queued. @type {Task | undefined} */
+  /** The task that accepts the session, while the task is queued. @type {Task | undefined} */
   joinTask;
 
   #nextSeq;

@@ -195,8 +195,8 @@ export class RoomSessions {
     const skipped = trace.skips(session.key, seq);
     if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq }, session.resumed);
     if (!this.#isCurrent(channel) || !session.joined) return;
-    const admitted = stored ? stored.admit(session, seq) : !seq || seq > session.lastHandled;
-    const isNew = admitted && !skipped;
+    const shouldRun = stored ? stored.recordMessage(session, seq) : !seq || seq > session.lastHandled;
+    const isNew = shouldRun && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
     const running = isNew ? this.#callMessage(session, message, seq) : undefined;
     const closeError = running && await running;

@@ -142,7 +142,7 @@ export class StoredRoom {
   }
 
   /** Records a message for the next commit, and reports whether its handler should run. @param {SessionState} session @param {number} [seq] */
-  admit(session, seq) {
+  recordMessage(session, seq) {
     if (!seq) {
       this.changed();
       return true;

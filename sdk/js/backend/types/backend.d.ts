@@ -122,11 +122,11 @@ export type Handlers<R = any, S = any> = {
      */
     load?: (room: Room<R, S>) => unknown;
     /**
-     * admits a session, or throws a CloseError
+     * accepts a session, or throws a CloseError
      */
     join?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
-     * runs when an admitted session ends
+     * runs when an accepted session ends
      */
     leave?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**

@@ -8,9 +8,9 @@ export declare class Expiry {
     #private;
     /** @param {RoomState} room @param {number} [releaseAfter] */
     constructor(room: RoomState, releaseAfter?: number);
-    /** Whether only anonymous callers have come, and the room has admitted none of them. */
+    /** Whether only anonymous callers have come, and the room has accepted none of them. */
     get unproven(): boolean;
-    admitRequest(): void;
+    acceptRequest(): void;
     /** Leaves the room's release to the application and to its option `releaseAfter`. */
     cancel(): void;
     /** Call it when the room has loaded, because nobody may ever join. */

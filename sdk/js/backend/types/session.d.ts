@@ -72,7 +72,7 @@ export declare class Channel {
     closeSent: boolean;
     /** Whether the node has reported that the client does not answer. */
     silent: boolean;
-    /** The task that admits the session, while the task is queued. @type {Task | undefined} */
+    /** The task that accepts the session, while the task is queued. @type {Task | undefined} */
     joinTask: Task | undefined;
     /** @param {Uplink} uplink @param {SessionState} session @param {Required<Frame>} open */
     constructor(uplink: Uplink, session: SessionState, open: Required<Frame>);

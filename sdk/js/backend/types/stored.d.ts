@@ -57,7 +57,7 @@ export declare class StoredRoom {
     /** Drops the changes since the last checkpoint. */
     abandon(): void;
     /** Records a message for the next commit, and reports whether its handler should run. @param {SessionState} session @param {number} [seq] */
-    admit(session: SessionState, seq?: number): boolean;
+    recordMessage(session: SessionState, seq?: number): boolean;
     /** Reports whether a message has made its handler throw on an earlier backend. @param {SessionState} session @param {number} seq */
     hasFailed(session: SessionState, seq: number): boolean;
     /** Records a keyed request for the next commit. @param {Buffer} identity @param {Reply} reply */
