@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -95,7 +94,7 @@ func TestOnlyAnAgentThatSentItsHelloGetsPings(t *testing.T) {
 func TestCloseFrameIsPassedOnlyToAnAgentThatCanTakeIt(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		ann := m.join(joinAtAgentPath, "ann")
-		session := ann.session.(client.ClosePasser)
+		session := ann.session
 		if session.PassClose(nil) {
 			t.Error("passed before the agent's hello")
 		}
@@ -134,7 +133,7 @@ func TestCloseFrameIsNotResentToABackendWithoutAHello(t *testing.T) {
 		ann := m.join(joinAtAgentPath, "ann")
 		m.greet(ann, wire.AgentKeeps)
 		ann.send("save")
-		ann.session.(client.ClosePasser).PassClose(nil)
+		ann.session.PassClose(nil)
 		ann.session.Flush()
 		m.nodes[0].fromBackend(m.backends[0], tunnel.Sink.Leaving)
 		m.nodes[0].breakTunnel(m.backends[0])

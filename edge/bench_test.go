@@ -26,10 +26,11 @@ func (t nullTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
 
 type nullOut struct{ entrance.Out }
 
-func (*nullOut) Waiting()             {}
-func (*nullOut) Registered()          {}
-func (*nullOut) Deliver([]byte, bool) {}
-func (*nullOut) Flush()               {}
+func (*nullOut) Waiting()                        {}
+func (*nullOut) Registered()                     {}
+func (*nullOut) ReportWait(wire.WaitReason) bool { return false }
+func (*nullOut) Deliver([]byte, bool)            {}
+func (*nullOut) Flush()                          {}
 
 func (nullTunnel) Downlink(wire.RoomID, wire.Epoch) tunnel.Downlink { return nullDownlink{} }
 func (nullTunnel) Flush()                                           {}

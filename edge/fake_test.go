@@ -253,6 +253,7 @@ func (o *fakeOut) takeFrames() string {
 	return out
 }
 func (o *fakeOut) Registered()                            { o.record("registered") }
+func (*fakeOut) ReportWait(wire.WaitReason) bool          { return false }
 func (o *fakeOut) Deliver(p []byte, _ bool)               { o.record(string(p)) }
 func (o *fakeOut) DeliverShared(m *memory.Shared, _ bool) { o.record(string(m.Bytes())) }
 func (o *fakeOut) Acked(seq uint64) bool                  { o.record(fmt.Sprintf("ack %d", seq)); return true }

@@ -25,6 +25,8 @@ type agentOut struct {
 	t *agentWS // the client's transport
 }
 
+var _ Ender = agentOut{}
+
 // Close and Kick leave the client as the cause once it has sent its close frame.
 func (o agentOut) Close(code wire.Code, reason string) {
 	if o.t.awaitsClose.Load() {
@@ -127,18 +129,11 @@ func (t *agentWS) read(b []byte) (used, need int, ok bool) {
 	return t.readMessages(b, int(cmp.Or(t.maxAgentMessage, t.c.maxMessage)), t.handleMessage)
 }
 
-// AgentAwaiter is a Session that can tell an agent from an SDK backend.
-type AgentAwaiter interface {
-	// AwaitAgent reports whether the backend is an agent. It blocks like Down until that is known, or the session has ended.
-	AwaitAgent() bool
-}
-
 func (t *agentWS) awaitAgent() bool {
-	session, ok := t.c.session.(AgentAwaiter)
-	if !ok {
+	if t.c.session == nil {
 		return false
 	}
-	return session.AwaitAgent()
+	return t.c.session.AwaitAgent()
 }
 
 func (t *agentWS) handleMessage(text bool, payload []byte) bool {
@@ -182,24 +177,16 @@ func (t *agentWS) appendMessage(b, payload []byte, m *memory.Shared, unreliable 
 // closeWait is how long the server behind an agent has to answer a client's close frame.
 const closeWait = 5 * time.Second
 
-// ClosePasser is a Session that can pass a client's close frame to the server behind an agent.
-type ClosePasser interface {
-	// PassClose queues the frame's payload behind the client's messages, and reports whether it has. It does not block. Only the
-	// client's reader may call it.
-	PassClose(payload []byte) bool
-}
-
 // passClose handles a valid close frame. It reports whether the reply waits until the server has closed, so that the server's last
 // messages come first.
 func (t *agentWS) passClose(payload []byte) bool {
 	c := t.c
 	c.leaveCode = closeReplyCode(payload)
 	t.awaitsClose.Store(true)
-	session, ok := c.session.(ClosePasser)
-	if !ok {
+	if c.session == nil {
 		return false
 	}
-	passed := session.PassClose(payload)
+	passed := c.session.PassClose(payload)
 	if !passed {
 		return false
 	}

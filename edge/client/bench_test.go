@@ -28,6 +28,9 @@ func (b *countingSession) QueueDatagram([]byte) entrance.Flusher { return nil }
 func (b *countingSession) Flush()                                {}
 func (*countingSession) Received(uint64)                         {}
 func (*countingSession) AckNow(uint64)                           {}
+func (*countingSession) IsMovable() bool                         { return false }
+func (*countingSession) AwaitAgent() bool                        { return false }
+func (*countingSession) PassClose([]byte) bool                   { return false }
 func (*countingSession) RoundTripChanged(uint32)                 {}
 func (*countingSession) Sweep()                                  {}
 func (b *countingSession) Leave(bool)                            {}

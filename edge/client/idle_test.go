@@ -26,6 +26,9 @@ func (idleSession) QueueDatagram([]byte) entrance.Flusher { return nil }
 func (idleSession) Flush()                                {}
 func (idleSession) Received(uint64)                       {}
 func (idleSession) AckNow(uint64)                         {}
+func (idleSession) IsMovable() bool                       { return false }
+func (idleSession) AwaitAgent() bool                      { return false }
+func (idleSession) PassClose([]byte) bool                 { return false }
 func (idleSession) RoundTripChanged(uint32)               {}
 func (idleSession) Sweep()                                {}
 func (idleSession) Leave(bool)                            {}

@@ -13,18 +13,6 @@ import (
 // maxNativeMessage is the size limit for a native client's WebSocket messages, each of which has one or more frames.
 const maxNativeMessage = 8 * wire.MaxFrame
 
-// Mover is a Session that may be able to continue at another node.
-type Mover interface {
-	// IsMovable reports whether the backend has the session, and would resume it without loss. See wire.Movable.
-	IsMovable() bool
-}
-
-// A WaitReporter is an Out that can tell its client why the room waits.
-type WaitReporter interface {
-	// ReportWait queues the reason for a client that has offered wire.FeatureWaiting. It reports whether the caller must flush.
-	ReportWait(reason wire.WaitReason) (queued bool)
-}
-
 // native is the transport of the native protocol, over a WebSocket or a byte stream.
 type native struct {
 	// These fields do not change once the client has joined.
@@ -192,7 +180,7 @@ func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
 	if heartbeat.Size != wire.Movable || n.c.srv.isDraining() {
 		return reply
 	}
-	if session, ok := n.c.session.(Mover); ok && session.IsMovable() {
+	if n.c.session != nil && n.c.session.IsMovable() {
 		reply.Size = wire.Movable
 	}
 	return reply

@@ -54,7 +54,7 @@ type nativeControl interface {
 	requestRepeat(next uint64)
 	// repeatPending implements Out.RepeatPending.
 	repeatPending() bool
-	// reportWait implements WaitReporter.
+	// reportWait implements entrance.Out.ReportWait.
 	reportWait(wire.WaitReason) (queued bool)
 	// announceNodes sends the addresses of the cluster's nodes, if the client has asked for them and they have changed.
 	announceNodes()

@@ -21,9 +21,9 @@ func TestOnlyAClientWithTheFeatureLearnsWhyItsRoomWaits(t *testing.T) {
 			t.Fatalf("the node answered the feature %d with %+v", feature, answer)
 		}
 		out := w.awaitSession().Join.Out
-		out.(WaitReporter).ReportWait(wire.WaitMoving)
+		out.ReportWait(wire.WaitMoving)
 		out.RequestAck()
-		out.(WaitReporter).ReportWait(wire.NotWaiting)
+		out.ReportWait(wire.NotWaiting)
 		out.Deliver([]byte("last"), false)
 		out.Flush()
 		for _, want := range heartbeats {

@@ -97,6 +97,14 @@ type Session interface {
 	RoundTripChanged(micros uint32)
 	// AckNow is called when a native client waits for the acknowledgement of message seq.
 	AckNow(seq uint64)
+	// IsMovable reports whether the backend has the session, and would resume it at another node without loss (wire.Movable).
+	IsMovable() bool
+	// AwaitAgent reports whether the backend of a plain WebSocket client is an agent. It blocks like Down until that is known, or the
+	// session has ended. For any other client it returns false.
+	AwaitAgent() bool
+	// PassClose queues the payload of a plain WebSocket client's close frame for the server behind an agent, behind the client's
+	// messages, and reports whether it has. It does not block. Only the client's reader may call it.
+	PassClose(payload []byte) bool
 	// Sweep is called once per ping interval unless the node is busy, from another goroutine. It must not block.
 	Sweep()
 	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended. mayResume
@@ -139,6 +147,9 @@ type Out interface {
 	// Waiting makes the server answer the client's pings and heartbeats until Router.Join or Session.Down returns, and frees the client's
 	// loop or slot. Call it only from those methods, before they block and every second while Down blocks.
 	Waiting()
+	// ReportWait queues the reason why the room waits, for a client that has offered wire.FeatureWaiting. It reports whether the
+	// caller must flush.
+	ReportWait(reason wire.WaitReason) (queued bool)
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
 	// does not time out. It returns the connection's first error.
 	Heartbeat() error

@@ -36,6 +36,9 @@ type Client interface {
 	Kick(code wire.Code, reason string)
 }
 
+// localPath.Open takes any endpoint that is no Client for a request.
+var _ Client = (*room.Session)(nil)
+
 type sessionState uint8
 
 const (

@@ -194,19 +194,11 @@ func (p *agentPeer) ending(out entrance.Out) *tunnel.Ending {
 	return &tunnel.Ending{Code: code, Reason: reason}
 }
 
-// forClient returns the session with the methods that its kind of client calls.
-func (s *Session) forClient() entrance.Session {
+// AwaitAgent implements entrance.Session. An agent sends its hello before it accepts a session.
+func (s *Session) AwaitAgent() bool {
 	if s.agent == nil {
-		return s
+		return false
 	}
-	return agentSession{s}
-}
-
-// agentSession is what Join returns for a session with an agentPeer. It adds the methods that only such a client calls.
-type agentSession struct{ *Session }
-
-// AwaitAgent implements client.AgentAwaiter. An agent sends its hello before it accepts a session.
-func (s agentSession) AwaitAgent() bool {
 	r := s.room
 	deadline := time.Now().Add(r.env.Config.Hold)
 	for s.agent.knownMode() == 0 {
@@ -232,9 +224,9 @@ func (s agentSession) AwaitAgent() bool {
 	return true
 }
 
-// PassClose implements client.ClosePasser.
-func (s agentSession) PassClose(payload []byte) bool {
-	if s.agent.knownMode() == 0 {
+// PassClose implements entrance.Session.
+func (s *Session) PassClose(payload []byte) bool {
+	if s.agent == nil || s.agent.knownMode() == 0 {
 		return false
 	}
 	return s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(SendState))

@@ -57,7 +57,7 @@ func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.
 	stats.Sessions.Add(1)
 	stats.Joins.Add(1)
 	stats.JoinTime.Observe(time.Since(start))
-	return s.forClient(), nil
+	return s, nil
 }
 
 // Request begins an attempt at a request. It waits up to Config.BackendWait for a backend.

@@ -33,7 +33,8 @@ type heartbeatCounter struct {
 	sent atomic.Int32
 }
 
-func (*heartbeatCounter) Waiting() {}
+func (*heartbeatCounter) Waiting()                        {}
+func (*heartbeatCounter) ReportWait(wire.WaitReason) bool { return false }
 
 func (c *heartbeatCounter) Heartbeat() error {
 	c.sent.Add(1)
@@ -76,8 +77,9 @@ type flushLog struct {
 	order *[]string
 }
 
-func (flushLog) Acked(uint64) bool { return true }
-func (l flushLog) Flush()          { *l.order = append(*l.order, l.name) }
+func (flushLog) Acked(uint64) bool               { return true }
+func (flushLog) ReportWait(wire.WaitReason) bool { return false }
+func (l flushLog) Flush()                        { *l.order = append(*l.order, l.name) }
 
 func TestNodeAcknowledgesForABackendOnlyAfterTheWrite(t *testing.T) {
 	var order []string

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -424,11 +423,7 @@ func (r *Room) tellWait() {
 }
 
 func (r *Room) tellWaitTo(out entrance.Out) {
-	reporter, ok := out.(client.WaitReporter)
-	if !ok {
-		return
-	}
-	queued := reporter.ReportWait(r.outage.Told())
+	queued := out.ReportWait(r.outage.Told())
 	if queued {
 		r.FlushLater(out)
 	}

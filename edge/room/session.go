@@ -137,7 +137,7 @@ func (s *Session) tellRoundTrip() {
 	}
 }
 
-// IsMovable implements client.Mover. It takes the room's lock, so that a gap which the backend's count has revealed is queued
+// IsMovable implements entrance.Session. It takes the room's lock, so that a gap which the backend's count has revealed is queued
 // before the answer.
 func (s *Session) IsMovable() (movable bool) {
 	s.room.Update(func() {

@@ -30,8 +30,13 @@ func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 // That write can take a second on Cloudflare R2.
 type Checked struct{ Bucket }
 
+// A preparer is a Bucket that must be set up before its first use.
+type preparer interface{ Prepare(context.Context) error }
+
+var _ preparer = Postgres{}
+
 func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
-	if b, ok := bucket.(interface{ Prepare(context.Context) error }); ok {
+	if b, ok := bucket.(preparer); ok {
 		if err := b.Prepare(ctx); err != nil {
 			return 0, err
 		}

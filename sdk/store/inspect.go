@@ -19,6 +19,12 @@ type FolderLister interface {
 	Folders(ctx context.Context) ([]string, error)
 }
 
+var (
+	_ FolderLister = Dir("")
+	_ FolderLister = Postgres{}
+	_ FolderLister = S3{}
+)
+
 // Room is what a store has of a room at one moment.
 type Room struct {
 	ID wire.RoomID

@@ -89,6 +89,8 @@ func (s *Session) PassClose(payload []byte) bool {
 }
 
 func (*Session) AckNow(uint64)                    {}
+func (*Session) IsMovable() bool                  { return false }
+func (*Session) AwaitAgent() bool                 { return false }
 func (s *Session) RoundTripChanged(micros uint32) { s.RoundTrips.Add(micros) }
 
 func (*Session) Sweep() {}

@@ -111,9 +111,14 @@ func (m *StoreMonitor) Check(ctx context.Context) (wire.StoreID, error) {
 	}
 }
 
+// A versionedBucket can tell whether it keeps what is deleted.
+type versionedBucket interface{ IsVersioned(context.Context) bool }
+
+var _ versionedBucket = store.S3{}
+
 // warnIfVersioned warns if a bucket that has passed its check keeps what is deleted.
 func warnIfVersioned(ctx context.Context, bucket store.Bucket, log *slog.Logger) {
-	s3, ok := bucket.(interface{ IsVersioned(context.Context) bool })
+	s3, ok := bucket.(versionedBucket)
 	if ok && s3.IsVersioned(ctx) {
 		log.Warn("the store's bucket has versioning, so each commit leaves a billed copy and a delete marker that slows later opens; " +
 			"use a bucket without versioning, or a lifecycle rule with NoncurrentVersionExpiration and ExpiredObjectDeleteMarker")
