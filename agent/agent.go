@@ -63,7 +63,7 @@ type Agent struct {
 	backend       *sdk.Backend  // calls the handlers in this file and in request.go
 	servers       servers       // a *shared, or a *perRoom with Config.Process
 	engineIO      string        // the URL's parameter EIO, which is empty unless the server uses Socket.IO
-	pinned        []string      // the names of the URL's query parameters that contain the room's name
+	roomParams    []string      // the names of the URL's query parameters that contain the room's name
 	slowHandshake time.Duration // how long the server may take to answer, before it counts as down
 
 	// These are safe for concurrent use.
@@ -100,7 +100,7 @@ func New(cfg Config) (*Agent, error) {
 		return nil, errors.New("agent: Config.Reconnect and Config.Keep are both set; choose one")
 	}
 	a.engineIO = u.Query().Get("EIO")
-	a.pinned = pinnedParameters(u)
+	a.roomParams = roomParameters(u)
 	a.backend, err = sdk.NewBackend(a.cfg.Backend, sdk.Handlers{
 		NewRoom: a.openRoom,
 		Join:    a.join,

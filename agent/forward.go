@@ -26,7 +26,7 @@ func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
 
 // mapPaths returns the translation for req. server is the result of serverURL.
 func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
-	m := &pathMap{server: server, pinned: a.pinned, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
+	m := &pathMap{server: server, roomParams: a.roomParams, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
 	if sdk.RequestFlags(req)&wire.RequestOwnHost != 0 {
 		m.server = &url.URL{Scheme: server.Scheme, Host: server.Host}
 	} else {

@@ -14,15 +14,15 @@ import (
 
 // pathMap translates between a client's URLs and the server's, for one request.
 type pathMap struct {
-	server *url.URL // the agent's URL for the room, or only its origin at an app's own host
-	pinned []string // the names of the query parameters that contain the room's name
-	scheme string   // of the client's URL
-	host   string   // of the client's URL
-	prefix string   // /room/{room}, or empty at an app's own host
+	server     *url.URL // the agent's URL for the room, or only its origin at an app's own host
+	roomParams []string // the names of the query parameters that contain the room's name
+	scheme     string   // of the client's URL
+	host       string   // of the client's URL
+	prefix     string   // /room/{room}, or empty at an app's own host
 }
 
-// pinnedParameters returns the names of the query parameters in which the agent's URL has the room's placeholder.
-func pinnedParameters(u *url.URL) (names []string) {
+// roomParameters returns the names of the query parameters in which the agent's URL has the room's placeholder.
+func roomParameters(u *url.URL) (names []string) {
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
 		if strings.Contains(pair, roomPlaceholder) {
 			names = append(names, parameterName(pair))
@@ -61,16 +61,16 @@ func (m *pathMap) mergeQuery(query string) string {
 	if query == "" || m.server.RawQuery == "" {
 		return cmp.Or(query, m.server.RawQuery)
 	}
-	theirs := slices.DeleteFunc(strings.Split(query, "&"), m.isPinned)
+	theirs := slices.DeleteFunc(strings.Split(query, "&"), m.namesRoom)
 	ours := slices.DeleteFunc(strings.Split(m.server.RawQuery, "&"), func(pair string) bool {
 		return slices.ContainsFunc(theirs, func(other string) bool { return parameterName(other) == parameterName(pair) })
 	})
 	return strings.Join(append(ours, theirs...), "&")
 }
 
-// isPinned reports whether the server could take a client's parameter for one that names the room.
-func (m *pathMap) isPinned(pair string) bool {
-	return slices.ContainsFunc(m.pinned, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
+// namesRoom reports whether the server could take a client's parameter for one that names the room.
+func (m *pathMap) namesRoom(pair string) bool {
+	return slices.ContainsFunc(m.roomParams, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
 }
 
 // rewriteLocation makes a redirect within the server lead through the node. It changes only the origin and the path's prefix.

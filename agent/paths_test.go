@@ -12,7 +12,7 @@ func newTestPaths(t testing.TB, serverURL, prefix string) *pathMap {
 		t.Fatal(err)
 	}
 	server, _ := roomURL(serverURL, "a b")
-	return &pathMap{server: server, pinned: pinnedParameters(template), scheme: "https", host: "edge.example.com", prefix: prefix}
+	return &pathMap{server: server, roomParams: roomParameters(template), scheme: "https", host: "edge.example.com", prefix: prefix}
 }
 
 // Rule 17.8: A client cannot replace the room in the agent's URL, and a room that the server has only rejected is released.

@@ -52,7 +52,7 @@ func checkBan(ban placement.Ban) error {
 // so an app can exceed its share by that number.
 func checkBanShare(table *placement.Table, ban placement.Ban) error {
 	share := ratelimit.Share{Capacity: placement.MaxBans, Listed: table.IsListed(ban.App)}
-	share.Held, share.Used = table.BanCounts(ban.App)
+	share.OfApp, share.Used = table.BanCounts(ban.App)
 	if _, replaces := table.ActiveBan(ban.App, ban.User, 0); replaces || share.HasRoom() {
 		return nil
 	}
@@ -60,7 +60,7 @@ func checkBanShare(table *placement.Table, ban placement.Ban) error {
 	if !share.Listed {
 		advice += ", or list the app with 'trunkline apps create'"
 	}
-	return fmt.Errorf("the app has reached its share of the cluster's limit of %d bans: it has %d of %d; %s", share.Capacity, share.Held, share.Used, advice)
+	return fmt.Errorf("the app has reached its share of the cluster's limit of %d bans: it has %d of %d; %s", share.Capacity, share.OfApp, share.Used, advice)
 }
 
 // sweepBans frees the space of expired bans. Nodes stop enforcing a ban at its expiry, without waiting for the sweep.

@@ -15,7 +15,7 @@ import (
 // reattach registers the first backend again, on a new tunnel to the given node.
 func (m *moveFixture) reattach(node *testNode, attempt wire.Gen, kept ...tunnel.KeptRoom) *fakeTunnel {
 	tun := newFakeTunnel(tunnel.Native)
-	reg := &tunnel.Registration{Kind: tunnel.Native, Secret: secret, BackendName: "s0", Named: true, Attempt: attempt, KeptRooms: kept}
+	reg := &tunnel.Registration{Kind: tunnel.Native, Secret: secret, BackendName: "s0", Named: true, Serial: attempt, KeptRooms: kept}
 	copy(reg.Incarnation[:], "s0-incarnation")
 	node.r.env.Go(func(ctx context.Context) { node.r.owner.ServeTunnel(ctx, reg, tun, fakeAddr{}) })
 	synctest.Wait()

@@ -19,10 +19,10 @@ func TestReturningBackendOutlastsAnEmptyCluster(t *testing.T) {
 			t.Errorf("%s: got %v, want code %d", what, err, want)
 		}
 	}
-	check("a new backend", tunnel.Registration{Attempt: 1}, wire.CodeUnknownApp)
-	check("a backend that only asks", tunnel.Registration{Attempt: 2, ExistingApp: true}, wire.CodeUnknownApp)
-	check("a returning backend", tunnel.Registration{Attempt: 2}, wire.CodeGoingAway)
-	check("a backend with rooms", tunnel.Registration{KeptRooms: []tunnel.KeptRoom{{Room: 1, Epoch: 1}, {Room: 2, Epoch: 1}}, Attempt: 2}, wire.CodeGoingAway)
+	check("a new backend", tunnel.Registration{Serial: 1}, wire.CodeUnknownApp)
+	check("a backend that only asks", tunnel.Registration{Serial: 2, ExistingApp: true}, wire.CodeUnknownApp)
+	check("a returning backend", tunnel.Registration{Serial: 2}, wire.CodeGoingAway)
+	check("a backend with rooms", tunnel.Registration{KeptRooms: []tunnel.KeptRoom{{Room: 1, Epoch: 1}, {Room: 2, Epoch: 1}}, Serial: 2}, wire.CodeGoingAway)
 	r.env.Placer.(*fakePlacer).apply(&placement.SetApp{App: wire.AppIDOf("other"), Secrets: []placement.Secret{placement.SecretOf("other")}})
-	check("a returning backend, once the cluster has an app", tunnel.Registration{Attempt: 3}, wire.CodeUnknownApp)
+	check("a returning backend, once the cluster has an app", tunnel.Registration{Serial: 3}, wire.CodeUnknownApp)
 }

@@ -31,7 +31,7 @@ const (
 type regionFinder struct {
 	dialer *dial.Dialer // for its TLS configuration
 	log    *slog.Logger
-	known  regionList // all that a node has listed, which the homeFinder also probes
+	known  regionList // all that a node has listed, which the nearerFinder also probes
 }
 
 // findFirstNode returns the address for the first join, so that a new room starts in the client's region. It returns "" if no

@@ -180,7 +180,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 		t.Fatalf("a send on a broken tunnel: %v", err)
 	}
 	again := c.nextTunnel(t)
-	if again.reg.Incarnation != a.reg.Incarnation || again.reg.BackendName != a.reg.BackendName || a.reg.Attempt != 1 || again.reg.Attempt != 2 ||
+	if again.reg.Incarnation != a.reg.Incarnation || again.reg.BackendName != a.reg.BackendName || a.reg.Serial != 1 || again.reg.Serial != 2 ||
 		len(again.reg.KeptRooms) != 1 || again.reg.KeptRooms[0] != (tunnel.KeptRoom{Room: 2, Epoch: 1}) {
 		t.Fatalf("registered again as %+v", again.reg)
 	}

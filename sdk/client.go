@@ -26,7 +26,7 @@ import (
 //   - outbox and frameReader (client_io.go) write and read one connection, which a silenceWatch (silence.go) watches.
 //   - joiner (client_join.go) opens a connection with a token from tokenKeeper (client_token.go), and nodeSearch retries that.
 //   - regionFinder (auto.go) chooses the region for ClientConfig.Auto.
-//   - homeFinder (client_homing.go) returns to a nearer node. It probes with a gaugeSet (client_gauge.go), and moves with a trial
+//   - nearerFinder (client_homing.go) returns to a nearer node. It probes with a gaugeSet (client_gauge.go), and moves with a trial
 //     (client_trial.go).
 //   - Package internal/dial has the transports, and chooses among the learned nodes.
 
@@ -152,10 +152,10 @@ type Client struct {
 	regions regionFinder // the measurements of ClientConfig.Auto
 
 	// These parts find the next connection. They belong to the goroutine of Run, which lends them to at most one other goroutine:
-	// that of home while a connection is served, or that of search after a GoAway.
-	join   joiner     // one dial and handshake
-	search nodeSearch // the tries after a connection has ended
-	home   homeFinder // the return to a nearer node
+	// that of nearer while a connection is served, or that of search after a GoAway.
+	join   joiner       // one dial and handshake
+	search nodeSearch   // the tries after a connection has ended
+	nearer nearerFinder // the return to a nearer node
 }
 
 // NewClient validates the configuration and returns a client. Call [Client.Run] to connect.
@@ -221,7 +221,7 @@ func assembleClient(cfg ClientConfig, app wire.AppID) *Client {
 	c.join.nodes.Connect = c.dialer.Connect
 	rand.Read(c.join.id[:])
 	c.search = nodeSearch{join: &c.join, retry: redial.New(cfg.Addrs, cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
-	c.home = homeFinder{cfg: &c.cfg, dialer: &c.dialer, regions: &c.regions.known, join: &c.join, queue: &c.queue}
+	c.nearer = nearerFinder{cfg: &c.cfg, dialer: &c.dialer, regions: &c.regions.known, join: &c.join, queue: &c.queue}
 	return c
 }
 

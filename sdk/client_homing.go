@@ -20,9 +20,9 @@ const (
 	// A client waits longer than a backend for a node to prove itself, by clientExtraWait and a random part of clientSpread.
 	clientExtraWait = 5 * time.Second
 	clientSpread    = 12 * time.Second
-	// homeSearch is how long a client waits for nodes that are down, and longHomeSearch how long if it has had a nearer node.
-	homeSearch     = 10 * time.Minute
-	longHomeSearch = 24 * time.Hour
+	// nearerSearch is how long a client waits for nodes that are down, and longNearerSearch how long if it has had a nearer node.
+	nearerSearch     = 10 * time.Minute
+	longNearerSearch = 24 * time.Hour
 	// ownSamples is the number of round trips to the current node in each round. Jitter then makes no other node look nearer.
 	ownSamples = 3
 )
@@ -33,8 +33,8 @@ type nodeTarget struct {
 	at     netip.AddrPort // if valid, a learned address that replaces the URL's host
 }
 
-// homeFinder takes a client to the nearest of its nodes. One goroutine uses it at a time.
-type homeFinder struct {
+// nearerFinder takes a client to the nearest of its nodes. One goroutine uses it at a time.
+type nearerFinder struct {
 	// These fields never change.
 	cfg     *ClientConfig // for Addrs, StayAtNode, Log and the gauges
 	dialer  *dial.Dialer  // for the gauges
@@ -59,7 +59,7 @@ func (n formerNode) isAt(t nodeTarget) bool {
 
 // start looks for a nearer node in the background, and closes conn once such a node has the session. The returned function ends the
 // search, and returns the new connection or nil. It may be called again.
-func (h *homeFinder) start(ctx context.Context, conn *connection) (stop func() *connection) {
+func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func() *connection) {
 	if h.cfg.StayAtNode {
 		return func() *connection { return nil }
 	}
@@ -86,14 +86,14 @@ func (h *homeFinder) start(ctx context.Context, conn *connection) (stop func() *
 }
 
 // search returns a connection to a nearer node, or nil if ctx has ended or there is no reason to keep looking.
-func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
+func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection {
 	var survey homing.Survey[nodeTarget]
 	gauges := gaugeSet{cfg: h.cfg, dialer: h.dialer}
 	defer gauges.release()
 	began := time.Now()
 	wait := h.drawWait()
 	for pause := homing.FirstDelay(); conn.leastRTT >= nearEnough && chans.Sleep(ctx, pause); pause = homing.Interval {
-		if age := time.Since(began); age > longHomeSearch || age > homeSearch && !h.isDisplaced(conn) {
+		if age := time.Since(began); age > longNearerSearch || age > nearerSearch && !h.isDisplaced(conn) {
 			return nil
 		}
 		h.probe(ctx, conn, &survey, &gauges)
@@ -116,22 +116,22 @@ func (h *homeFinder) search(ctx context.Context, conn *connection) *connection {
 }
 
 // isDisplaced reports whether the client has had a nearer node than that of conn.
-func (h *homeFinder) isDisplaced(conn *connection) bool {
+func (h *nearerFinder) isDisplaced(conn *connection) bool {
 	return h.former.rtt > 0 && homing.Nearer(h.former.rtt, conn.leastRTT)
 }
 
 // isMissed reports whether target has led to a nearer node than that of conn. Such a target is never written off as far: the node
 // may be busy after its restart, and a name may lead there again.
-func (h *homeFinder) isMissed(conn *connection, target nodeTarget) bool {
+func (h *nearerFinder) isMissed(conn *connection, target nodeTarget) bool {
 	return h.isDisplaced(conn) && h.former.isAt(target)
 }
 
-func (h *homeFinder) drawWait() time.Duration {
+func (h *nearerFinder) drawWait() time.Duration {
 	return h.backoff.Wait() + clientExtraWait + rand.N(clientSpread)
 }
 
 // candidates returns the other nodes that the client knows.
-func (h *homeFinder) candidates(conn *connection) (targets []nodeTarget) {
+func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 	add := func(t nodeTarget) {
 		if !slices.Contains(targets, t) && (t != conn.target || h.isMissed(conn, t)) {
 			targets = append(targets, t)
@@ -151,7 +151,7 @@ func (h *homeFinder) candidates(conn *connection) (targets []nodeTarget) {
 }
 
 // probe runs one round. While the session cannot move, it sends no probes, and no node counts as ready.
-func (h *homeFinder) probe(ctx context.Context, conn *connection, survey *homing.Survey[nodeTarget], gauges *gaugeSet) {
+func (h *nearerFinder) probe(ctx context.Context, conn *connection, survey *homing.Survey[nodeTarget], gauges *gaugeSet) {
 	now := time.Now()
 	due := survey.Due(now, h.candidates(conn), conn.leastRTT)
 	due = slices.DeleteFunc(due, survey.IsPlainlyFar) // unlike backends, clients are too many to keep probing

@@ -41,7 +41,7 @@ type connection struct {
 	delaysAcks atomic.Bool                      // heartbeats acknowledge no messages, because a second connection is on trial
 	answers    chan movableAnswer               // has the latest answer to a question that askMovable has not taken
 
-	// The homeFinder owns these fields.
+	// The nearerFinder owns these fields.
 	questions uint64        // number of the last question whether the session is movable
 	leastRTT  time.Duration // the shortest of dialTime and the round trips of the questions
 }

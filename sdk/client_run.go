@@ -52,7 +52,7 @@ func (c *Client) stop() {
 }
 
 // serveUntilReplaced serves conn until it ends. After GoAway, it runs the search in the background, and closes conn only once
-// another connection is accepted. c.home may replace conn too. It returns the new connection, if any. An error means that the client
+// another connection is accepted. c.nearer may replace conn too. It returns the new connection, if any. An error means that the client
 // must stop.
 func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*connection, error) {
 	start := time.Now()
@@ -63,13 +63,13 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*con
 	var next *connection // what the search has found; valid after searching.Wait
 	var replaced atomic.Bool
 	c.join.reached = []string{conn.origin}
-	stopHoming := c.home.start(ctx, conn)
+	stopFinder := c.nearer.start(ctx, conn)
 	onGoAway := sync.OnceFunc(func() {
 		stopMeasuring()
 		c.join.nodes.Avoid(conn.remote)
 		c.search.retry.Reset()
 		searching.Go(func() {
-			nearer := stopHoming()
+			nearer := stopFinder()
 			if nearer != nil {
 				return
 			}
@@ -86,7 +86,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*con
 	stopMeasuring()
 	closed, hasCode := errors.AsType[*CloseError](err)
 	isFinal := hasCode && closed.Code.Reconnect() == wire.ReconnectNever
-	nearer := stopHoming()
+	nearer := stopFinder()
 	if nearer != nil {
 		searching.Wait()
 		if ctx.Err() == nil && !isFinal {

@@ -78,7 +78,7 @@ func (conn *connection) heartbeatAck(seq uint64) *wire.Frame {
 }
 
 // trial tries a second connection while the first one works. If anything goes wrong, the first one simply continues. The goroutine
-// of the homeFinder owns it.
+// of the nearerFinder owns it.
 type trial struct {
 	join    *joiner
 	queue   *sendQueue

@@ -35,7 +35,7 @@ type connector struct {
 	tunnelConfig tunnel.Config
 	dialer       *tunnel.Dialer
 
-	reg         tunnel.Registration // what all registrations share; its Attempt counts them
+	reg         tunnel.Registration // what all registrations share; its Serial counts them
 	secret      secretSearch
 	region      backendRegion
 	homeBackoff homing.Backoff // outlives the tunnels, so that the backend does not follow a node that flaps
@@ -99,7 +99,7 @@ func (c *connector) register(ctx context.Context, addr string, retry *backoff, o
 
 // registerAt registers the backend over a connection. roundTrip is the distance to its node, or 0 if that is unknown.
 func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *backoff) (*registered, error) {
-	c.reg.Attempt++
+	c.reg.Serial++
 	reg := c.reg
 	reg.KeptRooms = c.backend.keptRooms()
 	reg.Grace = c.grace.next()

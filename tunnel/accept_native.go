@@ -170,7 +170,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	rooms, extras := wire.CutExtras(rooms)
 	reg.KeptRooms = rooms
 	reg.Store = extras.Store
-	reg.Attempt = extras.Attempt
+	reg.Serial = extras.Attempt
 	reg.Grace = graceOf(extras.GraceMs)
 	return reg, credit, err
 }

@@ -71,7 +71,7 @@ type Dialer struct {
 }
 
 // NewDialer returns a Dialer that uses the proxies in the environment. plain disables TLS for tunnel ports, whereas a URL has
-// its scheme for that. A connection closes if a write stalls for longer than writeTimeout.
+// its scheme for that. A connection closes if a write blocks for longer than writeTimeout.
 func NewDialer(tlsConfig *tls.Config, plain bool, writeTimeout time.Duration, cfg Config) *Dialer {
 	direct := func(ctx context.Context, addr string) (net.Conn, error) {
 		nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)

@@ -46,9 +46,9 @@ type Registration struct {
 	Named bool
 	// Incarnation is the random ID of a native backend process. It is zero for legacy backends.
 	Incarnation [16]byte
-	// Attempt counts the registrations of a native backend process, starting at 1. It is 0 if the backend does not count them.
-	Attempt wire.Gen
-	// RoomsUnread is true if the backend lists rooms, but its app is unknown. KeptRooms, Store, Attempt and Grace are then unset.
+	// Serial counts the registrations of a native backend process, starting at 1. It is 0 if the backend does not count them.
+	Serial wire.Gen
+	// RoomsUnread is true if the backend lists rooms, but its app is unknown. KeptRooms, Store, Serial and Grace are then unset.
 	RoomsUnread bool
 	// Region is the region that the backend reported, if any.
 	Region string

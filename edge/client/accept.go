@@ -141,8 +141,8 @@ func (s *Server) connClosed(addr netip.Addr) {
 	s.conns.closed()
 }
 
-func (s *Server) pipeOptions(stall time.Duration) pipe.Options {
-	return pipe.Options{MaxPending: math.MaxInt32, WriteTimeout: stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory}
+func (s *Server) pipeOptions(writeTimeout time.Duration) pipe.Options {
+	return pipe.Options{MaxPending: math.MaxInt32, WriteTimeout: writeTimeout, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory}
 }
 
 func (s *Server) noteBacklogDrop() {

@@ -21,8 +21,8 @@ import (
 // This file is the second half of the registrar: it checks a registration, and commits it to the table.
 
 const (
-	registerAttempts = 5
-	probeTimeout     = 3 * time.Second
+	registerTries = 5
+	probeTimeout  = 3 * time.Second
 )
 
 // A registrar turns connections into registered tunnels, and runs each in a goroutine of its own. It is safe for concurrent use.
@@ -75,7 +75,7 @@ func (r *registrar) ServeTunnel(ctx context.Context, reg *tunnel.Registration, c
 // mayAwaitRestore reports whether a rejected backend may belong to a lost cluster whose snapshot is not restored yet: the backend has
 // registered before, and this cluster has never had an app. A backend that starts with a wrong secret fails its first registration.
 func (r *registrar) mayAwaitRestore(reg *tunnel.Registration) bool {
-	isReturning := reg.Attempt > 1 || reg.RoomsUnread || len(reg.KeptRooms) > 0
+	isReturning := reg.Serial > 1 || reg.RoomsUnread || len(reg.KeptRooms) > 0
 	return isReturning && !reg.ExistingApp && !r.env.Table.HasHadApps()
 }
 
@@ -142,7 +142,7 @@ func (r *registrar) Conns() []tunnel.Tunnel {
 // register commits the backend to the table, and binds t to it. On failure it returns the reason to reject the tunnel.
 func (r *registrar) register(ctx context.Context, p Process, reg *tunnel.Registration, t *Tunnel) (refusal string) {
 	q := r.requestFor(p, reg)
-	for range registerAttempts {
+	for range registerTries {
 		previous, known := lookupProcess(r.env.Table, p)
 		if known {
 			refusal = r.replacePreviousTunnel(ctx, &previous)
@@ -175,7 +175,7 @@ func (r *registrar) register(ctx context.Context, p Process, reg *tunnel.Registr
 func (r *registrar) requestFor(p Process, reg *tunnel.Registration) placement.RegisterRequest {
 	previous, _ := lookupProcess(r.env.Table, p)
 	q := placement.RegisterRequest{
-		App: p.App, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Attempt,
+		App: p.App, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Serial,
 		Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store,
 		Region: r.regions.choose(p, reg, previous.Region, r.env.Config.Region),
 		Secret: placement.SecretOf(string(reg.Secret)),

@@ -119,11 +119,11 @@ func startClientStream(conn net.Conn) *Stream {
 	return s
 }
 
-// disableStallTimeout is for paths with heavy loss, which now and then lose every retransmission for ten seconds.
-func disableStallTimeout(streams ...*Stream) {
+// disableAckTimeout is for paths with heavy loss, which now and then lose every retransmission for ten seconds.
+func disableAckTimeout(streams ...*Stream) {
 	for _, s := range streams {
 		s.mu.Lock()
-		s.stall = time.Hour
+		s.ackTimeout = time.Hour
 		s.mu.Unlock()
 	}
 }
@@ -216,7 +216,7 @@ func TestStreamIsCompleteAndInOrder(t *testing.T) {
 						far.readFilter = dropOutOfOrder()
 					}
 					a, b := startNodeStream(near), startClientStream(far)
-					disableStallTimeout(a, b)
+					disableAckTimeout(a, b)
 					began := time.Now()
 					exchange(t, a, b, 1<<20)
 					took := time.Since(began)
@@ -244,7 +244,7 @@ func TestPeerThatAcknowledgesNothingIsClosed(t *testing.T) {
 			}
 		}()
 		began := time.Now()
-		if _, err := s.Write(make([]byte, 1<<20)); !errors.Is(err, errStalled) {
+		if _, err := s.Write(make([]byte, 1<<20)); !errors.Is(err, errAckTimeout) {
 			t.Errorf("the writer got %v", err)
 		}
 		if took := time.Since(began); took < 10*time.Second || took > 12*time.Second {
@@ -278,7 +278,7 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 		near, far := newLossyPath(3)
 		near.lossRate = .3
 		a, b := startNodeStream(near), startClientStream(far)
-		disableStallTimeout(a, b)
+		disableAckTimeout(a, b)
 		defer b.Close()
 		if _, err := a.Write(make([]byte, 10_000)); err != nil {
 			t.Fatal(err)

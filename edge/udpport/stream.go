@@ -27,7 +27,7 @@ const (
 	ackDelay = 20 * time.Millisecond
 )
 
-var errStalled = errors.New("timed out waiting for an acknowledgement from the client")
+var errAckTimeout = errors.New("timed out waiting for an acknowledgement from the client")
 
 // Flusher is the destination of a message that is queued but not yet sent. It must be comparable.
 type Flusher = interface{ Flush() }
@@ -47,7 +47,7 @@ type datagramConn interface {
 // for concurrent use.
 type Stream struct {
 	conn        datagramConn
-	stall       time.Duration
+	ackTimeout  time.Duration
 	rtt         time.Duration
 	retransmits *atomic.Uint64
 	onPanic     func(p any)
@@ -71,8 +71,8 @@ type Stream struct {
 	ackTimerArmed               bool
 }
 
-func newStream(conn datagramConn, stall time.Duration, retransmits *atomic.Uint64) *Stream {
-	s := &Stream{conn: conn, stall: stall, retransmits: retransmits, out: newSender()}
+func newStream(conn datagramConn, ackTimeout time.Duration, retransmits *atomic.Uint64) *Stream {
+	s := &Stream{conn: conn, ackTimeout: ackTimeout, retransmits: retransmits, out: newSender()}
 	s.changed.L = &s.mu
 	return s
 }
@@ -170,7 +170,7 @@ func (s *Stream) onResendTimer() {
 	s.Flush()
 }
 
-// retransmit resends the overdue bytes. It returns errStalled if the client has stopped acknowledging.
+// retransmit resends the overdue bytes. It returns errAckTimeout if the client has stopped acknowledging.
 func (s *Stream) retransmit(now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -178,8 +178,8 @@ func (s *Stream) retransmit(now time.Time) error {
 	switch {
 	case s.err != nil || len(s.out.buf) == 0:
 		return nil
-	case now.Sub(s.out.waitingSince) >= s.stall:
-		return errStalled
+	case now.Sub(s.out.waitingSince) >= s.ackTimeout:
+		return errAckTimeout
 	case !now.Before(s.out.retransmitAt):
 		s.out.onTimeout(now)
 	}

@@ -39,7 +39,7 @@ func (q *AddrQuota) Release(addr netip.Addr) {
 	}
 }
 
-// Len returns the number of hosts and subnets that hold resources.
+// Len returns the number of hosts and subnets that use resources.
 func (q *AddrQuota) Len() int { return q.used.Len() }
 
 // AddrBuckets keeps a token bucket for each [Host], and for each IPv6 /48.

@@ -2,13 +2,13 @@ package ratelimit
 
 import "sync"
 
-// Quota counts the resources that each key holds, such as connections per address. The zero value is ready to use.
+// Quota counts the resources that each key uses, such as connections per address. The zero value is ready to use.
 type Quota[K comparable] struct {
 	mu   sync.Mutex
 	used map[K]int
 }
 
-// Acquire tries to reserve one resource for key. It returns false if key already holds limit resources. A limit of 0 means
+// Acquire tries to reserve one resource for key. It returns false if key already has limit resources. A limit of 0 means
 // unlimited.
 func (q *Quota[K]) Acquire(key K, limit int) bool {
 	q.mu.Lock()
@@ -34,14 +34,14 @@ func (q *Quota[K]) Release(key K) {
 	}
 }
 
-// Used returns the number of resources that key holds.
+// Used returns the number of resources that key uses.
 func (q *Quota[K]) Used(key K) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.used[key]
 }
 
-// Len returns the number of keys that hold resources.
+// Len returns the number of keys that use resources.
 func (q *Quota[K]) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,7 +57,7 @@ type HalfOpen[C comparable] struct {
 	conns map[C]struct{}
 }
 
-// Add inserts conn. If the set already holds limit connections, Add first evicts a random one and returns it with ok set.
+// Add inserts conn. If the set already has limit connections, Add first evicts a random one and returns it with ok set.
 // The caller must close the evicted connection.
 func (h *HalfOpen[C]) Add(conn C, limit int) (evicted C, ok bool) {
 	h.mu.Lock()

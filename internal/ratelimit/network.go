@@ -1,5 +1,5 @@
 // Package ratelimit limits the rate of events and the number of resources per key. A key is typically a network, a user or
-// an app. It also decides who loses when a shared resource runs out, by what each app, room, user and address holds of it.
+// an app. It also decides who loses when a shared resource runs out, by what each app, room, user and address uses of it.
 //
 // The package only counts. The caller chooses the limits, passes in the time and closes connections. All types but Tally are
 // safe for concurrent use, and the package starts no goroutines.

@@ -5,7 +5,7 @@ import "sync"
 // Places is a [Quota] whose consumers cannot take all of it, for resources that are never taken back, such as an app's sessions.
 // The zero value is ready to use.
 //
-// The last tenth of a key's places is spare. A consumer gets one of those only while more are free than its parties hold of them.
+// The last tenth of a key's places is spare. A consumer gets one of those only while more are free than its parties use of them.
 type Places[K comparable] struct {
 	mu    sync.Mutex
 	all   Quota[K]

@@ -7,7 +7,7 @@ package ratelimit
 type Share struct {
 	Capacity int  // maximum number of entries in the table
 	Used     int  // entries of all apps
-	Held     int  // entries of this app
+	OfApp    int  // entries of this app
 	Listed   bool // an operator has created the app
 }
 
@@ -17,5 +17,5 @@ func (s Share) HasRoom() bool {
 	if !s.Listed {
 		open /= 2
 	}
-	return s.Used < open-open/10 || s.Used < open && s.Held < max(1, s.Capacity/1000)
+	return s.Used < open-open/10 || s.Used < open && s.OfApp < max(1, s.Capacity/1000)
 }

@@ -9,12 +9,12 @@ func TestEveryAppHasAShareOfATable(t *testing.T) {
 		listed bool
 		want   int
 	}{{false, 45_000}, {false, 100}, {true, 44_900}, {false, 0}, {true, 100}, {true, 100}} {
-		held := 0
-		for (Share{Capacity: capacity, Used: used, Held: held, Listed: app.listed}).HasRoom() {
-			used, held = used+1, held+1
+		ofApp := 0
+		for (Share{Capacity: capacity, Used: used, OfApp: ofApp, Listed: app.listed}).HasRoom() {
+			used, ofApp = used+1, ofApp+1
 		}
-		if held != app.want {
-			t.Errorf("app %d has %d entries, want %d", i, held, app.want)
+		if ofApp != app.want {
+			t.Errorf("app %d has %d entries, want %d", i, ofApp, app.want)
 		}
 	}
 	if (Share{Capacity: capacity, Used: capacity, Listed: true}).HasRoom() {

@@ -4,7 +4,7 @@ import "slices"
 
 const tallyBits = 12
 
-// Tally counts how much of a resource each party holds. The zero value is ready to use. It is not safe for concurrent use.
+// Tally counts how much of a resource each party uses. The zero value is ready to use. It is not safe for concurrent use.
 //
 // It is a count-min sketch, so it has a fixed size and never allocates. Each party has a counter in each of two rows, which it
 // shares with others, and the smaller one is its amount. An amount can thus be too high, but never too low.
@@ -35,14 +35,14 @@ func (t *Tally) amount(p party) int64 {
 	return min(*first, *second)
 }
 
-// TakeSpare counts one more place for h if more are free than its parties hold together, and reports whether it did. No party
+// TakeSpare counts one more place for h if more are free than its parties use together, and reports whether it did. No party
 // can so take the last free place after it has taken another.
 func (t *Tally) TakeSpare(h Consumer, free int) bool {
-	var held int64
+	var used int64
 	for _, p := range h {
-		held += t.amount(p)
+		used += t.amount(p)
 	}
-	if held >= int64(free) {
+	if used >= int64(free) {
 		return false
 	}
 	t.Add(h, 1)
@@ -52,7 +52,7 @@ func (t *Tally) TakeSpare(h Consumer, free int) bool {
 // Rank tells which of several things, such as connections, loses first when a resource is exhausted. It has the amounts of a
 // thing's parties and the thing's own size, largest first.
 //
-// The highest rank belongs to the party that holds the most, of whatever kind. Among that party's things the next largest party
+// The highest rank belongs to the party that uses the most, of whatever kind. Among that party's things the next largest party
 // decides, and so on. A user is thus not charged with the excess of another one in the same app, room or network.
 type Rank [kinds + 1]int64
 

@@ -48,7 +48,7 @@ func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 	e.removeLocked(k)
 	if e.appOf != nil {
 		id := e.appOf(k)
-		if !(ratelimit.Share{Capacity: e.Limit, Used: len(e.entries), Held: e.perApp.Used(id), Listed: e.env.Table.IsListed(id)}).HasRoom() {
+		if !(ratelimit.Share{Capacity: e.Limit, Used: len(e.entries), OfApp: e.perApp.Used(id), Listed: e.env.Table.IsListed(id)}).HasRoom() {
 			return false
 		}
 		e.perApp.Acquire(id, 0)

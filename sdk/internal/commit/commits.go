@@ -35,8 +35,8 @@ const (
 	// maxEpochGap is the largest lead of the store's epoch that the backend closes by releasing the room. A cluster that replaces
 	// another within a minute shares its generation, and is behind by the few log entries of that minute.
 	maxEpochGap = 1 << 16
-	// discardAttempts limits how long a room that is gone waits for its store.
-	discardAttempts = 3
+	// discardTries limits how long a room that is gone waits for its store.
+	discardTries = 3
 )
 
 var (
@@ -568,7 +568,7 @@ func (c *Committer) discard() {
 		return
 	}
 	err := c.delete()
-	for attempt := 1; attempt < discardAttempts && err != nil && !errors.Is(err, store.ErrFenced); attempt++ {
+	for tries := 1; tries < discardTries && err != nil && !errors.Is(err, store.ErrFenced); tries++ {
 		time.Sleep(SaveInterval)
 		err = c.delete()
 	}
