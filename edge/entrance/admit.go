@@ -19,8 +19,15 @@ import (
 //	Admission.Join     the token opens the room, which yields the JoinRequest
 //
 // The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
-// already applies to that message. Each entrance also calls Claims.CheckApp if its client has named an app, and
-// Admitter.CheckSharedPath for a client at /room/ or /agent/.
+// already applies to that message.
+//
+// A new entrance must make these three calls, and each of the following whose condition it meets. No step makes them for it:
+//
+//	Claims.CheckApp             after Verify, if the client's URL, host or first message has named an app
+//	Admitter.CheckSharedPath    before Join, if the client has come to /room/ or /agent/
+//	Admission.CheckCreate       before the entrance creates a room for the client
+//
+// The entrances differ in the order of their refusals: /room/ checks the shared path before Admit, and /agent/ after it.
 //
 // The HTTP API names the app in its path and enters no room, so it takes the first two steps in the other order:
 //
