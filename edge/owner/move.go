@@ -147,25 +147,12 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 	}
 
 	// Open requests finish, and new ones wait until the move has ended. Another move may take the room during that wait.
-	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // start refuses a move that loses state
-		began := time.Now()
-		before := mv.rooms.Row(q.Key)
+	if q.waitsForRequests(source) {
+		wait := requestWait{source: source, began: time.Now(), before: mv.rooms.Row(q.Key)}
 		resume := mv.finishRequests(ctx, source, q.ID)
 		defer resume()
-		if now := mv.rooms.Row(q.Key).Backend; before.Epoch == q.Epoch && now != before.Backend && now != 0 {
-			if now == q.To {
-				return nil
-			}
-			return ErrOvertaken
-		}
-		if h := source.backend.hostedRoom(q.ID); q.CutsNothing && h != nil && len(h.requests().cutByMove()) > 0 {
-			return ErrRequestsOpen
-		}
-		err := ctx.Err()
-		if err == nil && time.Since(began) > quickRequests { // the target may have failed meanwhile
-			err = try(mv.env, checkTarget)
-		}
-		if err != nil {
+		atTarget, err := mv.checkAfterWait(ctx, q, wait, checkTarget)
+		if atTarget || err != nil {
 			return err
 		}
 	}
@@ -210,6 +197,38 @@ func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 		return ErrRequestsOpen
 	}
 	return nil
+}
+
+// waitsForRequests reports whether the move lets the open requests on source finish. A move that would lose state does not, because
+// start refuses it.
+func (q MoveRequest) waitsForRequests(source *Tunnel) bool {
+	return source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn))
+}
+
+// requestWait is what a move knew when it began to wait for requests. It never changes.
+type requestWait struct {
+	source *Tunnel // of the backend that had the room; never nil
+	began  time.Time
+	before room.Row
+}
+
+// checkAfterWait returns an error if a move must not go on after its wait for requests. atTarget reports that another move has taken
+// the room to q.To meanwhile, so that nothing is left to do.
+func (mv *mover) checkAfterWait(ctx context.Context, q MoveRequest, wait requestWait, checkTarget func() error) (atTarget bool, err error) {
+	if now := mv.rooms.Row(q.Key).Backend; wait.before.Epoch == q.Epoch && now != wait.before.Backend && now != 0 {
+		if now == q.To {
+			return true, nil
+		}
+		return false, ErrOvertaken
+	}
+	if h := wait.source.backend.hostedRoom(q.ID); q.CutsNothing && h != nil && len(h.requests().cutByMove()) > 0 {
+		return false, ErrRequestsOpen
+	}
+	err = ctx.Err()
+	if err == nil && time.Since(wait.began) > quickRequests { // the target may have failed meanwhile
+		err = try(mv.env, checkTarget)
+	}
+	return false, err
 }
 
 // finishRequests lets a room's requests finish while its sessions go on. New requests then wait for resume.
