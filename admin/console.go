@@ -100,7 +100,7 @@ func writeEvent(w http.ResponseWriter, live Live) error {
 
 // streamCounts counts the open streams by [Caller.App].
 type streamCounts struct {
-	isListed func(app string) bool // see Config.IsListed
+	isListed func(app string) bool // whether an operator has created the app
 
 	mu    sync.Mutex
 	byApp map[string]int

@@ -32,7 +32,7 @@ type issuerConfig struct {
 	keysURL  string
 	pinned   bool // the key set is never evicted from the cache
 
-	requiredAudience, parties, tenants []string // see OIDCLogin
+	requiredAudience, parties, tenants []string // the values that aud must all contain, and the accepted azp and tid claims
 }
 
 // issuer holds the cached public keys of one identity provider.

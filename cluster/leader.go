@@ -49,7 +49,7 @@ type Leader struct {
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
 	uncommitted   uncommitted
-	writesStarted atomic.Uint64 // see announceCommit
+	writesStarted atomic.Uint64 // counts the writes, so that announceCommit can tell whether another has started
 	stats         metrics.Leader
 }
 

@@ -23,7 +23,7 @@ type Member struct {
 	Status               string // "live", "suspect" (unreachable), "left" or "gone" (lease expired)
 	Draining             bool
 	Revoked              bool
-	WrongClock           bool       // see gossip.Clock
+	WrongClock           bool       // the node's clock is far from a majority of all clocks
 	DNS                  bool       // the node serves the cluster's DNS zone
 	IPv4, IPv6           netip.Addr // addresses for clients, if known
 	Listeners            gossip.Listeners

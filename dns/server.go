@@ -73,7 +73,7 @@ type Server struct {
 
 	cachedView  atomic.Pointer[view]
 	rebuildMu   sync.Mutex
-	warnedAddrs sync.Map // see warnOfPrivateAddrs
+	warnedAddrs sync.Map // the private addresses that the log has already named
 }
 
 // New validates the configuration and returns a Server. It starts no goroutines.

@@ -20,7 +20,7 @@ type memo struct {
 	version       string
 	required      bool // a client has required the version
 	store         wire.StoreID
-	reservedUntil int64  // see ReserveVersion
+	reservedUntil int64  // the Until of the last ReserveVersion, or 0 once the room has its next backend
 	index         uint64 // the log entry that has written the memo
 }
 

@@ -56,7 +56,8 @@ func CutAgentControl(message []byte) (kind AgentControl, payload []byte) {
 	if n < 0 || n > maxControlPayload || message[n+1] != controlMarker {
 		return 0, nil
 	}
-	if kind = AgentControl(message[n]); kind == AgentClose || kind == AgentPing || kind == AgentPong || kind == AgentHello && n == 1 {
+	kind = AgentControl(message[n])
+	if kind == AgentClose || kind == AgentPing || kind == AgentPong || kind == AgentHello && n == 1 {
 		return kind, message[:n]
 	}
 	return 0, nil

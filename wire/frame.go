@@ -144,7 +144,8 @@ func (f *Frame) Decode(body []byte) error {
 	}
 	rest = f.decodeFields(rest, fields)
 	if fields&fUser != 0 {
-		if rest, err = f.decodeUser(rest); err != nil {
+		rest, err = f.decodeUser(rest)
+		if err != nil {
 			return err
 		}
 	}

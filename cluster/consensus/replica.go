@@ -80,7 +80,7 @@ type Replica struct {
 
 	raft           atomic.Pointer[raft.Raft] // nil before Run
 	trans          *transport
-	handedOver     atomic.Uint64 // see WasHandedOver
+	handedOver     atomic.Uint64 // the last term for which a leader has asked this replica to stand, or 0
 	stopped        chan struct{} // closed when the replica has shut down
 	leadership     chans.Signal
 	running        atomic.Bool // raft has started its goroutines

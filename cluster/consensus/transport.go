@@ -26,7 +26,7 @@ type transport struct {
 	appends  *contactTracker
 	answers  *answerTracker
 	repeats  repeatFilter
-	filtered chan raft.RPC // see filterRequests
+	filtered chan raft.RPC // the other replicas' requests that have passed the filter
 	isVoter  func(raft.ServerID) bool
 
 	handedOver *atomic.Uint64

@@ -30,7 +30,7 @@ type Meta struct {
 	Version     string       `json:"version,omitzero"`
 	Draining    bool         `json:"draining,omitzero"`
 	DNS         bool         `json:"dns,omitzero"`  // the node serves the cluster's DNS zone
-	WrongClock  bool         `json:"skew,omitzero"` // see Clock.Wrong
+	WrongClock  bool         `json:"skew,omitzero"` // the node's clock is far from a majority of all clocks
 	// Stopped is the last lease under which the node has announced a stop.
 	Stopped wire.LeaseID `json:"stop,omitzero"`
 	// IPv4 and IPv6 are the addresses at which clients reach the node. Either may be unset.

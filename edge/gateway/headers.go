@@ -22,10 +22,11 @@ type nameBuffer [40]byte
 func (b *nameBuffer) fold(name string) []byte {
 	folded := b[:min(len(name), len(b))]
 	for i := range folded {
-		if c := name[i]; '0' <= c && c <= '9' {
+		c := name[i]
+		if '0' <= c && c <= '9' {
 			folded[i] = c
-		} else if c |= 0x20; 'a' <= c && c <= 'z' {
-			folded[i] = c
+		} else if lower := c | 0x20; 'a' <= lower && lower <= 'z' {
+			folded[i] = lower
 		} else {
 			folded[i] = '-'
 		}
@@ -101,7 +102,7 @@ func (c *Call) isWithheld(folded []byte) bool {
 	case "host", "expect", "forwarded", "x-real-ip", "proxy":
 		return true
 	case "x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto", "x-forwarded-protocol", "x-forwarded-scheme",
-		"x-forwarded-ssl", "x-forwarded-server", "x-forwarded-prefix", "x-forwarded-path", "x-forwarded-uri": // see appendForwarded
+		"x-forwarded-ssl", "x-forwarded-server", "x-forwarded-prefix", "x-forwarded-path", "x-forwarded-uri": // a client could forge these
 		return true
 	case "authorization":
 		return c.Token != "" && !c.TokenInURL

@@ -64,7 +64,8 @@ func (r *Request) ParseUpgrade(b []byte) (isUpgrade bool) {
 	}
 	r.Fields = make([]Field, 0, min(bytes.Count(b, []byte("\n")), MaxHeaders))
 	for {
-		if line, b = nextLine(b); len(line) == 0 {
+		line, b = nextLine(b)
+		if len(line) == 0 {
 			return isUpgrade
 		}
 		f, ok := parseField(line)
@@ -158,7 +159,8 @@ func trim(b []byte) []byte {
 // HasToken reports whether a comma-separated list contains word, ignoring case.
 func HasToken[W string | []byte](list []byte, word W) bool {
 	for item := range bytes.SplitSeq(list, []byte(",")) {
-		if item = trim(item); len(item) == len(word) && bytes.EqualFold(item, []byte(word)) {
+		item = trim(item)
+		if len(item) == len(word) && bytes.EqualFold(item, []byte(word)) {
 			return true
 		}
 	}

@@ -164,7 +164,6 @@ func (rl *releaser) answer(id wire.RoomID, epoch wire.Epoch, err error) {
 
 // reserveVersion precedes the release of a room that has sessions, as after an exception. They may require the backend's version,
 // and the node that places the room next may not be theirs. After a failure, that version is only a preference.
-// See placement.Needs.
 func (rl *releaser) reserveVersion(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
 	c := rl.conn
 	if c.Version == "" || c.env.Table.Level() < placement.MemosLevel {

@@ -60,7 +60,8 @@ func (h *handshakeLimiter) add(from netip.Addr, n int) {
 	defer h.mu.Unlock()
 	h.total += n
 	for _, network := range [...]netip.Prefix{narrow, wide} {
-		if h.byPrefix[network] += n; h.byPrefix[network] == 0 {
+		h.byPrefix[network] += n
+		if h.byPrefix[network] == 0 {
 			delete(h.byPrefix, network)
 		}
 	}

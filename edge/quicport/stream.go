@@ -117,7 +117,8 @@ func (s *Stream) SendDatagram(b []byte) {
 func (s *Stream) drainSendQueue() {
 	for {
 		s.mu.Lock()
-		if s.sending = len(s.sendQueue) > 0; !s.sending {
+		s.sending = len(s.sendQueue) > 0
+		if !s.sending {
 			s.mu.Unlock()
 			return
 		}

@@ -67,7 +67,8 @@ func (s *sender) nextSegment(now time.Time) (offset uint64, b []byte) {
 	offset, b = s.next, s.buf[ahead:min(len(s.buf), ahead+maxSegmentSize)]
 	s.next += uint64(len(b))
 	if s.next > s.sent {
-		if s.sent = s.next; s.sampleStart.IsZero() {
+		s.sent = s.next
+		if s.sampleStart.IsZero() {
 			s.sampleEnd, s.sampleStart = s.next, now
 		}
 	}
@@ -82,7 +83,8 @@ func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 	}
 	if n == s.acked {
 		if ackOnly && len(s.buf) > 0 && s.recoveryEnd == 0 {
-			if s.duplicateAckCount++; s.duplicateAckCount == duplicateAckThreshold {
+			s.duplicateAckCount++
+			if s.duplicateAckCount == duplicateAckThreshold {
 				s.onPacketLoss(now)
 			}
 		}

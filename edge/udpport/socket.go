@@ -47,7 +47,8 @@ type oneByOne struct{ net.PacketConn }
 
 func (c oneByOne) ReadBatch(packets []ipv4.Message, _ int) (n int, err error) {
 	p := &packets[0]
-	if p.N, p.Addr, err = c.ReadFrom(p.Buffers[0]); errors.Is(err, errOversized) {
+	p.N, p.Addr, err = c.ReadFrom(p.Buffers[0])
+	if errors.Is(err, errOversized) {
 		return 0, nil
 	}
 	return 1, err

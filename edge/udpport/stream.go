@@ -126,7 +126,8 @@ func (s *Stream) sendDelayedAck() {
 	defer s.Flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ackTimerArmed = false; s.unackedSegments > 0 && s.err == nil {
+	s.ackTimerArmed = false
+	if s.unackedSegments > 0 && s.err == nil {
 		s.sendSegmentLocked(s.out.next, nil)
 	}
 }
@@ -139,7 +140,8 @@ func (s *Stream) sendLocked(now time.Time) {
 		if len(b) == 0 {
 			break
 		}
-		if s.segmentsSent++; s.out.sent == before {
+		s.segmentsSent++
+		if s.out.sent == before {
 			s.segmentsResent++
 			s.retransmits.Add(1)
 		}
@@ -337,7 +339,8 @@ func (d *deadline) expired() bool { return !d.at.IsZero() && !time.Now().Before(
 func (s *Stream) setDeadline(d *deadline, t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if d.at = t; !t.IsZero() && s.err == nil {
+	d.at = t
+	if !t.IsZero() && s.err == nil {
 		d.timer = armTimer(d.timer, time.Until(t), s.wake)
 	}
 	s.changed.Broadcast()

@@ -312,7 +312,8 @@ func (c *ToClient) skipTo(next uint64, sameSession bool) Decision {
 
 // Open decides how the session's first channel starts: None or Gap. resumed tells whether the client was in the room before.
 func (c *ToClient) Open(backend Backend, resumed bool) Decision {
-	if c.backend = backend; resumed && !c.is(Uncounted) {
+	c.backend = backend
+	if resumed && !c.is(Uncounted) {
 		return c.suspect()
 	}
 	return Decision{}
@@ -366,7 +367,8 @@ func (c *ToClient) suspect() Decision {
 
 // Accepted decides on a suspected loss, once the backend has accepted the session without a count: None, Gap or Close.
 func (c *ToClient) Accepted() Decision {
-	if c.accepted = true; c.suspected.Load() {
+	c.accepted = true
+	if c.suspected.Load() {
 		return c.Missed()
 	}
 	return Decision{}
@@ -374,7 +376,8 @@ func (c *ToClient) Accepted() Decision {
 
 // Missed decides on a loss of unknown messages: None, Gap or Close.
 func (c *ToClient) Missed() Decision {
-	if c.duplicates.Store(0); c.is(Repairing) {
+	c.duplicates.Store(0)
+	if c.is(Repairing) {
 		c.enter(Numbered)
 	}
 	switch next := c.Delivered() + 1; {

@@ -32,12 +32,14 @@ func (w *Writer) DeleteKeeping(ctx context.Context, requests []Request) (err err
 		return fmt.Errorf("delete %s: %w", w.folder, err)
 	}
 	d := &w.deletion
-	if d.started = true; !d.committed {
+	d.started = true
+	if !d.committed {
 		d.files, err = w.createTombstone(ctx, tombstone)
 		d.committed = err == nil
 	}
 	for err == nil && len(d.files) > 0 {
-		if err = w.bucket.Delete(ctx, w.folder, d.files[0]); err == nil {
+		err = w.bucket.Delete(ctx, w.folder, d.files[0])
+		if err == nil {
 			d.files = d.files[1:]
 		}
 	}

@@ -50,7 +50,8 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	}
 	// Creating the file again proves the permission to write, and must fail. Equal bytes could pass for a retry of the first Create.
 	if err == nil {
-		if err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%s\n", data)); err == nil {
+		err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%s\n", data))
+		if err == nil {
 			return 0, errOverwrites
 		}
 	}

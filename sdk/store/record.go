@@ -71,7 +71,8 @@ func (s State) check() error {
 	}
 	size := headerSize + 2*4 + s.sectionsSize() + len(s.Content) + sha256.Size
 	for _, m := range slices.Concat(s.Handled, s.failedWithConnected(0)) {
-		if size += messageSize + len(m.User); len(m.User) > math.MaxUint16 {
+		size += messageSize + len(m.User)
+		if len(m.User) > math.MaxUint16 {
 			return errors.New("a user ID exceeds 65,535 bytes")
 		}
 	}
@@ -125,7 +126,8 @@ func decodeRecord(data []byte) (r record, err error) {
 	if version == magicSections {
 		err = r.state.readSections(&in)
 	}
-	if r.state.Content = in.Rest; in.Failed || r.kind != kindSeal && r.kind != kindState {
+	r.state.Content = in.Rest
+	if in.Failed || r.kind != kindSeal && r.kind != kindState {
 		err = errDamaged
 	}
 	return r, err

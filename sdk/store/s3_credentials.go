@@ -60,7 +60,8 @@ func (c *CredentialsCache) get(ctx context.Context) (Credentials, error) {
 		return *old, nil
 	}
 	fresh, err := c.refresh(ctx)
-	if fresh = fresh.trimmed(); err == nil && (fresh.AccessKey == "" || fresh.SecretKey == "") {
+	fresh = fresh.trimmed()
+	if err == nil && (fresh.AccessKey == "" || fresh.SecretKey == "") {
 		err = errors.New("the function returned an empty AccessKey or SecretKey")
 	}
 	if err == nil {

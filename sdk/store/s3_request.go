@@ -128,7 +128,8 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
 	resp, err := client.Do(req)
-	if timer.Stop(); err != nil {
+	timer.Stop()
+	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()

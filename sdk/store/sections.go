@@ -117,7 +117,8 @@ func (s *State) readSections(in *unpack.Reader) error {
 			return errDamaged
 		}
 		var valid bool
-		switch previous = tag; tag {
+		previous = tag
+		switch tag {
 		case tagRequests:
 			valid = s.readRequests(&section)
 		case tagAlarm:
@@ -136,7 +137,8 @@ func (s *State) readSections(in *unpack.Reader) error {
 func (s *State) readRequests(section *unpack.Reader) (valid bool) {
 	for section.More() {
 		r := Request{Key: [16]byte(section.Fixed(16)), Fingerprint: [16]byte(section.Fixed(16)), Status: section.U16()}
-		if r.Response = section.Take(uint64(section.U32())); section.Failed || !r.valid() {
+		r.Response = section.Take(uint64(section.U32()))
+		if section.Failed || !r.valid() {
 			return false
 		}
 		s.Requests = append(s.Requests, r)

@@ -109,7 +109,8 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		if newest.epoch > w.epoch {
 			return State{}, &EpochError{newest.epoch}
 		}
-		if w.current = last; newest.kind == kindSeal {
+		w.current = last
+		if newest.kind == kindSeal {
 			w.current, w.inherited = newest.base, newest.state.Requests
 		}
 	}
@@ -119,7 +120,8 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	}
 	loaded := record{state: State{Requests: w.inherited}}
 	if w.current > 0 {
-		if loaded, err = readRecord(ctx, w.bucket, w.folder, w.current); err != nil {
+		loaded, err = readRecord(ctx, w.bucket, w.folder, w.current)
+		if err != nil {
 			return State{}, err
 		} else if loaded.kind != kindState { // a paused opener has reused the number of the deleted state
 			return State{}, errRaced

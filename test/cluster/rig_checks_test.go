@@ -181,7 +181,7 @@ func (k *checker) recordClient(e event) {
 		c.node = e.Node
 	case "disconnected":
 		asked := (c.mayMove || k.mayAsk) && strings.Contains(e.Text, "code 1001")
-		noneCanLoad := len(k.faulty) == len(backendNames) && strings.Contains(e.Text, `1011: "the backend cannot use its store`) // see docs/build/store.md
+		noneCanLoad := len(k.faulty) == len(backendNames) && strings.Contains(e.Text, `1011: "the backend cannot use its store`)
 		if !k.victims[c.node] && !asked && !noneCanLoad && !k.mayDisconnect {
 			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
 		}

@@ -47,7 +47,7 @@ type storedBackend struct {
 	ReleaseAfter      time.Duration
 	realTime
 
-	lostStore bool      // see rig.failStore
+	lostStore bool      // rig.failStore has taken its store
 	created   *sync.Map // by folder, the event of a state that is no commit until the writer has read its own seal again
 }
 

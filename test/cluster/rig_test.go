@@ -35,8 +35,8 @@ type rig struct {
 	rooms   []string
 	size    int // number of clients
 
-	certFile string  // see enableTLS
-	released release // see addLastRelease
+	certFile string  // the nodes' certificate; empty without TLS
+	released release // the last release, if addLastRelease has added it
 
 	backends map[string]backendProcess
 	clients  *harness.Process
@@ -45,7 +45,7 @@ type rig struct {
 	limits   map[string]time.Duration
 
 	tallies       *tallies // if the scenario has them
-	links         string   // see storePath
+	links         string   // the directory of each backend's own link to the store
 	crashingRooms int
 	afterRepairs  []func() // waits that can end only when the run's other faults are over
 

@@ -26,10 +26,10 @@ type faultScenario struct {
 
 	keepsEpochs   bool // no room may move
 	mayGap        bool // a client may be away for so long that its backend ends the session
-	mayDrop       bool // see checker.mayDrop
-	mayAsk        bool // see checker.mayAsk
-	mayDisconnect bool // see checker.mayDisconnect
-	cloned        bool // see checker.cloned
+	mayDrop       bool // the node may drop and report a message
+	mayAsk        bool // any node may ask its clients to move
+	mayDisconnect bool // any client may lose its connection
+	cloned        bool // two processes have one identity
 
 	nonVoter                               bool // the cluster has a fourth node
 	oneAddress                             bool // each backend and client is configured with one node

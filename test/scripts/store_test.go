@@ -41,7 +41,7 @@ func (s *fakeStore) inject(fault, kind string) {
 }
 
 func createsState(c call) bool {
-	const kindOffset, kindState = 4, 2 // see docs/internals/design/store.md
+	const kindOffset, kindState = 4, 2 // where a record has its kind, and the kind of a state
 	return c.Op == "create" && bytes.HasPrefix(c.Data, []byte("TRS")) && c.Data[kindOffset] == kindState
 }
 

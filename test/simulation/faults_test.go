@@ -17,7 +17,7 @@ type plan struct {
 	mild        bool          // the only fault is one that must interrupt no lease
 	serves      bool          // the app serves without a quorum
 	hasAlarms   bool          // handlers set alarms, and quietRoom gets requests
-	hasDeploys  bool          // see deploy_test.go
+	hasDeploys  bool          // backends have two versions, and some deploys the wrong store
 	maxDrift    time.Duration // in thousandths
 	riskyOneIn  int           // 0 disables faults at risky moments
 	bucketOneIn int           // 0 disables faults in calls to the bucket

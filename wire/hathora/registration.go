@@ -74,7 +74,8 @@ func exceedsMaxDepth(text []byte) bool {
 		}
 		switch c {
 		case '{', '[':
-			if depth++; depth > maxDepth {
+			depth++
+			if depth > maxDepth {
 				return true
 			}
 		case '}', ']':
@@ -101,7 +102,8 @@ func (s *RegistrationScanner) Scan(b []byte) (n int, err error) {
 		case '{':
 			s.depth++
 		case '}':
-			if s.depth--; s.depth == 0 {
+			s.depth--
+			if s.depth == 0 {
 				return s.pos + 1, nil
 			}
 		}

@@ -218,7 +218,8 @@ func (f folder) expectMissing(name string) error {
 // expectNames takes the names in ascending order.
 func (f folder) expectNames(want ...string) error {
 	got, err := f.second.List(f.ctx, f.name)
-	if got = slices.Sorted(slices.Values(got)); err == nil && !slices.Equal(got, want) {
+	got = slices.Sorted(slices.Values(got))
+	if err == nil && !slices.Equal(got, want) {
 		err = fmt.Errorf("got %d names that start with %q, want %d that start with %q",
 			len(got), got[:min(len(got), 3)], len(want), want[:min(len(want), 3)])
 	}
