@@ -89,7 +89,7 @@ func (mv *mover) sweep() {
 
 // move is the state of a hosted room while it moves. New sessions wait during the whole move.
 type move struct {
-	// beginMove and drain set these fields under the room's lock, and they are constant afterwards.
+	// These fields are constant once beginMove and drain have set them, under the room's lock.
 	tunnel     *Tunnel           // of the backend that the room leaves; never nil
 	forced     bool              // the room moves even if its backend fails to save it
 	audiences  []Audience        // the peers that pause their clients' messages until the end; none after a failure
