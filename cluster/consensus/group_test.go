@@ -11,7 +11,11 @@ import (
 // runWithFakeClock runs a parallel test on a fake clock, so a busy machine cannot cause an election.
 func runWithFakeClock(t *testing.T, test func(t *testing.T)) {
 	t.Parallel()
-	synctest.Test(t, test)
+	synctest.Test(t, func(t *testing.T) {
+		// Raft does not wait for the reader of a pipeline, which may still be in a connection's delay when the replicas have stopped.
+		t.Cleanup(func() { time.Sleep(time.Second) })
+		test(t)
+	})
 }
 
 func fastTiming() Timing {
