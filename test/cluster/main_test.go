@@ -18,7 +18,7 @@ const legacy, native = harness.Legacy, harness.Native
 type event = harness.Event
 
 func TestMain(m *testing.M) {
-	harness.Main(m, new(playerGroup), new(storedBackend), new(steadyClients), new(blockingSender))
+	harness.Main(m, new(playerGroup), new(soakBackend), new(soakClients), new(storedBackend), new(steadyClients), new(blockingSender))
 }
 
 // scenario is a cluster of three nodes on a simulated network.

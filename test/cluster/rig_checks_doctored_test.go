@@ -79,34 +79,6 @@ func TestEachCheckRejectsADoctoredHistory(t *testing.T) {
 	}
 }
 
-func TestChecksWithoutAStoreRejectADoctoredHistory(t *testing.T) {
-	broadcast := func(n int, epoch uint64) event { return event{Op: "broadcast", N: n, Epoch: epoch} }
-	missedOne := event{Op: "out of turn", N: 5, Lost: 1}
-	for _, tc := range []struct {
-		want    string // a part of the first problem
-		history []event
-	}{
-		{"", []event{broadcast(3, 5), broadcast(4, 5), {Op: "gap"}, broadcast(7, 5), broadcast(1, 9)}},
-		{"I1", []event{broadcast(1, 9), broadcast(2, 5)}},
-		{"of the same epoch", []event{broadcast(3, 5), {Op: "gap"}, broadcast(3, 5)}},
-		{"without a gap", []event{{Op: "gap"}, broadcast(3, 5), broadcast(5, 5)}},
-		{"", []event{{Op: "gap", Lost: 1}, {Op: "left"}, missedOne}},
-		{"missed 1 messages", []event{{Op: "gap"}, {Op: "left"}, missedOne}},
-		{"message 5 of ann after message 5", []event{{Op: "out of turn", N: 5, Lost: -1}}},
-	} {
-		k := newChecker()
-		k.mayDrop = true
-		for _, e := range tc.history {
-			e.User = "ann"
-			k.record(e)
-		}
-		k.checkLossesAreReported()
-		if got := strings.Join(k.problems, "\n"); !strings.Contains(got, tc.want) || tc.want == "" && got != "" {
-			t.Errorf("%+v: problems = %q, want %q", tc.history, got, tc.want)
-		}
-	}
-}
-
 func TestLeakedResourcesAreRejected(t *testing.T) {
 	before := resources{goroutines: 260, files: 96, serving: 3}
 	for after, want := range map[resources]bool{{300, 110, 3}: true, {300, 110, 4}: false, {500, 110, 3}: false, {300, 200, 3}: false} {

@@ -26,15 +26,13 @@ var groupNames = [...]string{"other clients", "clients of affected rooms", "clie
 // checker applies the checks of README.md to a history, except for I4. It keeps only a summary, so a history may be of
 // any length. Each process's events must arrive in order, but those of different processes may overtake each other.
 type checker struct {
-	lossless      bool // whether I3 rejects every gap of a client that stays with one backend
-	mayDrop       bool // whether the node may drop and report a message, because several backends failed in a row
-	mayAsk        bool // whether any node may ask its clients to move, because faults of two others can take its quorum
-	mayDisconnect bool // whether any client may lose its connection, because all nodes have faults all the time
-	cloned        bool // whether two processes have one identity, and may therefore share an epoch
+	lossless bool // whether I3 rejects every gap of a client that stays with one backend
+	mayDrop  bool // whether the node may drop and report a message, because several backends failed in a row
+	mayAsk   bool // whether any node may ask its clients to move, because faults of two others can take its quorum
+	cloned   bool // whether two processes have one identity, and may therefore share an epoch
 
-	clients  map[string]*clientSummary // those that have not left
-	started  int                       // the number of clients so far
-	owners   map[string]string         // the owner node of each attached backend
+	clients  map[string]*clientSummary
+	owners   map[string]string // the owner node of each attached backend
 	epochs   map[string]map[uint64]*epochSummary
 	leases   map[uint64]*leaseSummary
 	victims  map[string]bool // nodes
@@ -46,15 +44,10 @@ type checker struct {
 
 	lastBlocked string          // the backend that blockingMessage has stopped last
 	survivors   map[string]bool // the rooms whose crashing alarm has run to its end
-
-	// Only backends without a store emit the events for these two.
-	unreported map[string]int   // by user, the messages that a room has missed, less those that the client has reported as lost
-	serving    map[string]event // by backend, its latest numbers of rooms and sessions
 }
 
 type clientSummary struct {
 	room, node, backend string
-	startedAt           int64 // the time of its first event
 	group               group
 	epoch               uint64
 	moves               int     // changes of the epoch
@@ -65,9 +58,6 @@ type clientSummary struct {
 	lost, acknowledged  int
 	gaps                int
 	mayMove             bool // its node, or that node's link to the leader, had a fault, so it may be asked to leave, even after the repair
-
-	broadcast         event // the last one
-	gapSinceBroadcast bool
 }
 
 type epochSummary struct {
@@ -85,7 +75,6 @@ func newChecker() *checker {
 		clients: map[string]*clientSummary{}, owners: map[string]string{}, epochs: map[string]map[uint64]*epochSummary{},
 		leases: map[uint64]*leaseSummary{}, victims: map[string]bool{}, faulty: map[string]bool{}, longest: map[group]time.Duration{},
 		timings: map[string][]time.Duration{}, counts: map[string]int{}, survivors: map[string]bool{},
-		unreported: map[string]int{}, serving: map[string]event{},
 	}
 }
 
@@ -102,17 +91,11 @@ func (k *checker) fail(check string, e event, format string, args ...any) {
 
 func (k *checker) record(e event) {
 	k.counts[e.Op]++
-	if e.Op == "out of turn" { // from a backend, so it may arrive after the client has left
-		k.checkTurn(e)
-		return
-	}
 	if e.User != "" {
-		k.recordClient(e)
+		k.recordClient(entry(k.clients, e.User), e)
 		return
 	}
 	switch e.Op {
-	case "serving":
-		k.serving[e.Backend] = e
 	case "attached":
 		k.owners[e.Backend] = e.Node
 	case "detached", "killed":
@@ -168,13 +151,7 @@ func (k *checker) recordVictim(e event) {
 	}
 }
 
-func (k *checker) recordClient(e event) {
-	c := k.clients[e.User]
-	if c == nil {
-		k.started++
-		c = &clientSummary{startedAt: e.At}
-		k.clients[e.User] = c
-	}
+func (k *checker) recordClient(c *clientSummary, e event) {
 	c.room = e.Room
 	switch e.Op {
 	case "connected":
@@ -182,7 +159,7 @@ func (k *checker) recordClient(e event) {
 	case "disconnected":
 		asked := (c.mayMove || k.mayAsk) && strings.Contains(e.Text, "code 1001")
 		noneCanLoad := len(k.faulty) == len(backendNames) && strings.Contains(e.Text, `1011: "the backend cannot use its store`)
-		if !k.victims[c.node] && !asked && !noneCanLoad && !k.mayDisconnect {
+		if !k.victims[c.node] && !asked && !noneCanLoad {
 			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
 		}
 		c.node, c.mayMove = "", false
@@ -190,20 +167,13 @@ func (k *checker) recordClient(e event) {
 		c.waiting = append(c.waiting, e.At)
 	case "answer":
 		k.checkAnswer(c, e)
-	case "broadcast":
-		k.checkBroadcast(c, e)
 	case "gap":
-		c.gap, c.gapSinceBroadcast = true, true
-		c.gaps++
-		c.lost += e.Lost
-		k.unreported[e.User] -= e.Lost
+		c.gap, c.gaps, c.lost = true, c.gaps+1, c.lost+e.Lost
 		if e.Lost > 0 && !k.mayDrop {
 			k.fail("I3", e, "%s has lost %d of its messages", e.User, e.Lost)
 		}
 	case "acknowledged":
 		c.acknowledged = e.N
-	case "left":
-		delete(k.clients, e.User)
 	case "failed":
 		k.fail("I3", e, "%s has failed: %s", e.User, e.Text)
 	}
@@ -232,40 +202,6 @@ func (k *checker) checkAnswer(c *clientSummary, e event) {
 		c.answered, c.answeredSentAt, c.waiting = e.N, c.waiting[fresh-1], c.waiting[fresh:]
 	}
 	c.epoch, c.backend, c.last, c.gap = e.Epoch, e.Backend, e.N, false
-}
-
-// checkBroadcast checks the numbers of a room's broadcasts, which begin anew in each epoch.
-func (k *checker) checkBroadcast(c *clientSummary, e event) {
-	last := c.broadcast
-	switch {
-	case e.Epoch < last.Epoch:
-		k.fail("I1", e, "%s received a broadcast of epoch %d after one of epoch %d", e.User, e.Epoch, last.Epoch)
-	case e.Epoch == last.Epoch && e.N <= last.N:
-		k.fail("I3", e, "%s received broadcast %d after broadcast %d of the same epoch", e.User, e.N, last.N)
-	case e.Epoch == last.Epoch && e.N > last.N+1 && !c.gapSinceBroadcast:
-		k.fail("I3", e, "%s received broadcast %d after broadcast %d without a gap", e.User, e.N, last.N)
-	}
-	c.broadcast = e
-	c.gapSinceBroadcast = false
-}
-
-// checkTurn takes a message that did not follow its sender's previous one in the same load of a room. e.Lost is the number of
-// messages between the two, and is negative for a repeated or late message.
-func (k *checker) checkTurn(e event) {
-	if e.Lost < 0 {
-		k.fail("I3", e, "room %s has handled message %d of %s after message %d", e.Room, e.N, e.User, e.N-e.Lost-1)
-		return
-	}
-	k.unreported[e.User] += e.Lost
-}
-
-// checkLossesAreReported does for rooms without a store what checkStored does for the others. It needs the whole history.
-func (k *checker) checkLossesAreReported() {
-	for user, missed := range k.unreported {
-		if missed > 0 {
-			k.fail("I3", event{At: time.Now().UnixNano()}, "a room has missed %d messages of %s that were not reported as lost", missed, user)
-		}
-	}
 }
 
 func (k *checker) recordEpoch(e event) {

@@ -6,13 +6,16 @@ import (
 	"bytes"
 	"context"
 	cryptorand "crypto/rand"
+	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,7 +41,6 @@ func (c roomContent) apply(user string, n int) {
 
 // storedBackend is a backend process that keeps a roomContent for each room in a shared directory. It replies to each message
 // with the message's number, the room's epoch and its own name. After SIGUSR1, it stops itself in the middle of its next commit.
-// Without Dir, it has no store, and runs handlersWithoutStore.
 type storedBackend struct {
 	Name, Secret, Dir string
 	Addrs             []string
@@ -74,29 +76,20 @@ func (b *storedBackend) Run() error {
 	b.created = new(sync.Map)
 	dir := recordingDir{store.Dir(b.Dir), b, make(chan os.Signal, 1)}
 	signal.Notify(dir.pause, syscall.SIGUSR1)
-	cfg := sdk.BackendConfig{
+	system := cryptorand.Reader
+	cryptorand.Reader = bytes.NewReader(b.Identity[:]) // NewBackend reads its identity from here
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: b.Addrs, InOrder: true, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, Store: slowBucket{dir, b.StoreDelay},
 		Version: b.Version, ReleaseAfter: b.ReleaseAfter, Grace: b.Grace, SaveEvery: b.SaveEvery,
 		OnAttached: func(addr string) { b.emit(event{Op: "attached", Addr: addr}) },
 		OnDetached: func(err error) { b.emit(event{Op: "detached", Text: fmt.Sprint(err)}) },
-	}
-	handlers := b.handlers()
-	if b.Dir == "" {
-		cfg.Store = nil
-		handlers = b.handlersWithoutStore()
-	}
-	system := cryptorand.Reader
-	cryptorand.Reader = bytes.NewReader(b.Identity[:]) // NewBackend reads its identity from here
-	backend, err := sdk.NewBackend(cfg, handlers)
+	}, b.handlers())
 	cryptorand.Reader = system
 	if err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if b.Dir == "" {
-		go harness.Repeat(ctx, time.Second, func(int) { b.emit(event{Op: "serving", N: backend.Rooms(), Sessions: backend.Sessions()}) })
-	}
 	return backend.Run(ctx)
 }
 
@@ -134,49 +127,6 @@ func (b *storedBackend) handlers() sdk.Handlers {
 		},
 		Save: func(r *sdk.Room) ([]byte, error) { return json.Marshal(r.Data) },
 		Gone: func(r *sdk.Room) { b.emit(event{Op: "gone", Room: r.ID().String()}) },
-	}
-}
-
-// unstoredRoom is the data of one load of a room without a store.
-type unstoredRoom struct {
-	last       map[string]int // by client, the highest number that the room has handled
-	broadcasts int
-}
-
-// handlersWithoutStore reply like the others. No store shows afterwards what a room has handled, so they emit each message that
-// comes out of turn. Every tenth message of a client also causes a numbered broadcast, and an empty room is released.
-func (b *storedBackend) handlersWithoutStore() sdk.Handlers {
-	return sdk.Handlers{
-		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
-			room, isLoaded := r.Data.(*unstoredRoom)
-			if !isLoaded {
-				room = &unstoredRoom{last: map[string]int{}}
-				r.Data = room
-				b.emit(event{Op: "loaded", Room: r.ID().String(), Epoch: uint64(r.Epoch())})
-			}
-			e := event{Op: "out of turn", Room: r.Name()}
-			if _, err := fmt.Fscan(bytes.NewReader(data), &e.N, &e.User); err != nil {
-				b.emit(event{Op: "failed", User: from.User(), Text: fmt.Sprintf("its room received %.80q", data)})
-				return
-			}
-			last, isKnown := room.last[e.User]
-			e.Lost = e.N - last - 1
-			if isKnown && e.Lost != 0 {
-				b.emit(e)
-			}
-			room.last[e.User] = max(last, e.N)
-			_, rest, _ := bytes.Cut(data, []byte(" "))
-			from.Send(fmt.Appendf(nil, "%d %d %s %s", e.N, uint64(r.Epoch()), b.Name, rest))
-			if e.N%10 == 0 {
-				room.broadcasts++
-				r.Broadcast(fmt.Appendf(nil, "%d %d %s %s", room.broadcasts, uint64(r.Epoch()), b.Name, everyone))
-			}
-		},
-		Leave: func(r *sdk.Room, _ *sdk.Session) {
-			if len(r.Sessions()) == 0 {
-				r.Release()
-			}
-		},
 	}
 }
 
@@ -220,4 +170,87 @@ func (d recordingDir) Create(ctx context.Context, folder, name string, data []by
 		d.backend.created.Store(folder, e)
 	}
 	return err
+}
+
+// steadyClients is a process with SDK clients that send numbered messages. After SIGUSR1, each client waits until all its
+// messages are acknowledged, and leaves.
+type steadyClients struct {
+	App, Secret string
+	Clients     int
+	Rooms       []string
+	Hosts       []string // IP addresses of the nodes
+	Pace        time.Duration
+	OneAddress  bool   // each client knows only its first node
+	CertFile    string // if set, the clients also use TLS and QUIC, and trust this certificate
+}
+
+func (g *steadyClients) Run() error {
+	sending, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+	defer stop()
+	urls, roots := []string{"ws://%s:8080", "tcp://%s:7148"}, x509.NewCertPool()
+	if cert, _ := os.ReadFile(g.CertFile); roots.AppendCertsFromPEM(cert) {
+		urls = append(urls, "wss://%s:8080", "tls://%s:7148", "quic://%s:8080")
+	}
+	var all sync.WaitGroup
+	for i := range g.Clients {
+		p := player{User: fmt.Sprint("client-", i+1), Room: g.Rooms[i%len(g.Rooms)]}
+		// The clients of a room start at different nodes. With equal lists, repeated failovers would gather all at one node.
+		random := rand.New(rand.NewPCG(uint64(i), 0))
+		for _, k := range slices.Concat([]int{0}, random.Perm(len(g.Hosts)), random.Perm(len(g.Hosts))) {
+			host := g.Hosts[(i%len(g.Rooms)+i/len(g.Rooms)+k)%len(g.Hosts)]
+			p.Addrs = append(p.Addrs, fmt.Sprintf(urls[i%len(urls)], host))
+		}
+		if p.Addrs = slices.Compact(p.Addrs); g.OneAddress {
+			p.Addrs = p.Addrs[:1]
+		}
+		all.Go(func() {
+			time.Sleep(g.Pace * time.Duration(i) / time.Duration(g.Clients)) // spreads the clients' messages over the pace
+			if err := g.runClient(sending, p, roots); err != nil {
+				p.emit(event{Op: "failed", Text: err.Error()})
+			}
+		})
+	}
+	all.Wait()
+	return nil
+}
+
+func (g *steadyClients) runClient(sending context.Context, p player, roots *x509.CertPool) error {
+	token, err := sdk.IssueToken(sdk.Secret(g.Secret), sdk.UserToken{User: p.User, Lifetime: 23 * time.Hour})
+	if err != nil {
+		return err
+	}
+	client, err := sdk.NewClient(sdk.ClientConfig{
+		Addrs: p.Addrs, InOrder: true, App: g.App, Room: p.Room, Token: token, RootCAs: roots,
+		OnConnected:    func(c sdk.Connected) { p.emit(event{Op: "connected", Addr: c.Addr}) },
+		OnDisconnected: func(err error) { p.emit(event{Op: "disconnected", Text: fmt.Sprint(err)}) },
+		OnGap:          func(gap sdk.Gap) { p.emit(event{Op: "gap", Lost: gap.Lost}) },
+		OnMessage: func(data []byte) {
+			e := event{Op: "answer"}
+			if _, err := fmt.Sscan(string(data), &e.N, &e.Epoch, &e.Backend); err != nil {
+				e = event{Op: "failed", Text: fmt.Sprintf("unexpected message %.80q", data)}
+			}
+			p.emit(e)
+		},
+	})
+	if err != nil {
+		return err
+	}
+	running, leave := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- client.Run(running) }()
+	sent := 0
+	for tick := time.Tick(g.Pace); err == nil && sending.Err() == nil; <-tick {
+		sent++
+		padding := 50
+		if rand.IntN(20) == 0 {
+			padding = 4000 // several packets
+		}
+		p.emit(event{Op: "sent", N: sent})
+		err = client.Send(fmt.Appendf(nil, "%d %*s", sent, padding, ""))
+	}
+	if err = errors.Join(err, client.Flush(running)); err == nil {
+		p.emit(event{Op: "acknowledged", N: sent})
+	}
+	leave()
+	return errors.Join(err, <-ended)
 }

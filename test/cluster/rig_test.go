@@ -23,8 +23,7 @@ import (
 )
 
 // rig runs one entry of the table of scenarios. It has three storedBackends and one process of steadyClients, each on its own
-// host. A small workload of another app provides the history of the control plane. The soak uses a rig too, but starts its
-// own numbers of backends and clients.
+// host. A small workload of another app provides the history of the control plane.
 type rig struct {
 	*scenario
 	spec    faultScenario
@@ -66,8 +65,7 @@ type backendProcess struct {
 
 var backendNames = []string{"b1", "b2", "b3"}
 
-// newRig configures the nodes, but starts no process.
-func newRig(t *testing.T, spec faultScenario, where layout) *rig {
+func runScenario(t *testing.T, spec faultScenario, where layout) {
 	hosts := where.voters
 	if spec.nonVoter {
 		hosts = append(slices.Clone(hosts), where.nonVoter)
@@ -76,18 +74,8 @@ func newRig(t *testing.T, spec faultScenario, where layout) *rig {
 		scenario: newScenario(t, hosts, where.others...), spec: spec, layout: where, app: harness.NewApp("stored"),
 		backends: map[string]backendProcess{}, checker: newChecker(), size: setting(t, "TRUNKLINE_CLIENTS", 12, strconv.Atoi),
 	}
-	r.checker.lossless = !spec.mayGap
-	r.checker.mayDrop = spec.mayDrop
-	r.checker.mayAsk = spec.mayAsk
-	r.checker.mayDisconnect = spec.mayDisconnect
-	r.checker.cloned = spec.cloned
+	r.checker.lossless, r.checker.mayDrop, r.checker.cloned, r.checker.mayAsk = !spec.mayGap, spec.mayDrop, spec.cloned, spec.mayAsk
 	r.limits = map[string]time.Duration{groupNames[bystander]: bystanderLimit, groupNames[inRoom]: spec.limit, groupNames[atVictim]: spec.limit}
-	r.openHistory()
-	return r
-}
-
-func runScenario(t *testing.T, spec faultScenario, where layout) {
-	r := newRig(t, spec, where)
 	defer r.reportProblems() // before the cleanup, which disconnects the clients
 	r.start()
 	runs := setting(t, "TRUNKLINE_RUNS", testenv.Scale(cmp.Or(spec.shortRuns, 1), cmp.Or(spec.runs, 1)), strconv.Atoi)
@@ -117,6 +105,7 @@ func setting[T any](t *testing.T, name string, fallback T, parse func(string) (T
 
 func (r *rig) start() {
 	t := r.t
+	r.openHistory()
 	r.dir = newStoreDir(t)
 	if r.layout.distant {
 		r.spreadOut()
@@ -187,7 +176,7 @@ func (r *rig) startClients() {
 	for _, n := range r.nodesFor(r.spec.clientsAtFollowers) {
 		g.Hosts = append(g.Hosts, n.IP)
 	}
-	r.clients = r.startRole("clients", "clients", g)
+	r.clients = r.startRole("clients", g)
 	if r.spec.javaScript {
 		r.scripts, r.size = startScript(r.t, r.net.Host("clients"), r.script(), "clients", g, r.record), r.size+len(r.rooms)
 	}
@@ -280,23 +269,19 @@ func (r *rig) startBackend(name string) {
 		r.backends[name] = backendProcess{startScript(r.t, r.net.Host(name), r.script(), "backend", b, r.record), b}
 		return
 	}
-	r.startGoBackend(name, b)
-}
-
-func (r *rig) startGoBackend(host string, b *storedBackend) {
 	b.Identity = newIdentity()
-	r.backends[b.Name] = backendProcess{r.startRole(host, b.Name, b), b}
+	r.backends[name] = backendProcess{r.startRole(name, b), b}
 }
 
 // script returns the JavaScript roles. In a cluster of mixed releases, a scenario may choose those of the last release.
 func (r *rig) script() string { return cmp.Or(r.released.script, rolesScript) }
 
 // startRole runs a role on a host. In a cluster of mixed releases, b1 and the Go clients are those of the last release.
-func (r *rig) startRole(host, name string, role harness.Role) *harness.Process {
+func (r *rig) startRole(host string, role harness.Role) *harness.Process {
 	if r.released.roles != "" && host != "b3" {
-		return harness.StartRoleOf(r.t, r.released.roles, r.net.Host(host), name, role, r.record)
+		return harness.StartRoleOf(r.t, r.released.roles, r.net.Host(host), host, role, r.record)
 	}
-	return harness.StartRole(r.t, r.net.Host(host), name, role, r.record)
+	return harness.StartRole(r.t, r.net.Host(host), host, role, r.record)
 }
 
 func (r *rig) runOnce() {
@@ -327,18 +312,13 @@ func (r *rig) waitHealthy() {
 	})
 }
 
-func (r *rig) waitAttached() {
-	r.t.Helper()
-	harness.WaitFor(r.t, "all backends to attach", func() bool {
-		r.restartCrashed()
-		return query(r, func(k *checker) int { return len(k.owners) }) == len(r.backends)
-	})
-}
-
 func (r *rig) waitRecovered() {
 	r.t.Helper()
 	r.waitHealthy()
-	r.waitAttached()
+	harness.WaitFor(r.t, "all backends to attach", func() bool {
+		r.restartCrashed()
+		return query(r, func(k *checker) int { return len(k.owners) }) == len(backendNames)
+	})
 	r.waitAnswersUpTo(atSilentNode)
 	if r.tallies != nil {
 		r.tallies.waitProgress(time.Now(), r.restartCrashed) // a room's last crash can follow the wait for all backends
@@ -357,13 +337,12 @@ func (r *rig) waitAnswersUpTo(last group) {
 	harness.Retry(r.t, harness.Timeout, func() error {
 		return query(r, func(k *checker) error {
 			for user, c := range k.clients {
-				isNewcomer := k.counts["left"] > 0 && c.startedAt > since // a turnover always has some without an answer
-				if c.group <= last && c.answeredSentAt < since && !isNewcomer {
+				if c.group <= last && c.answeredSentAt < since {
 					return fmt.Errorf("%s in room %s at node %q waits for answer %d in run %d", user, c.room, c.node, c.answered+1, r.run)
 				}
 			}
-			if k.started < r.size {
-				return fmt.Errorf("only %d clients have started", k.started)
+			if len(k.clients) < r.size {
+				return fmt.Errorf("only %d clients have started", len(k.clients))
 			}
 			return nil
 		})

@@ -24,12 +24,11 @@ type faultScenario struct {
 	once            bool // the fault cannot be repeated
 	timed           bool // the runs continue for TRUNKLINE_SOAK_TIME
 
-	keepsEpochs   bool // no room may move
-	mayGap        bool // a client may be away for so long that its backend ends the session
-	mayDrop       bool // the node may drop and report a message
-	mayAsk        bool // any node may ask its clients to move
-	mayDisconnect bool // any client may lose its connection
-	cloned        bool // two processes have one identity
+	keepsEpochs bool // no room may move
+	mayGap      bool // a client may be away for so long that its backend ends the session
+	mayDrop     bool // the node may drop and report a message
+	mayAsk      bool // any node may ask its clients to move
+	cloned      bool // two processes have one identity
 
 	nonVoter                               bool // the cluster has a fourth node
 	oneAddress                             bool // each backend and client is configured with one node

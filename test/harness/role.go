@@ -28,7 +28,7 @@ type Event struct {
 	N                               int    `json:",omitempty"` // a message number or a count
 	Key, Text                       string `json:",omitempty"`
 	Epoch, BackendID                uint64 `json:",omitempty"`
-	Sessions, Lost                  int    `json:",omitempty"`
+	Sessions, Gaps, Lost            int    `json:",omitempty"`
 	Result                          string `json:",omitempty"` // ok, missing, exists or unknown
 }
 
