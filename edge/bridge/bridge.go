@@ -115,7 +115,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 	}
 	b.Links = link.New(link.Default(), link.Deps{
 		Self: e.Node, Dial: dial, Accept: accept, OnNotice: b.receiveNotice, KnowsLanes: b.knowsLanes,
-		OnStale: e.Tunnel.Counters.CountStale, Memory: e.Memory, Log: e.Log,
+		SharesRegion: b.sharesRegion, OnStale: e.Tunnel.Counters.CountStale, Memory: e.Memory, Log: e.Log,
 	})
 	return b
 }
@@ -142,6 +142,12 @@ func (b *Bridge) peers() (peers []wire.LeaseID) {
 func (b *Bridge) knowsLanes(node wire.LeaseID) bool {
 	peer, _ := b.env.Table.Lease(node)
 	return peer.Level >= lanesLevel
+}
+
+func (b *Bridge) sharesRegion(node wire.LeaseID) bool {
+	self, _ := b.env.Table.Lease(b.env.Node)
+	peer, _ := b.env.Table.Lease(node)
+	return peer.Region == self.Region
 }
 
 // IsOnlyNode implements owner.Remote.
@@ -234,9 +240,7 @@ func (b *Bridge) Sweep() {
 // openAhead opens a link that players are likely to need: one to a backend of another region. Within a region, a handshake
 // takes too little time to be worth an idle connection.
 func (b *Bridge) openAhead(entry *placement.Backend) {
-	self, _ := b.env.Table.Lease(b.env.Node)
-	peer, _ := b.env.Table.Lease(entry.Node)
-	if entry.Gone || peer.Region == self.Region || !b.IsPeer(entry.Node) {
+	if entry.Gone || b.sharesRegion(entry.Node) || !b.IsPeer(entry.Node) {
 		return
 	}
 	b.Links.OpenAhead(entry.Node, entry.ID)

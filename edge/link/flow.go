@@ -128,11 +128,12 @@ const (
 
 // link multiplexes flows on one or more streams. Only the node that dialed them may open flows.
 type link struct {
-	s          *stream     // the main lane
-	knowsLanes bool        // both ends know extra lanes and quiet links; constant once the link is registered
-	lanes      lanes       // chooses the stream for what this end sends
-	memory     ringMemory  // counts the rings of all its streams
-	hasFlows   atomic.Bool // mirrors len(flows) > 0
+	s            *stream     // the main lane
+	knowsLanes   bool        // both ends know extra lanes and quiet links; constant once the link is registered
+	sharesRegion bool        // the peer is in this node's region; constant likewise, and known only to the dialer
+	lanes        lanes       // chooses the stream for what this end sends
+	memory       ringMemory  // counts the rings of all its streams
+	hasFlows     atomic.Bool // mirrors len(flows) > 0
 
 	reserved atomic.Int64 // bytes that Flow.Send is about to queue
 	paused   []*Flow      // the flows that wait for Receiver.Writable, oldest first; guarded by the main lane's lock

@@ -26,6 +26,7 @@ type line struct {
 	oneWay time.Duration
 	budget *memory.Budget
 	oldEnd bool          // node 2 does not know lanes
+	region bool          // both nodes are in one region
 	perKiB time.Duration // how long a connection takes to carry 1 KiB
 
 	nodes  [2]*Links
@@ -75,9 +76,10 @@ func (w *line) run(f func()) {
 func (w *line) deps(i int) Deps {
 	return Deps{
 		Self: wire.LeaseID(i + 1), Dial: w.dial, Memory: w.budget,
-		KnowsLanes: func(wire.LeaseID) bool { return !w.oldEnd },
-		OnStale:    func() { w.stale.Add(1) },
-		OnNotice:   func(_ wire.LeaseID, body []byte) { w.in[i].record(string(body)) },
+		KnowsLanes:   func(wire.LeaseID) bool { return !w.oldEnd },
+		SharesRegion: func(wire.LeaseID) bool { return w.region },
+		OnStale:      func() { w.stale.Add(1) },
+		OnNotice:     func(_ wire.LeaseID, body []byte) { w.in[i].record(string(body)) },
 		Accept: func(_ wire.LeaseID, _ wire.BackendID, _ wire.Gen, f *Flow) Receiver {
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -290,6 +292,35 @@ func TestNearAndOldPeersGetOneConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After a node's restart, its clients return at once and slow down the handshakes of its new links.
+func TestABusySpellWithinARegionOpensNoLanes(t *testing.T) {
+	w := &line{t: t, oneWay: time.Millisecond, region: true}
+	w.detour.Store(int64(longWay))
+	w.run(func() {
+		w.openFlow()
+		w.tick(0, 30, 0, 100)
+		w.breakAll()
+		w.tick(0, 30, 100, 200)
+		w.detour.Store(0)
+		w.tick(0, 30, 200, 700)
+		if n, late := len(w.allWires()), w.lateRooms(1, 30, 700); n != 2 || late > 0 {
+			w.t.Errorf("%d connections instead of 2, and %d rooms lack messages", n, late)
+		}
+	})
+}
+
+func TestALongLineWithinARegionGetsLanesAndKeepsThem(t *testing.T) {
+	w := &line{t: t, oneWay: longWay, region: true}
+	w.run(func() {
+		w.openFlow()
+		w.tick(0, 4, 0, 450)
+		w.checkStreams(4 + spareLanes)
+		w.breakAll()
+		w.tick(0, 4, 450, 650)
+		w.checkStreams(4 + spareLanes)
+	})
 }
 
 func TestALineThatBecomesLongGetsLanes(t *testing.T) {

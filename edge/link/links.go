@@ -69,6 +69,8 @@ type Deps struct {
 	OnNotice func(from wire.LeaseID, body []byte)
 	// KnowsLanes, if set, reports whether a peer accepts extra lanes and quiet links. A node of release 0.4.0 does not.
 	KnowsLanes func(peer wire.LeaseID) bool
+	// SharesRegion, if set, reports whether a peer is in this node's region.
+	SharesRegion func(peer wire.LeaseID) bool
 	// OnStale, if set, is called for each unreliable frame that a link drops. It must not block.
 	OnStale func()
 	// Memory is the budget for the rings. A link that it evicts ends with ErrOverflow. A nil budget is unlimited.
@@ -145,6 +147,7 @@ func (l *Links) spawn(f func(ctx context.Context)) bool {
 func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	key := streamKey{to, link, mainLane}
 	knowsLanes := l.deps.KnowsLanes != nil && l.deps.KnowsLanes(to)
+	sharesRegion := l.deps.SharesRegion != nil && l.deps.SharesRegion(to)
 	l.mu.Lock()
 	s := l.opened[key]
 	if s != nil {
@@ -156,6 +159,7 @@ func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	s = l.newStream(id, link, to)
 	s.outgoing = true
 	s.link.knowsLanes = knowsLanes
+	s.link.sharesRegion = sharesRegion
 	l.opened[key] = s
 	l.mu.Unlock()
 	l.startOutgoing(s)

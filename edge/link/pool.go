@@ -164,11 +164,14 @@ func (ls *lanes) refuseFrames(err error) {
 }
 
 // connected puts a stream to use that has got a connection. Only the dialer knows the handshake's round trip.
+//
+// Within a region, a slow handshake means a busy machine, which the handshakes of more lanes would overwhelm. So there, only
+// noticeLongLine finds a line long.
 func (ls *lanes) connected(s *stream, roundTrip time.Duration) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	switch {
-	case s.outgoing && s.lane == mainLane: // the path may have changed
+	case s.outgoing && s.lane == mainLane && !ls.link.sharesRegion: // the path may have changed
 		ls.setRoundTrip(roundTrip)
 	case s.outgoing:
 		ls.lowerRoundTrip(roundTrip)
