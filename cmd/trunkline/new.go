@@ -26,7 +26,7 @@ func (c *newCommand) Run(w *cli) error {
 		return usageErrorf("--install-with must be npm or pnpm, not %q", c.InstallWith)
 	}
 	dir := filepath.Clean(c.Dir)
-	if err := starter.Write(dir, manager); err != nil {
+	if err := starter.Write(dir, starter.FourInARow, manager); err != nil {
 		return err
 	}
 	if manager == starter.Vendored {

@@ -3,7 +3,6 @@
 package starter
 
 import (
-	"embed"
 	"errors"
 	"fmt"
 	"io"
@@ -17,9 +16,6 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/js"
 )
 
-//go:embed template/*.json template/*.ts template/*.html template/README.md template/.gitignore template/server template/web
-var embedded embed.FS
-
 // bystanders are the files, in lower case, that version control, file managers and editors put into a folder that is
 // otherwise empty.
 var bystanders = []string{
@@ -30,21 +26,22 @@ var bystanders = []string{
 
 // Write creates the project in dir, which must be missing or have only bystanders. After a failure, it removes the files that it has
 // written.
-func Write(dir string, manager Manager) error {
+func Write(dir string, template Template, manager Manager) error {
 	if err := checkEmpty(dir); err != nil {
 		return err
 	}
-	template, _ := fs.Sub(embedded, "template") // fails only for an invalid name
-	err := os.CopyFS(dir, withoutGitignore{template})
+	shared, own := folder(sharedFolder), folder(string(template))
+	err := errors.Join(os.CopyFS(dir, withoutGitignore{shared}), os.CopyFS(dir, own))
 	if err == nil {
 		err = addPackages(dir, manager)
 	}
 	if err == nil {
-		err = appendGitignore(dir, template)
+		err = appendGitignore(dir, shared)
 	}
 	if err != nil {
-		written, _ := fs.Glob(withoutGitignore{template}, "*")
-		for _, name := range append(written, "vendor", pnpmSettingsFile) {
+		sharedNames, _ := fs.Glob(withoutGitignore{shared}, "*")
+		ownNames, _ := fs.Glob(own, "*")
+		for _, name := range slices.Concat(sharedNames, ownNames, []string{"vendor", pnpmSettingsFile}) {
 			_ = os.RemoveAll(filepath.Join(dir, name))
 		}
 		return fmt.Errorf("create project: %w", err)

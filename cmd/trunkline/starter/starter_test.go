@@ -10,11 +10,11 @@ import (
 
 func TestTemplateHasAtMost490Lines(t *testing.T) {
 	lines := 0
-	err := fs.WalkDir(os.DirFS("."), "template", func(name string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(embedded, "templates", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		text, err := embedded.ReadFile(name) // fails for a file that the embed patterns miss
+		text, err := embedded.ReadFile(name)
 		for line := range strings.Lines(string(text)) {
 			if lines++; len([]rune(line)) > 141 {
 				t.Errorf("%s has a line of more than 140 characters: %s", name, line)
@@ -36,7 +36,7 @@ func TestTutorialQuotesTheTemplate(t *testing.T) {
 	indentation := regexp.MustCompile(`(?m)^ +`)
 	excerpts := regexp.MustCompile("(?s)```tsx?\n(?:// (\\S+)\n)?(.*?)```").FindAllStringSubmatch(string(tutorial), -1)
 	for _, excerpt := range excerpts {
-		file, err := embedded.ReadFile("template/" + excerpt[1])
+		file, err := embedded.ReadFile("templates/four-in-a-row/" + excerpt[1])
 		if err != nil || !strings.Contains(indentation.ReplaceAllString(string(file), ""), indentation.ReplaceAllString(excerpt[2], "")) {
 			t.Errorf("the template's file %q does not have this excerpt:\n%s", excerpt[1], excerpt[2])
 		}
