@@ -30,6 +30,7 @@ while (!existsSync(portsFile)) await sleep(50);
 const ports: Record<string, string[]> = JSON.parse(readFileSync(portsFile, "utf8")), url = `http://${ports.client[0]}`;
 rmSync(portsFile);
 Object.assign(process.env, { NODE_URL: url, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
+delete process.env.DATABASE_URL; // it may belong to the deployed game
 const proxy = { "/node/": { target: url, ws: true, rewrite: (path: string) => path.slice("/node".length) } }; // also for other devices
 const vite = await (await createServer({ clearScreen: false, server: { host, port: Number(port), proxy } })).listen();
 console.log(`Play at ${vite.resolvedUrls?.local[0]} in two windows. Trunkline's console is at http://${ports.admin[0]}`);

@@ -3,7 +3,6 @@ import { defineConfig } from "vite";
 
 export default defineConfig({
   plugins: [react()],
-  base: "./", // the built page works in any folder of a host
   server: {
     watch: { ignored: ["**/.trunkline/**"] },
     fs: { deny: ["**/.*", "**/.trunkline/**", "**/.git/**", "*.{crt,pem,key}"] }, // never serve the node's keys or the saved rooms

@@ -1,10 +1,10 @@
 import { useRoom } from "@trunkline/client/react";
 import { useEffect, useState } from "react";
 import { VERSION } from "../server/game.ts";
+import { settings } from "./settings.ts";
 
 const options = {
-  nodes: new URL(import.meta.env.VITE_NODE_URL ?? "http://localhost:8080", location.href).href,
-  app: import.meta.env.VITE_APP_ID ?? "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736", // the app of `trunkline dev`
+  ...settings,
   remember: import.meta.env.DEV ? "tab" : true, // while you develop, each window is another player
   version: String(VERSION),
 } as const;
