@@ -166,12 +166,18 @@ func TestBroadcastOfAPausedAppBlocksNoLinkWithoutAQuorum(t *testing.T) {
 		for i := range all {
 			all[i] = w[1].join(secret, 7, fmt.Sprint("user", i))
 		}
-		w[0].acceptSessions(b, all)
+		w[0].fromBackend(b, func(s tunnel.Sink) {
+			for i := range all {
+				s.SessionAccepted(uint32(i + 1)) // a link numbers its channels differently
+			}
+			s.Flush()
+		})
 		all[room.InlineFlushes].onFlush = func() { <-gate }
 		w[1].placer.lease.End()
 		w[1].placer.lease.Extend(lease.Now(), 100*time.Millisecond)
 		epoch := w[0].r.rooms.Row(room7).Epoch
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToAll(7, epoch, 0, []byte("hello"), false) })
+		checkReceived(t, "client", all[0].takeFrames(), "registered; hello")
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 2, make([]byte, room.MaxReadAhead), false) })
 		time.Sleep(200 * time.Millisecond)
 		close(gate)
