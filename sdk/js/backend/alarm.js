@@ -62,7 +62,7 @@ export class RoomAlarm {
     const { stored, uplink, api } = this.#room, time = when === null ? undefined : checkTime(when);
     if (time === this.current?.time && !this.current?.retries) return;
     if (!stored) throw new Error("set alarm: the backend has no store; set the option store");
-    if (time && !this.#router.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
+    if (time && !this.#room.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
     if (time && !uplink.tunnel.alarms) throw new Error("set alarm: the node does not support alarms; upgrade it");
     // An exception would end the process if it came from a timer that has lost a race with the release.
     if (stored.closed) return this.#router.log.warn(`trunkline: room ${api.id} has left, so setAlarm has no effect; call it in a handler or in room.do`);
@@ -75,7 +75,7 @@ export class RoomAlarm {
   /** Restarts the timer. It ends by itself when the room leaves. */
   schedule() {
     clearTimeout(this.#timer);
-    if (!this.current || !this.#room.canSend || this.#queued || !this.#router.handlers.alarm) return;
+    if (!this.current || !this.#room.canSend || this.#queued || !this.#room.handlers.alarm) return;
     this.#timer = setTimeout(() => { // even for an alarm that is due, so that a series of them lets the event loop turn
       if (this.#left > 0) return this.schedule();
       this.#queued = true;
@@ -102,7 +102,7 @@ export class RoomAlarm {
   /** Runs the handler if the alarm is due. Only a task of the room may call it. */
   async fire() {
     const room = this.#room, { stored } = room;
-    if (!this.#router.handlers.alarm) { // the alarm stays for a backend that has the handler
+    if (!this.#room.handlers.alarm) { // the alarm stays for a backend that has the handler
       if (this.current) this.#router.log.error(`trunkline: room ${room.api.id} has an alarm, but the backend has no handler alarm; add it`);
       return;
     }
@@ -124,7 +124,7 @@ export class RoomAlarm {
     stored.changed();
     try {
       try {
-        await room.failures.call("alarm", () => this.#router.handlers.alarm?.(room.api, { retries: alarm.retries }));
+        await room.failures.call("alarm", () => this.#room.handlers.alarm?.(room.api, { retries: alarm.retries }));
       } catch (error) {
         const goesOn = await room.failures.report("alarm", error);
         if (!goesOn) throw error;

@@ -34,6 +34,11 @@ export class Room {
     this.signal = state.lifetime.signal;
   }
 
+  /** The name of the room's kind, or "" if it has none. */
+  get kind() {
+    return this.#state.kind.name;
+  }
+
   /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */
   get paused() {
     return this.#state.paused || Boolean(this.#state.commits?.overdue);

@@ -13,11 +13,12 @@ import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
 import { FEATURE_GRACE, NODES, encodeRegistration } from "./bodies.js";
-import { CloseError, HANDLER_NAMES, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
+import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { HOLD } from "./codec.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
 import { Backoff } from "./homing.js";
+import { Kinds } from "./kinds.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { DEGRADED } from "./monitor.js";
 import { NodeDialer, waitAtMost } from "./nodes.js";
@@ -107,6 +108,8 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
  *   `room.every` has thrown. For `create`, `load` and `save`, its result has no effect. It is not called for `release` or a response's body
  * @property {(room: Room<R, S>) => unknown} [release] frees the room's resources. Another backend may already have the room
+ * @property {Record<string, Handlers>} [kinds] the handlers of each kind of room, which may have their own types of data. The text before the
+ *   first colon of a room's name, or of a create's data, selects the kind. The handlers beside `kinds`, if any, serve all other rooms
  */
 
 const OPTION_NAMES = [
@@ -161,9 +164,7 @@ const REJECTIONS = {
 export function serve(options, handlers) {
   if (!handlers) throw new TypeError("missing handlers: call serve(options, { load, join, message })");
   checkKeys("option", options, OPTION_NAMES);
-  checkKeys("handler", handlers, HANDLER_NAMES);
   if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path), postgresBucket(pool) or s3Bucket(options)");
-  if (options.store && !handlers.save) throw new TypeError("the option store is set without the handler save: add the handler");
   return new Backend(options, handlers);
 }
 
@@ -198,16 +199,18 @@ export class Backend {
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, finishWithin = 20_000, keep = 1 << 20, log = console } = options;
+    const kinds = new Kinds(handlers);
+    if (options.store) kinds.requireSave();
     const targets = [nodes ?? []].flat().map((node) => trim(String(node))).filter(Boolean).map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
-    this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save), storeID: 0 };
+    this.#registration = { ...makeRegistration(options), savesRooms: kinds.savesRooms, storeID: 0 };
     this.#plain = Boolean(plain);
     this.#nodes = new NodeDialer(tls, this.#plain);
     this.#fixedNodes = Boolean(options.fixedNodes);
     this.#stayAtNode = Boolean(options.stayAtNode);
     this.#region = new BackendRegion(this.#registration.texts[1]);
-    this.#router = new Router(handlers, log, {
+    this.#router = new Router(kinds, log, {
       maxMessage: this.#registration.maxMessage,
       grace: this.#registration.grace,
       keep: checkInteger("keep", keep, 1, 32 << 20),
@@ -248,7 +251,7 @@ export class Backend {
   async #close() {
     const { finishWithin } = this.#router.limits, stopAt = performance.now() + finishWithin;
     this.#stop.abort();
-    if (this.#tunnel && this.#router.handlers.request) await waitAtMost(finishWithin, this.#tunnel.prepareStop());
+    if (this.#tunnel && this.#router.kinds.takesRequests) await waitAtMost(finishWithin, this.#tunnel.prepareStop());
     const flush = () => Promise.race([this.#router.flush(), this.#tunnel?.closed]); // without a tunnel, the rooms stay paused
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
@@ -261,7 +264,7 @@ export class Backend {
     this.#router.rooms.forEach((room) => room.requests.closeAll());
     this.#tunnel?.goAway();
     // Requests that are on their way must be refused, so that the node can repeat them.
-    if (this.#tunnel && this.#router.handlers.request) await waitAtMost(ROUND_TRIP_MS, this.#tunnel.roundTrip());
+    if (this.#tunnel && this.#router.kinds.takesRequests) await waitAtMost(ROUND_TRIP_MS, this.#tunnel.roundTrip());
     this.#tunnel?.close();
     this.#newest?.close();
     this.#nodes.stop();
@@ -417,7 +420,7 @@ export class Backend {
 
   /** The old node must have all responses before it learns of the registration. @param {Tunnel} [old] */
   async #settleRequests(old) {
-    if (!old || !this.#router.handlers.request) return;
+    if (!old || !this.#router.kinds.takesRequests) return;
     await this.#router.settleRequests(SETTLE_MS);
     await waitAtMost(ROUND_TRIP_MS, old.roundTrip());
   }

@@ -70,7 +70,7 @@ export class Failures {
   /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
   async #recoverFromRejection(handler, error, session) {
     const room = this.#room, key = `${room.id} ${handler}`;
-    if (this.#router.handlers.error) room.stored?.changed();
+    if (this.#room.handlers.error) room.stored?.changed();
     const goesOn = await this.#ask(handler, error, session);
     if (goesOn) return;
     if (handler === "request" && !room.stored) return; // as after its exception
@@ -102,7 +102,7 @@ export class Failures {
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async recover(handler, error, session) {
-    if (this.#router.handlers.error) {
+    if (this.#room.handlers.error) {
       const goesOn = await this.report(handler, error, session);
       if (goesOn) return true;
     }
@@ -124,7 +124,7 @@ export class Failures {
 
   /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
   async #ask(handler, error, session) {
-    const room = this.#room, { handlers, lease } = this.#router;
+    const room = this.#room, { handlers } = room, { lease } = this.#router;
     if (!handlers.error || await room.awaitLease() === "gone" || !lease.held) return false;
     try {
       const answer = await this.call("error", () => handlers.error?.(room.api, error, { handler, session }));

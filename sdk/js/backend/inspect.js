@@ -14,6 +14,7 @@ import { ID_FOLDER, ID_NAME, MAX_NAME, TOMBSTONE, folderName, newestNameFile, re
  * @property {bigint} epoch that of the last backend that has opened the room
  * @property {Buffer} [content] absent if the room is deleted or has no commit yet
  * @property {Alarm} [alarm]
+ * @property {string} [kind] absent if the room has none
  * @property {boolean} deleted
  */
 
@@ -103,6 +104,6 @@ async function readRoomAt(bucket, id, number) {
   if (kind === SEAL && !base) return { id, epoch, deleted: String(newest.state.content) === TOMBSTONE };
   const record = kind === SEAL ? await readRecord(bucket, folderName(id), base) : newest;
   if (record?.kind !== STATE) return undefined;
-  const { content, alarm } = record.state;
-  return { id, epoch, content, ...alarm && { alarm }, deleted: false };
+  const { content, alarm, kind: roomKind } = record.state;
+  return { id, epoch, content, ...alarm && { alarm }, ...roomKind && { kind: roomKind }, deleted: false };
 }

@@ -8,11 +8,13 @@ import { createHash } from "node:crypto";
 export const MAX_RECORD = 64 << 20;
 /** The last millisecond of the year 9999. */
 export const MAX_ALARM_TIME = 253_402_300_799_999;
+/** The longest name of a room's kind. */
+export const MAX_KIND = 32;
 /** The kinds of records. */
 export const SEAL = 1, STATE = 2;
 const MAGIC = "TRS1";
-/** The magic of a record with sections, and their tags. */
-const MAGIC_SECTIONS = "TRS2", REQUESTS = 1, ALARM = 2;
+/** The magic of a record with sections. */
+const MAGIC_SECTIONS = "TRS2";
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
 /**
  * The connected players are an extra entry of the failed messages, where it matches no message. An SDK of version 0.3.0 copies that
@@ -55,17 +57,70 @@ function decodeAlarm(bytes) {
   return alarm && isValid(alarm) ? alarm : undefined;
 }
 
-/** Returns the parts of a section, or none if it is empty. @param {number} tag @param {Buffer} [bytes] */
-function encodeSection(tag, bytes) {
-  if (!bytes?.length) return [];
-  const start = Buffer.of(tag, 0, 0, 0, 0);
-  start.writeUInt32BE(bytes.length, 1);
-  return [start, bytes];
+/** @param {string} text */
+export const isKindName = (text) => text.length <= MAX_KIND && /^[\w-]+$/.test(text);
+
+/** @param {string} name */
+function encodeKind(name) {
+  if (!isKindName(name)) throw new RangeError(`invalid kind: use 1 to ${MAX_KIND} letters, digits, "_" and "-"`);
+  return Buffer.from(name);
+}
+
+/** Returns undefined for a damaged section. @param {Buffer} bytes */
+const decodeKind = (bytes) => isKindName(String(bytes)) ? String(bytes) : undefined;
+
+/** @param {Buffer} bytes */
+const asIs = (bytes) => bytes;
+
+/**
+ * The sections in the order of their tags, from 1. `decode` returns undefined for a damaged one.
+ * @type {{ field: keyof State, encode: (value: any) => Buffer, decode: (bytes: Buffer) => unknown }[]}
+ */
+const SECTIONS = [
+  { field: "requests", encode: asIs, decode: asIs },
+  { field: "alarm", encode: encodeAlarm, decode: decodeAlarm },
+  { field: "kind", encode: encodeKind, decode: decodeKind },
+];
+
+/** Returns two parts for each section that is not empty. @param {State} state */
+function encodeSections(state) {
+  return SECTIONS.flatMap(({ field, encode }, i) => {
+    const bytes = state[field] ? encode(state[field]) : undefined;
+    if (!bytes?.length) return [];
+    const start = Buffer.of(i + 1, 0, 0, 0, 0);
+    start.writeUInt32BE(bytes.length, 1);
+    return [start, bytes];
+  });
+}
+
+/** @param {string} folder */
+const tooNew = (folder) => new Error(`open ${folder}: the room needs a newer SDK; upgrade @trunkline/backend`);
+
+/**
+ * Returns the sections that begin at an offset, and where they end. It returns undefined if one is damaged.
+ * @param {Buffer} body @param {number} offset @param {string} folder @returns {{ sections: State, end: number } | undefined}
+ */
+function decodeSections(body, offset, folder) {
+  /** @type {Record<string, unknown>} */
+  const sections = {};
+  let end = offset + 1;
+  for (let count = body[offset], previous = 0; count > 0; count--) {
+    if (end + 5 > body.length) return undefined;
+    const tag = body[end], start = end + 5;
+    end = start + body.readUInt32BE(end + 1);
+    if (tag > SECTIONS.length) throw tooNew(folder);
+    if (tag <= previous) return undefined;
+    previous = tag;
+    const { field, decode } = SECTIONS[tag - 1];
+    sections[field] = decode(body.subarray(start, end));
+    if (!sections[field]) return undefined;
+  }
+  return { sections, end };
 }
 
 /** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
-export function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [], requests, alarm, connected }) {
-  const sections = [...encodeSection(REQUESTS, requests), ...encodeSection(ALARM, alarm && encodeAlarm(alarm))];
+export function encodeRecord(kind, epoch, base, state) {
+  const { content = Buffer.alloc(0), handled = [], failed = [], connected } = state, sections = encodeSections(state);
   const header = Buffer.alloc(HEADER_SIZE, sections.length ? MAGIC_SECTIONS : MAGIC);
   /** @type {Buffer[]} */
   const parts = [header];
@@ -95,8 +150,7 @@ export function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), han
 /** Returns undefined for a damaged record, and throws for one that a commit would strip of unknown parts. @param {Buffer} data @param {string} folder */
 export function decodeRecord(data, folder) {
   const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4], magic = body.toString("latin1", 0, 4);
-  const tooNew = () => new Error(`open ${folder}: the room needs a newer SDK; upgrade @trunkline/backend`);
-  if (/^TRS[3-9]$/.test(magic)) throw tooNew();
+  if (/^TRS[3-9]$/.test(magic)) throw tooNew(folder);
   if (magic !== MAGIC && magic !== MAGIC_SECTIONS || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
   /** @type {Message[][]} */
   const lists = [[], []];
@@ -111,29 +165,9 @@ export function decodeRecord(data, folder) {
       at = end;
     }
   }
-  let requests, alarm;
-  let sections = 0;
-  if (magic === MAGIC_SECTIONS) {
-    sections = body[at];
-    at++;
-  }
-  for (let previous = 0; sections > 0; sections--) {
-    if (at + 5 > body.length) return;
-    const tag = body[at], start = at + 5;
-    at = start + body.readUInt32BE(at + 1);
-    const section = body.subarray(start, at);
-    if (tag > ALARM) throw tooNew();
-    if (tag <= previous) return;
-    previous = tag;
-    if (tag === REQUESTS) {
-      requests = section;
-    } else {
-      alarm = decodeAlarm(section);
-      if (!alarm) return;
-    }
-  }
-  if (at > body.length || kind !== SEAL && kind !== STATE) return;
+  const middle = magic === MAGIC_SECTIONS ? decodeSections(body, at, folder) : { sections: {}, end: at };
+  if (!middle || middle.end > body.length || kind !== SEAL && kind !== STATE) return;
   const epoch = body.readBigUInt64BE(5), [handled, failed] = lists, connected = cutConnected(failed, epoch);
-  const state = { content: body.subarray(at), handled, failed, ...requests && { requests }, ...alarm && { alarm }, ...connected && { connected } };
+  const state = { ...middle.sections, content: body.subarray(middle.end), handled, failed, ...connected && { connected } };
   return { kind, epoch, base: Number(body.readBigUInt64BE(13)), state };
 }

@@ -31,12 +31,12 @@ export class Rejoins {
 
   /** Takes the players from the room's last commit. A room without a commit has none. @param {State} state */
   expect({ content, connected }) {
-    if (this.#router.handlers.rejoined && (connected || !content)) this.#missing = new Set(connected);
+    if (this.#room.handlers.rejoined && (connected || !content)) this.#missing = new Set(connected);
   }
 
   /** Call it when the room is accepted. @param {boolean} loaded */
   start(loaded) {
-    this.#done = !loaded || !this.#router.handlers.rejoined;
+    this.#done = !loaded || !this.#room.handlers.rejoined;
     if (this.#done) return;
     this.#timer = setTimeout(() => this.#queueFinish(), this.#router.limits.rejoinWait).unref();
     if (this.#missing?.size === 0) this.#queueFinish();
@@ -55,12 +55,12 @@ export class Rejoins {
 
   /** Call it when a session has connected or disconnected. */
   changed() {
-    if (this.#router.handlers.rejoined) this.#room.stored?.changed();
+    if (this.#room.handlers.rejoined) this.#room.stored?.changed();
   }
 
   /** Returns the list for a checkpoint, with the players who are still expected. */
   connected() {
-    if (!this.#router.handlers.rejoined || !this.#missing && !this.#done) return undefined;
+    if (!this.#room.handlers.rejoined || !this.#missing && !this.#done) return undefined;
     const players = new Set(this.#missing);
     for (const session of this.#room.sessions.present.values()) {
       session.player ??= playerOf(session);
@@ -78,7 +78,7 @@ export class Rejoins {
       if (this.#done || !room.runsHandlers) return;
       this.#done = true;
       this.#missing = undefined;
-      await room.failures.run("rejoined", () => this.#router.handlers.rejoined?.(room.api));
+      await room.failures.run("rejoined", () => this.#room.handlers.rejoined?.(room.api));
     });
   }
 }

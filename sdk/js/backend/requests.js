@@ -199,7 +199,7 @@ export class RoomRequests {
 
   /** Returns the response to a request that must not reach the handler. @param {RequestHead} head */
   #refusal(head) {
-    if (!this.#router.handlers.request) return Reply.text(501, "the room's backend takes no HTTP requests; add the handler request");
+    if (!this.#room.handlers.request) return Reply.text(501, "the room's backend takes no HTTP requests; add the handler request");
     if (!head.supported) return Reply.text(501, "the room's backend does not support this method");
     if (!head.repeated || head.onlyReads || this.#room.stored) return undefined;
     return Reply.text(502, "the room's backend has failed, and may have handled the request; an Idempotency-Key needs a store");
@@ -243,7 +243,7 @@ export class RoomRequests {
   /** @param {Request} request @param {Caller} caller @param {RequestHead} head */
   async #call(request, caller, head) {
     try {
-      const response = await this.#room.failures.call("request", () => this.#router.handlers.request?.(this.#room.api, request, caller));
+      const response = await this.#room.failures.call("request", () => this.#room.handlers.request?.(this.#room.api, request, caller));
       return await Reply.from(/** @type {Response} */ (response), request.method, (location) => head.locationInRoom(location));
     } catch (error) {
       if (isParseError(error)) return Reply.text(400, "cannot parse the request's body");

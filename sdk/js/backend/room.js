@@ -9,6 +9,7 @@ import { Deletion } from "./deletion.js";
 import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
+import { RoomKind } from "./kinds.js";
 import { Queue } from "./queue.js";
 import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
@@ -26,6 +27,7 @@ import { Uplink } from "./uplink.js";
 /** @import { Tunnel } from "./tunnel.js" */
 
 /** @typedef {() => unknown} Task */
+/** @typedef {{ creation?: import("./kinds.js").Creation, wake?: boolean }} Start why a room starts. It has neither field for a caller or a move */
 
 /** The time after which a busy room yields to other rooms and to the tunnel. */
 const TIME_SLICE_MS = 2;
@@ -67,6 +69,8 @@ export class RoomState {
     this.uplink = new Uplink(tunnel, id);
     /** @type {Room} */
     this.api = new Room(this);
+    /** @type {RoomKind} */
+    this.kind = new RoomKind(this, router);
     /** @type {StoredRoom | undefined} */
     this.stored = router.store && new StoredRoom(this, router, router.store);
     /** @type {Committer | undefined} */
@@ -87,6 +91,10 @@ export class RoomState {
     this.alarm = new RoomAlarm(this, router);
     /** @type {Reminder} */
     this.reminder = new Reminder(this, router.log);
+  }
+
+  get handlers() {
+    return this.kind.handlers;
   }
 
   get empty() {
@@ -171,7 +179,7 @@ export class RoomState {
   async #save() {
     if (this.commits) return this.commits.save();
     if (this.trace.on) await this.trace.begin("save");
-    await this.#callWithoutRecovery("save", () => this.#router.handlers.save?.(this.api));
+    await this.#callWithoutRecovery("save", () => this.handlers.save?.(this.api));
   }
 
   /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
@@ -184,40 +192,19 @@ export class RoomState {
     }
   }
 
-  /** Queues `create` or `load`, and reports the result to the node. @param {"create" | "load"} handler @param {Task} call @param {boolean} [wake] */
-  initialize(handler, call, wake) {
+  /** Queues `create` or `load`, and reports the result to the node. @param {Start} start */
+  initialize(start) {
+    const handler = start.creation ? "create" : "load";
     this.enqueue(async () => {
       if (this.phase !== "loading") return;
-      if (wake && !this.stored) { // the reminder must stay for a backend that has the store
+      if (start.wake && !this.stored) { // the reminder must stay for a backend that has the store
         this.#router.log.error(`trunkline: cannot load room ${this.api.id} for its alarm; set the option store`);
         return this.#refuse(new CloseError(1011, "the backend has no store"));
       }
       try {
-        if (this.stored) this.api.saved = await this.stored.open(handler === "load" && !wake);
-        this.wasStored = Boolean(this.api.saved);
-        if (wake && !this.api.saved) return await this.#releaseUnloaded();
-        if (this.trace.on) await this.trace.begin(handler);
-        if (await this.awaitLease() !== "loading") return;
-        this.#unborn = handler === "create" && !this.api.saved;
-        await this.#callWithoutRecovery(handler, call);
-        this.trace.end();
-        this.#initialized = true;
-        if (await this.awaitLease() !== "loading") return;
-        if (handler === "create") await this.commits?.save(); // only a creator waits for the first commit
-        else if (!this.api.saved) await this.commits?.start();
-        this.api.saved = undefined;
+        await this.#load(handler, start);
       } catch (error) {
-        if (error instanceof CloseError) return this.#refuse(error);
-        if (handler === "load" && !this.#initialized && this.stored?.needsHigherEpoch(error)) { // the node places the room again
-          return this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
-        }
-        if (this.#router.store?.hasThrown(error)) {
-          this.#refuse(new CloseError(1011, "the backend cannot use its store; try again"));
-          return this.#router.log.error(`trunkline: cannot start the stored room ${this.api.id}:`, error);
-        }
-        this.trace.reportFailure(handler); // the refusal may end the room's epoch
-        this.#refuse(new CloseError(1011));
-        return this.failures.giveUp(handler, error);
+        return this.#failLoad(handler, error);
       }
       if (this.phase !== "loading") return;
       this.#accept("active");
@@ -226,6 +213,43 @@ export class RoomState {
       this.rejoins.start(handler === "load");
       await this.alarm.start(); // an overdue alarm precedes the waiting messages
     });
+  }
+
+  /** Opens the room in the store, and runs its first handler. @param {"create" | "load"} handler @param {Start} start */
+  async #load(handler, { creation, wake }) {
+    if (this.stored) this.api.saved = await this.stored.open(!creation && !wake);
+    this.wasStored = Boolean(this.api.saved);
+    if (wake && !this.wasStored) return this.#releaseUnloaded();
+    if (!creation && this.kind.lacksName) await this.kind.awaitCaller();
+    if (this.phase !== "loading") return;
+    if (!creation && this.kind.lacksName) return this.#releaseUnloaded();
+    const call = this.kind.select(creation);
+    if (this.stored) this.rejoins.expect(this.stored.committed);
+    if (this.trace.on) await this.trace.begin(handler);
+    if (await this.awaitLease() !== "loading") return;
+    this.#unborn = handler === "create" && !this.api.saved;
+    await this.#callWithoutRecovery(handler, call);
+    this.trace.end();
+    this.#initialized = true;
+    if (await this.awaitLease() !== "loading") return;
+    if (handler === "create") await this.commits?.save(); // only a creator waits for the first commit
+    else if (!this.api.saved) await this.commits?.start();
+    this.api.saved = undefined;
+  }
+
+  /** @param {"create" | "load"} handler @param {unknown} error */
+  #failLoad(handler, error) {
+    if (error instanceof CloseError) return this.#refuse(error);
+    if (handler === "load" && !this.#initialized && this.stored?.needsHigherEpoch(error)) { // the node places the room again
+      return this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
+    }
+    if (this.#router.store?.hasThrown(error)) {
+      this.#refuse(new CloseError(1011, "the backend cannot use its store; try again"));
+      return this.#router.log.error(`trunkline: cannot start the stored room ${this.api.id}:`, error);
+    }
+    this.trace.reportFailure(handler); // the refusal may end the room's epoch
+    this.#refuse(new CloseError(1011));
+    this.failures.giveUp(handler, error);
   }
 
   /** @param {"active" | "releasing"} phase */
@@ -238,7 +262,7 @@ export class RoomState {
     this.requests.answerWakes();
   }
 
-  /** Ends a room that a node has woken although the store does not have it. Sessions that came meanwhile load it again. */
+  /** Ends a room that neither the store has nor a caller has asked for. Sessions that came meanwhile load it again. */
   async #releaseUnloaded() {
     await this.commits?.delete();
     if (this.phase !== "loading") return;
@@ -355,7 +379,7 @@ export class RoomState {
     if (!this.#initialized) return;
     if (this.trace.on) await this.trace.begin("release");
     try {
-      await this.failures.call("release", () => this.#router.handlers.release?.(this.api));
+      await this.failures.call("release", () => this.handlers.release?.(this.api));
     } catch (error) {
       this.failures.log("release", error);
     }

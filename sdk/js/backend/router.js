@@ -10,7 +10,8 @@ import { CAUSES, Stalls } from "./stalls.js";
 import { logPostponement } from "./trace.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "./codec.js" */
-/** @import { Handlers, Log } from "./backend.js" */
+/** @import { Log } from "./backend.js" */
+/** @import { Kinds } from "./kinds.js" */
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
@@ -37,10 +38,10 @@ export class Router {
   #earlyTraces = new Map();
   #onRemove = () => {};
 
-  /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
-  constructor(handlers, log, limits, store) {
+  /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */
+  constructor(kinds, log, limits, store) {
     this.store = store && new StoreMonitor(store, log);
-    this.handlers = handlers;
+    this.kinds = kinds;
     this.log = log;
     this.limits = limits;
     /** Handlers start only while the lease is held. */
@@ -166,15 +167,15 @@ export class Router {
   #open(tunnel, frame) {
     const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame, join.head?.wake);
     if (join.roomName && !room.name) room.setName(join.roomName);
+    if (!join.head?.wake) room.kind.noteCaller();
     if (join.head && join.info.transport === "http") room.requests.open(frame, join, join.head);
     else room.sessions.open(frame, join);
   }
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
   #findOrLoad(tunnel, frame, wake = false) {
-    const { handlers } = this, existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
-    const load = () => handlers.load ? handlers.load(room.api) : handlers.create?.(room.api, "", Buffer.alloc(0));
-    if (!existing) room.initialize("load", load, wake);
+    const existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
+    if (!existing) room.initialize({ wake });
     return room;
   }
 
@@ -192,12 +193,12 @@ export class Router {
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
   #create(tunnel, frame) {
-    const { handlers } = this, room = this.#find(frame) ?? this.#add(tunnel, frame);
+    const room = this.#find(frame) ?? this.#add(tunnel, frame);
     const data = room.uplink.assemble(frame, this.limits.maxMessage), user = String(frame.user);
     room.expiry.cancel();
     if (!data) return;
     room.uplink.consume(data.length);
-    room.initialize("create", () => handlers.create ? handlers.create(room.api, user, data) : handlers.load?.(room.api));
+    room.initialize({ creation: { user, data } });
   }
 
   /** @param {Required<Frame>} frame */

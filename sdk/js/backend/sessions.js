@@ -143,7 +143,7 @@ export class RoomSessions {
     this.present.set(session.api, session);
     session.connected = true;
     try {
-      await this.#room.failures.call("join", () => this.#router.handlers.join?.(this.#room.api, session.api), session.api);
+      await this.#room.failures.call("join", () => this.#room.handlers.join?.(this.#room.api, session.api), session.api);
     } catch (error) {
       this.present.delete(session.api);
       session.connected = false;
@@ -213,7 +213,7 @@ export class RoomSessions {
   #callMessage(session, message, seq) {
     const { api, failures } = this.#room;
     try {
-      const result = failures.call("message", () => this.#router.handlers.message?.(api, session.api, message), session.api);
+      const result = failures.call("message", () => this.#room.handlers.message?.(api, session.api, message), session.api);
       if (!isThenable(result)) return undefined;
       return Promise.resolve(result).then(() => undefined, (error) => this.#recoverMessage(session, error, seq));
     } catch (error) {
@@ -371,7 +371,7 @@ export class RoomSessions {
 
   /** @param {"leave" | "disconnect" | "reconnect"} handler @param {SessionState} session @param {unknown[]} details */
   async #call(handler, session, ...details) {
-    const room = this.#room, { handlers } = this.#router;
+    const room = this.#room, { handlers } = room;
     if (!handlers[handler]) return;
     if (room.trace.on) await (handler === "reconnect" ? room.trace.begin("join", splitSessionKey(session.key)) : room.trace.begin("leave"));
     if (await room.awaitLease() !== "active") return;

@@ -31,6 +31,7 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  * @property {Message[]} [failed] messages that made a handler throw
  * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
  * @property {Alarm} [alarm] the room's alarm
+ * @property {string} [kind] the room's kind
  * @property {string[]} [connected] the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */

@@ -31,7 +31,8 @@ export const sameAlarm = (a, b) => a?.time === b?.time && a?.retries === b?.retr
 const sameContent = (a, b) => Boolean(a && b && !Buffer.compare(a, b));
 /** @param {State} a @param {State} b */
 function sameRoom(a, b) {
-  return sameContent(a.content, b.content) && (a.name ?? "") === (b.name ?? "") && sameAlarm(a.alarm, b.alarm) && a.connected?.join() === b.connected?.join();
+  const sameIdentity = (a.name ?? "") === (b.name ?? "") && (a.kind ?? "") === (b.kind ?? "");
+  return sameIdentity && sameContent(a.content, b.content) && sameAlarm(a.alarm, b.alarm) && a.connected?.join() === b.connected?.join();
 }
 
 /**
@@ -89,7 +90,6 @@ export class StoredRoom {
     if (state.name) room.setName(state.name);
     room.alarm.current = state.alarm;
     room.reminder.stored(state.alarm?.time);
-    room.rejoins.expect(state);
     room.unsavable.start();
     this.changed();
     if (state.content) return Buffer.from(state.content);
@@ -188,7 +188,10 @@ export class StoredRoom {
     if (this.#latest.change === this.changes) return;
     const content = await this.#content(), { failed } = this.#latest.state;
     if (this.abandoned) return;
-    const state = { content, failed, name: room.name, alarm: room.alarm.current, handled: this.#handledMessages(), connected: room.rejoins.connected() };
+    const state = {
+      content, failed, name: room.name, kind: room.kind.name, alarm: room.alarm.current, handled: this.#handledMessages(),
+      connected: room.rejoins.connected(),
+    };
     this.#latest = { state, change: this.changes };
   }
 
@@ -228,7 +231,7 @@ export class StoredRoom {
     const room = this.#room;
     if (room.trace.on) await room.trace.begin("save");
     try {
-      const saved = /** @type {Data} */ (await room.failures.call("save", () => this.#router.handlers.save?.(room.api)));
+      const saved = /** @type {Data} */ (await room.failures.call("save", () => this.#room.handlers.save?.(room.api)));
       return room.unsavable.checkContent(Buffer.from(typeof saved === "string" ? saved : checkMessage(saved, Infinity, "the result of save")));
     } catch (error) {
       room.unsavable.saveFailed();

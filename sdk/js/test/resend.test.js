@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SEQUENCE } from "../backend/bodies.js";
+import { Kinds } from "../backend/kinds.js";
 import { Router } from "../backend/router.js";
 import { ACCEPT, BROADCAST, CLOSE, DATA, GAP, OPEN, RESUMED, decode } from "../codec.js";
 
@@ -8,7 +9,7 @@ const NAMES = { [SEQUENCE]: "sequence", [ACCEPT]: "accept", [BROADCAST]: "broadc
 
 /** A backend with one room, on a fake tunnel that records the frames for sessions. */
 class Fixture {
-  router = new Router({}, console, { maxMessage: 1 << 20, keep: 1 << 20, rejoinWait: 60_000 });
+  router = new Router(new Kinds({}), console, { maxMessage: 1 << 20, keep: 1 << 20, rejoinWait: 60_000 });
   #frames = [];
 
   constructor(resumes = true) {

@@ -23,6 +23,8 @@ export declare class Room<RoomData = any, SessionData = any> {
     saved: Buffer | undefined;
     /** @param {RoomState} state */
     constructor(state: RoomState);
+    /** The name of the room's kind, or "" if it has none. */
+    get kind(): string;
     /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */
     get paused(): boolean;
     /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */

@@ -174,6 +174,11 @@ export type Handlers<R = any, S = any> = {
      * frees the room's resources. Another backend may already have the room
      */
     release?: (room: Room<R, S>) => unknown;
+    /**
+     * the handlers of each kind of room, which may have their own types of data. The text before the
+     * first colon of a room's name, or of a create's data, selects the kind. The handlers beside `kinds`, if any, serve all other rooms
+     */
+    kinds?: Record<string, Handlers>;
 };
 export type Given<T> = [T][T extends unknown ? 0 : never];
 export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Handlers<Given<RoomData>, Given<SessionData>>): Backend<RoomData, SessionData>;

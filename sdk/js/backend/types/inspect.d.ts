@@ -15,6 +15,10 @@ export type RoomSnapshot = {
      */
     content?: Buffer;
     alarm?: Alarm;
+    /**
+     * absent if the room has none
+     */
+    kind?: string;
     deleted: boolean;
 };
 /**

@@ -4,6 +4,7 @@ import { Committer } from "./commits.js";
 import { Deletion } from "./deletion.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
+import { RoomKind } from "./kinds.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
@@ -17,6 +18,10 @@ import type { Router } from "./router.js";
 import type { Ticker } from "./ticker.js";
 import type { Tunnel } from "./tunnel.js";
 export type Task = () => unknown;
+export type Start = {
+    creation?: import("./kinds.js").Creation;
+    wake?: boolean;
+};
 /** One room in one epoch. It runs the tasks of its parts one at a time. */
 export declare class RoomState {
     #private;
@@ -25,6 +30,8 @@ export declare class RoomState {
     uplink: Uplink;
     /** @type {Room} */
     api: Room;
+    /** @type {RoomKind} */
+    kind: RoomKind;
     /** @type {StoredRoom | undefined} */
     stored: StoredRoom | undefined;
     /** @type {Committer | undefined} */
@@ -61,6 +68,7 @@ export declare class RoomState {
     wasStored: boolean;
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
+    get handlers(): import("./backend.js").Handlers;
     get empty(): boolean;
     get canSend(): boolean;
     get runsHandlers(): boolean;
@@ -82,8 +90,8 @@ export declare class RoomState {
     awaitLease(): Promise<"active" | "gone" | "loading" | "releasing">;
     /** Logs a warning once if a handler outlasts several heartbeats. */
     warnIfStuck(): void;
-    /** Queues `create` or `load`, and reports the result to the node. @param {"create" | "load"} handler @param {Task} call @param {boolean} [wake] */
-    initialize(handler: "create" | "load", call: Task, wake?: boolean): void;
+    /** Queues `create` or `load`, and reports the result to the node. @param {Start} start */
+    initialize(start: Start): void;
     /** @param {string} name */
     setName(name: string): void;
     /** Returns the bytes of a message, or throws if the room cannot send it. @param {Data} data @param {boolean} unreliable */

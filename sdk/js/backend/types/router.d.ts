@@ -4,7 +4,8 @@ import { StoreMonitor } from "./monitor.js";
 import { RoomState } from "./room.js";
 import { Stalls } from "./stalls.js";
 import type { Frame } from "./codec.js";
-import type { Handlers, Log } from "./backend.js";
+import type { Log } from "./backend.js";
+import type { Kinds } from "./kinds.js";
 import type { Bucket } from "./store.js";
 import type { Tunnel } from "./tunnel.js";
 export type Limits = {
@@ -21,7 +22,7 @@ export type Limits = {
 export declare class Router {
     #private;
     store: StoreMonitor | undefined;
-    handlers: Handlers;
+    kinds: Kinds;
     log: Log;
     limits: Limits;
     /** Handlers start only while the lease is held. */
@@ -37,8 +38,8 @@ export declare class Router {
     intake: "open" | "paused" | "refused";
     /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
     unsavableRooms: Map<string, import("./unsavable.js").Candidates>;
-    /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
-    constructor(handlers: Handlers, log: Log, limits: Limits, store?: Bucket);
+    /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */
+    constructor(kinds: Kinds, log: Log, limits: Limits, store?: Bucket);
     get sessionCount(): number;
     /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
     handle(tunnel: Tunnel, frame: Required<Frame>): void;

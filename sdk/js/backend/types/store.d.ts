@@ -56,6 +56,10 @@ export type State = {
      */
     alarm?: Alarm;
     /**
+     * the room's kind
+     */
+    kind?: string;
+    /**
      * the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
      */
     connected?: string[];
@@ -90,15 +94,14 @@ export declare function readRecord(bucket: ReadOnlyBucket, folder: string, numbe
     epoch: bigint;
     base: number;
     state: {
+        requests?: Buffer;
+        alarm?: Alarm;
+        kind?: string;
+        connected?: string[];
+        name?: string;
         content: Buffer;
         handled: Message[];
         failed: Message[];
-        requests?: Buffer | undefined;
-        alarm?: {
-            time: number;
-            retries: number;
-        } | undefined;
-        connected?: string[] | undefined;
     };
 } | undefined>;
 /** @param {string[]} files */

@@ -25,6 +25,29 @@ void typed.rooms[0].data.other;
 serve<Game>(options, { join: (room, session) => session.data.anything = room.data.turn });
 const wrap = <R>(handlers: Handlers<R>) => serve<R>(options, handlers);
 
+// Each kind has its own types.
+const lobby: Handlers<{ waiting: string[] }, { since: number }> = {
+  join(room, session) {
+    session.data = { since: room.data.waiting.push(room.kind) };
+    // @ts-expect-error only a match has a turn
+    void room.data.turn;
+    // @ts-expect-error only the player of a match has a seat
+    void session.data.seat;
+  },
+};
+const match: Handlers<Game, Player> = { message: (room, session) => room.data.turn = session.data.seat };
+serve(options, { kinds: { lobby, match } });
+serve<Game>(options, {
+  kinds: {
+    lobby,
+    // @ts-expect-error a profile is a string
+    profile: { load: (room) => room.data = 1 } satisfies Handlers<string>,
+  },
+  load: (room) => room.data.turn,
+});
+// @ts-expect-error a kind has no such handler
+serve(options, { kinds: { lobby: { joins() {} } } });
+
 // Without type arguments, the data have the type any.
 interface GameRoom extends Room { data: Game }
 const plain: Handlers = { message: (room: Room, session: Session) => room.data.a + session.data.b };

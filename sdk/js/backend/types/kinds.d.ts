@@ -1,0 +1,39 @@
+import type { Handlers } from "./backend.js";
+import type { RoomState } from "./room.js";
+import type { Router } from "./router.js";
+export type Creation = {
+    user: string;
+    data: Buffer;
+};
+/** A backend's sets of handlers. It never changes. */
+export declare class Kinds {
+    #private;
+    /** @type {Map<string, Handlers>} */
+    declared: Map<string, Handlers>;
+    /** The handlers of each room that selects no declared kind. It is undefined if such rooms are refused. @type {Handlers | undefined} */
+    others: Handlers | undefined;
+    /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
+    constructor(handlers: Handlers);
+    /** Whether every room can be saved. */
+    get savesRooms(): boolean;
+    /** Whether any room takes requests. */
+    get takesRequests(): boolean;
+    /** Throws unless every room can be saved. */
+    requireSave(): void;
+}
+/** The kind of one room. It is selected once, after the store's open and before the first handler. */
+export declare class RoomKind {
+    #private;
+    /** It is "" for a room without a kind. */
+    name: string;
+    /** It is empty until the kind is selected. @type {Handlers} */
+    handlers: Handlers;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    noteCaller(): void;
+    /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */
+    get lacksName(): boolean;
+    awaitCaller(): Promise<void>;
+    /** Selects the kind, and returns the call of its first handler. It throws a CloseError if the room must be refused. @param {Creation} [creation] */
+    select(creation?: Creation): () => unknown;
+}
