@@ -14,6 +14,7 @@ import (
 
 type newCommand struct {
 	Dir         string `arg:"" help:"New or empty folder for the project."`
+	Template    string `default:"four-in-a-row" help:"Game to start from: 'four-in-a-row', which takes turns, or 'shooter', which runs in real time."`
 	InstallWith string `placeholder:"npm|pnpm" help:"Package manager that installs both SDKs and this program from its registry. Without one, the project gets copies of them."`
 }
 
@@ -21,12 +22,16 @@ func (c *newCommand) Run(w *cli) error {
 	if c.Dir == "" {
 		return usageErrorf("the folder's name is empty; use 'trunkline new my-game'")
 	}
+	template := starter.Template(strings.ToLower(c.Template))
+	if !slices.Contains(starter.Templates, template) {
+		return usageErrorf("--template must be %s or %s, not %q", starter.FourInARow, starter.Shooter, c.Template)
+	}
 	manager := starter.Manager(strings.ToLower(c.InstallWith))
 	if !slices.Contains([]starter.Manager{starter.Vendored, starter.NPM, starter.PNPM}, manager) {
 		return usageErrorf("--install-with must be npm or pnpm, not %q", c.InstallWith)
 	}
 	dir := filepath.Clean(c.Dir)
-	if err := starter.Write(dir, starter.FourInARow, manager); err != nil {
+	if err := starter.Write(dir, template, manager); err != nil {
 		return err
 	}
 	if manager == starter.Vendored {
@@ -40,7 +45,7 @@ func (c *newCommand) Run(w *cli) error {
   %[3]s install
   %[3]s run dev
 
-Then open the address that it prints in two windows. README.md leads to the tutorial.
+Then open the address that it prints in two windows. README.md says how to go on.
 `, dir, quotePath(dir, runtime.GOOS), cmp.Or(manager, starter.NPM))
 	return err
 }

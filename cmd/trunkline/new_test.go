@@ -51,6 +51,35 @@ func TestNewRefusesAnUnknownPackageManager(t *testing.T) {
 	}
 }
 
+func TestNewWritesTheChosenTemplateWithTheSharedFiles(t *testing.T) {
+	for title, flags := range map[string][]string{"Four in a row": nil, "Crossfire": {"--template", "shooter"}} {
+		dir, term := t.TempDir(), newTestCLI("")
+		if runCLI(t, term, append([]string{"new", "--install-with", "npm", dir}, flags...)...) != exitOK {
+			t.Fatal(term.err.String())
+		}
+		if page := contentOf(t, filepath.Join(dir, "index.html")); !strings.Contains(page, title) {
+			t.Errorf("with %q, the page lacks the title %q:\n%s", flags, title, page)
+		}
+		for _, name := range []string{"dev.ts", ".gitignore", "server/settings.ts", "server/main.ts"} {
+			if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}
+
+func TestNewRefusesAnUnknownTemplate(t *testing.T) {
+	for _, name := range []string{"chess", "shared", ""} {
+		dir, term := t.TempDir(), newTestCLI("")
+		if runCLI(t, term, "new", "--template="+name, dir) != exitUsage || !strings.Contains(term.err.String(), "four-in-a-row or shooter") {
+			t.Errorf("for %q, got %q", name, &term.err)
+		}
+		if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+			t.Errorf("for %q, the folder has %v", name, entries)
+		}
+	}
+}
+
 func TestNewLeavesExistingFilesAlone(t *testing.T) {
 	file := writeFile(t, "package.json", "mine", 0o600)
 	for target, want := range map[string]string{filepath.Dir(file): "is not empty", file: "not a directory", "": "name is empty"} {

@@ -20,6 +20,7 @@ func TestReleaseNeedsOnlyNodeAndARegistry(t *testing.T) {
 		user := r.newUser(t)
 		checkStarter(user, installPage(t, "npm create"), "npm", "my-game")
 		checkFolderChoice(user)
+		checkShooter(user)
 	})
 	t.Run("pnpm", func(t *testing.T) {
 		t.Parallel()
@@ -53,6 +54,14 @@ func checkStarter(user project, create, manager, folder string) {
 	console := awaitPrinted(t, dev, `console is at http://([\d.:]+)`)
 	dev.Signal(syscall.SIGINT)
 	harness.WaitFor(t, "Ctrl-C to stop the node", func() bool { return !listens(console) })
+}
+
+// checkShooter takes over the packages of the first starter, so npm has only one more to install.
+func checkShooter(user project) {
+	user.fails("npm create trunkline --template shooter", "Put -- before --template")
+	user.fails("npm create trunkline arena -- --template chess", "four-in-a-row or shooter")
+	user.run("mkdir action; cd action; npm create trunkline -- --template shooter; mv ../my-game/node_modules my-game")
+	user.in("action/my-game").run("npm install; npx tsc; npm test")
 }
 
 func checkFolderChoice(user project) {

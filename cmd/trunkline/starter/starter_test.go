@@ -8,23 +8,36 @@ import (
 	"testing"
 )
 
-func TestTemplateHasAtMost490Lines(t *testing.T) {
-	lines := 0
-	err := fs.WalkDir(embedded, "templates", func(name string, d fs.DirEntry, err error) error {
+func TestTemplatesStayShort(t *testing.T) {
+	for template, limit := range map[Template]int{FourInARow: 490, Shooter: 1200} {
+		if lines := countLines(t, folder(string(template))); lines == 0 || lines > limit {
+			t.Errorf("%s has %d lines, want at most %d", template, lines, limit)
+		}
+	}
+	if countLines(t, folder(sharedFolder)) == 0 {
+		t.Error("the shared folder is empty")
+	}
+}
+
+// countLines also checks the length of each line.
+func countLines(t *testing.T, files fs.FS) (lines int) {
+	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		text, err := embedded.ReadFile(name)
+		text, err := fs.ReadFile(files, name)
 		for line := range strings.Lines(string(text)) {
-			if lines++; len([]rune(line)) > 141 {
+			lines++
+			if len([]rune(line)) > 141 {
 				t.Errorf("%s has a line of more than 140 characters: %s", name, line)
 			}
 		}
 		return err
 	})
-	if err != nil || lines == 0 || lines > 490 {
-		t.Errorf("the template has %d lines, want at most 490; error: %v", lines, err)
+	if err != nil {
+		t.Error(err)
 	}
+	return lines
 }
 
 // An excerpt begins with a comment that names its file, and may be indented less than the file.

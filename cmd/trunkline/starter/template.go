@@ -13,6 +13,9 @@ const (
 	Shooter    Template = "shooter"
 )
 
+// Templates lists all templates.
+var Templates = []Template{FourInARow, Shooter}
+
 const sharedFolder = "shared"
 
 //go:embed all:templates

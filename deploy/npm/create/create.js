@@ -1,7 +1,9 @@
 #!/usr/bin/env node
-// `npm create trunkline [FOLDER]`. The program has the template, so this only chooses the folder and the package manager.
+// `npm create trunkline [FOLDER] -- [--template NAME]`. The program has the templates, so this only chooses the folder and the
+// package manager.
 
 import { createInterface } from "node:readline";
+import { parseArgs } from "node:util";
 import { run } from "@trunkline/cli/run";
 
 const DEFAULT_FOLDER = "my-game";
@@ -12,16 +14,21 @@ function create(args) {
   run(["new", "--install-with", manager, ...args]);
 }
 
-function askForFolder() {
+/** @param {string[]} flags */
+function askForFolder(flags) {
   const terminal = createInterface({ input: process.stdin, output: process.stdout });
   process.exitCode = 1; // stays if the user leaves with Ctrl-C or Ctrl-D
   terminal.question(`Folder for the game (${DEFAULT_FOLDER}): `, (answer) => {
     terminal.close();
-    create(["--", answer.trim() || DEFAULT_FOLDER]);
+    create([...flags, "--", answer.trim() || DEFAULT_FOLDER]);
   });
 }
 
 const args = process.argv.slice(2);
-if (args.length > 0) create(args);
-else if (process.stdin.isTTY) askForFolder();
-else create([DEFAULT_FOLDER]);
+const { positionals } = parseArgs({ args, strict: false, options: { template: { type: "string" } } });
+if (process.env.npm_config_template) { // npm has taken the flag for itself, and its value may look like the folder
+  console.error("Put -- before --template, as in: npm create trunkline my-game -- --template shooter");
+  process.exitCode = 2;
+} else if (positionals.length > 0 || args.includes("--help") || args.includes("-h")) create(args);
+else if (process.stdin.isTTY) askForFolder(args);
+else create([DEFAULT_FOLDER, ...args]);

@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { Decoder } from "@colyseus/schema";
+import { type Player, startApp } from "@trunkline/backend/testing";
+import { encodeInputs } from "./input.ts";
+import { moveShip } from "./physics.ts";
+import { handlers } from "./rooms.ts";
+import { FULL, Game, SEATS } from "./state.ts";
+
+const MATCH = "match:0000000001-eu";
+const input = (number: number, more = {}) => ({ number, x: 1, y: 0, aim: 0, fire: false, seenTick: 0, ...more });
+const text = async (player: Player) => String(Buffer.from(await player.next()));
+
+/** Returns the state that the player's page would have. */
+function seenBy({ received }: Player) {
+  const decoder = new Decoder(new Game());
+  for (const message of received.slice(received.findLastIndex((message) => message[0] === FULL))) decoder.decode(message.subarray(1));
+  return decoder.state.toJSON();
+}
+
+/** Starts a node and the backend, and seats Ann. The match runs only in `app.tick`. */
+async function startMatch(t: TestContext) {
+  const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
+  const ann = await app.join(MATCH, "ann");
+  await app.tick(MATCH);
+  return { app, ann, edit: (change: (game: Game) => unknown) => app.do(MATCH, (room) => void change(room.data.game)) };
+}
+
+test("neither a flood of inputs nor bad bytes make a ship faster than the page predicts", async (t) => {
+  const { app, ann, edit } = await startMatch(t);
+  await edit((game) => game.ships.get("ann")!.assign({ x: 300, y: 100 }));
+  for (let tick = 0; tick < 10; tick++) {
+    for (let i = 1; i <= 20; i++) ann.post(encodeInputs([input(tick * 20 + i, { x: 1000 })]));
+    for (const bad of ["{", new Uint8Array(100).fill(255)]) ann.post(bad);
+    await app.tick(MATCH);
+  }
+  const { ann: ship } = seenBy(ann).ships, predicted = { ...ship, x: 300, vx: 0 };
+  for (let tick = 0; tick < 11; tick++) moveShip(predicted, input(0)); // the first tick has paid for one input too
+  assert.equal(Math.round(ship.x), Math.round(predicted.x));
+});
+
+test("a bullet hits a ship where the shooter has seen it", async (t) => {
+  const { app, ann, edit } = await startMatch(t);
+  await app.join(MATCH, "bob");
+  await edit((game) => {
+    game.tick = 100; // the shields are down
+    game.ships.get("ann")!.assign({ x: 500, y: 40 });
+    game.ships.get("bob")!.assign({ x: 560, y: 40, health: 1 });
+  });
+  await app.tick(MATCH);
+  await edit((game) => game.ships.get("bob")!.y = 1160);
+  await app.tick(MATCH, 2);
+  ann.post(encodeInputs([input(1, { fire: true, seenTick: 100 })]));
+  await app.tick(MATCH, 2);
+  assert.equal(seenBy(ann).ships.ann.kills, 1);
+});
+
+test("a match goes on after a crash, and its result counts once", async (t) => {
+  const { app, ann, edit } = await startMatch(t);
+  const board = await app.join("leaderboard", "eve");
+  await edit((game) => game.assign({ endTick: 5 }).ships.get("ann")!.kills = 3);
+  await app.crash();
+  await app.tick(MATCH, 4);
+  await board.next((rows: Uint8Array) => rows.length > 2);
+  await app.crash();
+  await app.tick(MATCH);
+  assert.equal(seenBy(ann).over, true);
+  await app.fireAlarm(MATCH);
+  await ann.closed();
+  assert.deepEqual(await app.do("leaderboard", (room) => room.data), [{ user: "ann", name: "ann", wins: 1, kills: 3, matches: 1 }]);
+});
+
+test("players take the bots' seats, and a bot keeps the ship of one who leaves", async (t) => {
+  const { app, ann } = await startMatch(t);
+  const bob = await app.join(MATCH, "bob");
+  await bob.leave();
+  for (let i = 2; i < SEATS; i++) await app.join(MATCH, `player${i}`);
+  await app.tick(MATCH);
+  assert.deepEqual(Object.values(seenBy(ann).ships).filter(({ bot }) => bot).map(({ name }) => name), ["bob"]);
+  await app.join(MATCH, "bob");
+  await assert.rejects(app.join(MATCH, "eve"), /full/);
+});
+
+test("a match that everyone has left is deleted", async (t) => {
+  const { app, ann } = await startMatch(t);
+  await ann.leave();
+  await app.crash();
+  await app.fireAlarm(MATCH);
+  await app.fireAlarm(MATCH);
+  assert.equal(await app.do(MATCH, (room) => room.data.game.ships.has("ann")), false); // the name leads to a new match
+});
+
+test("the quick match fills the seats of a region before it opens another match", async (t) => {
+  const app = await startApp(t, handlers, { messages: "bytes" }), found = [];
+  for (const [i, region] of ["us", ...Array(SEATS + 1).fill("eu")].entries()) {
+    const player = await app.join("lobby", `player${i}`);
+    await player.send(region);
+    found.push(await text(player));
+  }
+  const [us, ...eu] = found;
+  assert.match(`${us} ${eu[0]} ${eu[SEATS]}`, /-us .*-eu .*-eu$/);
+  assert.deepEqual(eu.map((match) => match === eu[0]), [...Array(SEATS).fill(true), false]);
+});

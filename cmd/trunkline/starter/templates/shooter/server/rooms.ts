@@ -1,0 +1,6 @@
+import { leaderboard } from "./leaderboard.ts";
+import { lobby } from "./lobby.ts";
+import { match } from "./match.ts";
+
+/** A room's name selects its kind: `lobby`, `leaderboard`, or `match:` and anything. */
+export const handlers = { kinds: { lobby, match, leaderboard } };

@@ -1,0 +1,60 @@
+import type { Point } from "../server/physics.ts";
+
+/** A finger on the screen: where it has come down, and its pull from there, which is at most 1 long. */
+export type Stick = { pointer: number; origin: Point; pull: Point };
+export const STICK_RADIUS = 48;
+
+/** Keys and a mouse, or two sticks: a finger on the left half flies, and one on the right half aims and fires. */
+export class Controls {
+  sticks: { left?: Stick; right?: Stick } = {};
+  #keys = new Set<string>();
+  #mouse?: Point & { down: boolean };
+  #clicked = false; // a click may begin and end between two ticks
+  #aim = 0;
+  #listening = new AbortController();
+
+  constructor(canvas: HTMLCanvasElement) {
+    const { signal } = this.#listening;
+    addEventListener("keydown", ({ code }) => this.#keys.add(code), { signal });
+    addEventListener("keyup", ({ code }) => this.#keys.delete(code), { signal });
+    addEventListener("blur", () => this.#keys.clear(), { signal });
+    canvas.addEventListener("contextmenu", (event) => event.preventDefault(), { signal });
+    for (const type of ["pointerdown", "pointermove", "pointerup", "pointercancel"] as const) {
+      canvas.addEventListener(type, (event) => event.pointerType === "mouse" ? this.#onMouse(event) : this.#onTouch(event), { signal });
+    }
+  }
+
+  stop() {
+    this.#listening.abort();
+  }
+
+  /** `ship` is where the player's ship is on the screen. */
+  read(ship: Point) {
+    const held = (...codes: string[]) => Number(codes.some((code) => this.#keys.has(code))), { left, right } = this.sticks;
+    const x = left?.pull.x ?? held("KeyD", "ArrowRight") - held("KeyA", "ArrowLeft");
+    const y = left?.pull.y ?? held("KeyS", "ArrowDown") - held("KeyW", "ArrowUp");
+    const aims = right !== undefined && Math.hypot(right.pull.x, right.pull.y) > 0.25;
+    const toward = aims ? right.pull : this.#mouse ? { x: this.#mouse.x - ship.x, y: this.#mouse.y - ship.y } : { x, y };
+    if (toward.x || toward.y) this.#aim = Math.atan2(toward.y, toward.x);
+    const fire = aims || this.#clicked || Boolean(this.#mouse?.down || held("Space"));
+    this.#clicked = false;
+    return { x, y, aim: this.#aim, fire };
+  }
+
+  #onMouse({ type, x, y, buttons }: PointerEvent) {
+    this.#mouse = { x, y, down: buttons > 0 };
+    this.#clicked ||= type === "pointerdown";
+  }
+
+  #onTouch({ type, x, y, pointerId: pointer }: PointerEvent) {
+    this.#mouse = undefined;
+    if (type === "pointerdown") this.sticks[x < innerWidth / 2 ? "left" : "right"] ??= { pointer, origin: { x, y }, pull: { x: 0, y: 0 } };
+    for (const side of ["left", "right"] as const) {
+      const stick = this.sticks[side];
+      if (stick?.pointer !== pointer) continue;
+      const dx = x - stick.origin.x, dy = y - stick.origin.y, length = Math.max(STICK_RADIUS, Math.hypot(dx, dy));
+      stick.pull = { x: dx / length, y: dy / length };
+      if (type === "pointerup" || type === "pointercancel") delete this.sticks[side];
+    }
+  }
+}

@@ -1,0 +1,87 @@
+import { type Point, SIZE, clamp } from "../server/physics.ts";
+import type { Snapshot } from "../server/state.ts";
+import type { Controls } from "./controls.ts";
+import { COLORS, circle, drawArena, drawBullet, drawShip, drawStick } from "./shapes.ts";
+
+type Spark = Point & { angle: number; speed: number; color: string; born: number };
+const SPARK_MS = 500, FLASH_MS = 100, SHAKE_MS = 250;
+const touchScreen = matchMedia("(pointer: coarse)"), calm = matchMedia("(prefers-reduced-motion)");
+
+/** Draws snapshots with a camera that follows the player, and adds the effects of hits. */
+export class Renderer {
+  /** Where the player's ship is on the screen. */
+  ownShip: Point = { x: 0, y: 0 };
+  #pen: CanvasRenderingContext2D;
+  #now = 0;
+  #previous?: Snapshot;
+  #hitAt = new Map<string, number>();
+  #sparks: Spark[] = [];
+
+  constructor(canvas: HTMLCanvasElement) {
+    this.#pen = canvas.getContext("2d", { alpha: false })!;
+  }
+
+  draw(game: Snapshot, user: string, sticks: Controls["sticks"], ms: number) {
+    const pen = this.#pen, { width, height } = this.#clear();
+    const since = (id: string) => this.#now - (this.#hitAt.get(id) ?? -Infinity);
+    this.#now += ms;
+    this.#noticeHits(game);
+    const pain = Math.max(0, 1 - since(user) / SHAKE_MS);
+
+    pen.save();
+    this.#follow(game.ships[user] ?? { x: SIZE / 2, y: SIZE / 2 }, width, height, calm.matches ? 0 : pain * 12);
+    drawArena(pen);
+    for (const bullet of Object.values(game.bullets)) drawBullet(pen, bullet, COLORS[game.ships[bullet.owner]?.seat ?? 0]);
+    for (const [id, ship] of Object.entries(game.ships)) {
+      if (ship.health) drawShip(pen, ship, game.tick, { own: id === user, flashes: since(id) < FLASH_MS });
+    }
+    for (const { x, y, angle, speed, color, born } of this.#sparks) {
+      const left = 1 - (this.#now - born) / SPARK_MS, way = speed * (1 - left * left);
+      circle(pen, { x: x + Math.cos(angle) * way, y: y + Math.sin(angle) * way }, 5 * left, color);
+    }
+    pen.restore();
+
+    pen.fillStyle = `rgb(255 60 90 / ${pain * 0.18})`;
+    if (pain) pen.fillRect(0, 0, width, height);
+    if (!touchScreen.matches || game.over) return;
+    pen.font = "600 13px system-ui, sans-serif";
+    drawStick(pen, sticks.left, { x: 84, y: height - 96 }, "Fly");
+    drawStick(pen, sticks.right, { x: width - 84, y: height - 96 }, "Fire");
+  }
+
+  #clear() {
+    const pen = this.#pen, { canvas } = pen, { clientWidth: width, clientHeight: height } = canvas, ratio = Math.min(devicePixelRatio, 2);
+    const pixels = { width: Math.round(width * ratio), height: Math.round(height * ratio) };
+    if (canvas.width !== pixels.width || canvas.height !== pixels.height) Object.assign(canvas, pixels);
+    pen.setTransform(ratio, 0, 0, ratio, 0, 0);
+    Object.assign(pen, { fillStyle: "#0b1020", lineCap: "round", lineJoin: "round", textAlign: "center" });
+    pen.fillRect(0, 0, width, height);
+    return { width, height };
+  }
+
+  /** Every screen shows about the same area, whatever its shape. */
+  #follow(ship: Point, width: number, height: number, shake: number) {
+    const zoom = Math.sqrt(width * height) / 920, margin = 130;
+    const offset = (at: number, screen: number) => {
+      const slack = Math.max(0, SIZE / 2 + margin - screen / zoom / 2);
+      return screen / 2 - clamp(at, SIZE / 2 - slack, SIZE / 2 + slack) * zoom + (Math.random() - 0.5) * shake;
+    };
+    const x = offset(ship.x, width), y = offset(ship.y, height);
+    this.ownShip = { x: x + ship.x * zoom, y: y + ship.y * zoom };
+    this.#pen.transform(zoom, 0, 0, zoom, x, y);
+    this.#pen.font = `600 ${Math.max(14, 12 / zoom)}px system-ui, sans-serif`;
+  }
+
+  #noticeHits(game: Snapshot) {
+    this.#sparks = this.#sparks.filter(({ born }) => this.#now - born < SPARK_MS);
+    for (const [id, { x, y, health, seat }] of Object.entries(game.ships)) {
+      if (health >= (this.#previous?.ships[id]?.health ?? 0)) continue;
+      this.#hitAt.set(id, this.#now);
+      for (let i = 0; i < (health ? 8 : 40); i++) {
+        const speed = (0.3 + Math.random()) * (health ? 50 : 110), color = i % 4 ? COLORS[seat] : "#fff";
+        this.#sparks.push({ x, y, angle: Math.random() * 2 * Math.PI, speed, color, born: this.#now });
+      }
+    }
+    this.#previous = game;
+  }
+}
