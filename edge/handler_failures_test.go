@@ -12,8 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func (f *fakeTunnel) SendTrace(tunnel.Trace) {}
-
 // withFailureReports is like withTargets, with backends that report their failed handlers. The room has a client.
 func withFailureReports(t *testing.T, versions [2]string, f func(t *testing.T, m *moveFixture)) {
 	for _, size := range []int{1, 3} {

@@ -398,7 +398,9 @@ func (att *attachment) AlarmRefused(id wire.RoomID, epoch wire.Epoch, reason str
 
 // Traced passes the node's instruction to a room's trace, or keeps it for a room that is about to be loaded.
 func (att *attachment) Traced(f tunnel.Trace) {
-	if f.Kind == wire.TracePostponed {
+	if f.Kind == wire.TraceAskActivity {
+		att.reportActivity(f.Room, f.Epoch)
+	} else if f.Kind == wire.TracePostponed {
 		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
 			"room", f.Room, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)
 	} else if r := att.b.findRoom(f.Room, f.Epoch); r != nil {

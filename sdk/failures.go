@@ -69,6 +69,7 @@ type failingRoom interface {
 type failures struct {
 	*roomEnv
 	room      failingRoom      // never changes
+	activity  *roomActivity    // never changes
 	continued loglimit.Limiter // for the failures after which the room goes on
 }
 
@@ -152,6 +153,7 @@ func (fl *failures) report(f Failure) (goesOn bool) {
 	if recovery != Continue {
 		return false
 	}
+	fl.activity.survived(f.Handler)
 	mayLog := fl.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) // any client may be able to cause the failure
 	if mayLog {
 		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.id, f.Handler, f.Err, f.Stack))

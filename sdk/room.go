@@ -3,7 +3,6 @@ package sdk
 import (
 	"bytes"
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
@@ -29,13 +28,13 @@ type Room struct {
 	expiry   expiry
 	alarm    roomAlarm
 	deletion deletion
+	activity roomActivity
 
 	// Owned by the worker.
 	failures  failures
 	rejoins   rejoins
 	unsavable *unsavableSearch // nil without a store
 
-	tickers  atomic.Int32        // calls of Every that have not stopped
 	channels map[uint32]struct{} // the open channels on att, or nil; owned by the tunnel's reader
 }
 
@@ -54,7 +53,7 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	r.requests = roomRequests{roomEnv: env, worker: &r.worker, expiry: &r.expiry}
 	r.alarm = roomAlarm{roomEnv: env, room: r, worker: &r.worker, deletion: &r.deletion, reminder: reminder{roomEnv: env}}
 	r.deletion = deletion{roomEnv: env}
-	r.failures = failures{roomEnv: env, room: r}
+	r.failures = failures{roomEnv: env, room: r, activity: &r.activity}
 	r.rejoins = rejoins{worker: &r.worker, enabled: b.handlers.Rejoined != nil}
 	if b.cfg.Store != nil {
 		r.stored = newCommitter(r)
@@ -129,16 +128,15 @@ func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (sto
 		panic("sdk: the interval of Room.Every must be positive")
 	}
 	now := lease.Now()
-	t := &ticker{interval: interval, last: now, due: now.Add(interval)}
+	t := &ticker{interval: interval, last: now, due: now.Add(interval), meter: r.activity.addMeter(interval, now)}
 	t.ctx, stop = context.WithCancel(r.life.ctx)
 	r.mu.Lock() // the first tick must find t.timer
 	defer r.mu.Unlock()
 	tick := event{kind: evTask, do: func() { r.tick(t, f) }}
 	t.timer = time.AfterFunc(interval, func() { r.worker.post(tick) })
-	r.tickers.Add(1)
 	context.AfterFunc(t.ctx, func() {
 		t.timer.Stop()
-		r.tickers.Add(-1)
+		r.activity.removeMeter(t.meter)
 	})
 	return stop
 }

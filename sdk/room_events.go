@@ -89,6 +89,7 @@ func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
 	elapsed, late := t.begin(lease.Now())
 	r.commits.Ticked(late)
 	r.callTimer(handlerEvery, wire.HandlerEvery, func() { f(elapsed) })
+	r.activity.ticked(t.meter, t.last, lease.Now())
 	if t.ctx.Err() == nil {
 		t.timer.Reset(t.planNext(lease.Now()))
 	}

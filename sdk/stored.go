@@ -45,7 +45,7 @@ var commitStalls = [...]*stallCause{
 }
 
 func (c committedRoom) Stall(why commit.Wait) func() { return c.room.beginStall(commitStalls[why]) }
-func (c committedRoom) HasTicks() bool               { return c.room.tickers.Load() > 0 }
+func (c committedRoom) HasTicks() bool               { return c.room.activity.hasTicks.Load() }
 func (c committedRoom) Wake()                        { c.room.worker.post(event{kind: evSave}) }
 func (c committedRoom) AwaitReminder() error         { return c.room.alarm.reminder.await() }
 func (c committedRoom) Committed(alarm store.Alarm)  { c.room.alarm.committed(alarm) }

@@ -12,6 +12,7 @@ type ticker struct {
 	timer    *time.Timer     // queues the next tick
 	last     time.Time       // the start of the last tick, or the call of Every
 	due      time.Time       // of the next tick; a whole number of intervals after the call of Every
+	meter    *tickMeter      // belongs to the room's activity
 }
 
 // begin records the start of a tick. It returns the time since the last one, and how late this one is.

@@ -90,7 +90,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 	}
 	ours := nodeHello()
 	if cfg.Traces {
-		ours.Features |= wire.FeatureTrace
+		ours.Features |= wire.FeatureTrace | wire.FeatureActivity
 	}
 	hello, err := ours.Negotiate(theirs)
 	if err != nil {

@@ -63,7 +63,7 @@ func backendHello(reg *Registration) wire.Hello {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
-	hello.Features |= wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeaturePause | wire.FeatureWindows
+	hello.Features |= wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeaturePause | wire.FeatureWindows | wire.FeatureActivity
 	if reg.TakesNodeRegion {
 		hello.Features |= wire.FeatureNodeRegion
 	}

@@ -40,7 +40,7 @@ type Config struct {
 	IsKnownApp func(*Registration) bool
 	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
 	AllowResume func() bool
-	// Traces makes Accept offer wire.FeatureTrace.
+	// Traces makes Accept offer wire.FeatureTrace and wire.FeatureActivity.
 	Traces bool
 	// CanRegister, if set, answers the probes of backends. It reports whether a registration is likely to succeed at once.
 	CanRegister func() bool

@@ -14,7 +14,7 @@ type Trace struct {
 	Code   uint16 // a wire.Handler, or the count of wire.TraceAlarmFailed
 	Index  uint64
 	Client wire.ClientID
-	User   string
+	User   string // or the encoded wire.Activity of wire.TraceActivity
 }
 
 // SendTrace queues a Trace frame. It ends the tunnel unless both ends have wire.FeatureTrace.

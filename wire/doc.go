@@ -206,6 +206,9 @@
 // With or without a trace, B sends TraceFailed before the RoomRelease or RoomRefuse of a room that it gives up because a handler has
 // failed. The frame names only the Handler, because the error's text may hold game data.
 //
+// With FeatureActivity, O sends TraceAskActivity when an operator looks at a room. B answers each one at once with TraceActivity,
+// also while the room's handler runs.
+//
 // # Unreliable messages
 //
 // A message with the flag Unreliable is dropped if it would have to wait. It is never acknowledged, resent or fragmented.

@@ -16,6 +16,8 @@ const (
 	TraceSkip                             // the client's message with the number index must reach no handler
 	TraceFailed                           // the room is about to be released or refused, because the handler code has failed
 	TracePostponed                        // the room's handler code was running in a crash, so the node keeps it back for index milliseconds
+	TraceAskActivity                      // with FeatureActivity, the node asks what the backend has measured in the room
+	TraceActivity                         // the answer; user is an Activity, or empty if the backend lacks the room
 )
 
 // TraceHasBlocked is the code of a TraceOn whose room has blocked another backend.

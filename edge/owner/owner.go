@@ -187,6 +187,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	c := &t.backendConn
 	t.reminders = reminders{conn: c}
 	t.stalls = stallReports{conn: c}
+	t.activity = activityQuestions{conn: c, open: map[assignment]*activityQuestion{}}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
 	t.releaser = releaser{conn: c, rooms: o.rooms, rows: &o.rowKeeper, reminders: &t.reminders, failures: &t.failures}
 	t.byAcks = byAcks{conn: c, deps: &o.Deps, log: &o.rooms.InFlight, isolator: room.NewIsolator()}

@@ -21,10 +21,11 @@ type Tunnel struct {
 	releaser    // removes the rows of unloaded rooms
 	stopper     // lets requests finish before a planned end
 
-	failures failureReports // commits the failures of handlers
-	stalls   stallReports   // has the rooms that stand still
-	byTrace  byTrace        // finds a room that crashes its backends
-	byAcks   byAcks         // finds a message that crashes backends which cannot be traced
+	failures failureReports    // commits the failures of handlers
+	stalls   stallReports      // has the rooms that stand still
+	activity activityQuestions // asks for the ticks and errors of rooms
+	byTrace  byTrace           // finds a room that crashes its backends
+	byAcks   byAcks            // finds a message that crashes backends which cannot be traced
 
 	// These fields are constant before any room uses the tunnel.
 	RemoteAddr string
@@ -344,6 +345,8 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 		t.byTrace.ended(f.Room)
 	case wire.TraceAsk:
 		t.byTrace.answerAsk(f)
+	case wire.TraceActivity:
+		t.activity.answered(f)
 	}
 }
 

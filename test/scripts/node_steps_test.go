@@ -14,6 +14,7 @@ var roomFrames = map[string]wire.Frame{
 	"create":   {Type: wire.NewRoom, Seq: 1},
 	"move":     {Type: wire.RoomStore},
 	"pinned":   {Type: wire.Alarm, Size: uint32(wire.AlarmHold)},
+	"measure":  {Type: wire.Trace, Size: uint32(wire.TraceAskActivity)},
 	"cancel":   {Type: wire.RoomRefuse, Code: wire.CodeTryLater},
 	"released": {Type: wire.RoomReleased},
 	"evict":    {Type: wire.NotOwner},
@@ -26,7 +27,7 @@ func (s *scenario) runNode(words []string) {
 	verb, name, n := words[0], words[1], s.tunnel
 	number, _ := strconv.ParseUint(words[2], 10, 64)
 	switch verb {
-	case "create", "move", "pinned":
+	case "create", "move", "pinned", "measure":
 		s.sendToRoom(roomFrames[verb])
 	case "cancel", "released", "evict":
 		n.update(func() { clear(n.channels) })

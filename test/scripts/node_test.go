@@ -20,7 +20,7 @@ const (
 	roomID    wire.RoomID = 2
 	leaseTime             = 400 * time.Millisecond
 	features              = wire.FeatureRegion | wire.FeatureLease | wire.FeatureMoves | wire.FeatureResume | wire.FeatureSave |
-		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips | wire.FeatureTrace
+		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips | wire.FeatureTrace | wire.FeatureActivity
 )
 
 // channel is a client's connection or a request.
@@ -151,6 +151,9 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 		if wire.TraceKind(f.Size) == wire.TraceFailed {
 			n.failed = append(n.failed, wire.Handler(f.Code).String())
 		}
+		if wire.TraceKind(f.Size) == wire.TraceActivity {
+			n.events.add("activity", describeActivity(f.User))
+		}
 	case wire.Alarm:
 		n.handleAlarm(f)
 	case wire.Accept, wire.Ack, wire.Lost, wire.Data, wire.Close, wire.Repeat, wire.Gap:
@@ -158,6 +161,24 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 			n.handleChannel(c, f)
 		}
 	}
+}
+
+func describeActivity(body []byte) string {
+	var a wire.Activity
+	if a.Decode(body) != nil {
+		return "no room"
+	}
+	text := "no loop"
+	if a.Interval > 0 {
+		text = fmt.Sprintf("%d ticks of %v", a.Ticks, a.Interval)
+	}
+	if a.Ticks > 0 && (a.Busy <= 0 || a.Span < a.Interval/2) {
+		text += fmt.Sprintf(" that took %v of %v", a.Busy, a.Span)
+	}
+	if a.Errors > 0 {
+		text += fmt.Sprintf(", %d errors up to %v", a.Errors, a.LastHandler)
+	}
+	return text
 }
 
 func (n *fakeTunnel) handleAlarm(f *wire.Frame) {

@@ -41,6 +41,9 @@ export const STALL = 38, FEATURE_STALLS = 1 << 22;
 /** The frame that changes the grace period of an open tunnel, and its feature. */
 export const GRACE = 39, FEATURE_GRACE_CHANGES = 1 << 23;
 
+/** The feature that lets the node ask for a room's ticks and errors. */
+const FEATURE_ACTIVITY = 1 << 27;
+
 /** The feature that lets the window of a response grow, and the later fragments of a message overdraw their room's credit. */
 export const FEATURE_WINDOWS = 1 << 28;
 
@@ -49,7 +52,7 @@ export const WINDOW = 1 << 20;
 
 /** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
 const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE
-  | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES | FEATURE_PAUSE | FEATURE_WINDOWS;
+  | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES | FEATURE_PAUSE | FEATURE_WINDOWS | FEATURE_ACTIVITY;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { SurvivedErrors } from "./activity.js";
 import { CloseError, warnOnce } from "./checks.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { RecentKeys } from "./recent.js";
@@ -32,6 +33,7 @@ const nameOf = (handler) => handler === "do" || handler === "every" ? `room.${ha
 
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
 export class Failures {
+  survived = new SurvivedErrors();
   #room;
   #router;
   /** It is undefined until the room has a line to limit. @type {LimitedWarning | undefined} */
@@ -72,12 +74,12 @@ export class Failures {
     const room = this.#room, key = `${room.id} ${handler}`;
     if (this.#room.handlers.error) room.stored?.changed();
     const goesOn = await this.#ask(handler, error, session);
-    if (goesOn) return;
-    if (handler === "request" && !room.stored) return; // as after its exception
+    if (goesOn) return this.survived.add(handler);
+    if (handler === "request" && !room.stored) return this.survived.add(handler); // as after its exception
     const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
     recentRejections.set(this.#router, recent);
     recent.add(key);
-    if (repeats) return;
+    if (repeats) return this.survived.add(handler);
     this.#router.log.warn(`trunkline: releasing room ${room.api.id} after that rejection; await or catch each promise in ${nameOf(handler)}`);
     this.#release(handler);
   }
@@ -118,8 +120,10 @@ export class Failures {
    */
   async report(handler, error, session) {
     const goesOn = await this.#ask(handler, error, session), hasEffect = handler !== "create" && handler !== "load" && handler !== "save";
-    if (goesOn && hasEffect) this.#logLimited(`room ${this.#room.api.id} goes on after an exception in ${nameOf(handler)}`, error);
-    return goesOn;
+    if (!goesOn || !hasEffect) return goesOn;
+    this.survived.add(handler);
+    this.#logLimited(`room ${this.#room.api.id} goes on after an exception in ${nameOf(handler)}`, error);
+    return true;
   }
 
   /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */

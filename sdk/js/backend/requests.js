@@ -263,7 +263,9 @@ export class RoomRequests {
     const clientLeft = exchange.signal.aborted && error === exchange.signal.reason;
     if (clientLeft) return true;
     const goesOn = await failures.report("request", error);
-    if (!goesOn) failures.log("request", error);
-    return goesOn;
+    if (goesOn) return true;
+    failures.log("request", error);
+    failures.survived.add("request");
+    return false;
   }
 }

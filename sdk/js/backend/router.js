@@ -1,4 +1,5 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
+import { ASK_ACTIVITY, reportActivity } from "./activity.js";
 import { ACK_NOW, ALARM, HANDLED, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
 import { logGraceChange } from "./grace.js";
@@ -85,7 +86,7 @@ export class Router {
       case ALARM:
         return this.#find(frame)?.reminder.receive(frame);
       case TRACE:
-        return this.#trace(frame);
+        return frame.size === ASK_ACTIVITY ? reportActivity(tunnel, frame, this.#find(frame)) : this.#trace(frame);
       case ROUND_TRIP:
         return channel?.session.room.sessions.roundTrip(channel, frame.size);
       case ACK_NOW:

@@ -1,3 +1,4 @@
+import { TickMeter } from "./activity.js";
 /** @import { RoomState } from "./room.js" */
 
 /** The longest delay of a timer. */
@@ -24,6 +25,7 @@ export class Ticker {
     this.#room = room;
     this.#interval = interval;
     this.#action = action;
+    this.meter = new TickMeter(interval, this.#start);
     if (room.canSend) room.tickers.add(this);
     this.#schedule();
   }
@@ -48,6 +50,7 @@ export class Ticker {
     this.#last = now;
     room.commits?.ticked(now - this.#start - this.#next * this.#interval);
     await room.failures.run("every", () => this.#action(elapsed));
+    this.meter.ticked(now, performance.now());
     this.#schedule();
   }
 }

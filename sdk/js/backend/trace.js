@@ -12,7 +12,7 @@ const START = 1, END = 3, ON = 4, ON_ASKING = 5, ALARM_FAILED = 8, SKIP = 9, FAI
 /** The code of ON for a room that has blocked another backend. */
 const HAS_BLOCKED = 1;
 /** The handlers in the order of their numbers, from 1. */
-const HANDLERS = /** @type {const} */ ([
+export const HANDLERS = /** @type {const} */ ([
   "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined",
 ]);
 

@@ -1,3 +1,4 @@
+import { SurvivedErrors } from "./activity.js";
 import type { Session } from "./api.js";
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "./router.js";
@@ -11,6 +12,7 @@ export type Failure<SessionData = any> = {
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
 export declare class Failures {
     #private;
+    survived: SurvivedErrors;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /**

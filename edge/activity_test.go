@@ -1,0 +1,64 @@
+package edge
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func (f *fakeTunnel) SendTrace(t tunnel.Trace) {
+	if t.Kind == wire.TraceAskActivity {
+		f.record("ask")
+	}
+}
+
+// askActivity lets two operators ask at once, and checks what the backend gets.
+func (m *moveFixture) askActivity(features wire.Features, wantFrames string) <-chan *wire.Activity {
+	synctest.Wait()
+	m.backends[0].features = wire.FeatureTrace | features
+	m.backends[0].takeFrames()
+	answers := make(chan *wire.Activity, 2)
+	for range 2 {
+		go func() { answers <- m.nodes[0].r.owner.Activity(m.t.Context(), room7) }()
+	}
+	synctest.Wait()
+	if got := m.backends[0].takeFrames(); got != wantFrames {
+		m.t.Errorf("the backend got %q, want %q", got, wantFrames)
+	}
+	return answers
+}
+
+func TestOperatorsShareOneQuestionAboutARoom(t *testing.T) {
+	withFailureReports(t, [2]string{}, func(t *testing.T, m *moveFixture) {
+		answers := m.askActivity(wire.FeatureActivity, "ask")
+		stale, want := wire.Activity{Ticks: 1}, wire.Activity{Ticks: 60}
+		epoch := m.row().Epoch
+		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) {
+			s.Traced(tunnel.Trace{Kind: wire.TraceActivity, Room: 7, Epoch: epoch - 1, User: string(stale.Append(nil))})
+			s.Traced(tunnel.Trace{Kind: wire.TraceActivity, Room: 7, Epoch: epoch, User: string(want.Append(nil))})
+		})
+		for range 2 {
+			if got := <-answers; got == nil || *got != want {
+				t.Errorf("an operator got %+v", got)
+			}
+		}
+
+		start := time.Now()
+		if got := <-m.askActivity(wire.FeatureActivity, "ask"); got != nil || time.Since(start) > time.Second {
+			t.Errorf("without an answer, an operator got %+v after %v", got, time.Since(start))
+		}
+	})
+}
+
+func TestOlderBackendsAndProxiesAreNotAskedForActivity(t *testing.T) {
+	withFailureReports(t, [2]string{}, func(t *testing.T, m *moveFixture) {
+		for _, features := range []wire.Features{0, wire.FeatureActivity | wire.FeatureProxy} {
+			if got := <-m.askActivity(features, ""); got != nil {
+				t.Errorf("with the features %x, an operator got %+v", features, got)
+			}
+		}
+	})
+}

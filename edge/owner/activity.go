@@ -1,0 +1,84 @@
+package owner
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// activityTimeout is how long a backend may take for its answer, beyond the round trip. An operator waits for that long.
+const activityTimeout = 500 * time.Millisecond
+
+// activityQuestions asks one tunnel's backend what it has measured in a room. It keeps nothing between two questions, and is safe for
+// concurrent use.
+type activityQuestions struct {
+	conn *backendConn // constant
+
+	mu   sync.Mutex
+	open map[assignment]*activityQuestion // guarded by mu; all who ask about a room share its question
+}
+
+type activityQuestion struct {
+	timeout *time.Timer
+	ended   chan struct{}
+	answer  *wire.Activity // set before ended is closed; nil if the backend was silent or lacks the room
+}
+
+// Activity asks a room's backend for its ticks and errors. It returns nil unless the backend is attached to this node, has the room,
+// and answers in time.
+func (o *Owner) Activity(ctx context.Context, key room.Key) *wire.Activity {
+	row := o.rooms.Row(key)
+	t := o.Tunnel(row.Backend)
+	// A proxy's rooms run in another server, about which it knows nothing.
+	if t == nil || t.Conn.Features()&(wire.FeatureActivity|wire.FeatureProxy) != wire.FeatureActivity || t.Conn.IsQuiet() {
+		return nil
+	}
+	question := t.activity.ask(assignment{key, row.Epoch})
+	t.Conn.Flush()
+	hasEnded := chans.Wait(ctx, question.ended)
+	if !hasEnded {
+		return nil
+	}
+	return question.answer
+}
+
+func (q *activityQuestions) ask(about assignment) *activityQuestion {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if question := q.open[about]; question != nil {
+		return question
+	}
+	question := &activityQuestion{ended: make(chan struct{})}
+	question.timeout = time.AfterFunc(q.conn.Conn.RTT()+activityTimeout, func() { q.end(about, nil) })
+	q.open[about] = question
+	q.conn.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceAskActivity, Room: about.ID, Epoch: about.epoch})
+	return question
+}
+
+// answered handles a TraceActivity frame.
+func (q *activityQuestions) answered(f tunnel.Trace) {
+	answer := new(wire.Activity)
+	if err := answer.Decode([]byte(f.User)); err != nil {
+		answer = nil
+	}
+	q.end(assignment{q.conn.key(f.Room), f.Epoch}, answer)
+}
+
+// end does nothing without an open question.
+func (q *activityQuestions) end(about assignment, answer *wire.Activity) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	question := q.open[about]
+	if question == nil {
+		return
+	}
+	delete(q.open, about)
+	question.timeout.Stop()
+	question.answer = answer
+	close(question.ended)
+}

@@ -1,0 +1,120 @@
+package sdk
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// tickWindow is the least length of a tickMeter's window. sdk/js/backend/activity.js is the twin of this file.
+const tickWindow = 2 * time.Second
+
+// roomActivity measures a room's ticks, and counts the failures that the room survives. The node asks for both when an operator
+// looks at the room. It is safe for concurrent use, so a room whose handler hangs has an answer too.
+type roomActivity struct {
+	hasTicks atomic.Bool // meters is not empty; it spares the commits the lock
+
+	mu          sync.Mutex   // guards the fields below, and the meters
+	meters      []*tickMeter // one for each call of Every that has not stopped
+	errors      uint64
+	lastHandler wire.Handler // of the last error
+	lastError   time.Time
+}
+
+// tickMeter counts the ticks of one call of Every, in the current window and the one before it.
+type tickMeter struct {
+	interval          time.Duration
+	last              time.Time // the start of the last tick that has ended, or the call of Every
+	previous, current tickCount
+}
+
+// tickCount has the ticks that began after since.
+type tickCount struct {
+	since time.Time
+	ticks uint64
+	busy  time.Duration
+}
+
+func (a *roomActivity) addMeter(interval time.Duration, now time.Time) *tickMeter {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	m := &tickMeter{interval: interval, last: now, previous: tickCount{since: now}, current: tickCount{since: now}}
+	a.meters = append(a.meters, m)
+	a.hasTicks.Store(true)
+	return m
+}
+
+func (a *roomActivity) removeMeter(m *tickMeter) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.meters = slices.DeleteFunc(a.meters, func(other *tickMeter) bool { return other == m })
+	a.hasTicks.Store(len(a.meters) > 0)
+}
+
+func (a *roomActivity) ticked(m *tickMeter, start, end time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	m.last = start
+	m.current.ticks++
+	m.current.busy += end.Sub(start)
+	if start.Sub(m.current.since) >= tickWindow {
+		m.previous = m.current
+		m.current = tickCount{since: start}
+	}
+}
+
+// survived takes the name that Failure.Handler has.
+func (a *roomActivity) survived(handler string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.errors++
+	a.lastHandler = handlerNumber(handler)
+	a.lastError = lease.Now()
+}
+
+// handlerNumber returns 0 for an unknown name.
+func handlerNumber(name string) wire.Handler {
+	for h := wire.Handler(1); h.String() != wire.Handler(0).String(); h++ {
+		if strings.EqualFold(h.String(), name) {
+			return h
+		}
+	}
+	return 0
+}
+
+func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.meters) > 0 {
+		m := slices.MinFunc(a.meters, func(a, b *tickMeter) int { return cmp.Compare(a.interval, b.interval) })
+		overdue := max(now.Sub(m.last)-m.interval, 0) // the wait for a tick that is not due yet must not lower the rate
+		out.Interval = m.interval
+		out.Ticks = m.previous.ticks + m.current.ticks
+		out.Span = m.last.Sub(m.previous.since) + overdue
+		out.Busy = m.previous.busy + m.current.busy
+	}
+	if a.errors > 0 {
+		out.Errors = a.errors
+		out.LastHandler = a.lastHandler
+		out.SinceLast = now.Sub(a.lastError)
+	}
+	return out
+}
+
+// reportActivity answers the node's TraceAskActivity.
+func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {
+	answer := tunnel.Trace{Kind: wire.TraceActivity, Room: id, Epoch: epoch}
+	if r := att.b.findRoom(id, epoch); r != nil {
+		activity := r.activity.measure(lease.Now())
+		answer.User = string(activity.Append(nil))
+	}
+	att.tun.SendTrace(answer)
+	att.scheduleFlush()
+}

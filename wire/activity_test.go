@@ -1,0 +1,42 @@
+package wire
+
+import (
+	"encoding/hex"
+	"testing"
+	"time"
+)
+
+const goldenActivity = "0000000000008235" + "000000000000005a" + "00000000002dc6c0" + "000000000002bf20" +
+	"0000000000000003" + "0000000000000004" + "00000000000f4240"
+
+func TestActivityHasItsGoldenBytes(t *testing.T) {
+	want := Activity{
+		Interval: 33333 * time.Microsecond, Ticks: 90, Span: 3 * time.Second, Busy: 180 * time.Millisecond,
+		Errors: 3, LastHandler: HandlerMessage, SinceLast: time.Second,
+	}
+	encoded := want.Append(nil)
+	if got := hex.EncodeToString(encoded); got != goldenActivity {
+		t.Errorf("encoded as %s", got)
+	}
+	var got Activity
+	if err := got.Decode(append(encoded, "a later field"...)); err != nil || got != want {
+		t.Errorf("decoded as %+v, %v", got, err)
+	}
+	if got.Decode(encoded[:len(encoded)-1]) == nil {
+		t.Error("a short activity was accepted")
+	}
+}
+
+func FuzzActivity(f *testing.F) {
+	golden, _ := hex.DecodeString(goldenActivity)
+	f.Add(golden)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		var first, second Activity
+		if first.Decode(b) != nil {
+			return
+		}
+		if err := second.Decode(first.Append(nil)); err != nil || first != second {
+			t.Errorf("%+v became %+v, %v", first, second, err)
+		}
+	})
+}
