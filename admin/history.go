@@ -14,6 +14,7 @@ type RoomExplanation struct {
 	RoomHistory
 	Waiting       *RoomWait     `json:"waiting,omitempty"`           // nil unless the room stands still
 	Place         *RoomPlace    `json:"place,omitempty"`             // nil in a cluster with one region, unless the room is away from its home
+	Activity      *RoomActivity `json:"activity,omitempty"`          // nil unless an SDK backend has the room and has answered in time
 	Sessions      []SessionPath `json:"sessions"`                    // oldest first
 	TotalSessions int           `json:"totalSessions"`               // includes the sessions beyond the limit
 	Unresponsive  []string      `json:"unresponsiveNodes,omitempty"` // nodes that did not send their sessions or their history

@@ -52,6 +52,8 @@ type Live struct {
 	Backends []Backend   `json:"backends"` // the first MaxLiveBackends
 	Rooms    []Room      `json:"rooms"`    // the MaxLiveRooms with the most sessions
 
+	Failures []LiveFailure `json:"failures"` // of the last five minutes, oldest first; the last one of each of MaxLiveFailures rooms
+
 	Network *DevNetwork `json:"network,omitempty"` // only from 'trunkline dev'
 }
 
@@ -61,6 +63,7 @@ const (
 	MaxLiveEvents   = 100
 	MaxLiveBackends = 200
 	MaxLiveRooms    = 500
+	MaxLiveFailures = 100
 )
 
 // Sample holds the totals of one moment, summed over the nodes that responded.
@@ -87,6 +90,15 @@ type LiveEvent struct {
 	Text    string    `json:"text"`            // complete sentences
 	Warning bool      `json:"warning"`         // whether the change is a failure
 	App     string    `json:"appId,omitempty"` // empty for nodes and links
+}
+
+// LiveFailure describes a handler whose failure has made a backend release or refuse a room.
+type LiveFailure struct {
+	Time    time.Time `json:"time"`
+	App     string    `json:"appId"`
+	Room    string    `json:"room"`
+	Name    string    `json:"name,omitempty"` // set only if the stream has had the room's name
+	Handler string    `json:"handler"`        // like Assignment.FailedHandler
 }
 
 // Values of [LiveNode.Status].

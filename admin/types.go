@@ -197,6 +197,7 @@ type Room struct {
 	Crash *RoomCrash `json:"crash,omitempty"` // nil unless the room has crashed a backend in the last ten minutes
 
 	Suspect *RoomSuspect `json:"suspect,omitempty"` // nil unless a call of the room was running in a crash and has no verdict
+	Waiting *RoomWait    `json:"waiting,omitempty"` // set only in Live, while a room with sessions stands still
 
 	RequiredVersion string `json:"requiredVersion,omitempty"` // the backend version that the room keeps
 	AwaitsStore     bool   `json:"awaitsStore,omitempty"`     // the app has backends, but none with the room's store

@@ -40,6 +40,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	if w := e.Waiting; w != nil {
 		writeRow(t, fmt.Sprintf("It is waiting (%s, seen by node %s): %s.", w.Reason, w.NodeID, w.Text))
 	}
+	writeActivity(t, e.Activity)
 	if failure := describeLastFailure(e.Assignments); failure != "" {
 		writeRow(t, failure)
 	}

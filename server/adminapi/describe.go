@@ -83,6 +83,15 @@ func (h *describer) describeAlarm(app wire.AppID, id wire.RoomID) *admin.RoomAla
 	}
 }
 
+// describeWait returns nil unless this node knows that the room stands still.
+func (h *describer) describeWait(app wire.AppID, id wire.RoomID) *admin.RoomWait {
+	reason, detail := h.router.Wait(app, id)
+	if reason == wire.NotWaiting {
+		return nil
+	}
+	return &admin.RoomWait{Reason: reason.String(), Text: cmp.Or(detail, reason.Text()), NodeID: h.node}
+}
+
 // lookupRoom is like Table.Lookup, but also finds a resting room, whose row is zero.
 func (h *describer) lookupRoom(app wire.AppID, id wire.RoomID) (placement.Row, bool) {
 	row, ok := h.cluster.Table().Lookup(app, id)

@@ -45,9 +45,16 @@ type liveReport struct {
 	Sessions        int                        `json:"sessions"`
 	Links           []admin.Link               `json:"links"`
 	Rooms           []edge.OccupiedRoom        `json:"rooms"` // the fullest rooms
+	Waits           []roomWait                 `json:"waits"` // those of Rooms that stand still
 	BackendSessions map[wire.BackendID]int     `json:"backendSessions"`
 	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
 	GraceMillis     map[wire.BackendID]float64 `json:"graceMillis"`
+}
+
+type roomWait struct {
+	App  wire.AppID      `json:"app"`
+	ID   wire.RoomID     `json:"id"`
+	Wait *admin.RoomWait `json:"wait"`
 }
 
 func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
@@ -67,6 +74,11 @@ func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
 		report.Sessions += room.Sessions
 	}
 	report.Rooms = fullestRooms(rooms)
+	for _, room := range report.Rooms {
+		if wait := h.describeWait(room.App, room.ID); wait != nil {
+			report.Waits = append(report.Waits, roomWait{room.App, room.ID, wait})
+		}
+	}
 	report.BackendSessions, report.TunnelRTTMillis = map[wire.BackendID]int{}, map[wire.BackendID]float64{}
 	report.GraceMillis = map[wire.BackendID]float64{}
 	for _, id := range req.Backends {
@@ -196,7 +208,14 @@ func (h *overview) liveRooms(app *wire.AppID, reports map[string]liveReport) []a
 			break
 		}
 	}
+	waits := map[roomKey]*admin.RoomWait{}
 	for _, report := range reports {
+		for _, room := range report.Waits {
+			key := roomKey{room.App, room.ID}
+			if waits[key] == nil || room.Wait.NodeID < waits[key].NodeID { // the same node each time, so that the text stays
+				waits[key] = room.Wait
+			}
+		}
 		for _, room := range report.Rooms {
 			key := roomKey{room.App, room.ID}
 			room.Name, room.Sessions = cmp.Or(room.Name, merged[key].Name), room.Sessions+merged[key].Sessions
@@ -208,6 +227,7 @@ func (h *overview) liveRooms(app *wire.AppID, reports map[string]liveReport) []a
 		if row, ok := table.Lookup(room.App, room.ID); ok {
 			described := h.describeRoom(room.App, room.ID, row)
 			described.Name, described.Sessions = room.Name, room.Sessions
+			described.Waiting = waits[roomKey{room.App, room.ID}]
 			out = append(out, described)
 		}
 	}

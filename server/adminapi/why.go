@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/history"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
@@ -30,6 +29,7 @@ type roomReport struct {
 	Alarm              *int64        // what the room has reported to this node, in Unix milliseconds, or 0 for no alarm
 	WakeFailure        string        // set only by the leader
 	Waiting            *admin.RoomWait
+	Activity           *admin.RoomActivity // set only by the owner node
 
 	Sessions      int
 	CannotSave    bool   // set only by the owner node, like ReturnFailure
@@ -86,6 +86,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	for _, report := range reports {
 		out.Waiting = cmp.Or(out.Waiting, report.Waiting)
 	}
+	out.Activity = byNode[out.Room.NodeID].Activity
 	explainProbation(out.Waiting, out.Room.Suspect)
 	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
 	for _, s := range sessions {
@@ -103,9 +104,7 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 	if overdue := h.listLocalOverdue(ctx, f).Items; len(overdue) > 0 {
 		report.WakeFailure = overdue[0].Reason
 	}
-	if reason, detail := h.router.Wait(f.App, id); reason != wire.NotWaiting {
-		report.Waiting = &admin.RoomWait{Reason: reason.String(), Text: cmp.Or(detail, reason.Text()), NodeID: h.node}
-	}
+	report.Waiting = h.describeWait(f.App, id)
 	row, ok := h.cluster.Table().Lookup(f.App, id)
 	if !ok || row.Free {
 		return report
@@ -117,6 +116,8 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 		report.ReturnFailure = err.Error()
 	}
 	report.Alarm = h.router.ReportedAlarm(f.App, id)
+	activity := h.router.Owner().Activity(ctx, room.Key{App: f.App, ID: id})
+	report.Activity = describeActivity(activity, time.Now())
 	report.Relay, _ = h.cluster.Links.Relay(row.Node)
 	for _, m := range h.cluster.Members() {
 		if m.Lease == row.Node {

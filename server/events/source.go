@@ -31,6 +31,7 @@ var tableKinds = map[placement.EventKind]string{
 	placement.BackendAdded:    BackendConnected,
 	placement.BackendMoved:    BackendReconnected,
 	placement.BackendDraining: BackendDraining,
+	placement.HandlerFailed:   HandlerFailed,
 }
 
 // TableChanged is the callback of [history.New].
@@ -42,6 +43,10 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	ofRoom := change.Kind == placement.Assigned || change.Kind == placement.Unassigned
 	if ofRoom {
 		e.Room = change.Room.String()
+	}
+	if change.Kind == placement.HandlerFailed {
+		e.Room = change.Room.String()
+		e.Reason = change.Handler.String()
 	}
 	if !a.End.IsZero() {
 		e.WaitedMillis = float64(e.Time.Sub(a.End).Milliseconds())

@@ -24,6 +24,7 @@ const (
 	BackendConnected   = "backend-connected"
 	BackendReconnected = "backend-reconnected" // the backend has another owner node, and keeps its rooms
 	BackendDraining    = "backend-draining"
+	HandlerFailed      = "handler-failed" // Reason names the handler
 )
 
 // A Scope says how far an event may go. The scopes are ordered from the most public to the most private.

@@ -67,7 +67,8 @@ type endedBackend struct {
 }
 
 // New returns a History that observes table. It calls onChange, under the table's lock, for each current change of a room or
-// backend, with the assignment that the change begins or ends. For a backend, that has no epoch and no times.
+// backend, with the assignment that the change begins or ends. For a backend, that has no epoch and no times. For a
+// failed handler, it has only the epoch.
 func New(table *placement.Table, onChange func(placement.Event, admin.Assignment)) *History {
 	h := &History{
 		table: table, onChange: onChange, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100, listedOnly: 30_000},
@@ -107,7 +108,6 @@ func (h *History) observe(e placement.Event) {
 		h.record(&e, a)
 	case placement.HandlerFailed:
 		h.recordFailure(&e, at)
-		return
 	case placement.BackendEnded:
 		a.Cause = causeOf(&e)
 		if e.Backend.Rows > 0 {

@@ -145,7 +145,7 @@ func roomEvents(before, after State) (list eventList) {
 		for _, room := range rooms {
 			sessions += room.Sessions
 		}
-		list.info(rooms[0].App, "%s with %s moved to backend %s.", countOf(len(rooms), "room"), countOf(sessions, "session"), rooms[0].BackendName)
+		list.info(rooms[0].App, "%s with %s moved to backend %s.", countOf(len(rooms), "room"), countOf(sessions, "player"), rooms[0].BackendName)
 	}
 	return list
 }

@@ -18,6 +18,7 @@ type feed struct {
 	samples  []admin.Sample
 	events   []admin.LiveEvent
 	backlog  backlog
+	failures recentFailures
 }
 
 func (f *feed) update(state State, complete bool) {
@@ -26,6 +27,9 @@ func (f *feed) update(state State, complete bool) {
 	if before.Nodes == nil {
 		before = state
 	}
+	names := namesOf(before.Rooms, state.Rooms)
+	names.fillIn(state.Rooms)
+	f.failures.learnNames(names)
 	for _, event := range describeChanges(before, state, f.backlog) {
 		event.Time = now
 		f.events = appendBounded(f.events, event, admin.MaxLiveEvents)
@@ -71,7 +75,7 @@ func (f *feed) since(after time.Time) admin.Live {
 	return admin.Live{
 		Samples: filter(f.samples, func(s admin.Sample) bool { return s.Time.After(after) && time.Since(s.Time) <= history }),
 		Events:  filter(f.events, func(e admin.LiveEvent) bool { return e.Time.After(after) }),
-		Nodes:   f.state.Nodes, Links: f.state.Links, Backends: f.state.Backends, Rooms: f.state.Rooms,
+		Nodes:   f.state.Nodes, Links: f.state.Links, Backends: f.state.Backends, Rooms: f.state.Rooms, Failures: f.failures.current(),
 	}
 }
 

@@ -1,7 +1,8 @@
 // Package live turns the state and the events of a cluster into the console's stream: totals with a short past, and changes as sentences.
 //
 // A [Hub] has one feed for the whole cluster, and one for each of at most 128 watched apps. All viewers of a feed share one
-// observation per second. Feeds are in memory only, and hold at most [admin.MaxLiveSamples] and [admin.MaxLiveEvents].
+// observation per second. Feeds are in memory only, and hold at most [admin.MaxLiveSamples], [admin.MaxLiveEvents] and
+// [admin.MaxLiveFailures].
 //
 // [Hub.Run] owns all goroutines.
 package live
@@ -31,7 +32,7 @@ const (
 // State.Nodes and the totals are required.
 type Observer func(ctx context.Context, app string, watched bool) State
 
-// State is one observation. The hub shares its lists between viewers, so they must not change.
+// State is one observation. The hub takes over its lists, and shares them between viewers.
 type State struct {
 	Nodes         []admin.LiveNode
 	Links         []admin.LiveLink
@@ -72,12 +73,21 @@ func NewHub(observe Observer) *Hub {
 // Add is a subscriber for the scope [events.Local]. The feeds show the event with their next observation.
 func (h *Hub) Add(e events.Event) {
 	for _, event := range backendEvents(&e) {
-		h.mu.Lock()
-		h.feeds[allApps].backlog.add(event)
-		if f := h.feeds[event.App]; f != nil {
-			f.backlog.add(event)
-		}
-		h.mu.Unlock()
+		h.changeFeeds(event.App, func(f *feed) { f.backlog.add(event) })
+	}
+	if e.Kind == events.HandlerFailed {
+		failure := admin.LiveFailure{Time: e.Time, App: e.AppID.String(), Room: e.Room, Handler: e.Reason}
+		h.changeFeeds(failure.App, func(f *feed) { f.failures.add(failure) })
+	}
+}
+
+// changeFeeds calls change for the feeds that show an app.
+func (h *Hub) changeFeeds(app string, change func(*feed)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	change(h.feeds[allApps])
+	if f := h.feeds[app]; f != nil {
+		change(f)
 	}
 }
 
@@ -165,6 +175,7 @@ func (h *Hub) addFeed(app string) *feed {
 	}
 	f, all, ofApp := &feed{app: app}, h.feeds[allApps], func(e admin.LiveEvent) bool { return e.App == app }
 	f.events = filter(all.events, ofApp)
+	f.failures = filter(all.failures, func(failure admin.LiveFailure) bool { return failure.App == app })
 	for _, event := range filter(all.backlog.events, ofApp) {
 		f.backlog.add(event)
 	}

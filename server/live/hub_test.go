@@ -101,7 +101,7 @@ Node n2 is now the leader.
 The link between n1 and n2 is down.
 Backend b1 is gone. It had 2 rooms.
 Backend b2 reconnected to node n2 and kept its rooms.
-1 room with 3 sessions moved to backend b2.`
+1 room with 3 players moved to backend b2.`
 	hub := NewHub(nil)
 	feed := hub.feeds[allApps]
 	feed.update(before, true)
@@ -129,6 +129,52 @@ func TestManyNewBackendsDoNotHideAFailure(t *testing.T) {
 	feed.update(State{}, true)
 	if got := feed.events; len(got) != 12 || !got[10].Warning || got[11].Text != "The list omits 90 similar events." {
 		t.Errorf("the feed has %+v", got)
+	}
+}
+
+func TestFeedKeepsTheLastFailureOfEachRoomForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hub, _ := startHub(t)
+		fail := func(app wire.AppID, room, handler string) {
+			hub.Add(events.Event{AppID: app, Event: admin.Event{Time: time.Now(), Kind: events.HandlerFailed, Room: room, Reason: handler}})
+		}
+		expect := func(app, want string) {
+			t.Helper()
+			live, _ := hub.Next(t.Context(), app, time.Time{})
+			got := ""
+			for _, failure := range live.Failures {
+				got += failure.Room + ":" + failure.Handler + " "
+			}
+			if got != want {
+				t.Errorf("the feed %q has the failures %q, want %q", app, got, want)
+			}
+		}
+		fail(appA, "a", "load")
+		fail(wire.AppID{2}, "b", "join")
+		for range 2 * admin.MaxLiveFailures {
+			fail(appA, "a", "every")
+		}
+		expect(allApps, "b:join a:every ")
+		expect(appA.String(), "a:every ")
+		time.Sleep(history - time.Second)
+		fail(wire.AppID{2}, "c", "join")
+		expect(appA.String(), "a:every ")
+		time.Sleep(2 * time.Second)
+		expect(allApps, "c:join ")
+	})
+}
+
+func TestRoomKeepsItsNameWithoutPlayers(t *testing.T) {
+	f := &feed{}
+	f.update(State{Nodes: []admin.LiveNode{}, Rooms: []admin.Room{{Room: "r", Name: "lobby"}}}, true)
+	f.failures.add(admin.LiveFailure{Time: time.Now(), Room: "r"})
+	f.update(State{Nodes: []admin.LiveNode{}, Rooms: []admin.Room{{Room: "r"}}}, true)
+	if got := f.since(time.Time{}).Rooms[0].Name; got != "lobby" {
+		t.Errorf("the empty room has the name %q", got)
+	}
+	f.update(State{Nodes: []admin.LiveNode{}}, true)
+	if got := f.since(time.Time{}).Failures[0].Name; got != "lobby" {
+		t.Errorf("the failure of the removed room has the name %q", got)
 	}
 }
 

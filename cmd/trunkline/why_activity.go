@@ -1,0 +1,23 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// writeActivity writes nothing for nil.
+func writeActivity(t io.Writer, a *admin.RoomActivity) {
+	if a == nil {
+		return
+	}
+	if ticks := a.Ticks; ticks != nil && ticks.PerSecond != nil && ticks.BusyMillis != nil {
+		writeRow(t, fmt.Sprintf("Its tick rate is %.1f a second, with an interval of %.1f ms. A tick takes %.1f ms.",
+			*ticks.PerSecond, ticks.IntervalMillis, *ticks.BusyMillis))
+	}
+	if a.SurvivedErrors > 0 {
+		writeRow(t, fmt.Sprintf("Errors that it has survived since it was loaded: %d. The last was in its handler %q at %s. See the backend's log.",
+			a.SurvivedErrors, a.LastHandler, formatTime(a.LastErrorAt)))
+	}
+}
