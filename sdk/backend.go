@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -51,6 +52,8 @@ type Backend struct {
 	handlers Handlers
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
 	warnings *loglimit.Logger     // for what many requests or rooms may cause at once
+
+	stepper stepping.Driver // runs the ticks in a test, or is nil; Run sets it before the first room exists
 
 	// These parts say what guards their fields.
 	roomTable
@@ -113,6 +116,7 @@ func (b *Backend) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	b.stepper = stepping.DriverOf(ctx)
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer context.AfterFunc(ctx, func() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -130,14 +131,12 @@ func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (sto
 	now := lease.Now()
 	t := &ticker{interval: interval, last: now, due: now.Add(interval), meter: r.activity.addMeter(interval, now)}
 	t.ctx, stop = context.WithCancel(r.life.ctx)
-	r.mu.Lock() // the first tick must find t.timer
-	defer r.mu.Unlock()
-	tick := event{kind: evTask, do: func() { r.tick(t, f) }}
-	t.timer = time.AfterFunc(interval, func() { r.worker.post(tick) })
-	context.AfterFunc(t.ctx, func() {
-		t.timer.Stop()
-		r.activity.removeMeter(t.meter)
-	})
+	context.AfterFunc(t.ctx, func() { r.activity.removeMeter(t.meter) })
+	if r.b.stepper != nil {
+		r.b.stepper(r, stepping.Loop{Context: t.ctx, Interval: interval, Step: func() { r.stepTick(t, f) }})
+	} else {
+		r.startTicks(t, f)
+	}
 	return stop
 }
 

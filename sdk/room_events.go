@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -78,6 +79,30 @@ func (r *Room) handleDo(f func()) error {
 		return ErrGone
 	}
 	return err
+}
+
+// startTicks starts the timer of a call of Every.
+func (r *Room) startTicks(t *ticker, f func(elapsed time.Duration)) {
+	r.mu.Lock() // the first tick must find t.timer
+	defer r.mu.Unlock()
+	tick := event{kind: evTask, do: func() { r.tick(t, f) }}
+	t.timer = time.AfterFunc(t.interval, func() { r.worker.post(tick) })
+	context.AfterFunc(t.ctx, func() { t.timer.Stop() })
+}
+
+// stepTick runs one tick of exactly the interval, and waits for it. A test calls it in place of the timer.
+func (r *Room) stepTick(t *ticker, f func(elapsed time.Duration)) {
+	done := make(chan struct{})
+	queued := r.worker.post(event{kind: evTask, do: func() {
+		defer close(done)
+		active := r.worker.beginTask()
+		if active && t.ctx.Err() == nil {
+			r.callTimer(handlerEvery, wire.HandlerEvery, func() { f(t.interval) })
+		}
+	}})
+	if queued {
+		<-done
+	}
 }
 
 // tick runs the function of a call of Every.

@@ -9,7 +9,7 @@ import (
 type ticker struct {
 	ctx      context.Context // ends when the ticks must stop
 	interval time.Duration   // positive
-	timer    *time.Timer     // queues the next tick
+	timer    *time.Timer     // queues the next tick; nil if a test steps the ticks
 	last     time.Time       // the start of the last tick, or the call of Every
 	due      time.Time       // of the next tick; a whole number of intervals after the call of Every
 	meter    *tickMeter      // belongs to the room's activity

@@ -1,6 +1,6 @@
 // Package sdktest runs a backend's handlers against a real node inside a test. A test joins players, sends messages and HTTP requests,
-// drops connections, crashes the backend and makes alarms due. Each step waits for its effect, and ends the test if that does not
-// come. A test that fails prints what each player has received. docs/build/testing.md has an example.
+// drops connections, runs ticks, crashes the backend and makes alarms due. Each step waits for its effect, and ends the test if that
+// does not come. A test that fails prints what each player has received. docs/build/testing.md has an example.
 //
 // Call all methods from the test's goroutine. Tests may run in parallel, because each has its own app and store. The package uses real
 // sockets and the real clock, so it does not work inside testing/synctest.
@@ -39,6 +39,8 @@ type Config struct {
 	Timeout time.Duration
 	// AllowFailures lets the test go on after a handler has failed. See [App.Failures].
 	AllowFailures bool
+	// ManualTicks makes the functions of [sdk.Room.Every] run only in [App.Tick].
+	ManualTicks bool
 }
 
 // App is an app with one backend, which runs until its test ends.
@@ -50,6 +52,7 @@ type App struct {
 	cfg     Config
 	node    ports
 	journal *journal
+	markers *markers
 	memory  memoryBucket
 
 	// Only the test's goroutine uses these.
@@ -76,7 +79,8 @@ func StartWith(t testing.TB, cfg Config) *App {
 	if err != nil {
 		t.Fatalf("sdktest: start a node: %v", err)
 	}
-	a := &App{t: t, cfg: cfg, node: node, journal: newJournal(t, cmp.Or(cfg.Timeout, defaultTimeout), cfg.AllowFailures)}
+	a := &App{t: t, cfg: cfg, node: node, markers: newMarkers()}
+	a.journal = newJournal(t, cmp.Or(cfg.Timeout, defaultTimeout), cfg.AllowFailures)
 	client := &http.Client{
 		Transport:     &http.Transport{DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -234,8 +238,8 @@ func (a *App) startBackend() {
 	if cfg.Store == nil && handlers.Save != nil {
 		cfg.Store = &a.memory
 	}
-	b, err := startBackend(a.journal, a.node.Tunnel[0], cfg, handlers)
-	a.check("start the backend", err)
+	b := newBackend(a.journal, a.markers, handlers)
+	a.check("start the backend", b.start(a.node.Tunnel[0], cfg, a.cfg.ManualTicks))
 	a.backends = append(a.backends, b)
 	a.journal.until("the backend to attach", func() bool { return b.attached || b.stopped })
 	var failure error

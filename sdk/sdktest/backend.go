@@ -11,15 +11,17 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
 )
 
 // grace is the shortest time after which a node gives a crashed backend's rooms away.
 const grace = 200 * time.Millisecond
 
-// backend is one life of a test's backend, from its start to its crash. It needs no hook in the SDK: it stands between a real backend
-// and its node, store and handlers.
+// backend is one life of a test's backend, from its start to its crash. It stands between a real backend and its node, store and
+// handlers, so only its ticks need a hook in the SDK.
 type backend struct {
 	journal  *journal
+	markers  *markers
 	handlers sdk.Handlers // the user's
 	relay    *relay
 	stop     context.CancelFunc
@@ -32,30 +34,42 @@ type backend struct {
 	passed    int                   // how often the relay has passed data to the node; heartbeats keep it rising
 	connected map[*sdk.Session]bool // the sessions that the handlers know to be connected
 	visits    map[string]*visit
-	alarmRuns []*sdk.Room // the rooms whose handler Alarm has ended, once for each run
-	lostRooms []*sdk.Room // in the crash
+	alarmRuns []*sdk.Room        // the rooms whose handler Alarm has ended, once for each run
+	lostRooms []*sdk.Room        // in the crash
+	goneRooms map[*sdk.Room]bool // the rooms whose handler Gone has ended
+	loops     map[*sdk.Room]gameLoops
 }
 
-func startBackend(j *journal, node string, cfg sdk.BackendConfig, handlers sdk.Handlers) (b *backend, err error) {
-	b = &backend{journal: j, handlers: handlers, connected: map[*sdk.Session]bool{}, visits: map[string]*visit{}}
+func newBackend(j *journal, m *markers, handlers sdk.Handlers) *backend {
+	return &backend{
+		journal: j, markers: m, handlers: handlers,
+		connected: map[*sdk.Session]bool{}, visits: map[string]*visit{}, goneRooms: map[*sdk.Room]bool{}, loops: map[*sdk.Room]gameLoops{},
+	}
+}
+
+func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) error {
+	j := b.journal
 	relay, err := startRelay(node, func() { j.update(func() { b.passed++ }) })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	b.relay = relay
 	running, err := sdk.NewBackend(b.configure(cfg), b.observedHandlers())
 	if err != nil {
 		relay.cut()
 		relay.Close()
-		return nil, err
+		return err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
+	if manualTicks {
+		ctx = stepping.WithDriver(ctx, b.takeOverLoop)
+	}
 	go func() {
 		err := running.Run(ctx)
 		j.update(func() { b.stopped, b.err = true, err })
 	}()
-	return b, nil
+	return nil
 }
 
 func (b *backend) configure(cfg sdk.BackendConfig) sdk.BackendConfig {
@@ -135,6 +149,7 @@ func (b *backend) dispose() {
 
 func (b *backend) callGone(r *sdk.Room) {
 	b.journal.update(func() { maps.DeleteFunc(b.connected, func(s *sdk.Session, _ bool) bool { return s.Room() == r }) })
+	defer b.journal.update(func() { b.goneRooms[r] = true })
 	defer func() {
 		if value := recover(); value != nil {
 			b.journal.handlerFailed(r, sdk.Failure{Handler: "Gone", Err: fmt.Errorf("%v", value), Stack: debug.Stack()})

@@ -15,6 +15,9 @@ func (b *backend) observedHandlers() sdk.Handlers {
 	h.Reconnect = b.track(h.Reconnect, true)
 	h.Disconnect = b.track(h.Disconnect, false)
 	h.Leave = b.track(h.Leave, false)
+	if h.Message != nil {
+		h.Message = b.markers.hideFrom(h.Message)
+	}
 	if h.Alarm != nil {
 		h.Alarm = b.alarm
 	}
@@ -34,7 +37,10 @@ func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
 		}
 	}
 	// The session counts from a later turn of its room. If Join has closed it, it has left by then.
-	go r.Do(func() { b.setConnected(s, s.Connected()) })
+	go r.Do(func() {
+		b.setConnected(s, s.Connected())
+		b.markers.sendTo(s) // App.deliver may be waiting for a player whose room a tick has released
+	})
 	return nil
 }
 

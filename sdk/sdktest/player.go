@@ -35,12 +35,16 @@ type Player struct {
 	client  *sdk.Client
 	stop    context.CancelFunc
 	mayDial chan struct{}
-	read    int // the number of messages that the test has read
+
+	// Only the test's goroutine uses these.
+	read           int  // the number of messages that the test has read
+	endsUnreliably bool // no reliable message has followed the last unreliable one
 
 	// Guarded by the journal's lock.
 	status   status
 	conn     net.Conn
 	messages []string
+	marker   uint32 // the number of the latest one that has arrived
 	end      *sdk.CloseError
 }
 
@@ -55,6 +59,7 @@ func newPlayer(a *App, room string, user sdk.UserToken) (p *Player, err error) {
 	if err != nil {
 		return nil, err
 	}
+	a.markers.users.Store(user.User, true)
 	p.section = a.journal.addSection(fmt.Sprintf("%q in room %q", user.User, room))
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop = stop
@@ -99,6 +104,21 @@ func (p *Player) Send(message string) {
 	p.app.t.Helper()
 	p.require("send", connected)
 	p.Post(message)
+	p.flush()
+}
+
+// flush waits until the backend has handled all messages of a connected player, including the unreliable ones.
+func (p *Player) flush() {
+	p.app.t.Helper()
+	var is status
+	p.journal.update(func() { is = p.status })
+	if is != connected {
+		return
+	}
+	if p.endsUnreliably {
+		_ = p.client.Send(p.app.markers.encode()) // it fails only when the session has ended
+		p.endsUnreliably = false
+	}
 	p.journal.await(fmt.Sprintf("the backend to handle a message of %q", p.User), func() error {
 		_ = p.client.Flush(p.app.t.Context()) // it fails only when the session or the test has ended
 		return nil
@@ -109,12 +129,14 @@ func (p *Player) Send(message string) {
 func (p *Player) Post(message string) {
 	p.app.t.Helper()
 	p.post(p.client.Send, message)
+	p.endsUnreliably = false
 }
 
 // PostUnreliable sends an unreliable message without waiting.
 func (p *Player) PostUnreliable(message string) {
 	p.app.t.Helper()
 	p.post(p.client.SendUnreliable, message)
+	p.endsUnreliably = true
 }
 
 func (p *Player) post(send func([]byte) error, message string) {
@@ -222,6 +244,11 @@ func (p *Player) onDisconnected(err error) {
 }
 
 func (p *Player) onMessage(data []byte) {
+	number, isMarker := p.app.markers.decode(data)
+	if isMarker {
+		p.journal.update(func() { p.marker = number })
+		return
+	}
 	p.note("received " + quote(string(data)))
 	p.journal.update(func() { p.messages = append(p.messages, string(data)) })
 }

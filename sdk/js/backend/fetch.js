@@ -2,7 +2,7 @@ import { checkKeys, checkText } from "./checks.js";
 import { fetchThroughProxy } from "./proxied.js";
 import { signToken } from "./token.js";
 
-const TOKEN_SECONDS = 300;
+export const TOKEN_SECONDS = 300;
 
 /**
  * @typedef {object} AppAccess

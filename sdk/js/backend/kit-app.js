@@ -2,17 +2,20 @@
 
 import { randomUUID } from "node:crypto";
 import { checkInteger, checkText } from "./checks.js";
-import { fetchRoom, roomURL } from "./fetch.js";
+import { TOKEN_SECONDS, fetchRoom, roomURL } from "./fetch.js";
 import { ACTION_HEADER, TestBackend, memoryBucket } from "./kit-backend.js";
 import { Journal, quote } from "./kit-journal.js";
 import { HOST, awaitNoTunnel, sharedNode } from "./kit-node.js";
 import { DECODERS, Player, Roster } from "./kit-player.js";
+import { checkDate, checkTimersForStart } from "./kit-timers.js";
 import { appOf } from "./secret.js";
 import { issueToken } from "./token.js";
 /** @import { Room } from "./api.js" */
 /** @import { Handlers, Options } from "./backend.js" */
 /** @import { Actions } from "./kit-backend.js" */
 /** @import { Ports } from "./kit-node.js" */
+
+const USER_TOKEN_SECONDS = 3600;
 
 /** @typedef {{ url: string, secret: string }} Access */
 /** A user's ID, which is also the name, or the claims of the user's token. @typedef {string | { user: string, name?: string, data?: unknown }} User */
@@ -28,6 +31,7 @@ import { issueToken } from "./token.js";
  * @property {"text" | "json" | "bytes"} [messages] the form in which players return messages, "text" by default
  * @property {number} [timeout] the milliseconds after which each wait fails, 3,000 by default
  * @property {boolean} [allowFailures] whether the test goes on after an exception in a handler
+ * @property {boolean} [manualTicks] whether the functions of `room.every` run only in `app.tick`
  */
 /** The kit replaces the options of `serve` that lead to a node. @typedef {KitOptions & Partial<Options>} TestOptions */
 
@@ -47,7 +51,7 @@ export async function startApp(t, handlers, options = {}) {
   const { messages = "text", timeout = 3000, allowFailures = false, ...serveOptions } = options;
   if (!Object.hasOwn(DECODERS, messages)) throw new TypeError(`invalid messages ${messages}: use ${Object.keys(DECODERS).join(", ")}`);
   checkInteger("timeout", timeout, 1, 2 ** 31 - 1);
-  const started = sharedNode().then((ports) => new Stage(ports, new Journal(timeout, allowFailures), handlers, serveOptions));
+  const started = checkTimersForStart().then(sharedNode).then((ports) => new Stage(ports, new Journal(timeout, allowFailures), handlers, serveOptions));
   closeAfterTest(t, started);
   const stage = await started;
   await stage.startBackend();
@@ -93,15 +97,20 @@ export class Stage {
   #handlers;
   #options;
 
-  /** @param {Ports} ports @param {Journal} journal @param {Handlers | ((access: Access) => Handlers)} handlers @param {Partial<Options>} options */
-  constructor(ports, journal, handlers, options) {
+  /** @param {Ports} ports @param {Journal} journal @param {Handlers | ((access: Access) => Handlers)} handlers @param {TestOptions} options */
+  constructor(ports, journal, handlers, { manualTicks = false, ...options }) {
     this.ports = ports;
     this.journal = journal;
+    this.manualTicks = manualTicks;
     this.#handlers = handlers;
     this.#options = options;
     /** @type {Access} */
     this.access = { url: `http://${HOST}:${ports.client}`, secret: randomUUID() };
     this.roster = new Roster(() => this.#backends.at(-1)?.connectedUsers ?? []);
+  }
+
+  get backend() {
+    return /** @type {TestBackend} */ (this.#backends.at(-1));
   }
 
   checkOpen() {
@@ -110,21 +119,21 @@ export class Stage {
 
   async startBackend() {
     this.checkOpen();
-    const { journal, actions, access } = this;
+    const { journal, roster, actions, manualTicks, access } = this;
     const handlers = typeof this.#handlers === "function" ? this.#handlers(access) : this.#handlers;
     const onAlarm = (/** @type {Room} */ room) => {
       this.alarmRuns.push(room);
       journal.changed();
     };
-    const backend = new TestBackend(handlers, { port: this.ports.tunnel, journal, actions, onAlarm });
+    const backend = new TestBackend(handlers, { port: this.ports.tunnel, journal, roster, actions, manualTicks, onAlarm });
     this.#backends.push(backend);
-    await backend.start({ ...this.#options, secret: access.secret, store: this.#options.store ?? (handlers?.save && this.#memory) });
+    await backend.start({ ...this.#options, secret: access.secret, store: this.#options.store ?? (backend.hasSave ? this.#memory : undefined) });
   }
 
   async crashBackend() {
-    const backend = this.#backends.at(-1);
-    await backend?.flush();
-    backend?.crash();
+    await checkTimersForStart();
+    await this.backend.flush();
+    this.backend.crash();
     this.journal.log("crashed");
     // A node that has not noticed the crash sends requests into the dead tunnel.
     await this.journal.result("the node to notice the crash", awaitNoTunnel(this.ports, appOf(this.access.secret)));
@@ -187,7 +196,7 @@ export class TestApp {
     /** @type {RequestInit} */
     const request = { redirect: "manual", ...init };
     const what = `the response to ${init.method ?? "GET"} ${quote(path)}`;
-    if (user === undefined) return this.#journal.result(what, fetchRoom(this.access, room, path, request));
+    if (user === undefined) return this.#journal.result(what, this.#fetchAsServer(room, path, request));
     const url = roomURL(this.access.url, room, path);
     url.search += `${url.search && "&"}token=${this.#token(user)}`;
     return this.#journal.result(what, fetch(url, request));
@@ -206,7 +215,7 @@ export class TestApp {
       result = /** @type {Promise<Awaited<T>>} */ (Promise.resolve(loaded).then(action));
       await result.catch(() => {}); // the test gets the exception, and the room goes on
     });
-    const sent = fetchRoom(this.access, room, "", { method: "POST", headers: { [ACTION_HEADER]: id } });
+    const sent = this.#fetchAsServer(room, "", { method: "POST", headers: { [ACTION_HEADER]: id } });
     const response = await this.#journal.result(`a function to run in room ${quote(room)}`, sent);
     if (!response.ok || !result) throw new Error(`run a function in room ${quote(room)}: status ${response.status}: ${await response.text()}`);
     return result;
@@ -225,6 +234,30 @@ export class TestApp {
   }
 
   /**
+   * Runs ticks of a room's fastest `room.every`, and its slower ones when they are due. Each gets exactly its interval as `elapsed`. It
+   * needs the option `manualTicks`. The players' earlier messages are handled first, and it waits for the ticks' messages and their commit.
+   * @param {string} room @param {number} [count]
+   * @returns {Promise<number>} the number of ticks, which is below `count` if the room has stopped its loops or left the backend
+   */
+  async tick(room, count = 1) {
+    const { roster, backend, manualTicks } = this.#stage;
+    if (!manualTicks) throw new Error("tick: the ticks run by themselves; call startApp(t, handlers, { manualTicks: true })");
+    checkInteger("number of ticks", count, 0, Number.MAX_SAFE_INTEGER);
+    roster.flush();
+    await this.#journal.until("the backend to handle the players' messages", () => roster.isFlushed);
+    const { loaded, loops } = await this.do(room, (loaded) => ({ loaded, loops: backend.loops.get(loaded) }));
+    if (!loops?.isRunning) throw new Error(`tick: room ${quote(room)} has no game loop; call room.every in a handler, such as load`);
+    let ticks = 0;
+    for (; ticks < count && loops.isRunning; ticks++) {
+      await this.#journal.result(`a tick of room ${quote(room)}`, loops.tick());
+      await backend.deliver(); // after each tick, because a burst of unreliable messages would be dropped
+    }
+    if (loaded.signal.aborted) await this.#journal.until(`room ${quote(room)} to leave`, () => backend.released.has(loaded));
+    else await this.do(room, () => {});
+    return ticks;
+  }
+
+  /**
    * Ends the backend without a save or a goodbye, so that uncommitted changes are lost, and starts another. It waits until the connected
    * players have joined again.
    */
@@ -234,10 +267,18 @@ export class TestApp {
     await this.#journal.until("the players to join the next backend", () => this.#stage.roster.isSettled());
   }
 
+  /** @param {string} room @param {string} path @param {RequestInit} init */
+  #fetchAsServer(room, path, init) {
+    checkDate(TOKEN_SECONDS);
+    return fetchRoom(this.access, room, path, init);
+  }
+
   /** @param {User} user */
   #token(user) {
     this.#stage.checkOpen();
     if (!user) throw new TypeError('missing user: pass an ID, such as "ann"');
-    return issueToken(this.access.secret, typeof user === "string" ? { user, name: user } : { name: user.user, ...user });
+    const claims = { lifetime: USER_TOKEN_SECONDS, ...typeof user === "string" ? { user, name: user } : { name: user.user, ...user } };
+    checkDate(claims.lifetime);
+    return issueToken(this.access.secret, claims);
   }
 }

@@ -1,18 +1,26 @@
-// A real backend that a test can crash. It needs no hook in the SDK: it stands between the backend and its node, store and handlers.
+// A real backend that a test can crash. It stands between the backend and its node, store and handlers, so only its ticks need a
+// hook in the SDK.
 
 import { serve } from "./backend.js";
-import { HANDLER_NAMES, checkKeys } from "./checks.js";
+import { HANDLER_NAMES } from "./checks.js";
+import { Kinds } from "./kinds.js";
 import { Relay } from "./kit-relay.js";
+import { GameLoops } from "./kit-ticks.js";
+import { realSleep } from "./kit-timers.js";
 /** @import { Room, Session } from "./api.js" */
 /** @import { Backend, Handlers, Options } from "./backend.js" */
 /** @import { Journal } from "./kit-journal.js" */
+/** @import { Roster } from "./kit-player.js" */
 /** @import { Bucket } from "./store.js" */
 
 /** @typedef {Map<string, (room: Room) => Promise<void>>} Actions functions that run in a room when a request names them */
+/** @typedef {{ port: number, journal: Journal, roster: Roster, actions: Actions, manualTicks: boolean, onAlarm: (room: Room) => void }} Test */
 
 export const ACTION_HEADER = "x-test-action";
 /** The shortest time after which a node gives a crashed backend's rooms away. */
 const GRACE_MS = 200;
+/** A backend that is cut off stops sooner, unless it waits for a fake timer. */
+const STOP_MS = 3000;
 
 /** @returns {Bucket} */
 export function memoryBucket() {
@@ -33,28 +41,41 @@ export function memoryBucket() {
 
 /** One life of a test's backend, from its start to its crash. */
 export class TestBackend {
+  /** Under `manualTicks`, it has each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
+  loops = new WeakMap();
+  /** The rooms whose handler `release` has ended. @type {WeakSet<Room>} */
+  released = new WeakSet();
   /** The sessions that the handlers know to be connected. @type {Map<Session, Room>} */
   #connected = new Map();
-  /** The rooms that were lost in the crash. @type {Room[]} */
+  /** The rooms that were lost in the crash. @type {{ room: Room, handlers: Handlers }[]} */
   #lostRooms = [];
   #crashed = false;
   /** @type {Backend | undefined} */
   #backend;
   #relay;
-  #handlers;
+  #kinds;
   #journal;
+  #roster;
   #actions;
+  #manualTicks;
   #onAlarm;
 
-  /** @param {Handlers} handlers @param {{ port: number, journal: Journal, actions: Actions, onAlarm: (room: Room) => void }} test */
-  constructor(handlers, { port, journal, actions, onAlarm }) {
+  /** @param {Handlers} handlers @param {Test} test */
+  constructor(handlers, { port, journal, roster, actions, manualTicks, onAlarm }) {
     if (typeof handlers !== "object" || !handlers) throw new TypeError("missing handlers: call startApp(t, { load, join, message, save })");
-    checkKeys("handler", handlers, HANDLER_NAMES);
-    this.#handlers = handlers;
+    this.#kinds = new Kinds(handlers);
     this.#journal = journal;
+    this.#roster = roster;
     this.#actions = actions;
+    this.#manualTicks = manualTicks;
     this.#onAlarm = onAlarm;
     this.#relay = new Relay(port, () => journal.changed());
+  }
+
+  /** Whether any rooms have the handler `save`. With a store, `serve` then names each kind that lacks it. */
+  get hasSave() {
+    const { declared, others } = this.#kinds;
+    return [...declared.values(), others].some((handlers) => handlers?.save);
   }
 
   get connectedUsers() {
@@ -86,6 +107,19 @@ export class TestBackend {
     await this.#journal.until("the backend's heartbeat", () => this.#relay.reads >= reads);
   }
 
+  /** Waits until the connected players have all that the backend has sent them. */
+  async deliver() {
+    this.#roster.markers.latest++;
+    for (const session of this.#connected.keys()) this.#sendMarker(session);
+    await this.#journal.until("a tick's messages to reach the players", () => this.#roster.hasMarker);
+  }
+
+  /** A client that the test has connected by itself gets no marker. @param {Session} session */
+  #sendMarker(session) {
+    const { markers } = this.#roster;
+    if (markers.latest && this.#roster.has(session.user)) session.send(markers.encode());
+  }
+
   /** Cuts the backend off from its node, its store and its handlers. */
   crash() {
     this.#crashed = true;
@@ -96,9 +130,9 @@ export class TestBackend {
   /** Crashes the backend, and lets `release` stop the timers that the end of a process would have stopped. */
   async dispose() {
     this.crash();
-    await this.#backend?.close().catch(() => {});
+    await Promise.race([this.#backend?.close().catch(() => {}), realSleep(STOP_MS)]);
     this.#relay.close();
-    for (const room of this.#lostRooms.splice(0)) await this.#release(room);
+    for (const { room, handlers } of this.#lostRooms.splice(0)) await this.#release(room, handlers);
   }
 
   /** @param {Bucket} bucket @returns {Bucket} */
@@ -116,11 +150,21 @@ export class TestBackend {
     };
   }
 
-  /** Returns the handlers for `serve`. They tell the test what has run, and call none of the user's after the crash. @returns {Handlers} */
+  /** Returns the handlers for `serve`. @returns {Handlers} */
   #observedHandlers() {
-    const handlers = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (this.#handlers);
+    const { declared, others } = this.#kinds;
+    const kinds = Object.fromEntries([...declared].map(([name, handlers]) => [name, this.#observe(handlers)]));
+    return { ...others && this.#observe(others), kinds };
+  }
+
+  /** Returns handlers that tell the test what has run, and call none of the user's after the crash. @param {Handlers} set @returns {Handlers} */
+  #observe(set) {
+    const handlers = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (set);
     const guarded = HANDLER_NAMES.filter((name) => handlers[name]).map((name) => {
-      return [name, (/** @type {unknown[]} */ ...args) => this.#crashed ? undefined : handlers[name](...args)];
+      return [name, (/** @type {Room} */ room, /** @type {unknown[]} */ ...args) => {
+        this.#takeOverTicks(room);
+        return this.#crashed ? undefined : handlers[name](room, ...args);
+      }];
     });
     /** @type {Handlers} */
     const own = Object.fromEntries(guarded);
@@ -137,6 +181,9 @@ export class TestBackend {
         await own.join?.(room, session);
         this.#confirmJoin(room, session);
       },
+      message: own.message && ((room, session, message) => {
+        if (this.#roster.markers.decode(message) === undefined) return own.message?.(room, session, message);
+      }),
       reconnect: track("reconnect", true),
       disconnect: track("disconnect", false),
       leave: track("leave", false),
@@ -150,6 +197,7 @@ export class TestBackend {
       request: async (room, request, caller) => {
         const action = this.#actions.get(request.headers.get(ACTION_HEADER) ?? "");
         if (!action) return own.request ? own.request(room, request, caller) : new Response("add the handler request", { status: 501 });
+        this.#takeOverTicks(room);
         await action(room);
         return new Response(null, { status: 204 });
       },
@@ -160,8 +208,13 @@ export class TestBackend {
         this.#journal.changed();
         return recovery;
       },
-      release: (room) => this.#crashed ? this.#lostRooms.push(room) : this.#release(room),
+      release: (room) => this.#crashed ? this.#lostRooms.push({ room, handlers: set }) : this.#release(room, set),
     };
+  }
+
+  /** Call it before the user's code gets a room. @param {Room} room */
+  #takeOverTicks(room) {
+    if (this.#manualTicks && !this.loops.has(room)) this.loops.set(room, new GameLoops(room));
   }
 
   /**
@@ -171,6 +224,7 @@ export class TestBackend {
   #confirmJoin(room, session) {
     void room.do(() => {
       if (session.connected) this.#connected.set(session, room);
+      this.#sendMarker(session); // `deliver` may be waiting for a player whose room a tick has released
       this.#journal.changed();
     });
   }
@@ -191,14 +245,15 @@ export class TestBackend {
     }
   }
 
-  /** @param {Room} room */
-  async #release(room) {
+  /** @param {Room} room @param {Handlers} handlers */
+  async #release(room, handlers) {
     for (const [session, itsRoom] of this.#connected) if (itsRoom === room) this.#connected.delete(session);
     try {
-      await this.#handlers.release?.(room);
+      await handlers.release?.(room);
     } catch (error) {
       this.#journal.handlerFailed({ handler: "release", room: room.name, error });
     }
+    this.released.add(room);
     this.#journal.changed();
   }
 }

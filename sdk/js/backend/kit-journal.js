@@ -1,10 +1,13 @@
 import { format, inspect } from "node:util";
+import { ESSENTIAL, FakeTimersError, checkTimers, realNow, realTimeout, stoppedTimers } from "./kit-timers.js";
 /** @import { Failure } from "./failures.js" */
 
 /** @typedef {{ handler: Failure["handler"] | "release", room: string, error: unknown }} HandlerFailure */
 
 /** How many lines of each section, and how many characters of each message, a transcript shows. */
 const SHOWN_LINES = 50, SHOWN_CHARACTERS = 500;
+/** A wait of this length checks whether fake timers have stopped the backend. */
+const SUSPICIOUS_MS = 100;
 
 /** Returns a text in quotes, on one line and without control characters. @param {string} text */
 export const quote = (text) => inspect(text, { maxStringLength: SHOWN_CHARACTERS, breakLength: Infinity });
@@ -22,7 +25,7 @@ export class Journal {
   #fatal;
   #timeout;
   #allowFailures;
-  #started = performance.now();
+  #started = realNow();
 
   /** @param {number} timeout @param {boolean} allowFailures */
   constructor(timeout, allowFailures) {
@@ -36,7 +39,7 @@ export class Journal {
     const lines = [];
     this.#sections.push({ title, lines });
     return (/** @type {string} */ line) => {
-      lines.push(`${(performance.now() - this.#started).toFixed().padStart(6)} ms  ${line}`);
+      lines.push(`${String(realNow() - this.#started).padStart(6)} ms  ${line}`);
       this.changed();
     };
   }
@@ -65,16 +68,17 @@ export class Journal {
   }
 
   /**
-   * Resolves when a condition is true. It rejects after the timeout, or as soon as a handler has failed.
+   * Resolves when a condition is true. It rejects after the timeout, or as soon as a handler has failed or fake timers have
+   * stopped the backend.
    * @param {string} what completes "waiting for" @param {() => unknown} condition
    */
   async until(what, condition) {
     let check = () => {};
-    let timer;
+    let stopWatch = () => {};
     const timedOut = new Error(`timed out after ${this.#timeout} ms waiting for ${what}`); // its stack has the test's line
     try {
       await new Promise((resolve, reject) => {
-        timer = setTimeout(() => reject(timedOut), this.#timeout);
+        stopWatch = this.#watch(timedOut, reject);
         check = () => {
           try {
             this.throwIfFailed();
@@ -90,8 +94,18 @@ export class Journal {
       });
     } finally {
       this.#waits.delete(check);
-      clearTimeout(timer);
+      stopWatch();
     }
+  }
+
+  /** Fails a wait that takes too long or cannot end. It returns a function that stops this. @param {Error} timedOut @param {(error: Error) => void} fail */
+  #watch(timedOut, fail) {
+    const timeOut = async () => {
+      const stopped = await stoppedTimers();
+      fail(stopped.length ? new FakeTimersError(`${timedOut.message}, while fake timers have stopped ${stopped.join(", ")}`) : timedOut);
+    };
+    const cancels = [realTimeout(timeOut, this.#timeout), realTimeout(() => checkTimers(ESSENTIAL).catch(fail), SUSPICIOUS_MS)];
+    return () => cancels.forEach((cancel) => cancel());
   }
 
   /** Is like `until` for a promise. @template T @param {string} what @param {Promise<T>} work */

@@ -3,8 +3,8 @@
 import { spawn } from "node:child_process";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { realSleep } from "./kit-timers.js";
 import { waitAtMost } from "./nodes.js";
 /** @import { Socket } from "node:net" */
 
@@ -55,6 +55,6 @@ export async function awaitNoTunnel(ports, app) {
     if (!response.ok) throw new Error(`list the node's backends: status ${response.status}`);
     const { backends } = /** @type {{ backends?: { connected: boolean }[] }} */ (await response.json());
     if (!backends?.some((backend) => backend.connected)) return;
-    await sleep(POLL_MS);
+    await realSleep(POLL_MS);
   }
 }

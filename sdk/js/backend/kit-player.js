@@ -3,6 +3,7 @@ import { inspect, isDeepStrictEqual } from "node:util";
 import { FRAGMENT } from "./codec.js";
 import { MAX_MESSAGE, checkKeys, checkMessage } from "./checks.js";
 import { quote } from "./kit-journal.js";
+import { Markers } from "./kit-markers.js";
 import { ClientSession } from "./kit-session.js";
 /** @import { CloseError, Data } from "./checks.js" */
 /** @import { Journal } from "./kit-journal.js" */
@@ -21,6 +22,7 @@ const show = (data) => isUtf8(data) ? quote(String(data)) : inspect(data);
 
 /** The players of one test. It knows when the backend has caught up with their connections. */
 export class Roster {
+  markers = new Markers();
   /** @type {{ user: string, session: ClientSession }[]} */
   #players = [];
   #connectedUsers;
@@ -42,6 +44,24 @@ export class Roster {
       const connected = this.#players.filter((other) => other.user === user && other.session.status === "connected");
       return session.status !== "connecting" && connected.length === seen.filter((other) => other === user).length;
     });
+  }
+
+  /** @param {string} user */
+  has(user) {
+    return this.#players.some((player) => player.user === user);
+  }
+
+  /** Whether each connected player has the latest marker. */
+  get hasMarker() {
+    return this.#players.every(({ session }) => session.status !== "connected" || session.marker === this.markers.latest);
+  }
+
+  flush() {
+    for (const { session } of this.#players) session.flush();
+  }
+
+  get isFlushed() {
+    return this.#players.every(({ session }) => session.isFlushed);
   }
 
   dropAll() {
@@ -75,7 +95,7 @@ export class Player {
       },
       note: this.#note,
       changed: () => journal.changed(),
-    });
+    }, roster.markers);
     roster.add(user, this.#session);
   }
 

@@ -11,6 +11,7 @@ import { quote } from "./kit-journal.js";
 import { HOST } from "./kit-node.js";
 /** @import { Socket } from "node:net" */
 /** @import { Frame } from "./codec.js" */
+/** @import { Markers } from "./kit-markers.js" */
 
 /** @typedef {{ port: number, app: string, room: string, token: string }} Address */
 /** @typedef {{ message(data: Buffer): void, note(event: string): void, changed(): void }} SessionEvents */
@@ -26,9 +27,12 @@ export class ClientSession {
   end;
   /** The number of the last message that is acknowledged or lost. */
   completed = 0;
+  /** The number of the latest marker that has arrived. */
+  marker = 0;
 
   #address;
   #events;
+  #markers;
   #id = randomBytes(16);
   /** @type {Socket | undefined} */
   #socket;
@@ -37,14 +41,17 @@ export class ClientSession {
   #kept = [];
   #lastSent = 0;
   #lastUnreliable = 0;
+  /** Whether no reliable message has followed the last unreliable one. */
+  #endsUnreliably = false;
   #lastReceived = 0;
   /** The message that is arriving. @type {Uint8Array[]} */
   #fragments = [];
 
-  /** @param {Address} address @param {SessionEvents} events */
-  constructor(address, events) {
+  /** @param {Address} address @param {SessionEvents} events @param {Markers} markers */
+  constructor(address, events, markers) {
     this.#address = address;
     this.#events = events;
+    this.#markers = markers;
   }
 
   connect() {
@@ -93,13 +100,28 @@ export class ClientSession {
   send(data) {
     const message = { seq: ++this.#lastSent, data };
     this.#kept.push(message);
+    this.#endsUnreliably = false;
     if (this.status === "connected") this.#writeMessage(message);
     return message.seq;
   }
 
   /** @param {Buffer} payload */
   sendUnreliable(payload) {
-    if (this.status === "connected") this.#write({ type: DATA, flags: UNRELIABLE, seq: ++this.#lastUnreliable, payload });
+    if (this.status !== "connected") return;
+    this.#write({ type: DATA, flags: UNRELIABLE, seq: ++this.#lastUnreliable, payload });
+    this.#endsUnreliably = true;
+  }
+
+  /** Makes `isFlushed` cover the unreliable messages too. */
+  flush() {
+    if (this.status !== "connected") return;
+    if (this.#endsUnreliably) this.send(this.#markers.encode());
+    if (!this.isFlushed) this.askForAck();
+  }
+
+  /** Whether the backend has handled all that this session can get to it. */
+  get isFlushed() {
+    return this.status !== "connected" || this.completed >= this.#lastSent;
   }
 
   /** Makes the backend commit the messages so far without waiting for its `saveEvery`. */
@@ -141,7 +163,9 @@ export class ClientSession {
     this.#fragments.push(payload);
     if (flags & MORE || seq <= this.#lastReceived) return;
     this.#lastReceived = seq;
-    this.#events.message(Buffer.concat(this.#fragments));
+    const message = Buffer.concat(this.#fragments), marker = this.#markers.decode(message);
+    if (marker === undefined) this.#events.message(message);
+    else this.marker = marker;
   }
 
   /** @param {number} seq */

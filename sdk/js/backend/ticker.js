@@ -1,8 +1,12 @@
 import { TickMeter } from "./activity.js";
+/** @import { Room } from "./api.js" */
 /** @import { RoomState } from "./room.js" */
 
 /** The longest delay of a timer. */
 const MAX_INTERVAL_MS = 2 ** 31 - 1;
+
+/** The rooms whose ticks a test steps. Each has a function that takes over a new ticker. @type {WeakMap<Room, (ticker: Ticker) => void>} */
+export const steppedRooms = new WeakMap();
 
 /** One call of `room.every`. It has at most one tick in the room's inbox. */
 export class Ticker {
@@ -27,7 +31,27 @@ export class Ticker {
     this.#action = action;
     this.meter = new TickMeter(interval, this.#start);
     if (room.canSend) room.tickers.add(this);
-    this.#schedule();
+    const takeOver = steppedRooms.get(room.api);
+    if (takeOver) takeOver(this);
+    else this.#schedule();
+  }
+
+  get interval() {
+    return this.#interval;
+  }
+
+  get isRunning() {
+    return this.#room.runsHandlers && this.#room.tickers.has(this);
+  }
+
+  /** Runs one tick of exactly the interval, for a test. @returns {Promise<void>} */
+  step() {
+    const room = this.#room;
+    return new Promise((resolve) => room.enqueue(async () => {
+      if (room.trace.on) await room.trace.begin("do");
+      if (this.isRunning) await room.failures.run("every", () => this.#action(this.#interval));
+      resolve();
+    }));
   }
 
   stop() {
@@ -45,7 +69,7 @@ export class Ticker {
   async #tick() {
     const room = this.#room;
     if (room.trace.on) await room.trace.begin("do");
-    if (!room.runsHandlers || !room.tickers.has(this)) return;
+    if (!this.isRunning) return;
     const now = performance.now(), elapsed = now - this.#last;
     this.#last = now;
     room.commits?.ticked(now - this.#start - this.#next * this.#interval);

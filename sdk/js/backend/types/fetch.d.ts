@@ -1,3 +1,4 @@
+export declare const TOKEN_SECONDS = 300;
 export type AppAccess = {
     /**
      * the client port of any node, such as "https://edge.example.com"

@@ -1,3 +1,4 @@
+import { TestBackend } from "./kit-backend.js";
 import { Journal } from "./kit-journal.js";
 import { Player, Roster } from "./kit-player.js";
 import type { Room } from "./api.js";
@@ -34,12 +35,12 @@ export type KitOptions = {
      * whether the test goes on after an exception in a handler
      */
     allowFailures?: boolean;
+    /**
+     * whether the functions of `room.every` run only in `app.tick`
+     */
+    manualTicks?: boolean;
 };
 export type TestOptions = KitOptions & Partial<Options>;
-/** @import { Room } from "./api.js" */
-/** @import { Handlers, Options } from "./backend.js" */
-/** @import { Actions } from "./kit-backend.js" */
-/** @import { Ports } from "./kit-node.js" */
 /** @typedef {{ url: string, secret: string }} Access */
 /** A user's ID, which is also the name, or the claims of the user's token. @typedef {string | { user: string, name?: string, data?: unknown }} User */
 /**
@@ -52,6 +53,7 @@ export type TestOptions = KitOptions & Partial<Options>;
  * @property {"text" | "json" | "bytes"} [messages] the form in which players return messages, "text" by default
  * @property {number} [timeout] the milliseconds after which each wait fails, 3,000 by default
  * @property {boolean} [allowFailures] whether the test goes on after an exception in a handler
+ * @property {boolean} [manualTicks] whether the functions of `room.every` run only in `app.tick`
  */
 /** The kit replaces the options of `serve` that lead to a node. @typedef {KitOptions & Partial<Options>} TestOptions */
 /**
@@ -69,6 +71,7 @@ export declare class Stage {
     #private;
     ports: Ports;
     journal: Journal;
+    manualTicks: boolean;
     /** @type {Access} */
     access: Access;
     roster: Roster;
@@ -76,8 +79,9 @@ export declare class Stage {
     actions: Actions;
     /** The rooms whose handler `alarm` has ended, once for each run. @type {Room[]} */
     alarmRuns: Room[];
-    /** @param {Ports} ports @param {Journal} journal @param {Handlers | ((access: Access) => Handlers)} handlers @param {Partial<Options>} options */
-    constructor(ports: Ports, journal: Journal, handlers: Handlers | ((access: Access) => Handlers), options: Partial<Options>);
+    /** @param {Ports} ports @param {Journal} journal @param {Handlers | ((access: Access) => Handlers)} handlers @param {TestOptions} options */
+    constructor(ports: Ports, journal: Journal, handlers: Handlers | ((access: Access) => Handlers), { manualTicks, ...options }: TestOptions);
+    get backend(): TestBackend;
     checkOpen(): void;
     startBackend(): Promise<void>;
     crashBackend(): Promise<void>;
@@ -113,6 +117,13 @@ export declare class TestApp<RoomData = any> {
     do<T>(room: string, action: (room: Room<RoomData>) => T): Promise<Awaited<T>>;
     /** Makes a room's alarm due, and waits for the handler `alarm` and its commit. The clock does not move. @param {string} room */
     fireAlarm(room: string): Promise<void>;
+    /**
+     * Runs ticks of a room's fastest `room.every`, and its slower ones when they are due. Each gets exactly its interval as `elapsed`. It
+     * needs the option `manualTicks`. The players' earlier messages are handled first, and it waits for the ticks' messages and their commit.
+     * @param {string} room @param {number} [count]
+     * @returns {Promise<number>} the number of ticks, which is below `count` if the room has stopped its loops or left the backend
+     */
+    tick(room: string, count?: number): Promise<number>;
     /**
      * Ends the backend without a save or a goodbye, so that uncommitted changes are lost, and starts another. It waits until the connected
      * players have joined again.

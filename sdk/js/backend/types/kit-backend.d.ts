@@ -1,26 +1,39 @@
+import { GameLoops } from "./kit-ticks.js";
 import type { Room } from "./api.js";
 import type { Handlers, Options } from "./backend.js";
 import type { Journal } from "./kit-journal.js";
+import type { Roster } from "./kit-player.js";
 import type { Bucket } from "./store.js";
 export type Actions = Map<string, (room: Room) => Promise<void>>;
+export type Test = {
+    port: number;
+    journal: Journal;
+    roster: Roster;
+    actions: Actions;
+    manualTicks: boolean;
+    onAlarm: (room: Room) => void;
+};
 /** @import { Room, Session } from "./api.js" */
 /** @import { Backend, Handlers, Options } from "./backend.js" */
 /** @import { Journal } from "./kit-journal.js" */
+/** @import { Roster } from "./kit-player.js" */
 /** @import { Bucket } from "./store.js" */
 /** @typedef {Map<string, (room: Room) => Promise<void>>} Actions functions that run in a room when a request names them */
+/** @typedef {{ port: number, journal: Journal, roster: Roster, actions: Actions, manualTicks: boolean, onAlarm: (room: Room) => void }} Test */
 export declare const ACTION_HEADER = "x-test-action";
 /** @returns {Bucket} */
 export declare function memoryBucket(): Bucket;
 /** One life of a test's backend, from its start to its crash. */
 export declare class TestBackend {
     #private;
-    /** @param {Handlers} handlers @param {{ port: number, journal: Journal, actions: Actions, onAlarm: (room: Room) => void }} test */
-    constructor(handlers: Handlers, { port, journal, actions, onAlarm }: {
-        port: number;
-        journal: Journal;
-        actions: Actions;
-        onAlarm: (room: Room) => void;
-    });
+    /** Under `manualTicks`, it has each room that the user's code has seen. @type {WeakMap<Room, GameLoops>} */
+    loops: WeakMap<Room, GameLoops>;
+    /** The rooms whose handler `release` has ended. @type {WeakSet<Room>} */
+    released: WeakSet<Room>;
+    /** @param {Handlers} handlers @param {Test} test */
+    constructor(handlers: Handlers, { port, journal, roster, actions, manualTicks, onAlarm }: Test);
+    /** Whether any rooms have the handler `save`. With a store, `serve` then names each kind that lacks it. */
+    get hasSave(): boolean;
     get connectedUsers(): string[];
     /** @param {Omit<Options, "nodes">} options */
     start(options: Omit<Options, "nodes">): Promise<void>;
@@ -29,6 +42,8 @@ export declare class TestBackend {
      * their players. The first read may be older than this call.
      */
     flush(): Promise<void>;
+    /** Waits until the connected players have all that the backend has sent them. */
+    deliver(): Promise<void>;
     /** Cuts the backend off from its node, its store and its handlers. */
     crash(): void;
     /** Crashes the backend, and lets `release` stop the timers that the end of a process would have stopped. */

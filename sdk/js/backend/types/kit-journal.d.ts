@@ -23,7 +23,8 @@ export declare class Journal {
     /** Call it after any change that a wait may depend on. */
     changed(): void;
     /**
-     * Resolves when a condition is true. It rejects after the timeout, or as soon as a handler has failed.
+     * Resolves when a condition is true. It rejects after the timeout, or as soon as a handler has failed or fake timers have
+     * stopped the backend.
      * @param {string} what completes "waiting for" @param {() => unknown} condition
      */
     until(what: string, condition: () => unknown): Promise<void>;

@@ -1,3 +1,4 @@
+import { Markers } from "./kit-markers.js";
 import { ClientSession } from "./kit-session.js";
 import type { CloseError } from "./checks.js";
 import type { Journal } from "./kit-journal.js";
@@ -15,12 +16,19 @@ export declare const DECODERS: {
 /** The players of one test. It knows when the backend has caught up with their connections. */
 export declare class Roster {
     #private;
+    markers: Markers;
     /** @param {() => string[]} connectedUsers returns the user of each session that the handlers know to be connected */
     constructor(connectedUsers: () => string[]);
     /** @param {string} user @param {ClientSession} session */
     add(user: string, session: ClientSession): void;
     /** Reports whether the handlers have seen each join, drop and leave of a user, or else of all players. @param {string} [only] */
     isSettled(only?: string): boolean;
+    /** @param {string} user */
+    has(user: string): boolean;
+    /** Whether each connected player has the latest marker. */
+    get hasMarker(): boolean;
+    flush(): void;
+    get isFlushed(): boolean;
     dropAll(): void;
 }
 /** A user's client in one room, as returned by `join`. It reconnects only when the test says so. */

@@ -1,4 +1,5 @@
 import { CloseError } from "./checks.js";
+import type { Markers } from "./kit-markers.js";
 export type Address = {
     port: number;
     app: string;
@@ -19,8 +20,10 @@ export declare class ClientSession {
     end: CloseError | undefined;
     /** The number of the last message that is acknowledged or lost. */
     completed: number;
-    /** @param {Address} address @param {SessionEvents} events */
-    constructor(address: Address, events: SessionEvents);
+    /** The number of the latest marker that has arrived. */
+    marker: number;
+    /** @param {Address} address @param {SessionEvents} events @param {Markers} markers */
+    constructor(address: Address, events: SessionEvents, markers: Markers);
     connect(): void;
     /** Breaks the connection without a goodbye. */
     drop(): void;
@@ -29,6 +32,10 @@ export declare class ClientSession {
     send(data: Buffer): number;
     /** @param {Buffer} payload */
     sendUnreliable(payload: Buffer): void;
+    /** Makes `isFlushed` cover the unreliable messages too. */
+    flush(): void;
+    /** Whether the backend has handled all that this session can get to it. */
+    get isFlushed(): boolean;
     /** Makes the backend commit the messages so far without waiting for its `saveEvery`. */
     askForAck(): void;
 }

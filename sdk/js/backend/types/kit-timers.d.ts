@@ -1,0 +1,24 @@
+/** Every step needs these. */
+export declare const ESSENTIAL: string[];
+/** The clock of a new context, which no runner has replaced. @type {() => number} */
+export declare const realNow: () => number;
+/**
+ * Is like setTimeout, but no runner replaces it, and it does not keep the process alive. It returns a function that cancels the call.
+ * @param {() => void} action @param {number} ms
+ */
+export declare function realTimeout(action: () => void, ms: number): () => void;
+/** @param {number} ms @returns {Promise<void>} */
+export declare function realSleep(ms: number): Promise<void>;
+/** Returns the names of those timers that do not fire. @param {string[]} [names] */
+export declare function stoppedTimers(names?: string[]): Promise<string[]>;
+/** The error of a test whose fake timers keep the backend from running. */
+export declare class FakeTimersError extends Error {
+    /** @param {string} problem */
+    constructor(problem: string);
+}
+/** Throws if one of these timers does not fire. @param {string[]} names */
+export declare function checkTimers(names: string[]): Promise<void>;
+/** Throws unless a backend can start. It also needs setInterval then, for the heartbeats that renew its lease. */
+export declare function checkTimersForStart(): Promise<void>;
+/** Throws if a node would refuse a new token because Date is faked. @param {number} lifetime the token's, in seconds */
+export declare function checkDate(lifetime: number): void;
