@@ -52,7 +52,7 @@ func TestNewRefusesAnUnknownPackageManager(t *testing.T) {
 }
 
 func TestNewWritesTheChosenTemplateWithTheSharedFiles(t *testing.T) {
-	for title, flags := range map[string][]string{"Four in a row": nil, "Crossfire": {"--template", "shooter"}} {
+	for title, flags := range map[string][]string{"Four in a row": nil, "Six Ships": {"--template", "shooter"}} {
 		dir, term := t.TempDir(), newTestCLI("")
 		if runCLI(t, term, append([]string{"new", "--install-with", "npm", dir}, flags...)...) != exitOK {
 			t.Fatal(term.err.String())

@@ -45,8 +45,8 @@ export function App() {
           <path d="M44 0H150" stroke="currentColor" strokeWidth="5" strokeDasharray="16 26" />
         </g>)}
       </svg>
-      <h1>Crossfire</h1>
-      <p>{match && !search.busy ? "You are invited to a match." : "Six ships, one arena. The most kills win."}</p>
+      <h1>Six Ships</h1>
+      <p>{match && !search.busy ? "You are invited to a match." : "One arena. The most kills win."}</p>
       <input name="nickname" aria-label="Your name" placeholder="Your name" maxLength={16} autoComplete="nickname"
         value={nickname} onChange={(event) => setNickname(event.target.value)} />
       <button className="primary" disabled={search.busy}>{search.busy ? "Finding a match…" : match ? "Join the match" : "Play"}</button>

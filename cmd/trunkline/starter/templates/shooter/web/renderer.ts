@@ -1,7 +1,7 @@
 import { type Point, SIZE, clamp } from "../server/physics.ts";
 import type { Snapshot } from "../server/state.ts";
 import type { Controls } from "./controls.ts";
-import { COLORS, circle, drawArena, drawBullet, drawShip, drawStick } from "./shapes.ts";
+import { COLORS, circle, drawArena, drawBullet, drawPointer, drawShip, drawStick } from "./shapes.ts";
 
 type Spark = Point & { angle: number; speed: number; color: string; born: number };
 const SPARK_MS = 500, FLASH_MS = 100, SHAKE_MS = 250;
@@ -29,18 +29,22 @@ export class Renderer {
     const pain = Math.max(0, 1 - since(user) / SHAKE_MS);
 
     pen.save();
-    this.#follow(game.ships[user] ?? { x: SIZE / 2, y: SIZE / 2 }, width, height, calm.matches ? 0 : pain * 12);
+    const toScreen = this.#follow(game.ships[user] ?? { x: SIZE / 2, y: SIZE / 2 }, width, height, calm.matches ? 0 : pain * 12);
     drawArena(pen);
     for (const bullet of Object.values(game.bullets)) drawBullet(pen, bullet, COLORS[game.ships[bullet.owner]?.seat ?? 0]);
     for (const [id, ship] of Object.entries(game.ships)) {
       if (ship.health) drawShip(pen, ship, game.tick, { own: id === user, flashes: since(id) < FLASH_MS });
     }
     for (const { x, y, angle, speed, color, born } of this.#sparks) {
-      const left = 1 - (this.#now - born) / SPARK_MS, way = speed * (1 - left * left);
+      const left = 1 - (this.#now - born) / SPARK_MS, way = speed * (1.2 - left * left);
       circle(pen, { x: x + Math.cos(angle) * way, y: y + Math.sin(angle) * way }, 5 * left, color);
     }
     pen.restore();
 
+    for (const [id, ship] of Object.entries(game.ships)) {
+      if (id === user) this.ownShip = toScreen(ship);
+      else if (ship.health) drawPointer(pen, toScreen(ship), width, height, COLORS[ship.seat]);
+    }
     pen.fillStyle = `rgb(255 60 90 / ${pain * 0.18})`;
     if (pain) pen.fillRect(0, 0, width, height);
     if (!touchScreen.matches || game.over) return;
@@ -59,17 +63,17 @@ export class Renderer {
     return { width, height };
   }
 
-  /** Every screen shows about the same area, whatever its shape. */
+  /** Sets the camera, and returns the mapping from the arena to the screen. The visible area does not depend on the screen's shape. */
   #follow(ship: Point, width: number, height: number, shake: number) {
-    const zoom = Math.sqrt(width * height) / 920, margin = 130;
+    const zoom = Math.sqrt(width * height) / (touchScreen.matches ? 940 : 1080), margin = 170;
     const offset = (at: number, screen: number) => {
       const slack = Math.max(0, SIZE / 2 + margin - screen / zoom / 2);
       return screen / 2 - clamp(at, SIZE / 2 - slack, SIZE / 2 + slack) * zoom + (Math.random() - 0.5) * shake;
     };
     const x = offset(ship.x, width), y = offset(ship.y, height);
-    this.ownShip = { x: x + ship.x * zoom, y: y + ship.y * zoom };
     this.#pen.transform(zoom, 0, 0, zoom, x, y);
     this.#pen.font = `600 ${Math.max(14, 12 / zoom)}px system-ui, sans-serif`;
+    return (point: Point) => ({ x: x + point.x * zoom, y: y + point.y * zoom });
   }
 
   #noticeHits(game: Snapshot) {

@@ -1,5 +1,5 @@
 // What everything looks like.
-import { type Point, RADIUS, SHIELD_TICKS, SIZE, WALLS } from "../server/physics.ts";
+import { type Point, RADIUS, SHIELD_TICKS, SIZE, WALLS, clamp } from "../server/physics.ts";
 import { HEALTH, type PlainShip } from "../server/state.ts";
 import { STICK_RADIUS, type Stick } from "./controls.ts";
 
@@ -63,6 +63,15 @@ export function drawShip(pen: Pen, ship: PlainShip, tick: number, { own, flashes
   }
   pen.fillStyle = ship.bot ? "#97a3c7" : "#fff";
   pen.fillText(ship.name, ship.x, ship.y - 50);
+}
+
+/** Points from the edge of the screen to a ship that is beyond it. */
+export function drawPointer(pen: Pen, ship: Point, width: number, height: number, color: string) {
+  const x = clamp(ship.x, 14, width - 14), y = clamp(ship.y, 14, height - 14), angle = Math.atan2(ship.y - y, ship.x - x);
+  if (Math.hypot(ship.x - x, ship.y - y) < 28) return;
+  paint(pen, `${color}cc`, "", 0, () => {
+    for (const corner of [0, 2.3, -2.3]) pen.lineTo(x + Math.cos(angle + corner) * 9, y + Math.sin(angle + corner) * 9);
+  });
 }
 
 /** A stick that no finger holds rests at `home`, to show where the thumb belongs. */
