@@ -20,6 +20,7 @@ type Config struct {
 	NodeID  string `help:"Unique, stable name of the node. Default for 'trunkline serve': the host name." placeholder:"NAME" dev:"dev" group:"Node"`
 	Region  string `help:"Region of the node. Rooms created through this node prefer backends in this region." default:"local" placeholder:"NAME" group:"Node"`
 	DataDir string `help:"Directory for the node's persistent data. Required by 'trunkline serve'." placeholder:"DIR" group:"Node"`
+	Static  string `help:"Folder with a built web site, which the node serves on --client-addr beside its own paths. Default: disabled." placeholder:"DIR" group:"Node"`
 
 	KeyFile string   `help:"Cluster key file (mode 0600). Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
 	Join    []string `help:"Addresses of other nodes in the cluster, or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
@@ -119,6 +120,9 @@ func (s *Config) logLevel() (level slog.Level) {
 
 // LoadFiles reads the files that the configuration refers to, so that errors surface before any port is bound.
 func (s *Config) LoadFiles() (err error) {
+	if err := s.checkStatic(); err != nil {
+		return err
+	}
 	if s.AdminTokenFile != "" {
 		if _, err := ReadSecret("--admin-token-file", s.AdminTokenFile); err != nil {
 			return err

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/quicport"
+	"github.com/trunkline-edge/trunkline/edge/static"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loop"
@@ -203,6 +204,9 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	deps.MayBeOtherSite, deps.UsesVersions = n.hosts.MayBeOtherSite, p.router.UsesVersions
 	if p.usage != nil {
 		deps.OnRequest = p.usage.RecordRequest
+	}
+	if s.Static != "" {
+		deps.Files = static.New(static.Config{Dir: s.Static, Match: p.endpoints.SitePath, Count: p.endpoints.CountSiteResponse, Log: n.log})
 	}
 	if s.ClientPortTunnels == "on" || s.ClientPortTunnels == "auto" && s.Apps != "open" { // with open apps, a firewall may be the only guard
 		deps.Tunnels = p.router

@@ -74,7 +74,10 @@ func (c *DevConfig) Check() error {
 	if c.Bots < 0 || c.Bots > maxBots {
 		return fmt.Errorf("invalid --bots %d: must be between 0 and %d", c.Bots, maxBots)
 	}
-	_, routeErr := c.devRoute()
+	route, routeErr := c.devRoute()
+	if route != nil && c.Static != "" {
+		return errors.New("--static cannot share localhost with --room or --default-room; let the app's server send the page, with --default-room")
+	}
 	return cmp.Or(c.Config.Check(), routeErr, c.checkNetwork(), c.checkNodes(), c.checkLoopback())
 }
 
@@ -168,6 +171,7 @@ func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
 	banner := dev.Banner{Version: r.proc.Version, CAFile: r.caFile, DataDir: s.DataDir, TLS: s.TLS, DNSZone: s.DNSZone, InsecureUDP: s.InsecureUDP}
 	banner.Route = r.dev.Route
+	banner.Static = s.Static
 	banner.Network = r.dev.Network.Get()
 	banner.HTTPSError = listenHTTPS(s, b, dev.HTTPSPort)
 	banner.Addrs = b.addresses()

@@ -53,15 +53,16 @@ func (s *Config) Warnings(given []string) []string {
 	for _, ns := range servers {
 		warnings = append(warnings, s.describePrivate("--dns-ns", ns.Addrs...)...)
 	}
-	return warnings
+	return append(warnings, s.staticWarnings()...)
 }
 
 // Warnings is like [Config.Warnings], for [Dev].
 func (c *DevConfig) Warnings(given []string) []string {
-	return describeIgnored(append(c.ignoredFlags(),
+	warnings := describeIgnored(append(c.ignoredFlags(),
 		ignoredFlag{"tls-name", len(c.TLSCert) > 0, "with --tls-cert"},
 		ignoredFlag{"tls-name", c.TLS == "off" && !c.QUIC, "with --tls off and --quic=false"},
 	), given)
+	return append(warnings, c.staticWarnings()...)
 }
 
 // describePrivate returns a warning for each of addrs that is private, if the node serves a public zone.

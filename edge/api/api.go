@@ -14,6 +14,7 @@
 //	peer_lobbies.go  peerLobbies                the lobbies of other nodes
 //	endpoint.go      endpoint                   the address at which clients reach the node
 //	script.go        module                     a file of the JavaScript client
+//	site.go          SitePath                   the paths that the API leaves to --static
 //	response.go      problem, counters          errors as JSON, and the count of responses
 //
 // The package starts no goroutines. Its handlers run on the http.Server's goroutines.

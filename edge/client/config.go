@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/memory"
@@ -27,6 +28,8 @@ type Deps struct {
 	Handler http.Handler // serves all requests except WebSocket upgrades and those for rooms
 	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
+	// Files, if set, takes the requests for its site before Handler.
+	Files request.Files
 	// Settings, if set, returns what applies to an app besides its Policy. It must not block.
 	Settings func(wire.AppID) entrance.AppSettings
 	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host

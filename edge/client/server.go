@@ -84,7 +84,7 @@ func (s *Server) newRequestServer() *request.Server {
 		RequestTimeout: cfg.RequestTimeout, FinishWithin: cfg.FinishWithin, KeepAlive: cfg.Ping, Linger: cfg.Linger,
 	}, request.Deps{
 		Router: d.Router, Handler: d.Handler, Sites: s.sites, Admitter: &s.admitter, Apps: &s.apps, Addresses: s.addresses,
-		Memory: d.Memory, Tasks: &s.conns, Log: d.Log, Counters: &s.counters,
+		Files: d.Files, Memory: d.Memory, Slots: d.Slots, Tasks: &s.conns, Log: d.Log, Counters: &s.counters,
 		Settings: s.settingsOf, Draining: s.isDraining, LogPanic: s.LogPanic, WarnOfSize: s.warnOfSize,
 		MayBeOtherSite: d.MayBeOtherSite, UsesVersions: d.UsesVersions, OnRequest: d.OnRequest,
 	})

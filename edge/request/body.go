@@ -77,13 +77,7 @@ func (b *body) init(r *request) {
 	b.request = r
 	b.kept.request = r
 	b.done.Store(r.http.ContentLength == 0)
-	if r.srv.deps.Addresses.IsExempt(r.conn.source) {
-		return
-	}
-	b.pace = &r.conn.pace
-	if r.http.ProtoMajor == 2 && r.conn.isFromProxy() { // the connection carries the requests of all clients
-		b.pace = new(pace)
-	}
+	b.pace = r.conn.requestPace()
 }
 
 // awaitPace counts the request against the rate limits, and waits if they are exceeded. isWanted is false for a refused request.

@@ -62,7 +62,7 @@ type Conn struct {
 	// Shared by the connection's requests.
 	tokens     entrance.TokenCache // the last valid token
 	pace       pace                // unused if the client is exempt, or a proxy in HTTP/2
-	requests   atomic.Int32        // those for rooms that are open
+	requests   atomic.Int32        // those for rooms and files that are open
 	placeInUse atomic.Bool         // a request has the connection's own place among those of its address
 	activity   atomic.Int32        // one of the constants below
 	readAhead  atomic.Bool         // input has followed the current request, so net/http would not notice that the client leaves
@@ -90,7 +90,7 @@ func (c *Conn) isFromProxy() bool { return c.srv.deps.Addresses.IsProxy(c.source
 const (
 	connIdle       = iota
 	connActive     // net/http has an open request
-	connResponding // a request for a room has begun since the connection was last idle
+	connResponding // a request for a room or a file has begun since the connection was last idle
 )
 
 // readPhase follows net/http's server through the pause between two requests of HTTP/1.1, in which it reports StateIdle, sets the
@@ -292,6 +292,17 @@ func (p addrPlace) release() {
 type pace struct {
 	mu       sync.Mutex
 	throttle entrance.Throttle // guarded by mu
+}
+
+// requestPace returns the pace for a new request.
+func (c *Conn) requestPace() *pace {
+	switch {
+	case c.srv.deps.Addresses.IsExempt(c.source):
+		return nil
+	case c.IsHTTP2() && c.isFromProxy(): // the connection carries the requests of all clients
+		return new(pace)
+	}
+	return &c.pace
 }
 
 // charge returns how long the client must wait after these requests and bytes.

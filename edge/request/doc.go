@@ -1,10 +1,10 @@
 // Package request serves HTTP on the connections that edge/client hands over, in HTTP/1.1 and, with TLS, in HTTP/2. It passes the
-// requests for rooms to their backends, by the rules of package gateway, and all others to Deps.Handler. It gives a connection back
-// when a request on it is the upgrade of a WebSocket.
+// requests for rooms to their backends, by the rules of package gateway, and all others to Deps.Files or Deps.Handler. It gives a
+// connection back when a request on it is the upgrade of a WebSocket.
 //
 // # Parts
 //
-//	server.go    Server        chooses between a room, an upgrade and Deps.Handler
+//	server.go    Server        chooses between a room, an upgrade, Deps.Files and Deps.Handler
 //	conn.go      Conn          one connection under net/http, with the limits that its requests share
 //	http2.go     http2Server   what HTTP/2 adds to a connection
 //	call.go      call          the admission and the attempts, which a request and an upgrade have in common
@@ -14,6 +14,7 @@
 //	upload.go    upload        sends a body that streams
 //	inbox.go     inbox         queues the backend's messages for the handler
 //	response.go  response      writes them to the client
+//	download.go  download      a response from Deps.Files
 //	open.go      openRequests  the requests that count against their room, or that a drain has to end
 //
 // # Goroutines

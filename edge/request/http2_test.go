@@ -254,8 +254,8 @@ func TestEvictionOfAResponseSparesTheOtherStreams(t *testing.T) {
 }
 
 // newSlowReader returns an HTTP/2 client in fake time, whose streams have a small window.
-func newSlowReader(t *testing.T, secure *tls.Config) *webClient {
-	w := &webClient{fixture: newMemoryFixture(t, withTLS(secure)), version: 2}
+func newSlowReader(t *testing.T, secure *tls.Config, options ...option) *webClient {
+	w := &webClient{fixture: newMemoryFixture(t, append(options, withTLS(secure))...), version: 2}
 	w.transport = &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10},
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return entrancetest.Dial(w.HTTP) },

@@ -15,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -55,12 +56,14 @@ type Tasks interface {
 // Deps has the dependencies of a Server. Only those that say so may be nil, and no function may block.
 type Deps struct {
 	Router    Router
-	Handler   http.Handler // serves all requests except upgrades and those for rooms
+	Handler   http.Handler // serves all requests except upgrades and those for rooms or Files
+	Files     Files        // may be nil
 	Sites     gateway.Sites
 	Admitter  *entrance.Admitter
 	Apps      *entrance.AppLimits // shared with the sessions
 	Addresses *entrance.Addresses // shared with the sessions
 	Memory    *memory.Budget      // nil means unlimited
+	Slots     *overload.Slots     // nil means unlimited
 	Tasks     Tasks
 	Log       *slog.Logger
 	Counters  *metrics.Clients
@@ -202,9 +205,13 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	path, query := gateway.Target(r)
-	if site, forRoom := s.deps.Sites.Find(r.Host, path, query); forRoom {
+	site, forRoom := s.deps.Sites.Find(r.Host, path, query)
+	switch {
+	case forRoom:
 		serveRoom(c, w, r, site)
-	} else {
+	case s.deps.Files != nil && s.deps.Files.Serves(r):
+		serveFile(c, w, r)
+	default:
 		s.serveAPI(c, w, r)
 	}
 }

@@ -21,9 +21,9 @@ type Banner struct {
 	Route      *Route              // nil without --room
 	Network    admin.DevNetwork
 
-	Version, CAFile       string
-	DataDir, TLS, DNSZone string // the values of these flags
-	InsecureUDP           bool
+	Version, CAFile               string
+	DataDir, TLS, DNSZone, Static string // the values of these flags
+	InsecureUDP                   bool
 }
 
 // text returns the console's URL, the addresses, the dev app and example commands.
@@ -58,6 +58,9 @@ func (b Banner) text(members []Member, hasBots bool) string {
 	if b.HTTPSError != "" {
 		line("", "cannot listen on port "+HTTPSPort+" for Hathora SDKs: "+b.HTTPSError, "")
 	}
+	if b.Static != "" {
+		line("site", "the files in "+b.Static, b.siteURL())
+	}
 	line("quic", "QUIC and WebTransport (UDP)", addrs["quic"]...)
 	line("tunnels", "backends", addrs["tunnel"]...)
 	line("tcp", "TCP clients", addrs["tcp"]...)
@@ -74,6 +77,13 @@ func (b Banner) text(members []Member, hasBots bool) string {
 		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0], "Bots": hasBots, "Route": b.Route, "Port": port,
 	})
 	return out.String()
+}
+
+func (b Banner) siteURL() string {
+	if b.TLS == "on" {
+		return "https://" + localAddr(b.Addrs["client"][0])
+	}
+	return "http://" + localAddr(b.Addrs["client"][0])
 }
 
 var clientProtocols = map[string]string{

@@ -1,0 +1,65 @@
+package request
+
+import (
+	"net/http"
+	"runtime"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// Files is a site that the node serves itself, on the shared host.
+type Files interface {
+	http.Handler
+	// Serves reports whether a request is for the site. It must not block.
+	Serves(*http.Request) bool
+}
+
+// download is the writer of a response from Deps.Files. It has no time limit while the client keeps reading. Its handler's goroutine
+// owns it.
+type download struct {
+	http.ResponseWriter
+	conn *Conn // in HTTP/2, other requests share it
+}
+
+// serveFile answers a request for Deps.Files, within the limits of its address and its connection.
+func serveFile(c *Conn, w http.ResponseWriter, r *http.Request) {
+	s := c.srv
+	place, p := c.acquireAddr(s.deps.Addresses.Client(c.source, r.Header["X-Forwarded-For"], r.Header["Forwarded"]))
+	if p != nil {
+		writeProblem(w, r, p)
+		return
+	}
+	defer place.release()
+	c.activity.CompareAndSwap(connActive, connResponding)
+	c.requests.Add(1)
+	defer c.requests.Add(-1)
+	hasBody := r.ContentLength != 0
+	if hasBody { // net/http would wait for it without a limit
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(entrance.HandshakeTimeout))
+	}
+	if hasBody || s.deps.Draining() {
+		w.Header().Set("Connection", "close")
+	}
+	if wait := c.requestPace().charge(s, 1, len(r.RequestURI)); wait > 0 {
+		chans.Sleep(r.Context(), wait)
+	}
+	s.deps.Files.ServeHTTP(download{w, c}, r)
+}
+
+func (d download) Write(part []byte) (int, error) {
+	d.awaitTurn()
+	if d.conn.IsHTTP2() { // the connection's own limit would miss a stream that stands still
+		_ = http.NewResponseController(d.ResponseWriter).SetWriteDeadline(d.conn.writeDeadline())
+	}
+	return d.ResponseWriter.Write(part)
+}
+
+// awaitTurn lets fast downloads wait outside Go's run queue, where they would delay the messages of players.
+func (d download) awaitTurn() {
+	slots := d.conn.srv.deps.Slots
+	slot := slots.Take()
+	runtime.Gosched()
+	slots.Release(slot)
+}

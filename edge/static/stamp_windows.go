@@ -1,0 +1,6 @@
+package static
+
+// stampOf has no time of the last change, so each request hashes its file.
+func stampOf(f *file) (stamp, error) {
+	return stamp{size: f.info.Size(), modified: f.info.ModTime().UnixNano()}, nil
+}

@@ -1,0 +1,47 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/trunkline-edge/trunkline/edge/static"
+)
+
+// checkStatic refuses a --static that is no folder, or that would publish one of the node's own files.
+func (s *Config) checkStatic() error {
+	if s.Static == "" {
+		return nil
+	}
+	switch err := static.Check(s.Static); {
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("invalid --static: %w; let the node's user read the folder", err)
+	case err != nil:
+		return fmt.Errorf("invalid --static: %w; build the site first, and name its folder, such as dist/web", err)
+	}
+	for _, private := range []struct {
+		flag  string
+		paths []string
+	}{
+		{"--data-dir", []string{s.DataDir}},
+		{"--config", []string{s.File}},
+		{"--key-file", []string{s.KeyFile}},
+		{"--tls-key", s.TLSKey},
+		{"--admin-token-file", []string{s.AdminTokenFile}},
+		{"--otlp-headers-file", []string{s.OTLPHeadersFile}},
+	} {
+		for _, path := range private.paths {
+			if path != "" && static.Exposes(s.Static, path) {
+				return fmt.Errorf("--static %s would publish %s %s; name a folder that has only the site, such as dist/web", s.Static, private.flag, path)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Config) staticWarnings() []string {
+	if s.Static == "" || static.Check(s.Static) != nil || static.HasIndex(s.Static) {
+		return nil
+	}
+	return []string{fmt.Sprintf("--static %s has no index.html, so / answers with status 404; name the built page's folder, such as dist/web", s.Static)}
+}

@@ -1,0 +1,92 @@
+package server
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+func TestSiteGetsAllPathsButTheNodesOwn(t *testing.T) {
+	app := "/" + strings.Repeat("a", 64)
+	own := []string{
+		"/trunkline.js", "/readyz", "/.well-known/jwks.json", "/room/x", "/users/7", "/tunnel/v1", "/registerApp", "/discovery/v2/ping",
+		app, "/connect" + app, app + "/users/7", "/lobby/v2" + app + "/list/public",
+	}
+	free := []string{"/about", "/assets/x.js", "/play/users/7", "/connect/four", "/lobby/v2/x/list/public", "/team/create", "/.well-known/x"}
+	cfg := loopbackConfig()
+	cfg.Static, cfg.PublicURL = t.TempDir(), "http://example.test/edge"
+	for _, path := range append(own, append(free, "/index.html")...) {
+		if path != app { // it is also a folder
+			testenv.Check(t, os.MkdirAll(filepath.Dir(cfg.Static+path), 0o755))
+			testenv.Check(t, os.WriteFile(cfg.Static+path, []byte("the site"), 0o644))
+		}
+	}
+	n, _ := startNodeWith(t, cfg)
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	isSite := func(method, path string) bool {
+		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.sockets.addr("client")+path, nil)
+		testenv.Check(t, err)
+		response, err := client.Do(r)
+		testenv.Check(t, err)
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		return string(body) == "the site" && response.Header.Get("Access-Control-Allow-Origin") == ""
+	}
+	served := 0
+	for _, prefix := range []string{"", "/edge"} {
+		for _, path := range own {
+			if isSite("GET", prefix+path) {
+				t.Errorf("the site has replaced %s", prefix+path)
+			}
+		}
+		for _, path := range append(free, "", "/", "/play/42") {
+			served++
+			if !isSite("GET", prefix+path) || isSite("POST", prefix+path) {
+				t.Errorf("GET %s does not reach the site, or POST does", prefix+path)
+			}
+		}
+	}
+	if got := testenv.Metric(n.collectMetrics, "http_requests_total", "endpoint", "static", "status", "200"); int(got) != served {
+		t.Errorf("%v responses were counted, want %d", got, served)
+	}
+}
+
+func TestWrongStaticFolderIsExplained(t *testing.T) {
+	t.Chdir(t.TempDir())
+	testenv.Check(t, os.Mkdir("web", 0o755))
+	testenv.Check(t, os.WriteFile("web/index.html", nil, 0o644))
+	testenv.Check(t, os.Symlink("web", "link"))
+	for _, test := range []struct {
+		cfg  Config
+		want string
+	}{
+		{Config{Static: "dist"}, "dist: no such file or directory; build the site first"},
+		{Config{Static: "web/index.html"}, "not a directory"},
+		{Config{Static: ".", DataDir: "data/node"}, "would publish --data-dir data/node"},
+		{Config{Static: "web", DataDir: "web"}, "would publish --data-dir"},
+		{Config{Static: "link", TLSKey: []string{"web/key.pem"}}, "would publish --tls-key"},
+		{Config{Static: ".", DataDir: ".trunkline/node"}, ""},
+		{Config{Static: "web", DataDir: "."}, ""},
+		{Config{Static: "web", DataDir: "web2"}, ""},
+	} {
+		err := test.cfg.LoadFiles()
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("--static %s: got %v, want %q", test.cfg.Static, err, test.want)
+		}
+	}
+	for dir, want := range map[string]bool{".": true, "web": false} {
+		if got := devConfig(t, "--static "+dir).Warnings(nil); strings.Contains(strings.Join(got, ""), "has no index.html") != want {
+			t.Errorf("--static %s has the warnings %q", dir, got)
+		}
+	}
+	withRoute := devConfig(t, "--room query:room")
+	withRoute.Static = "web"
+	if err := withRoute.Check(); err == nil || !strings.Contains(err.Error(), "--static cannot share localhost") {
+		t.Errorf("with a route: got %v", err)
+	}
+}
