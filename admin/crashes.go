@@ -8,7 +8,7 @@ import (
 
 // RoomCrash describes a handler of a room that has recently crashed or blocked its backends.
 type RoomCrash struct {
-	// Handler is "create", "load", "join", "message", "leave", "request", "alarm", "save", "do" or "release".
+	// Handler is "create", "load", "join", "message", "leave", "request", "alarm", "post", "postFailed", "save", "do" or "release".
 	Handler string `json:"handler"`
 	// Action is "message_dropped", "alarm_failed", "user_refused", "request_refused", "quarantined", or "lifted" once a refusal
 	// has ended.

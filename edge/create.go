@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -164,7 +165,7 @@ func (f *createFailures) add(backend wire.BackendID, err error) error {
 	if backend == f.lastBackend && errors.Is(err, errNoTunnel) {
 		return err // the app has no other backend
 	}
-	if errors.Is(err, api.ErrTooBig) {
+	if errors.Is(err, api.ErrTooBig) || errors.As(err, new(api.KindError)) {
 		f.result = err
 	} else if errors.Is(f.result, errNoTunnel) && !errors.Is(err, errNoTunnel) {
 		f.result = api.ErrNoBackend
@@ -232,11 +233,11 @@ func (c *roomCreator) connect(id wire.BackendID) owner.Creator {
 
 // sendRoom sends a new room to its backend and waits for the reply.
 func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n newRoom, q *api.CreateRequest) error {
-	reply := make(chan wire.Code, 1)
-	backend.Create(n.Room, n.Epoch, q.User, q.Data, func(code wire.Code) { reply <- code })
+	replies := make(chan owner.CreateReply, 1)
+	backend.Create(n.Room, n.Epoch, q.User, q.Data, func(reply owner.CreateReply) { replies <- reply })
 	select {
-	case code := <-reply:
-		return errorOfReply(code)
+	case reply := <-replies:
+		return errorOfReply(reply)
 	case <-time.After(c.env.Config.AcceptWait):
 		c.env.Stats.CreatesTimedOut.Add(1)
 		return errSilent
@@ -247,8 +248,8 @@ func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n new
 	}
 }
 
-func errorOfReply(code wire.Code) error {
-	switch code {
+func errorOfReply(reply owner.CreateReply) error {
+	switch reply.Code {
 	case 0:
 		return nil
 	case wire.CodeNoBackend:
@@ -257,6 +258,8 @@ func errorOfReply(code wire.Code) error {
 		return errEnded
 	case wire.CodeTooBig:
 		return api.ErrTooBig
+	case wire.CodeUnknownKind:
+		return api.KindError(strings.ToValidUTF8(reply.Reason, ""))
 	}
 	return errRefused
 }

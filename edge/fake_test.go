@@ -116,8 +116,8 @@ func (f *fakeTunnel) Downlink(id wire.RoomID, epoch wire.Epoch) tunnel.Downlink 
 	}
 	return &fakeDownlink{f, id, epoch, f.downlinks[id]}
 }
-func (f *fakeTunnel) Confirm(wire.BackendID, wire.Gen) { f.record("confirm") }
-func (f *fakeTunnel) SendConnected(string)             { f.record("greet") }
+func (f *fakeTunnel) Confirm(wire.AppID, wire.BackendID, wire.Gen) { f.record("confirm") }
+func (f *fakeTunnel) SendConnected(string)                         { f.record("greet") }
 func (f *fakeTunnel) Flush() {
 	if flushed := f.onFlush; flushed != nil {
 		flushed()

@@ -52,6 +52,8 @@ func (c clientRouter) Create(ctx context.Context, q entrance.CreateRequest) (wir
 		return 0, room.Refusal(wire.CodeTryLater)
 	case errors.Is(err, api.ErrTooBig):
 		return 0, &entrance.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
+	case errors.As(err, new(api.KindError)):
+		return 0, &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: err.Error()}
 	case errors.As(err, new(api.BanError)):
 		return 0, &entrance.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
 	}

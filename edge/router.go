@@ -121,6 +121,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.owner.OnAttached = deps.OnAttached
 	r.owner.Follow = deps.Follow
 	r.owner.Targets = deps.Targets
+	r.owner.Apps = new(entrance.AppLimits)
 	r.hathora = hathora.New(e, r.rooms, &r.owner.Leaves, r.bridge)
 	r.owner.Legacy = r.hathora
 	r.owner.RoomsEnd = r.hathora.RoomsEnd
@@ -144,6 +145,9 @@ func (b pathSelector) RoomRemoved(key room.Key, row room.Row) { b.owner.ExpireIf
 
 // Owner returns the part that serves this node's backends, and moves their rooms.
 func (r *Router) Owner() *owner.Owner { return r.owner }
+
+// CountPostsIn makes each open post count against the limits that the app's sessions and requests share. It must precede Run.
+func (r *Router) CountPostsIn(apps *entrance.AppLimits) { r.owner.Apps = apps }
 
 // Run watches the table and serves the links until ctx is canceled. It then closes all tunnels and waits for all goroutines.
 func (r *Router) Run(ctx context.Context) error {

@@ -212,7 +212,7 @@ func (f *alarmFixture) connect(context.Context, string, netip.AddrPort) (net.Con
 		if err != nil {
 			return
 		}
-		tun.Confirm(7, 1)
+		tun.Confirm(wire.AppID{}, 7, 1)
 		tun.Flush()
 		f.tunnels <- &nodeTunnel{Tunnel: tun, reg: reg, raw: ours}
 		_ = tun.Run(context.Background(), &alarmSink{&sink{f.tunnelNode}, f, tun})

@@ -396,6 +396,9 @@ func (att *attachment) AlarmRefused(id wire.RoomID, epoch wire.Epoch, reason str
 	}
 }
 
+// PostAnswered does nothing, because no room sends a post.
+func (*attachment) PostAnswered(tunnel.PostTry, wire.PostResult) {}
+
 // Traced passes the node's instruction to a room's trace, or keeps it for a room that is about to be loaded.
 func (att *attachment) Traced(f tunnel.Trace) {
 	if f.Kind == wire.TraceAskActivity {

@@ -185,7 +185,7 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 			continue
 		default:
 		}
-		tun.Confirm(7, gen)
+		tun.Confirm(wire.AppID{}, 7, gen)
 		tun.Flush()
 		wg.Go(func() {
 			defer close(a.ended)
@@ -314,6 +314,7 @@ func (s *sink) AlarmReport(wire.RoomID, wire.Epoch, int64) {}
 func (s *sink) AlarmRest(wire.RoomID, wire.Epoch, int64)   {}
 func (s *sink) RoomDeleted(wire.RoomID, wire.Epoch)        {}
 func (s *sink) GraceAsked(time.Duration)                   {}
+func (s *sink) Post(tunnel.PostTry, wire.PostRequest)      {}
 func (s *sink) Traced(tunnel.Trace)                        {}
 func (s *sink) Lost(uint32, uint64)                        {}
 func (s *sink) SetFinishTime(time.Duration)                {}

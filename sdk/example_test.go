@@ -216,7 +216,7 @@ func (c *exampleTunnelNode) serve(user string, messages ...string) {
 	if err != nil {
 		panic(err)
 	}
-	t.Confirm(1, 1)
+	t.Confirm(wire.AppID{}, 1, 1)
 	line := t.Downlink(5, 1)
 	s := &tunnel.Session{Channel: 1, Room: 5, Epoch: 1, User: user, Next: 1}
 	line.Open(s)

@@ -147,7 +147,7 @@ func (w *homingWorld) serve(n *distantNode, nc net.Conn) {
 	default:
 		n.tunnel.Store(&tun)
 		w.attached.record("%s as %s", n.region, cmp.Or(reg.Region, n.region))
-		tun.Confirm(7, reg.Serial)
+		tun.Confirm(wire.AppID{}, 7, reg.Serial)
 		tun.Flush()
 		_ = tun.Run(w.t.Context(), n)
 	}

@@ -55,7 +55,7 @@ func BenchmarkAnswer(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	t.Confirm(7, 1)
+	t.Confirm(wire.AppID{}, 7, 1)
 	t.Flush()
 	in := &replyCounter{sink: sink{&tunnelNode{eventLog: newEventLog()}}, due: sessions, all: make(chan struct{}, 1)}
 	go func() { ended <- t.Run(ctx, in) }()

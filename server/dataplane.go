@@ -213,7 +213,11 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	}
 	n.hooks.ConfigureClients(&cfg, &deps)
 	p.client, err = client.New(cfg, deps)
-	return err
+	if err != nil {
+		return err
+	}
+	p.router.CountPostsIn(p.client.Apps())
+	return nil
 }
 
 func (s *Config) appPolicy(table *placement.Table) apps.Policy {

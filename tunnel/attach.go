@@ -64,6 +64,7 @@ func backendHello(reg *Registration) wire.Hello {
 	hello.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
 	hello.Features |= wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeaturePause | wire.FeatureWindows | wire.FeatureActivity
+	hello.Features |= wire.FeaturePosts
 	if reg.TakesNodeRegion {
 		hello.Features |= wire.FeatureNodeRegion
 	}
@@ -118,7 +119,7 @@ func newAttachment(c *conn, features wire.Features, f *wire.Frame) (*Attachment,
 	m := newConnMux(c, int(min(body.Credit, 64<<20)))
 	m.isBackend = true
 	return &Attachment{
-		connMux: m, backend: body.Backend, gen: body.Gen, features: features, nodeRegion: body.Region,
+		connMux: m, backend: body.Backend, gen: body.Gen, features: features, nodeRegion: body.Region, app: body.App,
 		renewer: leaseRenewer{longest: time.Duration(body.LeaseMs) * time.Millisecond},
 	}, nil
 }

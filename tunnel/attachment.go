@@ -18,6 +18,7 @@ type Attachment struct {
 	gen        wire.Gen
 	features   wire.Features // those that both ends have offered
 	nodeRegion string        // empty without wire.FeatureNodeRegion
+	app        wire.AppID    // zero without wire.FeaturePosts
 
 	// These are set before Run, which calls them in its reader.
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
@@ -85,6 +86,8 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 		h.SaveRoom(f.Room, f.Epoch)
 	case wire.Alarm:
 		handleNodeAlarm(f, h)
+	case wire.Post:
+		return handleNodePost(f, h)
 	case wire.Trace:
 		h.Traced(traceOf(f))
 	case wire.RoomRefuse:

@@ -90,7 +90,7 @@ func withFarPair(t *testing.T, grace time.Duration, lacks wire.Features, test fu
 		go func() {
 			if _, tun, err := Accept(ctx, newPipeConn(atNode, cfg), cfg); err == nil {
 				tun.(*native).hello.Features &^= lacks
-				tun.Confirm(1, 1)
+				tun.Confirm(wire.AppID{}, 1, 1)
 				tun.Flush()
 				_ = tun.Run(ctx, p)
 			}

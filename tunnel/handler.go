@@ -18,6 +18,8 @@ type Handler interface {
 	ReminderPinned(room wire.RoomID, epoch wire.Epoch)
 	// AlarmRefused answers Uplink.PinReminder when the cluster cannot keep a reminder.
 	AlarmRefused(room wire.RoomID, epoch wire.Epoch, reason string)
+	// PostAnswered answers Uplink.Post.
+	PostAnswered(try PostTry, result wire.PostResult)
 	// Traced is called for each Trace frame.
 	Traced(t Trace)
 	// GoAway is called when the node asks the backend to reconnect to another node.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const testLease = 900 * time.Millisecond
@@ -58,7 +59,7 @@ func withGracePair(t *testing.T, nodeLease, grace time.Duration, adapt func(*nat
 				if p.tunnel = tun; adapt != nil {
 					adapt(tun.(*native))
 				}
-				tun.Confirm(1, 1)
+				tun.Confirm(wire.AppID{}, 1, 1)
 				tun.Flush()
 				err = tun.Run(ctx, p.sink)
 			}

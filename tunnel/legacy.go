@@ -26,7 +26,7 @@ func newLegacy(c *conn) *legacy {
 	return &legacy{conn: c, rooms: make(map[wire.RoomID]*legacyRoom)}
 }
 
-func (t *legacy) Confirm(wire.BackendID, wire.Gen) {}
+func (t *legacy) Confirm(wire.AppID, wire.BackendID, wire.Gen) {}
 
 func (t *legacy) GoAway()                                   {}
 func (t *legacy) AskToLeave()                               {}
@@ -35,6 +35,7 @@ func (t *legacy) IsQuiet() bool                             { return false }
 func (t *legacy) IsBlocked() bool                           { return false }
 func (t *legacy) AnswerPin(wire.RoomID, wire.Epoch, string) {}
 func (t *legacy) CancelCreate(wire.RoomID, wire.Epoch)      {}
+func (t *legacy) AnswerPost(PostTry, wire.PostResult)       {}
 func (t *legacy) SendTrace(Trace)                           {}
 func (t *legacy) FindRooms([]KeptRoom)                      {}
 func (t *legacy) FoundRooms() <-chan []KeptRoom             { return nil }

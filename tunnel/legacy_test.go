@@ -22,7 +22,7 @@ const room1 wire.RoomID = 0x0123456789abcdef
 
 func TestLegacyWritesTheGoldenBytesInOrder(t *testing.T) {
 	tun, theirs, _, _ := legacyTunnel(t, testConfig())
-	tun.Confirm(1, 1)
+	tun.Confirm(wire.AppID{}, 1, 1)
 	tun.GoAway()
 	l := tun.Downlink(room1, 5)
 	alice := &Session{User: "alice", Room: room1}

@@ -35,7 +35,7 @@ func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 	return t
 }
 
-func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
+func (t *native) Confirm(app wire.AppID, backend wire.BackendID, gen wire.Gen) {
 	body := wire.RegisteredBody{
 		Backend: backend, Gen: gen, HeartbeatMs: uint32(t.cfg.Heartbeat.Milliseconds()), Credit: window,
 	}
@@ -44,6 +44,9 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 	}
 	if t.hello.Features&wire.FeatureNodeRegion != 0 {
 		body.Region = t.cfg.Region
+	}
+	if t.hello.Features&wire.FeaturePosts != 0 {
+		body.App = app
 	}
 	b := t.w.Acquire()
 	if !t.helloSent && !t.closed.Load() {

@@ -367,7 +367,7 @@ func TestNativeSilenceEndsTheTunnel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tun.Confirm(1, 1)
+	tun.Confirm(wire.AppID{}, 1, 1)
 	tun.Flush()
 	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
 	if reason := run.awaitReason(t); reason != ReasonIdle {

@@ -222,7 +222,7 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.node.Confirm(11, 3)
+	p.node.Confirm(wire.AppID{1}, 11, 3)
 	p.node.Flush()
 	if err := <-attached; err != nil {
 		t.Fatal(err)

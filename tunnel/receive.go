@@ -103,6 +103,8 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 		sink.SaveFailed(f.Room, f.Epoch)
 	case wire.Alarm:
 		handleBackendAlarm(f, sink)
+	case wire.Post:
+		return handleBackendPost(f, sink)
 	case wire.Trace:
 		sink.Traced(traceOf(f))
 	case wire.Stall:

@@ -13,6 +13,7 @@ const (
 	SafeRequest                        // a Request with the method GET or HEAD
 	Wake                               // a SafeRequest with wire.RequestWake
 	StreamedRequest                    // a request with wire.RequestStreamed
+	Post                               // a Request with wire.RequestWake, whose body is a wire.PostBatch
 )
 
 // KindOf returns the kind of the session that a JoinBody opens.
@@ -23,7 +24,10 @@ func KindOf(join *wire.JoinBody) SessionKind {
 	case string(join.Transport) != wire.HTTPTransport:
 		return Upgrade
 	case wire.RequestFlags(join.Request[0])&wire.RequestWake != 0:
-		return Wake
+		if wire.IsSafeRequest(join.Request) {
+			return Wake
+		}
+		return Post
 	case wire.RequestFlags(join.Request[0])&wire.RequestStreamed != 0:
 		return StreamedRequest
 	case wire.IsSafeRequest(join.Request):
@@ -34,6 +38,9 @@ func KindOf(join *wire.JoinBody) SessionKind {
 
 // IsRequest reports whether the channel carries one HTTP request.
 func (k SessionKind) IsRequest() bool { return k >= Request }
+
+// IsFromNode reports whether a node has made the request, so that no client waits for it and no request handler sees it.
+func (k SessionKind) IsFromNode() bool { return k == Wake || k == Post }
 
 // SendsEarly reports whether the body follows its Open over a link at once. Other requests wait until the owner node has opened
 // them. That costs a round trip, but shows whether a backend can have seen them.

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestTunnelOfASilentBackendStaysOpenOnRequest(t *testing.T) {
@@ -22,7 +24,7 @@ func TestTunnelOfASilentBackendStaysOpenOnRequest(t *testing.T) {
 			_, tun, err := Accept(ctx, newPipeConn(nodeConn, cfg), cfg)
 			if err == nil {
 				tun.(*native).KeepIfSilent(func() bool { return !mayClose.Load() })
-				tun.Confirm(1, 1)
+				tun.Confirm(wire.AppID{}, 1, 1)
 				tun.Flush()
 				err = tun.Run(ctx, newRecorder())
 			}

@@ -29,6 +29,8 @@ type Sink interface {
 	GraceAsked(grace time.Duration)
 	// Stalled is called when a room stands still, when the reason changes, and with wire.NotWaiting when the room goes on.
 	Stalled(room wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string)
+	// Post is called when a room sends a batch of posts. Reply with Tunnel.AnswerPost.
+	Post(try PostTry, q wire.PostRequest)
 	// Traced is called for each Trace frame.
 	Traced(t Trace)
 	// Leaving is called when a native backend announces its shutdown.

@@ -94,7 +94,7 @@ type Tunnel interface {
 	Close(reason string)
 	// Confirm queues the frame that accepts the registration. Call it once, before sending any other frame. It does nothing on a
 	// legacy tunnel.
-	Confirm(backend wire.BackendID, gen wire.Gen)
+	Confirm(app wire.AppID, backend wire.BackendID, gen wire.Gen)
 	// SendConnected sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but other versions may crash
 	// on receiving it. SendConnected does nothing on a native tunnel.
 	SendConnected(appID string)
@@ -127,6 +127,8 @@ type nativeCalls interface {
 
 	// AnswerPin queues the echo of a PinReminder, or AlarmRefused if refusal is not empty.
 	AnswerPin(room wire.RoomID, epoch wire.Epoch, refusal string)
+	// AnswerPost queues the result of a try.
+	AnswerPost(try PostTry, result wire.PostResult)
 	// CancelCreate tells the backend, if it understands that, to delete what it has stored of a new room.
 	CancelCreate(room wire.RoomID, epoch wire.Epoch)
 	// SendTrace queues a Trace frame. It requires wire.FeatureTrace.

@@ -87,7 +87,8 @@ type RegisteredBody struct {
 	HeartbeatMs uint32 // how often the backend sends a Heartbeat, in milliseconds
 	Credit      uint32 // the node's initial receive window per room, in bytes
 	LeaseMs     uint32 // longest lease that the node grants, or 0 if the backend needs none
-	Region      string // the node's region; requires FeatureNodeRegion, and is omitted if empty
+	Region      string // the node's region; requires FeatureNodeRegion, and is omitted if it and App are empty
+	App         AppID  // the backend's app; requires FeaturePosts, and is omitted if zero
 }
 
 // Append appends the encoded body to dst.
@@ -97,8 +98,12 @@ func (b *RegisteredBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, b.HeartbeatMs)
 	dst = binary.BigEndian.AppendUint32(dst, b.Credit)
 	dst = binary.BigEndian.AppendUint32(dst, b.LeaseMs)
-	if b.Region != "" {
+	hasApp := b.App != AppID{}
+	if b.Region != "" || hasApp {
 		dst = appendField(dst, []byte(b.Region))
+	}
+	if hasApp {
+		dst = append(dst, b.App[:]...)
 	}
 	return dst
 }
@@ -109,6 +114,9 @@ func (b *RegisteredBody) Decode(p []byte) error {
 	*b = RegisteredBody{Backend: BackendID(r.U64()), Gen: Gen(r.U32()), HeartbeatMs: r.U32(), Credit: r.U32(), LeaseMs: r.U32()}
 	if len(r.Rest) > 2 {
 		b.Region = string(r.Field16())
+	}
+	if len(r.Rest) == len(b.App) && AppID(r.Rest) != (AppID{}) {
+		b.App = AppID(r.Fixed(uint64(len(b.App))))
 	}
 	return finish(&r)
 }

@@ -137,12 +137,15 @@
 //	39 Grace          │ size u32 │
 //	                  B to O, with FeatureGraceChanges. Replaces the registration's Extras.GraceMs. B must then hold no lease that
 //	                  is too long for the new value.
+//	40 Post           │ seq u64 │ room u64 │ epoch u64 │ payload
+//	                  With FeaturePosts. B to O, the room sends a PostRequest, and seq identifies the try on this tunnel. O to B,
+//	                  the PostResult of that try. The payload may have up to MaxPostPayload bytes.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //
 //	RegisterBody    │ incarnation 16 │ capacity u32 │ held u32 │ credit u32 │ largest message u32 │ secret │ name │
 //	                │ region │ login JSON │ version │
-//	RegisteredBody  │ backend u64 │ gen u32 │ heartbeat ms u32 │ credit u32 │ lease ms u32 │
+//	RegisteredBody  │ backend u64 │ gen u32 │ heartbeat ms u32 │ credit u32 │ lease ms u32 │ [region] │ [app 32] │
 //	ConnectBody     │ app 32 │ client 16 │ next u64 │ seen u64 │ room │ token │ version │ [required backend version] │
 //	                │ [region] │
 //	ConnectedBody   │ room u64 │ next u64 │ down u64 │
@@ -192,6 +195,17 @@
 //
 // When a reminder is due and its room is not loaded, a node sends the room a GET request with RequestWake. B loads the room and
 // answers with status 204.
+//
+// # Posts
+//
+// A room's posts are in its store until their target has committed them. B sends them in batches. O checks that B has the sender, and
+// makes one POST request to the target, with RequestWake, RequestServer and the batch as its body. A backend that knows no posts takes
+// that for a wake, and answers 204. O answers each frame once, at the latest after 30 seconds. A name has a u8 length.
+//
+//	PostRequest  │ target's name │ PostBatch │
+//	PostResult   │ status u16 │ code u16 │ PostAnswer, or a reason │
+//	PostBatch    │ sender u64 │ sender's name │ (epoch u64, counter u64, Unix ms u64, length u32, data) ... │
+//	PostAnswer   │ finished u32 │ outcome u8 │ detail │
 //
 // # Traces
 //

@@ -65,6 +65,8 @@ const (
 	// FeaturePause allows the indexes FinishPause, FinishPaused and FinishBusy, with which a backend changes its tunnel between
 	// requests.
 	FeaturePause Features = 1 << 25
+	// FeaturePosts allows the frame Post and the field RegisteredBody.App.
+	FeaturePosts Features = 1 << 26
 	// FeatureActivity allows the kinds TraceAskActivity and TraceActivity.
 	FeatureActivity Features = 1 << 27
 	// FeatureWindows lets the window of any response grow, and the later fragments of a message overdraw their room's credit.

@@ -49,7 +49,7 @@ type Frame struct {
 	Index   uint64 // meaning depends on Type; see the package comment
 	Size    uint32 // total message size in a first fragment; otherwise depends on Type
 	User    []byte // at most MaxUser bytes
-	Payload []byte // at most MaxFragment bytes; holds the reason in Close, RoomRefuse and GoAway
+	Payload []byte // at most MaxFragment bytes, or MaxPostPayload; holds the reason in Close, RoomRefuse and GoAway
 }
 
 // AppendFrame appends the encoded frame to dst, and truncates a reason to MaxReason. It allocates only to grow dst. It
@@ -63,9 +63,9 @@ func AppendFrame(dst []byte, f *Frame) []byte {
 	if fields&fReason != 0 {
 		payload = ClipReason(payload)
 	}
-	if len(payload) > MaxFragment || len(f.User) > MaxUser {
+	if len(payload) > f.Type.maxPayload() || len(f.User) > MaxUser {
 		panic(fmt.Sprintf("wire: %v frame is too large: payload has %d bytes (limit %d), user ID has %d (limit %d)",
-			f.Type, len(payload), MaxFragment, len(f.User), MaxUser))
+			f.Type, len(payload), f.Type.maxPayload(), len(f.User), MaxUser))
 	}
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, byte(f.Type), byte(f.Flags))
@@ -208,7 +208,7 @@ func (f *Frame) decodePayload(b []byte, fields fieldSet) error {
 			return ErrTooBig
 		}
 	case fields&fPayload != 0:
-		if len(b) > MaxFragment {
+		if len(b) > f.Type.maxPayload() {
 			return ErrTooBig
 		}
 	case len(b) > 0:
@@ -319,6 +319,14 @@ var layouts = [typeEnd]layout{
 	Finish:       {"finish", fIndex | fSize, 0},
 	Stall:        {"stall", fRoom | fEpoch | fSize | fReason, 0},
 	Grace:        {"grace", fSize, 0},
+	Post:         {"post", fSeq | fRoom | fEpoch | fPayload, 0},
+}
+
+func (t Type) maxPayload() int {
+	if t == Post {
+		return MaxPostPayload
+	}
+	return MaxFragment
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.

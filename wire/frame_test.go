@@ -113,6 +113,11 @@ var goldenFrames = []struct {
 		"00000018 26 00 0000000000000001 0000000000000002 00000008 6e6f",
 	},
 	{"grace", Frame{Type: Grace, Size: 700}, "00000006 27 00 000002bc"},
+	{
+		"post",
+		Frame{Type: Post, Seq: 9, Room: 2, Epoch: 3, Payload: []byte("hi")},
+		"0000001c 28 00 0000000000000009 0000000000000002 0000000000000003 6869",
+	},
 }
 
 func clientIDOf(s string) (id ClientID) {

@@ -93,7 +93,7 @@ const (
 	RequestServer                             // the token has the claim "server", and is signed with the app's secret
 	RequestRepeated                           // a backend may have handled this request with an Idempotency-Key already
 	RequestAgentPath                          // the client came to /agent/, and Headers has only the subprotocols that it offers
-	RequestWake                               // a node asks to load the room for its alarm; no handler sees the request
+	RequestWake                               // a GET loads the room for its alarm, and a POST has posts; no request handler sees it
 	RequestStreamed                           // the body follows in several messages; see FeatureProxy
 	RequestExtended                           // the client's node takes interim responses and trailers
 )

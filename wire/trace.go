@@ -38,15 +38,17 @@ const (
 	HandlerSave
 	HandlerDo
 	HandlerRelease
-	HandlerEvery // only TraceFailed uses this one and the following ones
+	HandlerEvery // only TraceFailed uses this one and the next three
 	HandlerDisconnect
 	HandlerReconnect
 	HandlerRejoined
+	HandlerPost // client is that of the request's Open, and index the post's counter
+	HandlerPostFailed
 )
 
 var handlerNames = [...]string{
 	"unknown", "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release",
-	"every", "disconnect", "reconnect", "rejoined",
+	"every", "disconnect", "reconnect", "rejoined", "post", "postFailed",
 }
 
 // String returns the handler's name in the JavaScript SDK.

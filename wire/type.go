@@ -46,6 +46,7 @@ const (
 	Finish
 	Stall
 	Grace
+	Post
 	typeEnd
 )
 

@@ -99,6 +99,7 @@ func TestCreateRefuses(t *testing.T) {
 		{fmt.Errorf("create: %w", ErrNoBackend), 503, "no_backend"},
 		{fmt.Errorf("create: %w", ErrTooManyRooms), 429, "too_many_rooms"},
 		{fmt.Errorf("create: %w", ErrTooBig), 413, "body_too_large"},
+		{KindError(`Unknown kind of room "mtach"`), 404, "unknown_kind"},
 		{fmt.Errorf("create: %w", ErrBusy), 503, "busy"},
 		{context.Canceled, 503, "shutting_down"},
 		{errors.New("disk\n\x1b[31m" + strings.Repeat("x", 1000)), 500, "internal"},

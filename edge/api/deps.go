@@ -31,6 +31,12 @@ type BanError string
 
 func (e BanError) Error() string { return string(e) }
 
+// KindError is returned by [Rooms.Create] if the app's backends cannot create the kind of room that the data selects. The API sends its
+// text, which is a backend's, to the client.
+type KindError string
+
+func (e KindError) Error() string { return string(e) }
+
 // Tokens issues and renews tokens. *auth.Tokens implements it.
 type Tokens interface {
 	Mint(app string, id auth.Identity) (string, error)
@@ -88,7 +94,7 @@ type CreateRequest struct {
 // Rooms creates and lists rooms.
 type Rooms interface {
 	// Create creates a room and returns once it exists. The API responds with status 500 to errors other than ErrNoBackend,
-	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled, BanError and context errors.
+	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled, BanError, KindError and context errors.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// CheckBan returns a BanError if the user is banned from the app.
 	CheckBan(app wire.AppID, user string) error

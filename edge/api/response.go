@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/auth"
@@ -141,6 +142,8 @@ func problemOf(err error) *problem {
 		return problemBusy
 	case errors.As(err, new(BanError)):
 		return &problem{status: http.StatusForbidden, code: "banned", message: err.Error()}
+	case errors.As(err, new(KindError)):
+		return &problem{status: http.StatusNotFound, code: "unknown_kind", message: strings.TrimSuffix(err.Error(), ".") + "."}
 	case errors.Is(err, auth.ErrLoginDisabled):
 		return problemDisabled
 	case errors.Is(err, auth.ErrUnavailable):

@@ -15,7 +15,7 @@ import (
 // table. The owner node forwards the request to the backend and relays the reply.
 
 // Create implements owner.Creator.
-func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
+func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(owner.CreateReply)) {
 	out.creates.Add(id, epoch, done)
 	out.near.Downlink(id, epoch).New(user, data)
 	out.near.Flush()
@@ -38,8 +38,8 @@ func (out *Outbound) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 }
 
 // RoomRefused reports the backend's close code to the pending Create call for the room.
-func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, _ []byte) {
-	out.creates.Finish(id, epoch, cmp.Or(code, wire.CodeTryLater))
+func (out *Outbound) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
+	out.creates.Refuse(id, epoch, owner.CreateReply{Code: cmp.Or(code, wire.CodeTryLater), Reason: string(reason)})
 }
 
 // remoteCreate is a room that a peer is creating on one of this node's backends. Its fields never change.
@@ -95,7 +95,7 @@ func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 		tracked = b.trackCreate(key, &remoteCreate{rr, t, time.Now()})
 	}
 	if !tracked {
-		rr.replyToCreate(wire.CodeNoBackend)
+		rr.replyToCreate(owner.CreateReply{Code: wire.CodeNoBackend})
 		return
 	}
 	t.Create(rr.id, rr.epoch, q.user, q.payload, rr.replyToCreate)
@@ -109,11 +109,11 @@ func (b *Bridge) trackCreate(key room.Key, c *remoteCreate) bool {
 	return b.creates.add(key, c)
 }
 
-func (rr *remoteRoom) replyToCreate(code wire.Code) {
-	if code == 0 {
+func (rr *remoteRoom) replyToCreate(reply owner.CreateReply) {
+	if reply.Code == 0 {
 		rr.uplink.Accept()
 	} else {
-		rr.uplink.Refuse(code, "")
+		rr.uplink.Refuse(reply.Code, reply.Reason)
 		rr.close()
 	}
 	rr.in.far.Flush()

@@ -75,6 +75,9 @@ func New(cfg Config, d Deps) (*Server, error) {
 	return s, nil
 }
 
+// Apps returns the limits of the apps, for whatever else counts as a request.
+func (s *Server) Apps() *entrance.AppLimits { return &s.apps }
+
 // newRequestServer returns the server for HTTP requests, which shares the admission and the limits with the sessions.
 func (s *Server) newRequestServer() *request.Server {
 	cfg := &s.cfg

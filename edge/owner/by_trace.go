@@ -127,11 +127,11 @@ func (x *byTrace) callIn(f tunnel.Trace) crashes.Call {
 		return joinCall(f.Room, f.User)
 	case c.Handler == wire.HandlerAlarm:
 		c.Index = f.Index
-	case c.Handler == wire.HandlerMessage && f.Index != 0:
+	case c.IsMessage() && f.Index != 0:
 		c.Index = f.Index
 		c.Source = room.SenderOf(&tunnel.Session{Room: f.Room, Client: f.Client, User: f.User})
 	case c.Handler == wire.HandlerRequest:
-		if s := x.sessionOn(uint32(f.Index)); s != nil && s.Kind.IsRequest() && s.Kind != tunnel.Wake {
+		if s := x.sessionOn(uint32(f.Index)); s != nil && s.Kind.IsRequest() && !s.Kind.IsFromNode() {
 			return callOf(s)
 		}
 	}
@@ -211,7 +211,7 @@ func (x *byTrace) judgeCrash() []crashes.Record {
 
 // callOf returns the call that opening a session causes, or the zero Call.
 func callOf(s *tunnel.Session) crashes.Call {
-	if s == nil || s.Kind == tunnel.Wake {
+	if s == nil || s.Kind.IsFromNode() {
 		return crashes.Call{}
 	}
 	if !s.Kind.IsRequest() {

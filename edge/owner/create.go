@@ -8,13 +8,27 @@ import (
 
 // A Creator passes new rooms to one backend.
 type Creator interface {
-	// Create sends a new room to the backend. It calls done at most once, with 0 on success or a close code on failure. The
-	// callback must not block.
-	Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code))
+	// Create sends a new room to the backend. It calls done at most once, which must not block.
+	Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(CreateReply))
 	// Disown cancels a pending create and makes a native backend drop the room.
 	Disown(id wire.RoomID, epoch wire.Epoch)
 	// Done returns a channel that is closed when the connection to the backend has ended.
 	Done() <-chan struct{}
+}
+
+// CreateReply is the result of a Create.
+type CreateReply struct {
+	Code   wire.Code // 0 on success
+	Reason string    // the backend's text for the creator; empty unless Code is wire.CodeUnknownKind
+}
+
+// replyOf returns the result for a backend's RoomRefuse. Its other codes could be mistaken for those of the node, and its other
+// reasons are not meant for the creator.
+func replyOf(code wire.Code, reason []byte) CreateReply {
+	if code == wire.CodeUnknownKind {
+		return CreateReply{code, string(reason)}
+	}
+	return CreateReply{Code: wire.CodeTryLater}
 }
 
 // CodeTunnelEnded is the result of a Create whose tunnel has ended after the room was sent.
@@ -22,51 +36,56 @@ const CodeTunnelEnded = wire.CodeInternal
 
 // PendingCreates tracks the Create calls that are waiting for a backend's reply. It is safe for concurrent use.
 type PendingCreates struct {
-	callbacks sync.Map // from wire.Held to func(wire.Code); an entry leaves before it is called
+	callbacks sync.Map // from wire.Held to func(CreateReply); an entry leaves before it is called
 }
 
 // Add registers done to be called when the backend accepts or rejects the room.
-func (c *PendingCreates) Add(id wire.RoomID, epoch wire.Epoch, done func(wire.Code)) {
+func (c *PendingCreates) Add(id wire.RoomID, epoch wire.Epoch, done func(CreateReply)) {
 	c.callbacks.Store(wire.Held{Room: id, Epoch: epoch}, done)
 }
 
 // Finish passes code to the pending Create call for the room and epoch. It reports whether such a call existed.
 func (c *PendingCreates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code) bool {
+	return c.Refuse(id, epoch, CreateReply{Code: code})
+}
+
+// Refuse is like Finish, with a reason.
+func (c *PendingCreates) Refuse(id wire.RoomID, epoch wire.Epoch, reply CreateReply) bool {
 	done, ok := c.callbacks.LoadAndDelete(wire.Held{Room: id, Epoch: epoch})
 	if ok {
-		done.(func(wire.Code))(code)
+		done.(func(CreateReply))(reply)
 	}
 	return ok
 }
 
 // Create implements Creator. If the backend confirms nothing, Create reports success once it has flushed the frame.
-func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
+func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(CreateReply)) {
 	if t.maxMessage > 0 && len(data) > t.maxMessage {
-		done(wire.CodeTooBig)
+		done(CreateReply{Code: wire.CodeTooBig})
 		return
 	}
 	if t.backend.tunnel.Load() != t {
-		done(wire.CodeNoBackend)
+		done(CreateReply{Code: wire.CodeNoBackend})
 		return
 	}
 	cleared := t.byTrace.clearToLoad(id, epoch, nil)
 	if !cleared.allowsFrame() {
-		done(wire.CodeTryLater)
+		done(CreateReply{Code: wire.CodeTryLater})
 		return
 	}
 	if !t.row(id).Pending {
 		a := assignment{t.key(id), epoch}
 		begun := t.owner.Creations.begin(&t.backendConn, a)
 		if !begun {
-			done(wire.CodeTryLater)
+			done(CreateReply{Code: wire.CodeTryLater})
 			return
 		}
 		report := done
-		done = func(code wire.Code) {
-			if code == 0 {
+		done = func(reply CreateReply) {
+			if reply.Code == 0 {
 				t.owner.Creations.accept(t.Gen, a)
 			}
-			report(code)
+			report(reply)
 		}
 	}
 	t.driver.Creating(id)

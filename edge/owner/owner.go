@@ -19,6 +19,7 @@
 //
 // Each tunnel has one of each of these, which know it only as a backendConn (backend_conn.go):
 //   - reminders (reminders.go) keeps the table's reminders in step with the rooms' alarms.
+//   - postRelay (posts.go) passes the rooms' posts to their targets.
 //   - releaser (release.go) removes the rows of unloaded rooms.
 //   - failureReports (failures.go) commits the failures of handlers.
 //   - stopper (stopper.go) prepares a planned end. Like a move, it waits for requests with a requestWaiter (request_waiter.go), by
@@ -45,6 +46,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
@@ -111,6 +113,8 @@ type Deps struct {
 	Follow func(context.Context, FollowRequest) error
 	// Targets, if set, lets a room leave a backend that cannot load or commit it.
 	Targets Targets
+	// Apps counts each open post as a request of its app. It is required.
+	Apps *entrance.AppLimits
 }
 
 // Owner serves the backends of this node. It connects its parts, each of which guards its own state. It is safe for concurrent use.
@@ -186,6 +190,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	}
 	c := &t.backendConn
 	t.reminders = reminders{conn: c}
+	t.postRelay.init(c, o.rooms, &o.Deps)
 	t.stalls = stallReports{conn: c}
 	t.activity = activityQuestions{conn: c, open: map[assignment]*activityQuestion{}}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}

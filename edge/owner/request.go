@@ -31,6 +31,10 @@ func (s *HostedSession) mayOpenExchange() bool {
 		s.Kick(wire.CodeNoRequests, room.NoAlarmsReason)
 		return false
 	}
+	if s.info.Kind == tunnel.Post && !tunnel.SupportsAlarms(h.tunnel.Conn) { // the backend would ignore wire.RequestWake
+		s.Kick(wire.CodeNoRequests, room.NoPostsReason)
+		return false
+	}
 	if !tunnel.SupportsRequests(h.tunnel.Conn) {
 		s.Kick(wire.CodeNoRequests, room.NoRequestsReason)
 		return false

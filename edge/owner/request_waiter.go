@@ -169,7 +169,7 @@ func (w requestWaiter) awaitQuick(ctx context.Context) bool {
 // cutByMove returns the open requests that the next backend could not repeat.
 func (w requestWaiter) cutByMove() []*HostedSession {
 	return w.find(func(s *HostedSession) bool {
-		isRequest := s.info.Kind.IsRequest() && s.info.Kind != tunnel.Wake
+		isRequest := s.info.Kind.IsRequest() && !s.info.Kind.IsFromNode()
 		isRepeatable := s.info.Kind == tunnel.SafeRequest && !s.response.begun.Load()
 		return s.isOpen() && isRequest && !isRepeatable
 	})

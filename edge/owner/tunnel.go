@@ -20,6 +20,7 @@ type Tunnel struct {
 	reminders   // keeps the table's reminders in step with the rooms' alarms
 	releaser    // removes the rows of unloaded rooms
 	stopper     // lets requests finish before a planned end
+	postRelay   // passes the rooms' posts to their targets
 
 	failures failureReports    // commits the failures of handlers
 	stalls   stallReports      // has the rooms that stand still
@@ -66,12 +67,13 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 	reason := tunnel.ReasonPanic
 	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.CurrentGrace())
 	defer func() { b.detach(ctx, t, reason) }()
+	defer t.postRelay.cancel()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
 	if t.owner.OnAttached != nil {
 		t.owner.OnAttached(b.id)
 	}
 	t.watchSilence()
-	t.Conn.Confirm(b.id, t.Gen)
+	t.Conn.Confirm(b.App, b.id, t.Gen)
 	for _, k := range kept {
 		if !KeepsRoom(placement.Row(t.row(k.Room)), b.id, k.Epoch) {
 			t.Conn.Downlink(k.Room, k.Epoch).NotOwner()
@@ -235,7 +237,7 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 // RoomRefused fails the room's pending Create call. If no call is pending, the backend could not load an existing room, so
 // RoomRefused moves the room, or closes its sessions.
 func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
-	wasCreating := t.creates.Finish(id, epoch, wire.CodeTryLater)
+	wasCreating := t.creates.Refuse(id, epoch, replyOf(code, reason))
 	if wasCreating {
 		return
 	}

@@ -29,7 +29,7 @@ type Request struct {
 func (q *Request) enter() {
 	r := q.room
 	r.Linger()
-	if q.Info.Kind != tunnel.Wake {
+	if !q.Info.Kind.IsFromNode() {
 		r.env.Stats.Requests.Add(1)
 		r.env.Stats.OpenRequests.Add(1)
 	}
@@ -184,7 +184,7 @@ func (q *Request) remove(why *entrance.Refusal) {
 	r := q.room
 	q.closeReason = why
 	r.requests = without(r.requests, q)
-	if q.Info.Kind != tunnel.Wake {
+	if !q.Info.Kind.IsFromNode() {
 		r.env.Stats.OpenRequests.Add(-1)
 	}
 	chans.Wake(q.wake)

@@ -3,8 +3,6 @@ package crashes
 import (
 	"math"
 	"time"
-
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file decides when a suspect gets its try. Only the suspect's own room waits.
@@ -54,5 +52,5 @@ func (r *Record) Postpones(c Call) bool {
 
 // PostponesMessages reports whether the messages of a sender must wait for TryAt.
 func (r *Record) PostponesMessages(sender [16]byte) bool {
-	return r.HasSuspect() && r.Suspect.Handler == wire.HandlerMessage && r.Suspect.Source == sender
+	return r.HasSuspect() && r.Suspect.IsMessage() && r.Suspect.Source == sender
 }

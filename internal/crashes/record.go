@@ -26,6 +26,11 @@ type Call struct {
 	Index   uint64   // the number of a reliable message, or the time of an alarm
 }
 
+// IsMessage reports whether the call handles a client's message or a room's post. Their senders number them, so a backend can skip one.
+func (c Call) IsMessage() bool {
+	return c.Handler == wire.HandlerMessage || c.Handler == wire.HandlerPost
+}
+
 // isRepeated reports whether the room's next backend gets the very same call. Other calls merely look alike, such as two saves.
 func (c Call) isRepeated() bool {
 	switch c.Handler {
@@ -101,7 +106,7 @@ func (r *Record) RefusedUntil() time.Time {
 
 // IsRefusing reports whether a finding keeps a join, a request or the whole room from its backends.
 func (r *Record) IsRefusing(now time.Time) bool {
-	isJoinOrRequest := func(c Call) bool { return c.hasSource() && c.Handler != wire.HandlerMessage }
+	isJoinOrRequest := func(c Call) bool { return c.hasSource() && !c.IsMessage() }
 	return !r.Lifted && now.Before(r.RefusedUntil()) && (r.Quarantined || slices.ContainsFunc(r.Fatal[:], isJoinOrRequest))
 }
 
@@ -118,7 +123,7 @@ func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now tim
 // Dropped returns the numbers of a sender's messages that must reach no handler.
 func (r *Record) Dropped(sender [16]byte) (numbers []uint64) {
 	for _, c := range r.Fatal {
-		if c.Handler == wire.HandlerMessage && c.Source == sender {
+		if c.IsMessage() && c.Source == sender {
 			numbers = append(numbers, c.Index)
 		}
 	}
@@ -187,7 +192,7 @@ func (r *Record) markFatal(c Call, end End) {
 	r.Findings = min(r.Findings, 254) + 1
 	r.Crashes = 1
 	r.Rank = 0
-	if c.Handler == wire.HandlerMessage && c.hasSource() {
+	if c.IsMessage() && c.hasSource() {
 		r.clearSuspect()
 	}
 }
@@ -230,7 +235,7 @@ func (r *Record) Action(now time.Time) Action {
 	switch handler := r.Fatal[0].Handler; {
 	case r.Quarantined && !isLifted:
 		return Quarantined
-	case !r.Quarantined && handler == wire.HandlerMessage:
+	case !r.Quarantined && r.Fatal[0].IsMessage():
 		return MessageDropped
 	case handler == wire.HandlerAlarm:
 		return AlarmFailed

@@ -20,6 +20,8 @@ type Edge struct {
 	JoinsRateLimited atomic.Uint64 `edge_unknown_rooms_limited_total:"Sessions rejected because too many unknown rooms were requested."`
 	JoinTime         Histogram     `edge_join_seconds:"Time until a client has joined its room."`
 	Requests         atomic.Uint64 `edge_requests_total:"HTTP requests that reached a room with a backend. A repeated request counts again."`
+	PostsAnswered    atomic.Uint64 `edge_post_batches_total:"Batches of posts from this node's backends, by whether the target's backend has answered." labels:"result=answered"`
+	PostsUnanswered  atomic.Uint64 `labels:"result=unanswered"`
 	Creates          atomic.Uint64 `edge_rooms_created_total:"Rooms created."`
 	CreatesRetried   atomic.Uint64 `edge_creates_repeated_total:"Create requests retried on another backend."`
 	CreatesTimedOut  atomic.Uint64 `edge_creates_unanswered_total:"New rooms that a native backend did not accept in time."`

@@ -13,6 +13,19 @@ const tombstoneContent = "deleted"
 
 var errDeleted = errors.New("the room was deleted; open it again")
 
+// Remains are the parts of a [State] that outlive its deletion.
+type Remains struct {
+	Requests []Request
+	Outbox   Outbox
+	Senders  Senders
+}
+
+func (s *State) remains() Remains { return Remains{s.Requests, s.Outbox, s.Senders} }
+
+func (r Remains) with(content []byte) State {
+	return State{Content: content, Requests: r.Requests, Outbox: r.Outbox, Senders: r.Senders}
+}
+
 // deletion is the progress of [Writer.Delete].
 type deletion struct {
 	started   bool
@@ -26,8 +39,14 @@ type deletion struct {
 func (w *Writer) Delete(ctx context.Context) error { return w.DeleteKeeping(ctx, nil) }
 
 // DeleteKeeping is like [Writer.Delete], but Open returns the given requests until the room's next commit.
-func (w *Writer) DeleteKeeping(ctx context.Context, requests []Request) (err error) {
-	tombstone := State{Content: []byte(tombstoneContent), Requests: requests}
+func (w *Writer) DeleteKeeping(ctx context.Context, requests []Request) error {
+	return w.DeleteLeaving(ctx, Remains{Requests: requests})
+}
+
+// DeleteLeaving is like [Writer.Delete], but Open returns the remains until the room's next commit. To change them, open the room
+// and delete it again.
+func (w *Writer) DeleteLeaving(ctx context.Context, remains Remains) (err error) {
+	tombstone := remains.with([]byte(tombstoneContent))
 	if err := tombstone.check(); err != nil {
 		return fmt.Errorf("delete %s: %w", w.folder, err)
 	}

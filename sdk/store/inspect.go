@@ -36,6 +36,10 @@ type Room struct {
 	Content []byte
 	Alarm   Alarm
 	Deleted bool
+	// Kind is empty if the room has none.
+	Kind string
+	// UnsentPosts counts the room's posts that no target has confirmed yet. A deleted room may have some.
+	UnsentPosts int
 }
 
 var (
@@ -206,6 +210,7 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 	room := Room{Epoch: r.epoch}
 	if r.kind == kindSeal && r.base == 0 {
 		room.Deleted = string(r.state.Content) == tombstoneContent
+		room.UnsentPosts = len(r.state.Outbox.Posts)
 		return room, nil
 	}
 	if r.kind == kindSeal {
@@ -217,5 +222,7 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 		}
 	}
 	room.Content, room.Alarm = r.state.Content, r.state.Alarm
+	room.Kind = r.state.Kind
+	room.UnsentPosts = len(r.state.Outbox.Posts)
 	return room, nil
 }

@@ -29,6 +29,12 @@ type State struct {
 	Alarm Alarm
 	// Connected lists the players who were connected at the commit. It is nil if they are unknown, or more than [MaxConnected].
 	Connected []Player
+	// Kind is the room's kind, or empty. SDKs of version 0.4.0 cannot open a state in which it, Outbox or Senders is set.
+	Kind string
+	// Outbox has the posts that the room has made along with Content, and that are still to be sent.
+	Outbox Outbox
+	// Senders has the last post of each other room that Content includes.
+	Senders Senders
 }
 
 // Message identifies one message of a client.
@@ -68,6 +74,12 @@ func (s State) check() error {
 	}
 	if s.Alarm != (Alarm{}) && !s.Alarm.valid() {
 		return errors.New("the alarm has an invalid time")
+	}
+	if s.Kind != "" && !IsKind(s.Kind) {
+		return errors.New("the kind has an invalid name")
+	}
+	if !s.Outbox.valid() || !s.Senders.valid() {
+		return errors.New("a post has an invalid number, time, room or outcome")
 	}
 	size := headerSize + 2*4 + s.sectionsSize() + len(s.Content) + sha256.Size
 	for _, m := range slices.Concat(s.Handled, s.failedWithConnected(0)) {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"regexp"
 
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/unpack"
@@ -42,9 +43,21 @@ const MaxAlarmTime = 253402300799999
 
 func (a Alarm) valid() bool { return a.Time > 0 && a.Time <= MaxAlarmTime }
 
+var kindPattern = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,32}$`)
+
+// IsKind reports whether a kind of rooms may have this name: 1 to 32 ASCII letters, digits, "_" and "-".
+func IsKind(name string) bool { return kindPattern.MatchString(name) }
+
 const (
-	tagRequests = 1
-	tagAlarm    = 2
+	tagRequests = 1 + iota
+	tagAlarm
+	tagKind
+	tagOutbox
+	tagSenders
+	tagEnd
+)
+
+const (
 	// alarmSize covers the time and the retries.
 	alarmSize = 8 + 1
 	// requestSize covers the hashes, the status and the length of the response.
@@ -53,15 +66,26 @@ const (
 	sectionHeaderSize = 1 + 4
 )
 
-// sectionsSize returns the size of the encoded sections with their count, or 0 if the state has none.
-func (s *State) sectionsSize() (size int) {
-	if len(s.Requests) > 0 {
-		size += sectionHeaderSize + s.requestsSize()
-	}
+// sectionSizes returns the size of each section's content, by its tag. A section of size 0 is left out.
+func (s *State) sectionSizes() (sizes [tagEnd]int) {
+	sizes[tagRequests] = s.requestsSize()
 	if s.Alarm.Time != 0 {
-		size += sectionHeaderSize + alarmSize
+		sizes[tagAlarm] = alarmSize
 	}
-	return size + min(size, 1)
+	sizes[tagKind] = len(s.Kind)
+	sizes[tagOutbox] = s.Outbox.size()
+	sizes[tagSenders] = s.Senders.size()
+	return sizes
+}
+
+// sectionsSize returns the size of the encoded sections with their count, or 0 if the state has none.
+func (s *State) sectionsSize() (total int) {
+	for _, size := range s.sectionSizes() {
+		if size > 0 {
+			total += sectionHeaderSize + size
+		}
+	}
+	return total + min(total, 1)
 }
 
 func (s *State) requestsSize() (size int) {
@@ -77,20 +101,29 @@ func (s *State) requestsSize() (size int) {
 func (s *State) appendSections(b []byte) []byte {
 	count := len(b)
 	b = append(b, 0)
-	if len(s.Requests) > 0 {
+	for tag, size := range s.sectionSizes() {
+		if size == 0 {
+			continue
+		}
 		b[count]++
-		b = s.appendRequests(b)
-	}
-	if s.Alarm.Time != 0 {
-		b[count]++
-		b = binary.BigEndian.AppendUint32(append(b, tagAlarm), alarmSize)
-		b = append(binary.BigEndian.AppendUint64(b, uint64(s.Alarm.Time)), s.Alarm.Retries)
+		b = binary.BigEndian.AppendUint32(append(b, byte(tag)), uint32(size))
+		switch tag {
+		case tagRequests:
+			b = s.appendRequests(b)
+		case tagAlarm:
+			b = append(binary.BigEndian.AppendUint64(b, uint64(s.Alarm.Time)), s.Alarm.Retries)
+		case tagKind:
+			b = append(b, s.Kind...)
+		case tagOutbox:
+			b = s.Outbox.append(b)
+		case tagSenders:
+			b = s.Senders.append(b)
+		}
 	}
 	return b
 }
 
 func (s *State) appendRequests(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(append(b, tagRequests), uint32(s.requestsSize()))
 	if hasCallers(s.Requests) {
 		b = callersEntry(s.Requests).append(b)
 	}
@@ -124,6 +157,13 @@ func (s *State) readSections(in *unpack.Reader) error {
 		case tagAlarm:
 			s.Alarm = Alarm{Time: int64(section.U64()), Retries: section.U8()}
 			valid = s.Alarm.valid() && !section.Failed && !section.More()
+		case tagKind:
+			s.Kind = string(section.Rest)
+			valid = IsKind(s.Kind)
+		case tagOutbox:
+			valid = s.Outbox.read(&section)
+		case tagSenders:
+			valid = s.Senders.read(&section)
 		default:
 			return errNewer
 		}

@@ -101,7 +101,7 @@ func TestRecordOfANewerSDKIsRefusedAndKept(t *testing.T) {
 	for name, offset := range map[string]int{"magic": 3, "tag": headerSize + 2*4 + 1} {
 		data := documentedRecord(t)
 		data = data[:len(data)-sha256.Size]
-		data[offset] += 2
+		data[offset] += tagEnd
 		sum := sha256.Sum256(data)
 		bucket := memory{recordName(4): append(data, sum[:]...)}
 		before := maps.Clone(bucket)

@@ -65,7 +65,7 @@ type Writer struct {
 	nameFile string // the file with the room's name, or empty
 	deletion deletion
 
-	inherited []Request // the keys of a deleted room, which pass from seal to seal until the next commit
+	inherited Remains // of a deleted room; they pass from seal to seal until the next commit
 }
 
 func folderName(room wire.RoomID) string { return folderPrefix + room.String() }
@@ -111,14 +111,14 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		}
 		w.current = last
 		if newest.kind == kindSeal {
-			w.current, w.inherited = newest.base, newest.state.Requests
+			w.current, w.inherited = newest.base, newest.state.remains()
 		}
 	}
 	older, err := w.createSeal(ctx, last+1)
 	if err != nil {
 		return State{}, err
 	}
-	loaded := record{state: State{Requests: w.inherited}}
+	loaded := record{state: w.inherited.with(nil)}
 	if w.current > 0 {
 		loaded, err = readRecord(ctx, w.bucket, w.folder, w.current)
 		if err != nil {
@@ -147,7 +147,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 // in ascending order.
 func (w *Writer) createSeal(ctx context.Context, number uint64) (older []uint64, err error) {
 	// The random content distinguishes the seal from that of a paused opener with the same number and epoch.
-	sealed := State{Content: []byte(rand.Text()), Requests: w.inherited}
+	sealed := w.inherited.with([]byte(rand.Text()))
 	w.seal = record{kind: kindSeal, epoch: w.epoch, base: w.current, state: sealed}.encode()
 	w.sealName, w.next = recordName(number), number+1
 	if err := w.bucket.Create(ctx, w.folder, w.sealName, w.seal); errors.Is(err, fs.ErrExist) {

@@ -49,6 +49,8 @@ func FuzzRecord(f *testing.F) {
 	f.Add(seed[:len(seed)-sha256.Size])
 	keyed := documentedRecord(f)
 	f.Add(keyed[:len(keyed)-sha256.Size])
+	withPosts := goldenRecords["state"].encode()
+	f.Add(withPosts[:len(withPosts)-sha256.Size])
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sum := sha256.Sum256(body)
 		data := string(body) + string(sum[:])

@@ -1,0 +1,117 @@
+package room
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"net/http"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// NoPostsReason accompanies wire.CodeNoRequests if a backend is too old to tell a post from a request.
+const NoPostsReason = "The room's backend is too old for posts; upgrade its SDK"
+
+// The pause doubles between the attempts of a post that no handler has seen.
+const minPostPause, maxPostPause = 10 * time.Millisecond, 500 * time.Millisecond
+
+var (
+	// postHead has the flag of a wake, for which a backend that knows no posts runs no handler.
+	postHead           = (&wire.RequestHead{Flags: wire.RequestWake | wire.RequestServer, Method: []byte(http.MethodPost)}).Append(nil)
+	refusalPostTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The room has not answered in time"}
+)
+
+// A Post is the request that carries one batch of posts to a room. The node keeps nothing of it, because the sender repeats it.
+type Post struct {
+	join  entrance.JoinRequest // never changes
+	batch []byte               // never empty
+}
+
+// NewPost copies what a backend's frame asks for.
+func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
+	target, err := wire.RoomOf(sender.App, q.Target)
+	if err != nil {
+		return nil, err
+	}
+	// Each sender is one client, so that the search for crashes treats its posts like messages.
+	client := wire.ClientID(binary.BigEndian.AppendUint64([]byte("posts of"), uint64(sender.ID)))
+	return &Post{batch: bytes.Clone(q.Batch), join: entrance.JoinRequest{
+		App: sender.App, Room: target, RoomName: q.Target, Client: client,
+		Transport: wire.HTTPTransport, Request: postHead, Fate: new(delivery.Request),
+	}}, nil
+}
+
+// Join describes the post for the limits of its app. The caller must not change the result.
+func (p *Post) Join() *entrance.JoinRequest { return &p.join }
+
+// Post passes a batch to its target, and returns the response or the reason why there is none. It repeats an attempt that no handler has
+// seen. A deleted room can thus post to its own successor.
+func (g *Registry) Post(ctx context.Context, p *Post) wire.PostResult {
+	for pause := time.Duration(0); ; pause = min(max(2*pause, minPostPause), maxPostPause) {
+		result := g.attemptPost(ctx, p)
+		if result.Code != wire.CodeUnhandled {
+			return result
+		}
+		slept := chans.Sleep(ctx, pause)
+		if !slept {
+			return ResultOf(refusalPostTimeout)
+		}
+	}
+}
+
+func (g *Registry) attemptPost(ctx context.Context, p *Post) wire.PostResult {
+	ended := make(postResponder, 1)
+	q, why := g.Request(ctx, &p.join, ended)
+	if why != nil {
+		return ResultOf(why)
+	}
+	q.Send(ctx, p.batch) // the cause of a failure reaches ended or ctx
+	q.Flush()
+	end := postEnd{why: refusalPostTimeout}
+	select {
+	case end = <-ended:
+	case <-ctx.Done():
+	}
+	q.Cancel(wire.CodeGoingAway, "")
+	if end.why == nil {
+		return end.response
+	}
+	_, code := p.join.Fate.Ended(end.why.Code, end.why.ByBackend)
+	return ResultOf(&entrance.Refusal{Code: code, Reason: end.why.Reason})
+}
+
+// ResultOf returns the result of a post that has got no response.
+func ResultOf(why *entrance.Refusal) wire.PostResult {
+	return wire.PostResult{Code: why.Code, Body: []byte(wire.ClipReason(cmp.Or(why.Reason, why.Code.Reason())))}
+}
+
+// postEnd is the end of one attempt.
+type postEnd struct {
+	response wire.PostResult
+	why      *entrance.Refusal // nil if there is a response
+}
+
+// postResponder is the entrance.Responder of a post. It takes the response's first message or the request's end, whichever comes first.
+type postResponder chan postEnd
+
+func (r postResponder) Deliver(message []byte) {
+	var head wire.ResponseHead
+	body, err := head.Cut(message)
+	if err != nil {
+		r.End(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is invalid"})
+		return
+	}
+	body = bytes.Clone(body[:min(len(body), wire.MaxPostAnswer)])
+	chans.TrySend(r, postEnd{response: wire.PostResult{Status: head.Status, Body: body}})
+}
+
+func (r postResponder) End(why *entrance.Refusal) { chans.TrySend(r, postEnd{why: why}) }
+
+func (postResponder) Acked(uint64) {}
+
+func (postResponder) Flush() {}

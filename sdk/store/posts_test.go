@@ -1,0 +1,92 @@
+package store
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"reflect"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func postTo(target string, epoch wire.Epoch, counter uint64, data string) Post {
+	number := wire.PostNumber{Epoch: epoch, Counter: counter}
+	return Post{wire.BatchedPost{Number: number, Time: 1800000000000, Data: []byte(data)}, target}
+}
+
+var (
+	someOutbox  = Outbox{LastCounter: 9, Name: "match:1", Posts: []Post{postTo("top", 6, 8, "hi"), postTo("profile:ann", 7, 9, "")}}
+	someSenders = Senders{Horizon: 1700000000000, List: []Sender{
+		{Room: 5, Last: wire.PostNumber{Epoch: 3, Counter: 4}, Arrival: 1800000000001, Outcome: wire.PostRefused},
+	}}
+	// goldenRecords are in testdata/records.json, which the JavaScript SDK's tests read too.
+	goldenRecords = map[string]record{
+		"state":     {kind: kindState, epoch: 7, base: 3, state: State{Content: []byte("hi"), Kind: "match", Outbox: someOutbox, Senders: someSenders}},
+		"tombstone": {kind: kindSeal, epoch: 7, state: State{Content: []byte(tombstoneContent), Outbox: someOutbox, Senders: someSenders}},
+		"all sent":  {kind: kindState, epoch: 7, base: 3, state: State{Content: []byte("hi"), Outbox: Outbox{LastCounter: 9}}},
+	}
+)
+
+func TestKindsAndPostsHaveGoldenBytes(t *testing.T) {
+	text, err := os.ReadFile("testdata/records.json")
+	testenv.Check(t, err)
+	var golden map[string]string
+	testenv.Check(t, json.Unmarshal(text, &golden))
+	for name, r := range goldenRecords {
+		want := testenv.Unhex(golden[name])
+		if got := r.encode(); !bytes.Equal(got, want) {
+			t.Errorf("%s: got %x", name, got)
+		}
+		if got, err := decodeRecord(want); err != nil || !reflect.DeepEqual(got, r) {
+			t.Errorf("%s: got %+v and %v", name, got, err)
+		}
+	}
+}
+
+func TestInvalidKindOrPostIsNotCommittedOrRead(t *testing.T) {
+	w, _ := open(t, memory{}, 1)
+	for name, state := range map[string]State{
+		"a colon in the kind":    {Kind: "a:b"},
+		"a post without target":  {Outbox: Outbox{LastCounter: 1, Posts: []Post{postTo("", 1, 1, "")}}},
+		"a post from the future": {Outbox: Outbox{LastCounter: 1, Posts: []Post{postTo("a", 1, 2, "")}}},
+		"posts out of order":     {Outbox: Outbox{LastCounter: 2, Posts: []Post{postTo("a", 2, 1, ""), postTo("a", 1, 2, "")}}},
+		"an unknown outcome":     {Senders: Senders{List: []Sender{{Outcome: wire.PostTooOld}}}},
+		"a negative horizon":     {Senders: Senders{Horizon: -1}},
+	} {
+		if err := w.Commit(t.Context(), state); err == nil {
+			t.Errorf("committed %s", name)
+		}
+		if _, err := decodeRecord(record{kind: kindState, state: state}.encode()); err == nil {
+			t.Errorf("read %s", name)
+		}
+	}
+}
+
+func TestPostsOutliveADeletionUntilTheNextCommit(t *testing.T) {
+	bucket := memory{}
+	w, _ := open(t, bucket, 1)
+	testenv.Check(t, w.Commit(t.Context(), State{Content: []byte("a"), Kind: "match", Outbox: someOutbox}))
+	room, err := ReadRoom(t.Context(), bucket, "1")
+	if err != nil || room.Kind != "match" || room.UnsentPosts != 2 {
+		t.Errorf("before the deletion: got %+v and %v", room, err)
+	}
+	testenv.Check(t, w.DeleteLeaving(t.Context(), Remains{Outbox: someOutbox, Senders: someSenders}))
+	room, err = ReadRoom(t.Context(), bucket, "1")
+	if err != nil || !room.Deleted || room.Kind != "" || room.UnsentPosts != 2 {
+		t.Errorf("after the deletion: got %+v and %v", room, err)
+	}
+	for _, epoch := range []wire.Epoch{1, 2, 3} { // the deleting backend opens the room again, to remove the posts that it has sent
+		var state State
+		w, state, err = Open(t.Context(), bucket, 1, epoch)
+		if want := (State{Outbox: someOutbox, Senders: someSenders}); err != nil || !reflect.DeepEqual(state, want) {
+			t.Fatalf("epoch %d: got %+v and %v", epoch, state, err)
+		}
+	}
+	testenv.Check(t, w.Commit(t.Context(), State{Content: []byte("b")}))
+	_, state, err := Open(t.Context(), bucket, 1, 4)
+	if err != nil || len(state.Outbox.Posts) > 0 || len(state.Senders.List) > 0 {
+		t.Errorf("after a commit: got %+v and %v", state, err)
+	}
+}

@@ -1,0 +1,49 @@
+package tunnel
+
+import "github.com/trunkline-edge/trunkline/wire"
+
+// This file carries the frame Post of wire.FeaturePosts.
+
+// PostTry identifies one try of a room to send a batch of posts.
+type PostTry struct {
+	Room  wire.RoomID
+	Epoch wire.Epoch
+	ID    uint64 // unique on the tunnel
+}
+
+func (p PostTry) frame(payload []byte) *wire.Frame {
+	return &wire.Frame{Type: wire.Post, Room: p.Room, Epoch: p.Epoch, Seq: p.ID, Payload: payload}
+}
+
+// SupportsPosts reports whether the node supports wire.FeaturePosts. Without it, Uplink.Post ends the tunnel.
+func (a *Attachment) SupportsPosts() bool { return a.features&wire.FeaturePosts != 0 }
+
+// App returns the ID of the backend's app, which need not follow from its secret. It is zero without wire.FeaturePosts.
+func (a *Attachment) App() wire.AppID { return a.app }
+
+// Post asks the node to pass a batch of posts to another room. The reply is a call of Handler.PostAnswered.
+func (u Uplink) Post(try uint64, q wire.PostRequest) {
+	u.room.sendFrame(PostTry{u.room.id, u.room.epoch, try}.frame(q.Append(nil)))
+}
+
+func (t *native) AnswerPost(try PostTry, result wire.PostResult) {
+	t.sendControl(try.frame(result.Append(nil)))
+}
+
+func handleBackendPost(f *wire.Frame, sink Sink) error {
+	var q wire.PostRequest
+	if err := q.Decode(f.Payload); err != nil {
+		return newError(ReasonFrame, err)
+	}
+	sink.Post(PostTry{f.Room, f.Epoch, f.Seq}, q)
+	return nil
+}
+
+func handleNodePost(f *wire.Frame, h Handler) error {
+	var result wire.PostResult
+	if err := result.Decode(f.Payload); err != nil {
+		return newError(ReasonFrame, err)
+	}
+	h.PostAnswered(PostTry{f.Room, f.Epoch, f.Seq}, result)
+	return nil
+}

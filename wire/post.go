@@ -1,0 +1,172 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/trunkline-edge/trunkline/wire/unpack"
+)
+
+// This file has the payloads of "Posts" in the package comment.
+
+const (
+	// MaxPost is the size limit of one post's data.
+	MaxPost = 32 << 10
+	// MaxPostPayload is the size limit of a Post frame's payload. It has space for a post of MaxPost bytes between the longest names.
+	MaxPostPayload = MaxPost + 256
+	// MaxPostAnswer is the size limit of PostResult.Body.
+	MaxPostAnswer = 4 + 1 + MaxReason
+)
+
+// CodeUnknownKind is the code of a RoomRefuse for a NewRoom whose data selects a kind that the backend cannot create. The node passes
+// the reason to the creator. No WebSocket close frame carries it.
+const CodeUnknownKind Code = 995
+
+// PostRequest is the payload of a backend's Post frame.
+type PostRequest struct {
+	Target string // the name or ID of a room of the same app
+	Batch  []byte // an encoded PostBatch, which the node does not read
+}
+
+// Append appends the encoded request to dst.
+func (q *PostRequest) Append(dst []byte) []byte { return append(appendName(dst, q.Target), q.Batch...) }
+
+// Decode reads the payload of a backend's Post frame. Batch aliases p.
+func (q *PostRequest) Decode(p []byte) error {
+	r := unpack.Reader{Rest: p}
+	*q = PostRequest{Target: string(r.Field8())}
+	q.Batch = r.Rest
+	if r.Failed || len(q.Batch) == 0 {
+		return ErrShort
+	}
+	return checkRoomName(q.Target)
+}
+
+// PostResult is the payload of a node's Post frame.
+type PostResult struct {
+	Status uint16 // of the target's response, or 0 if there was none
+	Code   Code   // why there was none
+	Body   []byte // an encoded PostAnswer with status 200, and otherwise a reason
+}
+
+// Append appends the encoded result to dst.
+func (q *PostResult) Append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint16(dst, q.Status)
+	dst = binary.BigEndian.AppendUint16(dst, uint16(q.Code))
+	return append(dst, q.Body...)
+}
+
+// Decode reads the payload of a node's Post frame. Body aliases p.
+func (q *PostResult) Decode(p []byte) error {
+	r := unpack.Reader{Rest: p}
+	*q = PostResult{Status: r.U16(), Code: Code(r.U16())}
+	q.Body = r.Rest
+	if r.Failed {
+		return ErrShort
+	}
+	return nil
+}
+
+// PostNumber orders the posts of one room, also across its deletions.
+type PostNumber struct {
+	Epoch   Epoch  // in which the room has made the post
+	Counter uint64 // from 1
+}
+
+// After reports whether n is the number of a later post than other.
+func (n PostNumber) After(other PostNumber) bool {
+	return n.Epoch > other.Epoch || n.Epoch == other.Epoch && n.Counter > other.Counter
+}
+
+// BatchedPost is one post of a PostBatch.
+type BatchedPost struct {
+	Number PostNumber
+	Time   int64 // when the room has made the post, in Unix milliseconds
+	Data   []byte
+}
+
+// Size returns the size of the encoded post.
+func (p *BatchedPost) Size() int { return 8 + 8 + 8 + 4 + len(p.Data) }
+
+// PostBatch is the body of the request that carries one room's posts to another.
+type PostBatch struct {
+	Sender RoomID
+	Name   string        // the sender's name, or its ID as text
+	Posts  []BatchedPost // at least one, with rising numbers
+}
+
+// HeadSize returns the size of the encoded batch without its posts.
+func (b *PostBatch) HeadSize() int { return 8 + 1 + len(b.Name) }
+
+// Append appends the encoded batch to dst.
+func (b *PostBatch) Append(dst []byte) []byte {
+	be := binary.BigEndian
+	dst = appendName(be.AppendUint64(dst, uint64(b.Sender)), b.Name)
+	for _, p := range b.Posts {
+		dst = be.AppendUint64(dst, uint64(p.Number.Epoch))
+		dst = be.AppendUint64(dst, p.Number.Counter)
+		dst = be.AppendUint64(dst, uint64(p.Time))
+		dst = append(be.AppendUint32(dst, uint32(len(p.Data))), p.Data...)
+	}
+	return dst
+}
+
+// Decode reads the body of a request. The data of the posts aliases p.
+func (b *PostBatch) Decode(p []byte) error {
+	r := unpack.Reader{Rest: p}
+	*b = PostBatch{Sender: RoomID(r.U64()), Name: string(r.Field8())}
+	var previous PostNumber
+	for r.More() {
+		post := BatchedPost{Number: PostNumber{Epoch(r.U64()), r.U64()}, Time: int64(r.U64()), Data: r.Take(uint64(r.U32()))}
+		if !r.Failed && (post.Number.Counter == 0 || !post.Number.After(previous) || post.Time < 0) {
+			return ErrField
+		}
+		previous = post.Number
+		b.Posts = append(b.Posts, post)
+	}
+	if r.Failed || len(b.Posts) == 0 {
+		return ErrShort
+	}
+	return checkRoomName(b.Name)
+}
+
+// PostOutcome is what has become of a post at its target.
+type PostOutcome uint8
+
+// The outcomes of a post. A target records all but the last.
+const (
+	PostHandled PostOutcome = iota
+	PostRefused             // the handler has refused it
+	PostFailed              // the handler has failed, or has crashed backends
+	PostTooOld              // the target may have handled it, and has forgotten its sender since
+)
+
+// PostAnswer is the body of a target's response with status 200.
+type PostAnswer struct {
+	Finished uint32      // how many of the batch's first posts the sender need not repeat
+	Outcome  PostOutcome // of the last of these; the others were handled, or are duplicates
+	Detail   string      // explains the outcome, or why the other posts must wait
+}
+
+// Append appends the encoded answer to dst, and truncates the detail to MaxReason.
+func (a *PostAnswer) Append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint32(dst, a.Finished)
+	return append(append(dst, byte(a.Outcome)), ClipReason(a.Detail)...)
+}
+
+// Decode reads the body of a response.
+func (a *PostAnswer) Decode(p []byte) error {
+	r := unpack.Reader{Rest: p}
+	*a = PostAnswer{Finished: r.U32(), Outcome: PostOutcome(r.U8())}
+	a.Detail = string(r.Rest)
+	switch {
+	case r.Failed:
+		return ErrShort
+	case len(a.Detail) > MaxReason:
+		return ErrTooBig
+	case a.Outcome > PostTooOld || a.Finished == 0 && a.Outcome != PostHandled:
+		return ErrField
+	}
+	return nil
+}
+
+func appendName(dst []byte, name string) []byte { return append(append(dst, byte(len(name))), name...) }
