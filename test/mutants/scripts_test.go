@@ -18,7 +18,7 @@ var scriptMutants = []mutant{
 	{"a failed creation is deleted", "discard.js", "await commits.delete()", "undefined", "", "start/create_is_canceled"},
 	{"the caller with the most loses first", "key-budget.js", "this.#shares.get(entry.caller) === largest", "true", "", "keys/anonymous"},
 	{"an exception undoes no keyed request", "room.js", "this.stored?.checkpointDue ||", "", "", "keys/.*shares_its_commit"},
-	{"a key outlives its room", "commits.js", "stored.keyed.encodeRecent()", "", "", "keys/.*deletion"},
+	{"a key outlives its room", "commits.js", "stored.keyed.encodeRecent()", "undefined", "", "keys/.*deletion"},
 	{"a 503 that changes the room is remembered", "requests.js", "await stored?.isUnchangedSince(this.before)", "true", "", "keys/.*503"},
 	{"the sender of a failed message is told", "session.js", "this.lost.push(seq);", "", "", "sessions/.*told_without"},
 

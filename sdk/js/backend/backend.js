@@ -52,6 +52,8 @@ export { issueToken } from "./token.js";
  * @typedef {"continue" | "reload" | void} Recovery
  */
 /** @typedef {{ retries: number }} AlarmInfo `retries` counts the failed runs of the handler for this alarm */
+/** @typedef {{ from: string }} PostInfo `from` is the sender's name, or its ID if it has none */
+/** @typedef {import("./post-failures.js").PostFailure} PostFailure */
 
 /**
  * @typedef {object} Options
@@ -103,6 +105,9 @@ export { issueToken } from "./token.js";
  *   response leaves after the commit, and a streamed body is read while the room continues
  * @property {(room: Room<R, S>, info: AlarmInfo) => unknown} [alarm] runs when the time of `room.setAlarm` has come. Its changes are
  *   committed once. If it throws, they are dropped, and it runs again up to six times
+ * @property {(room: Room<R, S>, data: Buffer, info: PostInfo) => unknown} [post] handles what another room has passed to `room.post`. Its changes
+ *   are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later
+ * @property {(room: Room<R, S>, failure: PostFailure) => unknown} [postFailed] runs once for each post of this room that is given up
  * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
  *   move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
@@ -151,6 +156,15 @@ const REJECTIONS = {
  * @overload
  * @param {Options} options
  * @param {Handlers<Given<RoomData>, Given<SessionData>>} handlers
+ * @returns {Backend<RoomData, SessionData>}
+ */
+/**
+ * A class may have methods with the names of newer handlers, which `serve` ignores.
+ * @template [RoomData=any]
+ * @template [SessionData=any]
+ * @overload
+ * @param {Options} options
+ * @param {Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "kinds">} handlers
  * @returns {Backend<RoomData, SessionData>}
  */
 /**

@@ -44,6 +44,9 @@ export const GRACE = 39, FEATURE_GRACE_CHANGES = 1 << 23;
 /** The feature that lets the node ask for a room's ticks and errors. */
 const FEATURE_ACTIVITY = 1 << 27;
 
+/** The frame that asks a node to carry posts to their target and reports the result, and its feature. */
+export const POST = 40, FEATURE_POSTS = 1 << 26;
+
 /** The feature that lets the window of a response grow, and the later fragments of a message overdraw their room's credit. */
 export const FEATURE_WINDOWS = 1 << 28;
 
@@ -52,7 +55,7 @@ export const WINDOW = 1 << 20;
 
 /** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
 const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE
-  | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES | FEATURE_PAUSE | FEATURE_WINDOWS | FEATURE_ACTIVITY;
+  | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES | FEATURE_PAUSE | FEATURE_POSTS | FEATURE_WINDOWS | FEATURE_ACTIVITY;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */
@@ -123,8 +126,9 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, savesRoo
 
 /** @param {Uint8Array} payload */
 export function decodeRegistered(payload) {
-  const body = Buffer.from(payload);
-  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16), leaseMs: body.readUInt32BE(20), region: body.subarray(26) };
+  const body = Buffer.from(payload), regionEnd = body.length > 26 ? 26 + body.readUInt16BE(24) : body.length;
+  const region = body.subarray(26, regionEnd), app = body.length > regionEnd ? body.subarray(regionEnd) : undefined;
+  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16), leaseMs: body.readUInt32BE(20), region, app };
 }
 
 /**

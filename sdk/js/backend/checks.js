@@ -5,6 +5,7 @@ export const MAX_MESSAGE = 15 << 20;
 
 export const HANDLER_NAMES = [
   "create", "load", "join", "leave", "disconnect", "reconnect", "rejoined", "message", "request", "alarm", "save", "error", "release",
+  "post", "postFailed",
 ];
 
 const MAX_REASON = 123, MAX_WARNINGS = 100;

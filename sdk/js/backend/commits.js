@@ -8,6 +8,7 @@ import { sameAlarm } from "./stored.js";
 /** @import { Router } from "./router.js" */
 /** @import { SessionState } from "./session.js" */
 /** @import { Cause } from "./stalls.js" */
+/** @import { State } from "./store.js" */
 /** @import { Commit, StoredRoom } from "./stored.js" */
 
 /** How many commits in a row the bucket may reject before the room asks for another backend. */
@@ -225,8 +226,24 @@ export class Committer {
   async delete() {
     await this.#flight?.catch(ignore);
     const stored = this.#stored, change = stored.changes;
-    await this.#stall(CAUSES.save, stored.writer.delete(stored.keyed.encodeRecent()))?.catch((error) => this.#fail(error));
-    this.#succeed({ state: {}, change, writes: true });
+    stored.senders.forgetOld();
+    const state = stored.postSections();
+    await this.#stall(CAUSES.save, this.#writeTombstone(state))?.catch((error) => this.#fail(error));
+    this.#succeed({ state, change, writes: true });
+  }
+
+  /** @param {State} state */
+  async #writeTombstone(state) {
+    const stored = this.#stored, requests = stored.keyed.encodeRecent();
+    await this.#pinFor(state);
+    await stored.writer.delete({ ...state, requests });
+  }
+
+  /** Lets a deleted room send its posts, and tries once to remove them from its tombstone. Otherwise the reminder loads it again. */
+  async sendLastPosts() {
+    await this.#room.posts.drain();
+    if (!this.#stored.uncommitted || this.#room.phase === "gone") return;
+    await this.delete().catch((error) => this.#warn("cannot remove the sent posts of the deleted", error));
   }
 
   get #running() {
@@ -281,8 +298,14 @@ export class Committer {
 
   /** @param {Commit} commit */
   async #write({ state }) {
-    if (state.alarm && !sameAlarm(state.alarm, this.#stored.committed.alarm)) await this.#room.reminder.pin();
+    await this.#pinFor(state);
     await this.#stored.writer.commit(state);
+  }
+
+  /** Waits for the pinned reminder if a state has a new reason for the cluster to load the room. @param {State} state */
+  async #pinFor({ alarm, outbox }) {
+    const { committed } = this.#stored, hasNewPosts = (outbox?.posts.at(-1)?.counter ?? 0) > (committed.outbox?.lastCounter ?? 0);
+    if (hasNewPosts || alarm && !sameAlarm(alarm, committed.alarm)) await this.#room.reminder.pin();
   }
 
   /** @param {Commit} commit */

@@ -7,6 +7,11 @@ const ROOM_NOT_FOUND = 4000;
 /** How long after a room's load its players may still be arriving from other nodes, and how often the room looks for them. */
 const ARRIVAL_MS = 1000, CHECK_MS = 20;
 
+/** Reports whether a deleted room must not linger, because somebody waits for its release. @param {RoomState} room @param {Router} router */
+export function mustLeave({ uplink, requests, sessions }, { stopping }) {
+  return uplink.ended || stopping || requests.size > 0 || [...sessions.byKey.values()].some((session) => !session.closed);
+}
+
 /** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/deletion.go is its twin. */
 export class Deletion {
   #room;
@@ -31,14 +36,9 @@ export class Deletion {
   async closeLateSessions() {
     const room = this.#room;
     this.closeSessions();
-    while (room.wasStored && performance.now() - room.acceptedAt < ARRIVAL_MS && !this.#mustLeave) {
+    while (room.wasStored && performance.now() - room.acceptedAt < ARRIVAL_MS && !mustLeave(room, this.#router)) {
       await sleep(CHECK_MS);
       this.closeSessions();
     }
-  }
-
-  get #mustLeave() {
-    const { uplink, requests, sessions } = this.#room;
-    return uplink.ended || this.#router.stopping || requests.size > 0 || [...sessions.byKey.values()].some((session) => !session.closed);
   }
 }

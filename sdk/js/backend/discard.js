@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { Outbox } from "./outbox.js";
 import { FencedError } from "./store.js";
 /** @import { Log } from "./backend.js" */
 /** @import { RoomState } from "./room.js" */
@@ -13,6 +14,7 @@ const ATTEMPTS = 3, PAUSE_MS = 1000;
 export async function discard({ stored, commits, api: { id } }, log) {
   if (!stored || !commits) return;
   stored.closed = true;
+  stored.outbox = new Outbox(); // the posts of a room that has never existed
   for (let attempt = 1; stored.writer.opened; attempt++) {
     try {
       return await commits.delete();

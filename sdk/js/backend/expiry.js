@@ -1,7 +1,7 @@
 /** @import { RoomState } from "./room.js" */
 
 const IDLE_MS = 60_000;
-/** The time between the checks of an idle room that its alarm keeps loaded. */
+/** The time between the checks of an idle room that its alarm or its posts keep loaded. */
 const ALARM_CHECK_MS = 1000;
 
 /**
@@ -82,7 +82,7 @@ export class Expiry {
       this.#checkQueued = false;
       if (room.phase !== "active" || !room.empty) return;
       if (!this.unproven && (!room.stored || left > 0)) this.#checkAfter(left);
-      else if (room.reminder.missing || room.alarm.near && room.reminder.exists) this.#checkAfter(ALARM_CHECK_MS);
+      else if (room.reminder.missing || room.alarm.near && room.reminder.exists || room.posts.keepsRoom) this.#checkAfter(ALARM_CHECK_MS);
       else room.release();
     });
   }

@@ -12,7 +12,8 @@ import { catchRejections } from "./rejections.js";
  * Describes an exception for the handler `error`.
  * @template [SessionData=any]
  * @typedef {object} Failure
- * @property {"create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every"} handler
+ * @property {"create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every"
+ *   | "post" | "postFailed"} handler
  * @property {Session<SessionData>} [session] the session for which the handler ran
  */
 
@@ -96,6 +97,16 @@ export class Failures {
     } catch (error) {
       await this.recover(handler, error, session);
       return false;
+    }
+  }
+
+  /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
+  async callWithoutRecovery(handler, call) {
+    try {
+      await this.call(handler, call);
+    } catch (error) {
+      if (!(error instanceof CloseError)) await this.report(handler, error);
+      throw error;
     }
   }
 

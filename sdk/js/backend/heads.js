@@ -50,7 +50,9 @@ export class RequestHead {
     /** Whether a backend may have handled the request already. */
     this.repeated = Boolean(bytes[0] & REPEATED);
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
-    this.wake = Boolean(bytes[0] & WAKE);
+    this.wake = Boolean(bytes[0] & WAKE) && String(method) !== "POST";
+    /** Whether the body is a batch of another room's posts. The flag of a wake keeps it from the handlers of older SDKs. */
+    this.post = Boolean(bytes[0] & WAKE) && !this.wake;
     /** Whether the client's node takes a response whose window has grown. */
     this.extended = Boolean(bytes[0] & EXTENDED);
     this.method = method.toString("latin1");

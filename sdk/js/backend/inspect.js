@@ -4,7 +4,7 @@ import { checkText } from "./checks.js";
 import { SEAL, STATE } from "./record.js";
 import { ID_FOLDER, ID_NAME, MAX_NAME, TOMBSTONE, folderName, newestNameFile, readName, readRecord, recordNumbers } from "./store.js";
 /** @import { Alarm } from "./record.js" */
-/** @import { Bucket, ReadOnlyBucket } from "./store.js" */
+/** @import { Bucket, ReadOnlyBucket, State } from "./store.js" */
 
 /**
  * What a store has of a room at one moment.
@@ -15,6 +15,7 @@ import { ID_FOLDER, ID_NAME, MAX_NAME, TOMBSTONE, folderName, newestNameFile, re
  * @property {Buffer} [content] absent if the room is deleted or has no commit yet
  * @property {Alarm} [alarm]
  * @property {string} [kind] absent if the room has none
+ * @property {number} [unsentPosts] the number of posts that no target has confirmed yet, if any. A deleted room may have some
  * @property {boolean} deleted
  */
 
@@ -25,7 +26,7 @@ const LARGEST_ID = (2n ** 64n - 1n).toString(36);
 const compareIds = (a, b) => a.length - b.length || Number(a > b) - Number(a < b);
 
 /** Accepts only the canonical form, because any other text is a name. @param {string} text */
-const isId = (text) => /^(0|[1-9a-z][0-9a-z]*)$/.test(text) && compareIds(text, LARGEST_ID) <= 0;
+export const isId = (text) => /^(0|[1-9a-z][0-9a-z]*)$/.test(text) && compareIds(text, LARGEST_ID) <= 0;
 
 /**
  * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket needs the method `folders`.
@@ -101,9 +102,12 @@ async function readRoomAt(bucket, id, number) {
   const newest = await readRecord(bucket, folderName(id), number);
   if (!newest) return undefined;
   const { kind, epoch, base } = newest;
-  if (kind === SEAL && !base) return { id, epoch, deleted: String(newest.state.content) === TOMBSTONE };
+  if (kind === SEAL && !base) return { id, epoch, deleted: String(newest.state.content) === TOMBSTONE, ...countPosts(newest.state) };
   const record = kind === SEAL ? await readRecord(bucket, folderName(id), base) : newest;
   if (record?.kind !== STATE) return undefined;
   const { content, alarm, kind: roomKind } = record.state;
-  return { id, epoch, content, ...alarm && { alarm }, ...roomKind && { kind: roomKind }, deleted: false };
+  return { id, epoch, content, ...alarm && { alarm }, ...roomKind && { kind: roomKind }, ...countPosts(record.state), deleted: false };
 }
+
+/** @param {State} state */
+const countPosts = ({ outbox }) => outbox?.posts.length ? { unsentPosts: outbox.posts.length } : {};

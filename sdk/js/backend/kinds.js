@@ -50,9 +50,19 @@ export class Kinds {
     return this.#sets.every((set) => set.save);
   }
 
-  /** Whether any room takes requests. */
+  /** Whether any room takes requests, or the posts that travel in them. */
   get takesRequests() {
-    return this.#sets.some((set) => set.request);
+    return this.#sets.some((set) => this.has(set, "request") || this.has(set, "post"));
+  }
+
+  /**
+   * Reports whether a set has a handler. A class that is older than posts may have methods with their handlers' names, so outside
+   * the kinds only an own property counts for those.
+   * @param {Handlers} set @param {string} name
+   */
+  has(set, name) {
+    const mayBeOlder = set === this.others && (name === "post" || name === "postFailed") && !Object.hasOwn(set, name);
+    return Boolean(Reflect.get(set, name)) && !mayBeOlder;
   }
 
   /** Throws unless every room can be saved. */
@@ -94,6 +104,11 @@ export class RoomKind {
   constructor(room, router) {
     this.#room = room;
     this.#router = router;
+  }
+
+  /** @param {"post" | "postFailed"} handler */
+  has(handler) {
+    return this.#router.kinds.has(this.handlers, handler);
   }
 
   noteCaller() {

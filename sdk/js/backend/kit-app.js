@@ -7,6 +7,7 @@ import { ACTION_HEADER, TestBackend, memoryBucket } from "./kit-backend.js";
 import { Journal, quote } from "./kit-journal.js";
 import { HOST, awaitNoTunnel, sharedNode } from "./kit-node.js";
 import { DECODERS, Player, Roster } from "./kit-player.js";
+import { PostWatch } from "./kit-posts.js";
 import { checkDate, checkTimersForStart } from "./kit-timers.js";
 import { appOf } from "./secret.js";
 import { issueToken } from "./token.js";
@@ -90,6 +91,7 @@ export class Stage {
   actions = new Map();
   /** The rooms whose handler `alarm` has ended, once for each run. @type {Room[]} */
   alarmRuns = [];
+  posts = new PostWatch();
   /** @type {TestBackend[]} */
   #backends = [];
   #closed = false;
@@ -119,13 +121,13 @@ export class Stage {
 
   async startBackend() {
     this.checkOpen();
-    const { journal, roster, actions, manualTicks, access } = this;
+    const { journal, roster, actions, posts, manualTicks, access } = this;
     const handlers = typeof this.#handlers === "function" ? this.#handlers(access) : this.#handlers;
     const onAlarm = (/** @type {Room} */ room) => {
       this.alarmRuns.push(room);
       journal.changed();
     };
-    const backend = new TestBackend(handlers, { port: this.ports.tunnel, journal, roster, actions, manualTicks, onAlarm });
+    const backend = new TestBackend(handlers, { port: this.ports.tunnel, journal, roster, actions, posts, manualTicks, onAlarm });
     this.#backends.push(backend);
     await backend.start({ ...this.#options, secret: access.secret, store: this.#options.store ?? (backend.hasSave ? this.#memory : undefined) });
   }
@@ -255,6 +257,15 @@ export class TestApp {
     if (loaded.signal.aborted) await this.#journal.until(`room ${quote(room)} to leave`, () => backend.released.has(loaded));
     else await this.do(room, () => {});
     return ticks;
+  }
+
+  /**
+   * Waits until each post of the app's rooms has been handled or given up, and that is committed. This includes the posts of resting and
+   * deleted rooms, and those that the handlers make meanwhile.
+   */
+  async awaitPosts() {
+    this.#stage.checkOpen();
+    await this.#stage.posts.settle(this.#journal);
   }
 
   /**

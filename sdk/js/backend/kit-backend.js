@@ -1,5 +1,5 @@
-// A real backend that a test can crash. It stands between the backend and its node, store and handlers, so only its ticks need a
-// hook in the SDK.
+// A real backend that a test can crash. It stands between the backend and its node, store and handlers, so only its ticks and
+// its wait for posts need a hook in the SDK.
 
 import { serve } from "./backend.js";
 import { HANDLER_NAMES } from "./checks.js";
@@ -10,11 +10,15 @@ import { realSleep } from "./kit-timers.js";
 /** @import { Room, Session } from "./api.js" */
 /** @import { Backend, Handlers, Options } from "./backend.js" */
 /** @import { Journal } from "./kit-journal.js" */
+/** @import { PostWatch } from "./kit-posts.js" */
 /** @import { Roster } from "./kit-player.js" */
 /** @import { Bucket } from "./store.js" */
 
 /** @typedef {Map<string, (room: Room) => Promise<void>>} Actions functions that run in a room when a request names them */
-/** @typedef {{ port: number, journal: Journal, roster: Roster, actions: Actions, manualTicks: boolean, onAlarm: (room: Room) => void }} Test */
+/**
+ * @typedef {{ port: number, journal: Journal, roster: Roster, actions: Actions, posts: PostWatch, manualTicks: boolean,
+ *   onAlarm: (room: Room) => void }} Test
+ */
 
 export const ACTION_HEADER = "x-test-action";
 /** The shortest time after which a node gives a crashed backend's rooms away. */
@@ -57,16 +61,18 @@ export class TestBackend {
   #journal;
   #roster;
   #actions;
+  #posts;
   #manualTicks;
   #onAlarm;
 
   /** @param {Handlers} handlers @param {Test} test */
-  constructor(handlers, { port, journal, roster, actions, manualTicks, onAlarm }) {
+  constructor(handlers, { port, journal, roster, actions, posts, manualTicks, onAlarm }) {
     if (typeof handlers !== "object" || !handlers) throw new TypeError("missing handlers: call startApp(t, { load, join, message, save })");
     this.#kinds = new Kinds(handlers);
     this.#journal = journal;
     this.#roster = roster;
     this.#actions = actions;
+    this.#posts = posts;
     this.#manualTicks = manualTicks;
     this.#onAlarm = onAlarm;
     this.#relay = new Relay(port, () => journal.changed());
@@ -123,6 +129,7 @@ export class TestBackend {
   /** Cuts the backend off from its node, its store and its handlers. */
   crash() {
     this.#crashed = true;
+    this.#posts.rooms.clear();
     this.#relay.cut();
     this.#backend?.close().catch(() => {}); // `closed` has the same error
   }
@@ -143,7 +150,11 @@ export class TestBackend {
     };
     return {
       location: bucket.location,
-      create: async (folder, name, data) => live().create(folder, name, data),
+      create: async (folder, name, data) => {
+        const created = await live().create(folder, name, data);
+        if (created) this.#posts.created(folder, name, data);
+        return created;
+      },
       read: async (folder, name) => live().read(folder, name),
       list: async (folder) => live().list(folder),
       delete: async (folder, name) => live().delete(folder, name),
@@ -160,9 +171,9 @@ export class TestBackend {
   /** Returns handlers that tell the test what has run, and call none of the user's after the crash. @param {Handlers} set @returns {Handlers} */
   #observe(set) {
     const handlers = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (set);
-    const guarded = HANDLER_NAMES.filter((name) => handlers[name]).map((name) => {
+    const guarded = HANDLER_NAMES.filter((name) => this.#kinds.has(set, name)).map((name) => {
       return [name, (/** @type {Room} */ room, /** @type {unknown[]} */ ...args) => {
-        this.#takeOverTicks(room);
+        this.#watch(room);
         return this.#crashed ? undefined : handlers[name](room, ...args);
       }];
     });
@@ -197,7 +208,7 @@ export class TestBackend {
       request: async (room, request, caller) => {
         const action = this.#actions.get(request.headers.get(ACTION_HEADER) ?? "");
         if (!action) return own.request ? own.request(room, request, caller) : new Response("add the handler request", { status: 501 });
-        this.#takeOverTicks(room);
+        this.#watch(room);
         await action(room);
         return new Response(null, { status: 204 });
       },
@@ -213,7 +224,8 @@ export class TestBackend {
   }
 
   /** Call it before the user's code gets a room. @param {Room} room */
-  #takeOverTicks(room) {
+  #watch(room) {
+    if (!this.#crashed) this.#posts.rooms.add(room);
     if (this.#manualTicks && !this.loops.has(room)) this.loops.set(room, new GameLoops(room));
   }
 

@@ -1,6 +1,7 @@
 // Encodes and decodes the records of a stored room. docs/internals/design/store.md has the format, which sdk/store shares.
 
 import { createHash } from "node:crypto";
+import { decodeOutbox, decodeSenders, encodeOutbox, encodeSenders } from "./posts.js";
 /** @import { Message, State } from "./store.js" */
 
 /** @typedef {{ time: number, retries: number }} Alarm a time in Unix milliseconds, and the number of failed runs of its handler */
@@ -80,6 +81,8 @@ const SECTIONS = [
   { field: "requests", encode: asIs, decode: asIs },
   { field: "alarm", encode: encodeAlarm, decode: decodeAlarm },
   { field: "kind", encode: encodeKind, decode: decodeKind },
+  { field: "outbox", encode: encodeOutbox, decode: decodeOutbox },
+  { field: "senders", encode: encodeSenders, decode: decodeSenders },
 ];
 
 /** Returns two parts for each section that is not empty. @param {State} state */

@@ -11,8 +11,8 @@ const REPEAT_MS = 2000, REFUSED_MS = 30_000;
 const REPORT_MS = 250;
 
 /**
- * The backend's side of a room's reminder, with which the cluster loads the room for its alarm. While the store has an alarm, the
- * cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers every alarm of a loaded room.
+ * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store
+ * has either, the cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers all of a loaded room.
  */
 export class Reminder {
   /** Whether a node has sent the room a wake, which proves that the cluster has a reminder. */
@@ -45,16 +45,16 @@ export class Reminder {
     return this.woken || this.asked;
   }
 
-  /** Whether the store has an alarm for which the cluster may never load the room again. */
+  /** Whether the store has an alarm or posts for which the cluster may never load the room again. */
   get missing() {
-    return this.#time > 0 && this.#state !== "pinned";
+    return (this.#time > 0 || this.#room.posts.hasCommitted) && this.#state !== "pinned";
   }
 
-  /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only the commit in flight may call it. */
+  /** Resolves when the room may commit a new alarm or post, and rejects if the room is evicted first. Only the commit in flight may call it. */
   async pin() {
-    this.#start();
+    this.require();
     while (this.#state === "asked") {
-      if (this.#room.phase === "gone") throw new Error("the room has left before the node confirmed its alarm");
+      if (this.#room.phase === "gone") throw new Error("the room has left before the node confirmed its reminder");
       await new Promise((resolve) => this.#onAnswer = () => resolve(null));
     }
   }
@@ -63,7 +63,7 @@ export class Reminder {
   stored(time = 0) {
     if (time === this.#time) return;
     this.#time = time;
-    this.#start();
+    this.require();
     this.#report();
   }
 
@@ -89,11 +89,11 @@ export class Reminder {
     if (uplink.tunnel.alarms) uplink.send(this.#frame(DELETED, 0));
   }
 
-  /** Sets the reminder to the committed alarm. The release must follow directly, and the result of every commit must be known. */
+  /** Sets the reminder to the committed alarm and posts. The release must follow directly, and the result of every commit must be known. */
   rest() {
-    const { uplink } = this.#room;
+    const { uplink, posts } = this.#room, time = Math.min(this.#time || Infinity, posts.wakeTime);
     this.stop();
-    if (this.exists && uplink.tunnel.alarms) uplink.send(this.#frame(REST, this.#time));
+    if (this.exists && uplink.tunnel.alarms) uplink.send(this.#frame(REST, time === Infinity ? 0 : time));
   }
 
   stop() {
@@ -102,7 +102,8 @@ export class Reminder {
     this.#onAnswer();
   }
 
-  #start() {
+  /** Asks for the pin, unless the room has done so. */
+  require() {
     if (this.#state !== "unused") return;
     this.#state = "asked";
     this.#ask();
@@ -123,7 +124,8 @@ export class Reminder {
 
   /** @param {string} reason */
   #refused(reason) {
-    if (this.#state === "asked") this.#log.warn(`trunkline: the alarm of room ${this.#room.api.id} fires only while the room is loaded: ${reason}`);
+    const { api, stored } = this.#room, effect = stored?.outbox.lastCounter ? "fires, and its posts leave," : "fires";
+    if (this.#state === "asked") this.#log.warn(`trunkline: the alarm of room ${api.id} ${effect} only while the room is loaded: ${reason}`);
     this.#state = "refused";
     this.#askAfter(REFUSED_MS);
     this.#onAnswer();

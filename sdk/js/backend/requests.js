@@ -3,6 +3,7 @@ import { Exchange, UNDELIVERED, UNHANDLED } from "./exchange.js";
 import { isParseError } from "./heads.js";
 import { hasKey, identify } from "./keyed.js";
 import { waitAtMost } from "./nodes.js";
+import { PostReceiver } from "./post-receiver.js";
 import { Reply } from "./reply.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Info, Join } from "./bodies.js" */
@@ -49,11 +50,13 @@ export class RoomRequests {
   #watchers = new Set();
   /** @type {ExchangeEvents} */
   #events;
+  #posts;
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
     this.#room = room;
     this.#router = router;
+    this.#posts = new PostReceiver(room, router);
     this.#events = {
       maxBody: router.limits.maxMessage,
       arrived: (exchange) => room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange))),
@@ -72,10 +75,10 @@ export class RoomRequests {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
     this.#room.uplink.tunnel.sawRequests = true;
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
-    if (!head.anonymous || head.wake) this.#room.expiry.acceptRequest();
+    if (!head.anonymous || head.wake || head.post) this.#room.expiry.acceptRequest();
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
     if (head.wake) return this.#wake(exchange);
-    const task = () => this.#runWatched(exchange, caller);
+    const task = head.post ? this.#postTask(exchange, Buffer.from(frame.client)) : () => this.#runWatched(exchange, caller);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
     if (this.#waiting.size + this.#uncommitted < MAX_WAITING) return void this.#waiting.set(exchange, task);
     exchange.prepare(Reply.tryLater("too many requests wait for this room; try later", ["retry-after", "1"])).send();
@@ -171,15 +174,33 @@ export class RoomRequests {
   async #run(exchange, caller) {
     const room = this.#room;
     if (room.trace.on) await room.trace.begin("request", { index: exchange.id });
-    // A request stays until the room has left, because the node would otherwise repeat it to this backend at once.
-    if (exchange.ended || room.phase !== "active" || this.#router.intake !== "open") return;
-    this.#waiting.delete(exchange);
-    this.#begun.add(exchange);
+    if (!this.#mayBegin(exchange)) return;
+    this.#begin(exchange);
     const refusal = this.#refusal(exchange.head);
     if (refusal) return exchange.prepare(refusal).send();
     const reply = await this.#respond(exchange, caller);
     if (reply) this.#sendAfterCommit(exchange.prepare(reply));
     else exchange.prepare(failedReply()).send();
+  }
+
+  /** @param {Exchange} exchange @param {Uint8Array} client @returns {Task} */
+  #postTask(exchange, client) {
+    return async () => {
+      if (!this.#mayBegin(exchange)) return;
+      this.#begin(exchange);
+      await this.#posts.receive(exchange, client, (reply) => this.#sendAfterCommit(exchange.prepare(reply)));
+    };
+  }
+
+  /** A request that may not begin stays until the room has left, or the node would repeat it to this backend at once. @param {Exchange} exchange */
+  #mayBegin(exchange) {
+    return !exchange.ended && this.#room.phase === "active" && this.#router.intake === "open";
+  }
+
+  /** @param {Exchange} exchange */
+  #begin(exchange) {
+    this.#waiting.delete(exchange);
+    this.#begun.add(exchange);
   }
 
   /** Sends a response when the room's changes so far are committed. If they never are, the request fails. @param {Exchange} exchange */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cleaner } from "./cleaner.js";
-import { FencedError, assumeChecked, isStored, openStore } from "./store.js";
+import { FencedError, assumeChecked, folderName, isStored, openStore } from "./store.js";
 /** @import { StoreMonitor } from "./monitor.js" */
-/** @import { State, Writer } from "./store.js" */
+/** @import { Remains, State, Writer } from "./store.js" */
 
 /**
  * A load tries to open the room at least MIN_OPEN_ATTEMPTS times, by when the store's checks have shown whether the fault is
@@ -76,9 +76,14 @@ export class RoomWriter {
     return this.#write((writer) => writer.commit(state));
   }
 
-  /** Resolves when the room's files are gone, because they contain its data. @param {Buffer} keys */
-  async delete(keys) {
-    await this.#write((writer) => writer.delete(keys));
+  /** Resolves when the room's files are gone, because they contain its data. @param {Remains} remains */
+  async delete({ requests, ...posts }) {
+    await this.#write(async (writer) => {
+      await writer.delete(requests, posts);
+      if (writer.remains?.outbox === posts.outbox) return;
+      this.#writer = await this.#reopen();
+      await this.#writer.delete(requests, posts);
+    });
     await this.cleaner.drain();
   }
 
@@ -93,11 +98,18 @@ export class RoomWriter {
     }
   }
 
+  /** A deletion removes the writer's seal, so another tombstone needs another writer. */
+  async #reopen() {
+    const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
+    if (state.content) throw new FencedError(folderName(this.#id));
+    return writer;
+  }
+
   async #createFolder() {
     const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
     await this.#bucket.confirmNewRoom(this.#id, this.#epoch);
-    if (!state.content) return writer;
-    this.fenced = true; // the next load finds that content
+    if (!state.content && !state.outbox && !state.senders) return writer;
+    this.fenced = true; // the next load finds that state
     throw new Error("another backend has stored the room while this one loaded it");
   }
 }

@@ -10,6 +10,7 @@ import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
 import { RoomKind } from "./kinds.js";
+import { PostSender } from "./post-sender.js";
 import { Queue } from "./queue.js";
 import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
@@ -91,6 +92,8 @@ export class RoomState {
     this.alarm = new RoomAlarm(this, router);
     /** @type {Reminder} */
     this.reminder = new Reminder(this, router.log);
+    /** @type {PostSender} */
+    this.posts = new PostSender(this, router);
   }
 
   get handlers() {
@@ -169,7 +172,7 @@ export class RoomState {
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health) return;
+    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || this.posts.draining) return;
     this.#heartbeatsInTask++;
     if (this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
@@ -179,17 +182,7 @@ export class RoomState {
   async #save() {
     if (this.commits) return this.commits.save();
     if (this.trace.on) await this.trace.begin("save");
-    await this.#callWithoutRecovery("save", () => this.handlers.save?.(this.api));
-  }
-
-  /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
-  async #callWithoutRecovery(handler, call) {
-    try {
-      await this.failures.call(handler, call);
-    } catch (error) {
-      if (!(error instanceof CloseError)) await this.failures.report(handler, error);
-      throw error;
-    }
+    await this.failures.callWithoutRecovery("save", () => this.handlers.save?.(this.api));
   }
 
   /** Queues `create` or `load`, and reports the result to the node. @param {Start} start */
@@ -210,6 +203,7 @@ export class RoomState {
       this.#accept("active");
       this.expiry.start();
       this.commits?.advance();
+      this.posts.advance();
       this.rejoins.start(handler === "load");
       await this.alarm.start(); // an overdue alarm precedes the waiting messages
     });
@@ -228,7 +222,7 @@ export class RoomState {
     if (this.trace.on) await this.trace.begin(handler);
     if (await this.awaitLease() !== "loading") return;
     this.#unborn = handler === "create" && !this.api.saved;
-    await this.#callWithoutRecovery(handler, call);
+    await this.failures.callWithoutRecovery(handler, call);
     this.trace.end();
     this.#initialized = true;
     if (await this.awaitLease() !== "loading") return;
@@ -264,9 +258,11 @@ export class RoomState {
 
   /** Ends a room that neither the store has nor a caller has asked for. Sessions that came meanwhile load it again. */
   async #releaseUnloaded() {
-    await this.commits?.delete();
+    const hasPosts = this.posts.hasCommitted; // of a deleted room
+    if (!hasPosts) await this.commits?.delete();
     if (this.phase !== "loading") return;
     this.#accept("releasing");
+    if (hasPosts) await this.commits?.sendLastPosts();
     this.#sendRelease();
     this.stored?.abandon(); // `save` must not run without `load`
   }
@@ -313,6 +309,7 @@ export class RoomState {
       if (!this.stored?.abandoned) this.deletion?.closeSessions();
       const wait = Math.min(this.#router.limits.finishWithin, this.#moving ? LAST_WAIT_MS : Infinity);
       if (this.requests.size && !this.stored?.abandoned) await this.requests.settleForRelease(wait);
+      if (this.deletion && !this.stored?.abandoned && this.posts.hasCommitted) await this.commits?.sendLastPosts();
       if (this.deletion && !this.stored?.abandoned) await this.deletion.closeLateSessions();
       if (this.uplink.ended) this.evict();
       else this.#sendRelease();
@@ -325,6 +322,7 @@ export class RoomState {
     if (this.deletion && !this.stored?.abandoned) this.reminder.reportDeletion();
     if (this.stored?.settled && !this.#moving) this.reminder.rest(); // otherwise the reminder stays due, and loads the room again
     this.reminder.stop();
+    this.posts.stop();
     this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
   }
 
@@ -393,6 +391,7 @@ export class RoomState {
     this.requests.end();
     this.expiry.stop();
     this.reminder.stop();
+    this.posts.stop();
     this.rejoins.stop();
     for (const ticker of this.tickers) ticker.stop();
     this.enqueue(() => this.#finish());

@@ -1,6 +1,6 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
 import { ASK_ACTIVITY, reportActivity } from "./activity.js";
-import { ACK_NOW, ALARM, HANDLED, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
+import { ACK_NOW, ALARM, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
 import { logGraceChange } from "./grace.js";
 import { Lease } from "./lease.js";
@@ -21,7 +21,7 @@ import { Uplink } from "./uplink.js";
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;
 
-const REJECTED_COMMITS_LOG_INTERVAL_MS = 10_000;
+const LOG_INTERVAL_MS = 10_000, MAX_POST_WARNINGS = 10;
 
 /** Has the backend's rooms, and passes each frame to its room. */
 export class Router {
@@ -31,6 +31,8 @@ export class Router {
   stopping = false;
   /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "paused" | "refused"} */
   intake = "open";
+  /** The app's ID, once a node has told it. @type {Buffer | undefined} */
+  app;
   /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
   unsavableRooms = new Map();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
@@ -49,7 +51,9 @@ export class Router {
     this.lease = new Lease(limits.grace, (change) => logGraceChange(log, change));
     this.stalls = new Stalls(log);
     /** A store that fails does so for all rooms. */
-    this.rejectedCommits = new LimitedWarning(REJECTED_COMMITS_LOG_INTERVAL_MS);
+    this.rejectedCommits = new LimitedWarning(LOG_INTERVAL_MS);
+    /** Many rooms may post to a target that fails. */
+    this.postWarnings = new LimitedWarning(LOG_INTERVAL_MS, MAX_POST_WARNINGS);
   }
 
   get sessionCount() {
@@ -85,6 +89,8 @@ export class Router {
         return this.#find(frame)?.cancelCreate();
       case ALARM:
         return this.#find(frame)?.reminder.receive(frame);
+      case POST:
+        return this.#find(frame)?.posts.receive(frame);
       case TRACE:
         return frame.size === ASK_ACTIVITY ? reportActivity(tunnel, frame, this.#find(frame)) : this.#trace(frame);
       case ROUND_TRIP:
@@ -103,11 +109,13 @@ export class Router {
   /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
   resume(tunnel) {
     this.#earlyTraces.clear();
+    this.app = tunnel.app ?? this.app;
     if (!this.stopping) this.intake = "open";
     for (const room of this.rooms.values()) {
       room.uplink = new Uplink(tunnel, room.id);
       room.reminder.resume();
       room.sessions.resume();
+      room.posts.resume();
     }
   }
 

@@ -5,6 +5,7 @@ import { isUtf8 } from "node:buffer";
 import { randomBytes, randomInt } from "node:crypto";
 import { checkText } from "./checks.js";
 import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
+/** @import { StoredOutbox, StoredSenders } from "./posts.js" */
 /** @import { Alarm } from "./record.js" */
 
 /**
@@ -32,9 +33,13 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
  * @property {Alarm} [alarm] the room's alarm
  * @property {string} [kind] the room's kind
+ * @property {StoredOutbox} [outbox] the room's unsent posts. It is absent if the room has never posted
+ * @property {StoredSenders} [senders] the last post of each sender that `content` includes
  * @property {string[]} [connected] the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
+
+/** @typedef {Pick<State, "requests" | "outbox" | "senders">} Remains the parts of a state that outlive its deletion */
 
 const MAX_OPEN_ATTEMPTS = 32;
 /**
@@ -129,6 +134,9 @@ export async function checkStore(bucket) {
   return id;
 }
 
+/** @param {State} state @returns {Remains} */
+const remainsOf = ({ requests, outbox, senders }) => ({ ...requests && { requests }, ...outbox && { outbox }, ...senders && { senders } });
+
 /** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
 export const isStored = async (bucket, room) => recordNumbers(await bucket.list(folderName(room))).length > 0;
 
@@ -148,8 +156,8 @@ export async function openStore(bucket, room, epoch) {
     // The seal takes the number that the previous writer needs for its next commit. Its random content distinguishes it from the
     // seal of a paused opener with the same number and epoch.
     const current = newest.kind === SEAL ? newest.base : last;
-    const { requests } = /** @type {State} */ (current ? {} : newest.state); // the keys of a deleted room pass from seal to seal
-    const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16), requests }) };
+    const remains = current ? {} : remainsOf(newest.state); // those of a deleted room pass from seal to seal
+    const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16), ...remains }) };
     const sealed = await bucket.create(folder, seal.name, seal.data);
     if (!sealed) continue;
     // Equal bytes could pass for a retry of the first write.
@@ -159,7 +167,8 @@ export async function openStore(bucket, room, epoch) {
     // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
     if (highest !== last + 1) continue;
     if (overwrites) throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
-    const loaded = current ? await read(current) : { kind: STATE, state: requests ? { requests } : {} };
+    /** @type {{ kind: number, state: State } | undefined} */
+    const loaded = current ? await read(current) : { kind: STATE, state: remains };
     if (loaded?.kind !== STATE) continue;
     // The order matters: a writer's own seal must be gone before the seal that has taken its next number.
     for (const number of older) if (number !== current) await bucket.delete(folder, recordName(number));
@@ -184,6 +193,8 @@ export class Writer {
   #deleting = false;
   /** The files that are left to remove once the tombstone is stored. @type {string[] | undefined} */
   #obsolete;
+  /** @type {Remains | undefined} */
+  #remains;
 
   /**
    * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
@@ -205,6 +216,11 @@ export class Writer {
     return this.#numbers.next - 1 - this.#numbers.current;
   }
 
+  /** What the writer's tombstone has, once that is stored. */
+  get remains() {
+    return this.#remains;
+  }
+
   /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
   commit(state) {
     return this.#exclusively("commit", async () => {
@@ -220,11 +236,12 @@ export class Writer {
    * Removes the room's states and its name. One small record stays, which fences earlier writers. After an error the room is whole or
    * deleted, and the caller can delete again, except after a FencedError.
    * @param {Buffer} [requests] the keyed requests that the next open returns
+   * @param {Omit<Remains, "requests">} [posts] what the next open returns of the room's posts. To change it, open the room and delete it again
    */
-  delete(requests) {
+  delete(requests, posts) {
     return this.#exclusively("delete", async () => {
       this.#deleting = true;
-      this.#obsolete ??= await this.#createTombstone(requests);
+      this.#obsolete ??= await this.#createTombstone({ ...posts, requests });
       const files = this.#obsolete;
       for (; files.length; files.shift()) await this.#bucket.delete(this.#folder, files[0]);
     });
@@ -249,13 +266,14 @@ export class Writer {
   /**
    * Commits a seal that refers to no state, and returns the files that this makes obsolete. It lists them before the commit, whose
    * success then proves that none belongs to a later writer.
-   * @param {Buffer} [requests]
+   * @param {Remains} remains
    */
-  async #createTombstone(requests) {
+  async #createTombstone(remains) {
     await this.#finishPending();
     const files = await this.#bucket.list(this.#folder), records = recordNumbers(files).filter((number) => number < this.#numbers.next);
-    this.#pending = encodeRecord(SEAL, this.#epoch, 0, { content: Buffer.from(TOMBSTONE), requests });
+    this.#pending = encodeRecord(SEAL, this.#epoch, 0, { ...remains, content: Buffer.from(TOMBSTONE) });
     await this.#create(this.#pending);
+    this.#remains = remains;
     return [...records.map(recordName), ...files.filter((file) => isNameFile(file) || file.startsWith(TEMP_PREFIX))];
   }
 

@@ -1,10 +1,13 @@
 import { checkMessage } from "./checks.js";
 import { KeyedRequests } from "./keyed.js";
+import { Outbox } from "./outbox.js";
 import { RoomWriter } from "./room-writer.js";
+import { Senders } from "./senders.js";
 import { CAUSES } from "./stalls.js";
 import { FencedError } from "./store.js";
 /** @import { Data } from "./checks.js" */
 /** @import { StoreMonitor } from "./monitor.js" */
+/** @import { Post } from "./posts.js" */
 /** @import { Alarm } from "./record.js" */
 /** @import { Reply } from "./reply.js" */
 /** @import { RoomState } from "./room.js" */
@@ -32,7 +35,8 @@ const sameContent = (a, b) => Boolean(a && b && !Buffer.compare(a, b));
 /** @param {State} a @param {State} b */
 function sameRoom(a, b) {
   const sameIdentity = (a.name ?? "") === (b.name ?? "") && (a.kind ?? "") === (b.kind ?? "");
-  return sameIdentity && sameContent(a.content, b.content) && sameAlarm(a.alarm, b.alarm) && a.connected?.join() === b.connected?.join();
+  const sameSections = sameAlarm(a.alarm, b.alarm) && a.outbox === b.outbox && a.senders === b.senders;
+  return sameIdentity && sameSections && sameContent(a.content, b.content) && a.connected?.join() === b.connected?.join();
 }
 
 /**
@@ -54,6 +58,8 @@ export class StoredRoom {
   /** Whether the room's last commit has begun, so that no later change is stored. */
   closed = false;
   keyed = new KeyedRequests();
+  outbox = new Outbox();
+  senders = new Senders();
 
   #room;
   #router;
@@ -85,11 +91,14 @@ export class StoredRoom {
     this.#started = { state, change: 0 };
     this.#latest = this.#started;
     this.keyed = new KeyedRequests(state.requests);
+    this.outbox = new Outbox(state.outbox);
+    this.senders = new Senders(state.senders);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
     if (state.name) room.setName(state.name);
     room.alarm.current = state.alarm;
     room.reminder.stored(state.alarm?.time);
+    if (state.outbox?.posts.length) room.reminder.require();
     room.unsavable.start();
     this.changed();
     if (state.content) return Buffer.from(state.content);
@@ -156,7 +165,7 @@ export class StoredRoom {
     return !failed;
   }
 
-  /** Reports whether a message has made its handler throw on an earlier backend. @param {SessionState} session @param {number} seq */
+  /** Reports whether a message has made its handler throw on an earlier backend. @param {{ key: string }} session @param {number} seq */
   hasFailed(session, seq) {
     return Boolean(this.#latest.state.failed?.some((message) => message.seq === seq && message.client === session.key));
   }
@@ -169,9 +178,21 @@ export class StoredRoom {
     this.checkpointDue = true;
   }
 
-  /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
+  /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {{ key: string }} session @param {number} seq */
   recordFailure(session, seq) {
     this.amend({ failed: [...this.#latest.state.failed ?? [], { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES) });
+  }
+
+  /** Removes a post from the state that an abandoned room leaves to its next backend. @param {Post} post */
+  dropPost(post) {
+    const outbox = new Outbox(this.#latest.state.outbox);
+    outbox.remove(post);
+    this.amend({ outbox: outbox.snapshot(this.#room.name) });
+  }
+
+  /** Returns what a checkpoint or a tombstone has of the room's posts. */
+  postSections() {
+    return { outbox: this.outbox.snapshot(this.#room.name), senders: this.senders.snapshot() };
   }
 
   /** Changes the state that an abandoned room leaves to its next backend. @param {State} part */
@@ -190,7 +211,7 @@ export class StoredRoom {
     if (this.abandoned) return;
     const state = {
       content, failed, name: room.name, kind: room.kind.name, alarm: room.alarm.current, handled: this.#handledMessages(),
-      connected: room.rejoins.connected(),
+      connected: room.rejoins.connected(), ...this.postSections(),
     };
     this.#latest = { state, change: this.changes };
   }
@@ -205,7 +226,8 @@ export class StoredRoom {
   /** Compares the room with a result of `tryCheckpoint`. It returns false if it cannot tell. @param {State | undefined} before */
   async isUnchangedSince(before) {
     if (!before || this.#room.deletion) return false;
-    return sameContent(await this.#content().catch(() => undefined), before.content) && sameAlarm(this.#room.alarm.current, before.alarm);
+    const content = await this.#content().catch(() => undefined), hasPosted = this.outbox.lastCounter > (before.outbox?.lastCounter ?? 0);
+    return sameContent(content, before.content) && sameAlarm(this.#room.alarm.current, before.alarm) && !hasPosted;
   }
 
   /** Returns the commit of the newest checkpoint. @param {boolean} afterFailure the store may have any earlier one @returns {Commit} */
@@ -224,6 +246,7 @@ export class StoredRoom {
     this.saved = change;
     this.#room.reminder.stored(this.committed.alarm?.time);
     this.#room.alarm.schedule(); // an alarm that is due may have waited for this commit
+    this.#room.posts.advance();
   }
 
   /** Returns a copy of the result of the handler `save`. */

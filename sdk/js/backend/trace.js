@@ -14,6 +14,7 @@ const HAS_BLOCKED = 1;
 /** The handlers in the order of their numbers, from 1. */
 export const HANDLERS = /** @type {const} */ ([
   "create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined",
+  "post", "postFailed",
 ]);
 
 /** A room stops announcing its calls once that has cost it one part in SHARE of the trace's length. */

@@ -62,6 +62,8 @@ export class Tunnel {
   listsNodes = false;
   /** Whether the node knows the frame Alarm. */
   alarms = false;
+  /** The ID of the backend's app. Only a node that supports posts tells it. @type {Buffer | undefined} */
+  app;
   /** The bits of the node's hello. */
   features = 0;
   /** Whether the tunnel has ended because the node was silent. */
@@ -351,11 +353,12 @@ export class Tunnel {
   /** @param {Required<Frame>} frame */
   #completeHandshake(frame) {
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
-    const { heartbeatMs, window, leaseMs, region } = decodeRegistered(frame.payload);
+    const { heartbeatMs, window, leaseMs, region, app } = decodeRegistered(frame.payload);
     const { leastGrace, grace } = this.#events.lease;
     const intervalMs = leaseMs ? Math.min(leaseMs / 4, leaseWithin(leastGrace) / 4, MAX_RENEW_MS) : heartbeatMs;
     this.window = window;
     this.nodeRegion = region;
+    this.app = app;
     this.#heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
     clearTimeout(this.#timer);
     this.#timer = setInterval(() => this.#sendHeartbeat(), intervalMs);

@@ -18,15 +18,35 @@ const bucketOf = (ask) => ({
   delete: async (Folder, Name) => void await ask({ Op: "delete", Folder, Name }),
 });
 
-/** @param {Ask} ask @param {string[]} optional the names of further handlers */
-function handlersOf(ask, optional) {
+/** Posts until the room refuses, and returns how many posts it has accepted. */
+function fill(room, target, count, size) {
+  for (let accepted = 0; accepted < count; accepted++) {
+    try {
+      room.post(target, "x".repeat(size));
+    } catch {
+      return accepted;
+    }
+  }
+  return count;
+}
+
+/** @param {Ask} ask @param {string[]} optional */
+function kindsOf(ask, optional) {
+  const names = optional.find((word) => word.startsWith("kinds="))?.slice("kinds=".length).split(",") ?? [];
+  const kinds = Object.fromEntries(names.map((name) => [name, handlersOf(ask, optional, `${name}/`)]));
+  return { ...!optional.includes("onlyKinds") && handlersOf(ask, optional, ""), kinds };
+}
+
+/** @param {Ask} ask @param {string[]} optional the names of further handlers @param {string} prefix for the names that the script sees */
+function handlersOf(ask, optional, prefix) {
   function startTicks(room, ms) {
     const stop = room.every(ms, async () => (await obey(room, "tick")).stop && stop());
   }
-  async function obey(room, Name) {
+  async function obey(room, name) {
+    const Name = name === "save" ? name : prefix + name;
     const response = { status: 200, padding: 0, stop: false, continue: false, linger: false };
     for (const action of (await ask({ Op: "handler", Name })).Text.split(", ")) {
-      const [verb, argument] = action.split(" ");
+      const [verb, argument, ...rest] = action.split(" ");
       if (verb === "add") room.data += argument;
       else if (verb === "clear") room.data = "";
       else if (verb === "alarm") room.setAlarm(Date.now() + Number(argument));
@@ -37,7 +57,10 @@ function handlersOf(ask, optional) {
       else if (verb === "stop" || verb === "continue" || verb === "linger") response[verb] = true;
       else if (verb === "close") room.sessions.find(({ user }) => user === argument).close(4600);
       else if (verb === "broadcast") room.broadcast(Buffer.alloc(Number(argument)));
-      else if (verb === "refuse") throw new CloseError(Number(argument));
+      else if (verb === "kind") room.data += room.kind;
+      else if (verb === "post") room.post(argument, rest[0]);
+      else if (verb === "fill") room.data += fill(room, argument, ...rest.map(Number));
+      else if (verb === "refuse") throw new CloseError(Number(argument), rest[0]);
       else if (verb) throw new Error(action);
     }
     return response;
@@ -55,7 +78,7 @@ function handlersOf(ask, optional) {
     return new Response(room.data + " ".repeat(padding), { status, headers: { answers: name } });
   }
   return {
-    create: (room) => start(room, "create"),
+    create: (room, _user, data) => start(room, `create ${data}`.trim()),
     load: (room) => start(room, `load "${room.saved ?? ""}"`),
     join: (room, { user }) => obey(room, `join ${user}`),
     leave: (room, { user }) => obey(room, `leave ${user}`),
@@ -78,6 +101,8 @@ function handlersOf(ask, optional) {
         return answer.continue ? "continue" : "reload";
       },
     },
+    ...optional.includes("postFailed") && { postFailed: (room, { target, data, reason }) => obey(room, `postFailed ${target} ${data} ${reason}`) },
+    ...!optional.includes("postless") && { post: (room, data, { from }) => obey(room, `post ${from} ${data}`) },
     ...!optional.includes("requestless") && { request },
   };
 }
@@ -102,7 +127,7 @@ function startBackend({ Control, Node, Setup }) {
   const log = { info() {}, warn: print, error: print };
   const times = { saveEvery: Setup.SaveEvery || undefined, pauseAfter: Setup.PauseAfter || undefined, rejoinWait: Setup.RejoinWait || undefined };
   const store = Setup.Storeless ? undefined : bucketOf(ask);
-  const backend = serve({ nodes: Node, secret: "s", plain: true, log, store, keep: Setup.Keep || undefined, ...times }, handlersOf(ask, Setup.Handlers ?? []));
+  const backend = serve({ nodes: Node, secret: "s", plain: true, log, store, keep: Setup.Keep || undefined, ...times }, kindsOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);
   socket.on("close", () => backend.close().catch(() => {}));
 }

@@ -38,6 +38,14 @@ export declare class Room<RoomData = any, SessionData = any> {
      */
     setAlarm(time: number | Date | null): void;
     /**
+     * Sends a copy of `data` to the handler `post` of another room, exactly once and in order. It returns at once. The post is committed
+     * with this room's content and leaves only afterwards, so it needs the option `store`. It throws if the data exceeds 32 KiB, or if too
+     * many posts are unsent. The handler `postFailed` learns of a post that is given up later.
+     * @param {string} target the name or ID of a room of the same app, which is loaded if necessary
+     * @param {Data} data
+     */
+    post(target: string, data: Data): void;
+    /**
      * Sends a copy of `data` to every session. The result and the errors are the same as for `Session.send`.
      * @param {Data} data
      * @param {{ except?: Session, unreliable?: boolean }} [options]
@@ -64,7 +72,7 @@ export declare class Room<RoomData = any, SessionData = any> {
     release(): void;
     /**
      * Removes the room's content and its alarm from the store once the current handler has finished, closes its sessions with code 4000,
-     * and releases it. The response to a request follows the deletion. The name can be used again, and starts empty.
+     * and releases it. The response to a request follows the deletion. The name can be used again, and starts empty. Unsent posts still leave.
      */
     delete(): void;
 }

@@ -18,6 +18,10 @@ export type Recovery = "continue" | "reload" | void;
 export type AlarmInfo = {
     retries: number;
 };
+export type PostInfo = {
+    from: string;
+};
+export type PostFailure = import("./post-failures.js").PostFailure;
 export type Options = {
     /**
      * tunnel addresses as "host:port". The backend tries them in turn. A URL such as
@@ -161,6 +165,15 @@ export type Handlers<R = any, S = any> = {
      */
     alarm?: (room: Room<R, S>, info: AlarmInfo) => unknown;
     /**
+     * handles what another room has passed to `room.post`. Its changes
+     * are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later
+     */
+    post?: (room: Room<R, S>, data: Buffer, info: PostInfo) => unknown;
+    /**
+     * runs once for each post of this room that is given up
+     */
+    postFailed?: (room: Room<R, S>, failure: PostFailure) => unknown;
+    /**
      * returns the room's content for `store`. Without `store`, it runs only before a
      * move on command, and must store the content itself. If it throws, the room does not move
      */
@@ -182,6 +195,7 @@ export type Handlers<R = any, S = any> = {
 };
 export type Given<T> = [T][T extends unknown ? 0 : never];
 export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Handlers<Given<RoomData>, Given<SessionData>>): Backend<RoomData, SessionData>;
+export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "kinds">): Backend<RoomData, SessionData>;
 export declare function serve(options: Options, handlers: Handlers): Backend;
 /**
  * A running backend, as returned by `serve`.

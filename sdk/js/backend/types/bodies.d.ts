@@ -25,6 +25,8 @@ export declare const FINISH_PAUSE = 3, FINISH_PAUSED = 4, FINISH_BUSY = 5, FEATU
 export declare const STALL = 38, FEATURE_STALLS: number;
 /** The frame that changes the grace period of an open tunnel, and its feature. */
 export declare const GRACE = 39, FEATURE_GRACE_CHANGES: number;
+/** The frame that asks a node to carry posts to their target and reports the result, and its feature. */
+export declare const POST = 40, FEATURE_POSTS: number;
 /** The feature that lets the window of a response grow, and the later fragments of a message overdraw their room's credit. */
 export declare const FEATURE_WINDOWS: number;
 /** The credit in bytes that the backend grants each room. */
@@ -69,6 +71,7 @@ export declare function decodeRegistered(payload: Uint8Array): {
     window: number;
     leaseMs: number;
     region: Buffer;
+    app: Buffer | undefined;
 };
 export type Info = {
     /**

@@ -49,4 +49,6 @@ export declare class Committer {
     saveLast(): Promise<void>;
     /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
     delete(): Promise<void>;
+    /** Lets a deleted room send its posts, and tries once to remove them from its tombstone. Otherwise the reminder loads it again. */
+    sendLastPosts(): Promise<void>;
 }

@@ -1,5 +1,7 @@
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
+/** Reports whether a deleted room must not linger, because somebody waits for its release. @param {RoomState} room @param {Router} router */
+export declare function mustLeave({ uplink, requests, sessions }: RoomState, { stopping }: Router): boolean;
 /** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/deletion.go is its twin. */
 export declare class Deletion {
     #private;

@@ -3,7 +3,7 @@ import type { Session } from "./api.js";
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "./router.js";
 export type Failure<SessionData = any> = {
-    handler: "create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every";
+    handler: "create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every" | "post" | "postFailed";
     /**
      * the session for which the handler ran
      */
@@ -25,6 +25,8 @@ export declare class Failures {
      * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
      */
     run(handler: Failure["handler"], call: Task, session?: Session): Promise<boolean>;
+    /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
+    callWithoutRecovery(handler: "create" | "load" | "save", call: Task): Promise<void>;
     /**
      * Reports whether the room goes on after an exception. Otherwise the room is released.
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]

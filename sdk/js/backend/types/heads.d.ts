@@ -10,6 +10,8 @@ export declare class RequestHead {
     repeated: boolean;
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
     wake: boolean;
+    /** Whether the body is a batch of another room's posts. The flag of a wake keeps it from the handlers of older SDKs. */
+    post: boolean;
     /** Whether the client's node takes a response whose window has grown. */
     extended: boolean;
     method: string;

@@ -19,8 +19,14 @@ export type RoomSnapshot = {
      * absent if the room has none
      */
     kind?: string;
+    /**
+     * the number of posts that no target has confirmed yet, if any. A deleted room may have some
+     */
+    unsentPosts?: number;
     deleted: boolean;
 };
+/** Accepts only the canonical form, because any other text is a name. @param {string} text */
+export declare const isId: (text: string) => boolean;
 /**
  * Returns the IDs of a store's rooms in ascending order, including the deleted ones. It only reads. The bucket needs the method `folders`.
  * @param {Bucket} bucket @returns {Promise<string[]>}

@@ -16,8 +16,14 @@ export declare class Kinds {
     constructor(handlers: Handlers);
     /** Whether every room can be saved. */
     get savesRooms(): boolean;
-    /** Whether any room takes requests. */
+    /** Whether any room takes requests, or the posts that travel in them. */
     get takesRequests(): boolean;
+    /**
+     * Reports whether a set has a handler. A class that is older than posts may have methods with their handlers' names, so outside
+     * the kinds only an own property counts for those.
+     * @param {Handlers} set @param {string} name
+     */
+    has(set: Handlers, name: string): boolean;
     /** Throws unless every room can be saved. */
     requireSave(): void;
 }
@@ -30,6 +36,8 @@ export declare class RoomKind {
     handlers: Handlers;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
+    /** @param {"post" | "postFailed"} handler */
+    has(handler: "post" | "postFailed"): boolean;
     noteCaller(): void;
     /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */
     get lacksName(): boolean;

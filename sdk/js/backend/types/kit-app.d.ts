@@ -1,6 +1,7 @@
 import { TestBackend } from "./kit-backend.js";
 import { Journal } from "./kit-journal.js";
 import { Player, Roster } from "./kit-player.js";
+import { PostWatch } from "./kit-posts.js";
 import type { Room } from "./api.js";
 import type { Handlers, Options } from "./backend.js";
 import type { Actions } from "./kit-backend.js";
@@ -79,6 +80,7 @@ export declare class Stage {
     actions: Actions;
     /** The rooms whose handler `alarm` has ended, once for each run. @type {Room[]} */
     alarmRuns: Room[];
+    posts: PostWatch;
     /** @param {Ports} ports @param {Journal} journal @param {Handlers | ((access: Access) => Handlers)} handlers @param {TestOptions} options */
     constructor(ports: Ports, journal: Journal, handlers: Handlers | ((access: Access) => Handlers), { manualTicks, ...options }: TestOptions);
     get backend(): TestBackend;
@@ -124,6 +126,11 @@ export declare class TestApp<RoomData = any> {
      * @returns {Promise<number>} the number of ticks, which is below `count` if the room has stopped its loops or left the backend
      */
     tick(room: string, count?: number): Promise<number>;
+    /**
+     * Waits until each post of the app's rooms has been handled or given up, and that is committed. This includes the posts of resting and
+     * deleted rooms, and those that the handlers make meanwhile.
+     */
+    awaitPosts(): Promise<void>;
     /**
      * Ends the backend without a save or a goodbye, so that uncommitted changes are lost, and starts another. It waits until the connected
      * players have joined again.

@@ -2,6 +2,7 @@ import { GameLoops } from "./kit-ticks.js";
 import type { Room } from "./api.js";
 import type { Handlers, Options } from "./backend.js";
 import type { Journal } from "./kit-journal.js";
+import type { PostWatch } from "./kit-posts.js";
 import type { Roster } from "./kit-player.js";
 import type { Bucket } from "./store.js";
 export type Actions = Map<string, (room: Room) => Promise<void>>;
@@ -10,16 +11,21 @@ export type Test = {
     journal: Journal;
     roster: Roster;
     actions: Actions;
+    posts: PostWatch;
     manualTicks: boolean;
     onAlarm: (room: Room) => void;
 };
 /** @import { Room, Session } from "./api.js" */
 /** @import { Backend, Handlers, Options } from "./backend.js" */
 /** @import { Journal } from "./kit-journal.js" */
+/** @import { PostWatch } from "./kit-posts.js" */
 /** @import { Roster } from "./kit-player.js" */
 /** @import { Bucket } from "./store.js" */
 /** @typedef {Map<string, (room: Room) => Promise<void>>} Actions functions that run in a room when a request names them */
-/** @typedef {{ port: number, journal: Journal, roster: Roster, actions: Actions, manualTicks: boolean, onAlarm: (room: Room) => void }} Test */
+/**
+ * @typedef {{ port: number, journal: Journal, roster: Roster, actions: Actions, posts: PostWatch, manualTicks: boolean,
+ *   onAlarm: (room: Room) => void }} Test
+ */
 export declare const ACTION_HEADER = "x-test-action";
 /** @returns {Bucket} */
 export declare function memoryBucket(): Bucket;
@@ -31,7 +37,7 @@ export declare class TestBackend {
     /** The rooms whose handler `release` has ended. @type {WeakSet<Room>} */
     released: WeakSet<Room>;
     /** @param {Handlers} handlers @param {Test} test */
-    constructor(handlers: Handlers, { port, journal, roster, actions, manualTicks, onAlarm }: Test);
+    constructor(handlers: Handlers, { port, journal, roster, actions, posts, manualTicks, onAlarm }: Test);
     /** Whether any rooms have the handler `save`. With a store, `serve` then names each kind that lacks it. */
     get hasSave(): boolean;
     get connectedUsers(): string[];

@@ -25,6 +25,8 @@ export declare function decodeRecord(data: Buffer, folder: string): {
         requests?: Buffer;
         alarm?: Alarm;
         kind?: string;
+        outbox?: import("./posts.js").StoredOutbox;
+        senders?: import("./posts.js").StoredSenders;
         connected?: string[];
         name?: string;
         content: Buffer;

@@ -1,6 +1,6 @@
 import { Cleaner } from "./cleaner.js";
 import type { StoreMonitor } from "./monitor.js";
-import type { State } from "./store.js";
+import type { Remains, State } from "./store.js";
 /** Makes a room's calls to the store, one write at a time. */
 export declare class RoomWriter {
     #private;
@@ -26,6 +26,6 @@ export declare class RoomWriter {
     openWithRetries(signal: AbortSignal): Promise<State>;
     /** @param {State} state */
     commit(state: State): Promise<void>;
-    /** Resolves when the room's files are gone, because they contain its data. @param {Buffer} keys */
-    delete(keys: Buffer): Promise<void>;
+    /** Resolves when the room's files are gone, because they contain its data. @param {Remains} remains */
+    delete({ requests, ...posts }: Remains): Promise<void>;
 }

@@ -5,6 +5,7 @@ import { Deletion } from "./deletion.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
 import { RoomKind } from "./kinds.js";
+import { PostSender } from "./post-sender.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
@@ -52,6 +53,8 @@ export declare class RoomState {
     alarm: RoomAlarm;
     /** @type {Reminder} */
     reminder: Reminder;
+    /** @type {PostSender} */
+    posts: PostSender;
     /** @type {"loading" | "active" | "releasing" | "gone"} */
     phase: "loading" | "active" | "releasing" | "gone";
     lifetime: AbortController;

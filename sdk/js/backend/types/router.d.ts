@@ -30,12 +30,16 @@ export declare class Router {
     stalls: Stalls;
     /** A store that fails does so for all rooms. */
     rejectedCommits: LimitedWarning;
+    /** Many rooms may post to a target that fails. */
+    postWarnings: LimitedWarning;
     /** @type {Map<bigint, RoomState>} */
     rooms: Map<bigint, RoomState>;
     /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
     stopping: boolean;
     /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "paused" | "refused"} */
     intake: "open" | "paused" | "refused";
+    /** The app's ID, once a node has told it. @type {Buffer | undefined} */
+    app: Buffer | undefined;
     /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
     unsavableRooms: Map<string, import("./unsavable.js").Candidates>;
     /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */

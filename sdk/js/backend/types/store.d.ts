@@ -1,3 +1,4 @@
+import type { StoredOutbox, StoredSenders } from "./posts.js";
 import type { Alarm } from "./record.js";
 export type Bucket = {
     /**
@@ -60,6 +61,14 @@ export type State = {
      */
     kind?: string;
     /**
+     * the room's unsent posts. It is absent if the room has never posted
+     */
+    outbox?: StoredOutbox;
+    /**
+     * the last post of each sender that `content` includes
+     */
+    senders?: StoredSenders;
+    /**
      * the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
      */
     connected?: string[];
@@ -68,6 +77,7 @@ export type State = {
      */
     name?: string;
 };
+export type Remains = Pick<State, "requests" | "outbox" | "senders">;
 export declare const MAX_NAME = 64;
 /** The content that distinguishes a deleted room from one without a commit. */
 export declare const TOMBSTONE = "deleted";
@@ -97,6 +107,8 @@ export declare function readRecord(bucket: ReadOnlyBucket, folder: string, numbe
         requests?: Buffer;
         alarm?: Alarm;
         kind?: string;
+        outbox?: StoredOutbox;
+        senders?: StoredSenders;
         connected?: string[];
         name?: string;
         content: Buffer;
@@ -148,12 +160,15 @@ export declare class Writer {
     }, named: boolean);
     /** How often the room was opened since its last commit, including this writer's open. */
     get opensSinceCommit(): number;
+    /** What the writer's tombstone has, once that is stored. */
+    get remains(): Remains | undefined;
     /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
     commit(state: State): Promise<void>;
     /**
      * Removes the room's states and its name. One small record stays, which fences earlier writers. After an error the room is whole or
      * deleted, and the caller can delete again, except after a FencedError.
      * @param {Buffer} [requests] the keyed requests that the next open returns
+     * @param {Omit<Remains, "requests">} [posts] what the next open returns of the room's posts. To change it, open the room and delete it again
      */
-    delete(requests?: Buffer): Promise<void>;
+    delete(requests?: Buffer, posts?: Omit<Remains, "requests">): Promise<void>;
 }

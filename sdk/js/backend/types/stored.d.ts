@@ -1,6 +1,9 @@
 import { KeyedRequests } from "./keyed.js";
+import { Outbox } from "./outbox.js";
 import { RoomWriter } from "./room-writer.js";
+import { Senders } from "./senders.js";
 import type { StoreMonitor } from "./monitor.js";
+import type { Post } from "./posts.js";
 import type { Alarm } from "./record.js";
 import type { Reply } from "./reply.js";
 import type { RoomState } from "./room.js";
@@ -37,6 +40,8 @@ export declare class StoredRoom {
     /** Whether the room's last commit has begun, so that no later change is stored. */
     closed: boolean;
     keyed: KeyedRequests;
+    outbox: Outbox;
+    senders: Senders;
     /** @param {RoomState} room @param {Router} router @param {StoreMonitor} bucket */
     constructor(room: RoomState, router: Router, bucket: StoreMonitor);
     /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
@@ -58,12 +63,23 @@ export declare class StoredRoom {
     abandon(): void;
     /** Records a message for the next commit, and reports whether its handler should run. @param {SessionState} session @param {number} [seq] */
     recordMessage(session: SessionState, seq?: number): boolean;
-    /** Reports whether a message has made its handler throw on an earlier backend. @param {SessionState} session @param {number} seq */
-    hasFailed(session: SessionState, seq: number): boolean;
+    /** Reports whether a message has made its handler throw on an earlier backend. @param {{ key: string }} session @param {number} seq */
+    hasFailed(session: {
+        key: string;
+    }, seq: number): boolean;
     /** Records a keyed request for the next commit. @param {Buffer} identity @param {Reply} reply */
     addKeyed(identity: Buffer, reply: Reply): void;
-    /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
-    recordFailure(session: SessionState, seq: number): void;
+    /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {{ key: string }} session @param {number} seq */
+    recordFailure(session: {
+        key: string;
+    }, seq: number): void;
+    /** Removes a post from the state that an abandoned room leaves to its next backend. @param {Post} post */
+    dropPost(post: Post): void;
+    /** Returns what a checkpoint or a tombstone has of the room's posts. */
+    postSections(): {
+        outbox: import("./posts.js").StoredOutbox | undefined;
+        senders: import("./posts.js").StoredSenders | undefined;
+    };
     /** Changes the state that an abandoned room leaves to its next backend. @param {State} part */
     amend(part: State): void;
     /** Calls `save`, unless the last checkpoint is current. */

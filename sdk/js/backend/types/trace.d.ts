@@ -2,7 +2,7 @@ import type { Log } from "./backend.js";
 import type { Frame } from "./codec.js";
 import type { RoomState } from "./room.js";
 /** The handlers in the order of their numbers, from 1. */
-export declare const HANDLERS: readonly ["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined"];
+export declare const HANDLERS: readonly ["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined", "post", "postFailed"];
 /** Logs a frame that concerns no loaded room's trace, and reports whether it was one. @param {Required<Frame>} frame @param {Log} log */
 export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log): boolean;
 /** The trace of one room. */

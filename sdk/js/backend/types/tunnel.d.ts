@@ -92,6 +92,8 @@ export declare class Tunnel {
     listsNodes: boolean;
     /** Whether the node knows the frame Alarm. */
     alarms: boolean;
+    /** The ID of the backend's app. Only a node that supports posts tells it. @type {Buffer | undefined} */
+    app: Buffer | undefined;
     /** The bits of the node's hello. */
     features: number;
     /** Whether the tunnel has ended because the node was silent. */

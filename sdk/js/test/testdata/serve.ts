@@ -48,6 +48,20 @@ serve<Game>(options, {
 // @ts-expect-error a kind has no such handler
 serve(options, { kinds: { lobby: { joins() {} } } });
 
+const board: Handlers<string[]> = {
+  post: (room, data, { from }) => room.data.push(from + data.toString()),
+  // @ts-expect-error there is no such reason
+  postFailed: (room, { target, data, reason }) => reason === "lost" && room.post(target, data),
+};
+serve(options, board);
+// A class that is older than posts and kinds.
+class Forum {
+  kinds = () => 1;
+  private post(text: string) {}
+  join(room: Room) { this.post(room.name); }
+}
+serve(options, new Forum());
+
 // Without type arguments, the data have the type any.
 interface GameRoom extends Room { data: Game }
 const plain: Handlers = { message: (room: Room, session: Session) => room.data.a + session.data.b };

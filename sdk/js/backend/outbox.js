@@ -1,0 +1,62 @@
+/** @import { Post, StoredOutbox } from "./posts.js" */
+
+/** The limits for the unsent posts of one room. */
+const MAX_POSTS = 4096, MAX_BYTES = 1 << 20;
+
+/** A room's unsent posts, as its next checkpoint will have them. sdk/internal/commit/outbox.go is its twin. */
+export class Outbox {
+  /** In the order of their numbers. @type {Set<Post>} */
+  #posts;
+  /** The total size of their data. */
+  #bytes;
+  /** The counter of the room's newest post, even if that was sent. */
+  #lastCounter;
+  /** The name that was stored with the posts. */
+  #name;
+  /** It is undefined after a change, and in a room that has never posted. @type {StoredOutbox | undefined} */
+  #snapshot;
+
+  /** @param {StoredOutbox} [stored] */
+  constructor(stored) {
+    this.#posts = new Set(stored?.posts);
+    this.#bytes = stored?.posts.reduce((sum, post) => sum + post.data.length, 0) ?? 0;
+    this.#lastCounter = stored?.lastCounter ?? 0;
+    this.#name = stored?.name ?? "";
+    this.#snapshot = stored;
+  }
+
+  get size() {
+    return this.#posts.size;
+  }
+
+  get lastCounter() {
+    return this.#lastCounter;
+  }
+
+  /** Throws if the outbox is full. @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch */
+  add(target, data, epoch) {
+    if (this.#posts.size >= MAX_POSTS || this.#bytes + data.length > MAX_BYTES) {
+      const problem = `the room has ${this.#posts.size} unsent posts with ${this.#bytes} bytes, and the limits are ${MAX_POSTS} and 1 MiB`;
+      throw new DOMException(`post: ${problem}; post less, or see the log for a target that is unreachable`, "QuotaExceededError");
+    }
+    this.#lastCounter++;
+    this.#posts.add({ epoch, counter: this.#lastCounter, time: Date.now(), target, data });
+    this.#bytes += data.length;
+    this.#snapshot = undefined;
+  }
+
+  /** @param {Post} post */
+  remove(post) {
+    const wasUnsent = this.#posts.delete(post);
+    if (!wasUnsent) return;
+    this.#bytes -= post.data.length;
+    this.#snapshot = undefined;
+  }
+
+  /** Returns the section for a checkpoint, which stays the same object until the posts change. @param {string} name the room's, or "" */
+  snapshot(name) {
+    if (!this.#lastCounter) return undefined;
+    this.#snapshot ??= { lastCounter: this.#lastCounter, name: this.#posts.size ? name || this.#name : "", posts: [...this.#posts] };
+    return this.#snapshot;
+  }
+}

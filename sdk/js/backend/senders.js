@@ -1,0 +1,57 @@
+import { HANDLED, TOO_OLD, isAfter } from "./posts.js";
+/** @import { BatchedPost, Sender, StoredSenders } from "./posts.js" */
+
+/** A room forgets a sender only beyond this number, or when it is deleted, and never within RECENT_MS of the sender's last post. */
+const MAX_SENDERS = 4096, RECENT_MS = 600_000;
+/** How far a sender's clock may be ahead of its target's. */
+const CLOCK_SKEW_MS = 60_000;
+
+/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/internal/commit/senders.go is its twin. */
+export class Senders {
+  /** By room ID, with the oldest arrival first. An entry never changes. @type {Map<bigint, Sender>} */
+  #byRoom;
+  /** The latest arrival among the forgotten senders, or 0. */
+  #horizon;
+  /** It is undefined after a change, and in a room that has received no post. @type {StoredSenders | undefined} */
+  #snapshot;
+
+  /** @param {StoredSenders} [stored] */
+  constructor(stored) {
+    this.#byRoom = new Map(stored?.list.map((sender) => [sender.room, sender]));
+    this.#horizon = stored?.horizon ?? 0;
+    this.#snapshot = stored;
+  }
+
+  /** Returns the outcome of a post that must not reach the handler, or undefined for a new one. @param {bigint} room @param {BatchedPost} post */
+  earlierOutcome(room, post) {
+    const last = this.#byRoom.get(room);
+    if (!last) return this.#horizon && post.time <= this.#horizon + CLOCK_SKEW_MS ? TOO_OLD : undefined;
+    if (isAfter(post, last)) return undefined;
+    return isAfter(last, post) ? HANDLED : last.outcome; // a sender goes on only after it has committed a post's failure
+  }
+
+  /** @param {bigint} room @param {BatchedPost} post @param {number} outcome */
+  record(room, { epoch, counter }, outcome) {
+    this.#byRoom.delete(room);
+    this.#byRoom.set(room, { room, epoch, counter, arrival: Date.now(), outcome });
+    this.#snapshot = undefined;
+    this.forgetOld(MAX_SENDERS);
+  }
+
+  /** Forgets the oldest senders that are not recent, until the given number is left. */
+  forgetOld(keep = 0) {
+    for (const { room, arrival } of this.#byRoom.values()) {
+      if (this.#byRoom.size <= keep || Date.now() - arrival <= RECENT_MS) return;
+      this.#byRoom.delete(room);
+      this.#horizon = Math.max(this.#horizon, arrival);
+      this.#snapshot = undefined;
+    }
+  }
+
+  /** Returns the section for a checkpoint, which stays the same object until the list changes. */
+  snapshot() {
+    if (!this.#horizon && !this.#byRoom.size) return undefined;
+    this.#snapshot ??= { horizon: this.#horizon, list: [...this.#byRoom.values()] };
+    return this.#snapshot;
+  }
+}

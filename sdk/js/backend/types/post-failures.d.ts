@@ -1,0 +1,50 @@
+/** @import { Post } from "./posts.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "./router.js" */
+/** @import { StoredRoom } from "./stored.js" */
+import type { Post } from "./posts.js";
+import type { RoomState } from "./room.js";
+import type { Router } from "./router.js";
+import type { StoredRoom } from "./stored.js";
+export type PostFailure = {
+    /**
+     * as passed to `room.post`
+     */
+    target: string;
+    data: Buffer;
+    /**
+     * "refused" if the target has thrown a CloseError or does not exist, and "failed" if its
+     * handler has thrown or crashed. After "unreachable", the post may have been handled
+     */
+    reason: "refused" | "failed" | "unreachable";
+    /**
+     * explains the reason to a developer
+     */
+    detail: string;
+};
+export type FailedPost = {
+    post: Post;
+    reason: PostFailure["reason"];
+    detail: string;
+};
+/**
+ * A post that the room has given up, for the handler `postFailed`.
+ * @typedef {object} PostFailure
+ * @property {string} target as passed to `room.post`
+ * @property {Buffer} data
+ * @property {"refused" | "failed" | "unreachable"} reason "refused" if the target has thrown a CloseError or does not exist, and "failed" if its
+ *   handler has thrown or crashed. After "unreachable", the post may have been handled
+ * @property {string} detail explains the reason to a developer
+ */
+/** @typedef {{ post: Post, reason: PostFailure["reason"], detail: string }} FailedPost */
+/** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
+export declare class PostFailures {
+    #private;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /**
+     * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
+     * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done
+     */
+    report(failures: FailedPost[], stored: StoredRoom, done: () => void): void;
+}

@@ -1,0 +1,33 @@
+import { Reply } from "./reply.js";
+import type { Exchange } from "./exchange.js";
+import type { Batch } from "./posts.js";
+import type { RoomState } from "./room.js";
+import type { Router } from "./router.js";
+export type Delivery = {
+    batch: Batch;
+    /**
+     * how many of its first posts are done
+     */
+    finished: number;
+    exchange: Exchange;
+    /**
+     * the ID under which the node knows the sender
+     */
+    client: Uint8Array;
+    /**
+     * sends the response after the commit
+     */
+    answer: (reply: Reply) => void;
+};
+export type Verdict = {
+    outcome?: number;
+    detail?: string;
+};
+/** Passes the posts that reach a room to its handler, each once. sdk/post_receiver.go is its twin. */
+export declare class PostReceiver {
+    #private;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /** Begins to handle a batch. Only a task of the room may call it. @param {Exchange} exchange @param {Uint8Array} client @param {Delivery["answer"]} answer */
+    receive(exchange: Exchange, client: Uint8Array, answer: Delivery["answer"]): Promise<void>;
+}

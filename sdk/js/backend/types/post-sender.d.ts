@@ -1,0 +1,48 @@
+import { PostQueue } from "./post-queue.js";
+import type { Room } from "./api.js";
+import type { Data } from "./checks.js";
+import type { Frame } from "./codec.js";
+import type { Post } from "./posts.js";
+import type { RoomState } from "./room.js";
+import type { Router } from "./router.js";
+export type Try = {
+    queue: PostQueue;
+    batch: Post[];
+    timeout: NodeJS.Timeout;
+};
+/** Each room's sender, for the test kit. @type {WeakMap<Room, PostSender>} */
+export declare const postSenders: WeakMap<Room, PostSender>;
+/**
+ * Sends a room's committed posts until their targets have answered. Each queue is ready, or else it waits for exactly one thing: a try,
+ * a pause, or the commit of a failure. sdk/post_sender.go is its twin.
+ */
+export declare class PostSender {
+    #private;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /** Whether the store has unsent posts. */
+    get hasCommitted(): boolean;
+    /** Whether the posts are those of a deleted room. */
+    get outlivesRoom(): boolean;
+    get draining(): boolean;
+    /** Whether an idle room must stay loaded. */
+    get keepsRoom(): boolean;
+    /** When a room that rests now must be loaded again. It is Infinity if the store has no unsent posts. */
+    get wakeTime(): number;
+    /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
+    post(target: string, data: Data): void;
+    /** Commits the room at once if it has posts, and reports whether it has. */
+    hurry(): boolean;
+    /** Sends what has been committed since the last call. Call it when the room is accepted, and after each commit. */
+    advance(): void;
+    /** Call it when the room has a new tunnel, on which no earlier try gets a result. */
+    resume(): void;
+    /** Handles the node's report of a try. @param {Required<Frame>} frame */
+    receive({ seq, payload }: Required<Frame>): void;
+    /**
+     * Lets a deleted room finish the tries that are under way or ready, unless anybody waits for the room's successor. The reminder
+     * covers the rest. Only a task of the room may call it.
+     */
+    drain(): Promise<void>;
+    stop(): void;
+}

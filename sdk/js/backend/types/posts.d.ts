@@ -1,0 +1,77 @@
+export type PostNumber = {
+    epoch: bigint;
+    counter: number;
+};
+export type BatchedPost = PostNumber & {
+    time: number;
+    data: Buffer;
+};
+export type Post = BatchedPost & {
+    target: string;
+};
+export type Batch = {
+    sender: bigint;
+    name: string;
+    posts: BatchedPost[];
+};
+export type Answer = {
+    finished: number;
+    outcome: number;
+    detail: string;
+};
+export type Result = {
+    status: number;
+    code: number;
+    body: Buffer;
+};
+export type StoredOutbox = {
+    lastCounter: number;
+    name: string;
+    posts: Post[];
+};
+export type Sender = PostNumber & {
+    room: bigint;
+    arrival: number;
+    outcome: number;
+};
+export type StoredSenders = {
+    horizon: number;
+    list: Sender[];
+};
+/** @typedef {{ epoch: bigint, counter: number }} PostNumber orders the posts of one room, also across its deletions */
+/** @typedef {PostNumber & { time: number, data: Buffer }} BatchedPost `time` is when the room has made it, in Unix milliseconds */
+/** @typedef {BatchedPost & { target: string }} Post a post that its target has yet to confirm */
+/** @typedef {{ sender: bigint, name: string, posts: BatchedPost[] }} Batch the body of the request that carries posts to their target */
+/** @typedef {{ finished: number, outcome: number, detail: string }} Answer `outcome` is that of the last of the batch's `finished` first posts */
+/** @typedef {{ status: number, code: number, body: Buffer }} Result what a node reports of a try. Without a response, `status` is 0 */
+/** @typedef {{ lastCounter: number, name: string, posts: Post[] }} StoredOutbox `name` is the room's, which a deletion removes everywhere else */
+/** @typedef {PostNumber & { room: bigint, arrival: number, outcome: number }} Sender the last post that has arrived from one room */
+/** @typedef {{ horizon: number, list: Sender[] }} StoredSenders `horizon` is the latest arrival among the forgotten senders, or 0 */
+/** The size limits of a post's data, and of a room's name. */
+export declare const MAX_POST: number, MAX_TARGET = 64;
+/** What has become of a post at its target. After TOO_OLD it may have been handled, but the target has forgotten its sender since. */
+export declare const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
+/** @param {PostNumber} a @param {PostNumber} b */
+export declare const isAfter: (a: PostNumber, b: PostNumber) => boolean;
+/** Returns the size of a post within a batch. @param {BatchedPost} post */
+export declare const batchedSize: (post: BatchedPost) => number;
+/** Returns the size of a batch without its posts. @param {string} name */
+export declare const batchHeadSize: (name: string) => number;
+/** Returns the payload of a Post frame. @param {string} target @param {Batch} batch */
+export declare function encodePostRequest(target: string, { sender, name, posts }: Batch): Buffer;
+/** @param {Buffer} bytes @returns {Batch | undefined} */
+export declare const decodeBatch: (bytes: Buffer) => Batch | undefined;
+/** @param {Answer} answer */
+export declare function encodeAnswer({ finished, outcome, detail }: Answer): Buffer;
+/** @param {Buffer} bytes @returns {Answer | undefined} */
+export declare function decodeAnswer(bytes: Buffer): Answer | undefined;
+/** Decodes the payload of a node's Post frame. @param {Uint8Array} payload @returns {Result} */
+export declare function decodeResult(payload: Uint8Array): Result;
+/** @param {StoredOutbox} outbox */
+export declare function encodeOutbox({ lastCounter, name, posts }: StoredOutbox): Buffer;
+/** @param {Buffer} bytes @returns {StoredOutbox | undefined} */
+export declare const decodeOutbox: (bytes: Buffer) => StoredOutbox | undefined;
+/** @param {StoredSenders} senders */
+export declare function encodeSenders({ horizon, list }: StoredSenders): Buffer;
+/** @param {Buffer} bytes @returns {StoredSenders | undefined} */
+export declare const decodeSenders: (bytes: Buffer) => StoredSenders | undefined;

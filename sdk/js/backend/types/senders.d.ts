@@ -1,0 +1,15 @@
+import type { BatchedPost, StoredSenders } from "./posts.js";
+/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/internal/commit/senders.go is its twin. */
+export declare class Senders {
+    #private;
+    /** @param {StoredSenders} [stored] */
+    constructor(stored?: StoredSenders);
+    /** Returns the outcome of a post that must not reach the handler, or undefined for a new one. @param {bigint} room @param {BatchedPost} post */
+    earlierOutcome(room: bigint, post: BatchedPost): number | undefined;
+    /** @param {bigint} room @param {BatchedPost} post @param {number} outcome */
+    record(room: bigint, { epoch, counter }: BatchedPost, outcome: number): void;
+    /** Forgets the oldest senders that are not recent, until the given number is left. */
+    forgetOld(keep?: number): void;
+    /** Returns the section for a checkpoint, which stays the same object until the list changes. */
+    snapshot(): StoredSenders | undefined;
+}
