@@ -55,7 +55,7 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) examples/yjs/node_modules/.pa
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
 	$(STATICCHECK) -tags e2e,nightly ./...
-	shellcheck -x test/*.sh test/formats/*.sh examples/unity/run.sh
+	shellcheck -x test/*.sh test/formats/*.sh examples/unity/run.sh cmd/trunkline/starter/templates/shared/deploy/*.sh
 	pyflakes3 test/real/*.py
 	npm run --silent --prefix $(JS) lint
 	npm run --silent --prefix $(JS) check
