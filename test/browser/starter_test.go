@@ -20,6 +20,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
@@ -45,6 +46,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.Drop(2, 0)
 	bob.Drop(3, 1)
 	ann.WaitDiscs(4)
+	ann.WaitUntil(`$$("[data-mark]").length === 1 && $(".board :nth-child(2) > :nth-child(2)").dataset.mark === "last" && !$(".find")`)
 	ann.Reload()
 	ann.WaitText("h2", "Your turn") // she still has her seat, and her join has followed the commit of the last move
 	if !project.stores(first) {
@@ -59,15 +61,20 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.WaitUntil(`$$(".board .seat0").length === 3 && $$(".board .seat1").length === 2`)
 	ann.WaitText("main .seat1", "(away)")
 	bob.WaitText("nav .seat1", "(away)")
-	bob.Click("nav button", "Find me a match") // leads back to his seat
+	bob.Click("nav button", "Back to my match")
 	ann.WaitUntil(`!$(".away")`)
 	bob.Drop(5, 1)
 	ann.Drop(6, 0)
 	bob.WaitUntil(`$("h2").textContent === $("main .seat0").textContent + " wins"`)
+	bob.WaitUntil(`$$("[data-mark]").length === 4 && $$(".board > :first-child [data-mark=win]").length === 4`)
 	bob.WaitText("nav", "Matches: 0")
 
 	// The next match loses its players and then its backend, so only its alarm can end it.
-	second := ann.Pair(bob)
+	ann.Click("main button", "Play again")
+	ann.WaitText("h2", "Waiting for an opponent")
+	second := ann.WaitUntil(`location.hash.slice(1)`)
+	bob.Click("nav a", "Join") // only changes his address, like an invitation
+	bob.WaitText("main .seat1", "(you)")
 	project.edit("server/game.ts", "TURN_MS = 30_000, OVERTIME_MS = 20_000, RESULT_MS = 5000", "TURN_MS = 4000, OVERTIME_MS = 1000, RESULT_MS = 0")
 	bob.LeaveMatch()
 	bob.WaitText("nav .seat1", "(away)")
@@ -79,6 +86,8 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.WaitText("nav", "Matches: 0")
 	bob.WaitText("nav", "Matches: 0")
 	harness.WaitFor(t, "both matches to be deleted", func() bool { return !project.stores(first) && !project.stores(second) })
+	ann.WaitUntil(fmt.Sprintf(`location.hash = %q`, second))
+	ann.WaitText("h2", "This match is over")
 
 	project.interruptDev()
 	project.checkDebugger()
@@ -187,8 +196,10 @@ func (p *starterProject) edit(name, from, to string) {
 }
 
 // stores reports whether a record of the room has a game. A deleted room keeps only a tombstone.
-func (p *starterProject) stores(room string) bool {
-	records, _ := filepath.Glob(filepath.Join(p.dir, ".trunkline", "rooms", "room-"+room, "*"))
+func (p *starterProject) stores(name string) bool {
+	room, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), name)
+	harness.Check(p.t, err)
+	records, _ := filepath.Glob(filepath.Join(p.dir, ".trunkline", "rooms", "room-"+room.String(), "*"))
 	return slices.ContainsFunc(records, func(path string) bool {
 		record, _ := os.ReadFile(path)
 		return strings.Contains(string(record), `"columns"`)

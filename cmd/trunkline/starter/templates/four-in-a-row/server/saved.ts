@@ -7,7 +7,7 @@ export function migrateMatch(game: any, version: number) {
 }
 
 export function migrateLobby(lobby: any, version: number) {
-  if (version < 2) lobby = { matches: lobby };
+  if (version < 2) lobby = { matches: Object.values(lobby) };
   return lobby;
 }
 

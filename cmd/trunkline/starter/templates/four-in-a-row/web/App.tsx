@@ -1,20 +1,7 @@
-import { useSyncExternalStore } from "react";
+import { useEffect, useSyncExternalStore } from "react";
 import type { LobbyView } from "../server/game.ts";
 import { Match, Players } from "./Match.tsx";
 import { useView } from "./useView.ts";
-
-function Lobby({ current }: { current: string }) {
-  const { room, view, notice } = useView<LobbyView>("lobby", ({ found }) => found && location.assign(`#${found}`));
-  return <nav>
-    <h1>Four in a row</h1>
-    <button disabled={!view || room.status !== "connected"} onClick={() => room.send("find")}>Find me a match</button>
-    <small>{view ? `Matches: ${view.matches.length}` : notice}</small>
-    {view?.matches.map(({ id, players }) => <a key={id} href={`#${id}`} aria-current={id === current}>
-      <Players players={players} me={room.user} />
-      <small>{players.some(({ user }) => user === room.user) ? "Your match" : players.length < 2 ? "Join" : "Watch"}</small>
-    </a>)}
-  </nav>;
-}
 
 function onHashChange(notify: () => void) {
   addEventListener("hashchange", notify);
@@ -22,9 +9,23 @@ function onHashChange(notify: () => void) {
 }
 
 export function App() {
-  const id = useSyncExternalStore(onHashChange, () => location.hash.match(/^#(m[0-9a-f]{10})$/)?.[1] ?? "");
+  const id = useSyncExternalStore(onHashChange, () => location.hash.match(/^#(match:\w{10})$/)?.[1] ?? "");
+  const { room: { send, user, status }, view, notice } = useView<LobbyView>("lobby", ({ found }) => found && location.assign(`#${found}`));
+  const own = view?.matches.find(({ players }) => players.some((player) => player.user === user));
+  const shown = view?.matches.find((match) => match.id === id), wantsSeat = !own && shown?.players.length === 1;
+  useEffect(() => void (wantsSeat && send(id)), [wantsSeat, id, send]); // so a link to a match is an invitation
+
+  const find = (label: string) => <button className="find" disabled={status !== "connected"} onClick={() => send("find")}>{label}</button>;
   return <>
-    <Lobby current={id} />
-    <main>{id ? <Match key={id} id={id} /> : <h2 className="hint">Find a match, or pick one to watch</h2>}</main>
+    <nav>
+      <h1>Four in a row</h1>
+      {(!own || own !== shown) && find(own ? "Back to my match" : "Find me a match")}
+      <small>{view ? `Matches: ${view.matches.length}` : notice}</small>
+      {view?.matches.map((match) => <a key={match.id} href={`#${match.id}`} aria-current={match === shown}>
+        <Players players={match.players} me={user} />
+        <small>{match === own ? "Your match" : !own && match.players.length < 2 ? "Join" : "Watch"}</small>
+      </a>)}
+    </nav>
+    {id && <main><Match key={id} id={id} unlisted={view && !shown} playAgain={!own && find("Play again")} /></main>}
   </>;
 }
