@@ -302,10 +302,10 @@ export class Committer {
     await this.#stored.writer.commit(state);
   }
 
-  /** Waits for the pinned reminder if a state has a new reason for the cluster to load the room. @param {State} state */
+  /** Waits for the pinned reminder if a state has a reason for the cluster to load the room. @param {State} state */
   async #pinFor({ alarm, outbox }) {
-    const { committed } = this.#stored, hasNewPosts = (outbox?.posts.at(-1)?.counter ?? 0) > (committed.outbox?.lastCounter ?? 0);
-    if (hasNewPosts || alarm && !sameAlarm(alarm, committed.alarm)) await this.#room.reminder.pin();
+    const hasNewAlarm = alarm && !sameAlarm(alarm, this.#stored.committed.alarm);
+    if (hasNewAlarm || outbox?.posts.length) await this.#room.reminder.pin();
   }
 
   /** @param {Commit} commit */

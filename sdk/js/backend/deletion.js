@@ -9,7 +9,7 @@ const ARRIVAL_MS = 1000, CHECK_MS = 20;
 
 /** Reports whether a deleted room must not linger, because somebody waits for its release. @param {RoomState} room @param {Router} router */
 export function mustLeave({ uplink, requests, sessions }, { stopping }) {
-  return uplink.ended || stopping || requests.size > 0 || [...sessions.byKey.values()].some((session) => !session.closed);
+  return uplink.ended || stopping || requests.hasCaller || [...sessions.byKey.values()].some((session) => !session.closed);
 }
 
 /** Closes the players of a deleted room. Sessions that were never in the room go to its successor. sdk/deletion.go is its twin. */

@@ -27,33 +27,36 @@ export class PostFailures {
 
   /**
    * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
-   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done
+   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done @returns {void}
    */
   report(failures, stored, done) {
     const room = this.#room;
-    if (room.phase !== "active") {
-      if (!room.posts.outlivesRoom) return; // the next backend tries the posts again
+    if (room.posts.outlivesRoom) {
       for (const failure of failures) this.#log(failure, stored);
       return done();
     }
-    for (const failure of failures) room.enqueue(() => this.#reportOne(failure, stored));
-    room.enqueue(() => {
-      if (room.deletion) return done();
-      room.commits?.hurry();
-      room.commits?.after((saved) => saved && room.runsHandlers && done());
-    });
+    if (failures.length) return room.enqueue(() => this.#reportFirst(failures, stored, done));
+    room.commits?.hurry();
+    room.commits?.after((saved) => saved && done());
   }
 
-  /** @param {FailedPost} failure @param {StoredRoom} stored */
-  async #reportOne(failure, stored) {
-    const room = this.#room;
-    if (room.runsHandlers && room.kind.has("postFailed")) {
-      await stored.tryCheckpoint(); // a failure of the handler must not lose earlier changes
-      if (room.trace.on) await room.trace.begin("postFailed");
+  /**
+   * Each failure is a task, so that ticks come between them.
+   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done @returns {Promise<void>}
+   */
+  async #reportFirst(failures, stored, done) {
+    const room = this.#room, hasHandler = room.kind.has("postFailed");
+    if (hasHandler) {
+      const checkpoint = await stored.tryCheckpoint(); // a failure of the handler must not lose earlier changes
+      if (!checkpoint && room.runsHandlers) return room.commits?.after((saved) => saved && this.report(failures, stored, done));
+      if (room.trace.on && room.runsHandlers) await room.trace.begin("postFailed");
       await room.awaitLease();
-      if (room.runsHandlers) return this.#run(failure, stored);
     }
-    if (room.runsHandlers || room.deletion) this.#log(failure, stored);
+    if (room.deletion && room.phase === "releasing") return this.report(failures, stored, done);
+    if (!room.runsHandlers) return; // the next backend tries the posts again
+    if (hasHandler) await this.#run(failures[0], stored);
+    else this.#log(failures[0], stored);
+    if (!stored.abandoned) this.report(failures.slice(1), stored, done);
   }
 
   /** @param {FailedPost} failure @param {StoredRoom} stored */

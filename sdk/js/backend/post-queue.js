@@ -9,7 +9,7 @@ const NEAR_MS = 3000;
 /** The longest that a room rests while it has unsent posts. */
 export const MAX_REST_MS = MAX_PAUSE_MS;
 
-/** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. */
+/** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. sdk/post_queue.go is its twin. */
 export class PostQueue {
   /** In the order of their numbers. @type {Post[]} */
   posts = [];
@@ -17,7 +17,8 @@ export class PostQueue {
   retryAt;
   /** Whether the target has found a batch too large, so that each has one post. */
   singly = false;
-  #pause = 0;
+  /** The milliseconds between the last try and the next. It is 0 unless the last has failed. */
+  pause = 0;
   /** The counter of the last post that was in a try without a response. */
   #lastUnanswered = 0;
 
@@ -49,15 +50,13 @@ export class PostQueue {
   }
 
   succeeded() {
-    this.#pause = 0;
+    this.pause = 0;
     this.retryAt = undefined;
   }
 
-  /** Records a failed try, and returns the pause before the next. */
   failed() {
-    this.#pause = Math.min(2 * this.#pause || MIN_PAUSE_MS, MAX_PAUSE_MS);
-    this.retryAt = Date.now() + this.#pause;
-    return this.#pause;
+    this.pause = Math.min(2 * this.pause || MIN_PAUSE_MS, MAX_PAUSE_MS);
+    this.retryAt = Date.now() + this.pause;
   }
 
   /** Whether the next try is far enough away for an idle room to rest. */

@@ -38,10 +38,11 @@ export class PostReceiver {
 
   /** Begins to handle a batch. Only a task of the room may call it. @param {Exchange} exchange @param {Uint8Array} client @param {Delivery["answer"]} answer */
   async receive(exchange, client, answer) {
-    const { stored, kind } = this.#room, batch = decodeBatch(exchange.takeBody());
+    const { stored, kind, expiry } = this.#room, batch = decodeBatch(exchange.takeBody());
     if (!batch) return exchange.prepare(Reply.text(400, "the batch of posts is damaged")).send();
     if (!stored) return this.#reject(exchange, batch, "the backend has no store; set the option store");
     if (!kind.has("post")) return this.#reject(exchange, batch, "the room has no handler post; add it as an own property of the handlers");
+    expiry.acceptRequest(); // a room that cannot take the posts is not stored for their sake
     await this.#step({ batch, finished: 0, exchange, client, answer }, stored);
   }
 
@@ -81,9 +82,11 @@ export class PostReceiver {
   async #handle({ batch, client }, post, stored) {
     const room = this.#room, { trace } = room, earlier = stored.senders.earlierOutcome(batch.sender, post);
     if (earlier !== undefined) return { outcome: earlier };
-    const hasFailed = stored.hasFailed(originOf(batch, post), post.counter) || trace.skips(Buffer.from(client).toString("hex"), post.counter);
+    const hasCrashed = trace.skips(Buffer.from(client).toString("hex"), post.counter);
+    const hasFailed = hasCrashed || stored.hasFailed(originOf(batch, post), post.counter);
     if (trace.on && !hasFailed) await trace.begin("post", { client, index: post.counter }, true);
     if (!room.runsHandlers) return {};
+    if (hasCrashed) this.#router.log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.api.id}`);
     stored.changed();
     stored.checkpointDue ||= hasFailed; // as for a message
     const verdict = hasFailed ? { outcome: FAILED } : await this.#call(batch, post, stored);

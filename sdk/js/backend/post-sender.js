@@ -161,7 +161,7 @@ export class PostSender {
 
   /** Call it when the room has a new tunnel, on which no earlier try gets a result. */
   resume() {
-    for (const id of [...this.#tries.keys()]) this.#abort(id, "the tunnel has changed");
+    this.#abortAll("the tunnel has changed");
     this.advance();
   }
 
@@ -186,6 +186,7 @@ export class PostSender {
     this.#state = "draining";
     this.advance();
     while ((this.#tries.size || this.#ready.size) && !mustLeave(this.#room, this.#router) && performance.now() < deadline) await sleep(CHECK_MS);
+    if (performance.now() >= deadline) this.#abortAll(`no answer within ${DRAIN_MS / 1000} s`); // or the room would be woken at once, forever
     this.stop();
   }
 
@@ -243,6 +244,11 @@ export class PostSender {
     if (attempt) this.#retry(attempt, cause, false);
   }
 
+  /** @param {string} cause */
+  #abortAll(cause) {
+    for (const id of [...this.#tries.keys()]) this.#abort(id, cause);
+  }
+
   /** @param {Try} attempt @param {Answer} answer */
   #answered({ queue, batch }, { finished, outcome, detail }) {
     const { stored } = this.#room, handled = queue.posts.splice(0, outcome === HANDLED ? finished : finished - 1);
@@ -269,14 +275,10 @@ export class PostSender {
   #retry({ queue, batch }, cause, hadResponse) {
     if (!hadResponse) queue.noteUnanswered(batch);
     const firstYoung = batch.findIndex((post) => Date.now() - post.time <= GIVE_UP_MS), old = firstYoung < 0 ? batch : batch.slice(0, firstYoung);
-    const pause = queue.failed();
+    queue.failed();
     if (old.length) return this.#giveUp(queue, old.map((post) => ({ post, reason: "unreachable", detail: cause })));
     this.#warn(batch[0], cause);
-    const timer = setTimeout(() => {
-      this.#pauses.delete(timer);
-      if (!this.draining) this.#continue(queue);
-    }, pause).unref();
-    this.#pauses.add(timer);
+    this.#continue(queue);
   }
 
   /** The target remembers only its last outcome, so the next batch waits for the commit. @param {PostQueue} queue @param {FailedPost[]} failures its first posts */
@@ -289,10 +291,20 @@ export class PostSender {
     });
   }
 
-  /** @param {PostQueue} queue */
+  /** Lets a queue go on, after a pause if its last try has failed. A deleted room makes no retries. @param {PostQueue} queue */
   #continue(queue) {
-    if (queue.posts.length) this.#ready.add(queue);
-    else this.#queues.delete(queue.id);
+    if (!queue.posts.length) return void this.#queues.delete(queue.id);
+    if (!queue.pause) return this.#makeReady(queue);
+    const timer = setTimeout(() => {
+      this.#pauses.delete(timer);
+      if (!this.draining) this.#makeReady(queue);
+    }, queue.pause).unref();
+    this.#pauses.add(timer);
+  }
+
+  /** @param {PostQueue} queue */
+  #makeReady(queue) {
+    this.#ready.add(queue);
     this.#sendReady();
   }
 

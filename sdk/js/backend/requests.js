@@ -70,12 +70,17 @@ export class RoomRequests {
     return this.#waiting.size + this.#begun.size;
   }
 
+  /** Whether any open request is more than a wake. */
+  get hasCaller() {
+    return this.#begun.size > 0 || [...this.#waiting.keys()].some(({ head }) => !head.wake);
+  }
+
   /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
   open(frame, { roomName, userName, info }, head) {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
     this.#room.uplink.tunnel.sawRequests = true;
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
-    if (!head.anonymous || head.wake || head.post) this.#room.expiry.acceptRequest();
+    if (!head.anonymous && !head.post || head.wake) this.#room.expiry.acceptRequest();
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
     if (head.wake) return this.#wake(exchange);
     const task = head.post ? this.#postTask(exchange, Buffer.from(frame.client)) : () => this.#runWatched(exchange, caller);

@@ -2,7 +2,7 @@ import { checkMessage } from "./checks.js";
 import { KeyedRequests } from "./keyed.js";
 import { Outbox } from "./outbox.js";
 import { RoomWriter } from "./room-writer.js";
-import { Senders } from "./senders.js";
+import { SenderList } from "./senders.js";
 import { CAUSES } from "./stalls.js";
 import { FencedError } from "./store.js";
 /** @import { Data } from "./checks.js" */
@@ -59,7 +59,7 @@ export class StoredRoom {
   closed = false;
   keyed = new KeyedRequests();
   outbox = new Outbox();
-  senders = new Senders();
+  senders = new SenderList();
 
   #room;
   #router;
@@ -92,7 +92,7 @@ export class StoredRoom {
     this.#latest = this.#started;
     this.keyed = new KeyedRequests(state.requests);
     this.outbox = new Outbox(state.outbox);
-    this.senders = new Senders(state.senders);
+    this.senders = new SenderList(state.senders);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
     if (state.name) room.setName(state.name);

@@ -7,7 +7,7 @@ import { readRoom } from "../backend/backend.js";
 import { FEATURE_POSTS, POST } from "../backend/bodies.js";
 import * as posts from "../backend/posts.js";
 import { decodeRecord, encodeRecord } from "../backend/record.js";
-import { Senders } from "../backend/senders.js";
+import { SenderList } from "../backend/senders.js";
 import { START, World } from "./alarms.js";
 
 const { HANDLED, REFUSED, TOO_OLD } = posts;
@@ -117,6 +117,18 @@ test("failed tries pause for up to 30 s, and a day later the post is given up", 
   assert.equal((await readRoom(world.bucket, "2")).unsentPosts, undefined);
 });
 
+test("postFailed waits while the room cannot be saved", async (t) => {
+  let isBroken = false;
+  const save = (room) => isBroken ? assert.fail("broken") : String(room.data);
+  const world = new World(t), backend = startSender(world, { save, postFailed: (room) => room.data++ }), room = await backend.join();
+  await backend.request(() => room.post("b", "1"));
+  await room.do(() => isBroken = true);
+  await backend.tries()[0].fail(0, 4000);
+  assert.equal(room.data, 0);
+  await backend.request(() => isBroken = false);
+  assert.deepEqual([world.take().at(-1), (await readRoom(world.bucket, "2")).unsentPosts], ["commit 1", undefined]);
+});
+
 test("64 targets have a try at once, and the others take turns", async (t) => {
   const world = new World(t), backend = startSender(world);
   await backend.request((room) => ["1", "2"].forEach((data) => Array.from({ length: 66 }, (_, i) => room.post(`to:${i}`, data))));
@@ -139,7 +151,7 @@ test("a room whose posts arrive is released like any other, without a warning or
 
 test("a room forgets only old senders beyond 4,096, and handles none of their posts again", (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: START });
-  const senders = new Senders(), post = (counter, time = START) => ({ epoch: 1n, counter, time });
+  const senders = new SenderList(), post = (counter, time = START) => ({ epoch: 1n, counter, time });
   for (let room = 1n; room <= 5000n; room++) senders.record(room, post(1), HANDLED);
   assert.equal(senders.snapshot().list.length, 5000);
   t.mock.timers.tick(11 * MINUTE);

@@ -44,7 +44,7 @@ export declare class PostFailures {
     constructor(room: RoomState, router: Router);
     /**
      * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
-     * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done
+     * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done @returns {void}
      */
     report(failures: FailedPost[], stored: StoredRoom, done: () => void): void;
 }

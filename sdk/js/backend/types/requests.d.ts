@@ -34,6 +34,8 @@ export declare class RoomRequests {
     constructor(room: RoomState, router: Router);
     /** The number of open requests. */
     get size(): number;
+    /** Whether any open request is more than a wake. */
+    get hasCaller(): boolean;
     /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
     open(frame: Required<Frame>, { roomName, userName, info }: Join, head: RequestHead): void;
     /** Reports whether a task is a request with an Idempotency-Key. @param {Task} task */

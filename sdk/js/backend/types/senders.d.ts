@@ -1,6 +1,6 @@
 import type { BatchedPost, StoredSenders } from "./posts.js";
-/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/internal/commit/senders.go is its twin. */
-export declare class Senders {
+/** The last post of each room that has posted to this one. With it, no post is handled twice. sdk/senders.go is its twin. */
+export declare class SenderList {
     #private;
     /** @param {StoredSenders} [stored] */
     constructor(stored?: StoredSenders);

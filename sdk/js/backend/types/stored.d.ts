@@ -1,7 +1,7 @@
 import { KeyedRequests } from "./keyed.js";
 import { Outbox } from "./outbox.js";
 import { RoomWriter } from "./room-writer.js";
-import { Senders } from "./senders.js";
+import { SenderList } from "./senders.js";
 import type { StoreMonitor } from "./monitor.js";
 import type { Post } from "./posts.js";
 import type { Alarm } from "./record.js";
@@ -41,7 +41,7 @@ export declare class StoredRoom {
     closed: boolean;
     keyed: KeyedRequests;
     outbox: Outbox;
-    senders: Senders;
+    senders: SenderList;
     /** @param {RoomState} room @param {Router} router @param {StoreMonitor} bucket */
     constructor(room: RoomState, router: Router, bucket: StoreMonitor);
     /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */

@@ -57,7 +57,7 @@ serve(options, board);
 // A class that is older than posts and kinds.
 class Forum {
   kinds = () => 1;
-  private post(text: string) {}
+  private post(text: string) { return text; }
   join(room: Room) { this.post(room.name); }
 }
 serve(options, new Forum());
