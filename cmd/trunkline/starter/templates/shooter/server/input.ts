@@ -1,7 +1,9 @@
+import { TICK_MS } from "./state.ts";
+
 /** What a player does in one tick. `number` counts from 1, and `seenTick` is the tick that her screen shows of the other ships. */
 export type Input = { number: number; x: number; y: number; aim: number; fire: boolean; seenTick: number };
 
-const INPUT_BYTES = 24, MAX_BURST = 8;
+const INPUT_BYTES = 24, MAX_BURST = 12;
 
 /** A message repeats the last inputs, so a lost one costs nothing. */
 export const INPUTS_PER_MESSAGE = 3;
@@ -18,7 +20,7 @@ function decodeInputs(message: Uint8Array): Input[] {
   });
 }
 
-/** One player's waiting inputs. Each tick pays for one input, so sending more makes no ship faster. */
+/** One player's waiting inputs. The time of one tick pays for one input, so sending more makes no ship faster. */
 export class InputQueue {
   #waiting: Input[] = [];
   #newest = 0;
@@ -32,10 +34,10 @@ export class InputQueue {
     }
   }
 
-  /** Returns the inputs for this tick: one, or two while the player catches up. */
-  take() {
-    this.#credit = Math.min(this.#credit + 1, MAX_BURST);
-    const inputs = this.#waiting.splice(0, Math.min(this.#credit, this.#waiting.length > 2 ? 2 : 1));
+  /** Returns the inputs for a tick: one, or half of a backlog after the network or the backend has stalled. */
+  take(elapsed: number) {
+    this.#credit = Math.min(this.#credit + elapsed / TICK_MS, MAX_BURST);
+    const inputs = this.#waiting.splice(0, Math.min(Math.floor(this.#credit), Math.ceil(this.#waiting.length / 2)));
     this.#credit -= inputs.length;
     return inputs;
   }

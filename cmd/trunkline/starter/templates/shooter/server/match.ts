@@ -15,10 +15,10 @@ const CHECK_MS = 15_000;
 /** The quick match sends nobody into the last quarter. */
 const closingTick = (game: Game) => Math.floor(game.endTick * 0.75);
 
-function tick(room: MatchRoom) {
+function tick(room: MatchRoom, elapsed: number) {
   const { game, history } = room.data;
   if (game.tick < game.endTick && room.sessions.length > 0) {
-    step(game, new Map(room.sessions.map(({ user, data }) => [user, data.inputs.take()])), history);
+    step(game, new Map(room.sessions.map(({ user, data }) => [user, data.inputs.take(elapsed)])), history);
     if (game.tick === closingTick(game)) reportSeats(room);
     if (game.tick === game.endTick) room.setAlarm(Date.now()); // it runs after a commit, so no crash can change the result
   }
@@ -61,7 +61,7 @@ export const match: Handlers<Match, Player> = {
     const saved = room.saved && JSON.parse(String(room.saved));
     const game = saved ? new Game().restore(saved.game) : newGame(Number(process.env.MATCH_SECONDS) || 120);
     room.data = { game, deserted: saved?.deserted ?? false, encoder: new Encoder(game), history: [] };
-    room.every(TICK_MS, () => tick(room));
+    room.every(TICK_MS, (elapsed) => tick(room, elapsed));
     if (!saved) room.setAlarm(Date.now() + CHECK_MS);
   },
   save: ({ data: { game, deserted } }) => JSON.stringify({ game, deserted }),

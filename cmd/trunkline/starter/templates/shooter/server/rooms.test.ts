@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Decoder } from "@colyseus/schema";
-import { type Player, startApp } from "@trunkline/backend/testing";
+import { type Player, type TestApp, startApp } from "@trunkline/backend/testing";
 import { encodeInputs } from "./input.ts";
 import { moveShip } from "./physics.ts";
 import { handlers } from "./rooms.ts";
@@ -9,7 +9,12 @@ import { FULL, Game, SEATS } from "./state.ts";
 
 const MATCH = "match:0000000001-eu";
 const input = (number: number, more = {}) => ({ number, x: 1, y: 0, aim: 0, fire: false, seenTick: 0, ...more });
-const text = async (player: Player) => String(Buffer.from(await player.next()));
+
+async function quickMatch(app: TestApp, user: string, region: string) {
+  const player = await app.join("lobby", user);
+  await player.send(region);
+  return String(Buffer.from(await player.next()));
+}
 
 /** Returns the state that the player's page would have. */
 function seenBy({ received }: Player) {
@@ -57,16 +62,16 @@ test("a bullet hits a ship where the shooter has seen it", async (t) => {
 
 test("a match goes on after a crash, and its result counts once", async (t) => {
   const { app, ann, edit } = await startMatch(t);
-  const board = await app.join("leaderboard", "eve");
   await edit((game) => game.assign({ endTick: 5 }).ships.get("ann")!.kills = 3);
   await app.crash();
   await app.tick(MATCH, 4);
-  await board.next((rows: Uint8Array) => rows.length > 2);
+  await (await app.join("leaderboard", "eve")).next((rows: Uint8Array) => String(Buffer.from(rows)) !== "[]");
   await app.crash();
   await app.tick(MATCH);
   assert.equal(seenBy(ann).over, true);
   await app.fireAlarm(MATCH);
   await ann.closed();
+  await app.awaitPosts();
   assert.deepEqual(await app.do("leaderboard", (room) => room.data), [{ user: "ann", name: "ann", wins: 1, kills: 3, matches: 1 }]);
 });
 
@@ -90,14 +95,16 @@ test("a match that everyone has left is deleted", async (t) => {
   assert.equal(await app.do(MATCH, (room) => room.data.game.ships.has("ann")), false); // the name leads to a new match
 });
 
-test("the quick match fills the seats of a region before it opens another match", async (t) => {
-  const app = await startApp(t, handlers, { messages: "bytes" }), found = [];
-  for (const [i, region] of ["us", ...Array(SEATS + 1).fill("eu")].entries()) {
-    const player = await app.join("lobby", `player${i}`);
-    await player.send(region);
-    found.push(await text(player));
-  }
-  const [us, ...eu] = found;
-  assert.match(`${us} ${eu[0]} ${eu[SEATS]}`, /-us .*-eu .*-eu$/);
-  assert.deepEqual(eu.map((match) => match === eu[0]), [...Array(SEATS).fill(true), false]);
+test("the quick match fills a match of the player's region, until its last quarter", async (t) => {
+  const { app, edit } = await startMatch(t);
+  await app.awaitPosts();
+  assert.match(await quickMatch(app, "far", "us"), /-us$/);
+  for (let i = 1; i < SEATS; i++) assert.equal(await quickMatch(app, `player${i}`, "eu"), MATCH);
+  const second = await quickMatch(app, "bob", "eu");
+  assert.notEqual(second, MATCH);
+
+  await edit((game) => game.tick = game.endTick * 0.75 - 1);
+  await app.tick(MATCH);
+  await app.awaitPosts();
+  assert.equal(await quickMatch(app, "ann", "eu"), second);
 });

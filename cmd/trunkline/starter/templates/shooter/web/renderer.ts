@@ -47,7 +47,7 @@ export class Renderer {
     }
     pen.fillStyle = `rgb(255 60 90 / ${pain * 0.18})`;
     if (pain) pen.fillRect(0, 0, width, height);
-    if (!touchScreen.matches || game.over) return;
+    if (!touchScreen.matches) return;
     pen.font = "600 13px system-ui, sans-serif";
     drawStick(pen, sticks.left, { x: 84, y: height - 96 }, "Fly");
     drawStick(pen, sticks.right, { x: width - 84, y: height - 96 }, "Fire");

@@ -62,7 +62,7 @@ export function drawShip(pen: Pen, ship: PlainShip, tick: number, { own, flashes
     pen.fillRect(ship.x - HEALTH * 6 + i * 12 + 1, ship.y - 43, 10, 4);
   }
   pen.fillStyle = ship.bot ? "#97a3c7" : "#fff";
-  pen.fillText(ship.name, ship.x, ship.y - 50);
+  if (!own) pen.fillText(ship.name, ship.x, ship.y - 50);
 }
 
 /** Points from the edge of the screen to a ship that is beyond it. */
