@@ -50,7 +50,7 @@ export function step(game: Game, inputs: Map<string, Input[]>, history: History)
   }
   history.unshift(new Map([...game.ships].map(([id, { x, y }]) => [id, { x, y }])));
   history.splice(MAX_LAG + 1);
-  for (const [key, bullet] of [...game.bullets]) {
+  for (const [key, bullet] of game.bullets) {
     // Lag compensation: a bullet meets the ships where its shooter has seen them.
     if (!moveBullet(bullet) || hit(game, bullet, history[bullet.lag] ?? history[0])) game.bullets.delete(key);
   }
