@@ -115,7 +115,7 @@ func TestNewAcceptsAFolderWithOnlyTheFilesOfTools(t *testing.T) {
 	if got := contentOf(t, filepath.Join(dir, ".gitignore")); !strings.HasPrefix(got, "mine\nnode_modules/\n") {
 		t.Errorf(".gitignore has %q", got)
 	}
-	if runCLI(t, term, "new", dir) == exitOK || !strings.Contains(term.err.String(), `because it has ".trunkline"`) {
+	if runCLI(t, term, "new", dir) == exitOK || !strings.Contains(term.err.String(), `because it has ".dockerignore"`) {
 		t.Errorf("a second project: %s", &term.err)
 	}
 }
