@@ -564,12 +564,20 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		s, isSession := c.client.(*room.Session)
 		knowsRoom := out.protocol.Traits().Acks && isSession && s.EverAccepted() // the row's confirmation may still be on its way
 		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(p.room.Key), p.row).Tentative {
-			rooms.Deny(p.room.Key)
+			rooms.Deny(p.room.Key, reasonForOthers(c.info, reason))
 		}
 		c.sendClose(code)
 		c.Discard() // the owner node notifies the backend
 		c.client.Kick(code, string(reason))
 	})
+}
+
+// reasonForOthers returns the reason of a close if it can only concern the whole room. A session's may be meant for its user alone.
+func reasonForOthers(closed *tunnel.Session, reason []byte) string {
+	if !closed.Kind.IsRequest() {
+		return ""
+	}
+	return string(reason)
 }
 
 // NotOwner handles the peer's rejection of a room, which means that the two nodes' tables disagree. The room retries with

@@ -204,7 +204,7 @@ func (h *HostedRoom) RemoveRoom() {
 	if h.ended.Load() || r.Frozen() {
 		return
 	}
-	o.rooms.Deny(r.Key)
+	o.rooms.Deny(r.Key, "")
 	for _, s := range h.sessions {
 		s.Discard()
 		s.Kick(refusal.Code, refusal.Reason)

@@ -52,6 +52,14 @@ type refusal struct {
 	unproven bool   // no backend has ever loaded the room, so its row must go
 }
 
+// reasonIfNotFound returns "" for any other code than wire.CodeRoomNotFound.
+func (r *refusal) reasonIfNotFound() string {
+	if r.code != wire.CodeRoomNotFound {
+		return ""
+	}
+	return r.reason
+}
+
 // loadFailed reports whether a room that its backend has refused leaves for another one, so that its clients need not learn of
 // the refusal. The caller must hold the room's lock.
 func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {

@@ -82,14 +82,15 @@ func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, refusal *entrance.
 	})
 }
 
-// removeUnknownRoom removes the tentative row of a room that its backend did not find, unless the room still has sessions.
-func (k *rowKeeper) removeUnknownRoom(key room.Key, epoch wire.Epoch) {
+// removeUnknownRoom removes the tentative row of a room that its backend did not find, unless the room still has sessions. The
+// clients who come next get the reason, which may be empty.
+func (k *rowKeeper) removeUnknownRoom(key room.Key, epoch wire.Epoch, reason string) {
 	k.rooms.Update(key, func(r *room.Room) {
 		if h := hostedRoomOf(r); r.Frozen() || k.rooms.Row(key).Epoch != epoch || h != nil && len(h.sessions) > 0 {
 			return
 		}
-		k.rooms.Deny(key)
-		k.removeRow(r, epoch, room.Refusal(wire.CodeRoomNotFound))
+		k.rooms.Deny(key, reason)
+		k.removeRow(r, epoch, room.NotFound(reason))
 	})
 }
 

@@ -230,7 +230,7 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 		}
 	})
 	if notFound {
-		t.owner.rowKeeper.removeUnknownRoom(h.room.Key, h.epoch)
+		t.owner.rowKeeper.removeUnknownRoom(h.room.Key, h.epoch, "")
 	}
 }
 
@@ -256,7 +256,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 		t.Conn.Downlink(id, epoch).End() // frees the queued messages
 	})
 	if notFound {
-		o.rowKeeper.removeUnknownRoom(t.key(id), epoch)
+		o.rowKeeper.removeUnknownRoom(t.key(id), epoch, why.reasonIfNotFound())
 	}
 }
 

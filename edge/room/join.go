@@ -75,10 +75,16 @@ func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to e
 	return q, nil
 }
 
+// NotFound returns the refusal for a room that its backend has not found. The reason may be empty.
+func NotFound(reason string) *entrance.Refusal {
+	return &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: cmp.Or(reason, wire.CodeRoomNotFound.Reason())}
+}
+
 // checkJoin returns a refusal if the room is known not to exist, or if the cluster is too old for q.
 func (g *Registry) checkJoin(q *entrance.JoinRequest) *entrance.Refusal {
-	if _, denied := g.denied.Get(Key{q.App, q.Room}); denied {
-		return Refusal(wire.CodeRoomNotFound)
+	reason, denied := g.denied.Get(Key{q.App, q.Room})
+	if denied {
+		return NotFound(reason)
 	}
 	if q.BackendVersion != "" && g.env.Table.Level() < placement.VersionsLevel {
 		return &entrance.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}
