@@ -45,7 +45,7 @@ func (r *Room) SetAlarm(at time.Time) error {
 		next.Time = 0
 	case r.stored == nil:
 		return errors.New("sdk: an alarm needs a store; set BackendConfig.Store")
-	case r.b.handlers.Alarm == nil:
+	case r.handlers().Alarm == nil:
 		return errors.New("sdk: an alarm needs a handler; set Handlers.Alarm")
 	case !r.uplinkAtt.tun.SupportsAlarms():
 		return errOldNode
@@ -73,7 +73,7 @@ func (r *Room) Alarm() time.Time {
 
 // callAlarm returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
 func (r *Room) callAlarm(info AlarmInfo) error {
-	err := r.failures.call("Alarm", nil, func() error { return r.b.handlers.Alarm(r, info) })
+	err := r.failures.call("Alarm", nil, func() error { return r.handlers().Alarm(r, info) })
 	switch {
 	case err == nil, errors.Is(err, errContinued):
 		return nil
@@ -234,7 +234,7 @@ func (a *roomAlarm) left() time.Duration { return time.Until(time.UnixMilli(a.cu
 
 // canRun reports whether Handlers.Alarm could start now, but for the alarm's time. The caller holds a.mu.
 func (a *roomAlarm) canRun() bool {
-	return a.current.Time != 0 && a.life.phase == phaseActive && a.b.handlers.Alarm != nil && !a.b.messagesStopped.Load()
+	return a.current.Time != 0 && a.life.phase == phaseActive && a.handlers().Alarm != nil && !a.b.messagesStopped.Load()
 }
 
 // keepsRoom reports whether an idle room must stay, because its alarm is near or nothing would wake it. The caller holds a.mu.

@@ -78,6 +78,7 @@ type alarmFixture struct {
 	start      time.Time
 	room       atomic.Pointer[Room]
 	warnings   *eventLog
+	targets    postTargets
 	stored     string      // the last commit in the log
 	silent     atomic.Bool // the node does not answer PinReminder
 	savePanics atomic.Bool
@@ -194,6 +195,8 @@ func (f *alarmFixture) obey(r *Room, commands string) {
 			failed = r.Release()
 		case command == "delete":
 			failed = r.Delete()
+		case command == "post":
+			failed = r.Post("top", nil)
 		case command == "panic":
 			panic("as told")
 		default:

@@ -260,8 +260,8 @@ func TestAlarmSettingsAreChecked(t *testing.T) {
 			t.Errorf("the alarm is at %v", r.Alarm())
 		}
 	})
-	b := &Backend{handlers: Handlers{Alarm: func(*Room, AlarmInfo) error { return nil }}}
-	old := &Room{roomEnv: roomEnv{b: b, stored: &commit.Committer{}}}
+	old := &Room{roomEnv: roomEnv{stored: &commit.Committer{}}}
+	old.kind.Store(&kind{Handlers: Handlers{Alarm: func(*Room, AlarmInfo) error { return nil }}})
 	old.uplinkAtt = &attachment{tun: &tunnel.Attachment{}}
 	expectError(old.SetAlarm(time.Now()), "the node does not support alarms")
 }

@@ -358,9 +358,9 @@ func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 		r.requests.interrupt(true, true)
 		att.evict(id, epoch)
 		att.tun.Uplink(id, epoch).Release()
-	case att.b.handlers.Moving != nil:
+	case r.handlers().Moving != nil:
 		att.b.workers.Go(func() {
-			att.b.handlers.Moving(r)
+			r.handlers().Moving(r)
 			r.worker.post(event{kind: evMove, att: att}) // a stopped room has already left
 		})
 	default:
@@ -375,6 +375,7 @@ func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Handled) {
 	r, created := att.b.findOrCreateRoom(att, id, epoch)
 	if created {
+		r.life.loader = byMove
 		att.enqueue(r, event{kind: evLoad}, nil)
 	}
 	r.mu.Lock()
@@ -396,8 +397,12 @@ func (att *attachment) AlarmRefused(id wire.RoomID, epoch wire.Epoch, reason str
 	}
 }
 
-// PostAnswered does nothing, because no room sends a post.
-func (*attachment) PostAnswered(tunnel.PostTry, wire.PostResult) {}
+// PostAnswered passes the result of a try to the room that has made it.
+func (att *attachment) PostAnswered(try tunnel.PostTry, result wire.PostResult) {
+	if r := att.b.findRoom(try.Room, try.Epoch); r != nil {
+		r.postSender.answered(try.ID, result)
+	}
+}
 
 // Traced passes the node's instruction to a room's trace, or keeps it for a room that is about to be loaded.
 func (att *attachment) Traced(f tunnel.Trace) {

@@ -37,10 +37,11 @@ const (
 //   - Backend opens tunnels with its connector, which uses secretSearch, backendRegion, backendGrace and, in replace.go, a seeker. It
 //     keeps its rooms in a roomTable, runs them in a workerPool, and reports those that wait through stalls.
 //   - An attachment is one tunnel. It turns each frame into an event in a room's inbox, and its flusher decides when to write.
-//   - Room has its API in room.go, what it does for each event in room_events.go, and its start, move and end in room_life.go. Its
-//     worker takes the events from the inbox and acknowledges them. Its other parts are roomSessions, roomRequests, roomAlarm with its
-//     reminder, deletion, expiry, rejoins, ticker, failures, roomTrace and unsavableSearch. They share a roomEnv, which has the lock,
-//     the tunnel and the lifecycle. stored.go connects the room to package commit.
+//   - Room has its API in room.go, what it does for each event in room_events.go, its start in room_start.go, and its move and end
+//     in room_life.go. Its worker takes the events from the inbox and acknowledges them. Its other parts are roomSessions,
+//     roomRequests, roomAlarm with its reminder, deletion, expiry, rejoins, ticker, failures, roomTrace, unsavableSearch, and those
+//     that posts.go lists. They share a roomEnv, which has the lock, the tunnel, the lifecycle and the kind. stored.go connects the
+//     room to package commit.
 //   - Session has its API in session.go, and its handlers in session_events.go. Its parts are presence, lostMessages and, for
 //     resend.go, sentMessages.
 //   - A request runs the handler and its exchange has the channel. It may have an upload, and a key, for which there is keyed.go.
@@ -49,7 +50,7 @@ const (
 type Backend struct {
 	// These never change.
 	cfg      BackendConfig // with its defaults
-	handlers Handlers
+	kinds    kinds
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
 	warnings *loglimit.Logger     // for what many requests or rooms may cause at once
 
@@ -66,6 +67,7 @@ type Backend struct {
 	lease           lease.Deadline             // handlers start only while it is valid
 	attached        atomic.Pointer[attachment] // nil without a tunnel
 	sessions        atomic.Int64               // of all rooms
+	lastTry         atomic.Uint64              // the ID of the newest try to send posts
 	sampledLoad     atomic.Uint32              // the last result of BackendConfig.Load, in permille
 	health          atomic.Uint32              // the last argument of SetHealth
 	messagesStopped atomic.Bool                // StopMessages was called; never cleared
@@ -88,11 +90,15 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if len(secrets) == 0 {
 		return nil, errors.New("sdk: BackendConfig.Secret is empty, or has only white space; set it to the app's secret")
 	}
-	if err := cfg.complete(&h); err != nil {
+	kinds, err := newKinds(h)
+	if err != nil {
+		return nil, err
+	}
+	if err := cfg.complete(kinds); err != nil {
 		return nil, err
 	}
 	b := &Backend{
-		cfg: cfg, handlers: h, warnings: loglimit.New(cfg.Log, loglimit.Interval),
+		cfg: cfg, kinds: kinds, warnings: loglimit.New(cfg.Log, loglimit.Interval),
 		roomTable: roomTable{rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{})},
 		workers:   workerPool{handoff: make(chan *worker)},
 	}
@@ -101,7 +107,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	}
 	b.stalls = stalls{workers: &b.workers, attached: &b.attached, logger: cfg.Log}
 	b.connector = connector{backend: b, cfg: &b.cfg, addrs: addrs}
-	b.connector.configure(secrets, h.Save != nil)
+	b.connector.configure(secrets, kinds.checkSave() == nil)
 	return b, nil
 }
 

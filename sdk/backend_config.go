@@ -108,7 +108,7 @@ type BackendConfig struct {
 }
 
 // complete checks the numbers and the options that depend on each other, and fills in the defaults.
-func (cfg *BackendConfig) complete(h *Handlers) error {
+func (cfg *BackendConfig) complete(ks kinds) error {
 	if cfg.Capacity < 0 {
 		return fmt.Errorf("sdk: BackendConfig.Capacity must not be negative, got %d", cfg.Capacity)
 	}
@@ -121,7 +121,7 @@ func (cfg *BackendConfig) complete(h *Handlers) error {
 	if cfg.Proxy && cfg.Store != nil {
 		return errors.New("sdk: BackendConfig.Proxy and BackendConfig.Store are both set; a proxy has no rooms to store, so remove one")
 	}
-	if err := cfg.checkStoreOptions(h); err != nil {
+	if err := cfg.checkStoreOptions(ks); err != nil {
 		return err
 	}
 	if err := checkGrace(cfg.Grace); err != nil {
@@ -143,9 +143,9 @@ func (cfg *BackendConfig) complete(h *Handlers) error {
 	return nil
 }
 
-func (cfg *BackendConfig) checkStoreOptions(h *Handlers) error {
-	if cfg.Store != nil && h.Save == nil {
-		return errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
+func (cfg *BackendConfig) checkStoreOptions(ks kinds) error {
+	if err := ks.checkSave(); err != nil && cfg.Store != nil {
+		return err
 	}
 	for name, d := range map[string]time.Duration{"ReleaseAfter": cfg.ReleaseAfter, "SaveEvery": cfg.SaveEvery, "PauseAfter": cfg.PauseAfter} {
 		if d < 0 || d > 0 && cfg.Store == nil {
@@ -209,6 +209,6 @@ var (
 	ErrDetached = errors.New("the backend is not connected to a node")
 	// ErrGone means that the room, the session or the client has ended.
 	ErrGone = errors.New("the room or session has ended")
-	// ErrTooBig means that the message exceeds MaxMessage, or 32 KiB for an unreliable message.
+	// ErrTooBig means that the message exceeds MaxMessage, or 32 KiB for an unreliable message or a post.
 	ErrTooBig = errors.New("message exceeds the size limit; split the message into smaller parts")
 )

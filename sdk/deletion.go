@@ -18,7 +18,8 @@ const arrivalTime, arrivalCheck = time.Second, 20 * time.Millisecond
 // room. A later client of the same name gets an empty room. In Load or NewRoom, Delete also rejects the room.
 //
 // Send any last messages first. Delete does not wait: the deletion takes the place of the room's next commit, so acknowledgements
-// and responses leave after it, and a handler that fails cancels it. Without a store, Delete only closes and releases the room.
+// and responses leave after it, and a handler that fails cancels it. The room's posts are still delivered. Without a store, Delete
+// only closes and releases the room.
 //
 // Delete returns [ErrDetached] while the tunnel is down, and [ErrGone] once the room's last commit on this backend has begun.
 func (r *Room) Delete() error {

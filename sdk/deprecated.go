@@ -35,7 +35,7 @@ func (s *Session) Stream() wire.ClientID { return s.ClientID() }
 // showsJoining reports whether s is in its Join handler, and already counts as one of the room's sessions. A program with
 // NewState expects that it does not, for example when it compares len(Sessions()) with a limit. The caller holds s.room.mu.
 func (s *Session) showsJoining() bool {
-	return s == s.room.sessions.joining && s.room.b.handlers.NewState == nil
+	return s == s.room.sessions.joining && s.room.handlers().NewState == nil
 }
 
 // silentLog is the default log of a program that uses a deprecated field.

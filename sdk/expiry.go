@@ -27,10 +27,10 @@ type expiry struct {
 
 // roomUse is what keeps a room at one moment.
 type roomUse struct {
-	callers    int       // its sessions and open requests
-	alarmKeeps bool      // its alarm is near, or nothing would wake it
-	stored     bool      // the backend has a store
-	writtenAt  time.Time // its last commit that counts as a use, or zero
+	callers   int       // its sessions and open requests
+	hasWork   bool      // its alarm or the next try of its posts is near, or nothing would wake it
+	stored    bool      // the backend has a store
+	writtenAt time.Time // its last commit that counts as a use, or zero
 }
 
 // start begins to measure the room's idle time. The timer calls onDue, which must lead to a call of check.
@@ -87,7 +87,7 @@ func (e *expiry) check(use roomUse) (expired bool) {
 		e.timer.Reset(left)
 		return false
 	}
-	if use.alarmKeeps {
+	if use.hasWork {
 		e.timer.Reset(min(max(e.limit(), minUseCheck), alarmNear))
 		return false
 	}

@@ -17,7 +17,7 @@ func TestOnlyAnUnusedRoomExpires(t *testing.T) {
 		"not idle for long":               {idle: idleRelease - 1, use: roomUse{stored: true}},
 		"without a store":                 {idle: idleRelease},
 		"with a caller":                   {idle: idleRelease, use: roomUse{stored: true, callers: 1}},
-		"kept by its alarm":               {idle: idleRelease, use: roomUse{stored: true, alarmKeeps: true}},
+		"kept by its alarm":               {idle: idleRelease, use: roomUse{stored: true, hasWork: true}},
 		"just written":                    {idle: idleRelease, written: true, use: roomUse{stored: true}},
 		"just written, with ReleaseAfter": {releaseAfter: time.Second, idle: time.Second, written: true, use: roomUse{stored: true}, want: true},
 		"unwanted":                        {unwanted: true, want: true},

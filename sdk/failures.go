@@ -128,7 +128,7 @@ func (fl *failures) callWithoutRecovery(name string, handler func() error) (err 
 
 // ask calls Handlers.Error. It waits for the lease without worker.awaitLease, which could commit what the handler has left.
 func (fl *failures) ask(f Failure) Recovery {
-	if fl.b.handlers.Error == nil {
+	if fl.handlers().Error == nil {
 		return Reload
 	}
 	hasLease := fl.b.lease.Wait(fl.life.ctx.Done())

@@ -79,9 +79,9 @@ func TestPanicAbandonsARoomUnlessErrorContinues(t *testing.T) {
 	} {
 		r := &decidingRoom{decide: c.decide}
 		b := &Backend{cfg: BackendConfig{Log: slog.New(slog.NewTextHandler(io.Discard, nil))}}
-		b.handlers.Error = func(*Room, Failure) Recovery { return Reload } // only shows that there is one
 		b.lease.Extend(lease.Now(), time.Hour)
-		fl := failures{roomEnv: &roomEnv{b: b, commits: r, trace: &roomTrace{}}, room: r}
+		fl := failures{roomEnv: &roomEnv{b: b, commits: r, trace: &roomTrace{}}, room: r, activity: new(roomActivity)}
+		fl.kind.Store(&kind{Handlers: Handlers{Error: func(*Room, Failure) Recovery { return Reload }}}) // only shows that there is one
 		fl.life.begin()
 		fl.life.phase = c.phase
 		got := fl.call("Join", nil, func() error { panic("broken") })

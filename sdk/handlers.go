@@ -50,6 +50,14 @@ type Handlers struct {
 	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm runs again after 2
 	// seconds, a pause that doubles each time. It is dropped after the seventh failure.
 	Alarm func(r *Room, info AlarmInfo) error
+	// Post handles what another room has passed to [Room.Post]. Its changes are committed together with the post's number, so they are
+	// stored exactly once. A *CloseError with a code from 4100 to 4399 makes the sender try again later, and any other refuses the post.
+	// The handler's changes stay in both cases. Any other error counts like a panic: the backend drops the uncommitted changes, and
+	// the sender learns that the post has failed. If Post is nil, the sender keeps trying.
+	Post func(r *Room, post Post) error
+	// PostFailed is called once for each of the room's own posts that is given up. Later posts to the same target wait until its changes
+	// are committed. If PostFailed is nil or the room is deleted, the backend logs an error.
+	PostFailed func(r *Room, failure PostFailure)
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
 	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.
 	// After five errors in a row, it reloads the room from its last commit. If a message is the cause, the backend finds and skips
@@ -63,13 +71,21 @@ type Handlers struct {
 	// waits for it. Unlike the other handlers, it may run while a handler of the room is blocked, so that it can interrupt
 	// that handler. It must use [Room.Do] to access the room's state. The backend does not recover its panics.
 	Moving func(r *Room)
-	// Error is called after a panic in a handler, in [Room.Do] or in [Room.Every], and after an error of Alarm. Its result decides
+	// Error is called after a panic in a handler, in [Room.Do] or in [Room.Every], and after an error of Alarm or Post. Its result decides
 	// whether the room goes on. It may close the failure's session. For panics and errors of NewRoom, Load and Save, its result has no
 	// effect. It is not called for a *CloseError, nor for Moving, Gone or a detached handler.
 	Error func(r *Room, failure Failure) Recovery
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
 	Gone func(r *Room)
+
+	// Kinds gives each kind of room handlers of its own. The text before the first colon, or else the whole text, selects the kind. That
+	// applies to a room's name, such as "lobby" or "match:42", and to the data of a create request, of which NewRoom gets the rest.
+	// The kind is stored with the room, so a create can select one only with BackendConfig.Store.
+	//
+	// A kind's name has 1 to 32 letters, digits, "_" and "-". Kinds inherit no handler. Those beside Kinds serve all other rooms, and
+	// if there are none, such a room is refused with code 4000.
+	Kinds map[string]Handlers
 
 	// NewState is like NewRoom, but never replaces a nil Load. If it is set, a session enters Room.Sessions and receives
 	// broadcasts only after Join has returned.

@@ -23,6 +23,8 @@ const (
 	evRequest                        // an HTTP request has arrived with its body
 	evUnused                         // the room may have no use any more
 	evAlarm                          // the alarm has changed or is due
+	evPost                           // the next post of a request's batch is due
+	evPosts                          // the room's own posts may need a commit or a try
 	evGone                           // the room was evicted
 )
 
@@ -34,8 +36,8 @@ type event struct {
 	channel     uint32      // the session's channel on att
 	att         *attachment // the tunnel that has caused the event, or nil
 	session     *Session    // nil unless the event concerns one
-	request     *request    // evRequest, evCommit
-	seq         uint64      // evData, evRepeat: the message's number; evExpireSession: Session.binds when the wait began
+	request     *request    // evRequest, evCommit, evPost
+	seq         uint64      // evData, evRepeat: the message's number; evPost: its index; evExpireSession: Session.binds when the wait began
 	from, to    int
 	user        string     // evNew: the creator
 	do          func()     // evDo, evTask: the function to run

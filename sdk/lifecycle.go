@@ -19,7 +19,18 @@ const (
 	phaseGone                   // the room was evicted, and only Gone may still run
 )
 
-// lifecycle says where a room is between its start and its end, and how it has got there. room_life.go has the steps.
+// loader is what makes a backend load a room.
+type loader uint8
+
+const (
+	byClient loader = iota // also for a room that is created
+	byRequest
+	byPost
+	byWake
+	byMove // it does not know the room's name
+)
+
+// lifecycle says where a room is between its start and its end, and how it has got there. room_start.go and room_life.go have the steps.
 type lifecycle struct {
 	// These never change.
 	ctx      context.Context // ends when the room begins to leave, so before phase exceeds phaseActive
@@ -30,7 +41,7 @@ type lifecycle struct {
 	phase          phase       // only rises; guarded by Room.mu
 
 	// Owned by the room's worker. The tunnel's reader sets the first one before the first event.
-	byWake     bool      // a wake loads the room
+	loader     loader    // what has asked for the room first
 	unborn     bool      // NewRoom has begun for a room that the store lacks, and the room is not accepted yet
 	moving     bool      // the room is released for a move, so it does not rest
 	acceptedAt time.Time // when the room became active, or zero
@@ -65,7 +76,7 @@ func (l *lifecycle) age() time.Duration { return time.Since(l.acceptedAt) }
 // purpose says why the room is opened in the store.
 func (l *lifecycle) purpose(loading bool) commit.Purpose {
 	switch {
-	case l.byWake:
+	case l.loader == byWake:
 		return commit.ToWake
 	case loading:
 		return commit.ToLoad

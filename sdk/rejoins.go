@@ -16,7 +16,7 @@ type rejoins struct {
 	worker  *worker               // never changes
 	missing map[store.Player]bool // those who have not returned; nil if the room's earlier players are unknown, and after the handler
 	timer   *time.Timer           // limits the wait; nil without one
-	enabled bool                  // the backend has the handler; never changes
+	enabled bool                  // the room's kind has the handler; set before the first handler
 	done    bool                  // the handler has run, or never will
 }
 

@@ -31,7 +31,7 @@ const (
 	reminderPinned                       // the cluster loads the room at once whenever no backend has it
 )
 
-// reminder makes sure that the cluster loads a room again for its alarm. Its methods need mu, unless they say otherwise.
+// reminder makes sure that the cluster loads a room again for its alarm or its posts. Its methods need mu, unless they say otherwise.
 type reminder struct {
 	*roomEnv
 
@@ -151,11 +151,11 @@ func (m *reminder) resume() {
 	}
 }
 
-// release sends RoomRelease. If known is set, the store certainly has the given alarm, and the room rests. Otherwise
+// release sends RoomRelease. If known is set, the store certainly needs the room at the given time, and it rests. Otherwise
 // a pinned reminder has the room loaded again.
-func (m *reminder) release(up tunnel.Uplink, known bool, alarm int64) {
+func (m *reminder) release(up tunnel.Uplink, known bool, until int64) {
 	if known && (m.state != reminderNone || m.woken) && m.att.tun.SupportsAlarms() {
-		up.AlarmRest(alarm)
+		up.AlarmRest(until)
 	}
 	m.stop()
 	up.Release()

@@ -63,19 +63,24 @@ type request struct {
 
 	// These never change.
 	room *Room
+	kind tunnel.SessionKind
 	user string // empty for an anonymous caller
 	join wire.JoinBody
 	head wire.RequestHead // zero if it was invalid
 
 	body     []byte // a whole body; guarded by room.mu until the request has begun
 	response responseWriter
-	detached func()       // the handler of Detach; nil without one, and after a failure
-	aborted  bool         // the handler has panicked with http.ErrAbortHandler
-	before   *store.State // the room before the handler of a keyed request; nil if it is unknown
+	batch    *incomingBatch // nil unless the request has another room's posts
+	detached func()         // the handler of Detach; nil without one, and after a failure
+	aborted  bool           // the handler has panicked with http.ErrAbortHandler
+	before   *store.State   // the room before the handler of a keyed request; nil if it is unknown
 }
 
 func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
-	q := &request{room: r, user: o.User}
+	q := &request{room: r, kind: o.Kind, user: o.User}
+	if o.Kind == tunnel.Post {
+		q.batch = &incomingBatch{client: clientKey{ID: o.Client}}
+	}
 	_ = q.join.Decode(o.Join) // already validated by the tunnel
 	q.mu = &r.mu
 	q.requests = &r.requests
@@ -107,6 +112,10 @@ func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag !=
 // run calls the handler, unless the backend must answer by itself. The response leaves after the room's next commit.
 func (q *request) run() {
 	r := q.room
+	if q.batch != nil {
+		r.postReceiver.begin(q)
+		return
+	}
 	r.trace.begin(wire.HandlerRequest, clientKey{}, uint64(q.channel))
 	mayRun := r.requests.begin(q)
 	if !mayRun {
@@ -115,7 +124,7 @@ func (q *request) run() {
 	switch {
 	case q.head.Method == nil:
 		q.response.fail(http.StatusBadRequest, "the request's head is invalid")
-	case r.b.handlers.Request == nil:
+	case r.handlers().Request == nil:
 		q.response.fail(http.StatusNotImplemented, "the room's backend has no handler for requests; set Handlers.Request")
 	case r.stored == nil && q.has(wire.RequestRepeated):
 		q.response.fail(http.StatusBadGateway, "the room's backend has failed, and has no store to tell whether it handled the request")
@@ -202,7 +211,7 @@ func (q *request) callHandler() error {
 		req.Body, _ = req.GetBody()
 		req.ContentLength = int64(len(q.body))
 	}
-	q.room.b.handlers.Request(q.room, &q.response, req, Caller{
+	q.room.handlers().Request(q.room, &q.response, req, Caller{
 		User: q.user, Server: q.has(wire.RequestServer), Anonymous: q.has(wire.RequestAnonymous), ByID: len(q.join.Room) == 0,
 		Info: infoOf(&q.join),
 	})
@@ -285,7 +294,11 @@ func (q *request) mayStartDetached() bool {
 
 // awaitCommit reports whether the store has what a detached handler may have changed.
 func (q *request) awaitCommit() bool {
-	if r := q.room; r.stored == nil || q.readOnly || !r.stored.HasUnsavedDo() && !r.deletion.isAsked() && !r.alarm.unsaved() {
+	r := q.room
+	if r.stored == nil || q.readOnly {
+		return true
+	}
+	if !r.stored.HasUnsavedDo() && !r.deletion.isAsked() && !r.alarm.unsaved() && !r.postSender.unsaved() {
 		return true
 	}
 	done := make(chan error, 1)

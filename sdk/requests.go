@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -49,7 +50,7 @@ func (q *request) register() {
 		q.drop()
 	case q.att.refusesRequests.Load():
 		q.endLocked(wire.CodeUnhandled)
-	case q.has(wire.RequestWake):
+	case q.kind == tunnel.Wake:
 		r.alarm.reminder.woken = true
 		if r.life.phase == phaseActive {
 			q.answerAtOnce(http.StatusNoContent, "", "")
@@ -60,7 +61,7 @@ func (q *request) register() {
 // answerWakes tells the nodes that have woken the room that it is loaded. The caller holds rs.mu.
 func (rs *roomRequests) answerWakes() {
 	for _, q := range rs.open {
-		if q.has(wire.RequestWake) {
+		if q.kind == tunnel.Wake {
 			q.answerAtOnce(http.StatusNoContent, "", "")
 		}
 	}
@@ -180,7 +181,7 @@ func (rs *roomRequests) remove(x *exchange) {
 		q.body = nil
 	}
 	delete(rs.open, x)
-	if len(rs.open) > 0 || q.has(wire.RequestWake) {
+	if len(rs.open) > 0 || q.kind == tunnel.Wake {
 		return
 	}
 	mustCheck := rs.expiry.lastRequestEnded()

@@ -22,6 +22,7 @@ type Room struct {
 	// Guarded by mu.
 	name     string // empty if only the ID is known
 	sessions roomSessions
+	outbox   roomOutbox
 
 	// These parts say what guards their fields.
 	worker   worker
@@ -29,7 +30,10 @@ type Room struct {
 	expiry   expiry
 	alarm    roomAlarm
 	deletion deletion
-	activity roomActivity
+
+	postSender   postSender
+	postReceiver postReceiver
+	activity     roomActivity
 
 	// Owned by the worker.
 	failures  failures
@@ -48,6 +52,7 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	}
 	env := &r.roomEnv
 	r.life.begin()
+	r.kind.Store(b.kinds.initial())
 	r.useTunnel(att)
 	r.trace.env = env
 	r.worker = worker{roomEnv: env, room: r}
@@ -55,7 +60,9 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	r.alarm = roomAlarm{roomEnv: env, room: r, worker: &r.worker, deletion: &r.deletion, reminder: reminder{roomEnv: env}}
 	r.deletion = deletion{roomEnv: env}
 	r.failures = failures{roomEnv: env, room: r, activity: &r.activity}
-	r.rejoins = rejoins{worker: &r.worker, enabled: b.handlers.Rejoined != nil}
+	r.rejoins = rejoins{worker: &r.worker}
+	r.postSender = postSender{roomEnv: env, room: r, worker: &r.worker, expiry: &r.expiry, outbox: &r.outbox, reminder: &r.alarm.reminder}
+	r.postReceiver = postReceiver{roomEnv: env, room: r, requests: &r.requests}
 	if b.cfg.Store != nil {
 		r.stored = newCommitter(r)
 		r.commits = r.stored

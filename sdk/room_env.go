@@ -1,7 +1,9 @@
 package sdk
 
 import (
+	"cmp"
 	"sync"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -19,7 +21,8 @@ type roomEnv struct {
 	stored  *commit.Committer // nil without a store
 	trace   *roomTrace        // never nil
 
-	life lifecycle // says what guards its fields
+	life lifecycle            // says what guards its fields
+	kind atomic.Pointer[kind] // nil until it is selected, which precedes the first handler
 
 	// mu guards this group, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of
 	// roomTable and stalls.
@@ -28,6 +31,9 @@ type roomEnv struct {
 	uplinkAtt *attachment   // the most recent non-nil att
 	up        tunnel.Uplink // the room's uplink on uplinkAtt
 }
+
+// handlers returns those of the room's kind.
+func (env *roomEnv) handlers() *Handlers { return &cmp.Or(env.kind.Load(), unselected).Handlers }
 
 // useTunnel makes att the room's tunnel. The caller holds env.mu, unless the room is new.
 func (env *roomEnv) useTunnel(att *attachment) {

@@ -45,6 +45,10 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		e.session.resend(e)
 	case evRequest:
 		e.request.run()
+	case evPost:
+		r.postReceiver.handleNext(e.request)
+	case evPosts:
+		r.postSender.update()
 	case evUnused:
 		r.releaseIfUnused()
 	case evAlarm:
@@ -123,7 +127,7 @@ func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
 func (r *Room) handleRejoined() {
 	due := r.rejoins.finish()
 	if due {
-		r.callTimer("Rejoined", wire.HandlerRejoined, func() { r.b.handlers.Rejoined(r) })
+		r.callTimer("Rejoined", wire.HandlerRejoined, func() { r.handlers().Rejoined(r) })
 	}
 }
 
@@ -139,13 +143,13 @@ func (r *Room) callTimer(name string, reported wire.Handler, f func()) {
 }
 
 // callError runs Handlers.Error, which must be set.
-func (r *Room) callError(f Failure) Recovery { return r.b.handlers.Error(r, f) }
+func (r *Room) callError(f Failure) Recovery { return r.handlers().Error(r, f) }
 
 // callSave runs Handlers.Save. A room without a store stays, even after a panic.
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
 	err = r.failures.callWithoutRecovery(handlerSave, func() (err error) {
-		content, err = r.b.handlers.Save(r)
+		content, err = r.handlers().Save(r)
 		return err
 	})
 	if r.stored == nil {

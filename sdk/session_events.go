@@ -59,10 +59,10 @@ func (s *Session) handleOpen(e *event) {
 		defer r.setJoining(nil)
 		s.setConnected(true)
 		err := r.failures.call("Join", s, func() error {
-			if r.b.handlers.Join == nil {
+			if r.handlers().Join == nil {
 				return nil
 			}
-			return r.b.handlers.Join(r, s)
+			return r.handlers().Join(r, s)
 		})
 		r.rejoins.joined(s.client)
 		if err != nil {
@@ -179,8 +179,8 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 func (s *Session) callMessage(payload []byte) error {
 	r := s.room
 	p := r.failures.catch(handlerMessage, func() {
-		if r.b.handlers.Message != nil {
-			r.b.handlers.Message(r, s, payload)
+		if r.handlers().Message != nil {
+			r.handlers().Message(r, s, payload)
 		}
 	})
 	if p != nil {
@@ -297,7 +297,7 @@ func (s *Session) remove(resumed func() bool) {
 func (s *Session) callLeave() {
 	s.setConnected(false)
 	s.room.commits.Left(s.client)
-	s.call("Leave", wire.HandlerLeave, wire.HandlerLeave, s.room.b.handlers.Leave)
+	s.call("Leave", wire.HandlerLeave, wire.HandlerLeave, s.room.handlers().Leave)
 }
 
 // call runs an optional handler, which the node knows as traced while it runs, and as failed after a panic.

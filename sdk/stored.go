@@ -48,11 +48,15 @@ func (c committedRoom) Stall(why commit.Wait) func() { return c.room.beginStall(
 func (c committedRoom) HasTicks() bool               { return c.room.activity.hasTicks.Load() }
 func (c committedRoom) Wake()                        { c.room.worker.post(event{kind: evSave}) }
 func (c committedRoom) AwaitReminder() error         { return c.room.alarm.reminder.await() }
-func (c committedRoom) Committed(alarm store.Alarm)  { c.room.alarm.committed(alarm) }
 func (c committedRoom) Deleted()                     { c.room.closeDeleted() }
 func (c committedRoom) Rejected()                    { c.room.reportUnsaved() }
 func (c committedRoom) Unsavable()                   { c.room.reportUnsavable() }
 func (c committedRoom) GiveUp()                      { c.room.releaseOrEvict() }
+
+func (c committedRoom) Committed(state *store.State) {
+	c.room.alarm.committed(state.Alarm)
+	c.room.postSender.recordCommit(state.Outbox)
+}
 
 // roomContent implements commit.Content.
 type roomContent struct{ room *Room }
@@ -61,6 +65,23 @@ func (c roomContent) DeferAcks()            { c.room.worker.sendAcks() }
 func (c roomContent) Save() ([]byte, error) { return c.room.callSave() }
 func (c roomContent) Name() string          { return c.room.givenName() }
 func (c roomContent) Alarm() store.Alarm    { return c.room.alarm.get() }
+
+func (c roomContent) Kind() string { return c.room.Kind() }
+
+func (c roomContent) Outbox() store.Outbox {
+	r := c.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.outbox.state(r.name)
+}
+
+func (c roomContent) Senders(deleted bool) store.Senders {
+	senders := &c.room.postReceiver.senders
+	if deleted {
+		senders.forget(0, time.Now())
+	}
+	return senders.state()
+}
 
 func (c roomContent) Players(last []store.Player) []store.Player {
 	return c.room.rejoins.connected(last, c.room.copySessions)

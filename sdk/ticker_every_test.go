@@ -129,7 +129,7 @@ func TestRoomWhoseTickPanicsIsReloadedOnceASecondAtMost(t *testing.T) {
 // Proves rule 5.9.
 func TestSlowStartDoesNotUseUpReleaseAfter(t *testing.T) {
 	alarmTest(t, BackendConfig{ReleaseAfter: sec}, func(f *alarmFixture) {
-		f.backend.handlers.NewRoom = func(r *Room, _ string, _ []byte) error {
+		f.backend.kinds.others.NewRoom = func(r *Room, _ string, _ []byte) error {
 			r.Data = ""
 			time.Sleep(2 * sec)
 			return nil
@@ -181,8 +181,8 @@ func TestCommitsOfMessagesYieldToLateTicks(t *testing.T) {
 func TestCommitCopiesWhatSaveReturns(t *testing.T) {
 	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 		content := []byte("0")
-		f.backend.handlers.Save = func(*Room) ([]byte, error) { return content, nil }
-		f.backend.handlers.Message = func(*Room, *Session, []byte) { content[0]++ }
+		f.backend.kinds.others.Save = func(*Room) ([]byte, error) { return content, nil }
+		f.backend.kinds.others.Message = func(*Room, *Session, []byte) { content[0]++ }
 		_, say := f.join()
 		f.commitTime.Store(int64(sec))
 		for range 3 {

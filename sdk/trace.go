@@ -108,7 +108,7 @@ func (t *roomTrace) weigh(handler wire.Handler, from clientKey, index uint64) (i
 		t.messages = nil
 		return handler == wire.HandlerAlarm, false
 	}
-	if handler == wire.HandlerMessage && index != 0 {
+	if (handler == wire.HandlerMessage || handler == wire.HandlerPost) && index != 0 {
 		t.messages[from]++
 		isEssential = t.messages[from] <= t.firstMessages
 	}

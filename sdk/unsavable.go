@@ -54,7 +54,7 @@ func (u *unsavableRooms) find(id wire.RoomID) (candidates, bool) {
 	return nil, false
 }
 
-// unsavableSearch finds the message, join or request that makes Handlers.Save fail. A commit covers many of them, so a room that was
+// unsavableSearch finds the message, join, request or post that makes Handlers.Save fail. A commit covers many of them, so a room that was
 // reloaded for that failure calls Save before and after each. One is the cause if Save has worked just before it, and never again
 // until the room gives up. The room's worker owns it.
 type unsavableSearch struct {
@@ -82,7 +82,7 @@ func (u *unsavableSearch) watches(e *event) bool {
 	if !u.searches || u.cause != nil || u.life.age() >= unsavableSearchTime {
 		return false
 	}
-	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest
+	return e.kind == evData && e.seq <= u.candidates[e.session.client] || e.kind == evOpen || e.kind == evRequest || e.kind == evPost
 }
 
 // watch lets handle run an event between two checkpoints.
@@ -155,6 +155,10 @@ func (u *unsavableSearch) skip(e *event) {
 	case evData:
 		log.Error("skipping a message after which its room cannot be saved", "user", e.session.User(), "number", e.seq)
 		u.stored.RecordFailure(e.session.client, e.seq)
+	case evPost:
+		batch := e.request.batch
+		log.Error("skipping a post after which its room cannot be saved", "from", batch.Name)
+		batch.recordFailure(u.stored, &batch.Posts[e.seq])
 	case evOpen:
 		log.Error("closing a session after whose join its room cannot be saved", "user", e.session.User())
 		_ = e.session.Close(wire.CodeInternal, "") // fails only if the session has ended or lost its tunnel

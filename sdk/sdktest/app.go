@@ -54,6 +54,7 @@ type App struct {
 	journal *journal
 	markers *markers
 	memory  memoryBucket
+	written writtenRooms
 
 	// Only the test's goroutine uses these.
 	backends []*backend // the last one runs, and the others have crashed
@@ -235,10 +236,10 @@ func (a *App) startBackend() {
 	a.t.Helper()
 	cfg, handlers := a.cfg.Backend, a.cfg.Handlers(a.Access)
 	cfg.Secret = a.Access.Secret
-	if cfg.Store == nil && handlers.Save != nil {
+	if cfg.Store == nil && savesRooms(handlers) {
 		cfg.Store = &a.memory
 	}
-	b := newBackend(a.journal, a.markers, handlers)
+	b := newBackend(a.journal, a.markers, &a.written, handlers)
 	a.check("start the backend", b.start(a.node.Tunnel[0], cfg, a.cfg.ManualTicks))
 	a.backends = append(a.backends, b)
 	a.journal.until("the backend to attach", func() bool { return b.attached || b.stopped })

@@ -12,17 +12,21 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
+	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
 // grace is the shortest time after which a node gives a crashed backend's rooms away.
 const grace = 200 * time.Millisecond
 
 // backend is one life of a test's backend, from its start to its crash. It stands between a real backend and its node, store and
-// handlers, so only its ticks need a hook in the SDK.
+// handlers, so only its ticks and posts need a hook in the SDK.
 type backend struct {
 	journal  *journal
 	markers  *markers
 	handlers sdk.Handlers // the user's
+	written  *writtenRooms
+	running  *sdk.Backend
+	store    store.Bucket // nil without one; it outlasts the crash
 	relay    *relay
 	stop     context.CancelFunc
 	crashed  atomic.Bool
@@ -40,9 +44,9 @@ type backend struct {
 	loops     map[*sdk.Room]gameLoops
 }
 
-func newBackend(j *journal, m *markers, handlers sdk.Handlers) *backend {
+func newBackend(j *journal, m *markers, written *writtenRooms, handlers sdk.Handlers) *backend {
 	return &backend{
-		journal: j, markers: m, handlers: handlers,
+		journal: j, markers: m, written: written, handlers: handlers,
 		connected: map[*sdk.Session]bool{}, visits: map[string]*visit{}, goneRooms: map[*sdk.Room]bool{}, loops: map[*sdk.Room]gameLoops{},
 	}
 }
@@ -60,6 +64,8 @@ func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) er
 		relay.Close()
 		return err
 	}
+	b.running = running
+	b.store = cfg.Store
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
 	if manualTicks {
@@ -76,7 +82,7 @@ func (b *backend) configure(cfg sdk.BackendConfig) sdk.BackendConfig {
 	cfg.Addrs, cfg.FixedAddrs, cfg.Plain, cfg.Grace = []string{b.relay.Addr().String()}, true, true, grace
 	cfg.StayAtNode = true
 	if cfg.Store != nil {
-		cfg.Store = bucketUntilCrash{cfg.Store, &b.crashed}
+		cfg.Store = bucketUntilCrash{cfg.Store, &b.crashed, b.written}
 	}
 	onAttached, onDetached := cfg.OnAttached, cfg.OnDetached
 	cfg.OnAttached = func(addr string) {
@@ -155,7 +161,7 @@ func (b *backend) callGone(r *sdk.Room) {
 			b.journal.handlerFailed(r, sdk.Failure{Handler: "Gone", Err: fmt.Errorf("%v", value), Stack: debug.Stack()})
 		}
 	}()
-	if b.handlers.Gone != nil {
-		b.handlers.Gone(r)
+	if b.handlersOf(r).Gone != nil {
+		b.handlersOf(r).Gone(r)
 	}
 }

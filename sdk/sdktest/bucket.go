@@ -64,12 +64,14 @@ var errCrashed = errors.New("the backend has crashed")
 type bucketUntilCrash struct {
 	bucket  store.Bucket
 	crashed *atomic.Bool
+	written *writtenRooms
 }
 
 func (b bucketUntilCrash) Create(ctx context.Context, folder, name string, data []byte) error {
 	if b.crashed.Load() {
 		return errCrashed
 	}
+	defer b.written.add(folder)
 	return b.bucket.Create(ctx, folder, name, data)
 }
 

@@ -1,7 +1,9 @@
 package sdktest
 
 import (
+	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -11,6 +13,31 @@ import (
 // A crashed backend has no lease, so the SDK itself starts no others.
 func (b *backend) observedHandlers() sdk.Handlers {
 	h := b.handlers
+	h.Kinds = nil
+	if len(b.handlers.Kinds) == 0 || !reflect.ValueOf(h).IsZero() { // otherwise the SDK must refuse the rooms of other kinds
+		h = b.observe(h)
+	}
+	h.Kinds = map[string]sdk.Handlers{}
+	for name, set := range b.handlers.Kinds {
+		h.Kinds[name] = b.observe(set)
+	}
+	return h
+}
+
+// handlersOf returns the user's handlers for a room.
+func (b *backend) handlersOf(r *sdk.Room) sdk.Handlers {
+	if r.Kind() == "" {
+		return b.handlers
+	}
+	return b.handlers.Kinds[r.Kind()]
+}
+
+// savesRooms reports whether any of the handlers is Save.
+func savesRooms(h sdk.Handlers) bool {
+	return h.Save != nil || slices.ContainsFunc(slices.Collect(maps.Values(h.Kinds)), savesRooms)
+}
+
+func (b *backend) observe(h sdk.Handlers) sdk.Handlers {
 	h.Join, h.Request, h.Error, h.Gone = b.join, b.request, b.handleFailure, b.gone
 	h.Reconnect = b.track(h.Reconnect, true)
 	h.Disconnect = b.track(h.Disconnect, false)
@@ -31,8 +58,8 @@ func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
 	if b.crashed.Load() {
 		return errCrashed
 	}
-	if b.handlers.Join != nil {
-		if err := b.handlers.Join(r, s); err != nil {
+	if b.handlersOf(r).Join != nil {
+		if err := b.handlersOf(r).Join(r, s); err != nil {
 			return err
 		}
 	}
@@ -70,10 +97,10 @@ func (b *backend) request(r *sdk.Room, w http.ResponseWriter, req *http.Request,
 	case b.crashed.Load():
 	case v != nil:
 		v.hold(r)
-	case b.handlers.Request == nil:
+	case b.handlersOf(r).Request == nil:
 		http.Error(w, "set Handlers.Request", http.StatusNotImplemented)
 	default:
-		b.handlers.Request(r, w, req, caller)
+		b.handlersOf(r).Request(r, w, req, caller)
 	}
 }
 
@@ -82,14 +109,14 @@ func (b *backend) alarm(r *sdk.Room, info sdk.AlarmInfo) error {
 		return errCrashed
 	}
 	defer b.journal.update(func() { b.alarmRuns = append(b.alarmRuns, r) })
-	return b.handlers.Alarm(r, info)
+	return b.handlersOf(r).Alarm(r, info)
 }
 
 func (b *backend) save(r *sdk.Room) ([]byte, error) {
 	if b.crashed.Load() {
 		return nil, errCrashed
 	}
-	return b.handlers.Save(r)
+	return b.handlersOf(r).Save(r)
 }
 
 // handleFailure records a failure, unless the user's handler Error lets the room go on.
@@ -106,10 +133,10 @@ func (b *backend) handleFailure(r *sdk.Room, f sdk.Failure) (recovery sdk.Recove
 			b.setConnected(f.Session, f.Handler == "Reconnect")
 		}
 	}()
-	if b.handlers.Error == nil {
+	if b.handlersOf(r).Error == nil {
 		return sdk.Reload
 	}
-	return b.handlers.Error(r, f)
+	return b.handlersOf(r).Error(r, f)
 }
 
 func (b *backend) gone(r *sdk.Room) {

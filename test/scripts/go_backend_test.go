@@ -59,7 +59,7 @@ func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown,
 	if !with.Storeless {
 		cfg.Store = ask
 	}
-	backend, err := sdk.NewBackend(cfg, ask.withOptional(ask.handlers(), with.Handlers))
+	backend, err := sdk.NewBackend(cfg, ask.kinds(with.Handlers))
 	testenv.Check(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -72,6 +72,24 @@ func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown,
 		cancel()
 		running.Wait()
 	}
+}
+
+// kinds returns the handlers for a backend's options.
+func (ask asker) kinds(words []string) (h sdk.Handlers) {
+	if !slices.Contains(words, "onlyKinds") {
+		h = ask.withOptional(ask.handlers(), words)
+	}
+	h.Kinds = map[string]sdk.Handlers{}
+	for name := range strings.FieldsFuncSeq(options(words)["kinds"], func(c rune) bool { return c == ',' }) {
+		ofKind := asker(func(c call) reply {
+			if c.Name != "save" {
+				c.Name = name + "/" + c.Name
+			}
+			return ask(c)
+		})
+		h.Kinds[name] = ofKind.withOptional(ofKind.handlers(), words)
+	}
+	return h
 }
 
 // must is obey for a handler that cannot return its failure.
@@ -99,12 +117,20 @@ func (ask asker) withOptional(h sdk.Handlers, names []string) sdk.Handlers {
 	if slices.Contains(names, "requestless") {
 		h.Request = nil
 	}
+	if slices.Contains(names, "postless") {
+		h.Post = nil
+	}
+	if slices.Contains(names, "postFailed") {
+		h.PostFailed = func(r *sdk.Room, f sdk.PostFailure) {
+			_, _ = ask.must(r, fmt.Sprintf("postFailed %s %s %s", f.Target, f.Data, f.Reason))
+		}
+	}
 	if slices.Contains(names, "rejoined") {
 		h.Rejoined = func(r *sdk.Room) { _, _ = ask.must(r, "rejoined") }
 	}
 	if slices.Contains(names, "error") {
 		h.Error = func(r *sdk.Room, f sdk.Failure) sdk.Recovery {
-			name := "error in " + strings.Replace(strings.ToLower(f.Handler), "newroom", "create", 1)
+			name := "error in " + strings.Replace(strings.ToLower(f.Handler[:1])+f.Handler[1:], "newRoom", "create", 1)
 			if f.Session != nil {
 				name += " " + f.Session.User()
 			}
@@ -123,7 +149,7 @@ func (ask asker) handlers() sdk.Handlers {
 		return err
 	}
 	return sdk.Handlers{
-		NewRoom: func(r *sdk.Room, _ string, _ []byte) error { return start(r, "create") },
+		NewRoom: func(r *sdk.Room, _ string, data []byte) error { return start(r, "create "+string(data)) },
 		Load:    func(r *sdk.Room) error { return start(r, fmt.Sprintf("load %q", r.Saved())) },
 		Leave:   func(r *sdk.Room, s *sdk.Session) { _, _ = must(r, "leave "+s.User()) },
 		Message: func(r *sdk.Room, s *sdk.Session, data []byte) { _, _ = must(r, "message "+s.User()+" "+string(data)) },
@@ -138,6 +164,10 @@ func (ask asker) handlers() sdk.Handlers {
 				name += " still set"
 			}
 			_, err := ask.obey(r, name)
+			return err
+		},
+		Post: func(r *sdk.Room, post sdk.Post) error {
+			_, err := ask.obey(r, fmt.Sprintf("post %s %s", post.From, post.Data))
 			return err
 		},
 		Save: func(r *sdk.Room) ([]byte, error) {
@@ -180,7 +210,8 @@ type outcome struct {
 func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 	o.status = http.StatusOK
 	for action := range strings.SplitSeq(ask(call{Op: "handler", Name: name}).Text, ", ") {
-		verb, argument, _ := strings.Cut(action, " ")
+		words := append(strings.Split(action, " "), "", "", "")
+		verb, argument := words[0], words[1]
 		number, _ := strconv.Atoi(argument)
 		switch verb {
 		case "":
@@ -192,6 +223,12 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 			o.lingers = true
 		case "alarm":
 			err = r.SetAlarm(time.Now().Add(milliseconds(number)))
+		case "kind":
+			r.Data = r.Data.(string) + r.Kind()
+		case "post":
+			err = r.Post(argument, []byte(words[2]))
+		case "fill":
+			r.Data = r.Data.(string) + strconv.Itoa(fill(r, argument, words[2], words[3]))
 		case "release":
 			err = r.Release()
 		case "delete":
@@ -212,7 +249,7 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		case "broadcast":
 			err = r.Broadcast(make([]byte, number))
 		case "refuse":
-			return o, &sdk.CloseError{Code: wire.Code(number)}
+			return o, &sdk.CloseError{Code: wire.Code(number), Reason: words[2]}
 		default:
 			return o, errFail
 		}
@@ -221,6 +258,19 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		}
 	}
 	return o, nil
+}
+
+// fill posts until the room refuses, and returns how many posts it has accepted.
+func fill(r *sdk.Room, target, count, size string) (accepted int) {
+	limit, _ := strconv.Atoi(count)
+	bytes, _ := strconv.Atoi(size)
+	for accepted < limit {
+		if err := r.Post(target, []byte(strings.Repeat("x", bytes))); err != nil {
+			break
+		}
+		accepted++
+	}
+	return accepted
 }
 
 func (ask asker) startTicks(r *sdk.Room, interval time.Duration) {

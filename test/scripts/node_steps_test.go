@@ -28,7 +28,13 @@ func (s *scenario) runNode(words []string) {
 	number, _ := strconv.ParseUint(words[2], 10, 64)
 	switch verb {
 	case "create", "move", "pinned", "measure":
-		s.sendToRoom(roomFrames[verb])
+		f := roomFrames[verb]
+		f.Payload = []byte(options(words)["data"])
+		s.sendToRoom(f)
+	case "handled":
+		s.sendToRoom(wire.Frame{Type: wire.Handled, User: []byte(name), Index: number})
+	case "skip", "deliver", "answer":
+		s.runPostStep(verb, name, words[2:])
 	case "cancel", "released", "evict":
 		n.update(func() { clear(n.channels) })
 		s.sendToRoom(roomFrames[verb])
@@ -36,7 +42,7 @@ func (s *scenario) runNode(words []string) {
 		s.roundTrip()
 	case "join", "rejoin":
 		s.clients[name] = n.addChannel(&channel{name: name})
-		open := s.open(s.clients[name], name, max(number, 1), wire.JoinBody{Transport: []byte("tcp")})
+		open := s.open(s.clients[name], name, max(number, 1), wire.JoinBody{Room: []byte(options(words)["room"]), Transport: []byte("tcp")})
 		if verb == "rejoin" {
 			open.Flags = wire.Resumed
 		}
@@ -74,7 +80,7 @@ func (s *scenario) runNode(words []string) {
 		}
 	case "drop":
 		n.close()
-		s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, n.noLease)
+		s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, n.noLease, s.oldNode)
 	default:
 		s.fail("unknown step; see README.md")
 	}
@@ -129,7 +135,7 @@ func (s *scenario) request(verb, name string, opts map[string]string) []wire.Fra
 	}
 	head.Flags |= requestFlags[opts["flag"]]
 	id := s.tunnel.addChannel(&channel{name: name, isRequest: true})
-	join := wire.JoinBody{Addr: []byte("192.0.2.1"), Transport: []byte(wire.HTTPTransport), Request: head.Append(nil)}
+	join := wire.JoinBody{Room: []byte(opts["room"]), Addr: []byte("192.0.2.1"), Transport: []byte(wire.HTTPTransport), Request: head.Append(nil)}
 	return []wire.Frame{s.open(id, user, 1, join), {Type: wire.Data, Channel: id, Seq: 1, Payload: []byte(opts["body"])}}
 }
 

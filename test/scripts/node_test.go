@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -20,13 +21,15 @@ const (
 	roomID    wire.RoomID = 2
 	leaseTime             = 400 * time.Millisecond
 	features              = wire.FeatureRegion | wire.FeatureLease | wire.FeatureMoves | wire.FeatureResume | wire.FeatureSave |
-		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips | wire.FeatureTrace | wire.FeatureActivity
+		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips | wire.FeatureTrace | wire.FeatureActivity |
+		wire.FeaturePosts
 )
 
 // channel is a client's connection or a request.
 type channel struct {
 	name      string
 	isRequest bool
+	hasPosts  bool
 	response  []byte
 	acked     uint64
 	closed    bool // by the node
@@ -43,8 +46,11 @@ type fakeTunnel struct {
 	channels    map[uint32]*channel
 	lastChannel uint32
 	noLease     bool
-	pinEpoch    wire.Epoch // of the last AlarmHold
-	failed      []string   // the handlers of all TraceFailed frames
+	pinEpoch    wire.Epoch            // of the last AlarmHold
+	failed      []string              // the handlers of all TraceFailed frames
+	tries       map[string]wire.Frame // the last Post to each target, without its payload
+	details     map[string]string     // the reason of the last RoomRefuse for "room", and the detail of each answer to a batch
+	restsFor    time.Duration         // from the last AlarmRest
 }
 
 func accept(t *testing.T, ln net.Listener) net.Conn {
@@ -54,9 +60,10 @@ func accept(t *testing.T, ln net.Listener) net.Conn {
 	return conn
 }
 
-func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, noLease bool) *fakeTunnel {
+func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, noLease, isOld bool) *fakeTunnel {
 	n := &fakeTunnel{
 		conn: accept(t, ln), events: e, headers: headers, done: make(chan struct{}), channels: map[uint32]*channel{}, noLease: noLease,
+		tries: map[string]wire.Frame{}, details: map[string]string{},
 	}
 	offer := make([]byte, wire.HelloSize)
 	_, err := io.ReadFull(n.conn, offer)
@@ -64,9 +71,15 @@ func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, n
 	hello, _, err := wire.ParseHello(offer)
 	testenv.Check(t, err)
 	hello.Features &= features
+	if isOld {
+		hello.Features &^= wire.FeaturePosts
+	}
 	_, err = n.conn.Write(wire.AppendHello(nil, hello))
 	testenv.Check(t, err)
 	body := wire.RegisteredBody{Backend: 7, Gen: 1, HeartbeatMs: 5000, Credit: 64 << 20, LeaseMs: uint32(leaseTime.Milliseconds())}
+	if hello.Features&wire.FeaturePosts != 0 {
+		body.App = appID
+	}
 	n.send(wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	go n.read()
 	return n
@@ -140,6 +153,7 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 		n.events.add("room", "accept")
 	case wire.RoomRefuse:
 		clear(n.channels)
+		n.details["room"] = string(f.Payload)
 		n.events.add("room", fmt.Sprintf("refuse %d", f.Code))
 	case wire.RoomRelease:
 		n.events.add("room", "release")
@@ -154,6 +168,8 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 		if wire.TraceKind(f.Size) == wire.TraceActivity {
 			n.events.add("activity", describeActivity(f.User))
 		}
+	case wire.Post:
+		n.handlePost(f)
 	case wire.Alarm:
 		n.handleAlarm(f)
 	case wire.Accept, wire.Ack, wire.Lost, wire.Data, wire.Close, wire.Repeat, wire.Gap:
@@ -191,6 +207,7 @@ func (n *fakeTunnel) handleAlarm(f *wire.Frame) {
 	case kind == wire.AlarmRest && f.Index == 0:
 		n.events.add("room", "rest without alarm")
 	case kind == wire.AlarmRest:
+		n.restsFor = max(time.Until(time.UnixMilli(int64(f.Index))), 0).Round(10 * time.Second)
 		n.events.add("room", "rest until alarm")
 	}
 }
@@ -226,6 +243,11 @@ func (n *fakeTunnel) ending(c *channel, closing *wire.Frame) string {
 	body, err := head.Cut(c.response)
 	if !c.isRequest || closing.Code != wire.CodeNormal || err != nil {
 		return fmt.Sprintf("close %d", closing.Code)
+	}
+	if c.hasPosts && head.Status == http.StatusOK {
+		return n.describeAnswer(c.name, body)
+	} else if c.hasPosts {
+		return fmt.Sprint(head.Status)
 	}
 	n.headers.Store(c.name, lowerNames(head.Headers))
 	text := fmt.Sprint(head.Status)

@@ -38,6 +38,7 @@ type scenario struct {
 	crash     func()
 	shutDown  func()
 	storeless bool
+	oldNode   bool     // the tunnels lack wire.FeaturePosts
 	lastFrame int      // the number of the event that the last step "frame" or "then" has taken
 	headers   sync.Map // of the last complete response to each request, by its name
 
@@ -93,7 +94,7 @@ func (s *scenario) replaceBackend(with setup) {
 		}
 		stop()
 	}
-	s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, false)
+	s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, false, s.oldNode)
 }
 
 // answer runs on the backend's goroutines.
@@ -155,6 +156,17 @@ func (s *scenario) run(text string) {
 		s.expectReplayedHeaders(rest)
 	case "reported":
 		s.compare(s.tunnel.failedHandlers(), rest)
+	case "detail":
+		subject, want, _ := strings.Cut(rest, " ")
+		var got string
+		s.tunnel.update(func() { got = s.tunnel.details[subject] })
+		if !strings.Contains(got, want) {
+			s.fail("got " + got)
+		}
+	case "rested":
+		var got time.Duration
+		s.tunnel.update(func() { got = s.tunnel.restsFor })
+		s.compare(got.String(), rest)
 	case "logged":
 		s.expectLog(rest)
 	case "stored":
@@ -178,6 +190,7 @@ func (s *scenario) runBackend(words []string) {
 	if slices.Contains(words, "other") {
 		s.launchers[0], s.launchers[1] = s.launchers[1], s.launchers[0]
 	}
+	s.oldNode = slices.Contains(words, "oldNode")
 	number := func(option string) int {
 		n, _ := strconv.Atoi(options(words)[option])
 		return n
@@ -238,6 +251,8 @@ func (s *scenario) runStore(text string) {
 		if !s.store.refuses(s.t, s.epoch-1) {
 			s.fail("the previous epoch can open the room")
 		}
+	case verb == "seed":
+		s.seed(strings.Fields(kind))
 	case verb == "fence":
 		s.store.fence(s.t)
 	case (verb == "block" || verb == "fail" || verb == "lose") && (kind == "open" || kind == "commit" || kind == "delete"):

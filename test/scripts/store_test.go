@@ -146,5 +146,14 @@ func (s *fakeStore) describe(t *testing.T) string {
 	if len(state.Requests) > 0 {
 		text += fmt.Sprint(" keys=", len(state.Requests))
 	}
+	if state.Kind != "" {
+		text += " kind=" + state.Kind
+	}
+	if len(state.Outbox.Posts) > 0 {
+		text += fmt.Sprint(" posts=", len(state.Outbox.Posts))
+	}
+	if len(state.Senders.List) > 0 {
+		text += fmt.Sprint(" senders=", len(state.Senders.List))
+	}
 	return text
 }

@@ -156,11 +156,11 @@ type Room interface {
 	Wake()
 	// Stall records that the room stands still, until end is called.
 	Stall(why Wait) (end func())
-	// AwaitReminder blocks the commit's goroutine until the cluster would load the room for an alarm, or has refused to.
+	// AwaitReminder blocks the commit's goroutine until the cluster would load the room for an alarm or posts, or has refused to.
 	AwaitReminder() error
 
-	// Committed follows each commit, with the alarm that the store then has.
-	Committed(alarm store.Alarm)
+	// Committed follows each commit, with what the store then has.
+	Committed(state *store.State)
 	// Deleted follows the room's deletion, once.
 	Deleted()
 	// Rejected reports that the bucket keeps rejecting the commits of this room alone.
@@ -178,7 +178,11 @@ type Content interface {
 	// Save returns the application's bytes. The room may go on changing them.
 	Save() ([]byte, error)
 	Name() string
+	Kind() string
 	Alarm() store.Alarm
+	// Outbox and Senders return values that never change. A deleted room keeps only its recent senders.
+	Outbox() store.Outbox
+	Senders(deleted bool) store.Senders
 	// Players returns the connected players, given those of the last checkpoint.
 	Players(last []store.Player) []store.Player
 	// Clients returns the clients that have a session, or nil if the room is gone.

@@ -103,7 +103,7 @@ type commit struct {
 	state         store.State
 	change        uint64 // the last change that state includes
 	writes        bool   // false if the store needs no change
-	needsReminder bool   // nothing would load the room for a new alarm without a reminder
+	needsReminder bool   // nothing would load the room for a new alarm or for posts without a reminder
 
 	waiters []waiter      // those that the commit confirms
 	done    chan struct{} // closed when the write has ended; nil unless writes is set
@@ -161,8 +161,11 @@ func (c *Committer) Open(ctx context.Context, purpose Purpose) (store.State, err
 	if state.Content != nil {
 		return state, nil
 	}
+	if purpose == ToWake && len(state.Outbox.Posts) > 0 { // the open has fenced, and RewriteTombstone follows
+		return state, ErrNotStored
+	}
 	if purpose == ToWake {
-		err := c.delete() // a paused backend may be about to commit the room's first alarm
+		err := c.delete(state.Outbox, state.Senders) // a paused backend may be about to commit the room's first alarm
 		return state, cmp.Or(err, ErrNotStored)
 	}
 	c.keyed.forgetOld() // only a prompt retry is meant for the deleted room, and not for its successor
@@ -290,7 +293,7 @@ func (c *Committer) launch() {
 func (c *Committer) write(next *commit) error {
 	if next.needsReminder {
 		if err := c.room.AwaitReminder(); err != nil {
-			return fmt.Errorf("wait for the alarm's reminder: %w", err)
+			return fmt.Errorf("wait for the room's reminder: %w", err)
 		}
 	}
 	return c.writer.commit(next.state)
@@ -329,7 +332,7 @@ func (c *Committer) succeed(last *commit) {
 	c.invalidSaves = 0
 	c.recordCommit(last)
 	c.skipDelay = c.skipDelay || !c.abandoned
-	c.room.Committed(c.committed.Alarm)
+	c.room.Committed(&c.committed)
 	finishAll(c.takeWaiters(c.countWaiters(last.change)), true)
 }
 
@@ -430,7 +433,8 @@ func (c *Committer) IsUnchangedSince(before *store.State) bool {
 	if c.abandoned {
 		c.room.GiveUp()
 	}
-	return err == nil && c.content.Alarm() == before.Alarm && bytes.Equal(content, before.Content)
+	hasPosted := c.content.Outbox().LastCounter != before.Outbox.LastCounter
+	return err == nil && !hasPosted && c.content.Alarm() == before.Alarm && bytes.Equal(content, before.Content)
 }
 
 func (c *Committer) isRunning() bool { return !c.abandoned && c.room.Status().Active }
@@ -480,7 +484,7 @@ func (c *Committer) Save() error {
 		return nil
 	case c.room.Status().Deleting:
 		defer c.room.Stall(WaitSave)()
-		return c.delete()
+		return c.delete(c.content.Outbox(), c.content.Senders(true))
 	}
 	if err := c.Start(); err != nil {
 		return err
@@ -505,22 +509,43 @@ func (c *Committer) SaveWithRetries() {
 }
 
 // delete removes the room from the store, and fences its earlier backends. No commit may be in flight.
-func (c *Committer) delete() error {
-	if !c.deleted {
-		if err := c.writer.delete(c.keyed.recent()); err != nil {
-			if errors.Is(err, store.ErrFenced) {
-				c.Abandon()
-			}
+func (c *Committer) delete(outbox store.Outbox, senders store.Senders) error {
+	if !c.deleted || !outbox.Equal(c.committed.Outbox) {
+		if err := c.writeTombstone(store.Remains{Requests: c.keyed.recent(), Outbox: outbox, Senders: senders}); err != nil {
 			return err
 		}
+		c.committed = store.State{Outbox: outbox, Senders: senders}
 	}
-	c.committed = store.State{}
 	c.succeed(&commit{change: c.changes})
 	if !c.deleted {
 		c.deleted = true
 		c.room.Deleted()
 	}
 	return nil
+}
+
+func (c *Committer) writeTombstone(remains store.Remains) error {
+	if len(remains.Outbox.Posts) > 0 {
+		if err := c.room.AwaitReminder(); err != nil {
+			return fmt.Errorf("wait for the room's reminder: %w", err)
+		}
+	}
+	err := c.writer.delete(remains)
+	if errors.Is(err, store.ErrFenced) {
+		c.Abandon()
+	}
+	return err
+}
+
+// RewriteTombstone makes one try to remove from the store the posts that a deleted room has sent. If it fails, they are sent again.
+func (c *Committer) RewriteTombstone() {
+	if c.room.Status().Gone {
+		return
+	}
+	defer c.room.Stall(WaitSave)()
+	if err := c.delete(c.content.Outbox(), c.content.Senders(true)); err != nil {
+		c.log.Warn("cannot remove the sent posts of a deleted room", "room", c.id, "err", err)
+	}
 }
 
 // IsDeleted reports whether the store has carried out the room's deletion.
@@ -561,16 +586,16 @@ func (c *Committer) Close(how Ending) {
 	finishAll(c.takeWaiters(len(c.waiters)), false)
 }
 
-// discard deletes a room whose creation has failed. Even a commit that has returned an error may have stored it.
+// discard deletes a room whose creation has failed, with its posts. Even a commit that has returned an error may have stored it.
 func (c *Committer) discard() {
 	_ = c.AwaitFlight()
 	if !c.writer.opened() {
 		return
 	}
-	err := c.delete()
+	err := c.delete(store.Outbox{}, store.Senders{})
 	for tries := 1; tries < discardTries && err != nil && !errors.Is(err, store.ErrFenced); tries++ {
 		time.Sleep(SaveInterval)
-		err = c.delete()
+		err = c.delete(store.Outbox{}, store.Senders{})
 	}
 	if err != nil {
 		c.log.Warn("cannot delete a room whose creation has failed", "room", c.id, "err", err)

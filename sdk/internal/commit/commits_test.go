@@ -34,19 +34,22 @@ type fakeContent struct{ *fakeRoom }
 func (f fakeContent) DeferAcks()                            {}
 func (f fakeContent) Save() ([]byte, error)                 { return []byte("content"), f.saveErr }
 func (f fakeContent) Name() string                          { return "" }
+func (fakeContent) Kind() string                            { return "" }
+func (fakeContent) Outbox() store.Outbox                    { return store.Outbox{} }
+func (fakeContent) Senders(bool) store.Senders              { return store.Senders{} }
 func (f fakeContent) Alarm() store.Alarm                    { return f.alarm }
 func (f fakeContent) Players([]store.Player) []store.Player { return nil }
 func (f fakeContent) Clients() map[ClientKey]bool           { return nil }
 
-func (f *fakeRoom) Status() Status        { return f.status }
-func (f *fakeRoom) HasTicks() bool        { return false }
-func (f *fakeRoom) Wake()                 {}
-func (f *fakeRoom) Stall(Wait) func()     { return func() {} }
-func (f *fakeRoom) Committed(store.Alarm) { f.record("committed") }
-func (f *fakeRoom) Deleted()              { f.record("deleted") }
-func (f *fakeRoom) Rejected()             { f.record("rejected") }
-func (f *fakeRoom) Unsavable()            { f.record("unsavable") }
-func (f *fakeRoom) GiveUp()               { f.record("given up") }
+func (f *fakeRoom) Status() Status         { return f.status }
+func (f *fakeRoom) HasTicks() bool         { return false }
+func (f *fakeRoom) Wake()                  {}
+func (f *fakeRoom) Stall(Wait) func()      { return func() {} }
+func (f *fakeRoom) Committed(*store.State) { f.record("committed") }
+func (f *fakeRoom) Deleted()               { f.record("deleted") }
+func (f *fakeRoom) Rejected()              { f.record("rejected") }
+func (f *fakeRoom) Unsavable()             { f.record("unsavable") }
+func (f *fakeRoom) GiveUp()                { f.record("given up") }
 
 func (f *fakeRoom) AwaitReminder() error {
 	f.record("reminder")

@@ -26,8 +26,9 @@ type roomWriter struct {
 	cleaner cleaner
 	id      wire.RoomID
 	epoch   wire.Epoch
-	writer  *store.Writer // nil until the first commit of a room that the store does not have
-	fenced  error         // set once no write can succeed any more
+	writer  *store.Writer  // nil until the first commit of a room that the store does not have
+	left    *store.Remains // of the last tombstone that writer has tried, or nil
+	fenced  error          // set once no write can succeed any more
 }
 
 // open fences the earlier backends of a room that the store has. Any client can make up a room, so the store gets a folder only
@@ -72,11 +73,27 @@ func (w *roomWriter) commit(state store.State) error {
 }
 
 // delete returns when the room's files are gone, because they contain its data.
-func (w *roomWriter) delete(keys []store.Request) error {
-	if err := w.write(func(ctx context.Context) error { return w.writer.DeleteKeeping(ctx, keys) }); err != nil {
+func (w *roomWriter) delete(remains store.Remains) error {
+	if err := w.write(func(ctx context.Context) error { return w.replaceTombstone(ctx, remains) }); err != nil {
 		return err
 	}
 	return w.cleaner.await(0)
+}
+
+// replaceTombstone opens the room again if this writer has begun a tombstone with other posts, because a deletion ends its seal.
+func (w *roomWriter) replaceTombstone(ctx context.Context, remains store.Remains) error {
+	if w.left != nil && !w.left.Outbox.Equal(remains.Outbox) {
+		if err := w.cleaner.await(0); err != nil {
+			return err
+		}
+		writer, _, err := store.Open(ctx, store.Checked{Bucket: &w.cleaner}, w.id, w.epoch)
+		if err != nil {
+			return err
+		}
+		w.writer = writer
+	}
+	w.left = &remains
+	return w.writer.DeleteLeaving(ctx, remains)
 }
 
 // write calls f once the room has a writer.
@@ -99,7 +116,7 @@ func (w *roomWriter) createFolder(ctx context.Context) error {
 	writer, found, err := store.Open(ctx, store.Checked{Bucket: &w.cleaner}, w.id, w.epoch)
 	if err != nil {
 		return err
-	} else if found.Content != nil {
+	} else if found.Content != nil || found.Outbox.LastCounter > 0 || !found.Senders.Equal(store.Senders{}) {
 		return errStoredMeanwhile
 	}
 	if err := w.bucket.confirmNewRoom(ctx, w.id, w.epoch); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // MaxFailedMessages limits store.State.Failed.
@@ -97,6 +98,9 @@ func (st *storedRoom) CheckpointDue() bool { return st.checkpointDue }
 // CheckpointAlarm returns the alarm of the newest checkpoint.
 func (st *storedRoom) CheckpointAlarm() store.Alarm { return st.latest.state.Alarm }
 
+// CheckpointOutbox returns the posts of the newest checkpoint.
+func (st *storedRoom) CheckpointOutbox() store.Outbox { return st.latest.state.Outbox }
+
 // checkpointUnsaved reports whether the store lacks the newest checkpoint.
 func (st *storedRoom) checkpointUnsaved() bool { return st.amended || st.latest.change > st.saved }
 
@@ -120,6 +124,7 @@ func (st *storedRoom) TakeCheckpoint() error {
 	st.latest = checkpoint{change: st.changes, newKeys: len(st.keyed.added), state: store.State{
 		Content: content, Name: st.content.Name(), Alarm: st.content.Alarm(), Failed: before.Failed,
 		Handled: st.handled.list(st.content.Clients), Connected: st.content.Players(before.Connected),
+		Kind: st.content.Kind(), Outbox: st.content.Outbox(), Senders: st.content.Senders(false),
 	}}
 	return nil
 }
@@ -130,7 +135,7 @@ func (st *storedRoom) nextCommit(afterFailure, unwanted bool) *commit {
 	st.latest.newKeys = 0
 	c := &commit{state: st.latest.state, change: st.latest.change}
 	c.state.Requests = st.keyed.listed
-	c.needsReminder = c.state.Alarm.Time != 0 && c.state.Alarm != st.committed.Alarm
+	c.needsReminder = c.state.Alarm.Time != 0 && c.state.Alarm != st.committed.Alarm || len(c.state.Outbox.Posts) > 0
 	if st.hasState {
 		c.writes = afterFailure || st.requiredAt > st.saved || !sameRoom(&c.state, &st.committed)
 	} else {
@@ -141,6 +146,7 @@ func (st *storedRoom) nextCommit(afterFailure, unwanted bool) *commit {
 
 func sameRoom(a, b *store.State) bool {
 	return bytes.Equal(a.Content, b.Content) && a.Name == b.Name && a.Alarm == b.Alarm &&
+		a.Kind == b.Kind && a.Outbox.Equal(b.Outbox) && a.Senders.Equal(b.Senders) &&
 		slices.Equal(a.Connected, b.Connected) && (a.Connected == nil) == (b.Connected == nil)
 }
 
@@ -196,6 +202,15 @@ func (st *storedRoom) RecordFailure(client ClientKey, seq uint64) {
 
 // RecordAlarmFailure leaves the next try of a failed alarm to the next backend of an abandoned room.
 func (st *storedRoom) RecordAlarmFailure(next store.Alarm) { st.amend().Alarm = next }
+
+// RecordDroppedPost keeps a post from the next backend of an abandoned room.
+func (st *storedRoom) RecordDroppedPost(number wire.PostNumber) {
+	outbox := &st.amend().Outbox
+	outbox.Posts = slices.DeleteFunc(slices.Clone(outbox.Posts), func(p store.Post) bool { return p.Number == number })
+	if len(outbox.Posts) == 0 {
+		outbox.Name = ""
+	}
+}
 
 // amend returns the state that an abandoned room leaves to its next backend, for a change.
 func (st *storedRoom) amend() *store.State {

@@ -1,5 +1,5 @@
-// Package stepping lets package sdktest run a backend's game loops tick by tick. It passes through the context of Backend.Run, so that
-// the SDK's API does not show it. The package has no goroutines.
+// Package stepping lets package sdktest run a backend's game loops tick by tick, and hurry its posts, without the SDK's API showing
+// either. The package has no goroutines.
 package stepping
 
 import (
@@ -32,3 +32,6 @@ func DriverOf(ctx context.Context) Driver {
 	driver, _ := ctx.Value(driverKey{}).(Driver)
 	return driver
 }
+
+// HurryPosts makes each room of a *sdk.Backend that has unsent posts commit at once, and returns their number. Package sdk sets it.
+var HurryPosts func(backend any) (rooms int)

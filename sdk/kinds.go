@@ -1,0 +1,164 @@
+package sdk
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file selects the handlers of each room. sdk/js/backend/kinds.js is its twin.
+
+const (
+	// nameWait is how long a room that has moved here without its name waits for a caller who knows that.
+	nameWait = 2 * time.Second
+	// maxQuotedKind is the length of the longest kind.
+	maxQuotedKind = 32
+)
+
+var errNoName = errors.New("the room's kind depends on its name, which is unknown")
+
+// Kind returns the room's key in Handlers.Kinds, or "" if it has the handlers beside those.
+func (r *Room) Kind() string { return cmp.Or(r.kind.Load(), unselected).name }
+
+// kind is one set of handlers. It never changes.
+type kind struct {
+	name string // empty for the handlers beside Handlers.Kinds
+	Handlers
+}
+
+// unselected is the kind of a room before its first handler.
+var unselected = new(kind)
+
+// kinds has a backend's sets of handlers. It never changes.
+type kinds struct {
+	declared map[string]*kind
+	others   *kind // for each room that selects no declared kind; nil if such rooms are refused
+}
+
+func newKinds(h Handlers) (kinds, error) {
+	ks := kinds{declared: make(map[string]*kind)}
+	for name, set := range h.Kinds {
+		switch {
+		case !store.IsKind(name):
+			return ks, fmt.Errorf(`sdk: Handlers.Kinds has the invalid key %q; use 1 to 32 letters, digits, "_" and "-"`, name)
+		case len(set.Kinds) > 0:
+			return ks, fmt.Errorf("sdk: the kind %s has Kinds of its own; declare all kinds side by side", name)
+		case set.NewState != nil:
+			return ks, fmt.Errorf("sdk: the kind %s has the deprecated handler NewState; use NewRoom", name)
+		}
+		ks.declared[name] = &kind{name, set}
+	}
+	h.Kinds = nil
+	if len(ks.declared) == 0 || !reflect.ValueOf(h).IsZero() {
+		ks.others = &kind{Handlers: h}
+	}
+	return ks, nil
+}
+
+// checkSave returns an error unless every room can be saved.
+func (ks kinds) checkSave() error {
+	for _, name := range slices.Sorted(maps.Keys(ks.declared)) {
+		if ks.declared[name].Save == nil {
+			return fmt.Errorf("sdk: BackendConfig.Store is set, but the kind %s has no handler Save; add the handler", name)
+		}
+	}
+	switch {
+	case ks.others == nil || ks.others.Save != nil:
+		return nil
+	case len(ks.declared) == 0:
+		return errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
+	}
+	return errors.New("sdk: BackendConfig.Store is set, but the handlers beside Kinds have no Save; " +
+		"add it, or move them into the kinds, which inherit nothing")
+}
+
+// initial returns the kind of a room that has just been asked for, or nil if there is a choice.
+func (ks kinds) initial() *kind {
+	if len(ks.declared) == 0 {
+		return ks.others
+	}
+	return nil
+}
+
+// forText applies the one rule for a room's name and a create's data: the text before the first colon selects the kind. rest is what
+// follows the colon, or the whole text for the other handlers. refusal is the code for an unknown kind.
+func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, err error) {
+	name, rest, _ := bytes.Cut(text, []byte(":"))
+	if declared := ks.declared[string(name)]; declared != nil {
+		return declared, rest, nil
+	}
+	if ks.others != nil {
+		return ks.others, text, nil
+	}
+	reason := fmt.Sprintf("unknown kind of room %s; begin with a kind that the backend declares", quoteKind(name))
+	return nil, nil, &CloseError{Code: refusal, Reason: reason}
+}
+
+// quoteKind makes what a stranger has offered as a kind safe for a close reason.
+func quoteKind(name []byte) string {
+	quoted := bytes.Clone(name[:min(len(name), maxQuotedKind)])
+	for i := range quoted {
+		if !store.IsKind(string(quoted[i : i+1])) {
+			quoted[i] = '?'
+		}
+	}
+	return `"` + string(quoted) + `"`
+}
+
+// selectKind gives a starting room its handlers, and returns the data for NewRoom. stored is the kind that the store has, or empty.
+func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte, err error) {
+	var k *kind
+	switch {
+	case stored != "":
+		k, err = r.findStoredKind(stored)
+		_, rest, _ = bytes.Cut(data, []byte(":")) // of a create that is repeated
+	case loading:
+		k, err = r.findKindByName()
+	default:
+		k, rest, err = r.findCreatedKind(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.kind.Store(k)
+	return rest, nil
+}
+
+func (r *Room) findStoredKind(name string) (*kind, error) {
+	if k := r.b.kinds.declared[name]; k != nil {
+		return k, nil
+	}
+	r.b.cfg.Log.Error("cannot load a room, which is stored with the kind "+name+"; add that to Handlers.Kinds", "room", r.id)
+	reason := fmt.Sprintf("the backend lacks the room's kind %q", name)
+	return nil, &CloseError{Code: wire.CodeInternal, Reason: reason} // another backend may have it
+}
+
+func (r *Room) findCreatedKind(data []byte) (k *kind, rest []byte, err error) {
+	k, rest, err = r.b.kinds.forText(data, wire.CodeUnknownKind)
+	if err == nil && k.name != "" && r.stored == nil {
+		reason := fmt.Sprintf(`only a store keeps the kind of a created room; add one, or join "%s:something" by name`, k.name)
+		return nil, nil, &CloseError{Code: wire.CodeUnknownKind, Reason: reason}
+	}
+	return k, rest, err
+}
+
+// findKindByName first waits for the name if a move has loaded the room, because only a store would have it then.
+func (r *Room) findKindByName() (*kind, error) {
+	declared := r.b.kinds.declared
+	lacksName := r.life.loader == byMove && len(declared) > 0 && !r.deletion.wasStored && declared[r.id.String()] == nil
+	for deadline := time.Now().Add(nameWait); lacksName && !r.hasCaller(); time.Sleep(arrivalCheck) {
+		if time.Now().After(deadline) || r.life.ctx.Err() != nil {
+			return nil, errNoName
+		}
+	}
+	k, _, err := r.b.kinds.forText([]byte(r.Name()), wire.CodeRoomNotFound)
+	return k, err
+}

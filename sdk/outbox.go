@@ -1,0 +1,76 @@
+package sdk
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// The limits of one room's unsent posts. Each commit writes them all.
+const maxOutboxPosts, maxOutboxBytes = 4096, 1 << 20
+
+// roomOutbox has a room's posts, from the call of Room.Post until their target has confirmed them or they are given up. It is a part of the
+// room's checkpoints. Room.mu guards it.
+type roomOutbox struct {
+	lastCounter uint64       // only rises
+	storedName  string       // the room's name when it made its earlier posts; a deleted room has no other
+	posts       []store.Post // in order; checkpoints share the array, so its elements never change
+	size        int          // of the posts' data
+	frozen      bool         // the room's last commit has begun
+}
+
+func (o *roomOutbox) restore(stored store.Outbox) {
+	o.lastCounter = stored.LastCounter
+	o.storedName = stored.Name
+	o.replace(slices.Clip(stored.Posts))
+}
+
+func (o *roomOutbox) replace(posts []store.Post) {
+	o.posts = posts
+	o.size = 0
+	for i := range posts {
+		o.size += len(posts[i].Data)
+	}
+}
+
+func (o *roomOutbox) add(epoch wire.Epoch, target string, data []byte) error {
+	switch {
+	case o.frozen:
+		return ErrGone
+	case len(o.posts) >= maxOutboxPosts || o.size+len(data) > maxOutboxBytes:
+		return ErrBacklog
+	}
+	o.lastCounter++
+	o.size += len(data)
+	post := wire.BatchedPost{Number: wire.PostNumber{Epoch: epoch, Counter: o.lastCounter}, Time: time.Now().UnixMilli(), Data: bytes.Clone(data)}
+	o.posts = append(o.posts, store.Post{BatchedPost: post, Target: target})
+	return nil
+}
+
+// remove drops some posts, which must be in order.
+func (o *roomOutbox) remove(gone []store.Post) {
+	if len(gone) == 0 {
+		return
+	}
+	kept := make([]store.Post, 0, len(o.posts)-len(gone))
+	for _, p := range o.posts {
+		if len(gone) > 0 && gone[0].Number == p.Number {
+			gone = gone[1:]
+		} else {
+			kept = append(kept, p)
+		}
+	}
+	o.replace(kept)
+}
+
+// state returns the outbox for a checkpoint. name is the room's, or empty.
+func (o *roomOutbox) state(name string) store.Outbox {
+	if len(o.posts) == 0 {
+		return store.Outbox{LastCounter: o.lastCounter}
+	}
+	return store.Outbox{LastCounter: o.lastCounter, Name: cmp.Or(name, o.storedName), Posts: slices.Clip(o.posts)}
+}

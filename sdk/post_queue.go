@@ -1,0 +1,177 @@
+package sdk
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// The pause after a failed try doubles between these limits.
+	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
+	// maxPostAge is the age from which a failed try gives a post up.
+	maxPostAge = 24 * time.Hour
+)
+
+// postQueue has a room's committed posts to one target, and decides what follows from the result of each try. It has no clock and no I/O.
+type postQueue struct {
+	epoch wire.Epoch // the room's; never changes
+
+	posts    []store.Post  // in order, without those that the target has confirmed
+	inFlight int           // how many of them the open try has; 0 without one
+	failures []PostFailure // for the first posts, which the room has yet to be told of
+
+	pause       time.Duration // the last one; 0 unless the last try has failed
+	notBefore   time.Time     // the end of that pause
+	resumeAfter uint64        // the room's change that has removed the last failed post, or 0
+	lostUpTo    uint64        // the highest counter in a try that has ended without a response
+	oneByOne    bool          // a batch was too large for the target's backend
+}
+
+// isReady reports whether a try may start, once the change resumeAfter is committed.
+func (q *postQueue) isReady(now time.Time) bool { return q.awaitsTry() && !now.Before(q.notBefore) }
+
+func (q *postQueue) awaitsTry() bool {
+	return len(q.posts) > 0 && q.inFlight == 0 && len(q.failures) == 0
+}
+
+// beginTry adds the first post to an empty batch, and further ones while it stays within limit bytes.
+func (q *postQueue) beginTry(batch *wire.PostBatch, limit int) {
+	size := batch.HeadSize()
+	for i := range q.posts {
+		size += q.posts[i].Size()
+		if i > 0 && (size > limit || q.oneByOne) {
+			break
+		}
+		batch.Posts = append(batch.Posts, q.posts[i].BatchedPost)
+	}
+	q.inFlight = len(batch.Posts)
+}
+
+// endTry takes the result of the open try. It returns the posts that the target has confirmed, and why the others must wait, if they do.
+func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []store.Post, problem string) {
+	sent := q.inFlight
+	q.inFlight = 0
+	if result.Status == 0 {
+		return nil, q.endWithoutResponse(sent, result, now)
+	}
+	var answer wire.PostAnswer
+	err := answer.Decode(result.Body)
+	if result.Status != http.StatusOK || err != nil || int(answer.Finished) > sent {
+		problem = describeStatus(result)
+		q.retry(sent, problem, now)
+		return nil, problem
+	}
+	finished := int(answer.Finished)
+	detail := textOf([]byte(answer.Detail))
+	if finished > 0 {
+		q.pause = 0
+	}
+	if answer.Outcome != wire.PostHandled {
+		confirmed = q.take(finished - 1)
+		q.fail(reasonOfOutcome[answer.Outcome], detail)
+		return confirmed, ""
+	}
+	confirmed = q.take(finished)
+	if finished < sent {
+		problem = "the target asks for a later try: " + detail
+		q.retry(sent-finished, problem, now)
+	}
+	return confirmed, problem
+}
+
+var reasonOfOutcome = [...]PostReason{wire.PostRefused: PostRefused, wire.PostFailed: PostFailed, wire.PostTooOld: PostUnreachable}
+
+func describeStatus(result wire.PostResult) string {
+	switch result.Status {
+	case http.StatusOK:
+		return "the target's answer is invalid"
+	case http.StatusNoContent:
+		return "the target's backend is too old for posts; upgrade its SDK"
+	}
+	return fmt.Sprintf("the target's backend has answered with status %d: %s", result.Status, textOf(result.Body))
+}
+
+func textOf(reason []byte) string { return strings.TrimSpace(strings.ToValidUTF8(string(reason), "")) }
+
+func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now time.Time) (problem string) {
+	detail := cmp.Or(textOf(result.Body), result.Code.Reason())
+	switch {
+	case result.Code == wire.CodeTooBig && sent > 1:
+		q.oneByOne = true
+	case refusesForGood(result.Code):
+		q.pause = 0
+		for _, p := range q.posts[:sent] {
+			q.fail(q.reasonOfRefusal(p.Number), detail)
+		}
+	default:
+		q.lostUpTo = max(q.lostUpTo, q.posts[sent-1].Number.Counter)
+		q.retry(sent, detail, now)
+		return detail
+	}
+	return ""
+}
+
+// refusesForGood reports whether a code can only come from a decision of the target's backend, which a later try would not change.
+func refusesForGood(code wire.Code) bool {
+	isOfApp := code >= 3500 && code < 4000 || code >= 4600 && code < 5000
+	return isOfApp || code == wire.CodeRoomNotFound || code == wire.CodePolicy || code == wire.CodeTooBig
+}
+
+// reasonOfRefusal allows for a target that has handled a post in an earlier try, and has then deleted itself.
+func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
+	if n.Epoch != q.epoch || n.Counter <= q.lostUpTo {
+		return PostUnreachable
+	}
+	return PostRefused
+}
+
+// retry starts the pause after a failed try of the first posts, and gives up those of them that are too old.
+func (q *postQueue) retry(tried int, problem string, now time.Time) {
+	q.pause = min(max(2*q.pause, minPostPause), maxPostPause)
+	q.notBefore = now.Add(q.pause)
+	for _, p := range q.posts[:tried] {
+		if now.Sub(time.UnixMilli(p.Time)) < maxPostAge {
+			return
+		}
+		q.fail(PostUnreachable, problem)
+	}
+}
+
+// fail gives up the first post that has no failure yet.
+func (q *postQueue) fail(reason PostReason, detail string) {
+	p := &q.posts[len(q.failures)]
+	q.failures = append(q.failures, PostFailure{Target: p.Target, Data: slices.Clone(p.Data), Reason: reason, Detail: detail})
+}
+
+// takeFailure removes the first post, which must have a failure.
+func (q *postQueue) takeFailure() (store.Post, PostFailure) {
+	failure := q.failures[0]
+	q.failures = q.failures[1:]
+	return q.take(1)[0], failure
+}
+
+func (q *postQueue) take(n int) (taken []store.Post) {
+	taken = q.posts[:n:n]
+	q.posts = q.posts[n:]
+	return taken
+}
+
+// isFailing reports whether the last try has failed, and the room has nothing to do before the next one.
+func (q *postQueue) isFailing() bool { return q.pause > 0 && len(q.posts) > 0 && len(q.failures) == 0 }
+
+// restUntil returns when a room that is released must try again. The next backend does not know the pause, so the age of the oldest
+// post stands in for it. The queue must be failing.
+func (q *postQueue) restUntil(now time.Time) time.Time {
+	byAge := now.Add(min(now.Sub(time.UnixMilli(q.posts[0].Time))/2, maxPostPause))
+	if byAge.After(q.notBefore) {
+		return byAge
+	}
+	return q.notBefore
+}

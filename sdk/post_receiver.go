@@ -1,0 +1,157 @@
+package sdk
+
+import (
+	"encoding/binary"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// receivingRoom is what a postReceiver needs of its room.
+type receivingRoom interface {
+	callPost(Post) error
+	releaseAfterPanic(wire.Handler)
+}
+
+// postReceiver passes the batches that arrive to Handlers.Post. Each post is an event of its own, so that ticks and messages come between
+// them. The room's worker owns it.
+type postReceiver struct {
+	// These never change.
+	*roomEnv
+	room     receivingRoom
+	requests *roomRequests
+
+	senders senderList
+}
+
+// incomingBatch is the body of a request from another room.
+type incomingBatch struct {
+	wire.PostBatch
+	client clientKey       // stands for the sender in traces; never changes
+	answer wire.PostAnswer // so far; Finished is the index of the next post
+}
+
+// failureKey stands for a post's sender among the room's failed messages. The counter alone would repeat after a restored backup.
+func (b *incomingBatch) failureKey(post *wire.BatchedPost) clientKey {
+	id := binary.BigEndian.AppendUint64(nil, uint64(b.Sender))
+	return clientKey{ID: wire.ClientID(binary.BigEndian.AppendUint64(id, uint64(post.Number.Epoch)))}
+}
+
+// begin takes a request with a batch.
+func (p *postReceiver) begin(q *request) {
+	mayRun := p.requests.begin(q)
+	if !mayRun {
+		return
+	}
+	err := q.batch.Decode(q.body)
+	switch {
+	case err != nil:
+		q.response.fail(http.StatusBadRequest, "the batch of posts is invalid")
+	case p.stored == nil:
+		p.refuseForNow(q, "the room's backend has no store; set BackendConfig.Store")
+	case p.handlers().Post == nil:
+		p.refuseForNow(q, "the room's backend has no handler for posts; set Handlers.Post")
+	default:
+		p.queueNext(q)
+		return
+	}
+	p.requests.respondAfterCommit(q)
+}
+
+// refuseForNow lets the sender try again, because a deploy may bring what is missing.
+func (p *postReceiver) refuseForNow(q *request, reason string) {
+	p.b.warnings.Warn("cannot take a post: "+reason, "room", p.id, "from", q.batch.Name)
+	q.response.fail(http.StatusNotImplemented, reason)
+}
+
+// queueNext needs no result, because a room that has stopped has canceled its requests.
+func (p *postReceiver) queueNext(q *request) {
+	p.requests.worker.post(event{kind: evPost, request: q, seq: uint64(q.batch.answer.Finished)})
+}
+
+// handleNext takes one post, and then queues the next one or answers the batch.
+func (p *postReceiver) handleNext(q *request) {
+	b := q.batch
+	finished := false
+	if p.takesPosts() {
+		finished = p.handle(b, &b.Posts[b.answer.Finished])
+	}
+	if finished {
+		b.answer.Finished++
+	}
+	if finished && b.answer.Outcome == wire.PostHandled && int(b.answer.Finished) < len(b.Posts) && p.takesPosts() {
+		p.queueNext(q)
+		return
+	}
+	q.response.Header()["Content-Type"] = nil
+	_, _ = q.response.Write(b.answer.Append(nil)) // only fills a buffer
+	q.response.complete()
+	p.requests.respondAfterCommit(q) // an abandoned room closes the request instead, and the sender repeats it
+}
+
+func (p *postReceiver) takesPosts() bool {
+	return p.inPhase(phaseActive) && !p.b.messagesStopped.Load()
+}
+
+// handle reports whether the sender need not repeat a post. It sets the outcome and the detail of the batch's answer.
+func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
+	isNew, outcome := p.senders.check(b.Sender, post)
+	if !isNew {
+		b.answer.Outcome = outcome
+		return true
+	}
+	counter := post.Number.Counter
+	switch {
+	case p.trace.skips(b.client, counter):
+		p.b.cfg.Log.Error("skipping a post that has crashed backends", "room", p.id, "from", b.Name, "number", counter)
+		p.record(b, post, wire.PostFailed, "the room's handler has crashed its backends")
+		return true
+	case p.commits.HasFailed(b.failureKey(post), counter):
+		p.record(b, post, wire.PostFailed, handlerFailed)
+		return true
+	}
+	p.trace.begin(wire.HandlerPost, b.client, counter)
+	if !p.inPhase(phaseActive) {
+		return false
+	}
+	return p.callHandler(b, post)
+}
+
+func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
+	p.requests.expiry.markWanted()
+	err := p.room.callPost(Post{From: b.Name, Data: post.Data})
+	refusal, isRefusal := errors.AsType[*CloseError](err)
+	switch {
+	case err == nil:
+		p.record(b, post, wire.PostHandled, "")
+	case isRefusal && refusal.Code >= 4100 && refusal.Code < 4400:
+		b.answer.Detail = refusal.Reason
+		return false
+	case isRefusal:
+		p.record(b, post, wire.PostRefused, refusal.Reason)
+	case errors.Is(err, errContinued):
+		p.record(b, post, wire.PostFailed, handlerFailed)
+	default: // the reloaded room lacks the changes since its last checkpoint, so it handles the batch's earlier posts again
+		b.recordFailure(p.commits, post)
+		p.room.releaseAfterPanic(wire.HandlerPost)
+		return false
+	}
+	return true
+}
+
+// record adds a post's number to the checkpoint that has the handler's changes.
+func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
+	p.senders.record(b.Sender, post.Number, outcome, time.Now())
+	p.requests.expiry.markWanted()
+	p.commits.Changed(commit.MustWrite)
+	b.answer.Outcome = outcome
+	b.answer.Detail = detail
+}
+
+// recordFailure keeps a post from the next backend of an abandoned room.
+func (b *incomingBatch) recordFailure(commits commit.Duplicates, post *wire.BatchedPost) {
+	commits.RecordFailure(b.failureKey(post), post.Number.Counter)
+}

@@ -1,0 +1,422 @@
+package sdk
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// maxOpenTries limits one room's batches in flight.
+	maxOpenTries = 64
+	// tryTimeout exceeds the time within which the node answers.
+	tryTimeout = 35 * time.Second
+	// lastTriesTime is how long a deleted room waits for the targets of its posts.
+	lastTriesTime = 5 * time.Second
+)
+
+var (
+	resultTimedOut   = wire.PostResult{Code: wire.CodeUndelivered, Body: []byte("the target has not answered in time")}
+	resultTunnelLost = wire.PostResult{Code: wire.CodeUndelivered, Body: []byte("the tunnel has ended before the answer")}
+)
+
+// postingRoom is what a postSender needs of its room.
+type postingRoom interface {
+	callPostFailed(PostFailure) error
+	releaseAfterPanic(wire.Handler)
+	hasCaller() bool
+}
+
+// postSender sends the committed posts of a room's outbox, and tells the room of those that fail. It never blocks an active room. Without
+// a store it has nothing to do. The room's worker calls the methods that do not say otherwise.
+type postSender struct {
+	// These never change.
+	*roomEnv
+	room     postingRoom
+	worker   *worker
+	expiry   *expiry
+	outbox   *roomOutbox
+	reminder *reminder
+
+	// Guarded by mu. Only the worker changes the first one, so it may read that without the lock.
+	committed store.Outbox               // what the store has
+	results   map[uint64]wire.PostResult // the node's answers that the worker has yet to see, by try
+	posted    bool                       // an evPosts is in the inbox
+
+	// Owned by the room's worker.
+	queues     map[wire.RoomID]*postQueue // by target; an empty one stays until its last failure is committed
+	queuedUpTo uint64                     // the counter of the newest post that has entered a queue
+	tries      map[uint64]openTry         // by ID; one for each queue with posts in flight
+	timer      *time.Timer                // calls post; nil until the first wait
+}
+
+// openTry is a batch that the node has yet to answer.
+type openTry struct {
+	queue    *postQueue
+	att      *attachment
+	deadline time.Time
+}
+
+// restore takes the posts that the store has. The caller holds s.mu.
+func (s *postSender) restore(stored store.Outbox) {
+	s.outbox.restore(stored)
+	s.committed = stored
+}
+
+// post makes the worker call update, if the room has posts. Any goroutine may call it, with s.mu held.
+func (s *postSender) post() {
+	if !s.posted && len(s.outbox.posts)+len(s.committed.Posts) > 0 {
+		s.posted = s.worker.postLocked(event{kind: evPosts})
+	}
+}
+
+// lockAndPost is post for a caller that does not hold s.mu.
+func (s *postSender) lockAndPost() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.post()
+}
+
+// answered takes the node's answer to a try, on the tunnel's reader.
+func (s *postSender) answered(try uint64, result wire.PostResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.results == nil {
+		s.results = make(map[uint64]wire.PostResult)
+	}
+	result.Body = slices.Clone(result.Body)
+	s.results[try] = result
+	s.post()
+}
+
+// recordCommit is called after each commit, with what the store then has.
+func (s *postSender) recordCommit(stored store.Outbox) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.committed = stored
+	s.post()
+}
+
+// unsaved reports whether the room has made a post that the store lacks. Any goroutine may call it.
+func (s *postSender) unsaved() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.outbox.lastCounter > s.committed.LastCounter
+}
+
+// update runs after the outbox has changed, a commit or a try has ended, or the timer has fired.
+func (s *postSender) update() {
+	s.mu.Lock()
+	s.posted = false
+	active := s.life.phase == phaseActive
+	s.mu.Unlock()
+	if !active {
+		return
+	}
+	s.wantReminder()
+	s.endTries()
+	s.noteChange()
+	s.startTries(s.stored.IsCommitted)
+	s.schedule()
+	s.reportFailure()
+}
+
+// wantReminder does not wait for the commit, because a backend that stops cannot get a reminder any more. A room that has
+// accepted no one may never commit.
+func (s *postSender) wantReminder() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.committed.Posts) > 0 || len(s.outbox.posts) > 0 && !s.expiry.unwanted.Load() {
+		s.reminder.want()
+	}
+}
+
+// noteChange schedules a commit if the last checkpoint has other posts than the outbox.
+func (s *postSender) noteChange() {
+	s.mu.Lock()
+	current := s.outbox.state("")
+	s.mu.Unlock()
+	if !current.Equal(s.stored.CheckpointOutbox()) {
+		s.stored.Changed(commit.Plain)
+	}
+}
+
+// endTries ends the tries that have an answer, or will get none.
+func (s *postSender) endTries() {
+	s.mu.Lock()
+	results := s.results
+	s.results = nil
+	att := s.att
+	s.mu.Unlock()
+	now := time.Now()
+	for id, try := range s.tries {
+		switch result, answered := results[id]; {
+		case answered:
+			s.endTry(id, result)
+		case try.att != att:
+			s.endTry(id, resultTunnelLost)
+		case !now.Before(try.deadline):
+			s.endTry(id, resultTimedOut)
+		}
+	}
+}
+
+func (s *postSender) endTry(id uint64, result wire.PostResult) {
+	q := s.tries[id].queue
+	delete(s.tries, id)
+	target := q.posts[0].Target
+	confirmed, problem := q.endTry(result, time.Now())
+	s.remove(confirmed...)
+	if problem != "" && len(q.failures) < len(q.posts) {
+		s.b.warnings.Warn("cannot deliver a post, retrying", "room", s.id, "target", target, "cause", problem)
+	}
+}
+
+func (s *postSender) remove(posts ...store.Post) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.outbox.remove(posts)
+}
+
+// startTries sends a batch to each target that is ready for one. Its answer could hide an earlier failure, so the removal of a
+// failed post must be committed first.
+func (s *postSender) startTries(isCommitted func(change uint64) bool) {
+	s.mu.Lock()
+	att := s.att
+	s.mu.Unlock()
+	if att == nil || !s.hasLease() {
+		return
+	}
+	if !att.tun.SupportsPosts() {
+		if len(s.committed.Posts) > 0 {
+			s.b.warnings.Warn("cannot deliver a post, because the node does not support posts; upgrade it", "room", s.id)
+		}
+		return
+	}
+	maps.DeleteFunc(s.queues, func(_ wire.RoomID, q *postQueue) bool { return len(q.posts) == 0 && isCommitted(q.resumeAfter) })
+	s.fillQueues(att.tun.App())
+	now := time.Now()
+	for _, q := range s.queues {
+		if len(s.tries) < maxOpenTries && q.isReady(now) && isCommitted(q.resumeAfter) {
+			s.startTry(q, att)
+		}
+	}
+}
+
+// fillQueues adds the newly committed posts. A room's name and its ID share a queue, because the target knows one last number.
+func (s *postSender) fillQueues(app wire.AppID) {
+	for _, p := range s.committed.Posts {
+		if p.Number.Counter <= s.queuedUpTo {
+			continue
+		}
+		if s.queues == nil {
+			s.queues = make(map[wire.RoomID]*postQueue)
+			s.tries = make(map[uint64]openTry)
+		}
+		id, _ := wire.RoomOf(app, p.Target) // Room.Post or the store has checked the name
+		if s.queues[id] == nil {
+			s.queues[id] = &postQueue{epoch: s.epoch}
+		}
+		s.queues[id].posts = append(s.queues[id].posts, p)
+		s.queuedUpTo = p.Number.Counter
+	}
+}
+
+func (s *postSender) startTry(q *postQueue, att *attachment) {
+	batch := wire.PostBatch{Sender: s.id, Name: cmp.Or(s.committed.Name, s.id.String())}
+	q.beginTry(&batch, min(wire.MaxPost, s.b.cfg.MaxMessage))
+	id := s.b.lastTry.Add(1)
+	s.tries[id] = openTry{q, att, time.Now().Add(tryTimeout)}
+	request := wire.PostRequest{Target: q.posts[0].Target, Batch: batch.Append(nil)}
+	s.withUplink(att, func(up tunnel.Uplink) { up.Post(id, request) })
+}
+
+// schedule sets the timer for the next end of a pause or a try. It also fires for posts that could not be sent for lack of a lease.
+func (s *postSender) schedule() {
+	stopTimer(s.timer)
+	if len(s.committed.Posts) == 0 {
+		return
+	}
+	now := time.Now()
+	wait := maxPostPause
+	if !s.hasLease() {
+		wait = minPostPause
+	}
+	for _, try := range s.tries {
+		wait = min(wait, try.deadline.Sub(now))
+	}
+	for _, q := range s.queues {
+		if q.awaitsTry() && q.pause > 0 && len(s.tries) < maxOpenTries {
+			wait = min(wait, max(q.notBefore.Sub(now), arrivalCheck))
+		}
+	}
+	if s.timer == nil {
+		s.timer = time.AfterFunc(wait, s.lockAndPost)
+	} else {
+		s.timer.Reset(wait)
+	}
+}
+
+// reportFailure tells the room of one failed post, so that ticks come between several. One checkpoint has the handler's changes and the
+// post's removal.
+func (s *postSender) reportFailure() {
+	q := s.findFailure()
+	if q == nil {
+		return
+	}
+	if s.handlers().PostFailed == nil {
+		s.logFailure(q, "giving up a post; set Handlers.PostFailed to react to that")
+		s.commitRemoval(q)
+		return
+	}
+	checkpoint := s.stored.TryCheckpoint() // a handler that fails must not take earlier changes with it
+	if checkpoint == nil {
+		return
+	}
+	s.trace.begin(wire.HandlerPostFailed, clientKey{}, 0)
+	current := s.worker.awaitLease()
+	if current == phaseActive {
+		s.callHandler(q)
+	}
+}
+
+func (s *postSender) findFailure() *postQueue {
+	for _, q := range s.queues {
+		if len(q.failures) > 0 {
+			return q
+		}
+	}
+	return nil
+}
+
+func (s *postSender) callHandler(q *postQueue) {
+	post, failure := q.takeFailure()
+	s.remove(post)
+	err := s.room.callPostFailed(failure)
+	if err == nil {
+		s.commitRemoval(q)
+		if !s.inPhase(phaseActive) {
+			return
+		}
+		err = s.stored.TakeCheckpoint()
+		if err == nil { // changes that Save rejects make the handler fail too
+			return
+		}
+	}
+	s.stored.Abandon()
+	s.stored.RecordDroppedPost(post.Number)
+	s.log("giving up a post, and the handler PostFailed has failed", failure, "err", err)
+	s.room.releaseAfterPanic(wire.HandlerPostFailed)
+}
+
+func (s *postSender) commitRemoval(q *postQueue) {
+	s.stored.Changed(commit.MustWrite)
+	s.stored.Hurry()
+	q.resumeAfter = s.stored.LastChange()
+	s.lockAndPost() // for the next failure
+}
+
+// logFailure removes a queue's first post, which has failed.
+func (s *postSender) logFailure(q *postQueue, message string) {
+	post, failure := q.takeFailure()
+	s.remove(post)
+	s.log(message, failure)
+}
+
+func (s *postSender) log(message string, f PostFailure, more ...any) {
+	s.b.cfg.Log.Error(message, append([]any{"room", s.id, "target", f.Target, "reason", f.Reason, "detail", f.Detail}, more...)...)
+}
+
+// freeze rejects further posts, so that the room's last commit has all unsent ones. A failure that the room has not been told of stays
+// in the outbox, and the next backend finds it again.
+func (s *postSender) freeze() {
+	s.mu.Lock()
+	s.outbox.frozen = true
+	s.mu.Unlock()
+	stopTimer(s.timer)
+	if s.stored != nil {
+		s.noteChange()
+	}
+}
+
+// sendLast lets a deleted room send what it can, until someone waits for its successor. Then it removes those posts from the tombstone.
+func (s *postSender) sendLast() {
+	if len(s.committed.Posts) == 0 {
+		return
+	}
+	s.wantReminder()
+	for deadline := time.Now().Add(lastTriesTime); ; time.Sleep(arrivalCheck) {
+		s.endTries()
+		for q := s.findFailure(); q != nil; q = s.findFailure() {
+			s.logFailure(q, "giving up a post of a deleted room")
+		}
+		if s.room.hasCaller() || s.b.messagesStopped.Load() || !s.hasLease() || s.inPhase(phaseGone) {
+			break
+		}
+		if time.Now().After(deadline) {
+			for id := range s.tries {
+				s.endTry(id, resultTimedOut)
+			}
+			break
+		}
+		s.startTries(func(uint64) bool { return true })
+		if len(s.tries) == 0 {
+			break
+		}
+	}
+	s.stored.RewriteTombstone()
+}
+
+// nextTry returns the earliest result of at for the queues, if the last try of each has failed. Otherwise it returns now.
+func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.Time {
+	next := now.Add(maxPostPause)
+	if !s.lastTunnel().tun.SupportsPosts() {
+		return next
+	}
+	posts := s.committed.Posts
+	if len(s.queues) == 0 || len(posts) > 0 && posts[len(posts)-1].Number.Counter > s.queuedUpTo {
+		return now
+	}
+	for _, q := range s.queues {
+		if !q.isFailing() {
+			return now
+		}
+		if at(q).Before(next) {
+			next = at(q)
+		}
+	}
+	return next
+}
+
+// restUntil returns when the cluster must load the released room for its posts, in Unix milliseconds, or 0.
+func (s *postSender) restUntil() int64 {
+	if len(s.committed.Posts) == 0 {
+		return 0
+	}
+	now := time.Now()
+	return s.nextTry(now, func(q *postQueue) time.Time { return q.restUntil(now) }).UnixMilli()
+}
+
+// keepsRoom reports whether an idle room must stay, because it is about to send posts or nothing would wake it. The store never gets
+// the first commit of a room that has accepted no one.
+func (s *postSender) keepsRoom() bool {
+	if s.unsaved() && !s.expiry.unwanted.Load() {
+		return true
+	}
+	s.mu.Lock()
+	hasPosts := len(s.committed.Posts) > 0 && len(s.outbox.posts) > 0
+	isPinned := s.reminder.state == reminderPinned
+	s.mu.Unlock()
+	if !hasPosts {
+		return false
+	}
+	now := time.Now()
+	next := s.nextTry(now, func(q *postQueue) time.Time { return q.notBefore })
+	return !isPinned || next.Sub(now) < alarmNear
+}

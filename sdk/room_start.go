@@ -1,0 +1,231 @@
+package sdk
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the steps of a room's start in their order. room_life.go continues with the rest of its life.
+
+// loadFor runs on the tunnel's reader before the room is loaded for o.
+func (r *Room) loadFor(o *tunnel.Session) {
+	var join wire.JoinBody
+	var head wire.RequestHead
+	if err := join.Decode(o.Join); err == nil {
+		if err := head.Decode(join.Request); err != nil {
+			head.Flags = 0
+		}
+	}
+	anonymous := head.Flags&wire.RequestAnonymous != 0
+	if !anonymous && !o.Kind.IsRequest() {
+		return
+	}
+	switch {
+	case o.Kind == tunnel.Wake:
+		r.life.loader = byWake
+	case o.Kind == tunnel.Post:
+		r.life.loader = byPost
+	case o.Kind.IsRequest():
+		r.life.loader = byRequest
+	}
+	r.expiry.unwanted.Store(anonymous && r.life.loader != byWake)
+	r.startExpiry()
+}
+
+// checkLoader keeps a room from being stored, and from staying, if it has no handler for what has loaded it.
+func (r *Room) checkLoader() {
+	h := r.handlers()
+	if r.life.loader == byRequest && h.Request == nil || r.life.loader == byPost && (h.Post == nil || r.stored == nil) {
+		r.expiry.unwanted.Store(true)
+		r.worker.post(event{kind: evUnused}) // the request may have ended by now
+	}
+}
+
+var errLeft = errors.New("the room has left the backend before it was ready")
+
+// initialize starts the room for an evNew or evLoad event, and reports the result to the node.
+func (r *Room) initialize(e *event, data []byte) {
+	if !r.inPhase(phaseLoading) {
+		return
+	}
+	err := r.start(e.kind == evLoad, e.user, data)
+	if errors.Is(err, errLeft) {
+		return
+	}
+	switch {
+	case err == nil:
+		r.accept(e.att, e.kind == evLoad)
+	case errors.Is(err, commit.ErrNotStored), errors.Is(err, errNoName):
+		r.releaseUnloaded(e.att)
+	case errors.Is(err, commit.ErrEpochBehind): // the node places the room again, with a higher epoch
+		r.withUplink(e.att, tunnel.Uplink.Release)
+	default:
+		code, reason := closeStatus(err, wire.CodeRoomNotFound, "")
+		r.b.rejectRoom(r, func() { r.withUplink(e.att, func(up tunnel.Uplink) { up.Refuse(code, reason) }) })
+		r.evict()
+	}
+}
+
+// releaseUnloaded releases a room for which no handler has run. It first accepts the room, because the node would repeat an unanswered
+// wake, or wait for the end of a move. A wake of a deleted room is for its posts.
+func (r *Room) releaseUnloaded(att *attachment) {
+	r.withUplink(att, func(up tunnel.Uplink) {
+		up.Accept()
+		r.requests.answerWakes()
+	})
+	if r.life.loader == byWake {
+		r.postSender.sendLast()
+	}
+	rests := r.stored != nil && r.stored.KnowsAlarm()
+	until := r.restUntil()
+	r.withUplink(att, func(up tunnel.Uplink) { r.alarm.reminder.release(up, rests, until) })
+}
+
+// accept makes a room active whose start has succeeded, unless its tunnel has closed or it was evicted meanwhile.
+func (r *Room) accept(att *attachment, loaded bool) {
+	accepted := false
+	r.withUplink(att, func(up tunnel.Uplink) {
+		accepted = r.life.activate()
+		if !accepted {
+			return
+		}
+		r.expiry.lastUsed = r.life.acceptedAt // a slow start must not use up ReleaseAfter
+		up.Accept()
+		r.requests.answerWakes()
+		if r.deletion.isAsked() { // another goroutine has called Delete since start has checked
+			r.releaseInOrder()
+		}
+	})
+	if !accepted {
+		r.callGone()
+		return
+	}
+	r.rejoins.start(loaded, r.b.cfg.RejoinWait)
+	r.postSender.lockAndPost()
+	r.alarm.start(r.handlers().Alarm != nil)
+}
+
+// closeStatus returns the code and reason of a CloseError in err, or else the given ones.
+func closeStatus(err error, code wire.Code, reason string) (wire.Code, string) {
+	if chosen, ok := errors.AsType[*CloseError](err); ok {
+		return chosen.Code, chosen.Reason
+	}
+	if mayPass(err) {
+		return wire.CodeInternal, ""
+	}
+	return code, reason
+}
+
+// start runs Load or NewRoom, after the room's earlier backends are fenced and before its first commit.
+func (r *Room) start(loading bool, user string, data []byte) error {
+	state, err := r.restore(loading)
+	if err != nil {
+		return err
+	}
+	data, err = r.selectKind(loading, state.Kind, data)
+	if err != nil {
+		return err
+	}
+	r.checkLoader()
+	r.rejoins.enabled = r.handlers().Rejoined != nil
+	if r.stored != nil {
+		r.rejoins.expect(state)
+	}
+	return r.runFirstHandler(loading, user, data)
+}
+
+func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
+	h := r.handlers()
+	handlerName := "NewRoom"
+	handler := wire.HandlerCreate
+	if loading {
+		handlerName = "Load"
+		handler = wire.HandlerLoad
+	}
+	r.trace.begin(handler, clientKey{}, 0)
+	current := r.worker.awaitLease()
+	if current != phaseLoading {
+		return errLeft
+	}
+	r.life.unborn = !loading && r.commits.Saved() == nil
+	err := r.failures.callWithoutRecovery(handlerName, func() error {
+		switch {
+		case loading && h.Load != nil:
+			return h.Load(r)
+		case h.NewRoom != nil:
+			return h.NewRoom(r, user, data)
+		}
+		return nil
+	})
+	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended && mayPass(err) { // any other error rejects the room
+		r.trace.reportFailure(handler)
+	}
+	if err != nil || loading && r.commits.Saved() != nil && !r.deletion.isAsked() {
+		return err
+	}
+	current = r.worker.awaitLease()
+	if current != phaseLoading {
+		r.callGone()
+		return errLeft
+	}
+	if err := r.commitFirst(loading); err != nil {
+		r.callGone()
+		return r.failStart(err)
+	}
+	if r.deletion.isDone() {
+		r.callGone()
+		return &CloseError{Code: wire.CodeRoomNotFound, Reason: deletedReason}
+	}
+	return nil
+}
+
+// restore opens the room in the store, if the backend has one.
+func (r *Room) restore(loading bool) (state store.State, err error) {
+	if r.stored == nil && r.life.loader == byWake { // the reminder must stay for a backend that has the store
+		r.b.cfg.Log.Error("cannot load a room for its alarm; set BackendConfig.Store", "room", r.id)
+		return state, &CloseError{Code: wire.CodeInternal, Reason: "the backend has no store"}
+	}
+	if r.stored == nil {
+		return state, nil
+	}
+	state, err = r.stored.Open(r.life.ctx, r.life.purpose(loading))
+	if errors.Is(err, commit.ErrEpochBehind) {
+		return state, err
+	}
+	if err != nil && !errors.Is(err, commit.ErrNotStored) {
+		return state, r.failStart(err)
+	}
+	r.deletion.wasStored = state.Content != nil
+	r.postReceiver.senders.restore(state.Senders)
+	if err == nil {
+		r.unsavable.start()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.name = cmp.Or(state.Name, r.name)
+	r.alarm.restore(state.Alarm)
+	r.postSender.restore(state.Outbox)
+	return state, err
+}
+
+// commitFirst makes a room's first commit, if the backend has a store.
+func (r *Room) commitFirst(loading bool) error {
+	if r.stored == nil {
+		return nil
+	}
+	if loading && !r.deletion.isAsked() { // only a creator waits for the first commit
+		return r.stored.Start()
+	}
+	return r.stored.Save()
+}
+
+// failStart logs an error of the store, and returns the error for the room's clients.
+func (r *Room) failStart(err error) error {
+	r.b.cfg.Log.Error("cannot start a stored room", "room", r.id, "err", err)
+	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
+}

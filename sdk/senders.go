@@ -1,0 +1,81 @@
+package sdk
+
+import (
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// Beyond maxSenders, a room forgets the senders whose last post has arrived over senderMemory ago.
+	maxSenders   = 4096
+	senderMemory = 10 * time.Minute
+	// maxClockLead is how far a sender's clock may be ahead of its target's.
+	maxClockLead = time.Minute
+)
+
+// senderList has the last post that a room has got from each other room, and so recognizes duplicates. It is a part of the room's
+// checkpoints, and has no clock. The room's worker owns it.
+type senderList struct {
+	horizon int64          // no forgotten sender's last post has arrived later; 0 if none is forgotten
+	list    []store.Sender // oldest arrival first
+	shared  bool           // a checkpoint has the array of list
+}
+
+func (l *senderList) restore(stored store.Senders) {
+	*l = senderList{horizon: stored.Horizon, list: stored.List, shared: true}
+}
+
+// state returns the list for a checkpoint.
+func (l *senderList) state() store.Senders {
+	l.shared = true
+	return store.Senders{Horizon: l.horizon, List: l.list}
+}
+
+// index searches from the end, where the sender of the current batch is. It returns -1 for an unlisted sender.
+func (l *senderList) index(sender wire.RoomID) int {
+	for i := len(l.list) - 1; i >= 0; i-- {
+		if l.list[i].Room == sender {
+			return i
+		}
+	}
+	return -1
+}
+
+// check reports whether a post must reach the handler. If not, it returns the outcome for the answer. A sender goes on only after it has
+// learned of a failure, so the outcomes before its last one no longer matter.
+func (l *senderList) check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool, outcome wire.PostOutcome) {
+	i := l.index(sender)
+	switch {
+	case i < 0 && l.horizon != 0 && post.Time <= l.horizon+maxClockLead.Milliseconds():
+		return false, wire.PostTooOld
+	case i < 0 || post.Number.After(l.list[i].Last):
+		return true, wire.PostHandled
+	case post.Number == l.list[i].Last:
+		return false, l.list[i].Outcome
+	}
+	return false, wire.PostHandled
+}
+
+// record makes a post its sender's last one.
+func (l *senderList) record(sender wire.RoomID, number wire.PostNumber, outcome wire.PostOutcome, now time.Time) {
+	if l.shared {
+		l.list = slices.Clone(l.list)
+		l.shared = false
+	}
+	if i := l.index(sender); i >= 0 {
+		l.list = slices.Delete(l.list, i, i+1)
+	}
+	l.list = append(l.list, store.Sender{Room: sender, Last: number, Arrival: now.UnixMilli(), Outcome: outcome})
+	l.forget(maxSenders, now)
+}
+
+// forget drops the oldest senders until keep are left, but no recent one.
+func (l *senderList) forget(keep int, now time.Time) {
+	for len(l.list) > keep && now.Sub(time.UnixMilli(l.list[0].Arrival)) > senderMemory {
+		l.horizon = max(l.horizon, l.list[0].Arrival)
+		l.list = l.list[1:]
+	}
+}
