@@ -10,6 +10,7 @@ export const TOKEN_SECONDS = 300;
  * @property {string} secret the app's secret
  * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
+ * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`, as for `serve`. Calls with the same object share connections
  * @property {string} [backendVersion] the version that the room's backend must have; otherwise the status is 409
  * @property {string} [region] the home of a room that the request opens, unless the room has a named home already
  */
@@ -24,8 +25,10 @@ export const TOKEN_SECONDS = 300;
  * @returns {Promise<Response>}
  */
 export async function fetchRoom(access, room, path = "", init = {}) {
-  checkKeys("option", access, ["url", "secret", "app", "exactSecret", "backendVersion", "region"]);
+  checkKeys("option", access, ["url", "secret", "app", "exactSecret", "tls", "backendVersion", "region"]);
   checkText("room", room, 1, 64);
+  if (access.tls && typeof access.tls !== "object") throw new TypeError("invalid tls: pass the options of tls.connect, such as { ca }");
+  if (access.tls && "dispatcher" in init) throw new TypeError("tls and dispatcher are mutually exclusive: give the TLS options to the dispatcher");
   const { secret, app, exactSecret } = access, url = roomURL(String(access.url), room, path), headers = new Headers(init.headers);
   const token = signToken(secret, { user: "server", room, lifetime: TOKEN_SECONDS, app, exactSecret }, true);
   if (access.backendVersion) headers.set("trunkline-backend-version", encodeURIComponent(access.backendVersion));
@@ -33,7 +36,7 @@ export async function fetchRoom(access, room, path = "", init = {}) {
   // The node passes Authorization on if the token is in the query.
   if (headers.has("authorization")) url.search += `${url.search && "&"}token=${token}`;
   else headers.set("authorization", `Bearer ${token}`);
-  return fetchThroughProxy(url, { ...init, headers });
+  return fetchThroughProxy(url, { ...init, headers }, access.tls || undefined);
 }
 
 /** @param {string} node @param {string} room @param {string} path */

@@ -1,25 +1,28 @@
-// Sends HTTP requests through the proxy that the environment names, which Node's `fetch` ignores. It builds on node:http, because the
-// interface of a dispatcher for `fetch` differs between versions of Node, and the package has no dependencies.
+// Sends HTTP requests through the proxy that the environment names, or with TLS options. Node's `fetch` does neither. It builds on
+// node:http, because the interface of a dispatcher for `fetch` differs between versions of Node, and the package has no dependencies.
 
 import http from "node:http";
 import { Readable, pipeline } from "node:stream";
 import { decodersOf } from "./codings.js";
 import { Outbound, endpointOf, secure } from "./outbound.js";
 /** @import { Socket } from "node:net" */
+/** @import { ConnectionOptions } from "node:tls" */
 
 const MAX_REDIRECTS = 20;
 const REDIRECTS = [301, 302, 303, 307, 308], WITHOUT_BODY = [204, 205, 304];
 /** Ends a dial that the proxy never answers, and lets a process forget an idle connection before the proxy does. */
 const DIAL_TIMEOUT_MS = 10_000, IDLE_TIMEOUT_MS = 4000;
 
-/** Keeps the connections through the proxy, by host and port. */
-class ProxyAgent extends http.Agent {
+/** Keeps the connections with one set of options, by host and port. They use the proxy if one applies. */
+class OutboundAgent extends http.Agent {
   #usesTLS;
+  #tls;
 
-  /** @param {boolean} usesTLS */
-  constructor(usesTLS) {
+  /** @param {boolean} usesTLS @param {ConnectionOptions} tls */
+  constructor(usesTLS, tls) {
     super({ keepAlive: true, timeout: IDLE_TIMEOUT_MS });
     this.#usesTLS = usesTLS;
+    this.#tls = tls;
   }
 
   /** @param {any} endpoint @param {any} done */
@@ -33,23 +36,37 @@ class ProxyAgent extends http.Agent {
     const dial = new AbortController();
     const timer = setTimeout(() => dial.abort(new Error(`timeout after ${DIAL_TIMEOUT_MS / 1000} s`)), DIAL_TIMEOUT_MS);
     try {
-      const socket = await new Outbound({}, process.env).dial(endpoint, this.#usesTLS, dial.signal);
-      return this.#usesTLS ? await secure(socket, endpoint.host, {}, dial.signal) : socket;
+      const socket = await new Outbound(this.#tls, process.env).dial(endpoint, this.#usesTLS, dial.signal);
+      return this.#usesTLS ? await secure(socket, endpoint.host, { ...this.#tls, ALPNProtocols: ["http/1.1"] }, dial.signal) : socket;
     } finally {
       clearTimeout(timer);
     }
   }
 }
 
-const plainAgent = new ProxyAgent(false), secureAgent = new ProxyAgent(true);
+const DEFAULT_TLS = {};
+/** A connection serves only the options with which it was verified. @type {WeakMap<ConnectionOptions, { plain: OutboundAgent, secure: OutboundAgent }>} */
+const agents = new WeakMap();
 
-/** Works like `fetch`, with the tunnel's rules for proxies. @param {URL} url @param {RequestInit} init @returns {Promise<Response>} */
-export async function fetchThroughProxy(url, init, redirects = 0) {
-  // Bun and Deno read the variables themselves.
-  const choosesItsWay = "dispatcher" in init || process.versions.bun || process.versions.deno;
-  if (choosesItsWay || !new Outbound({}, process.env).usesProxy(endpointOf(url), url.protocol === "https:")) return fetch(url, init);
+/** @param {URL} url @param {ConnectionOptions} [tls] */
+function agentFor(url, tls = DEFAULT_TLS) {
+  const pair = agents.get(tls) ?? { plain: new OutboundAgent(false, tls), secure: new OutboundAgent(true, tls) };
+  agents.set(tls, pair);
+  return url.protocol === "https:" ? pair.secure : pair.plain;
+}
+
+/**
+ * Works like `fetch`, with the tunnel's rules for proxies.
+ * @param {URL} url @param {RequestInit} init @param {ConnectionOptions} [tls] it applies only to the URL's origin @returns {Promise<Response>}
+ */
+export async function fetchThroughProxy(url, init, tls, redirects = 0) {
+  // Bun and Deno read the variables themselves, and Bun's `fetch` takes TLS options.
+  if (process.versions.bun) return fetch(url, { ...init, ...tls && { tls } });
+  const choosesItsWay = "dispatcher" in init || process.versions.deno;
+  const needsProxy = !choosesItsWay && new Outbound({}, process.env).usesProxy(endpointOf(url), url.protocol === "https:");
+  if (!needsProxy && !tls) return fetch(url, init);
   const request = new Request(url, init), body = request.body && Buffer.from(await request.arrayBuffer());
-  const response = await send(request, body, init.signal ?? undefined).catch((cause) => {
+  const response = await send(request, body, agentFor(url, tls), init.signal ?? undefined).catch((cause) => {
     throw init.signal?.aborted ? init.signal.reason : new TypeError("fetch failed", { cause });
   });
   const location = response.headers.get("location");
@@ -57,16 +74,17 @@ export async function fetchThroughProxy(url, init, redirects = 0) {
   await response.body?.cancel();
   if (request.redirect === "error" || redirects === MAX_REDIRECTS) throw new TypeError("fetch failed", { cause: new Error("unexpected redirect") });
   const target = new URL(location, url), headers = new Headers(request.headers);
-  if (target.origin !== url.origin) for (const name of ["authorization", "cookie"]) headers.delete(name);
+  const staysAtOrigin = target.origin === url.origin;
+  if (!staysAtOrigin) for (const name of ["authorization", "cookie"]) headers.delete(name);
   const becomesGet = response.status === 303 ? request.method !== "HEAD" : response.status < 303 && request.method === "POST";
   if (becomesGet) for (const name of ["content-type", "content-length", "content-encoding"]) headers.delete(name);
-  return fetchThroughProxy(target, { ...init, headers, ...becomesGet ? { method: "GET", body: null } : { body } }, redirects + 1);
+  const next = { ...init, headers, ...becomesGet ? { method: "GET", body: null } : { body } };
+  return fetchThroughProxy(target, next, staysAtOrigin ? tls : undefined, redirects + 1);
 }
 
-/** @param {Request} request @param {Buffer | null} body @param {AbortSignal} [signal] */
-async function send(request, body, signal) {
+/** @param {Request} request @param {Buffer | null} body @param {http.Agent} agent @param {AbortSignal} [signal] */
+async function send(request, body, agent, signal) {
   const url = new URL(request.url), headers = { ...Object.fromEntries(request.headers), host: url.host };
-  const agent = url.protocol === "https:" ? secureAgent : plainAgent;
   signal?.throwIfAborted();
   /** @type {http.IncomingMessage} */
   const incoming = await new Promise((resolve, reject) => {

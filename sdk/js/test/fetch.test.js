@@ -30,10 +30,26 @@ test("fetchRoom reaches a room as a server, which no user's token does", async (
   assert.deepEqual(await asUser.json(), ["lobby", "/", null, 0, "server", false]);
 });
 
+test("fetchRoom trusts the CA in tls, but not after a redirect to another origin", async (t) => {
+  const port = node.client.split(":")[1];
+  const { app } = await start(t, {
+    async request(room, request) {
+      const to = new URL(request.url).searchParams.get("to");
+      return to ? new Response(null, { status: 307, headers: { location: to } }) : new Response(`got ${await request.text()}`);
+    },
+  });
+  const post = (tls, path) => fetchRoom({ url: `https://localhost:${port}`, secret: app.secret, tls }, "lobby", path, { method: "POST", body: "hi" });
+  const isUntrusted = ({ cause }) => /CERT|SIGNATURE/.test(cause.code);
+  await assert.rejects(post(undefined), isUntrusted);
+  assert.equal(await (await post({ ca: node.ca }, "/?to=/moved")).text(), "got hi");
+  await assert.rejects(post({ ca: node.ca }, `/?to=https://127.0.0.1:${port}/readyz`), isUntrusted);
+});
+
 test("fetchRoom rejects bad arguments", async () => {
   const access = { url, secret: "secret" };
   for (const [error, ...args] of [
     [/invalid url/, { ...access, url: node.client }, "a"], [/unknown option nodes/, { nodes: url }, "a"], [/room must be/, access, ""],
+    [/invalid tls/, { ...access, tls: true }, "a"], [/mutually exclusive/, { ...access, tls: {} }, "a", "", { dispatcher: {} }],
     [/leads out/, access, ".."], [/leads out/, access, "a", "/%2e%2e/ab"], [/parameter token/, access, "a", "?token=1"],
   ]) await assert.rejects(fetchRoom(...args), error);
 });

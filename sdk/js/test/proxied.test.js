@@ -49,6 +49,12 @@ test("fetchRoom goes through HTTPS_PROXY, and verifies the node", async (t) => {
   const asked = await useProxy(t, "https_proxy", Number(node.client.split(":")[1]));
   const post = () => fetchRoom({ url: "https://edge.test", secret: app.secret }, "lobby", "/", { method: "POST", body: "hello" });
   await assert.rejects(post(), ({ cause }) => /CERT|SIGNATURE/.test(cause.code));
+  const get = (tls) => fetchRoom({ url: "https://edge.test", secret: app.secret, tls }, "lobby");
+  await assert.rejects(get({ ca: node.ca }), ({ cause }) => cause.code === "ERR_TLS_CERT_ALTNAME_INVALID");
+  const tls = { ca: node.ca, servername: "localhost" };
+  for (let i = 0; i < 2; i++) assert.equal(await (await get(tls)).text(), "lobby ");
+  assert.deepEqual(asked.splice(0), ["edge.test:443", "edge.test:443", "edge.test:443"]);
+  await assert.rejects(post(), ({ cause }) => /CERT|SIGNATURE/.test(cause.code)); // it must not use the other call's connection
   setVariables(t, { NODE_TLS_REJECT_UNAUTHORIZED: "0" });
   assert.equal(await (await post()).text(), "lobby hello");
   assert.deepEqual(asked, ["edge.test:443", "edge.test:443"]);

@@ -1,2 +1,6 @@
-/** Works like `fetch`, with the tunnel's rules for proxies. @param {URL} url @param {RequestInit} init @returns {Promise<Response>} */
-export declare function fetchThroughProxy(url: URL, init: RequestInit, redirects?: number): Promise<Response>;
+import type { ConnectionOptions } from "node:tls";
+/**
+ * Works like `fetch`, with the tunnel's rules for proxies.
+ * @param {URL} url @param {RequestInit} init @param {ConnectionOptions} [tls] it applies only to the URL's origin @returns {Promise<Response>}
+ */
+export declare function fetchThroughProxy(url: URL, init: RequestInit, tls?: ConnectionOptions, redirects?: number): Promise<Response>;
