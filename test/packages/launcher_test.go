@@ -39,6 +39,7 @@ func TestPackagesOfAllPlatforms(t *testing.T) {
 	}
 	maintainer.run(packCommand("packed"))
 	checkPackingIsReproducible(maintainer)
+	checkTarballsFromAMac(r.newUser(t), filepath.Join(maintainer.dir, "packed"))
 	checkPublishingResumes(maintainer)
 	for _, manager := range []string{"npm", "pnpm"} {
 		t.Run(manager, func(t *testing.T) {
@@ -66,6 +67,20 @@ func checkPackingIsReproducible(maintainer project) {
 			t.Errorf("%s has scripts:\n%s", file.Name(), manifest)
 		}
 	}
+}
+
+// checkTarballsFromAMac needs a registry that does not have the packages yet.
+func checkTarballsFromAMac(user project, packed string) {
+	const onAMac = "export npm_config_os=darwin npm_config_cpu=arm64\n"
+	install, _, _ := strings.Cut(installPage(user.t, "--save-optional"), "npx trunkline")
+	user.write("package.json", `{"private": true}`)
+	user.run("CLONE=$PWD/clone; mkdir -p clone/dist; cp -r " + packed + " clone/dist/npm\n" + onAMac + install)
+	user.run("test -d node_modules/@trunkline/cli-darwin-arm64; rm -r clone node_modules; npm ci; " + launcher + " true")
+
+	user.write("package.json", `{"private": true}`)
+	user.run("rm -r node_modules package-lock.json; npm install --save-optional ./tarballs/trunkline-cli-1.2.3.tgz")
+	own := strings.TrimSpace(user.run(`node -p 'process.platform + "-" + process.arch'`))
+	user.fails(launcher+" true", "also install trunkline-cli-"+own+"-1.2.3.tgz")
 }
 
 func checkPublishingResumes(maintainer project) {

@@ -16,14 +16,15 @@ export function binaryPath() {
   try {
     return require.resolve(`${name}/${process.platform === "win32" ? "trunkline.exe" : "trunkline"}`);
   } catch (cause) {
-    throw new Error(explainMissing(name), { cause });
+    throw new Error(explainMissing(name, `trunkline-cli-${platform}-${optionalDependencies[name]}.tgz`), { cause });
   }
 }
 
-/** @param {string} name */
-function explainMissing(name) {
+/** @param {string} name @param {string} tarball */
+function explainMissing(name, tarball) {
   return `the package ${name}, which has the program for this system, is not installed.
 It is an optional dependency of @trunkline/cli, so install without --omit=optional or --no-optional.
 If node_modules or the lock file comes from another system, delete both and install again.
+If you have installed @trunkline/cli from a tarball, also install ${tarball} with --save-optional.
 Or set TRUNKLINE to the path of the program.`;
 }
