@@ -155,6 +155,9 @@ func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID)
 // the endpoint's own problem, refused.
 func (a *API) authenticateUser(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	claims, err := a.deps.Admitter.VerifyForApp([]byte(requestCredential(r)), app)
+	if errors.Is(err, entrance.ErrOneRoom) {
+		return entrance.Claims{}, refused.withMessage("The token is valid for only one room. This request needs a token that was issued without a room.")
+	}
 	if err != nil {
 		return entrance.Claims{}, refused
 	}

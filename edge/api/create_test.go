@@ -68,6 +68,15 @@ func (o oneRoomTokens) Verify(token []byte) (auth.Verified, error) {
 	return o.Tokens.Verify(token)
 }
 
+func TestCreateSaysThatATokenIsForOneRoom(t *testing.T) {
+	r := newTestAPI(t, nil)
+	r.deps.Admitter.Auth = r.verifier(oneRoomTokens{r.tokens})
+	body := r.do("POST", "/"+testApp.String()+"/create", "", "Authorization", "one room").Body.String()
+	if !strings.Contains(body, "valid for only one room") || strings.Contains(body, "Log in") {
+		t.Errorf("got %s", body)
+	}
+}
+
 func TestCreateRefuses(t *testing.T) {
 	r := newTestAPI(t, nil)
 	path := "/" + testApp.String() + "/create"

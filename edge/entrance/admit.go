@@ -74,6 +74,9 @@ var ErrTokenSize = TokenError(fmt.Sprintf("The token exceeds the limit of %d byt
 
 const reasonWrongRoom = "The token is for another room"
 
+// ErrOneRoom means that a token is valid, but only for one room, while the call needs one for the whole app.
+const ErrOneRoom = TokenError(reasonWrongRoom)
+
 // AppPolicy reports whether the node serves an app, and returns the app's maximum message size in bytes. It must not block.
 type AppPolicy func(app wire.AppID) (allowed bool, maxMessage int)
 
@@ -115,7 +118,7 @@ func (a *Admitter) VerifyForApp(token []byte, app wire.AppID) (Claims, error) {
 		return Claims{}, err
 	}
 	if claims.isForOneRoom() {
-		return Claims{}, TokenError(reasonWrongRoom)
+		return Claims{}, ErrOneRoom
 	}
 	return claims, nil
 }

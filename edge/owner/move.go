@@ -35,6 +35,7 @@ var (
 	errDetached     = errors.New("the room's backend has lost its tunnel or the room; check 'trunkline backends' and retry")
 	errCannotStore  = errors.New("the room's backend cannot save rooms on command; it needs a native SDK newer than 0.1.0")
 	errNoSave       = errors.New("the room's backend has no save handler, so the room would lose its state; add the handler, or use --discard-state")
+	errAgentRoom    = errors.New("an agent cannot save its server's rooms, so the room would lose what is only in memory; use --discard-state to move it anyway")
 	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
 	errDrainTimeout = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline members' and retry", drainTimeout)
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
@@ -265,7 +266,7 @@ func (mv *mover) start(q MoveRequest, checkedStore wire.StoreID) (h *HostedRoom,
 		case !tunnel.SupportsMoves(h.tunnel.Conn):
 			err = errCannotStore
 		case !tunnel.SavesRooms(h.tunnel.Conn) && !q.DiscardState:
-			err = errNoSave
+			err = whyCannotSave(h.tunnel.Conn)
 		case h.tunnel.store != checkedStore && !q.DiscardState: // the backend had no tunnel when the target was checked
 			err = errDetached
 		default:
@@ -548,4 +549,12 @@ func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Ha
 			}
 		})
 	}
+}
+
+// whyCannotSave returns the refusal of a move from a backend that does not save its rooms.
+func whyCannotSave(conn tunnel.Tunnel) error {
+	if conn.Features()&wire.FeatureProxy != 0 {
+		return errAgentRoom
+	}
+	return errNoSave
 }

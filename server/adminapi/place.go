@@ -173,7 +173,7 @@ func explainReturn(source admin.HomeSource, obstacle admin.Obstacle, owner roomR
 	case obstacle == admin.ObstacleUnknownRegion:
 		return "'trunkline rooms move --to' gives it another home."
 	case owner.CannotSave:
-		return "Its backend has no store and no save handler, so a move would lose its state. It stays until it needs a new backend."
+		return "Its backend is an agent or has no save handler, so a move would lose its state. It stays until it needs a new backend."
 	case source != admin.HomeNamed && obstacle != "":
 		return "'trunkline rebalance' brings it back once a backend there can take it."
 	case source != admin.HomeNamed:

@@ -39,6 +39,7 @@ func TestRequestsFinishBeforeTheirRoomLeavesItsBackend(t *testing.T) {
 	}{
 		{"stop", backendKinds, stopWithSlowRequests},
 		{"drain", backendKinds, drainWithSlowRequests},
+		{"refused move", []string{"agent"}, moveWithoutDiscarding},
 		{"release", []string{"go", "js"}, releaseWithSlowRequests},
 		{"awaited release", []string{"go", "js"}, releaseWithWaitingRequest},
 		{"time is over", backendKinds, stopWithTooSlowRequest},
@@ -72,6 +73,18 @@ func stopWithSlowRequests(s *slowSite) {
 	finish()
 	harness.Check(s.t, old.Wait())
 	s.expect("a later request", s.ask("POST", "busy/"), "new")
+}
+
+// An agent has no handlers, so the refusal must not ask for one.
+func moveWithoutDiscarding(s *slowSite) {
+	s.attach("old", time.Hour)
+	s.expect("the first request", s.ask("POST", "busy/"), "old")
+	s.attach("new", time.Hour)
+	out, err := s.entry.CLI("rooms", "move", "busy", "--app", s.app.ID, "--admin", s.entry.Admin)
+	text := fmt.Sprint(string(out), err)
+	if !strings.Contains(text, "an agent cannot save") || !strings.Contains(text, "--discard-state") {
+		s.t.Errorf("got %s", text)
+	}
 }
 
 // A drain, a rebalance and 'rooms move' all ask for the same move.
