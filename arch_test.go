@@ -27,7 +27,7 @@ var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"wire placement", `^\./([^w]|w[^i])|^\w+\.`, "almost every package imports them, and would inherit their dependencies"},
 	{"sdk tunnel agent examples", `^\./(admin|auth|cluster|edge|placement|server)|hashicorp|prometheus`, "a backend must not depend on the node"},
 	{"sdk tunnel agent examples", `^\./sdk/sdktest`, "it links the node, so only tests may import it"},
-	{"sdk tunnel wire agent admin server internal cmd/trunkline", `jackc|lib/pq`, "users bring their own database driver"},
+	{"sdk tunnel wire agent admin server internal", `jackc|lib/pq`, "users bring their own database driver, and only the verb store has one"},
 	{"cluster", `^\./(admin|edge|sdk|server|tunnel)`, "the control plane shares only the table with the data plane"},
 	{"cluster/gossip", `^\./(placement|cluster/consensus)`, "gossip may be stale, so it must not change the table"},
 	{"edge", `^\./(admin|cluster|server)|hashicorp`, "the data plane reaches the cluster only through an interface"},

@@ -14,9 +14,9 @@ type adoptStoreCommand struct {
 	Backend string `arg:"" help:"ID or name of a backend with the new store."`
 }
 
-func (c *adoptStoreCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *adoptStoreCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	backend, err := client.AdoptStore(ctx, app, admin.AdoptStoreRequest{Backend: c.Backend})
 	return c.printResult(w, backend, err, func(t io.Writer) {
-		writeRow(t, "App "+shortID(backend.App)+" now loads its rooms as backend "+backend.BackendName+" stores them.")
+		writeRow(t, "App "+names(backend.App)+" now loads its rooms as backend "+backend.BackendName+" stores them.")
 	})
 }

@@ -38,7 +38,7 @@ func (f *queryFlags) targetNode() string { return f.Node }
 // appID is the full ID of the app selected on the command line. An empty ID means all apps.
 type appID = string
 
-// bindAdmin supplies the admin clients and the app ID as arguments for the Run method of the selected command.
+// bindAdmin supplies the admin clients, the app ID and the names of apps as arguments for the Run method of the selected command.
 func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	command := k.Selected().Target.Addr().Interface()
 	setDefaultAdmin(k, w.adminSocket)
@@ -58,7 +58,7 @@ func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 			return usageErrorf("--app and --app-secret-file are mutually exclusive; remove --app")
 		}
 		client, app, err := useAppSecret(ctx, w, clients, c.appSecretFile())
-		k.Bind(clients, client, app)
+		k.Bind(clients, client, app, newAppNames(ctx, client))
 		return err
 	}
 	client := firstReachable(ctx, clients)
@@ -69,7 +69,7 @@ func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	if selectsApp {
 		app, err = findApp(ctx, client, selector.selectedApp())
 	}
-	k.Bind(clients, client, app)
+	k.Bind(clients, client, app, newAppNames(ctx, client))
 	return err
 }
 

@@ -102,7 +102,7 @@ func withDeprecatedFields(v any) any {
 // describesSnapshot marks snapshotOutput and the types that embed it.
 func (snapshotOutput) describesSnapshot() {}
 
-// instancesCommand and statesCommand keep their columns, which scripts count.
+// instancesCommand and statesCommand keep their columns and their words, on which scripts depend.
 type instancesCommand struct{ backendsCommand }
 
 func (c *instancesCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
@@ -111,7 +111,11 @@ func (c *instancesCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	return c.printResult(w, oldjson.Common.Replace(admin.BackendList{Backends: list}), err, func(t io.Writer) {
 		writeRow(t, "INSTANCE", "APP", "STORE", "KIND", "NODE", "REGION", "TUNNEL", "STATES", "SESSIONS", "LOAD", "RTT", "CAPACITY")
 		for _, b := range list {
-			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
+			tunnel := tunnelState(b)
+			if tunnel == "unknown" {
+				tunnel = "elsewhere"
+			}
+			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnel, b.Rooms, b.Sessions,
 				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"))
 		}
 	})

@@ -43,7 +43,7 @@ func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client
 	if err != nil {
 		return err
 	}
-	out := &eventPrinter{eventsCommand: c, w: w, withApp: app == ""}
+	out := &eventPrinter{eventsCommand: c, w: w, withApp: app == "", names: newAppNames(ctx, client)}
 	if err := out.write(list); err != nil {
 		return err
 	}
@@ -123,6 +123,7 @@ func (f *eventFollower) canRetry(ctx context.Context, err error) bool {
 type eventPrinter struct {
 	*eventsCommand
 	w       *cli
+	names   appNames
 	withApp bool
 	started bool
 	warned  map[string]bool // the subjects of the previous list's warnings
@@ -139,7 +140,7 @@ func (p *eventPrinter) write(list admin.EventList) (err error) {
 	default:
 		err = p.print(p.w, list, func(t io.Writer) { p.writeRows(t, list.Events) })
 	}
-	p.started, p.warned = true, warnOfMissingEvents(p.w, list, p.warned)
+	p.started, p.warned = true, warnOfMissingEvents(p.w, list, p.names, p.warned)
 	return err
 }
 
@@ -161,12 +162,12 @@ func (p *eventPrinter) writeRows(t io.Writer, events []admin.Event) {
 		row("APP", "TIME", "KIND", "USER", "NAME", "ROOM", "NODE", "EVENT")
 	}
 	for _, e := range events {
-		row(shortID(e.App), e.Time.Local().Format(time.Stamp), e.Kind, e.User, e.Name, cmp.Or(e.RoomName, e.Room), e.NodeID, e.Text)
+		row(p.names(e.App), e.Time.Local().Format(time.Stamp), e.Kind, e.User, e.Name, cmp.Or(e.RoomName, e.Room), e.NodeID, e.Text)
 	}
 }
 
 // warnOfMissingEvents writes the warnings whose subjects are not in known, and returns the subjects of all warnings.
-func warnOfMissingEvents(w *cli, list admin.EventList, known map[string]bool) (subjects map[string]bool) {
+func warnOfMissingEvents(w *cli, list admin.EventList, names appNames, known map[string]bool) (subjects map[string]bool) {
 	subjects = make(map[string]bool)
 	warn := func(subject, text string) {
 		if !known[subject] && !subjects[subject] {
@@ -176,7 +177,7 @@ func warnOfMissingEvents(w *cli, list admin.EventList, known map[string]bool) (s
 	}
 	for _, m := range list.Missing {
 		day := m.Day.UTC().Format(time.DateOnly)
-		text := fmt.Sprintf("on %s, the log of app %s kept 1 of %d users; about %d users are missing", day, shortID(m.App), m.KeptOneOf, m.MissingUsers)
+		text := fmt.Sprintf("on %s, the log of app %s kept 1 of %d users; about %d users are missing", day, names(m.App), m.KeptOneOf, m.MissingUsers)
 		if m.UserMissing {
 			text += ", including any user with this ID"
 		}
@@ -184,7 +185,7 @@ func warnOfMissingEvents(w *cli, list admin.EventList, known map[string]bool) (s
 			warn(fmt.Sprint(day, m.App, m.KeptOneOf), text)
 		}
 		if m.RoomsKeptOneOf > 1 {
-			text = fmt.Sprintf("on %s, the log of app %s kept the backends of 1 of %d rooms", day, shortID(m.App), m.RoomsKeptOneOf)
+			text = fmt.Sprintf("on %s, the log of app %s kept the backends of 1 of %d rooms", day, names(m.App), m.RoomsKeptOneOf)
 			warn(text, text)
 		}
 	}

@@ -102,6 +102,7 @@ func startFakeAdmin(t *testing.T) string {
 		"GET /v1/raft/peers":       fakePeers,
 		"GET /v1/keys":             fakeKeys,
 		"GET /v1/apps":             admin.AppList{Apps: fakeApps},
+		"GET /v1/viewer":           admin.Viewer{Role: admin.RoleOperator, Apps: []admin.ViewerApp{{ID: gameApp}, {ID: shopApp, Name: "shop"}}},
 		"GET /v1/backends":         admin.BackendList{Backends: []admin.Backend{fakeBackend, {ID: 13, App: shopApp, BackendName: "old", Kind: "legacy", Gen: 1}}},
 		"GET /v1/rooms?limit=1000": admin.RoomList{Rooms: fakeRooms},
 		"GET /v1/rooms?limit=1":    admin.RoomList{Rooms: fakeRooms[:1], Next: gameApp + "/1z"},
@@ -123,6 +124,11 @@ func startFakeAdmin(t *testing.T) string {
 		"DELETE /v1/apps/" + gameApp + "/secrets/" + gameApp: nil,
 		"POST /v1/apps/" + gameApp + "/tokens":               admin.Token{Token: "h.p.s", AppID: gameApp, User: "ann", Expires: fakeNow.Add(24 * time.Hour)},
 	}
+	return serveResponses(t, responses)
+}
+
+// serveResponses starts an admin API whose responses are keyed by method and URI, and returns its URL.
+func serveResponses(t *testing.T, responses map[string]any) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response, ok := responses[r.Method+" "+r.RequestURI]
 		if !ok {

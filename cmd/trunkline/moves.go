@@ -100,12 +100,12 @@ func (f *planFlags) checkRate() error {
 	return nil
 }
 
-func (f *planFlags) printPlan(w *cli, plan []plannedMove) error {
+func (f *planFlags) printPlan(w *cli, plan []plannedMove, names appNames) error {
 	return f.print(w, map[string]any{"planned": append([]plannedMove{}, plan...)}, func(t io.Writer) {
 		hasHomes := slices.ContainsFunc(plan, func(p plannedMove) bool { return p.Home.Region != "" })
 		writeRowAndMore(t, hasHomes, "ROOM", "APP", "FROM", "TO", "WHY")
 		for _, p := range plan {
-			writeRowAndMore(t, hasHomes, p.Room, shortID(p.App), p.FromName, cmp.Or(p.ToName, "(any)"), describeReason(p))
+			writeRowAndMore(t, hasHomes, p.Room, names(p.App), p.FromName, cmp.Or(p.ToName, "(any)"), describeReason(p))
 		}
 	})
 }
@@ -210,7 +210,7 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 		plan = append(plan, planMove(room, admin.Backend{}))
 	}
 	if c.DryRun {
-		return c.printPlan(w, plan)
+		return c.printPlan(w, plan, newAppNames(ctx, client))
 	}
 	report := c.runPlan(ctx, w, client, "drain", plan)
 	if rooms, err = roomsByBackend(ctx, client, backend.App); err != nil {
@@ -258,7 +258,7 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	}
 	plan := planRebalance(backends, rooms)
 	if c.DryRun {
-		return c.printPlan(w, plan)
+		return c.printPlan(w, plan, newAppNames(ctx, client))
 	}
 	report := c.runPlan(ctx, w, client, "rebalance", plan)
 	report.Left = dropOwnReturns(ctx, client, report.Left)

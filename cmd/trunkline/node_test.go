@@ -232,7 +232,7 @@ func TestConnectTalksToABackend(t *testing.T) {
 	a.expectEcho(t, "hello\nworld\n", "abc")
 	// The reply can arrive while the room is still tentative, so poll until the status changes.
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
-		if !strings.Contains(a.mustRun(t, "", "where", "abc"), "tentative") {
+		if !strings.Contains(a.mustRun(t, "", "where", "abc", "--json"), "tentative") {
 			break
 		}
 	}

@@ -13,7 +13,7 @@ type roomOverdueCommand struct {
 	Limit int `help:"Maximum number of rooms to list, from 1 to 10000." placeholder:"N" default:"1000"`
 }
 
-func (c *roomOverdueCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *roomOverdueCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	if err := checkLimit(c.Limit); err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (c *roomOverdueCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	return c.print(w, list, func(t io.Writer) {
 		writeRow(t, "ROOM", "APP", "REASON")
 		for _, r := range list.Rooms {
-			writeRow(t, r.Room, shortID(r.App), r.Reason)
+			writeRow(t, r.Room, names(r.App), r.Reason)
 		}
 	})
 }

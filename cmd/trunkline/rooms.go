@@ -21,31 +21,20 @@ type backendsCommand struct {
 	appFilter
 }
 
-func (c *backendsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *backendsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	list, err := client.Backends(ctx, app)
 	return c.printResult(w, admin.BackendList{Backends: list}, err, func(t io.Writer) {
+		var backends []*admin.Backend
+		for i := range list {
+			backends = append(backends, &list[i])
+		}
+		askOwnerNodes(ctx, client, app, backends)
 		writeRow(t, "BACKEND", "APP", "NAME", "KIND", "NODE", "REGION", "TUNNEL", "ROOMS", "SESSIONS", "LOAD", "RTT", "CAPACITY", "VERSION")
 		for _, b := range list {
-			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
+			writeRow(t, b.ID, names(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
 				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"), orDash(b.Version))
 		}
 	})
-}
-
-func tunnelState(b admin.Backend) string {
-	switch {
-	case b.Health != "":
-		return b.Health
-	case b.OtherStore:
-		return "other-store"
-	case b.Draining:
-		return "draining"
-	case b.Connected:
-		return "up"
-	case b.Elsewhere:
-		return "elsewhere"
-	}
-	return "down"
 }
 
 type roomListCommand struct {
@@ -64,22 +53,35 @@ func checkLimit(limit int) error {
 	return nil
 }
 
-func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	if err := checkLimit(c.Limit); err != nil {
 		return err
 	}
 	if c.Resting {
-		return c.listResting(ctx, w, client, app)
+		return c.listResting(ctx, w, client, app, names)
 	}
 	list, err := client.Rooms(ctx, app, c.After, c.Limit)
 	return c.printResult(w, list, err, func(t io.Writer) {
 		writeRow(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH", "PROBLEM")
 		for _, s := range list.Rooms {
-			writeRow(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region),
-				s.Sessions, s.Epoch, roomProblem(s))
+			writeRow(t, s.Room, orDash(s.Name), names(s.App), roomStatus(s), orDash(s.BackendName), s.Backend, orDash(s.NodeID),
+				orDash(s.Region), s.Sessions, s.Epoch, roomProblem(s))
 		}
 		writeNextPage(t, list)
 	})
+}
+
+// roomStatus translates the status of a room's row in the table, which JSON output keeps.
+func roomStatus(room admin.Room) string {
+	switch room.Status {
+	case "firm":
+		return "running"
+	case "pending", "tentative":
+		return "starting"
+	case "free":
+		return "stopped"
+	}
+	return room.Status
 }
 
 func roomProblem(room admin.Room) string {
@@ -92,12 +94,12 @@ func roomProblem(room admin.Room) string {
 	return "-"
 }
 
-func (c *roomListCommand) listResting(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *roomListCommand) listResting(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	list, err := client.RestingRooms(ctx, app, c.After, c.Limit)
 	return c.printResult(w, list, err, func(t io.Writer) {
 		writeRow(t, "ROOM", "APP", "ALARM")
 		for _, s := range list.Rooms {
-			writeRow(t, s.Room, shortID(s.App), formatAlarm(s.Alarm))
+			writeRow(t, s.Room, names(s.App), formatAlarm(s.Alarm))
 		}
 		writeNextPage(t, list)
 	})
@@ -122,7 +124,7 @@ func checkRoom(text string) error {
 	return nil
 }
 
-func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	if err := checkRoom(c.Room); err != nil {
 		return err
 	}
@@ -134,6 +136,11 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 		return fmt.Errorf("room %q not found; see 'trunkline rooms'", c.Room)
 	}
 	return c.print(w, admin.RoomLocationList{Where: list}, func(t io.Writer) {
+		var backends []*admin.Backend
+		for _, s := range list {
+			backends = append(backends, s.Owner)
+		}
+		askOwnerNodes(ctx, client, app, backends)
 		hasHomes := slices.ContainsFunc(list, func(s admin.RoomLocation) bool { return s.Home.Region != "" })
 		writeRowAndMore(t, hasHomes, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH", "HOME")
 		for _, s := range list {
@@ -143,8 +150,8 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 			} else if s.Status == "resting" {
 				tunnel = "-"
 			}
-			writeRowAndMore(t, hasHomes, s.Room.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, tunnel, orDash(s.NodeID),
-				orDash(s.Region), s.Sessions, s.Epoch, formatHome(s.Home))
+			writeRowAndMore(t, hasHomes, s.Room.Room, names(s.App), roomStatus(s.Room), orDash(s.BackendName), s.Backend, tunnel,
+				orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch, formatHome(s.Home))
 		}
 	})
 }

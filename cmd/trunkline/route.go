@@ -64,7 +64,7 @@ type routeListCommand struct {
 
 func (c *routeListCommand) selectedApp() string { return c.App }
 
-func (c *routeListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *routeListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	list, err := client.Routes(ctx, app)
 	for _, r := range list.Routes {
 		warnOfMissingCertificate(w, r)
@@ -72,7 +72,7 @@ func (c *routeListCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	return c.printResult(w, list, err, func(t io.Writer) {
 		writeRow(t, "HOST", "APP", "ROOM", "DEFAULT ROOM", "LOGIN", "CERTIFICATE", "EXCLUSIVE")
 		for _, r := range list.Routes {
-			writeRow(t, r.Host, shortID(r.App), orDash(strings.Join(r.Rules, " ")), orDash(r.DefaultRoom), r.Login, r.Certificate, yesNo(r.Exclusive))
+			writeRow(t, r.Host, names(r.App), orDash(strings.Join(r.Rules, " ")), orDash(r.DefaultRoom), r.Login, r.Certificate, yesNo(r.Exclusive))
 		}
 	})
 }

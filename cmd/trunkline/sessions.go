@@ -68,7 +68,7 @@ type disconnectsCommand struct {
 	sessionListFlags
 }
 
-func (c *disconnectsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *disconnectsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	if err := checkLimit(c.Limit); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (c *disconnectsCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 				duration = d.Time.Sub(d.JoinedAt).Round(time.Second).String()
 			}
 			writeRow(t, d.Time.Local().Format(time.Stamp), orDash(d.User), orDash(d.Name), orDash(cmp.Or(d.RoomName, d.Room)),
-				orDash(shortID(d.App)), d.NodeID, duration, d.Code, d.Fault, d.Reason)
+				orDash(names(d.App)), d.NodeID, duration, d.Code, d.Fault, d.Reason)
 		}
 	})
 }

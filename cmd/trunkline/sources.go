@@ -66,6 +66,9 @@ func trimValue(flag *kong.Flag, value string) string {
 
 // formatParseError rewrites a parse error for users and adds the source of the invalid value.
 func (s *flagResolver) formatParseError(err error) error {
+	if postgresURL.MatchString(err.Error()) {
+		return errMisplacedURL
+	}
 	if flag, _, ok := strings.Cut(err.Error(), `: expected value`); ok && strings.HasSuffix(err.Error(), `(<EOL>)`) {
 		return fmt.Errorf("%s requires a value", flag)
 	}

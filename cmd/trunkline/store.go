@@ -13,7 +13,7 @@ import (
 
 type storeCommand struct {
 	List storeListCommand `cmd:"" help:"List the saved rooms, with the start of their content."`
-	Show storeShowCommand `cmd:"" help:"Print a saved room's content, alarm and epoch."`
+	Show storeShowCommand `cmd:"" help:"Print a saved room's content, kind, alarm and epoch."`
 }
 
 type storeListCommand struct {
@@ -27,10 +27,11 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 	if err := checkLimit(c.Limit); err != nil {
 		return err
 	}
-	bucket, err := c.bucket()
+	bucket, err := c.open(ctx)
 	if err != nil {
 		return err
 	}
+	defer closeBucket(bucket)
 	ids, err := c.listFromCursor(ctx, bucket)
 	if err != nil {
 		return err
@@ -108,10 +109,11 @@ func (c *storeShowCommand) read(ctx context.Context) (store.Room, error) {
 	if err != nil {
 		return store.Room{}, err
 	}
-	bucket, err := c.bucket()
+	bucket, err := c.open(ctx)
 	if err != nil {
 		return store.Room{}, err
 	}
+	defer closeBucket(bucket)
 	room, err := store.ReadRoom(ctx, bucket, nameOrID)
 	if !errors.Is(err, store.ErrNoRoom) {
 		return room, adviseOnLocation(ctx, bucket, err)
@@ -124,6 +126,9 @@ func (c *storeShowCommand) read(ctx context.Context) (store.Room, error) {
 
 // resolveRoom returns the room's ID if the app is known, and otherwise the argument.
 func (c *storeShowCommand) resolveRoom() (string, error) {
+	if postgresURL.MatchString(c.Room) {
+		return "", errMisplacedURL
+	}
 	if err := checkRoom(c.Room); err != nil || c.App == "" {
 		return c.Room, err
 	}

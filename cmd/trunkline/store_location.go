@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
+	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -16,10 +18,14 @@ import (
 // maxProbedFolders limits the search for stores below a wrong location.
 const maxProbedFolders = 32
 
-// storeFlags locate a store. No flag takes credentials, because other users can read a process's arguments.
+// looksLikeLogin matches USER:PASSWORD@HOST.
+var looksLikeLogin = regexp.MustCompile(`[^/\\:]{2,}:.*@`)
+
+// storeFlags locate a store. Credentials can come from variables, because other users can read a process's arguments.
 type storeFlags struct {
-	Store  string `help:"Directory of the store, or HTTP address of its S3 bucket, whose credentials come from the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY." placeholder:"DIR|URL" default:".trunkline/rooms"`
-	Prefix string `help:"Prefix of the app's store within the bucket, or the name of its subfolder." placeholder:"PREFIX"`
+	Store  string `help:"Directory of the store, postgres:// URL of its database, or HTTP address of its S3 bucket. Credentials can come from the variables PGPASSWORD, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY." placeholder:"DIR|URL" default:".trunkline/rooms"`
+	Prefix string `help:"Prefix of the app's store within the table or the bucket, or the name of its subfolder." placeholder:"PREFIX"`
+	Table  string `help:"Table of a store in PostgreSQL, optionally after a schema and a dot. Default: trunkline_files." placeholder:"TABLE"`
 	Region string `help:"Region of the S3 bucket. Default: the region in its address, or else AWS_REGION." placeholder:"REGION"`
 }
 
@@ -28,17 +34,32 @@ type listableBucket interface {
 	store.FolderLister
 }
 
-// bucket's errors never repeat an address, because a mistaken one may hold a password.
-func (f *storeFlags) bucket() (listableBucket, error) {
-	if !strings.Contains(f.Store, "://") {
-		return store.Dir(filepath.Join(f.Store, f.Prefix)), nil
+// open returns the bucket, which the caller passes to closeBucket. Its errors never repeat an address, which may hold a password.
+func (f *storeFlags) open(ctx context.Context) (listableBucket, error) {
+	_, err := os.Stat(f.Store)
+	exists := err == nil
+	switch {
+	case !exists && postgresAddress.MatchString(f.Store):
+		return f.openPostgres(ctx)
+	case f.Table != "":
+		return nil, usageErrorf("--table applies only to PostgreSQL; set --store to a postgres:// URL")
+	case strings.Contains(f.Store, "://") || !exists && looksLikeLogin.MatchString(f.Store):
+		return f.openS3()
 	}
+	return store.Dir(filepath.Join(f.Store, f.Prefix)), nil
+}
+
+func closeBucket(bucket listableBucket) {
+	if database, isDatabase := bucket.(store.Postgres); isDatabase {
+		database.DB.Close()
+	}
+}
+
+func (f *storeFlags) openS3() (listableBucket, error) {
 	address, err := url.Parse(f.Store)
 	switch {
-	case strings.HasPrefix(f.Store, "postgres"):
-		return nil, usageErrorf("invalid --store: this command has no driver for PostgreSQL; call readRoom or store.ReadRoom of a backend SDK")
 	case err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https":
-		return nil, usageErrorf("invalid --store: use a directory, or a bucket's HTTP address such as https://BUCKET.s3.REGION.amazonaws.com")
+		return nil, usageErrorf("invalid --store: use a directory, a postgres:// URL, or a bucket's HTTP address such as https://BUCKET.s3.REGION.amazonaws.com")
 	case address.User != nil || strings.ContainsAny(f.Store, "?#"):
 		return nil, usageErrorf("invalid --store: the address must have no user and no query; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
@@ -47,6 +68,9 @@ func (f *storeFlags) bucket() (listableBucket, error) {
 
 // adviseOnLocation adds the next step to an error that comes from a wrong location. It returns any other error as it is.
 func adviseOnLocation(ctx context.Context, bucket listableBucket, err error) error {
+	if database, isDatabase := bucket.(store.Postgres); isDatabase {
+		return adviseOnPostgres(ctx, database, err)
+	}
 	if !errors.Is(err, store.ErrNoStore) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

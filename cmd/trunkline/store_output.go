@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -26,9 +27,11 @@ type storedRoomList struct {
 type storedRoom struct {
 	Room          string       `json:"room"`
 	Name          string       `json:"name,omitempty"`
+	Kind          string       `json:"kind,omitempty"`
 	Status        string       `json:"status"`                 // "saved", "empty", "deleted" or "unreadable"
 	Epoch         uint64       `json:"epoch,omitempty,string"` // a string, because JavaScript would round the number
 	Alarm         *storedAlarm `json:"alarm,omitempty"`
+	UnsentPosts   int          `json:"unsentPosts,omitempty"`
 	Size          int          `json:"size"`
 	Content       *string      `json:"content,omitempty"`       // if it is text
 	ContentBase64 []byte       `json:"contentBase64,omitempty"` // if it is binary
@@ -44,7 +47,10 @@ type storedAlarm struct {
 
 // describeStoredRoom leaves out the whole content, so that a long list needs little memory.
 func describeStoredRoom(room store.Room) storedRoom {
-	out := storedRoom{Room: room.ID.String(), Name: room.Name, Status: "saved", Epoch: uint64(room.Epoch), Size: len(room.Content)}
+	out := storedRoom{
+		Room: room.ID.String(), Name: room.Name, Kind: room.Kind, Status: "saved", Epoch: uint64(room.Epoch), UnsentPosts: room.UnsentPosts,
+		Size: len(room.Content),
+	}
 	switch {
 	case room.Deleted:
 		out.Status = "deleted"
@@ -75,10 +81,20 @@ func (r storedRoom) withContent(content []byte) storedRoom {
 
 func isText(content []byte) bool { return utf8.Valid(content) && !bytes.Contains(content, []byte{0}) }
 
+// write adds the columns for kinds and posts only if a room has either.
 func (l storedRoomList) write(t io.Writer) {
-	writeRow(t, "ROOM", "NAME", "STATUS", "EPOCH", "ALARM", "BYTES", "CONTENT")
+	isWide := slices.ContainsFunc(l.Rooms, func(r storedRoom) bool { return r.Kind != "" || r.UnsentPosts > 0 })
+	row := func(room, name, kind, status, epoch, alarm, posts, size, content any) {
+		if isWide {
+			writeRow(t, room, name, kind, status, epoch, alarm, posts, size, content)
+		} else {
+			writeRow(t, room, name, status, epoch, alarm, size, content)
+		}
+	}
+	row("ROOM", "NAME", "KIND", "STATUS", "EPOCH", "ALARM", "UNSENT POSTS", "BYTES", "CONTENT")
 	for _, r := range l.Rooms {
-		writeRow(t, r.Room, orDash(r.Name), r.Status, formatOr("%d", r.Epoch, "-"), r.Alarm.format(), r.Size, cmp.Or(r.preview, r.Error, "-"))
+		row(r.Room, orDash(r.Name), orDash(r.Kind), r.Status, formatOr("%d", r.Epoch, "-"), r.Alarm.format(), r.UnsentPosts, r.Size,
+			cmp.Or(r.preview, r.Error, "-"))
 	}
 	if l.Next != "" {
 		writeRow(t, "more: --after "+l.Next)
@@ -88,9 +104,15 @@ func (l storedRoomList) write(t io.Writer) {
 func (r storedRoom) write(t io.Writer) {
 	writeRow(t, "room", r.Room)
 	writeRow(t, "name", orDash(r.Name))
+	if r.Kind != "" {
+		writeRow(t, "kind", r.Kind)
+	}
 	writeRow(t, "status", r.Status)
 	writeRow(t, "epoch", r.Epoch)
 	writeRow(t, "alarm", r.Alarm.format())
+	if r.UnsentPosts > 0 {
+		writeRow(t, "unsent posts", r.UnsentPosts)
+	}
 	writeRow(t, "bytes", r.Size)
 }
 

@@ -134,13 +134,61 @@ func TestStoreRejectsAWrongLocation(t *testing.T) {
 		t.Errorf("the commands have created %v", entries)
 	}
 	for address, want := range map[string]string{
-		"s3://games/chess":                    "HTTP address",
-		"postgres://ann:canary@127.0.0.1/db":  "no driver for PostgreSQL",
-		"http://ann:canary@127.0.0.1/games":   "no user and no query",
-		"http://127.0.0.1/games?token=canary": "no user and no query",
+		"s3://games/chess":                                  "HTTP address",
+		"postgres://ann:1/canary@127.0.0.1/db":              "percent-encode",
+		"postgres://ann:canary%zz@127.0.0.1/db":             "percent-encode",
+		"postgres://ann:canary@127.0.0.1/db?sslmode=always": "check its parameters",
+		"host=127.0.0.1 password='canary":                   "postgres://USER",
+		"postgres:/ann:canary@127.0.0.1/db":                 "a postgres:// URL",
+		"ann:canary@127.0.0.1/db":                           "a postgres:// URL",
+		"postgresql+psycopg://ann:canary@127.0.0.1/db":      "a postgres:// URL",
+		"http://ann:canary@127.0.0.1/games":                 "no user and no query",
+		"http://127.0.0.1/games?token=canary":               "no user and no query",
 	} {
 		if out := runStore(t, exitUsage, address, "list"); !strings.Contains(out, want) || strings.Contains(out, "canary") {
 			t.Errorf("%s: got %q, want %q", address, out, want)
 		}
 	}
+}
+
+func TestStoreRepeatsNoMisplacedDatabaseURL(t *testing.T) {
+	t.Parallel()
+	for _, verb := range []string{"list", "show"} {
+		out := runStore(t, exitUsage, t.TempDir(), verb, "postgres://ann:canary@127.0.0.1/db")
+		if !strings.Contains(out, "pass it as --store") || strings.Contains(out, "canary") {
+			t.Errorf("%s: got %q", verb, out)
+		}
+	}
+	expectMatch(t, runStore(t, exitUsage, t.TempDir(), "list", "--table", "files"), "--table applies only to PostgreSQL")
+}
+
+func TestDatabaseURLsOfBothDriversAreRead(t *testing.T) {
+	t.Parallel()
+	for address, want := range map[string]string{
+		"postgres://ann:a@b@127.0.0.1:6543/game?sslmode=no-verify":                     "a@b",
+		"postgresql://ann:a%2Fb@127.0.0.1:6543/game?ssl=true":                          "a/b",
+		"host=127.0.0.1 port=6543 user=ann password='a b' dbname=game sslmode=require": "a b",
+	} {
+		c, err := parsePostgresAddress(address)
+		testenv.Check(t, err)
+		if c.Host != "127.0.0.1" || c.Port != 6543 || c.User != "ann" || c.Database != "game" || c.Password != want || c.TLSConfig == nil || len(c.Fallbacks) > 0 {
+			t.Errorf("%s: got %+v", address, c.Config)
+		}
+	}
+}
+
+func TestStoreShowsKindsAndUnsentPosts(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	saveRoom(t, dir, 1, "Plain room", "old")
+	writer, _, err := store.Open(t.Context(), store.Dir(dir), 2, 7)
+	testenv.Check(t, err)
+	outbox := store.Outbox{LastCounter: 2, Name: "match:1", Posts: []store.Post{{Target: "lobby"}, {Target: "lobby"}}}
+	for i := range outbox.Posts {
+		outbox.Posts[i].Number = wire.PostNumber{Epoch: 7, Counter: uint64(i + 1)}
+	}
+	testenv.Check(t, writer.Commit(t.Context(), store.State{Name: "match:1", Kind: "match", Content: []byte("new"), Outbox: outbox}))
+	expectMatch(t, runStore(t, exitOK, dir, "list"), `KIND .* UNSENT POSTS .*\n1 +Plain room +- +saved +\d+ +- +0 +3 +old\n2 +match:1 +match +saved +7 +- +2 +3 +new\n`)
+	expectMatch(t, runStore(t, exitOK, dir, "show", "match:1"), `(?s)\nkind +match\n.*\nunsent posts +2\n`)
+	expectMatch(t, runStore(t, exitOK, dir, "show", "match:1", "--json"), `(?s)"kind": "match",.*"unsentPosts": 2,`)
 }

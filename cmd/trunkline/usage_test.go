@@ -169,7 +169,7 @@ func TestEventsShowNoControlCharactersAndWarnOnce(t *testing.T) {
 	}
 	for _, flags := range []reportFlags{{}, {CSV: true}, {outputFlags: outputFlags{JSON: true}}} {
 		term := newTestCLI("")
-		p := &eventPrinter{eventsCommand: &eventsCommand{reportFlags: flags, Follow: true}, w: &term.cli}
+		p := &eventPrinter{eventsCommand: &eventsCommand{reportFlags: flags, Follow: true}, w: &term.cli, names: shortID}
 		testenv.Check(t, p.write(list))
 		testenv.Check(t, p.write(list))
 		if out := term.out.String(); strings.ContainsAny(out, "\x1b\u009b\u202e\r\t") || !strings.Contains(out, "[2J") {

@@ -45,7 +45,7 @@ type userExport struct {
 	Silent    []admin.Silence    `json:"silent"`
 }
 
-func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	if err := c.checkUser(ctx, client, app); err != nil {
 		return err
 	}
@@ -60,10 +60,10 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 		return err
 	}
 	if data.Login == nil && len(data.Disconnects)+len(all.Events) == 0 {
-		writeRow(w.stderr, "warning: "+errNoUserData(data.App, c.User).Error())
+		writeRow(w.stderr, "warning: "+errNoUserData(names(data.App), c.User).Error())
 	}
 	defer warnIfIncomplete(w, 0, 0, data.Unresponsive)
-	defer warnOfMissingEvents(w, all, nil)
+	defer warnOfMissingEvents(w, all, names, nil)
 	return printJSON(w.stdout, userExport{c.User, data, all.Events, all.Missing, all.KeptSince, all.Silent})
 }
 
@@ -94,12 +94,12 @@ type userDeleteCommand struct {
 	confirmFlag
 }
 
-func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	app = appOrDev(app)
 	if err := c.checkUser(ctx, client, app); err != nil {
 		return err
 	}
-	warning := fmt.Sprintf("This deletes the login record, events and disconnects of user %q in app %s on every node.", c.User, shortID(app))
+	warning := fmt.Sprintf("This deletes the login record, events and disconnects of user %q in app %s on every node.", c.User, names(app))
 	if err := c.confirm(w, warning, "'delete'", "delete"); err != nil {
 		return err
 	}
@@ -116,10 +116,10 @@ func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 		writeRow(w.stderr, fmt.Sprintf("warning: the nodes keep recording the user's open sessions (%d); repeat the command after they end", result.OpenSessions))
 	}
 	if !found && len(result.Unresponsive) == 0 {
-		return errNoUserData(app, c.User)
+		return errNoUserData(names(app), c.User)
 	}
 	return c.print(w, result, func(t io.Writer) {
-		writeRow(t, fmt.Sprintf("deleted the data of user %q in app %s", c.User, shortID(app)))
+		writeRow(t, fmt.Sprintf("deleted the data of user %q in app %s", c.User, names(app)))
 		if result.Ban != nil {
 			writeRow(t, "The user's ban stays until "+result.Ban.Expires.Format(time.RFC3339)+". Lift it with 'trunkline users unban'.")
 		}
@@ -136,7 +136,7 @@ func mayHaveData(ctx context.Context, client *admin.Client, app appID, user stri
 	return err != nil || len(all.Events)+len(all.Missing) > 0
 }
 
-func errNoUserData(app appID, user string) error {
+func errNoUserData(app, user string) error {
 	return fmt.Errorf("app %s has no login, event or disconnect of the user ID %q; check --app, or find a name's ID with 'trunkline events --user NAME'",
-		shortID(app), user)
+		app, user)
 }

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+const (
+	postgresTimeout = 10 * time.Second
+	// postgresConnections leaves most of a small database's connections to the backends.
+	postgresConnections = 4
+
+	undefinedTable, insufficientPrivilege = "42P01", "42501"
+)
+
+var (
+	// postgresAddress matches a URL, and libpq's other form, such as "host=db user=game".
+	postgresAddress = regexp.MustCompile(`^postgres(ql)?://|(^|\s)(host|hostaddr|dbname|user|password|service)\s*=`)
+	postgresURL     = regexp.MustCompile(`postgres(ql)?://`)
+	// errMisplacedURL replaces an error that would repeat the URL with its password.
+	errMisplacedURL = usageErrorf("unexpected URL of a database; pass it as --store to 'trunkline store list' or 'trunkline store show'")
+
+	// nodeSSLMode is a spelling of the JavaScript driver pg.
+	nodeSSLMode = regexp.MustCompile(`([?&]sslmode=)no-verify\b`)
+
+	// postgresSettings decide which table a statement finds, and who reads it. The server would refuse many other parameters of a URL,
+	// because they are meant for a driver, such as pgbouncer=true.
+	postgresSettings = []string{"options", "search_path", "role", "application_name"}
+)
+
+// openPostgres connects to the database. The caller closes the result's DB.
+func (f *storeFlags) openPostgres(ctx context.Context) (store.Postgres, error) {
+	config, err := parsePostgresAddress(f.Store)
+	if err != nil {
+		return store.Postgres{}, err
+	}
+	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return !slices.Contains(postgresSettings, name) })
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec // PgBouncer may not support prepared statements
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, postgresTimeout)
+	db := stdlib.OpenDB(*config)
+	db.SetMaxOpenConns(postgresConnections)
+	db.SetMaxIdleConns(postgresConnections)
+	if err := db.PingContext(ctx); err != nil {
+		db.Close()
+		return store.Postgres{}, fmt.Errorf("%w; check that PostgreSQL runs, and the address and the password in --store or PGPASSWORD", err)
+	}
+	return store.Postgres{DB: db, Prefix: f.Prefix, Table: f.Table}, nil
+}
+
+// parsePostgresAddress accepts what the drivers of both SDKs do. Its errors repeat no part of the address.
+func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
+	invalid := usageErrorf("invalid --store: use postgres://USER:PASSWORD@HOST:PORT/DATABASE, percent-encode any of %q in its parts, "+
+		"and check its parameters and the files that they name", "@/?#%")
+	scheme, rest, _ := strings.Cut(address, "://")
+	if scheme == "postgres" || scheme == "postgresql" {
+		authority, _, _ := strings.Cut(rest, "/")
+		// An @ after the host belongs to an unescaped password, whose parts would appear in errors as the host or the database.
+		if strings.Contains(rest[len(authority):], "@") {
+			return nil, invalid
+		}
+		// pg ends a password at the last @, and pgx at the first.
+		inner := max(strings.Count(authority, "@")-1, 0)
+		address = scheme + "://" + strings.Replace(rest, "@", url.QueryEscape("@"), inner)
+		address = nodeSSLMode.ReplaceAllString(address, "${1}require")
+	}
+	config, err := pgx.ParseConfig(address)
+	if err != nil {
+		return nil, invalid
+	}
+	return config, nil
+}
+
+// adviseOnPostgres is adviseOnLocation for a database.
+func adviseOnPostgres(ctx context.Context, bucket store.Postgres, err error) error {
+	failure, _ := errors.AsType[*pgconn.PgError](err)
+	switch {
+	case failure != nil && failure.Code == undefinedTable:
+		return fmt.Errorf("%w; no backend has used this database yet, or its table needs --table", err)
+	case failure != nil && failure.Code == insufficientPrivilege:
+		return fmt.Errorf("%w; use a role that has SELECT on the table", err)
+	case !errors.Is(err, store.ErrNoStore):
+		return err
+	}
+	if prefixes := prefixesIn(ctx, bucket); len(prefixes) > 0 {
+		return fmt.Errorf("%w; the table has stores with the prefixes %q, so set --prefix to one of them", err, prefixes)
+	}
+	return fmt.Errorf("%w; set --store, --table and --prefix to the store of your backends", err)
+}
+
+// prefixesIn returns some prefixes of the stores in a table, or nothing after an error.
+func prefixesIn(ctx context.Context, bucket store.Postgres) (prefixes []string) {
+	ctx, cancel := context.WithTimeout(ctx, postgresTimeout)
+	defer cancel()
+	table := pgx.Identifier(strings.Split(cmp.Or(bucket.Table, "trunkline_files"), ".")).Sanitize()
+	query := "SELECT prefix FROM " + table + " WHERE folder = 'store' AND name = 'id' ORDER BY prefix LIMIT $1"
+	rows, err := bucket.DB.QueryContext(ctx, query, maxProbedFolders)
+	if err != nil {
+		return nil
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var prefix string
+		if err := rows.Scan(&prefix); err != nil {
+			return nil
+		}
+		prefixes = append(prefixes, prefix)
+	}
+	if rows.Err() != nil {
+		return nil
+	}
+	return prefixes
+}

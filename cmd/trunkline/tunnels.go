@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// ownerTimeout is the time that a table waits for another node. That node may itself wait for a silent one.
+const ownerTimeout = 5 * time.Second
+
+// askOwnerNodes replaces each backend whose tunnel ends at another node with that node's report, because only it knows the tunnel.
+// A backend stays as it is if its node does not answer.
+func askOwnerNodes(ctx context.Context, client *admin.Client, app appID, backends []*admin.Backend) {
+	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
+	defer cancel()
+	byNode := make(map[string][]*admin.Backend)
+	for _, b := range backends {
+		if b != nil && b.Elsewhere {
+			byNode[b.NodeID] = append(byNode[b.NodeID], b)
+		}
+	}
+	var requests sync.WaitGroup
+	for node, owned := range byNode {
+		requests.Go(func() {
+			reports, _ := client.ForNode(node).Backends(ctx, app)
+			for _, b := range owned {
+				i := slices.IndexFunc(reports, func(report admin.Backend) bool { return report.ID == b.ID })
+				if i >= 0 {
+					*b = reports[i]
+				}
+			}
+		})
+	}
+	requests.Wait()
+}
+
+// tunnelState describes a backend after askOwnerNodes.
+func tunnelState(b admin.Backend) string {
+	switch {
+	case b.Health != "":
+		return b.Health
+	case b.OtherStore:
+		return "other-store"
+	case b.Draining:
+		return "draining"
+	case b.Connected:
+		return "up"
+	case b.Elsewhere:
+		return "unknown"
+	}
+	return "down"
+}
