@@ -169,7 +169,7 @@ func (f *movesFixture) drainAndRebalance(t *testing.T, room string) {
 	f.expect(t, "is draining", "rooms", "move", room, "--to", first)
 	f.diskFull.Store(false)
 	f.expect(t, `(?s)"left": \[\].*<nil>`, "drain", first, "--rate", "100", "--json")
-	f.expect(t, `(.* firm +\w+ +`+second+` .*\n){4}`, "rooms")
+	f.expect(t, `(.* running +\w+ +`+second+` .*\n){4}`, "rooms")
 	f.expect(t, "gets new rooms again", "drain", first, "--cancel")
 	f.expect(t, "moved room "+room, "rooms", "move", room, "--to", first)
 	for labels, want := range map[string]float64{`"drain",result="failed"`: 2, `"drain",result="moved"`: 2, `"rebalance",result="moved"`: 1} {
