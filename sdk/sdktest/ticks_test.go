@@ -60,6 +60,17 @@ func TestTicksAreExactAndSurviveACrash(t *testing.T) {
 	expect(t, received(eve), "")
 }
 
+func TestTicksRunInAKindOfRoom(t *testing.T) {
+	t.Parallel()
+	app := start(t, sdk.Handlers{Kinds: map[string]sdk.Handlers{"match": walker(announce)}}, manual)
+	ann := app.Join("match:1", "ann")
+	ann.PostUnreliable("10")
+	app.Tick("match:1", 1)
+	app.Crash()
+	app.Tick("match:1", 1)
+	expect(t, received(ann), "11 after 33.333333ms, 12 after 33.333333ms")
+}
+
 func TestTicksLoseNoUnreliableMessage(t *testing.T) {
 	t.Parallel()
 	app := start(t, walker(func(r *sdk.Room, _ int, _ time.Duration) { r.BroadcastUnreliable(make([]byte, 8000)) }), manual)
