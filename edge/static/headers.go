@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 )
 
 const (
@@ -40,8 +41,10 @@ func contentType(name string) string {
 	return cmp.Or(knownType(name), "application/octet-stream")
 }
 
-func cacheControl(name string) string {
-	if knownType(name) != html && hasHash(name) {
+// cacheControl lets no cache keep a file that has just changed, because scp and cp write in place, and may have written only its start.
+func cacheControl(name string, modified time.Time) string {
+	mayBeIncomplete := time.Since(modified).Abs() <= clockStep
+	if knownType(name) != html && hasHash(name) && !mayBeIncomplete {
 		return "public, max-age=31536000, immutable"
 	}
 	return "no-cache"

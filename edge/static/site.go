@@ -123,7 +123,7 @@ func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string) 
 	}
 	header := w.Header()
 	header.Set("Content-Type", contentType(name))
-	header.Set("Cache-Control", cacheControl(name))
+	header.Set("Cache-Control", cacheControl(name, sent.info.ModTime()))
 	header.Set("ETag", etag)
 	header.Add("Vary", "Accept-Encoding")
 	w.encoding = encoding

@@ -176,6 +176,18 @@ func TestOnlyHashedNamesAreCachedForLong(t *testing.T) {
 	}
 }
 
+// scp and cp write in place, also a file that has not changed and that the live page loads.
+func TestHalfWrittenFileIsNotCachedForLong(t *testing.T) {
+	const name = "assets/vendor-DiwrgTda.js"
+	for _, written := range []string{name, name + ".gz"} {
+		f := newFixture(t, name)
+		testenv.Check(t, os.WriteFile(f.path(written), []byte("half"), 0o644))
+		if got := f.expect("/"+name, 200, "half", "Accept-Encoding: gzip").Get("Cache-Control"); got != "no-cache" {
+			t.Errorf("%s has %q while it is written, want no-cache", written, got)
+		}
+	}
+}
+
 func TestETagFollowsTheContent(t *testing.T) {
 	check := func(t *testing.T) *fixture {
 		f := newFixture(t, "index.html")
