@@ -1,4 +1,4 @@
-import type { Handlers, Room } from "@trunkline/backend";
+import { CloseError, type Handlers, type Room } from "@trunkline/backend";
 
 export type Result = { user: string; name: string; kills: number; won: boolean };
 export type Row = { user: string; name: string; wins: number; kills: number; matches: number };
@@ -7,7 +7,10 @@ const KEPT = 1000, SHOWN = 8;
 const top = (room: Room<Row[]>) => JSON.stringify(room.data.slice(0, SHOWN));
 
 export const leaderboard: Handlers<Row[]> = {
-  load: (room) => room.data = room.saved ? JSON.parse(String(room.saved)) : [],
+  load(room) {
+    if (room.name !== "leaderboard") throw new CloseError(4600, "There is only one leaderboard");
+    room.data = room.saved ? JSON.parse(String(room.saved)) : [];
+  },
   save: (room) => JSON.stringify(room.data),
   join: (room, session) => session.send(top(room)),
   reconnect: (room, session) => session.send(top(room)),

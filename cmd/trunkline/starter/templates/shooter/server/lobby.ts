@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { Handlers } from "@trunkline/backend";
+import { CloseError, type Handlers } from "@trunkline/backend";
 import { SEATS, regionOf } from "./state.ts";
 
 /** What a match posts when its players change. Posts arrive in order, so the last one is the truth. */
@@ -19,7 +19,10 @@ function findMatch({ users, holds }: Lobby, user: string, region: string) {
 }
 
 export const lobby: Handlers<Lobby> = {
-  load: (room) => room.data = room.saved ? JSON.parse(String(room.saved)) : { users: {}, holds: [] },
+  load(room) {
+    if (room.name !== "lobby") throw new CloseError(4600, "There is only one lobby"); // "lobby:2" has this kind too, and would be stored
+    room.data = room.saved ? JSON.parse(String(room.saved)) : { users: {}, holds: [] };
+  },
   save: (room) => JSON.stringify(room.data),
   /** A player sends her region, and gets the name of a match. */
   message({ data }, session, message) {

@@ -86,8 +86,9 @@ test("players take the bots' seats, and a bot keeps the ship of one who leaves",
   await assert.rejects(app.join(MATCH, "eve"), /full/);
 });
 
-test("a match that everyone has left is deleted", async (t) => {
+test("players leave no rooms behind: a deserted match is deleted, and there is one lobby and one leaderboard", async (t) => {
   const { app, ann } = await startMatch(t);
+  for (const room of ["lobby:2", "leaderboard:2"]) await assert.rejects(app.join(room, "eve"), /only one/);
   await ann.leave();
   await app.crash();
   await app.fireAlarm(MATCH);
