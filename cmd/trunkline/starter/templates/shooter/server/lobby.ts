@@ -27,9 +27,9 @@ export const lobby: Handlers<Lobby> = {
   /** A player sends her region, and gets the name of a match. */
   message({ data }, session, message) {
     const { user } = session, region = String(message).replace(/[^\w.-]/g, "").slice(0, 40);
-    data.holds = data.holds.filter(({ until }) => until > Date.now());
+    data.holds = data.holds.filter((hold) => hold.until > Date.now() && hold.user !== user); // an invited friend may have taken her seat
     const match = findMatch(data, user, region);
-    data.holds = [...data.holds.filter((hold) => hold.user !== user), { user, match, until: Date.now() + HOLD_MS }];
+    data.holds.push({ user, match, until: Date.now() + HOLD_MS });
     session.send(match);
   },
   post({ data }, message, { from }) {

@@ -77,8 +77,7 @@ test("a match goes on after a crash, and its result counts once", async (t) => {
 
 test("players take the bots' seats, and a bot keeps the ship of one who leaves", async (t) => {
   const { app, ann } = await startMatch(t);
-  const bob = await app.join(MATCH, "bob");
-  await bob.leave();
+  await (await app.join(MATCH, "bob")).leave();
   for (let i = 2; i < SEATS; i++) await app.join(MATCH, `player${i}`);
   await app.tick(MATCH);
   assert.deepEqual(Object.values(seenBy(ann).ships).filter(({ bot }) => bot).map(({ name }) => name), ["bob"]);
@@ -103,6 +102,9 @@ test("the quick match fills a match of the player's region, until its last quart
   for (let i = 1; i < SEATS; i++) assert.equal(await quickMatch(app, `player${i}`, "eu"), MATCH);
   const second = await quickMatch(app, "bob", "eu");
   assert.notEqual(second, MATCH);
+  for (let i = 1; i < SEATS; i++) await app.join(MATCH, `friend${i}`);
+  await app.awaitPosts();
+  assert.equal(await quickMatch(app, "player1", "eu"), second);
 
   await edit((game) => game.tick = game.endTick * 0.75 - 1);
   await app.tick(MATCH);
