@@ -44,14 +44,28 @@ class OutboundAgent extends http.Agent {
   }
 }
 
-const DEFAULT_TLS = {};
-/** A connection serves only the options with which it was verified. @type {WeakMap<ConnectionOptions, { plain: OutboundAgent, secure: OutboundAgent }>} */
-const agents = new WeakMap();
+const MAX_AGENTS = 16;
+/**
+ * The agents of the last options, newest first. A connection serves only options that equal those with which it was verified.
+ * @type {{ tls: ConnectionOptions, plain: OutboundAgent, secure: OutboundAgent }[]}
+ */
+const agents = [];
+
+/** Compares objects among the values by identity, because all secure contexts look alike. @param {object} a @param {object} b */
+function areSameOptions(a, b) {
+  const left = Object.entries(a).flat(2), right = Object.entries(b).flat(2);
+  return left.length === right.length && left.every((value, i) => value === right[i]);
+}
 
 /** @param {URL} url @param {ConnectionOptions} [tls] */
-function agentFor(url, tls = DEFAULT_TLS) {
-  const pair = agents.get(tls) ?? { plain: new OutboundAgent(false, tls), secure: new OutboundAgent(true, tls) };
-  agents.set(tls, pair);
+function agentFor(url, tls = {}) {
+  let pair = agents.find((known) => areSameOptions(known.tls, tls));
+  if (!pair) {
+    const copy = { ...tls };
+    pair = { tls: copy, plain: new OutboundAgent(false, copy), secure: new OutboundAgent(true, copy) };
+    agents.unshift(pair);
+    agents.splice(MAX_AGENTS);
+  }
   return url.protocol === "https:" ? pair.secure : pair.plain;
 }
 

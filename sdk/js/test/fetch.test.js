@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { createServer } from "node:http";
 import { test } from "node:test";
+import { createSecureContext } from "node:tls";
 import WebSocket from "ws";
 import { fetchRoom, issueToken } from "../backend/backend.js";
 import { App, memoryBucket, startNode, until } from "./node.js";
@@ -43,6 +45,17 @@ test("fetchRoom trusts the CA in tls, but not after a redirect to another origin
   await assert.rejects(post(undefined), isUntrusted);
   assert.equal(await (await post({ ca: node.ca }, "/?to=/moved")).text(), "got hi");
   await assert.rejects(post({ ca: node.ca }, `/?to=https://127.0.0.1:${port}/readyz`), isUntrusted);
+});
+
+test("fetchRoom keeps its connection for equal tls options, and for no others", async (t) => {
+  const server = createServer((request, response) => response.end(String(request.socket.remotePort))).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const portOf = async (tls) => (await fetchRoom({ url: `http://127.0.0.1:${server.address().port}`, secret: "secret", tls }, "a")).text();
+  const first = await portOf({ ca: [node.ca] });
+  assert.equal(await portOf({ ca: [node.ca] }), first);
+  assert.notEqual(await portOf({ ca: [node.ca], rejectUnauthorized: false }), first);
+  assert.notEqual(await portOf({ secureContext: createSecureContext() }), await portOf({ secureContext: createSecureContext() }));
 });
 
 test("fetchRoom rejects bad arguments", async () => {
