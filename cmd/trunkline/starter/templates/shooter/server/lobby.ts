@@ -11,11 +11,11 @@ const HOLD_MS = 10_000;
 
 /** Returns the user's own match, or else the fullest one of the region that has a seat, or else the name for a new one. */
 function findMatch({ users, holds }: Lobby, user: string, region: string) {
-  const seated = (match: string) => new Set([...users[match] ?? [], ...holds.filter((h) => h.match === match).map((h) => h.user)]);
-  const matches = [...Object.keys(users), ...holds.map(({ match }) => match)].map((match) => ({ match, taken: seated(match) }));
-  const free = matches.filter(({ match, taken }) => regionOf(match) === region && taken.size < SEATS);
-  const best = matches.find(({ taken }) => taken.has(user)) ?? free.sort((a, b) => b.taken.size - a.taken.size)[0];
-  return best?.match ?? `match:${randomBytes(5).toString("hex")}-${region}`;
+  const seated = new Map(Object.entries(users).map(([match, taken]) => [match, new Set(taken)]));
+  for (const hold of holds) seated.set(hold.match, (seated.get(hold.match) ?? new Set<string>()).add(hold.user));
+  const free = [...seated].filter(([match, taken]) => regionOf(match) === region && taken.size < SEATS);
+  const best = [...seated].find(([, taken]) => taken.has(user)) ?? free.sort(([, a], [, b]) => b.size - a.size)[0];
+  return best?.[0] ?? `match:${randomBytes(5).toString("hex")}-${region}`;
 }
 
 export const lobby: Handlers<Lobby> = {
