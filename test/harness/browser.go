@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -32,7 +33,10 @@ type devToolsMessage struct {
 type Params map[string]any
 
 // StartBrowser starts Chromium, which runs until the test ends. The browser accepts every confirmation dialog.
-func StartBrowser(t *testing.T) *Browser {
+func StartBrowser(t *testing.T) *Browser { return StartBrowserOn(t, nil) }
+
+// StartBrowserOn is like StartBrowser, on a host of a simulated network and with further flags.
+func StartBrowserOn(t *testing.T, host *faultnet.Host, flags ...string) *Browser {
 	t.Helper()
 	testenv.NeedTools(t, "chromium")
 	browserInput, commands, err := os.Pipe()
@@ -41,7 +45,7 @@ func StartBrowser(t *testing.T) *Browser {
 	messages, browserOutput, err := os.Pipe()
 	Check(t, err)
 	defer browserOutput.Close()
-	cmd := chromiumCommand(t, nil, "chromium", "--remote-debugging-pipe", "about:blank")
+	cmd := chromiumCommand(t, host, "chromium", append(flags, "--remote-debugging-pipe", "about:blank")...)
 	cmd.ExtraFiles = []*os.File{browserInput, browserOutput}
 	Start(t, "chromium", cmd, nil)
 	b := &Browser{commands: commands}
@@ -92,16 +96,28 @@ type Tab struct {
 }
 
 // OpenWindow loads url in a new window, and closes the window when the test ends. The test fails if the page logs an error.
-func (b *Browser) OpenWindow(t *testing.T, url string) *Tab { return b.open(t, url, true) }
+func (b *Browser) OpenWindow(t *testing.T, url string) *Tab {
+	return b.open(t, url, Params{"newWindow": true})
+}
+
+// OpenPrivateWindow is like OpenWindow, but the window shares no storage with any other.
+func (b *Browser) OpenPrivateWindow(t *testing.T, url string) *Tab {
+	var created struct{ BrowserContextID string }
+	(&Tab{t: t, browser: b}).Call("Target.createBrowserContext", Params{}, &created)
+	return b.open(t, url, Params{"newWindow": true, "browserContextId": created.BrowserContextID})
+}
 
 // OpenTab is like OpenWindow, but uses the latest window, whose other tabs become hidden.
-func (b *Browser) OpenTab(t *testing.T, url string) *Tab { return b.open(t, url, false) }
+func (b *Browser) OpenTab(t *testing.T, url string) *Tab {
+	return b.open(t, url, Params{"newWindow": false})
+}
 
-func (b *Browser) open(t *testing.T, url string, newWindow bool) *Tab {
+func (b *Browser) open(t *testing.T, url string, target Params) *Tab {
 	t.Helper()
 	tab := &Tab{t: t, browser: b}
 	var ids struct{ TargetID, SessionID string }
-	tab.Call("Target.createTarget", Params{"url": "about:blank", "newWindow": newWindow}, &ids)
+	target["url"] = "about:blank"
+	tab.Call("Target.createTarget", target, &ids)
 	tab.Call("Target.attachToTarget", Params{"targetId": ids.TargetID, "flatten": true}, &ids)
 	tab.session = ids.SessionID
 	t.Cleanup(func() {

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -31,10 +30,8 @@ func subnet(location string) string {
 // cloud is a fake OpenStack with just enough of the API for the Terraform module. It simulates security groups with routing
 // rules.
 type cloud struct {
-	t          *testing.T
-	cgroupRoot string // mount point of the cgroup2 file system
-	emptyDir   string // passed to testdata/boot.sh
-	sshDir     string // directory with one file for each machine that testdata/ssh can reach
+	t      *testing.T
+	sshDir string // directory with one file for each machine that testdata/ssh can reach
 
 	mu       sync.Mutex
 	count    int
@@ -50,12 +47,8 @@ func newCloud(t *testing.T) *cloud {
 	if addrs, _ := net.InterfaceAddrs(); len(addrs) > 0 {
 		t.Fatal("this test changes routes, so it needs an empty network namespace: run `make terraform-test`")
 	}
-	cgroups, err := exec.Command("findmnt", "-fnt", "cgroup2", "-o", "TARGET").Output()
-	if err != nil {
-		t.Fatalf("machines need a mounted cgroup2: %v", err)
-	}
 	c := &cloud{
-		t: t, cgroupRoot: strings.TrimSpace(string(cgroups)), emptyDir: t.TempDir(), sshDir: t.TempDir(),
+		t: t, sshDir: t.TempDir(),
 		objects: map[string]object{}, machines: map[string]*machine{},
 	}
 	c.runIP("link set lo up\naddress add %s dev lo", gateway)

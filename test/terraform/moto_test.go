@@ -163,7 +163,7 @@ func (a *fakeAWS) launch(region string, form url.Values, answer []byte) error {
 		return err
 	}
 	m.addr = eip.Public
-	a.runIP("route add %s via %s dev m%s onlink", m.addr, nic.Private, m.pid())
+	a.runIP("route add %s via %s dev m%s onlink", m.addr, nic.Private, m.PID())
 	a.setSSHReachable(m, true)
 	a.machines[m.name], a.userData = m, append(a.userData, string(script))
 	a.instances[created.ID] = &instance{m, region, nic.Private, nic.Groups, form}
@@ -188,7 +188,7 @@ func (a *fakeAWS) freeInterface(id string, i *instance) error {
 func (a *fakeAWS) loadRules() error {
 	var out, in strings.Builder
 	for _, i := range a.instances {
-		fmt.Fprintf(&out, "iifname m%s ip saddr %s ip saddr set %s\n", i.pid(), i.private, i.addr)
+		fmt.Fprintf(&out, "iifname m%s ip saddr %s ip saddr set %s\n", i.PID(), i.private, i.addr)
 		allowed, err := a.allowed(i)
 		if err != nil {
 			return err

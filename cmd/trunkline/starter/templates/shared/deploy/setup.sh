@@ -25,7 +25,8 @@ set -- ./trunkline_*_"$(dpkg --print-architecture)".deb
 apt-get update -q
 node=$(apt-cache show --no-all-versions nodejs | sed -n 's/^Version: //p')
 dpkg --compare-versions "$node" ge 20 || fail "the game needs Node 20, and apt has $node; use a newer system, or add an apt source of Node"
-DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends -o DPkg::Lock::Timeout=300 nodejs "$@"
+export DEBIAN_FRONTEND=noninteractive
+apt-get install -qy --no-install-recommends -o DPkg::Lock::Timeout=300 -o DPkg::Options::=--force-confold nodejs "$@"
 
 mkdir -p /opt/game/releases
 if [ ! -e /opt/game/page ]; then

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Boots a machine: systemd on an overlay of this machine's files. It is the first process of new namespaces.
 #
-#   boot.sh EMPTY-FOLDER CGROUP ADDRESS GATEWAY <USER-DATA
+#   boot.sh MOUNT-POINT CGROUP ADDRESS GATEWAY <USER-DATA
 set -eu
 mount --make-rprivate /
 echo $$ >"$2/cgroup.procs"
@@ -34,7 +34,7 @@ Wants=systemd-journald.service
 Type=oneshot
 ExecStart=/user-data
 END
-# Nodes order their certificates from a closed port of the test.
+# Nodes order their certificates from the gateway, and never from a real authority.
 mkdir etc/systemd/system/trunkline.service.d
 printf '[Service]\nEnvironment=TRUNKLINE_ACME_SERVER=https://%s/acme\n' "$4" >etc/systemd/system/trunkline.service.d/acme.conf
 mkdir old

@@ -1,0 +1,182 @@
+//go:build e2e
+
+package packages
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+const (
+	deployPage = "build/deploy.md"
+	gameURL    = "https://" + serverName
+)
+
+func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
+	t.Parallel()
+	deb, host := debianPackage(t), bootServer(t)
+	game := newShooter(t, "CLONE="+filepath.Dir(filepath.Dir(deb)), "PATH="+host.remoteTools()+":"+os.Getenv("PATH"))
+	deployFirst(game, host)
+	host.checkExposure()
+	game.checkImage()
+	again := strings.SplitAfterN(blockOf(t, deployPage, "deploy root@"), "\n", 2)
+	changeShooter(game)
+	game.run(again[0]) // before the match, whose two windows would slow the build
+
+	browser := host.startBrowser()
+	ann, bob := enterMatch(t, browser, "Ann"), enterMatch(t, browser, "Bob")
+	for _, p := range []pilot{ann, bob} {
+		p.WaitUntil(`$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 2`)
+		p.watchSockets()
+	}
+	host.killBackend()
+	ann.awaitTicks()
+	bob.awaitTicks()
+
+	deployBroken(game, host, again[1])
+	ann.awaitTicks()
+	deployAgain(game, host, again[1])
+	for _, p := range []pilot{ann, bob} {
+		p.WaitUntil(`$("section[aria-label=Result]")`)
+		p.awaitOneMatchEach()
+		p.WaitUntil(`sockets.size > 0 && closedSockets === 0`)
+	}
+	host.killBackend() // the next one would repeat a post that is not settled
+	visitor := openShooter(t, browser, "/play/42")
+	visitor.WaitUntil(`document.title === "Second release"`)
+	visitor.awaitOneMatchEach()
+	host.checkExposure()
+}
+
+func newShooter(t *testing.T, env ...string) project {
+	game := project{t, t.TempDir(), append(os.Environ(), env...)}
+	game.run(fmt.Sprintf("%q new --template shooter .; npm install --prefer-offline --no-audit --no-fund", harness.Binary(t)))
+	return game
+}
+
+// deployFirst runs the page's commands, except the one that `make packages` has run.
+func deployFirst(game project, host *server) {
+	t := game.t
+	commands := strings.Split(strings.TrimSpace(blockOf(t, deployPage, "setup.sh")), "\n")
+	if len(commands) > 5 || strings.ContainsAny(strings.Join(commands, ""), "&;|") || commands[0] != `make -C "$CLONE" release PLATFORMS=linux_amd64` {
+		t.Fatalf("want at most five simple commands, of which the first builds the package: %q", commands)
+	}
+	build, upload, setup, release := commands[1], commands[2], commands[3], commands[4]
+	game.run(build)
+	game.run(upload)
+	host.offerNode("18.20.4")
+	game.fails(setup, "the game needs Node 20")
+	host.offerNode("20.19.2")
+	game.run(setup)
+	host.run("echo MATCH_SECONDS=3600 >>/etc/game.env")
+	settings := host.run("cat /etc/game.env /etc/trunkline/trunkline.yaml")
+	game.run(setup)
+	if host.run("cat /etc/game.env /etc/trunkline/trunkline.yaml") != settings {
+		t.Error("a second setup has changed the secret or the settings")
+	}
+	game.run(release)
+
+	// The app has the ID of `trunkline dev`, whose secret everybody knows.
+	out, _ := host.machine.Command("sh", "-c", "NODE_URL=localhost:7147 APP_SECRET=dev-secret STORE_DIR=/tmp timeout 60 node /opt/game/releases/*/server/main.js").CombinedOutput()
+	if !strings.Contains(string(out), "check the secret") {
+		t.Errorf("a backend with the secret of `trunkline dev` was not refused:\n%s", out)
+	}
+}
+
+func deployBroken(game project, host *server, commands string) {
+	service, script := host.backendService(), checkPage(host)
+	game.run(`mv dist/server/main.js .; echo 'throw new Error("a broken build")' >dist/server/main.js`)
+	game.fails(commands, "Error: a broken build")
+	game.run("mv main.js dist/server")
+	if checkPage(host) != script || host.backendService() != service {
+		game.t.Error("a build that cannot start has replaced the page or the backend")
+	}
+}
+
+func deployAgain(game project, host *server, commands string) {
+	service, script := host.backendService(), checkPage(host)
+	host.run("cd /opt/game/releases; mkdir 20000101-1 20000101-2 20000101-3 20000101-4")
+	game.run(commands)
+	if response, _ := host.get(gameURL + script); checkPage(host) == script || host.backendService() == service || response.StatusCode != 200 {
+		game.t.Errorf("the page or the backend is still the old one, or the old page's script has status %d", response.StatusCode)
+	}
+	if kept := strings.Fields(host.run("ls /opt/game/releases")); len(kept) != 5 || kept[0] != "20000101-2" {
+		game.t.Errorf("the releases %q were kept, want the last five", kept)
+	}
+}
+
+// checkPage returns the path of the page's script.
+func checkPage(host *server) string {
+	t := host.t
+	t.Helper()
+	response, page := host.get("http://" + serverName)
+	script := regexp.MustCompile(`src="(/assets/.*?\.js)"`).FindStringSubmatch(page)
+	if script == nil || response.TLS == nil {
+		t.Fatalf("plain HTTP leads to %s, with:\n%s", response.Request.URL, page)
+	}
+	if response, _ = host.get(gameURL + script[1]); response.StatusCode != 200 || !response.Uncompressed {
+		t.Errorf("%s has status %d, or was not compressed", script[1], response.StatusCode)
+	}
+	return script[1]
+}
+
+// changeShooter makes the second release end a running match within seconds. Until then, the match outlasts any delay of the test.
+func changeShooter(game project) {
+	const anchor = "    room.every("
+	match := game.read("server/match.ts")
+	if !strings.Contains(match, anchor) {
+		game.t.Fatalf("server/match.ts lacks %q", anchor)
+	}
+	game.write("server/match.ts", strings.Replace(match, anchor, "game.endTick = Math.min(game.endTick, game.tick + 60);\n"+anchor, 1))
+	game.write("web/main.tsx", game.read("web/main.tsx")+`document.title = "Second release";`)
+}
+
+// pilot is a user of the shooter.
+type pilot struct{ *harness.Tab }
+
+func openShooter(t *testing.T, browser *harness.Browser, path string) pilot {
+	tab := browser.OpenPrivateWindow(t, gameURL+path)
+	tab.AllowFailedRequests = true // Chromium's exception for Pebble does not cover WebTransport
+	return pilot{tab}
+}
+
+func enterMatch(t *testing.T, browser *harness.Browser, name string) pilot {
+	p := openShooter(t, browser, "/")
+	p.Submit("input[name=nickname]", name)
+	p.WaitText("table[aria-label=Scores] .you", name)
+	p.Call("Input.dispatchKeyEvent", harness.Params{"type": "keyDown", "key": " ", "code": "Space"}, nil)
+	return p
+}
+
+// watchSockets returns once it has found the match's WebSocket, whose end it counts.
+func (p pilot) watchSockets() {
+	p.WaitUntil(`(() => {
+		const { send } = WebSocket.prototype, count = () => closedSockets++;
+		Object.assign(globalThis, { sockets: new Set(), closedSockets: 0 });
+		return WebSocket.prototype.send = function (data) {
+			sockets.add(this);
+			this.addEventListener("close", count);
+			send.call(this, data);
+		};
+	})()`)
+	p.WaitUntil(`sockets.size > 0`)
+}
+
+// awaitTicks waits for two changes of the clock, because the first may come from a backend that has ended since.
+func (p pilot) awaitTicks() {
+	const clock = `$("[role=timer]").textContent`
+	for range 2 {
+		p.WaitUntil(fmt.Sprintf(`%s !== %q`, clock, p.WaitUntil(clock)))
+	}
+}
+
+func (p pilot) awaitOneMatchEach() {
+	p.WaitUntil(`$$("table[aria-label=Leaderboard] tbody tr").map(({ cells }) => cells[0].textContent + " " + [...cells].at(-1).textContent)
+		.sort().join() === "Ann 1,Bob 1"`)
+}
