@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
@@ -109,6 +110,24 @@ func TestUnfinishedBodyOfARequestForAFileEndsItsConnection(t *testing.T) {
 		c := newMemoryFixture(t, newFiles().option).SendRaw("GET /x HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n")
 		c.Expect(200, "a file")
 		c.ExpectEnd()
+		_ = c.Close()
+	})
+}
+
+func TestFastDownloadWaitsOutsideTheRunQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slots := overload.NewSlots(1, nil)
+		w := newMemoryFixture(t, newFiles().option, func(_ *Config, d *Deps, _ *fakeRouter) { d.Slots = slots })
+		c := w.SendRaw("GET /endless HTTP/1.1\r\nHost: x\r\n\r\n")
+		body := c.Response("GET").Body
+		slot := slots.Take()
+		go func() { _, _ = io.CopyN(io.Discard, body, 1<<20) }()
+		synctest.Wait()
+		if waiting := slots.Waiting(); waiting != 1 {
+			t.Errorf("%d downloads wait for the slot, want 1", waiting)
+		}
+		slots.Release(slot)
+		synctest.Wait()
 		_ = c.Close()
 	})
 }
