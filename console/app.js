@@ -6,6 +6,7 @@
 //   load(parameters)        optional; fetches the data for `view`, and is repeated while the tab is visible
 //   enter(parameters)       optional; runs before the first `view`
 //   reloadInterval          optional; the milliseconds between two calls of `load`
+//   dataIsOptional          optional; true if `view` is called before the first `load` has ended
 
 import * as backend from "./backend.js";
 import * as backends from "./backends.js";
@@ -80,7 +81,7 @@ function content() {
   if (!canOpen([route.name])) return h("section.muted", "A share link cannot use the playground. Log in with the app's secret.");
   if (!route.started) enter(route);
   if (route.data instanceof Error) return h("section.bad", route.data.message);
-  if (route.page.load && !route.data) return h("section.muted", "Loading…");
+  if (route.page.load && !route.data && !route.page.dataIsOptional) return h("section.muted", "Loading…");
   return route.page.view(route.parameters, route.data);
 }
 

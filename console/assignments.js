@@ -87,13 +87,16 @@ function steps(app, assignment) {
   ].filter(Boolean);
 }
 
-export function assignmentTimeline({ app, range, why, events, silent, csv }) {
-  const rows = withSpans(merge(why.assignments, events), range).filter(({ from, to }) => to >= range.from && (!range.zoomed || from <= range.to));
+/** Returns the assignments that reach into the range, oldest first. */
+export const assignmentsIn = (range, why, events) =>
+  withSpans(merge(why.assignments, events), range).filter(({ from, to }) => to >= range.from && (!range.zoomed || from <= range.to));
+
+export function assignmentTimeline({ app, range, rows, silent, csv }) {
   if (!rows.length) return h("p.muted", "No backend of this room is recorded in this range. Check the name, or select a longer range.");
   const legend = { "color-1": "on a backend", held: "pause: the players waited" };
   const columns = {
     Backend: ({ backendName }) => backendLink(app, backendName),
-    "Owner node": ({ nodeId }) => nodeId,
+    Node: ({ nodeId }) => nodeId,
     From: ({ start }) => start ? timestamp(start) : "–",
     Until: ({ end }) => end ? timestamp(end) : "–",
     Pause: formatPause,

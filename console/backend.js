@@ -14,8 +14,8 @@ const CHARTS = [
   { title: "Players", metric: "players" },
   { title: "Rooms", metric: "rooms" },
   { title: "Attached", note: "1 for yes, 0 for no", metric: "backends" },
-  { title: "Tunnel round trip", note: "to the owner node", metric: "tunnel_rtt" },
-  { title: "Tunnel queue", note: "unread bytes", metric: "tunnel_queue", empty: "No sample had unread bytes." },
+  { title: "Round trip", note: "to its node", metric: "tunnel_rtt" },
+  { title: "Backlog", note: "bytes that the backend has not read", metric: "tunnel_queue", empty: "No sample had unread bytes." },
   { title: "Traffic to clients", metric: "bytes_out" },
 ];
 

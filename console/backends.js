@@ -5,6 +5,7 @@ import { h } from "./dom.js";
 import { rangeOf } from "./range.js";
 import { chartSection, errorSection, loadCharts, loadEvents, missingEvents, orError, toolbar } from "./records.js";
 import { state } from "./state.js";
+import { backendStatus } from "./status.js";
 import { appName, backendLink, compareNames, formatNumber, formatRoundTrip, noBackendAdvice, omissions, table, timestamp } from "./widgets.js";
 
 export { SLOW_RELOAD as reloadInterval } from "./records.js";
@@ -14,31 +15,23 @@ const MAX_ENDED = 100;
 export async function load(parameters) {
   const range = rangeOf(parameters);
   const players = { title: "Players by backend", metric: "players", by: "backend" };
-  const rtt = { title: "Tunnel round trip by backend, p99", metric: "tunnel_rtt", by: "backend", stat: "p99" };
+  const rtt = { title: "Round trip to the node by backend, p99", metric: "tunnel_rtt", by: "backend", stat: "p99" };
   const records = Promise.all([loadCharts({ players, rtt }, range, parameters), loadEvents({ kind: "backend-ended", limit: MAX_ENDED }, range)]);
   return { records: await orError(records) };
 }
 
 const appColumn = () => state.viewer.apps.length > 1 && !state.app && (({ appId }) => appName(appId));
 
-/** @param {{ nodeId: string, draining: boolean, health?: string, otherStore?: boolean }} backend */
-function backendStatus({ nodeId, draining, health, otherStore }) {
-  if (!nodeId) return h("span.dot.bad", "no owner node");
-  if (health) return h("span.dot.bad", `${health}, see its log`);
-  if (otherStore) return h("span.dot.bad", "lacks the app's store");
-  return h("span.dot.good", draining ? "draining" : "attached");
-}
-
 export function backendTable(backends) {
   return table(backends.toSorted((a, b) => compareNames(a.backendName, b.backendName)), {
     Backend: ({ appId, backendName }) => backendLink(appId, backendName),
     App: appColumn(),
     Status: backendStatus,
-    "Owner node": ({ nodeId, region }) => nodeId && `${nodeId} (${region})`,
+    Node: ({ nodeId, region }) => nodeId && `${nodeId} (${region})`,
     Players: ({ sessions }) => formatNumber(sessions),
     Rooms: ({ rooms }) => formatNumber(rooms),
     "Round trip": ({ rttMillis }) => formatRoundTrip(rttMillis),
-    Grace: ({ graceMillis }) => graceMillis ? `${formatNumber(graceMillis)} ms` : "–",
+    "Grace period": ({ graceMillis }) => graceMillis ? `${formatNumber(graceMillis)} ms` : "–",
     Version: ({ version }) => version || "–",
   });
 }
@@ -52,7 +45,7 @@ function history([charts, ended]) {
         Backend: ({ appId, backend }) => backendLink(appId, backend),
         App: appColumn(),
         Ended: ({ time }) => timestamp(time),
-        "Owner node": ({ nodeId }) => nodeId,
+        Node: ({ nodeId }) => nodeId,
         Cause: ({ cause }) => causeText(cause),
       }, "No backend ended in this range."),
       missingEvents(ended)),

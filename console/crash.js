@@ -40,9 +40,3 @@ export function failureNotice(app, assignments) {
 export function backendGoneNotice(app, backendName) {
   return h("p.bad", "Its backend ", backendLink(app, backendName), " is gone. The room needs a client, and a backend that is not draining.");
 }
-
-/** Names what keeps a room from running, if anything does. @param {{ status: string, crash?: { action: string } }} room */
-export function roomProblem({ status, crash }) {
-  if (crash?.action === "quarantined") return "quarantined";
-  return status === "free" ? "backend gone" : "";
-}

@@ -7,7 +7,6 @@ import { count, hasFailed } from "./widgets.js";
 const VIEW_BOX = "60 0 1380 546";
 const project = ({ latitude, longitude }) => ({ x: (longitude + 180) * 4, y: (80 - latitude) * 4 });
 
-const ATLANTIC = { latitude: 22, longitude: -48 }; // for nodes without a position
 const MAX_LABELS = 12; // larger clusters get a list below the map
 const LABELS_LEFT_FROM = 1200; // further east, a label on the right would leave the map
 const GOLDEN_ANGLE = 2.4;
@@ -17,7 +16,7 @@ function layOut(nodes, spacing) {
   const points = new Map();
   const taken = ({ x, y }) => [...points.values()].some((p) => Math.abs(p.x - x) < spacing.x && Math.abs(p.y - y) < spacing.y);
   for (const node of nodes) {
-    const center = project(node.position ?? ATLANTIC);
+    const center = project(node.position);
     let point = center;
     for (let step = 1; taken(point) || point.y < spacing.y / 2; step++) {
       const radius = spacing.y * Math.sqrt(step) * 1.2;
@@ -53,16 +52,22 @@ function marker(node, { x, y }, labeled) {
     labeled && [h("text", label, node.nodeId), h("text.muted", { ...label, y: 21 }, describe(node))]);
 }
 
+/** Reports whether a map would say anything: it needs nodes at known places in several regions. */
+export const hasMap = (nodes) => new Set(nodes.filter(({ position }) => position).map(({ region }) => region)).size > 1;
+
+export const nodeList = (nodes, className = "row") =>
+  h("div", { class: className }, nodes.map((node) => h("small.dot", { class: hasFailed(node) ? "bad" : "good" }, summary(node))));
+
 export function worldMap({ nodes, links }) {
-  const labeled = nodes.length <= MAX_LABELS;
-  const points = layOut(nodes, labeled ? { x: 180, y: 54 } : { x: 18, y: 18 });
-  const unplaced = nodes.some((node) => !node.position);
+  const placed = nodes.filter(({ position }) => position);
+  const unplaced = nodes.filter(({ position }) => !position);
+  const labeled = placed.length <= MAX_LABELS;
+  const points = layOut(placed, labeled ? { x: 180, y: 54 } : { x: 18, y: 18 });
   return [
-    h("svg.map", { viewBox: VIEW_BOX, role: "img", "aria-label": nodes.map(summary).join("; ") },
+    h("svg.map", { viewBox: VIEW_BOX, role: "img", "aria-label": placed.map(summary).join("; ") },
       h("g", links.map((link) => linkArc(link, points))),
-      nodes.map((node) => marker(node, points.get(node.nodeId), labeled))),
-    h("div", { class: labeled ? "node-list" : "row" },
-      nodes.map((node) => h("small.dot", { class: hasFailed(node) ? "bad" : "good" }, summary(node)))),
-    unplaced && h("small", "Nodes in the Atlantic have no known location. Give them a --region such as eu or us-east."),
+      placed.map((node) => marker(node, points.get(node.nodeId), labeled))),
+    nodeList(placed, labeled ? "node-list" : "row"),
+    unplaced.length > 0 && [h("small", "These nodes have no known location. Give them a --region such as eu or us-east."), nodeList(unplaced)],
   ];
 }

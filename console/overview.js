@@ -1,49 +1,69 @@
-// The overview: live numbers, the map, events, and rooms by backend.
+// The overview: live numbers, problems, rooms by backend and events. A cluster in several regions also gets a map.
 
 import { lineChart, sparkline } from "./chart.js";
-import { roomProblem } from "./crash.js";
 import { h } from "./dom.js";
-import { worldMap } from "./map.js";
+import { hasMap, nodeList, worldMap } from "./map.js";
 import { networkControls } from "./network.js";
+import { problemSection } from "./problems.js";
+import { rangeOf } from "./range.js";
+import { chartSection, loadCharts } from "./records.js";
 import { request, runAction, state } from "./state.js";
-import { backendLink, count, formatNumber, formatRoundTrip, noBackendAdvice, omissions, roomHref, sortRooms, timestamp } from "./widgets.js";
+import { backendProblem, roomProblem } from "./status.js";
+import { appName, backendLink, compareNames, count, formatNumber, formatRoundTrip, omissions, roomHref, sortRooms, timestamp } from "./widgets.js";
 
-const MAX_TILES = 12; // rooms shown per backend
+export { SLOW_RELOAD as reloadInterval } from "./records.js";
+export const dataIsOptional = true;
 
-export function view() {
+const MAX_TILES = 12; // rooms shown per backend, if there are many backends
+const MAX_TILES_IN_ALL = 60;
+const CHARTS = [
+  { title: "Traffic", metric: "bytes_out" },
+  { title: "Players' round trip", note: "to their node", metric: "rtt", empty: "No player was measured." },
+];
+
+/** Loads the charts of the last hour. With --usage off, the page has none. */
+export const load = (parameters) => loadCharts(CHARTS, rangeOf(parameters), parameters).then(Object.values, () => []);
+
+export function view(parameters, charts = []) {
   const { live, viewer } = state;
+  const actions = viewer.devActions && linkActions(live.links);
+  const withMap = hasMap(live.nodes);
+  const events = h("section.third", h("h2", "What happened"), eventList(live.events));
   return [
     figures(live.samples),
-    viewer.role === "operator" && networkControls(live.network),
-    h("section.two-thirds", h("h2", "Nodes and links"), worldMap(live), viewer.devActions && linkActions(live.links)),
-    h("section.third", h("h2", "What happened"), eventList(live.events)),
-    h("section.third", regionChart(live)),
-    h("section.two-thirds",
+    problemSection(),
+    withMap && [h("section.two-thirds", h("h2", "Nodes and links"), worldMap(live), actions), events],
+    h("section", { class: !withMap && "two-thirds" },
       h("h2", "Backends and their rooms"),
-      live.backends.length ? h("div.backends", live.backends.map(backendCard)) : noBackendAdvice(),
+      live.backends.length > 0 && h("div.backends", live.backends.toSorted((a, b) => compareNames(a.backendName, b.backendName)).map(backendCard)),
+      !live.backends.length && !live.rooms.length && h("p.muted", "Each backend appears here, with its rooms and their players."),
       omissions(live.backends.length, { total: live.samples.at(-1).backends }, "trunkline backends"),
       roomsWithoutBackend(live.rooms)),
+    !withMap && events,
+    h("section", { class: charts.length > 0 && "third" }, playerChart(live)),
+    charts.map((chart) => chartSection({ ...chart, zoomable: false }, "third")),
+    !withMap && live.nodes.length > 1 && h("section", h("h2", "Nodes"), nodeList(live.nodes), actions),
+    viewer.role === "operator" && networkControls(live.network),
   ];
 }
 
 function figures(samples) {
   const hasRates = state.viewer.role === "operator" && !state.app; // nodes count traffic only for all apps together
   const rates = samples.flatMap(({ perSecond }) => perSecond ?? []);
-  const figure = (title, rows, name) => h("section.figure", { class: rows === rates ? "quarter" : "third" },
+  const figure = (title, rows, name) => h("section.figure", { class: rows === rates && "rate" },
     h("h2", title),
     h("strong", rows.length ? formatNumber(rows.at(-1)[name]) : "–"),
     sparkline(rows.map((row) => row[name])));
-  return [
+  return h("div.figures",
     figure("Players", samples, "sessions"),
     figure("Rooms", samples, "rooms"),
     figure("Backends", samples, "backends"),
     hasRates && [
-      figure("Frames a second", rates, "messages"),
+      figure("Messages a second", rates, "messages"),
+      figure("Requests a second", rates, "requests"),
       figure("Joins a second", rates, "joins"),
       figure("Leaves a second", rates, "leaves"),
-      figure("Requests a second", rates, "requests"),
-    ],
-  ];
+    ]);
 }
 
 function eventList(events) {
@@ -52,13 +72,13 @@ function eventList(events) {
     h("li", timestamp(time), h("span", { class: warning && "bad" }, text))));
 }
 
-function regionChart({ nodes, samples }) {
+function playerChart({ nodes, samples }) {
   const regions = [...new Set(nodes.map(({ region }) => region))].sort();
   const series = regions.map((name) => {
     const values = samples.map(({ sessionsByRegion }) => sessionsByRegion?.[name] ?? null); // absent while the region is silent
-    return { name, values, total: values.at(-1) };
+    return { name: regions.length > 1 ? name : "players", values, total: values.at(-1) };
   });
-  return lineChart({ title: "Players by region", times: samples.map(({ time }) => Date.parse(time)), series, zoomable: false });
+  return lineChart({ title: regions.length > 1 ? "Players by region" : "Players", note: "live", times: samples.map(({ time }) => Date.parse(time)), series, zoomable: false });
 }
 
 function devButton(label, path, disabled) {
@@ -72,8 +92,8 @@ function linkActions(links) {
 
 function roomTile(room) {
   const problem = roomProblem(room);
-  return h("a", { href: roomHref(room), title: count(room.sessions, "player") },
-    room.name || room.room, " ", h("b", room.sessions), problem && h("span.bad", ` ${problem}`));
+  return h("a", { href: roomHref(room), title: count(room.sessions, "player"), class: problem && "bad" },
+    room.name || room.room, " ", h("b", room.sessions), problem && ` ${problem}`);
 }
 
 function roomsWithoutBackend(rooms) {
@@ -85,22 +105,24 @@ function roomsWithoutBackend(rooms) {
 }
 
 function backendCard(backend) {
-  const rooms = sortRooms(state.live.rooms.filter((room) => room.backend === backend.backend).slice(0, MAX_TILES));
+  const { live, viewer } = state;
+  const fullest = live.rooms.filter((room) => room.backend === backend.backend).sort((a, b) => b.sessions - a.sessions);
+  const rooms = sortRooms(fullest.slice(0, Math.max(MAX_TILES, MAX_TILES_IN_ALL / live.backends.length)));
   const isBot = backend.backendName.startsWith("bot-backend-");
   const facts = [
-    backend.nodeId ? `at ${backend.nodeId} (${backend.region})` : "no owner node",
-    count(backend.sessions, "player"),
-    backend.rttMillis && formatRoundTrip(backend.rttMillis),
+    viewer.apps.length > 1 && !state.app && `app ${appName(backend.appId)}`,
+    `${count(backend.sessions, "player")} in ${count(backend.rooms, "room")}`,
+    live.nodes.length > 1 && backend.nodeId && `at ${backend.nodeId} (${backend.region})`,
+    backend.rttMillis && `round trip ${formatRoundTrip(backend.rttMillis)}`,
     backend.version && `version ${backend.version}`,
     backend.draining && "draining",
-    backend.health,
-    backend.otherStore && "lacks the app's store",
   ];
   return h("div.backend",
     h("div.row",
       h("b.grow", backendLink(backend.appId, backend.backendName)),
-      state.viewer.devActions && isBot && devButton("Stop this backend", `backends/${backend.backend}/stop`)),
-    h("small", facts.filter(Boolean).join(", ")),
+      viewer.devActions && isBot && devButton("Stop this backend", `backends/${backend.backend}/stop`)),
+    h("small.facts", facts.filter(Boolean).map((fact, i) => [i > 0 && " · ", h("span", fact)])),
+    backendProblem(backend) && h("small.bad", backendProblem(backend)),
     h("div.room-tiles",
       rooms.map(roomTile),
       backend.rooms > rooms.length && h("a", { href: "#rooms" }, `${formatNumber(backend.rooms - rooms.length)} more`)));

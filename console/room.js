@@ -1,12 +1,14 @@
-// One room: its sessions and its backends over time. The page also shows a room that no longer exists.
+// One room: its ticks, errors and sessions, and its backends over time. The page also shows a room that no longer exists.
 
-import { assignmentTimeline } from "./assignments.js";
+import { activityFigures, errorSection } from "./activity.js";
+import { assignmentsIn, assignmentTimeline } from "./assignments.js";
 import { backendGoneNotice, crashNotice, failureNotice, suspectNotice } from "./crash.js";
 import { h, isolatedText } from "./dom.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
 import { loadEvents, missingEvents, orError } from "./records.js";
 import { request, runAction, state, withQuery } from "./state.js";
-import { backendLink, count, formatRoundTrip, omissions, table, timestamp, userLabel } from "./widgets.js";
+import { roomStatus } from "./status.js";
+import { appName, backendLink, count, formatRoundTrip, omissions, table, timestamp, userLabel } from "./widgets.js";
 
 const MAX_ROWS = 200;
 
@@ -50,6 +52,7 @@ export function view(parameters, { why, list }) {
   const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room, status, backendName, nodeId, alarm } = why.room;
   const name = [...why.sessions, ...events].find(({ roomName }) => roomName)?.roomName ?? parameters.room;
   const range = rangeFor(parameters);
+  const assignments = assignmentsIn(range, why, events);
   const disconnectsHref = withQuery("#disconnects", { room: name, app });
   async function closeRoom() {
     const { unresponsiveNodes } = await request("DELETE", roomURL(room, "", { app }));
@@ -64,22 +67,27 @@ export function view(parameters, { why, list }) {
         h("h1.grow", `Room ${name}`),
         exists && !readOnly && confirmedButton("Close this room", `Close ${isolatedText(name)} and disconnect its players?`, closeRoom)),
       h("p.muted",
-        exists ? count(why.totalSessions, "player") : status === "resting" ? "This room is resting" : "This room does not exist now",
-        nodeId && [", on backend ", backendLink(app, backendName), ` at ${nodeId}`],
+        exists ? roomStatus({ ...why.room, waiting: why.waiting }) : status === "resting" ? "This room is resting" : "This room does not exist now",
+        nodeId && [" on backend ", backendLink(app, backendName), ` at ${nodeId}`],
+        app && state.viewer.apps.length > 1 && ` · App ${appName(app)}`,
         alarm && [" · ", alarm.time ? ["Next alarm: ", timestamp(alarm.time)] : "It may have an alarm in its store"],
         !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
         " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
       status === "free" && backendGoneNotice(app, backendName),
       why.place && placeNotice(why.place),
-      why.waiting && h("p.bad", `This room is waiting: ${why.waiting.text}.`),
+      why.waiting && status !== "free" && h("p.bad", `This room is waiting: ${why.waiting.text}.`),
       failureNotice(app, why.assignments),
       why.room.crash && crashNotice(why.room.crash),
-      why.room.suspect && suspectNotice(why.room.suspect),
-      exists && table(why.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),
+      why.room.suspect && suspectNotice(why.room.suspect)),
+    exists && activityFigures(why, assignments),
+    errorSection(app, why, assignments),
+    exists && h("section",
+      h("h2", "Players"),
+      table(why.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),
       omissions(why.sessions.length, { ...why, total: why.totalSessions }, `trunkline sessions ${room}`)),
     h("section",
       h("div.row", rangeChoices(range)),
-      assignmentTimeline({ app, range, why, events, silent: list.silent, csv: list.csv }),
+      assignmentTimeline({ app, range, rows: assignments, silent: list.silent, csv: list.csv }),
       list instanceof Error ? h("p.muted", list.message) : missingEvents(list)),
     visitors(events.filter(({ time }) => Date.parse(time) >= range.from), why.sessions),
   ];

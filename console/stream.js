@@ -54,5 +54,14 @@ function openStream() {
     events = events.concat(live.events).slice(-MAX_EVENTS);
     schedule(retryLater, MAX_SILENCE);
     update({ live: { ...live, samples, events }, connected: true });
+    learnApps(live.backends);
   };
+}
+
+/** Reloads the viewer's apps if a backend belongs to a new one, so that the pages have its name. */
+async function learnApps(backends) {
+  const isKnown = ({ appId }) => state.viewer.apps.some((app) => app.appId === appId);
+  if (backends.every(isKnown)) return;
+  const viewer = await request("GET", "viewer").catch(() => undefined); // the next event tries again
+  if (viewer && state.viewer) update({ viewer });
 }

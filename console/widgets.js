@@ -81,6 +81,9 @@ export const field = (name, label, attributes) =>
   h("input.grow", { name, placeholder: label, "aria-label": label, autocomplete: "off", ...attributes });
 
 export function noBackendAdvice() {
+  if (!state.viewer.dev && !state.viewer.apps.length) {
+    return h("p.muted", "No backend is attached. Create an app with ", h("code", "trunkline apps create NAME"), ", and start one with its secret.");
+  }
   const nextStep = state.viewer.dev
     ? ["Start yours, or create a game with ", h("code", "trunkline new my-game")]
     : "Start one with the app's secret.";

@@ -39,9 +39,9 @@ const (
 //   - An attachment is one tunnel. It turns each frame into an event in a room's inbox, and its flusher decides when to write.
 //   - Room has its API in room.go, what it does for each event in room_events.go, its start in room_start.go, and its move and end
 //     in room_life.go. Its worker takes the events from the inbox and acknowledges them. Its other parts are roomSessions,
-//     roomRequests, roomAlarm with its reminder, deletion, expiry, rejoins, ticker, failures, roomTrace, unsavableSearch, and those
-//     that posts.go lists. They share a roomEnv, which has the lock, the tunnel, the lifecycle and the kind. stored.go connects the
-//     room to package commit.
+//     roomRequests, roomAlarm with its reminder, deletion, expiry, rejoins, ticker, failures, roomActivity, roomTrace,
+//     unsavableSearch, and those that posts.go lists. They share a roomEnv, which has the lock, the tunnel, the lifecycle and the
+//     kind. stored.go connects the room to package commit.
 //   - Session has its API in session.go, and its handlers in session_events.go. Its parts are presence, lostMessages and, for
 //     resend.go, sentMessages.
 //   - A request runs the handler and its exchange has the channel. It may have an upload, and a key, for which there is keyed.go.

@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -10,9 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -42,6 +45,7 @@ func TestConsole(t *testing.T) {
 	t.Run("names with a direction or dots", func(t *testing.T) { testAwkwardNames(t, browser, node) })
 	t.Run("alarm", func(t *testing.T) { testAlarmOfARoom(t, browser) })
 	t.Run("failed handler and gone backend", func(t *testing.T) { testFailedHandlerAndGoneBackend(t, browser) })
+	t.Run("ticks and errors", func(t *testing.T) { testTicksAndErrors(t, browser) })
 	t.Run("eight tabs", func(t *testing.T) { testEightTabs(t, browser, node) })
 	t.Run("overview and dev actions", func(t *testing.T) { testOverviewWithBots(t, browser) })
 	t.Run("login and restart", func(t *testing.T) { testLoginAndRestart(t, browser) })
@@ -59,7 +63,12 @@ func testRoomAndDisconnects(t *testing.T, browser *harness.Browser, node *harnes
 	tab := browser.OpenWindow(t, consoleURL(node, ""))
 	tab.WaitText(".room-tiles a", room+" 2")
 	tab.WaitUntil(`!$(".backend button")`) // dev actions need --bots
+	tab.WaitText(".problems", "All backends are healthy")
+	tab.WaitText(".figure", "Messages a second")
+	tab.WaitText("h2", "Traffic · per minute")
+	tab.WaitUntil(`!$(".map")`)
 	tab.Click("nav a", "Rooms")
+	tab.WaitText("[data-heading=Status]", "running")
 	tab.WaitText("td a", room)
 	checkFitsPhone(tab)
 	tab.Click("td a", room)
@@ -101,7 +110,8 @@ func testAlarmOfARoom(t *testing.T, browser *harness.Browser) {
 
 	const showsAlarm = `$("p.muted time")?.dateTime === "2100-06-01T00:00:00.000Z"`
 	tab := browser.OpenWindow(t, consoleURL(node, "room?room=auction"))
-	tab.WaitText("p.muted", "1 player")
+	tab.WaitText(".figure", "Players1")
+	tab.WaitText(".figure", "no game loop")
 	tab.WaitUntil(showsAlarm)
 	tab.Click("td button", "Disconnect")
 	tab.WaitText("p.muted", "This room is resting")
@@ -117,15 +127,66 @@ func testFailedHandlerAndGoneBackend(t *testing.T, browser *harness.Browser) {
 	tab := browser.OpenWindow(t, consoleURL(node, "room?room=duel"))
 	tab.WaitText("p.bad", `The handler "message" of this room failed on backend`)
 	tab.WaitText("li", `: the handler "message" failed.`)
+	tab.WaitText(".errors [data-heading=Outcome]", "unloaded")
 	tab.WaitText("p.muted", "on backend")
 	tab.WaitUntil(`!/secret-move|released the room|is gone/.test(document.body.textContent)`)
 
 	backend.Stop()
 	tab.WaitText("p.bad", "is gone")
 	tab.Click("nav a", "Rooms")
-	tab.WaitText("[data-heading=Problem]", "backend gone")
+	tab.WaitText("[data-heading=Status]", "backend gone")
 	checkFitsPhone(tab)
-	browser.OpenWindow(t, consoleURL(node, "")).WaitText(".room-tiles a", "backend gone")
+	tab.Click("nav a", "Overview")
+	tab.WaitText(".room-tiles a", "backend gone")
+	for _, problem := range []string{"No backend is attached", "Room duel: backend gone.", `Room duel: the handler "message" failed`} {
+		tab.WaitText(".problems p", problem)
+	}
+	checkFitsPhone(tab)
+}
+
+func testTicksAndErrors(t *testing.T, browser *harness.Browser) {
+	node, app := harness.NewLocalDev(t).Start(), harness.DevApp
+	var hang sync.Mutex
+	mayHang := func() {
+		hang.Lock()
+		defer hang.Unlock()
+	}
+	app.StartBackend(t, sdk.Handlers{
+		Load: func(r *sdk.Room) error {
+			mayHang()
+			r.Every(200*time.Millisecond, func(time.Duration) { mayHang() })
+			return nil
+		},
+		Message: func(*sdk.Room, *sdk.Session, []byte) { panic("secret-move") },
+		Error:   func(*sdk.Room, sdk.Failure) sdk.Recovery { return sdk.Continue },
+	}, node.Tunnel)
+	client := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "duel", Token: app.IssueToken(t, node, "ann")})
+	harness.WaitNext(t, "the client to join", &client.Connects)
+	tab := browser.OpenWindow(t, consoleURL(node, "room?room=duel"))
+	const rate = `$$(".figure strong")[1]`
+	tab.WaitText(".figure", "the room asks for 5")
+	tab.WaitUntil(`Math.round(` + rate + `.textContent) === 5 && !$(".errors")`)
+
+	client.SendText(t, "secret-move")
+	client.SendText(t, "secret-move")
+	tab.WaitText(".figure", "2 survived")
+	tab.WaitText(".errors [data-heading=Handler]", "message")
+	tab.WaitUntil(`!document.body.textContent.includes("secret-move")`)
+	checkFitsPhone(tab)
+	why, err := node.CLI("rooms", "why", "duel", "--admin", node.Admin)
+	harness.Check(t, err)
+	for _, want := range []string{"with an interval of 200.0 ms", `loaded: 2. The last was in its handler "message"`} {
+		if !strings.Contains(string(why), want) {
+			t.Errorf("'rooms why' lacks %q:\n%s", want, why)
+		}
+	}
+
+	hang.Lock()
+	defer hang.Unlock()
+	tab.WaitUntil(rate + `.matches(".bad")`)
+	app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "late", Token: app.IssueToken(t, node, "bob")})
+	tab.Click("nav a", "Overview")
+	tab.WaitText(".problems", "Room late: waiting, because the backend is loading the room.")
 }
 
 // Chromium allows six connections per host, so the seventh tab loads only if hidden tabs close their streams.
@@ -158,7 +219,7 @@ func fixedPortFlags(t *testing.T) []string {
 }
 
 func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
-	node := harness.NewLocalDev(t, append(fixedPortFlags(t), "--nodes=2", "--bots=8")...)
+	node := harness.NewLocalDev(t, append(fixedPortFlags(t), "--nodes=2", "--rtt=us,eu", "--bots=8")...)
 	node.Args = slices.DeleteFunc(node.Args, func(arg string) bool { return arg == "--bind-addr" || arg == node.IP })
 	node.Start()
 	tab := browser.OpenWindow(t, consoleURL(node, ""))
@@ -195,6 +256,12 @@ func testLoginAndRestart(t *testing.T, browser *harness.Browser) {
 
 	tab := browser.OpenWindow(t, strings.TrimSpace(string(link)))
 	tab.WaitUntil(`$$(".backend").length === 2 && !location.hash`)
+	named, err := node.CLI("apps", "create", "chess", "--json", "--admin", node.Admin, "--admin-token-file", tokenFile)
+	harness.Check(t, err)
+	var chess admin.CreatedApp
+	harness.Check(t, json.Unmarshal(named, &chess))
+	harness.App{ID: chess.ID, Secret: chess.Secret}.StartBackend(t, sdk.Handlers{}, node.Tunnel)
+	tab.WaitText(".backend", "app chess") // the app is newer than the page
 	tab.WaitUntil(`$("select").value = "` + arcade.ID + `", $("select").dispatchEvent(new Event("change"))`)
 	tab.WaitUntil(`$$(".backend").length === 1`)
 	tab.AllowFailedRequests = true
