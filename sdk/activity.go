@@ -95,18 +95,20 @@ func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 	if len(a.meters) > 0 {
 		m := slices.MinFunc(a.meters, func(a, b *tickMeter) int { return cmp.Compare(a.interval, b.interval) })
 		overdue := max(now.Sub(m.last)-m.interval, 0) // the wait for a tick that is not due yet must not lower the rate
-		out.Interval = m.interval
+		out.IntervalMicros = wholeMicros(m.interval)
 		out.Ticks = m.previous.ticks + m.current.ticks
-		out.Span = m.last.Sub(m.previous.since) + overdue
-		out.Busy = m.previous.busy + m.current.busy
+		out.SpanMicros = wholeMicros(m.last.Sub(m.previous.since) + overdue)
+		out.BusyMicros = wholeMicros(m.previous.busy + m.current.busy)
 	}
 	if a.errors > 0 {
 		out.Errors = a.errors
 		out.LastHandler = a.lastHandler
-		out.SinceLast = now.Sub(a.lastError)
+		out.SinceLastMicros = wholeMicros(now.Sub(a.lastError))
 	}
 	return out
 }
+
+func wholeMicros(d time.Duration) uint64 { return uint64(max(d.Microseconds(), 0)) }
 
 // reportActivity answers the node's TraceAskActivity.
 func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {

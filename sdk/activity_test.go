@@ -21,7 +21,7 @@ func TestTickRateFollowsTheLastSeconds(t *testing.T) {
 	}
 	expect := func(after time.Duration, ticks uint64, span, busy time.Duration) {
 		t.Helper()
-		want := wire.Activity{Interval: interval, Ticks: ticks, Span: span, Busy: busy}
+		want := wire.Activity{IntervalMicros: 50_000, Ticks: ticks, SpanMicros: uint64(span.Microseconds()), BusyMicros: uint64(busy.Microseconds())}
 		if got := a.measure(now.Add(after)); got != want {
 			t.Errorf("measured %+v, want %+v", got, want)
 		}
@@ -33,7 +33,7 @@ func TestTickRateFollowsTheLastSeconds(t *testing.T) {
 	tick(40, 2*interval, 70*time.Millisecond)
 	expect(0, 30, 3*time.Second, 2100*time.Millisecond)
 	a.removeMeter(m)
-	if got := a.measure(now); got.Interval != time.Minute || !a.hasTicks.Load() {
+	if got := a.measure(now); got.IntervalMicros != 60_000_000 || !a.hasTicks.Load() {
 		t.Errorf("after the fastest loop has stopped: %+v", got)
 	}
 }

@@ -3,30 +3,28 @@ package wire
 import (
 	"encoding/binary"
 	"math"
-	"time"
 )
 
 // Activity is what a backend has measured in one of its rooms. It is the User of a TraceActivity frame: each field in order as a
-// u64, with durations in microseconds. Later versions may append fields.
+// u64. Later versions may append fields.
 type Activity struct {
 	// These describe the last few seconds of the room's game loop, or of its fastest one.
-	Interval time.Duration // between two ticks, as the room has asked for; 0 without a game loop
-	Ticks    uint64        // how many have run within Span
-	Span     time.Duration // 0 until the first tick is due
-	Busy     time.Duration // the time that those ticks took
+	IntervalMicros uint64 // between two ticks, as the room has asked for; 0 without a game loop
+	Ticks          uint64 // how many have run within SpanMicros
+	SpanMicros     uint64 // 0 until the first tick is due
+	BusyMicros     uint64 // the time that those ticks took
 
 	// These describe the failures of handlers after which the room has gone on, since it was loaded.
-	Errors      uint64
-	LastHandler Handler
-	SinceLast   time.Duration
+	Errors          uint64
+	LastHandler     Handler
+	SinceLastMicros uint64
 }
 
 const activitySize = 7 * 8
 
 // Append appends the encoded activity to dst.
 func (a *Activity) Append(dst []byte) []byte {
-	micros := func(d time.Duration) uint64 { return uint64(max(d.Microseconds(), 0)) }
-	for _, field := range []uint64{micros(a.Interval), a.Ticks, micros(a.Span), micros(a.Busy), a.Errors, uint64(a.LastHandler), micros(a.SinceLast)} {
+	for _, field := range []uint64{a.IntervalMicros, a.Ticks, a.SpanMicros, a.BusyMicros, a.Errors, uint64(a.LastHandler), a.SinceLastMicros} {
 		dst = binary.BigEndian.AppendUint64(dst, field)
 	}
 	return dst
@@ -38,10 +36,9 @@ func (a *Activity) Decode(b []byte) error {
 		return ErrField
 	}
 	field := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
-	duration := func(i int) time.Duration { return time.Duration(min(field(i), math.MaxInt64/1000)) * time.Microsecond }
 	*a = Activity{
-		Interval: duration(0), Ticks: field(1), Span: duration(2), Busy: duration(3),
-		Errors: field(4), LastHandler: Handler(min(field(5), math.MaxUint16)), SinceLast: duration(6),
+		IntervalMicros: field(0), Ticks: field(1), SpanMicros: field(2), BusyMicros: field(3),
+		Errors: field(4), LastHandler: Handler(min(field(5), math.MaxUint16)), SinceLastMicros: field(6),
 	}
 	return nil
 }

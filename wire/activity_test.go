@@ -3,7 +3,6 @@ package wire
 import (
 	"encoding/hex"
 	"testing"
-	"time"
 )
 
 const goldenActivity = "0000000000008235" + "000000000000005a" + "00000000002dc6c0" + "000000000002bf20" +
@@ -11,8 +10,8 @@ const goldenActivity = "0000000000008235" + "000000000000005a" + "00000000002dc6
 
 func TestActivityHasItsGoldenBytes(t *testing.T) {
 	want := Activity{
-		Interval: 33333 * time.Microsecond, Ticks: 90, Span: 3 * time.Second, Busy: 180 * time.Millisecond,
-		Errors: 3, LastHandler: HandlerMessage, SinceLast: time.Second,
+		IntervalMicros: 33_333, Ticks: 90, SpanMicros: 3_000_000, BusyMicros: 180_000,
+		Errors: 3, LastHandler: HandlerMessage, SinceLastMicros: 1_000_000,
 	}
 	encoded := want.Append(nil)
 	if got := hex.EncodeToString(encoded); got != goldenActivity {

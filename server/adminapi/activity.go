@@ -16,18 +16,18 @@ func describeActivity(a *wire.Activity, now time.Time) *admin.RoomActivity {
 	out := &admin.RoomActivity{SurvivedErrors: a.Errors}
 	if a.Errors > 0 {
 		out.LastHandler = a.LastHandler.String()
-		out.LastErrorAt = now.Add(-a.SinceLast).UTC()
+		out.LastErrorAt = now.Add(-time.Duration(min(a.SinceLastMicros, math.MaxInt64/1000)) * time.Microsecond).UTC()
 	}
-	if a.Interval == 0 {
+	if a.IntervalMicros == 0 {
 		return out
 	}
 	round := func(value float64) *float64 { return new(math.Round(1000*value) / 1000) }
-	out.Ticks = &admin.RoomTicks{IntervalMillis: millis(a.Interval)}
-	if a.Span > 0 {
-		out.Ticks.PerSecond = round(float64(a.Ticks) / a.Span.Seconds())
+	out.Ticks = &admin.RoomTicks{IntervalMillis: float64(a.IntervalMicros) / 1000}
+	if a.SpanMicros > 0 {
+		out.Ticks.PerSecond = round(1e6 * float64(a.Ticks) / float64(a.SpanMicros))
 	}
 	if a.Ticks > 0 {
-		out.Ticks.BusyMillis = round(millis(a.Busy) / float64(a.Ticks))
+		out.Ticks.BusyMillis = round(float64(a.BusyMicros) / 1000 / float64(a.Ticks))
 	}
 	return out
 }

@@ -185,11 +185,11 @@ func describeActivity(body []byte) string {
 		return "no room"
 	}
 	text := "no loop"
-	if a.Interval > 0 {
-		text = fmt.Sprintf("%d ticks of %v", a.Ticks, a.Interval)
+	if a.IntervalMicros > 0 {
+		text = fmt.Sprintf("%d ticks of %dms", a.Ticks, a.IntervalMicros/1000)
 	}
-	if a.Ticks > 0 && (a.Busy <= 0 || a.Span < a.Interval/2) {
-		text += fmt.Sprintf(" that took %v of %v", a.Busy, a.Span)
+	if a.Ticks > 0 && (a.BusyMicros == 0 || a.SpanMicros < a.IntervalMicros/2) {
+		text += fmt.Sprintf(" that took %d of %d µs", a.BusyMicros, a.SpanMicros)
 	}
 	if a.Errors > 0 {
 		text += fmt.Sprintf(", %d errors up to %v", a.Errors, a.LastHandler)
