@@ -121,7 +121,7 @@ function backendCard(backend) {
     h("div.row",
       h("b.grow", backendLink(backend.appId, backend.backendName)),
       viewer.devActions && isBot && devButton("Stop this backend", `backends/${backend.backend}/stop`)),
-    h("small.facts", facts.filter(Boolean).map((fact, i) => [i > 0 && " · ", h("span", fact)])),
+    h("small.facts", facts.filter(Boolean).map((fact) => h("span", fact))),
     backendProblem(backend) && h("small.bad", backendProblem(backend)),
     h("div.room-tiles",
       rooms.map(roomTile),
