@@ -22,6 +22,16 @@ var scriptMutants = []mutant{
 	{"a 503 that changes the room is remembered", "requests.js", "await stored?.isUnchangedSince(this.before)", "true", "", "keys/.*503"},
 	{"the sender of a failed message is told", "session.js", "this.lost.push(seq);", "", "", "sessions/.*told_without"},
 
+	{"a stored kind wins over the name", "kinds.js", "name = stored ?? offered", "name = offered", "", "kinds/.*wins_over"},
+	{"no other handlers get a stored kind", "kinds.js", "stored && !declared", "false", "", "kinds/.*lacks"},
+	{"no post is committed before its pin", "commits.js", "hasNewAlarm || outbox?.posts.length", "hasNewAlarm", "", "posting/no_post_is"},
+	{"a post waits for the lease", "post-sender.js", "if (!lease.held)", "if (false)", "", "posting/a_post_waits"},
+	{"the next batch waits for a failure's commit", "post-failures.js", "room.commits?.after((saved) => saved && done());", "done();", "", "posting/later_posts"},
+	{"a room with posts keeps its reminder", "reminder.js", "posts.wakeTime", "Infinity", "", "posting/a_released_room"},
+	{"a tombstone's posts pass from seal to seal", "store.js", "...outbox && { outbox }, ", "", "", "posting/.*outlast_backends"},
+	{"another's senders fence a first commit", "room-writer.js", " && !state.senders", "", "", "posts/a_first_commit"},
+	{"a batch is answered after its commit", "requests.js", "this.#sendAfterCommit(exchange.prepare(reply)));", "exchange.prepare(reply).send());", "", "posts/a_duplicate_is"},
+
 	{"a commit confirms only what it has captured", "commits.js", "(this.#waiters.peek()?.change ?? Infinity) <= commit.change", "this.#waiters.length", "", "commits/.*only_what"},
 	{"a room is saved only as far as its commit", "stored.js", "this.saved = change;", "this.saved = this.changes;", "", "commits/.*only_what"},
 	{"an acknowledgement has the number at its commit", "sessions.js", "session.lastSaved = last;", "session.lastSaved = session.lastHandled;", "", "commits/.*only_what"},

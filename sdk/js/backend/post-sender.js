@@ -114,7 +114,8 @@ export class PostSender {
     const bytes = checkMessage(data, Infinity, "the data of a post");
     if (bytes.length > MAX_POST) throw new RangeError(`a post of ${bytes.length} bytes exceeds the limit of 32 KiB: send it in parts`);
     if (!stored) throw new Error("post: the backend has no store; set the option store");
-    if (room.phase === "gone" || stored.closed) throw new Error("post: the room has left this backend; call post in a handler or in room.do");
+    // A handler that has just lost its room may still post. Its event would otherwise count as failed.
+    if (stored.closed) throw new Error("post: the room has left this backend; call post in a handler or in room.do");
     if (!(room.uplink.tunnel.features & FEATURE_POSTS)) throw new Error(`post: ${OLD_NODE}`);
     stored.outbox.add(target, Buffer.from(bytes), room.epoch);
     stored.changed();

@@ -9,6 +9,7 @@ import * as posts from "../backend/posts.js";
 import { decodeRecord, encodeRecord } from "../backend/record.js";
 import { SenderList } from "../backend/senders.js";
 import { START, World } from "./alarms.js";
+import { until } from "./node.js";
 
 const { HANDLED, REFUSED, TOO_OLD } = posts;
 const MINUTE = 60_000;
@@ -127,6 +128,20 @@ test("postFailed waits while the room cannot be saved", async (t) => {
   assert.equal(room.data, 0);
   await backend.request(() => isBroken = false);
   assert.deepEqual([world.take().at(-1), (await readRoom(world.bucket, "2")).unsentPosts], ["commit 1", undefined]);
+});
+
+test("a deleted room's last try outlasts a wake, and counts as failed if the target hangs", async (t) => {
+  const world = new World(t), backend = startSender(world);
+  t.mock.method(performance, "now", () => Date.now() - START);
+  await backend.request((room) => room.post("b", "1"));
+  world.take();
+  await backend.request((room) => room.delete());
+  await backend.wake();
+  await world.pass(4000);
+  assert.deepEqual(world.take(), ["delete"]);
+  await world.pass(1000);
+  await until(() => world.events.includes("release"));
+  assert.deepEqual(world.take(), ["rest 7500", "release"]);
 });
 
 test("64 targets have a try at once, and the others take turns", async (t) => {
