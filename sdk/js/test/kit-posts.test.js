@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { CloseError } from "../backend/backend.js";
 import { startApp } from "../backend/testing.js";
-import { BINARY } from "./node.js";
+import { BINARY, until } from "./node.js";
 
 process.env.TRUNKLINE = BINARY;
 
@@ -88,15 +88,9 @@ describe("posts in the test kit", { concurrency: 4 }, () => {
         assert.fail("the method was called");
       }
     }
-    const { promise, resolve } = withResolvers(), log = { info() {}, error() {}, warn: resolve };
+    const warnings = [], log = { info() {}, error() {}, warn: (line) => warnings.push(line) };
     const app = await startApp(t, new Forum(), { ...OPTIONS, log });
     await app.do("a", (room) => room.post("b", "hi"));
-    assert.match(await promise, /room b cannot take the posts of "a": the room has no handler post/);
+    await until(() => warnings.some((line) => line.includes('room b cannot take the posts of "a": the room has no handler post')));
   });
 });
-
-function withResolvers() {
-  let resolve;
-  const promise = new Promise((given) => resolve = given);
-  return { promise, resolve };
-}
