@@ -123,6 +123,7 @@ func (b *Backend) Run(ctx context.Context) error {
 		return err
 	}
 	b.stepper = stepping.DriverOf(ctx)
+	stepping.OfferHurry(ctx, b.hurryPosts)
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer context.AfterFunc(ctx, func() {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -76,9 +75,7 @@ func (r *Room) Post(target string, data []byte) error {
 	return nil
 }
 
-func init() { stepping.HurryPosts = func(backend any) int { return backend.(*Backend).hurryPosts() } }
-
-// hurryPosts implements stepping.HurryPosts.
+// hurryPosts is a stepping.HurryPosts.
 func (b *Backend) hurryPosts() (rooms int) {
 	for _, r := range b.allRooms() {
 		r.mu.Lock()

@@ -25,8 +25,8 @@ type backend struct {
 	markers  *markers
 	handlers sdk.Handlers // the user's
 	written  *writtenRooms
-	running  *sdk.Backend
-	store    store.Bucket // nil without one; it outlasts the crash
+	hurry    stepping.HurryPosts // set before the backend attaches
+	store    store.Bucket        // nil without one; it outlasts the crash
 	relay    *relay
 	stop     context.CancelFunc
 	crashed  atomic.Bool
@@ -64,10 +64,10 @@ func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) er
 		relay.Close()
 		return err
 	}
-	b.running = running
 	b.store = cfg.Store
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
+	ctx = stepping.WithHurry(ctx, &b.hurry)
 	if manualTicks {
 		ctx = stepping.WithDriver(ctx, b.takeOverLoop)
 	}

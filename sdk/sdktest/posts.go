@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
@@ -38,7 +37,7 @@ func (a *App) AwaitPosts() {
 // arePostsDelivered looks at one room after another. A post could pass to a room that it has already seen, but only with a commit.
 func (a *App) arePostsDelivered(ctx context.Context, b *backend) (bool, error) {
 	_, before := a.written.get()
-	if stepping.HurryPosts(b.running) > 0 {
+	if b.hurry() > 0 {
 		return false, nil
 	}
 	rooms, _ := a.written.get()

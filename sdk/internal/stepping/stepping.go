@@ -1,5 +1,5 @@
-// Package stepping lets package sdktest run a backend's game loops tick by tick, and hurry its posts, without the SDK's API showing
-// either. The package has no goroutines.
+// Package stepping lets package sdktest run a backend's game loops tick by tick, and hurry its posts. Both pass through the context of
+// Backend.Run, so that the SDK's API does not show them. The package has no goroutines.
 package stepping
 
 import (
@@ -33,5 +33,19 @@ func DriverOf(ctx context.Context) Driver {
 	return driver
 }
 
-// HurryPosts makes each room of a *sdk.Backend that has unsent posts commit at once, and returns their number. Package sdk sets it.
-var HurryPosts func(backend any) (rooms int)
+// HurryPosts makes each room of a backend that has unsent posts commit at once, and returns their number.
+type HurryPosts func() (rooms int)
+
+type hurryKey struct{}
+
+// WithHurry returns a context for a backend that stores its HurryPosts in *to before it attaches.
+func WithHurry(ctx context.Context, to *HurryPosts) context.Context {
+	return context.WithValue(ctx, hurryKey{}, to)
+}
+
+// OfferHurry does nothing unless the context comes from WithHurry.
+func OfferHurry(ctx context.Context, hurry HurryPosts) {
+	if to, wanted := ctx.Value(hurryKey{}).(*HurryPosts); wanted {
+		*to = hurry
+	}
+}

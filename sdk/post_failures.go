@@ -1,0 +1,78 @@
+package sdk
+
+import (
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the part of a postSender that tells its room of the posts that are given up.
+
+// reportFailure tells the room of one failed post, so that ticks come between several. One checkpoint has the handler's changes and the
+// post's removal.
+func (s *postSender) reportFailure() {
+	q := s.findFailure()
+	if q == nil {
+		return
+	}
+	if s.handlers().PostFailed == nil {
+		s.logFailure(q, "giving up a post; set Handlers.PostFailed to react to that")
+		s.commitRemoval(q)
+		return
+	}
+	checkpoint := s.stored.TryCheckpoint() // a handler that fails must not take earlier changes with it
+	if checkpoint == nil {
+		return
+	}
+	s.trace.begin(wire.HandlerPostFailed, clientKey{}, 0)
+	current := s.worker.awaitLease()
+	if current == phaseActive {
+		s.callHandler(q)
+	}
+}
+
+func (s *postSender) findFailure() *postQueue {
+	for _, q := range s.queues {
+		if len(q.failures) > 0 {
+			return q
+		}
+	}
+	return nil
+}
+
+func (s *postSender) callHandler(q *postQueue) {
+	post, failure := q.takeFailure()
+	s.remove(post)
+	err := s.room.callPostFailed(failure)
+	if err == nil {
+		s.commitRemoval(q)
+		if !s.inPhase(phaseActive) {
+			return
+		}
+		err = s.stored.TakeCheckpoint()
+		if err == nil { // changes that Save rejects make the handler fail too
+			return
+		}
+	}
+	s.stored.Abandon()
+	s.stored.RecordDroppedPost(post.Number)
+	s.log("giving up a post, and the handler PostFailed has failed", failure, "err", err)
+	s.room.releaseAfterPanic(wire.HandlerPostFailed)
+}
+
+func (s *postSender) commitRemoval(q *postQueue) {
+	s.stored.Changed(commit.MustWrite)
+	s.stored.Hurry()
+	q.resumeAfter = s.stored.LastChange()
+	s.lockAndPost() // for the next failure
+}
+
+// logFailure removes a queue's first post, which has failed.
+func (s *postSender) logFailure(q *postQueue, message string) {
+	post, failure := q.takeFailure()
+	s.remove(post)
+	s.log(message, failure)
+}
+
+func (s *postSender) log(message string, f PostFailure, more ...any) {
+	s.b.cfg.Log.Error(message, append([]any{"room", s.id, "target", f.Target, "reason", f.Reason, "detail", f.Detail}, more...)...)
+}
