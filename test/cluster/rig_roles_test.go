@@ -47,6 +47,7 @@ type storedBackend struct {
 	Identity          [16]byte // the random value by which nodes recognize a backend process
 	Version           string
 	ReleaseAfter      time.Duration
+	Posts             bool // its rooms pass their requests on to a ledger; the JavaScript SDK of the last release rejects that
 	realTime
 
 	lostStore bool      // rig.failStore has taken its store
@@ -114,6 +115,7 @@ func (b *storedBackend) handlers() sdk.Handlers {
 		Join:    func(r *sdk.Room, _ *sdk.Session) error { b.crashIn("join", r); return nil },
 		Request: b.request,
 		Alarm:   b.alarm,
+		Post:    b.post,
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
 			b.crashIn("message", r)
 			if string(data) == blockingMessage {

@@ -260,6 +260,7 @@ func (r *rig) startBackend(name string) {
 		b.Addrs = b.Addrs[:1]
 	}
 	if r.tallies != nil {
+		b.Posts = true
 		b.Dir, b.Version, b.ReleaseAfter = r.storePath(name), backendVersions[name], releaseAfter
 	}
 	if r.spec.realTime {
@@ -355,6 +356,7 @@ func (r *rig) finish() {
 	r.control.verify()
 	if r.tallies != nil {
 		r.tallies.finish()
+		r.tallies.waitPosts(r.dir)
 	}
 	r.clients.Signal(syscall.SIGUSR1)
 	harness.Check(t, r.clients.Wait())
@@ -372,6 +374,7 @@ func (r *rig) finish() {
 	r.checkTicks()
 	if r.tallies != nil {
 		r.tallies.checkStore(r.dir)
+		r.tallies.checkLedgers(r.dir)
 		t.Logf("%d rooms have crashed %d backends", r.crashingRooms, r.count("crashed"))
 	}
 	harness.Retry(t, harness.Timeout, func() error { return r.resources().checkReleased(r.idle, len(r.nodes)) })

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// tallyChecker applies I8 to I10 of README.md to the rooms of tallies, by their IDs.
+// tallyChecker applies I8 to I10 and I12 of README.md to the rooms of tallies, by their IDs.
 type tallyChecker map[string]*tallySummary
 
 type tallySummary struct {
@@ -58,6 +58,26 @@ func (s *tallySummary) checkStored(content roomContent) error {
 		return fmt.Errorf("I9: the store has the alarms %v, but the last to run was %d", got, s.alarm)
 	}
 	return nil
+}
+
+// checkLedger takes the numbers that a ledger has from the room, which posts that of each request.
+func (s *tallySummary) checkLedger(posts [][2]int) error {
+	if !slices.Equal(posts, [][2]int{{1, s.requests}}) {
+		return fmt.Errorf("I12: the ledger has the posts %v, but %d requests were answered", posts, s.requests)
+	}
+	return nil
+}
+
+func TestLedgerCheckRejectsLostRepeatedAndUncommittedPosts(t *testing.T) {
+	s := tallySummary{requests: 3}
+	for _, posts := range [][][2]int{{{1, 2}}, {{1, 2}, {2, 3}}, {{1, 1}, {3, 3}, {2, 2}}, {{1, 2}, {0, 0}, {3, 3}}} {
+		if err := s.checkLedger(posts); err == nil {
+			t.Errorf("accepted %v", posts)
+		}
+	}
+	if err := s.checkLedger([][2]int{{1, 3}}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestTallyChecksRejectADoctoredHistory(t *testing.T) {

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -51,13 +52,33 @@ func (b *storedBackend) request(r *sdk.Room, w http.ResponseWriter, req *http.Re
 		_ = r.SetAlarm(time.Now().Add(24 * time.Hour))
 	case string(body) == "throw":
 		content.apply("requests", 0) // must not reach the store
+		b.postToLedger(r, 0)         // nor the ledger
 		panic("thrown on request")
 	case n == 1:
 		_ = b.countAlarm(r, "alarm set", alarmAt(time.Now()))
 	}
 	content.apply("requests", n)
+	b.postToLedger(r, n)
 	applied, _ := json.Marshal(content["requests"])
 	w.Write(applied)
+}
+
+// ledgerOf returns the room that gets the posts of a tally. Several tallies share one, and it gets nothing else.
+func ledgerOf(tally string) string { return fmt.Sprint("ledger", tally[len(tally)-1]%3) }
+
+func (b *storedBackend) postToLedger(r *sdk.Room, n int) {
+	if !b.Posts || !strings.HasPrefix(r.Name(), "tally") {
+		return
+	}
+	if err := r.Post(ledgerOf(r.Name()), fmt.Append(nil, n)); err != nil {
+		panic(err)
+	}
+}
+
+func (b *storedBackend) post(r *sdk.Room, post sdk.Post) error {
+	n, err := strconv.Atoi(string(post.Data))
+	r.Data.(roomContent).apply(post.From, n)
+	return err
 }
 
 func (b *storedBackend) alarm(r *sdk.Room, info sdk.AlarmInfo) error {

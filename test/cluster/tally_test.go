@@ -15,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
@@ -207,4 +208,27 @@ func (l *tallies) checkStore(dir string) {
 	}
 	l.t.Logf("%d keyed requests, %d alarms and %d loads of their rooms; the latest alarm was %v late",
 		sum.requests, sum.alarms, sum.loads, sum.latest.Round(time.Millisecond))
+}
+
+// waitPosts waits until the ledgers have confirmed all posts. It needs the callers to have stopped.
+func (l *tallies) waitPosts(dir string) {
+	l.t.Helper()
+	for _, room := range l.rooms {
+		harness.WaitFor(l.t, "I12: the posts of room "+room.id, func() bool {
+			stored, err := store.ReadRoom(l.t.Context(), store.Dir(dir), room.id)
+			return err == nil && stored.UnsentPosts == 0
+		})
+	}
+}
+
+// checkLedgers needs the backends to have ended.
+func (l *tallies) checkLedgers(dir string) {
+	l.t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, s := range l.checker {
+		if err := s.checkLedger(storedContent(l.t, dir, ledgerOf(id))[id]); err != nil {
+			l.t.Errorf("room %s: %v", id, err)
+		}
+	}
 }

@@ -46,6 +46,12 @@ var scriptMutants = []mutant{
 	{"a deletion waits for its files", "room-writer.js", "await this.cleaner.drain();", "", "", "commits/a_deleted_room"},
 	{"the handler error waits for the lease", "failures.js", " || await room.awaitLease() === \"gone\" || !lease.held", "", "", "errors/.*waits_for_the_lease"},
 	{"a player is expected until the join", "rejoins.js", "new Set(this.#missing)", "new Set()", "", "presence/.*second_crash"},
+
+	{"only committed posts are sent", "post-sender.js", "outbox = this.#room.stored?.committed.outbox;", "outbox = this.#room.stored?.outbox.snapshot(this.#room.name);", "", "posting/.*only_the_posts"},
+	{"a name and its ID share a queue", "post-sender.js", "roomOf(app, post.target)", "post.target", "", "posting/a_name_and"},
+	{"a duplicate post reaches no handler", "post-receiver.js", "earlier !== undefined", "false", "", "posts/duplicates_reach"},
+	{"a lost refusal is repeated", "senders.js", "HANDLED : last.outcome", "HANDLED : HANDLED", "", "posts/a_refusal_ends"},
+	{"a forgotten sender's post is not handled", "senders.js", "this.#horizon && post.time", "false && post.time", "", "posts/a_deletion_forgets"},
 }
 
 func TestScriptsNoticeTheRulesOfTheJavaScriptSDK(t *testing.T) {

@@ -24,6 +24,7 @@ await serve({ nodes: nodes.split(","), secret, plain: true, store: directoryBuck
     const text = String(data);
     stopIf(text === "message", room, "message");
     if (text === "alarm") room.setAlarm(Date.now());
+    if (text === "tell") for (const post of ["before", "post", "after"]) room.post("guilty", post);
     if (text === "slow") await sleep(20); // the length of a slow handler
     room.data += text + ";";
   },
@@ -35,6 +36,11 @@ await serve({ nodes: nodes.split(","), secret, plain: true, store: directoryBuck
     return new Response(room.data);
   },
   alarm: (room, { retries }) => stopIf(true, room, "alarm", retries),
+  post(room, data) {
+    stopIf(String(data) === "post", room, "post");
+    room.data += `${data};`;
+  },
+  postFailed: (room, { data, reason }) => room.data += `${data} ${reason};`,
   release: (room) => stopIf(room.data.includes("release;"), room, "release"),
   save(room) {
     stopIf(room.data.includes("save;"), room, "save");

@@ -16,8 +16,8 @@ import (
 )
 
 // crashingBackend stores each room's messages, and stops in a handler of the room "guilty": for the message "message", for the user
-// "mallory", for a request with ?stop, for any alarm, for a room that has had the message "load" or "save", and at the release
-// after a request with ?mark. Before that, it emits "stops" with the handler in Room. Fault is "exit", "none", or for JavaScript
+// "mallory", for a request with ?stop, for any alarm or the post "post", for a room that has had the message "load" or "save", and at
+// the release after a request with ?mark. Before that, it emits "stops" with the handler in Room. Fault is "exit", "none", or for JavaScript
 // also "block".
 type crashingBackend struct {
 	Tunnels            []string
@@ -60,7 +60,13 @@ func (b *crashingBackend) Run() error {
 			b.stopIf(true, r, "alarm", info.Retries)
 			return nil
 		},
-		Gone: func(r *sdk.Room) { b.stopIf(strings.Contains(r.Data.(string), "release;"), r, "release", 0) },
+		Post: func(r *sdk.Room, post sdk.Post) error {
+			b.stopIf(string(post.Data) == "post", r, "post", 0)
+			r.Data = r.Data.(string) + string(post.Data) + ";"
+			return nil
+		},
+		PostFailed: func(r *sdk.Room, f sdk.PostFailure) { r.Data = fmt.Sprintf("%s%s %s;", r.Data, f.Data, f.Reason) },
+		Gone:       func(r *sdk.Room) { b.stopIf(strings.Contains(r.Data.(string), "release;"), r, "release", 0) },
 		Save: func(r *sdk.Room) ([]byte, error) {
 			b.stopIf(strings.Contains(r.Data.(string), "save;"), r, "save", 0)
 			return []byte(r.Data.(string)), nil
@@ -78,6 +84,10 @@ func (b *crashingBackend) message(r *sdk.Room, _ *sdk.Session, data []byte) {
 	switch text {
 	case "alarm":
 		_ = r.SetAlarm(time.Now())
+	case "tell":
+		for _, post := range []string{"before", "post", "after"} {
+			_ = r.Post("guilty", []byte(post))
+		}
 	case "slow":
 		time.Sleep(20 * time.Millisecond) // the length of a slow handler
 	}

@@ -32,7 +32,7 @@ type crashingApp struct {
 	stops           eventlog.Log[harness.Event]
 }
 
-// Rule 16.1: A message, request, join or load stops at most four backends of either SDK, and no other room loses anything.
+// Rule 16.1: A message, post, request, join or load stops at most four backends of either SDK, and no other room loses anything.
 //
 // The test starts about 90 processes, so it does not run beside the others.
 func TestRoomThatStopsItsBackendsIsContained(t *testing.T) {
@@ -41,6 +41,7 @@ func TestRoomThatStopsItsBackendsIsContained(t *testing.T) {
 	cases := map[string]func(*crashingApp){
 		"message": (*crashingApp).message, "join": (*crashingApp).join, "request": (*crashingApp).request,
 		"load": (*crashingApp).load, "save": (*crashingApp).save, "alarm": (*crashingApp).alarm, "release": (*crashingApp).release,
+		"post": (*crashingApp).post,
 	}
 	var running errgroup.Group // they mostly wait, so they need no places of -parallel
 	running.SetLimit(8)
@@ -173,6 +174,21 @@ func (a *crashingApp) expectStops(n int) {
 	if got := len(a.stops.All()); got != n {
 		a.t.Errorf("%d backends have stopped, want %d", got, n)
 	}
+}
+
+func (a *crashingApp) post() {
+	a.flush(a.connect("teller", "ann"), "tell")
+	a.replace(4, "post")
+	a.expectVerdict("post", "message_dropped")
+	for room, want := range map[string]string{"teller": "tell;post failed;", "guilty": "before;after;"} {
+		harness.Retry(a.t, harness.Timeout, func() error {
+			if _, got := a.get(room, ""); got != want {
+				return fmt.Errorf("the room %s has %q, want %q", room, got, want)
+			}
+			return nil
+		})
+	}
+	a.expectStops(4)
 }
 
 func (a *crashingApp) message() {

@@ -9,5 +9,5 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	harness.Main(m, new(counterBackend), new(alarmBackend), new(crashingBackend), new(graceBackend), new(harmlessBackend), new(stopsBackend))
+	harness.Main(m, new(counterBackend), new(alarmBackend), new(crashingBackend), new(graceBackend), new(harmlessBackend), new(stopsBackend), new(postBackend))
 }

@@ -57,6 +57,11 @@ func readScripts(t *testing.T, path string, common map[string][]step) (scripts [
 // Rule 37.3: A deletion closes the players who have waited through a failover, but no newcomer of a successor. See also
 // sdk/js/test/delete.test.js.
 //
+// Rule 46.2: In both SDKs, only a committed post is sent, and its target answers only after the commit of its number. A duplicate
+// reaches no handler, also after a deletion of either room.
+//
+// Rule 46.4: The sender learns once of a post that is refused, fails or is given up, also if the target's first answer is lost.
+//
 // Proves rules 7.2, 11.5, 25.8, 32.1, 33.2, 33.4, 35.1, 36.1, 37.1 and 43.3.
 func TestScripts(t *testing.T) {
 	commonPath, common := filepath.Join("testdata", "common.txt"), map[string][]step{}

@@ -21,6 +21,9 @@ function apply(content, user, n) {
   else runs.push([n, n]);
 }
 
+/** The twin of ledgerOf. @param {string} tally */
+const ledgerOf = (tally) => `ledger${tally.charCodeAt(tally.length - 1) % 3}`;
+
 /** The twin of slowBucket. @param {ReturnType<typeof directoryBucket>} bucket @param {number} ms */
 function slow(bucket, ms) {
   const delayed = (/** @type {Function} */ call) => async (/** @type {unknown[]} */ ...args) => {
@@ -33,9 +36,9 @@ function slow(bucket, ms) {
 
 /**
  * @param {{ Name: string, Secret: string, Dir: string, Addrs: string[], Version: string, ReleaseAfter: number, Tick: number,
- *   StoreDelay: number, Grace: number, SaveEvery: number }} fields
+ *   StoreDelay: number, Grace: number, SaveEvery: number, Posts: boolean }} fields
  */
-function runBackend({ Name, Secret, Dir, Addrs, Version, ReleaseAfter, Tick, StoreDelay, Grace, SaveEvery }) {
+function runBackend({ Name, Secret, Dir, Addrs, Version, ReleaseAfter, Tick, StoreDelay, Grace, SaveEvery, Posts }) {
   const report = (/** @type {object} */ event) => emit({ ...event, Backend: Name, Key: String(process.pid) });
   const bucket = directoryBucket(Dir);
   /** By folder, the event of a state that is no commit until the writer has read its own seal again. @type {Map<string, object>} */
@@ -68,7 +71,7 @@ function runBackend({ Name, Secret, Dir, Addrs, Version, ReleaseAfter, Tick, Sto
     store: slow({ ...bucket, create, read }, StoreDelay / 1e6), version: Version || undefined,
     releaseAfter: ReleaseAfter / 1e6 || undefined,
     ...Tick && { grace: Grace / 1e6 || undefined, saveEvery: SaveEvery / 1e6 || undefined }, // the last release rejects these names
-  }, handlers(Name, Version, report, (room) => startTicks(room, Tick / 1e6, unconfirmed, report)));
+  }, handlers(Name, Version, Posts, report, (room) => startTicks(room, Tick / 1e6, unconfirmed, report)));
 }
 
 /** @param {any} room @param {number} ms @param {Map<string, object>} unconfirmed @param {(event: object) => void} report */
@@ -84,10 +87,11 @@ function startTicks(room, ms, unconfirmed, report) {
 }
 
 /**
- * @param {string} name @param {string} version @param {(event: object) => void} report @param {(room: unknown) => void} start
+ * @param {string} name @param {string} version @param {boolean} posts
+ * @param {(event: object) => void} report @param {(room: unknown) => void} start
  * @returns {Parameters<typeof serve>[1]}
  */
-function handlers(name, version, report, start) {
+function handlers(name, version, posts, report, start) {
   const crashIn = (/** @type {string} */ handler, /** @type {{ id: string }} */ room) => {
     if (!room.id.startsWith(handler)) return;
     report({ Op: "crashed", Room: room.id });
@@ -125,6 +129,7 @@ function handlers(name, version, report, start) {
       const body = await request.text();
       if (body === "stop") room.setAlarm(null);
       else apply(room.data, "requests", Number(body) || 0);
+      if (posts && body !== "stop" && room.name.startsWith("tally")) room.post(ledgerOf(room.name), String(Number(body) || 0));
       if (body === "tomorrow") room.setAlarm(Date.now() + 24 * 3600_000);
       if (body === "throw") throw new Error("thrown on request");
       if (body === "1") countAlarm(room, "alarm set", Math.floor(Date.now() / ALARM_PERIOD));
@@ -135,6 +140,7 @@ function handlers(name, version, report, start) {
       if (room.id.startsWith("alarm")) report({ Op: "alarm survived", Room: room.id });
       else countAlarm(room, "alarm", room.data.alarms[0][1] + 1);
     },
+    ...posts && { post: (room, data, { from }) => apply(room.data, from, Number(data)) },
     save: (room) => JSON.stringify(room.data),
     release: (room) => report({ Op: "gone", Room: room.id }),
   };

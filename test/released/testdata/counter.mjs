@@ -1,7 +1,7 @@
 // The twin of counter/main.go: node counter.mjs CHECKOUT NAME NODE STORE [REJOIN_WAIT_MS]
 // The last argument adds what the SDK of d778872b lacks.
 
-import { writeSync } from "node:fs";
+import { existsSync, writeSync } from "node:fs";
 import process from "node:process";
 import { pathToFileURL } from "node:url";
 
@@ -37,5 +37,15 @@ const handlers = {
 if (rejoinWait) {
   Object.assign(options, { rejoinWait: Number(rejoinWait), saveEvery: 200, grace: 300 });
   handlers.rejoined = (room) => writeSync(1, `rejoined ${Math.round(performance.now() - room.data.loadedAt)}\n`);
+}
+if (existsSync(`${checkout}/sdk/js/backend/outbox.js`)) { // the twin of posts.go
+  const { request: respond } = handlers;
+  handlers.post = (room, data, { from }) => count(room, `post from ${from}`);
+  handlers.request = (room, request) => {
+    const target = new URL(request.url).search.slice(1);
+    if (target) room.post(target, "hello");
+    if (request.method === "DELETE") room.delete();
+    return respond(room, request);
+  };
 }
 serve(options, handlers);

@@ -2,7 +2,8 @@
 //
 //	counter NAME NODE STORE REJOIN_WAIT_MS
 //
-// Without realtime.go, it builds with the SDK of d778872b. counter.mjs is its twin.
+// Without posts.go, it builds with the SDK of 40b94997, and without realtime.go also with that of d778872b.
+// counter.mjs is its twin.
 package main
 
 import (

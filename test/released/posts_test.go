@@ -1,0 +1,97 @@
+//go:build e2e
+
+package released
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+// senders are the rooms that post to counterRoom, with the method of the request that makes them do so.
+var senders = map[string]string{"living": http.MethodPut, "deleted": http.MethodDelete}
+
+// keepPosts has an old backend meet first the target of two posts, and then their senders.
+func keepPosts(t *testing.T, old oldRelease) {
+	newGo, newJS := newCounters(t)
+	for _, programs := range [][3]counterProgram{{newGo, old.jsCounter, newJS}, {newJS, old.goCounter, newGo}} {
+		t.Run("posts and "+programs[1].name, func(t *testing.T) {
+			t.Parallel()
+			r := newTravelingRoom(t, harness.Binary(t))
+			first, oldBackend := r.postToOldBackend(programs[0], programs[1])
+			first.Kill()
+			r.expectSendersRefused(oldBackend)
+			last := r.start(programs[2], shortRejoinWait)
+			oldBackend.Stop()
+			want := map[string]int{"post from living": 1, "post from deleted": 1}
+			for sender := range senders {
+				harness.WaitFor(r, "the post of the room "+sender, func() bool { return r.unsentPosts(sender) == 0 })
+			}
+			if view := r.view(); view.Backend != last.name || !maps.Equal(view.Counts, want) {
+				t.Errorf("the target is %+v, want %v on %s", view, want, last.name)
+			}
+		})
+	}
+}
+
+// postToOldBackend leaves the senders on a new backend, and their target on an old one.
+func (r *travelingRoom) postToOldBackend(newProgram, oldProgram counterProgram) (newBackend, oldBackend *counterBackend) {
+	newBackend = r.start(newProgram, shortRejoinWait)
+	r.token = r.app.IssueToken(r.T, r.node, "ann")
+	r.view()
+	for sender := range senders {
+		r.expectStatus(http.MethodGet, sender, http.StatusOK)
+	}
+	oldBackend = r.start(oldProgram, shortRejoinWait)
+	_, err := r.node.AdminAPI().MoveRoom(harness.Context(r), r.app.ID, counterRoom, admin.MoveRequest{To: oldBackend.name})
+	harness.Check(r, err)
+	r.expectStatus(http.MethodPut, "living?"+counterRoom, http.StatusOK)
+	harness.WaitFor(r, "the sender's warning", func() bool { return strings.Contains(newBackend.Log(), "too old for posts") })
+	r.expectStatus(http.MethodDelete, "deleted?"+counterRoom, http.StatusOK)
+	if view := r.view(); view.Backend != oldBackend.name || len(view.Counts) > 0 { // the program counts the body of each POST
+		r.Fatalf("the target is %+v, want no count on %s", view, oldBackend.name)
+	}
+	return newBackend, oldBackend
+}
+
+// expectSendersRefused needs the old backend to be the only one.
+func (r *travelingRoom) expectSendersRefused(old *counterBackend) {
+	for sender := range senders {
+		r.expectStatus(http.MethodGet, sender, http.StatusBadGateway)
+		complaint := regexp.MustCompile("room-" + sender + "[:;] .*upgrade")
+		harness.WaitFor(r, "the old backend to log its refusal", func() bool { return complaint.MatchString(old.Log()) })
+		if n := r.unsentPosts(sender); n != 1 {
+			r.Fatalf("the room %s has %d unsent posts, want 1", sender, n)
+		}
+	}
+}
+
+func (r *travelingRoom) expectStatus(method, target string, want int) {
+	harness.Retry(r, harness.Timeout, func() error {
+		header := http.Header{"Authorization": {"Bearer " + r.token}, "Idempotency-Key": {method}}
+		status, body := r.node.Do(method, "http://"+r.node.Client+"/room/"+target, header, "")
+		if status != want {
+			return fmt.Errorf("%s %s: status %d, want %d: %s", method, target, status, want, body)
+		}
+		return nil
+	})
+}
+
+func (r *travelingRoom) view() (view counterView) {
+	harness.Check(r, json.Unmarshal([]byte(r.request(http.MethodGet, "")), &view))
+	return view
+}
+
+func (r *travelingRoom) unsentPosts(room string) int {
+	stored, err := store.ReadRoom(r.Context(), store.Dir(r.dir), room)
+	harness.Check(r, err)
+	return stored.UnsentPosts
+}
