@@ -98,7 +98,7 @@ func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, e
 	if ks.others != nil {
 		return ks.others, text, nil
 	}
-	reason := fmt.Sprintf("unknown kind of room %s; begin with a kind that the backend declares", quoteKind(name))
+	reason := fmt.Sprintf("%s %s; begin with a kind that the backend declares", wire.ReasonUnknownKind, quoteKind(name))
 	return nil, nil, &CloseError{Code: refusal, Reason: reason}
 }
 

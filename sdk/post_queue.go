@@ -105,7 +105,7 @@ func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now tim
 	switch {
 	case result.Code == wire.CodeTooBig && sent > 1:
 		q.oneByOne = true
-	case refusesForGood(result.Code):
+	case refusesForGood(result.Code) && !strings.HasPrefix(detail, wire.ReasonUnknownKind):
 		q.pause = 0
 		for _, p := range q.posts[:sent] {
 			q.fail(q.reasonOfRefusal(p.Number), detail)

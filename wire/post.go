@@ -21,6 +21,10 @@ const (
 // the reason to the creator. No WebSocket close frame carries it.
 const CodeUnknownKind Code = 995
 
+// ReasonUnknownKind begins the reason with which a backend refuses a room whose kind it does not declare. The sender of a post retries
+// after it, because a rollout may bring that kind.
+const ReasonUnknownKind = "unknown kind of room"
+
 // PostRequest is the payload of a backend's Post frame.
 type PostRequest struct {
 	Target string // the name or ID of a room of the same app

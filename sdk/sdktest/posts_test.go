@@ -73,7 +73,7 @@ func TestCreatedRoomKeepsItsKindThroughACrash(t *testing.T) {
 	}
 }
 
-func TestUnknownKindIsRefusedToPlayersCreatorsAndSenders(t *testing.T) {
+func TestUnknownKindIsRefusedToPlayersAndCreators(t *testing.T) {
 	t.Parallel()
 	const reason = `unknown kind of room "mtach"`
 	app := start(t, league(), sdktest.Config{})
@@ -87,12 +87,6 @@ func TestUnknownKindIsRefusedToPlayersCreatorsAndSenders(t *testing.T) {
 	api := sdk.API{URL: app.Access.URL, App: wire.AppIDOf(string(app.Access.Secret)).String(), HTTPClient: app.Access.HTTPClient}
 	if _, err := api.Create(t.Context(), token, []byte("mtach")); err == nil || !strings.Contains(err.Error(), reason) {
 		t.Errorf("the creator got %v", err)
-	}
-
-	app.Do("match:2", func(r *sdk.Room) { testenv.Check(t, r.Post("mtach:1", nil)) })
-	app.AwaitPosts()
-	if got := textOf(app, "match:2"); !strings.HasPrefix(got, "match refused: "+reason) {
-		t.Errorf("the sender has %q", got)
 	}
 }
 

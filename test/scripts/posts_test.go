@@ -90,6 +90,8 @@ func (s *scenario) answerTry(target, how, number, outcome string) {
 		result = wire.PostResult{Status: http.StatusOK, Body: answer.Append(nil)}
 	case "status":
 		result.Status = uint16(n)
+	case "kindless":
+		result = wire.PostResult{Code: wire.Code(n), Body: []byte(wire.ReasonUnknownKind + ` "top"`)}
 	default:
 		result = wire.PostResult{Code: wire.Code(n), Body: []byte("why")}
 	}

@@ -24,6 +24,9 @@ function cutKind(bytes) {
 /** Quotes what a stranger has offered as a kind, for a close reason. @param {string} name */
 const quote = (name) => `"${name.slice(0, MAX_KIND).replace(/[^\w-]/g, "?")}"`;
 
+/** The sender of a post retries after a refusal whose reason begins like this, because a rollout may bring the kind. */
+export const UNKNOWN_KIND_REASON = "unknown kind of room";
+
 /** Refuses a room for good. @param {string} reason @param {Creation | undefined} creation */
 const refusal = (reason, creation) => Object.assign(new CloseError(ROOM_NOT_FOUND, reason), creation && { code: UNKNOWN_KIND });
 
@@ -147,7 +150,7 @@ export class RoomKind {
       log.error(`trunkline: cannot load room ${this.#room.api.id}, which is stored with the kind ${stored}; add that to kinds`);
       throw new CloseError(TRY_ELSEWHERE, `the backend lacks the room's kind ${quote(stored)}`);
     }
-    if (!handlers) throw refusal(`unknown kind of room ${quote(name)}; begin with a kind that the backend declares`, creation);
+    if (!handlers) throw refusal(`${UNKNOWN_KIND_REASON} ${quote(name)}; begin with a kind that the backend declares`, creation);
     this.name = declared ? name : "";
     this.handlers = handlers;
   }

@@ -4,6 +4,7 @@ import { FEATURE_POSTS, POST } from "./bodies.js";
 import { checkMessage, checkText } from "./checks.js";
 import { mustLeave } from "./deletion.js";
 import { isId } from "./inspect.js";
+import { UNKNOWN_KIND_REASON } from "./kinds.js";
 import { PostFailures } from "./post-failures.js";
 import { MAX_REST_MS, PostQueue } from "./post-queue.js";
 import { HANDLED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRequest } from "./posts.js";
@@ -172,7 +173,7 @@ export class PostSender {
     if (!attempt) return;
     const answer = result.status === 200 ? decodeAnswer(result.body) : undefined;
     if (answer && answer.finished <= attempt.batch.length) this.#answered(attempt, answer);
-    else if (!result.status && isFinal(result.code)) this.#refused(attempt, result);
+    else if (!result.status && isFinal(result.code) && !String(result.body).startsWith(UNKNOWN_KIND_REASON)) this.#refused(attempt, result);
     else this.#retry(attempt, explain(result), result.status !== 0);
     this.#sendReady();
   }

@@ -39,6 +39,19 @@ describe("kinds", { concurrency: true }, () => {
     }
   });
 
+  test("a post to a new kind waits until a backend declares it", async (t) => {
+    const app = new App(t, node), store = memoryBucket();
+    const match = { ...labeled("M"), request: (room) => new Response(String(room.post("profile:ann", "won"))) };
+    const profile = { ...labeled("P"), post: (room, data) => room.data += data };
+    const old = app.serve({ kinds: { match } }, { store });
+    await old.ready;
+    await ask(app, "match:1");
+    await until(() => /cannot post to "profile:ann", retrying.*unknown kind/.test(app.log));
+    await app.serve({ kinds: { match, profile } }, { store }).ready;
+    await old.close();
+    await until(async () => await ask(app, "profile:ann") === "P profile won");
+  });
+
   test("an unknown kind is refused with its name, and nothing is stored", async (t) => {
     const app = new App(t, node), store = memoryBucket(), folders = new Set();
     const create = (folder, ...file) => folders.add(folder) && store.create(folder, ...file);

@@ -69,13 +69,10 @@ describe("posts in the test kit", { concurrency: 4 }, () => {
     const app = await startApp(t, handlers, { ...OPTIONS, allowFailures: true });
     await app.do("box:a", (room) => ["1", "refuse", "2", "throw", "3"].forEach((data) => room.post("box:b", data)));
     await app.awaitPosts();
-    await app.do("box:a", (room) => room.post("bxo:b", "4"));
-    await app.awaitPosts();
     assert.deepEqual(await read(app, "box:b"), ["box:a 1", "box:a 2", "box:a 3"]);
-    const [refused, failed, unknown, ...others] = await read(app, "box:a");
+    const [refused, failed, ...others] = await read(app, "box:a");
     assert.equal(refused, "box:b refuse refused: No thanks");
     assert.match(failed, /^box:b throw failed: /);
-    assert.match(unknown, /^bxo:b 4 refused: unknown kind of room "bxo"/);
     assert.deepEqual([others, app.failures.map(({ handler }) => handler)], [[], ["post"]]);
   });
 

@@ -5,6 +5,8 @@ export type Creation = {
     user: string;
     data: Buffer;
 };
+/** The sender of a post retries after a refusal whose reason begins like this, because a rollout may bring the kind. */
+export declare const UNKNOWN_KIND_REASON = "unknown kind of room";
 /** A backend's sets of handlers. It never changes. */
 export declare class Kinds {
     #private;
