@@ -49,6 +49,7 @@ export class Ticker {
     const room = this.#room;
     return new Promise((resolve) => room.enqueue(async () => {
       if (room.trace.on) await room.trace.begin("do");
+      room.uplink.dropsStale = false;
       if (this.isRunning) await room.failures.run("every", () => this.#action(this.#interval));
       resolve();
     }));

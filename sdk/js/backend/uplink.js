@@ -36,6 +36,8 @@ export class Uplink {
   channels = new Set();
   /** What the room's responses have in flight because their windows have grown. The room may overdraw its credit by as much. */
   overdraft = 0;
+  /** It is false once a test steps the room's ticks, because the result must not depend on the machine's load. */
+  dropsStale = true;
 
   #room;
   #credit;
@@ -98,7 +100,7 @@ export class Uplink {
     const { flags, payload } = frame, size = payload.length;
     if (flags & UNRELIABLE) {
       if (this.tunnel.unsentBytes >= 2 * HIGH_WATER) return false;
-      const stale = this.tunnel.wouldBeStale();
+      const stale = this.dropsStale && this.tunnel.wouldBeStale();
       if (stale) return false;
       this.tunnel.send(frame);
     } else if (size <= FRAGMENT) {

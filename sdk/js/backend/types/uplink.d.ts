@@ -20,6 +20,8 @@ export declare class Uplink {
     channels: Set<Channel>;
     /** What the room's responses have in flight because their windows have grown. The room may overdraw its credit by as much. */
     overdraft: number;
+    /** It is false once a test steps the room's ticks, because the result must not depend on the machine's load. */
+    dropsStale: boolean;
     /** @param {Tunnel} tunnel @param {bigint} room */
     constructor(tunnel: Tunnel, room: bigint);
     get congested(): boolean;
