@@ -28,15 +28,12 @@ export class Room {
     this.id = state.id.toString(36);
     /** The name that clients use for the room, or else the ID. A stored room keeps its name. See also `Session.joinedByID`. */
     this.name = this.id;
+    /** The name of the room's kind, or "" if it has none. */
+    this.kind = "";
     /** The number of this assignment of the room. A later backend has a higher epoch, so a database can use it as a fencing token. */
     this.epoch = state.epoch;
     /** Aborts when the room leaves this backend. */
     this.signal = state.lifetime.signal;
-  }
-
-  /** The name of the room's kind, or "" if it has none. */
-  get kind() {
-    return this.#state.kind.name;
   }
 
   /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */

@@ -153,5 +153,6 @@ export class RoomKind {
     if (!handlers) throw refusal(`${UNKNOWN_KIND_REASON} ${quote(name)}; begin with a kind that the backend declares`, creation);
     this.name = declared ? name : "";
     this.handlers = handlers;
+    this.#room.api.kind = this.name; // a copy, because an application may assign its own
   }
 }

@@ -175,3 +175,10 @@ test("a room forgets only old senders beyond 4,096, and handles none of their po
   assert.deepEqual([1, 2, 3].map((counter) => senders.earlierOutcome(1n, post(counter))), [HANDLED, REFUSED, undefined]);
   assert.deepEqual([START, START + MINUTE, START + MINUTE + 1].map((time) => senders.earlierOutcome(2n, post(1, time))), [TOO_OLD, TOO_OLD, undefined]);
 });
+
+test("a program that is older than kinds may keep its own value in room.kind, which is not stored", async (t) => {
+  const world = new World(t), backend = startSender(world), room = await backend.join();
+  room.kind = { own: true };
+  await backend.request(() => room.data++);
+  assert.deepEqual([room.kind, (await readRoom(world.bucket, "2")).kind], [{ own: true }, undefined]);
+});

@@ -13,6 +13,8 @@ export declare class Room<RoomData = any, SessionData = any> {
     id: string;
     /** The name that clients use for the room, or else the ID. A stored room keeps its name. See also `Session.joinedByID`. */
     name: string;
+    /** The name of the room's kind, or "" if it has none. */
+    kind: string;
     /** The number of this assignment of the room. A later backend has a higher epoch, so a database can use it as a fencing token. */
     epoch: bigint;
     /** Aborts when the room leaves this backend. */
@@ -23,8 +25,6 @@ export declare class Room<RoomData = any, SessionData = any> {
     saved: Buffer | undefined;
     /** @param {RoomState} state */
     constructor(state: RoomState);
-    /** The name of the room's kind, or "" if it has none. */
-    get kind(): string;
     /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */
     get paused(): boolean;
     /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */
