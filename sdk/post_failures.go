@@ -15,8 +15,7 @@ func (s *postSender) reportFailure() {
 		return
 	}
 	if s.handlers().PostFailed == nil {
-		s.logFailure(q, "giving up a post; set Handlers.PostFailed to react to that")
-		s.commitRemoval(q)
+		s.dropUnreported(q)
 		return
 	}
 	checkpoint := s.stored.TryCheckpoint() // a handler that fails must not take earlier changes with it
@@ -28,6 +27,12 @@ func (s *postSender) reportFailure() {
 	if current == phaseActive {
 		s.callHandler(q)
 	}
+}
+
+// dropUnreported stands in for Handlers.PostFailed.
+func (s *postSender) dropUnreported(q *postQueue) {
+	s.logFailure(q, "giving up a post; set Handlers.PostFailed to react to that")
+	s.commitRemoval(q)
 }
 
 func (s *postSender) findFailure() *postQueue {
@@ -45,7 +50,7 @@ func (s *postSender) callHandler(q *postQueue) {
 	err := s.room.callPostFailed(failure)
 	if err == nil {
 		s.commitRemoval(q)
-		if !s.inPhase(phaseActive) {
+		if s.room.isDeleting() || s.inPhase(phaseGone) {
 			return
 		}
 		err = s.stored.TakeCheckpoint()

@@ -17,7 +17,7 @@ const (
 	maxOpenTries = 64
 	// tryTimeout exceeds the time within which the node answers.
 	tryTimeout = 35 * time.Second
-	// lastTriesTime is how long a deleted room waits for the targets of its posts.
+	// lastTriesTime is how long a room that leaves waits for the targets of its posts.
 	lastTriesTime = 5 * time.Second
 )
 
@@ -31,6 +31,7 @@ type postingRoom interface {
 	callPostFailed(PostFailure) error
 	releaseAfterPanic(wire.Handler)
 	hasCaller() bool
+	isDeleting() bool
 }
 
 // postSender sends the committed posts of a room's outbox, and tells the room of those that fail. It never blocks an active room. Without

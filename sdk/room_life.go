@@ -152,6 +152,9 @@ func (r *Room) beginRelease() {
 // handleRelease notifies the node after the last commit and response, because the node repeats every request that is still open.
 func (r *Room) handleRelease(att *attachment) {
 	r.beginRelease()
+	if !r.life.moving {
+		r.postSender.finishTries()
+	}
 	r.alarm.freeze()
 	r.postSender.endTries()
 	r.postSender.freeze()
@@ -205,6 +208,8 @@ func (r *Room) hasCaller() bool {
 	}
 	return false
 }
+
+func (r *Room) isDeleting() bool { return r.deletion.isAsked() }
 
 // restUntil returns when the cluster must load the released room for its alarm or its posts, in Unix milliseconds, or 0.
 func (r *Room) restUntil() int64 {

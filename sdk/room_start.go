@@ -106,7 +106,7 @@ func (r *Room) accept(att *attachment, loaded bool) {
 		return
 	}
 	r.rejoins.start(loaded, r.b.cfg.RejoinWait)
-	r.postSender.lockAndPost()
+	r.postSender.start()
 	r.alarm.start(r.handlers().Alarm != nil)
 }
 

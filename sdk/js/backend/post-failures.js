@@ -18,6 +18,8 @@
 export class PostFailures {
   #room;
   #router;
+  /** The failures that have found the room released. @type {FailedPost[]} */
+  #late = [];
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
@@ -35,6 +37,7 @@ export class PostFailures {
       for (const failure of failures) this.#log(failure, stored);
       return done();
     }
+    if (room.phase === "releasing") return void this.#late.push(...failures);
     if (failures.length) return room.enqueue(() => this.#reportFirst(failures, stored, done));
     room.commits?.hurry();
     room.commits?.after((saved) => saved && done());
@@ -52,11 +55,22 @@ export class PostFailures {
       if (room.trace.on && room.runsHandlers) await room.trace.begin("postFailed");
       await room.awaitLease();
     }
-    if (room.deletion && room.phase === "releasing") return this.report(failures, stored, done);
+    if (room.phase === "releasing") return this.report(failures, stored, done);
     if (!room.runsHandlers) return; // the next backend tries the posts again
     if (hasHandler) await this.#run(failures[0], stored);
     else this.#log(failures[0], stored);
     if (!stored.abandoned) this.report(failures.slice(1), stored, done);
+  }
+
+  /** Reports failures to a released room, whose last commit follows. The next backend finds the rest again. @param {() => boolean} mayStay */
+  async reportLate(mayStay) {
+    const { kind, stored, trace } = this.#room, hasHandler = kind.has("postFailed");
+    for (const failure of this.#late.splice(0)) {
+      if (hasHandler && trace.on && mayStay()) await trace.begin("postFailed");
+      if (!stored || !mayStay()) return;
+      if (hasHandler) await this.#run(failure, stored);
+      else this.#log(failure, stored);
+    }
   }
 
   /** @param {FailedPost} failure @param {StoredRoom} stored */

@@ -23,7 +23,7 @@ const MAX_TRIES = 64;
 /** It exceeds the time after which the node gives up. */
 const TIMEOUT_MS = 35_000;
 const GIVE_UP_MS = 24 * 3_600_000;
-/** How long a deleted room waits for its tries, and how often it looks. */
+/** How long a room that leaves waits for its tries, and how often it looks. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
 const TOO_BIG = 1009;
 const OLD_NODE = "the node does not support posts; upgrade it";
@@ -69,6 +69,7 @@ export class PostSender {
   #lastQueued = 0;
   #awaitsLease = false;
   #pinQueued = false;
+  #awaitsAnswers = false;
   /** @type {"running" | "draining" | "stopped"} */
   #state = "running";
 
@@ -92,6 +93,11 @@ export class PostSender {
 
   get draining() {
     return this.#state === "draining";
+  }
+
+  /** Whether a room that leaves waits for its tries. */
+  get lingers() {
+    return this.draining || this.#awaitsAnswers;
   }
 
   /** Whether an idle room must stay loaded. */
@@ -176,6 +182,23 @@ export class PostSender {
     else if (!result.status && isFinal(result.code) && !String(result.body).startsWith(UNKNOWN_KIND_REASON)) this.#refused(attempt, result);
     else this.#retry(attempt, explain(result), result.status !== 0);
     this.#sendReady();
+  }
+
+  /**
+   * Lets a released room learn the results of its open tries before its last commit, unless anybody waits for it. Otherwise a room that
+   * releases itself soon after each load would be woken for the same posts forever. Only a task of the room may call it.
+   */
+  async finishTries() {
+    const room = this.#room, router = this.#router;
+    const mayStay = () => !room.deletion && !room.stored?.abandoned && router.lease.held && !mustLeave(room, router);
+    if (!this.hasCommitted || !mayStay()) return;
+    await room.commits?.saveWithRetries(); // the room's changes must not wait for the targets
+    const deadline = performance.now() + DRAIN_MS;
+    this.#awaitsAnswers = true;
+    while (this.#tries.size && mayStay() && performance.now() < deadline) await sleep(CHECK_MS);
+    this.#awaitsAnswers = false;
+    if (performance.now() >= deadline) this.#abortAll(`no answer within ${DRAIN_MS / 1000} s`);
+    await this.#failures.reportLate(mayStay);
   }
 
   /**

@@ -172,7 +172,7 @@ export class RoomState {
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || this.posts.draining) return;
+    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || this.posts.lingers) return;
     this.#heartbeatsInTask++;
     if (this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
@@ -305,6 +305,7 @@ export class RoomState {
     this.#router.stalls.beginRelease(this);
     this.lifetime.abort();
     this.enqueue(async () => {
+      if (this.commits && !this.#moving) await this.posts.finishTries();
       if (this.commits) await this.commits.saveForRelease();
       if (!this.stored?.abandoned) this.deletion?.closeSessions();
       const wait = Math.min(this.#router.limits.finishWithin, this.#moving ? LAST_WAIT_MS : Infinity);

@@ -47,4 +47,6 @@ export declare class PostFailures {
      * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done @returns {void}
      */
     report(failures: FailedPost[], stored: StoredRoom, done: () => void): void;
+    /** Reports failures to a released room, whose last commit follows. The next backend finds the rest again. @param {() => boolean} mayStay */
+    reportLate(mayStay: () => boolean): Promise<void>;
 }

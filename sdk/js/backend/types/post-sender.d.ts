@@ -25,6 +25,8 @@ export declare class PostSender {
     /** Whether the posts are those of a deleted room. */
     get outlivesRoom(): boolean;
     get draining(): boolean;
+    /** Whether a room that leaves waits for its tries. */
+    get lingers(): boolean;
     /** Whether an idle room must stay loaded. */
     get keepsRoom(): boolean;
     /** When a room that rests now must be loaded again. It is Infinity if the store has no unsent posts. */
@@ -39,6 +41,11 @@ export declare class PostSender {
     resume(): void;
     /** Handles the node's report of a try. @param {Required<Frame>} frame */
     receive({ seq, payload }: Required<Frame>): void;
+    /**
+     * Lets a released room learn the results of its open tries before its last commit, unless anybody waits for it. Otherwise a room that
+     * releases itself soon after each load would be woken for the same posts forever. Only a task of the room may call it.
+     */
+    finishTries(): Promise<void>;
     /**
      * Lets a deleted room finish the tries that are under way or ready, unless anybody waits for the room's successor. The reminder
      * covers the rest. Only a task of the room may call it.

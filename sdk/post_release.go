@@ -1,0 +1,57 @@
+package sdk
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file makes each load of a room advance its posts, however soon the room releases itself. Otherwise the cluster would wake such
+// a room for the same posts forever.
+
+// start sends the stored posts of a room that has just become active, ahead of any event.
+func (s *postSender) start() {
+	if len(s.committed.Posts) > 0 {
+		s.update()
+	}
+	s.lockAndPost()
+}
+
+// finishTries lets a released room learn the results of its open tries before its last commit, unless anybody waits for it.
+func (s *postSender) finishTries() {
+	if len(s.committed.Posts) == 0 || !s.mayStay() {
+		return
+	}
+	s.stored.SaveWithRetries() // the room's changes must not wait for the targets
+	deadline := time.Now().Add(lastTriesTime)
+	s.endTries()
+	for len(s.tries) > 0 && s.mayStay() && time.Now().Before(deadline) {
+		time.Sleep(arrivalCheck)
+		s.endTries()
+	}
+	if !time.Now().Before(deadline) {
+		for id := range s.tries {
+			s.endTry(id, resultTimedOut)
+		}
+	}
+	s.reportLate()
+}
+
+// reportLate reports failures to a released room, whose last commit follows. The next backend finds the rest again.
+func (s *postSender) reportLate() {
+	for q := s.findFailure(); q != nil && s.mayStay(); q = s.findFailure() {
+		if s.handlers().PostFailed == nil {
+			s.dropUnreported(q)
+			continue
+		}
+		s.trace.begin(wire.HandlerPostFailed, clientKey{}, 0)
+		if s.mayStay() {
+			s.callHandler(q)
+		}
+	}
+}
+
+func (s *postSender) mayStay() bool {
+	canCommit := s.hasLease() && !s.stored.Abandoned() && !s.inPhase(phaseGone)
+	return canCommit && !s.room.isDeleting() && !s.room.hasCaller() && !s.b.messagesStopped.Load()
+}
