@@ -159,6 +159,9 @@ func (s *server) checkExposure() {
 			s.t.Errorf("%s runs as root", service)
 		}
 	}
+	if out := s.run("systemd-analyze verify --man=no " + s.backendService() + " 2>&1"); strings.Contains(out, "game@") {
+		s.t.Errorf("systemd-analyze finds fault with the backend's unit:\n%s", out)
+	}
 	secret := s.run(`sed -n 's/^APP_SECRET=//p' /etc/game.env`)
 	elsewhere := s.run(`cat /proc/[0-9]*/cmdline 2>/dev/null || true; journalctl --no-pager; systemctl show 'game@*'; find /opt/game -type f -exec cat {} +`)
 	if mode := s.run("stat -c %U:%a /etc/game.env"); len(secret) < 22 || mode != "root:600" || strings.Contains(elsewhere, secret) {
