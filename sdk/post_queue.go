@@ -17,6 +17,8 @@ const (
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
 	// maxPostAge is the age from which a failed try gives a post up.
 	maxPostAge = 24 * time.Hour
+	// rolloutTime is the age up to which a post waits for a backend that declares its target's kind.
+	rolloutTime = 10 * time.Minute
 )
 
 // postQueue has a room's committed posts to one target, and decides what follows from the result of each try. It has no clock and no I/O.
@@ -105,7 +107,10 @@ func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now tim
 	switch {
 	case result.Code == wire.CodeTooBig && sent > 1:
 		q.oneByOne = true
-	case refusesForGood(result.Code) && !strings.HasPrefix(detail, wire.ReasonUnknownKind):
+	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && now.Sub(time.UnixMilli(q.posts[sent-1].Time)) < rolloutTime:
+		q.retry(sent, detail, now)
+		return detail
+	case refusesForGood(result.Code):
 		q.pause = 0
 		for _, p := range q.posts[:sent] {
 			q.fail(q.reasonOfRefusal(p.Number), detail)

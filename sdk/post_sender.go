@@ -70,8 +70,8 @@ func (s *postSender) restore(stored store.Outbox) {
 	s.committed = stored
 }
 
-// post makes the worker call update, if the room has posts. Any goroutine may call it, with s.mu held.
-func (s *postSender) post() {
+// scheduleUpdate makes the worker call update, if the room has posts. Any goroutine may call it, with s.mu held.
+func (s *postSender) scheduleUpdate() {
 	if !s.posted && len(s.outbox.posts)+len(s.committed.Posts) > 0 {
 		s.posted = s.worker.postLocked(event{kind: evPosts})
 	}
@@ -81,7 +81,7 @@ func (s *postSender) post() {
 func (s *postSender) lockAndPost() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.post()
+	s.scheduleUpdate()
 }
 
 // answered takes the node's answer to a try, on the tunnel's reader.
@@ -93,7 +93,7 @@ func (s *postSender) answered(try uint64, result wire.PostResult) {
 	}
 	result.Body = slices.Clone(result.Body)
 	s.results[try] = result
-	s.post()
+	s.scheduleUpdate()
 }
 
 // recordCommit is called after each commit, with what the store then has.
@@ -101,7 +101,7 @@ func (s *postSender) recordCommit(stored store.Outbox) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.committed = stored
-	s.post()
+	s.scheduleUpdate()
 }
 
 // unsaved reports whether the room has made a post that the store lacks. Any goroutine may call it.

@@ -71,7 +71,7 @@ func (r *Room) Post(target string, data []byte) error {
 	if err := r.outbox.add(r.epoch, target, data); err != nil {
 		return err
 	}
-	r.postSender.post()
+	r.postSender.scheduleUpdate()
 	return nil
 }
 

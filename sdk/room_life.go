@@ -15,7 +15,7 @@ func (r *Room) resume(att *attachment) {
 	r.useTunnel(att)
 	r.channels = nil
 	r.alarm.reminder.resume()
-	r.postSender.post()
+	r.postSender.scheduleUpdate()
 }
 
 // suspend detaches the room from a closed tunnel. If the room is not active, suspend evicts it and returns false.

@@ -22,7 +22,7 @@ const (
 const CodeUnknownKind Code = 995
 
 // ReasonUnknownKind begins the reason with which a backend refuses a room whose kind it does not declare. The sender of a post retries
-// after it, because a rollout may bring that kind.
+// for some minutes after it, because a rollout may bring that kind.
 const ReasonUnknownKind = "unknown kind of room"
 
 // PostRequest is the payload of a backend's Post frame.

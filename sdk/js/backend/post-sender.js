@@ -23,6 +23,8 @@ const MAX_TRIES = 64;
 /** It exceeds the time after which the node gives up. */
 const TIMEOUT_MS = 35_000;
 const GIVE_UP_MS = 24 * 3_600_000;
+/** The age up to which a post waits for a backend that declares its target's kind. */
+const ROLLOUT_MS = 600_000;
 /** How long a room that leaves waits for its tries, and how often it looks. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
 const TOO_BIG = 1009;
@@ -38,6 +40,10 @@ let lastTry = 0;
 
 /** Reports whether a close code means that another try would end in the same way. @param {number} code */
 const isFinal = (code) => code === 1008 || code === TOO_BIG || code >= 3500 && code <= 4000 || code >= 4600;
+
+/** @param {Result} result @param {Post[]} batch */
+const awaitsRollout = ({ status, body }, batch) =>
+  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && Date.now() - batch[batch.length - 1].time < ROLLOUT_MS;
 
 /** Returns the ID of a room, as a node computes it. @param {Buffer} app @param {string} name */
 const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
@@ -179,7 +185,8 @@ export class PostSender {
     if (!attempt) return;
     const answer = result.status === 200 ? decodeAnswer(result.body) : undefined;
     if (answer && answer.finished <= attempt.batch.length) this.#answered(attempt, answer);
-    else if (!result.status && isFinal(result.code) && !String(result.body).startsWith(UNKNOWN_KIND_REASON)) this.#refused(attempt, result);
+    else if (awaitsRollout(result, attempt.batch)) this.#retry(attempt, explain(result), true);
+    else if (!result.status && isFinal(result.code)) this.#refused(attempt, result);
     else this.#retry(attempt, explain(result), result.status !== 0);
     this.#sendReady();
   }
