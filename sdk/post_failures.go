@@ -68,7 +68,7 @@ func (s *postSender) commitRemoval(q *postQueue) {
 	s.stored.Changed(commit.MustWrite)
 	s.stored.Hurry()
 	q.resumeAfter = s.stored.LastChange()
-	s.lockAndPost() // for the next failure
+	s.lockAndSchedule() // for the next failure
 }
 
 // logFailure removes a queue's first post, which has failed.

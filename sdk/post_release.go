@@ -14,7 +14,7 @@ func (s *postSender) start() {
 	if len(s.committed.Posts) > 0 {
 		s.update()
 	}
-	s.lockAndPost()
+	s.lockAndSchedule()
 }
 
 // finishTries lets a released room learn the results of its open tries before its last commit, unless anybody waits for it.

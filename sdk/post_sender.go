@@ -54,7 +54,7 @@ type postSender struct {
 	queues     map[wire.RoomID]*postQueue // by target; an empty one stays until its last failure is committed
 	queuedUpTo uint64                     // the counter of the newest post that has entered a queue
 	tries      map[uint64]openTry         // by ID; one for each queue with posts in flight
-	timer      *time.Timer                // calls post; nil until the first wait
+	timer      *time.Timer                // calls scheduleUpdate; nil until the first wait
 }
 
 // openTry is a batch that the node has yet to answer.
@@ -77,8 +77,8 @@ func (s *postSender) scheduleUpdate() {
 	}
 }
 
-// lockAndPost is post for a caller that does not hold s.mu.
-func (s *postSender) lockAndPost() {
+// lockAndSchedule is scheduleUpdate for a caller that does not hold s.mu.
+func (s *postSender) lockAndSchedule() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.scheduleUpdate()
@@ -258,7 +258,7 @@ func (s *postSender) schedule() {
 		}
 	}
 	if s.timer == nil {
-		s.timer = time.AfterFunc(wait, s.lockAndPost)
+		s.timer = time.AfterFunc(wait, s.lockAndSchedule)
 	} else {
 		s.timer.Reset(wait)
 	}
