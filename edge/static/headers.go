@@ -41,9 +41,12 @@ func contentType(name string) string {
 	return cmp.Or(knownType(name), "application/octet-stream")
 }
 
+// longestUploadPause is how long the writer of a file may pause.
+const longestUploadPause = time.Minute
+
 // cacheControl lets no cache keep a file that has just changed, because scp and cp write in place, and may have written only its start.
 func cacheControl(name string, modified time.Time) string {
-	mayBeIncomplete := time.Since(modified).Abs() <= clockStep
+	mayBeIncomplete := time.Since(modified).Abs() <= longestUploadPause
 	if knownType(name) != html && hasHash(name) && !mayBeIncomplete {
 		return "public, max-age=31536000, immutable"
 	}

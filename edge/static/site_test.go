@@ -182,6 +182,8 @@ func TestHalfWrittenFileIsNotCachedForLong(t *testing.T) {
 	for _, written := range []string{name, name + ".gz"} {
 		f := newFixture(t, name)
 		testenv.Check(t, os.WriteFile(f.path(written), []byte("half"), 0o644))
+		paused := time.Now().Add(-30 * time.Second)
+		testenv.Check(t, os.Chtimes(f.path(written), paused, paused))
 		if got := f.expect("/"+name, 200, "half", "Accept-Encoding: gzip").Get("Cache-Control"); got != "no-cache" {
 			t.Errorf("%s has %q while it is written, want no-cache", written, got)
 		}
