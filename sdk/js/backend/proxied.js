@@ -51,10 +51,12 @@ const MAX_AGENTS = 16;
  */
 const agents = [];
 
-/** Compares objects among the values by identity, because all secure contexts look alike. @param {object} a @param {object} b */
+/** Compares objects other than buffers by identity, because all secure contexts look alike. @param {object} a @param {object} b */
 function areSameOptions(a, b) {
   const left = Object.entries(a).flat(2), right = Object.entries(b).flat(2);
-  return left.length === right.length && left.every((value, i) => value === right[i]);
+  /** @type {(x: unknown, y: unknown) => boolean} */
+  const isSame = (x, y) => x === y || Buffer.isBuffer(x) && Buffer.isBuffer(y) && x.equals(y);
+  return left.length === right.length && left.every((value, i) => isSame(value, right[i]));
 }
 
 /** @param {URL} url @param {ConnectionOptions} [tls] */

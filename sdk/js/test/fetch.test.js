@@ -52,8 +52,8 @@ test("fetchRoom keeps its connection for equal tls options, and for no others", 
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
   const portOf = async (tls) => (await fetchRoom({ url: `http://127.0.0.1:${server.address().port}`, secret: "secret", tls }, "a")).text();
-  const first = await portOf({ ca: [node.ca] });
-  assert.equal(await portOf({ ca: [node.ca] }), first);
+  const first = await portOf({ ca: [Buffer.from(node.ca)] });
+  assert.equal(await portOf({ ca: [Buffer.from(node.ca)] }), first);
   assert.notEqual(await portOf({ ca: [node.ca], rejectUnauthorized: false }), first);
   assert.notEqual(await portOf({ secureContext: createSecureContext() }), await portOf({ secureContext: createSecureContext() }));
 });

@@ -17,7 +17,7 @@ export type AppAccess = {
      */
     exactSecret?: boolean;
     /**
-     * TLS options, such as `ca`, as for `serve`. Calls with the same object share connections
+     * TLS options, such as `ca`, as for `serve`. Calls with equal options share connections
      */
     tls?: import("node:tls").ConnectionOptions;
     /**
@@ -35,7 +35,7 @@ export type AppAccess = {
  * @property {string} secret the app's secret
  * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
- * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`, as for `serve`. Calls with the same object share connections
+ * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`, as for `serve`. Calls with equal options share connections
  * @property {string} [backendVersion] the version that the room's backend must have; otherwise the status is 409
  * @property {string} [region] the home of a room that the request opens, unless the room has a named home already
  */
