@@ -107,7 +107,7 @@ func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now tim
 	switch {
 	case result.Code == wire.CodeTooBig && sent > 1:
 		q.oneByOne = true
-	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && now.Sub(time.UnixMilli(q.posts[sent-1].Time)) < rolloutTime:
+	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && now.Sub(time.UnixMilli(q.posts[0].Time)) < rolloutTime:
 		q.retry(sent, detail, now)
 		return detail
 	case refusesForGood(result.Code):

@@ -43,7 +43,7 @@ const isFinal = (code) => code === 1008 || code === TOO_BIG || code >= 3500 && c
 
 /** @param {Result} result @param {Post[]} batch */
 const awaitsRollout = ({ status, body }, batch) =>
-  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && Date.now() - batch[batch.length - 1].time < ROLLOUT_MS;
+  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && Date.now() - batch[0].time < ROLLOUT_MS;
 
 /** Returns the ID of a room, as a node computes it. @param {Buffer} app @param {string} name */
 const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
