@@ -69,7 +69,7 @@ func TestScriptsNoticeTheRulesOfTheJavaScriptSDK(t *testing.T) {
 			}
 			testenv.Check(t, os.WriteFile(path, []byte(strings.Replace(string(source), m.code, m.replacement, 1)), 0o600))
 			backend := filepath.Join(root, "test/scripts/testdata/backend.mjs")
-			out, _ := exec.Command("go", "test", "../scripts", "-count=1", "-run", "TestScripts/"+m.run+"/js", "-backend", backend).CombinedOutput()
+			out, _ := exec.Command("go", "test", "../scripts", "-count=1", "-run", "TestScripts/"+m.run, "-backend", backend).CombinedOutput()
 			if !strings.Contains(string(out), "    --- FAIL: TestScripts/") || strings.Contains(string(out), "i/o timeout") {
 				t.Errorf("no step of a script failed:\n%.2000s", out)
 			}
