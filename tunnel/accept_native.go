@@ -72,7 +72,7 @@ func nodeHello() wire.Hello {
 	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace | wire.FeatureRoundTrips | wire.FeatureProxy
 	hello.Features |= wire.FeatureFinish | wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeatureFindRooms
-	hello.Features |= wire.FeaturePause | wire.FeatureNodeRegion | wire.FeatureWindows | wire.FeaturePosts
+	hello.Features |= wire.FeaturePause | wire.FeatureNodeRegion | wire.FeatureWindows | wire.FeaturePosts | wire.FeatureProcesses
 	return hello
 }
 

@@ -64,7 +64,7 @@ func backendHello(reg *Registration) wire.Hello {
 	hello.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
 	hello.Features |= wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeaturePause | wire.FeatureWindows | wire.FeatureActivity
-	hello.Features |= wire.FeaturePosts
+	hello.Features |= wire.FeaturePosts | wire.FeatureProcesses
 	if reg.TakesNodeRegion {
 		hello.Features |= wire.FeatureNodeRegion
 	}
