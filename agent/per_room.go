@@ -75,14 +75,13 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 	defer p.mu.Unlock()
 	previous := p.matches[room.ID()]
 	if previous != nil && previous.room == room && previous.ctx.Err() == nil {
-		return previous, previous.countFirstClient(s)
+		return previous, nil
 	}
-	taken, err := p.takePlace(room.ID(), s)
-	if err != nil {
+	if err := p.takePlace(room.ID(), s); err != nil {
 		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", "room", room.ID().String(), "reason", reasonOf(err))
 		return nil, err
 	}
-	m := newMatch(p.matchEnv, room, taken, data)
+	m := newMatch(p.matchEnv, room, s, data)
 	p.matches[room.ID()] = m
 	useOf(room).match = m
 	p.running.Go(func() {
@@ -100,12 +99,12 @@ func reasonOf(err error) string {
 }
 
 // takePlace gives s a place for a new match. The caller holds p.mu.
-func (p *perRoom) takePlace(room wire.RoomID, s starter) (place, error) {
+func (p *perRoom) takePlace(room wire.RoomID, s starter) error {
 	switch {
 	case !p.stoppingAt.IsZero():
-		return place{}, errAgentStopping
+		return errAgentStopping
 	case p.failures.isBanned(room):
-		return place{}, errKeepsFailing
+		return errKeepsFailing
 	}
 	return p.limits.takePlace(room, s)
 }

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -27,9 +25,8 @@ var (
 
 // starter is the caller for whom a process starts. The zero value has the app's secret, and no limits of its own.
 type starter struct {
-	user      string     // the user's ID, or the host of a caller without a token, each with its own prefix
-	addr      netip.Addr // invalid for loopback and for a creator
-	isCreator bool       // a create carries no address, so this may be anyone's
+	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
+	addr netip.Addr // invalid for loopback and for a creator
 }
 
 func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
@@ -47,27 +44,18 @@ func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
 	return s
 }
 
-func creatorOf(user string) starter { return starter{user: "user " + user, isCreator: true} }
-
-// place is what one room takes in roomLimits.
-type place struct {
-	starter
-	isDeferred bool // the room has been created, but its process must wait for the first client
-}
+func creatorOf(user string) starter { return starter{user: "user " + user} }
 
 // roomLimits decides who may start a room. It is safe for concurrent use.
 type roomLimits struct {
-	cfg         ProcessConfig              // with its defaults; constant
-	userStarts  *ratelimit.Buckets[string] // the rate of starts, by starter.user
-	addrStarts  ratelimit.AddrBuckets      // the same by address
-	earlyStarts *rate.Limiter              // the same for all creates, whose address is unknown
-	userRooms   ratelimit.Quota[string]    // the places that are taken, by starter.user
-	addrRooms   ratelimit.AddrQuota        // the same by address
+	cfg        ProcessConfig              // with its defaults; constant
+	userStarts *ratelimit.Buckets[string] // the rate of starts, by starter.user
+	addrStarts ratelimit.AddrBuckets      // the same by address
+	userRooms  ratelimit.Quota[string]    // the places that are taken, by starter.user
+	addrRooms  ratelimit.AddrQuota        // the same by address
 
 	mu       sync.Mutex           // guards the fields below, and makes each decision over all limits atomic
 	rooms    int                  // that have a process
-	early    int                  // of those, the created ones that have had no client yet. They count for every address
-	deferred int                  // created rooms without a process
 	refusals map[string]time.Time // by user, so that no single one can order many machines; by room for callers with the secret
 }
 
@@ -75,81 +63,41 @@ func newRoomLimits(cfg ProcessConfig) *roomLimits {
 	perSecond := float64(cfg.StartsPerMinute) / 60
 	return &roomLimits{
 		cfg: cfg, refusals: map[string]time.Time{},
-		userStarts:  ratelimit.NewBuckets[string](perSecond, cfg.StartsPerMinute),
-		addrStarts:  ratelimit.NewAddrBuckets(perSecond, cfg.StartsPerMinute),
-		earlyStarts: rate.NewLimiter(rate.Limit(perSecond), cfg.StartsPerMinute),
+		userStarts: ratelimit.NewBuckets[string](perSecond, cfg.StartsPerMinute),
+		addrStarts: ratelimit.NewAddrBuckets(perSecond, cfg.StartsPerMinute),
 	}
 }
 
 // takePlace gives s a place for a room, until release.
-func (l *roomLimits) takePlace(room wire.RoomID, s starter) (place, error) {
+func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser {
-		return place{}, errTooManyRooms
+		return errTooManyRooms
 	}
-	withinLimit := l.countAddress(s.addr, l.early)
+	withinLimit := l.countAddress(s.addr)
 	if !withinLimit {
-		return place{}, errTooManyRooms
+		return errTooManyRooms
 	}
 	if err := l.checkStart(room, s); err != nil {
 		l.releaseAddress(s.addr)
-		return place{}, err
+		return err
 	}
 	if s.user != "" {
 		l.userRooms.Acquire(s.user, l.cfg.MaxRoomsPerUser)
 	}
-	p := place{starter: s}
-	if s.isCreator {
-		p.isDeferred = !l.allowEarlyStart()
-	}
-	l.count(p, 1)
-	return p, nil
-}
-
-// allowEarlyStart keeps the early rooms, together with those of any one address, within the limit of an address. They get half of it
-// at most, so that every address can still start rooms.
-func (l *roomLimits) allowEarlyStart() bool {
-	limit := l.cfg.MaxRoomsPerAddress
-	return l.rooms < limit && l.early < limit/2 && l.earlyStarts.Allow()
-}
-
-// chargeFirstClient charges the place of a created room to the address of its first client, and returns the new place.
-func (l *roomLimits) chargeFirstClient(room wire.RoomID, p place, addr netip.Addr) (place, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	otherEarly := l.early
-	if !p.isDeferred {
-		otherEarly--
-	}
-	withinLimit := l.countAddress(addr, otherEarly)
-	if !withinLimit {
-		return place{}, errTooManyRooms
-	}
-	joined := place{starter: starter{user: p.user, addr: addr}}
-	if p.isDeferred {
-		if err := l.checkStart(room, starter{addr: addr}); err != nil { // the create has counted in the user's rate
-			l.releaseAddress(addr)
-			return place{}, err
-		}
-	}
-	l.count(p, -1)
-	l.count(joined, 1)
-	return joined, nil
+	l.rooms++
+	return nil
 }
 
 // checkStart applies the limits that keep no place for s. The caller holds l.mu.
 func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	now := time.Now()
 	key := s.user
-	taken := l.rooms
 	if key == "" {
 		key = room.String()
 	}
-	if s.isCreator { // deferred rooms keep their data in memory, but exclude no client
-		taken += l.deferred
-	}
-	if taken >= l.cfg.MaxRooms {
+	if l.rooms >= l.cfg.MaxRooms {
 		if len(l.refusals) < maxRefusals {
 			l.refusals[key] = now
 		}
@@ -167,8 +115,8 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	return nil
 }
 
-func (l *roomLimits) countAddress(addr netip.Addr, early int) bool {
-	return !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress-early)
+func (l *roomLimits) countAddress(addr netip.Addr) bool {
+	return !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress)
 }
 
 func (l *roomLimits) releaseAddress(addr netip.Addr) {
@@ -177,21 +125,10 @@ func (l *roomLimits) releaseAddress(addr netip.Addr) {
 	}
 }
 
-func (l *roomLimits) count(p place, change int) {
-	if p.isDeferred {
-		l.deferred += change
-		return
-	}
-	l.rooms += change
-	if p.isCreator {
-		l.early += change
-	}
-}
-
-func (l *roomLimits) release(p place) {
+func (l *roomLimits) release(p starter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.count(p, -1)
+	l.rooms--
 	l.releaseAddress(p.addr)
 	if p.user != "" {
 		l.userRooms.Release(p.user)
@@ -204,7 +141,7 @@ func (l *roomLimits) load() float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.refusals, func(_ string, at time.Time) bool { return time.Since(at) >= refusalMemory })
-	if l.rooms+l.deferred < l.cfg.MaxRooms || len(l.refusals) == 0 {
+	if l.rooms < l.cfg.MaxRooms || len(l.refusals) == 0 {
 		return 0
 	}
 	const leastExcess = 0.002 // reports are cut to thousandths

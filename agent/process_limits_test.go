@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -22,9 +20,8 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 		caller func(i int) starter
 		want   [2]int // of 2 and of 20 rooms
 	}{
-		"user":     {func(i int) starter { return starterOf("ann", fmt.Sprint("192.0.2.", i), 0) }, [2]int{1, 3}},
-		"creator":  {func(int) starter { return creatorOf("ann") }, [2]int{0, 3}},
-		"creators": {func(i int) starter { return creatorOf(fmt.Sprint(i)) }, [2]int{0, 7}},
+		"user":    {func(i int) starter { return starterOf("ann", fmt.Sprint("192.0.2.", i), 0) }, [2]int{1, 3}},
+		"creator": {func(int) starter { return creatorOf("ann") }, [2]int{1, 3}},
 		"stranger": {func(i int) starter {
 			return starterOf(fmt.Sprint(i), fmt.Sprint("2001:db8::", i), wire.RequestAnonymous)
 		}, [2]int{1, 3}},
@@ -35,9 +32,9 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 		for size, maxRooms := range []int{2, 20} {
 			limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms}.withDefaults())
 			for i := range 50 {
-				_, _ = limits.takePlace(wire.RoomID(i), test.caller(i))
+				_ = limits.takePlace(wire.RoomID(i), test.caller(i))
 			}
-			if isFull := limits.rooms+limits.deferred == maxRooms; limits.rooms != test.want[size] || limits.load() > 1 != isFull {
+			if isFull := limits.rooms == maxRooms; limits.rooms != test.want[size] || limits.load() > 1 != isFull {
 				t.Errorf("%s: got %d of %d rooms, and the load %v", name, limits.rooms, maxRooms, limits.load())
 			}
 		}
@@ -54,64 +51,19 @@ func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 			limits := newRoomLimits(ProcessConfig{MaxRooms: 2, StartsPerMinute: 6}.withDefaults())
 			for _, want := range []int{6, 1} {
 				for i := range want {
-					p, err := limits.takePlace(1, caller(i))
+					err := limits.takePlace(1, caller(i))
 					if err != nil {
 						t.Fatal(err)
 					}
-					limits.release(p)
+					limits.release(caller(i))
 				}
-				if _, err := limits.takePlace(1, caller(want)); !errors.Is(err, errTooManyStarts) {
+				if err := limits.takePlace(1, caller(want)); !errors.Is(err, errTooManyStarts) {
 					t.Errorf("after %d starts, got %v", want, err)
 				}
 				time.Sleep(11 * time.Second)
 			}
 		})
 	}
-}
-
-func TestGuestsAtOneAddressFillNoAgentWithCreatesAndJoins(t *testing.T) {
-	addr := netip.MustParseAddr("192.0.2.1")
-	for maxRooms := 2; maxRooms <= 30; maxRooms++ {
-		limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms, StartsPerMinute: 1e6}.withDefaults())
-		random := rand.New(rand.NewPCG(1, uint64(maxRooms)))
-		var places []place
-		for i := range 2000 {
-			room, guest := wire.RoomID(i), fmt.Sprint(i)
-			switch step, k := random.IntN(5), random.IntN(max(len(places), 1)); {
-			case step < 3 || len(places) == 0:
-				if p, err := limits.takePlace(room, []starter{creatorOf(guest), starterOf(guest, addr.String(), 0)}[step%2]); err == nil {
-					places = append(places, p)
-				}
-			case step == 3 && places[k].isCreator:
-				if p, err := limits.chargeFirstClient(room, places[k], addr); err == nil {
-					places[k] = p
-				} else if !places[k].isDeferred {
-					t.Fatalf("of %d rooms, one that runs refuses its first client: %v", maxRooms, err)
-				}
-			case step == 4:
-				limits.release(places[k])
-				places = slices.Delete(places, k, k+1)
-			}
-			other, err := limits.takePlace(room, starterOf("other"+guest, "192.0.2.2", 0))
-			if err != nil || limits.rooms-1 > limits.cfg.MaxRoomsPerAddress {
-				t.Fatalf("with %d processes of %d, another address gets %v", limits.rooms, maxRooms, err)
-			}
-			limits.release(other)
-		}
-	}
-}
-
-func TestCreatesOfAllUsersShareOneRateOfStarts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		limits := newRoomLimits(ProcessConfig{MaxRooms: 20, StartsPerMinute: 6}.withDefaults())
-		for i := range 12 {
-			p, err := limits.takePlace(1, creatorOf(fmt.Sprint(i)))
-			if err != nil || p.isDeferred != (i >= 6) {
-				t.Fatalf("create %d: got %+v, %v", i, p, err)
-			}
-			limits.release(p)
-		}
-	})
 }
 
 func TestFailuresExpire(t *testing.T) {

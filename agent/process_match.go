@@ -50,13 +50,13 @@ type matchEnv struct {
 // It implements roomServer.
 type match struct {
 	// These are constant.
-	env      *matchEnv     // the same for all matches of the agent
-	room     *sdk.Room     // it may have left the agent
-	use      *roomUse      // the room's Data, for calls outside its handlers
-	data     []byte        // the body of the create, or nil
-	log      *slog.Logger  // names the room
-	mayStart chan struct{} // closed unless the place is deferred
-	done     chan struct{} // closed when the last process has ended
+	env   *matchEnv     // the same for all matches of the agent
+	room  *sdk.Room     // it may have left the agent
+	use   *roomUse      // the room's Data, for calls outside its handlers
+	place starter       // for whom the room counts
+	data  []byte        // the body of the create, or nil
+	log   *slog.Logger  // names the room
+	done  chan struct{} // closed when the last process has ended
 
 	ctx    context.Context         // its cause is what the clients are told, unless the room has left
 	cancel context.CancelCauseFunc // only end calls it
@@ -64,42 +64,20 @@ type match struct {
 	kill   context.CancelFunc      // ends killed
 
 	mu        sync.Mutex   // guards the fields below
-	place     place        // for whom the room counts; a creator's changes with the first client
 	isCounted bool         // place is taken in env.limits; false once the match has ended
 	listening *upstream    // nil while no process listens
 	changed   chans.Signal // at each change of listening
 }
 
 // newMatch takes over a place from env.limits.
-func newMatch(env *matchEnv, room *sdk.Room, p place, data []byte) *match {
+func newMatch(env *matchEnv, room *sdk.Room, p starter, data []byte) *match {
 	m := &match{
 		env: env, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
-		log: env.log.With("room", room.ID().String()), mayStart: make(chan struct{}), done: make(chan struct{}),
+		log: env.log.With("room", room.ID().String()), done: make(chan struct{}),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(room.Context())
 	m.killed, m.kill = context.WithCancel(context.Background())
-	if !p.isDeferred {
-		close(m.mayStart)
-	}
 	return m
-}
-
-// countFirstClient counts a created room for the address of its first client, and lets a deferred process start.
-func (m *match) countFirstClient(s starter) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.isCounted || !m.place.isCreator {
-		return nil
-	}
-	joined, err := m.env.limits.chargeFirstClient(m.room.ID(), m.place, s.addr)
-	if err != nil {
-		return err
-	}
-	if m.place.isDeferred {
-		close(m.mayStart)
-	}
-	m.place = joined
-	return nil
 }
 
 // end stops the process, whose connections stay open until it exits. It first frees the room's place, because a client that
@@ -150,9 +128,6 @@ func (m *match) run(previous *match) {
 	defer context.AfterFunc(m.ctx, func() { m.end(nil) })() // the room has left
 	if previous != nil {
 		<-previous.done
-	}
-	if !chans.Wait(m.ctx, m.mayStart) {
-		return
 	}
 	if err := m.env.slots.Acquire(m.ctx, 1); err != nil {
 		return
