@@ -34,12 +34,12 @@ func TestWhyARoomGetsNoMatch(t *testing.T) {
 			p.failures.addFailure(1, true)
 		}
 		if c.full {
-			_, _ = p.takePlace(2, starter{})
+			_ = p.takePlace(2, starter{})
 		}
 		if c.stopping {
 			p.finish(t.Context(), nil, func() {})
 		}
-		if _, err := p.takePlace(1, starter{}); !errors.Is(err, c.want) {
+		if err := p.takePlace(1, starter{}); !errors.Is(err, c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
