@@ -16,25 +16,40 @@ type child struct {
 	cmd *exec.Cmd
 	// lifeline is the supervisor's standard input. It kills the tree when that closes, which also follows the parent's death.
 	lifeline io.WriteCloser
+	reports  *os.File     // see reportsFD
+	decoder  *gob.Decoder // of reports
+	program  int          // its process ID, or 0 if it could not be run
 }
 
 func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	cmd.Path = "/proc/self/exe" // works even if an upgrade has replaced the file
 	cmd.Args = []string{processName}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals reach only the parent
-	lifeline, err := cmd.StdinPipe()
+	reports, reporter, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
+	cmd.ExtraFiles = []*os.File{reporter}
+	lifeline, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	_ = reporter.Close()
+	if err != nil {
+		return nil, errors.Join(err, reports.Close())
 	}
 	// As arguments, the command would make the supervisor a target of whoever kills the program by its name.
 	if err := gob.NewEncoder(lifeline).Encode(p); err != nil {
-		return nil, errors.Join(err, lifeline.Close(), cmd.Wait())
+		return nil, errors.Join(err, lifeline.Close(), cmd.Wait(), reports.Close())
 	}
-	return &child{cmd: cmd, lifeline: lifeline}, nil
+	c := &child{cmd: cmd, lifeline: lifeline, reports: reports, decoder: gob.NewDecoder(reports)}
+	_ = c.decoder.Decode(&c.program) // after a failure, the output and wait have the cause
+	return c, nil
 }
+
+func (c *child) pid() int { return c.program }
+
+func (c *child) memory() int64 { return measure(machine.descendants(c.cmd.Process.Pid)).total() }
 
 func (c *child) terminate() { _ = c.cmd.Process.Signal(syscall.SIGTERM) } // fails only after the exit
 
@@ -42,7 +57,9 @@ func (c *child) kill() { _ = c.lifeline.Close() }
 
 // wait also kills what remains of the supervisor's session, in case the supervisor was itself killed. It collects the supervisor only
 // afterwards, because that frees its ID for the session of a stranger.
-func (c *child) wait() error {
+func (c *child) wait() (exit Exit) {
+	defer c.reports.Close()
+	isReported := c.decoder.Decode(&exit) == nil
 	var err error = unix.EINTR
 	for errors.Is(err, unix.EINTR) {
 		err = unix.Waitid(unix.P_PID, c.cmd.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
@@ -50,7 +67,11 @@ func (c *child) wait() error {
 	if err == nil {
 		killSession(c.cmd.Process.Pid)
 	}
-	return c.cmd.Wait()
+	_ = c.cmd.Wait() // the state has the result, and a broken output is no failure
+	if !isReported {
+		return exitOfState(c.cmd.ProcessState)
+	}
+	return exit
 }
 
 func killSession(id int) {

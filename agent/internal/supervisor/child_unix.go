@@ -19,12 +19,17 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	return &child{cmd}, cmd.Start()
 }
 
+func (c *child) pid() int { return c.cmd.Process.Pid }
+
+func (c *child) memory() int64 { return 0 }
+
 func (c *child) terminate() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGTERM) }
 
 func (c *child) kill() { _ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) }
 
 // wait also kills what remains of the program's group.
-func (c *child) wait() error {
+func (c *child) wait() Exit {
 	defer c.kill()
-	return c.cmd.Wait()
+	_ = c.cmd.Wait() // the state has the result, and a broken output is no failure
+	return exitOfState(c.cmd.ProcessState)
 }

@@ -1,6 +1,9 @@
 package supervisor
 
-import "os/exec"
+import (
+	"os/exec"
+	"syscall"
+)
 
 // child is the program itself.
 type child struct{ cmd *exec.Cmd }
@@ -13,9 +16,18 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	return &child{cmd}, cmd.Start()
 }
 
+func (c *child) pid() int { return c.cmd.Process.Pid }
+
+func (c *child) memory() int64 { return 0 }
+
 // terminate kills the program, because Windows has no signal that asks it to stop.
 func (c *child) terminate() { c.kill() }
 
 func (c *child) kill() { _ = c.cmd.Process.Kill() }
 
-func (c *child) wait() error { return c.cmd.Wait() }
+func (c *child) wait() Exit {
+	_ = c.cmd.Wait() // the state has the result, and a broken output is no failure
+	return exitOfState(c.cmd.ProcessState)
+}
+
+func exitOf(status syscall.WaitStatus) Exit { return Exit{Status: status.ExitStatus()} }

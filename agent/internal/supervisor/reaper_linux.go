@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -20,9 +19,10 @@ import (
 const (
 	// processName is the supervisor's only argument.
 	processName = "room-supervisor"
-	// These statuses follow the convention of shells.
-	statusCannotRun  = 127
-	statusSignalBase = 128
+	// reportsFD is the pipe on which the supervisor sends the program's ID, and at the end its Exit.
+	reportsFD = 3
+	// statusCannotRun follows the convention of shells.
+	statusCannotRun = 127
 	// killInterval is the longest time between two searches for children to kill. No signal announces an adoption.
 	killInterval = 20 * time.Millisecond
 )
@@ -34,31 +34,34 @@ func takeOver() {
 		return
 	}
 	runtime.LockOSThread() // Pdeathsig depends on the life of the thread that starts the program
-	status, err := supervise()
-	if err != nil {
+	status := 0
+	if err := supervise(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		status = statusCannotRun
 	}
 	syscall.Exit(status) // os.Exit would run the hooks of the race detector and of coverage
 }
 
-// supervise runs the program that standard input describes, and returns its status once no descendant is left.
-func supervise() (status int, err error) {
+// supervise runs the program that standard input describes, and returns once no descendant is left.
+func supervise() (err error) {
+	unix.CloseOnExec(reportsFD)
+	reports := gob.NewEncoder(os.NewFile(reportsFD, "reports")) // it fails only if the caller has died
 	r := reaper{exits: make(chan os.Signal, 1), stops: make(chan os.Signal, 1), terminated: map[int]bool{}}
 	signal.Notify(r.exits, unix.SIGCHLD)
 	signal.Notify(r.stops, unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
 	var p Program
 	if err := gob.NewDecoder(os.Stdin).Decode(&p); err != nil {
-		return 0, fmt.Errorf("read the command: %w", err)
+		return fmt.Errorf("read the command: %w", err)
 	}
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return 0, fmt.Errorf("become a subreaper: %w", err)
+		return fmt.Errorf("become a subreaper: %w", err)
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	r.program, err = startProgram(p)
 	if err != nil {
-		return 0, fmt.Errorf("run %s: %w", p.Path, err)
+		return fmt.Errorf("run %s: %w", p.Path, err)
 	}
+	_ = reports.Encode(r.program)
 	abandoned := make(chan struct{})
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -69,7 +72,8 @@ func supervise() (status int, err error) {
 		_ = os.Remove(p.TempFile)
 	}
 	r.killAll()
-	return r.status, nil
+	_ = reports.Encode(r.exit)
+	return nil
 }
 
 func startProgram(p Program) (pid int, err error) {
@@ -90,7 +94,7 @@ type reaper struct {
 	exits, stops chan os.Signal
 	program      int // its process ID, which is also that of its group
 	hasExited    bool
-	status       int
+	exit         Exit
 	terminated   map[int]bool // the children outside the group that have got SIGTERM
 }
 
@@ -130,10 +134,7 @@ func (r *reaper) reap() bool {
 			continue
 		}
 		r.hasExited = true
-		r.status = status.ExitStatus()
-		if status.Signaled() {
-			r.status = statusSignalBase + int(status.Signal())
-		}
+		r.exit = exitOf(syscall.WaitStatus(status))
 	}
 }
 
@@ -167,16 +168,6 @@ func (r *reaper) killAll() {
 func children() (pids []int) {
 	for _, pid := range allProcesses() {
 		if unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), unix.WEXITED|unix.WNOHANG|unix.WNOWAIT|unix.WALL, nil) == nil {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
-func allProcesses() (pids []int) {
-	entries, _ := os.ReadDir("/proc") // the supervisor was started through it
-	for _, entry := range entries {
-		if pid, err := strconv.Atoi(entry.Name()); err == nil {
 			pids = append(pids, pid)
 		}
 	}

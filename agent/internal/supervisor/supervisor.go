@@ -44,7 +44,7 @@ type Program struct {
 type Tree struct {
 	child *child
 	done  chan struct{}
-	err   error // set before done is closed
+	exit  Exit // set before done is closed
 }
 
 // Start runs p, and copies its standard output and error to output. Its standard input is empty. It requires IsReady.
@@ -56,10 +56,7 @@ func Start(p Program, output io.Writer) (*Tree, error) {
 	t := &Tree{child: c, done: make(chan struct{})}
 	go func() {
 		defer close(t.done)
-		_ = c.wait() // the state has the result, and a broken output is no failure
-		if state := c.cmd.ProcessState; state == nil || !state.Success() {
-			t.err = &exec.ExitError{ProcessState: state}
-		}
+		t.exit = c.wait()
 	}()
 	return t, nil
 }
@@ -67,8 +64,28 @@ func Start(p Program, output io.Writer) (*Tree, error) {
 // Done is closed when the program and its descendants have ended.
 func (t *Tree) Done() <-chan struct{} { return t.done }
 
-// Err returns nil if the program has exited with status 0. On Linux, a signal shows as 128 plus its number. Call Err after Done.
-func (t *Tree) Err() error { return t.err }
+// PID returns the program's own process ID, or 0 if it could not be run.
+func (t *Tree) PID() int { return t.child.pid() }
+
+// Memory measures the bytes that the program and its descendants use, without mapped files, and with each shared page once. It takes
+// milliseconds for a large program. It returns 0 after Done, and on systems other than Linux.
+func (t *Tree) Memory() int64 {
+	if chans.IsClosed(t.done) {
+		return 0
+	}
+	return t.child.memory()
+}
+
+// Exit says how the program has ended. Call it after Done.
+func (t *Tree) Exit() Exit { return t.exit }
+
+// Err returns nil if the program has exited with status 0, and otherwise its Exit. Call it after Done.
+func (t *Tree) Err() error {
+	if t.exit == (Exit{}) {
+		return nil
+	}
+	return t.exit
+}
 
 // Stop sends SIGTERM, kills what remains after grace, and waits for Done.
 func (t *Tree) Stop(grace time.Duration) {

@@ -215,3 +215,18 @@ func TestDaemonEndsWithAKilledCallerThatIsNotRoot(t *testing.T) {
 		t.Error("the temporary file remains")
 	}
 }
+
+func TestTreeKnowsTheProgramAndItsSignal(t *testing.T) {
+	tree, out := start(t, program("stubborn"))
+	out.awaitReady()
+	if args, _ := os.ReadFile(procPath(tree.PID(), "cmdline")); !strings.Contains(string(args), "stubborn") {
+		t.Fatalf("process %d is %q", tree.PID(), args)
+	}
+	if tree.Memory() <= 0 {
+		t.Error("it has no memory")
+	}
+	_ = syscall.Kill(tree.PID(), syscall.SIGKILL)
+	if <-tree.Done(); tree.Exit() != (Exit{Signal: "SIGKILL"}) {
+		t.Errorf("got %+v", tree.Exit())
+	}
+}

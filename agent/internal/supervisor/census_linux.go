@@ -1,0 +1,131 @@
+package supervisor
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// listingAge is how long one listing of /proc serves all trees.
+	listingAge = 50 * time.Millisecond
+	// lineageAge is how long a process's parent is remembered. An ID may pass to a new process between two listings.
+	lineageAge = 10 * time.Second
+)
+
+// processStat is a part of /proc/PID/stat.
+type processStat struct {
+	pid, parent, session int
+	isZombie             bool
+	faults               int64 // since its start
+	resident             int64 // pages, including shared ones and mapped files
+}
+
+// readStat fails if the process has ended.
+func readStat(pid int) (s processStat, ok bool) {
+	var buf [1024]byte
+	fd, err := unix.Open(procPath(pid, "stat"), unix.O_RDONLY|unix.O_CLOEXEC, 0) // os.ReadFile takes three times as many system calls
+	if err != nil {
+		return s, false
+	}
+	defer unix.Close(fd)
+	n, _ := unix.Read(fd, buf[:])
+	return parseStat(pid, buf[:max(n, 0)])
+}
+
+func parseStat(pid int, line []byte) (s processStat, ok bool) {
+	const firstField = 3 // in the numbering of proc_pid_stat(5). The name before it may have spaces and parentheses.
+	fields := bytes.Fields(line[bytes.LastIndexByte(line, ')')+1:])
+	if len(fields) <= 24-firstField {
+		return s, false
+	}
+	field := func(number int) int64 {
+		n, _ := strconv.ParseInt(string(fields[number-firstField]), 10, 64)
+		return n
+	}
+	return processStat{
+		pid: pid, isZombie: fields[0][0] == 'Z', parent: int(field(4)), session: int(field(6)),
+		faults: field(10) + field(12), resident: field(24),
+	}, true
+}
+
+func procPath(pid int, file string) string { return "/proc/" + strconv.Itoa(pid) + "/" + file }
+
+func allProcesses() (pids []int) {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(0)
+	for _, name := range names {
+		if name[0] >= '0' && name[0] <= '9' {
+			pid, _ := strconv.Atoi(name)
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// census knows the parents of the machine's processes. It reads only those that are new or have lost their parent, so its cost is
+// little more than a listing of /proc. It is safe for concurrent use.
+type census struct {
+	mu       sync.Mutex
+	listedAt time.Time
+	readAt   time.Time           // when all processes were last read
+	stats    map[int]processStat // only their lineage is current
+	children map[int][]int
+}
+
+// machine serves all trees.
+var machine census
+
+// descendants returns those of a supervisor, parents first.
+func (c *census) descendants(supervisor int) []int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.listedAt) > listingAge {
+		c.update()
+	}
+	pids := slices.Clone(c.children[supervisor])
+	for i := 0; i < len(pids) && len(pids) <= len(c.stats); i++ { // reused IDs could form a cycle
+		pids = append(pids, c.children[pids[i]]...)
+	}
+	return pids
+}
+
+// forget makes the next call of descendants read all processes.
+func (c *census) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.listedAt = time.Time{}
+	c.readAt = time.Time{}
+}
+
+func (c *census) update() {
+	if time.Since(c.readAt) > lineageAge {
+		c.stats = nil
+		c.readAt = time.Now()
+	}
+	pids := allProcesses()
+	slices.Sort(pids)
+	stats := make(map[int]processStat, len(pids))
+	c.children = make(map[int][]int, len(c.children))
+	for _, pid := range pids {
+		s, ok := c.stats[pid]
+		if _, hasParent := slices.BinarySearch(pids, s.parent); !ok || !hasParent && s.parent != 0 {
+			s, ok = readStat(pid)
+		}
+		if ok {
+			stats[pid] = s
+			c.children[s.parent] = append(c.children[s.parent], pid)
+		}
+	}
+	c.stats = stats
+	c.listedAt = time.Now()
+}

@@ -1,0 +1,41 @@
+package supervisor
+
+import (
+	"fmt"
+	"os"
+	"syscall"
+)
+
+const mebibyte = 1 << 20
+
+// Exit says how a program has ended. As an error, it has no text of the program's choice.
+type Exit struct {
+	Status int    // 0 if Signal is set
+	Signal string // such as "SIGSEGV", or empty if the program has exited
+	// Memory is the measurement for which the Tree has killed the program, and MemoryLimit what that exceeded. Otherwise both are 0.
+	Memory, MemoryLimit int64
+	// IsOOMKill is set if the kernel has killed the program for lack of memory, as far as that can be known.
+	IsOOMKill bool
+}
+
+// IsOutOfMemory reports whether the program has exceeded its own limit, or was killed by the kernel.
+func (e Exit) IsOutOfMemory() bool { return e.MemoryLimit > 0 || e.IsOOMKill }
+
+func (e Exit) Error() string {
+	switch {
+	case e.MemoryLimit > 0:
+		return fmt.Sprintf("out of memory: it used %.1f MiB, and its limit is %.1f MiB", float64(e.Memory)/mebibyte, float64(e.MemoryLimit)/mebibyte)
+	case e.IsOOMKill:
+		return "out of memory: the kernel has killed it"
+	case e.Signal != "":
+		return "signal " + e.Signal
+	}
+	return fmt.Sprint("exit status ", e.Status)
+}
+
+func exitOfState(state *os.ProcessState) Exit {
+	if state == nil { // another part of the calling program has collected the status
+		return Exit{Status: -1}
+	}
+	return exitOf(state.Sys().(syscall.WaitStatus))
+}

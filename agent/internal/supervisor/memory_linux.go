@@ -1,0 +1,76 @@
+package supervisor
+
+import (
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file measures the memory that the kernel cannot take back from a tree: anonymous and shared memory, resident or swapped.
+// Reservations, mapped files and the page cache do not count, and a page that several processes share counts once.
+
+// measurement has the bytes of each process.
+type measurement struct {
+	shares map[int]int64 // with a proportional part of each shared page
+	// wholes is for the processes whose share the system does not tell. They may all have the same pages, so they cannot be added.
+	wholes map[int]int64
+}
+
+// measure takes time in proportion to the memory, because the kernel walks the page tables.
+func measure(pids []int) measurement {
+	m := measurement{shares: map[int]int64{}, wholes: map[int]int64{}}
+	for _, pid := range pids {
+		if s, ok := readStat(pid); !ok || usesMemoryOf(pid, s.parent) {
+			continue
+		}
+		sizes := readSizes(procPath(pid, "smaps_rollup"))
+		if anonymous, ok := sizes["Pss_Anon"]; ok {
+			m.shares[pid] = max(anonymous-sizes["LazyFree"], 0) + sizes["Pss_Shmem"] + sizes["SwapPss"]
+		} else {
+			m.wholes[pid] = measureWhole(pid)
+		}
+	}
+	return m
+}
+
+func measureWhole(pid int) int64 {
+	sizes := readSizes(procPath(pid, "status"))
+	if anonymous, ok := sizes["RssAnon"]; ok {
+		return anonymous + sizes["RssShmem"] + sizes["VmSwap"]
+	}
+	return readSizes(procPath(pid, "smaps"))["Anonymous"]
+}
+
+func (m measurement) total() int64 {
+	var sum, largest int64
+	for _, share := range m.shares {
+		sum += share
+	}
+	for _, whole := range m.wholes {
+		largest = max(largest, whole)
+	}
+	return max(sum, largest)
+}
+
+// usesMemoryOf reports whether pid is between vfork and exec, when /proc shows its parent's memory as its own.
+func usesMemoryOf(pid, parent int) bool {
+	const kcmpVM = 1
+	order, _, errno := unix.Syscall6(unix.SYS_KCMP, uintptr(pid), uintptr(parent), kcmpVM, 0, 0, 0)
+	return errno == 0 && order == 0
+}
+
+// readSizes adds up the lines of the form "Name: 12 kB" by their names, in bytes. A file that cannot be read has none.
+func readSizes(path string) map[string]int64 {
+	text, _ := os.ReadFile(path)
+	sizes := map[string]int64{}
+	for line := range strings.Lines(string(text)) {
+		name, value, _ := strings.Cut(line, ":")
+		if number, ok := strings.CutSuffix(value, " kB\n"); ok {
+			n, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
+			sizes[name] += n << 10
+		}
+	}
+	return sizes
+}
