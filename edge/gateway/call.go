@@ -133,6 +133,13 @@ func (c *Call) takeRoom() (name string, p *Problem) {
 		name, _ = url.PathUnescape(segment) // isPlainPath has checked the escapes
 		return name, nil
 	}
+	if c.Route.HostPerRoom {
+		name, err := c.Route.RoomOfHost(c.request.Host)
+		if err != nil {
+			return "", BadRequest("The host names no room: " + err.Error() + ".")
+		}
+		return name, nil
+	}
 	r, ambiguous := c.request, false
 	name, ok := c.Route.Room(c.path, c.query, func(header string) string {
 		if strings.EqualFold(header, "Host") {

@@ -25,8 +25,9 @@ type Route struct {
 	App         wire.AppID
 	ServerLogin bool // the app's server checks logins, so the node requires no token
 	Exclusive   bool // the app's clients cannot use /room/ and /agent/
+	HostPerRoom bool // each room has a host of its own, so RoomOfHost takes the place of Room
 
-	Host         string // empty for the route of 'trunkline dev'
+	Host         string // such as *.notes.example.com with HostPerRoom; empty for any other route of 'trunkline dev'
 	SharedDomain string // the longest parent domain of Host that contains another app's host, or ""
 
 	rules       []rule
@@ -34,10 +35,16 @@ type Route struct {
 	defaultRoom string
 }
 
-// New parses a stored route, whose rules have the forms path:/parties/*/{room}, query:NAME and header:NAME. If defaultRoom is
-// not empty, it takes the requests that match no rule.
+// New parses a stored route, whose rules have the forms path:/parties/*/{room}, query:NAME and header:NAME, or are only
+// [HostRule]. If defaultRoom is not empty, it takes the requests that match no rule.
 func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) (*Route, error) {
 	rules, exclusive := CutExclusive(stored)
+	if slices.Contains(rules, HostRule) {
+		if len(rules) > 1 || defaultRoom != "" {
+			return nil, errors.New("the rule host finds a room for every request; remove the other rules and the default room")
+		}
+		return &Route{App: app, ServerLogin: serverLogin, Exclusive: exclusive, HostPerRoom: true}, nil
+	}
 	if len(rules) == 0 && defaultRoom == "" {
 		return nil, errors.New("a route needs a rule for the room, such as path:/{room}, query:room or header:X-Room, or a default room")
 	}
@@ -107,7 +114,7 @@ func parseRule(text string) (rule, error) {
 		}
 		return headerRule(arg), nil
 	}
-	return nil, errors.New("begin with path:, query: or header:, as in path:/parties/*/{room}")
+	return nil, errors.New("begin with path:, query: or header:, as in path:/parties/*/{room}, or use the rule host")
 }
 
 func isVisible(c rune) bool { return '!' <= c && c <= '~' }

@@ -45,7 +45,7 @@ var joinedRules = regexp.MustCompile(`[;|+](path|query|header):`)
 func (s Spec) Parse(app wire.AppID) (*Route, error) {
 	for _, text := range s.Rules {
 		_, err := parseRule(text)
-		if err != nil {
+		if err != nil && text != HostRule {
 			return nil, fmt.Errorf("rule %.300q: %w", text, err)
 		}
 		if !slices.Equal(SplitRules([]string{text}), []string{text}) {

@@ -106,11 +106,20 @@ var bannerExamples = template.Must(template.New("").Parse(`
 
 Start your server, and then an agent with the server's port in place of 3000:
   trunkline agent{{if not (eq .Tunnel "localhost:7147" "127.0.0.1:7147")}} --node {{.Tunnel}}{{end}} ws://localhost:3000
+{{- if .Route.HostPerRoom}}
+
+Each room has a host of its own. The room "lobby" is at:
+  http{{if eq .TLS "on"}}s{{end}}://lobby.localhost:{{.Port}}{{.Route.Example}}
+{{- if .Route.NeedsToken}}
+  (TOKEN is from 'trunkline token --room lobby{{$admin}}'. If your server has its own login, add --login server.)
+{{- end}}
+{{- else}}
 
 Clients of the room "lobby" then connect to:
   ws{{if eq .TLS "on"}}s{{end}}://{{.Host}}:{{.Port}}{{.Route.Example}}
 {{- if .Route.NeedsToken}}
   (TOKEN is from 'trunkline token'. If your server has its own login, add --login server.)
+{{- end}}
 {{- end}}
 {{- else}}
 

@@ -11,7 +11,8 @@ import (
 )
 
 // Route is the dev app's route from --room. It applies to every host without a route of its own, because localhost is the only
-// name that resolves everywhere, and so it shares that host with the node.
+// name that resolves everywhere, and so it shares that host with the node. With the rule host, it takes only the names
+// under .localhost.
 type Route struct {
 	route *hostroute.Route
 	rules []string
@@ -22,6 +23,9 @@ func NewRoute(spec hostroute.Spec) (*Route, error) {
 	route, err := spec.Parse(wire.AppIDOf(Secret))
 	if err != nil {
 		return nil, err
+	}
+	if route.HostPerRoom {
+		route.Host = "*.localhost"
 	}
 	return &Route{route, spec.Rules}, nil
 }
@@ -36,7 +40,7 @@ var (
 
 // find returns the route, or nil for a request to the node. A name under .localhost belongs wholly to the app, as in production.
 func (r *Route) find(host, path, query string) *hostroute.Route {
-	if strings.HasSuffix(hostroute.HostOf(host), ".localhost") || !r.isForNode(path, query) {
+	if strings.HasSuffix(hostroute.HostOf(host), ".localhost") || !r.route.HostPerRoom && !r.isForNode(path, query) {
 		return r.route
 	}
 	return nil
@@ -59,10 +63,13 @@ func (r *Route) isForNode(path, query string) bool {
 // NeedsToken reports whether clients must send a Trunkline token.
 func (r *Route) NeedsToken() bool { return !r.route.ServerLogin }
 
+// HostPerRoom reports whether each room has a host under .localhost.
+func (r *Route) HostPerRoom() bool { return r.route.HostPerRoom }
+
 // Example returns the path and query that a client of the room "lobby" requests, with any header that it must send.
 func (r *Route) Example() string {
 	target, header := "/", ""
-	if len(r.rules) > 0 {
+	if len(r.rules) > 0 && !r.route.HostPerRoom {
 		switch kind, arg, _ := strings.Cut(r.rules[0], ":"); kind {
 		case "path":
 			target = strings.NewReplacer("{room}", "lobby", "*", "main").Replace(arg)

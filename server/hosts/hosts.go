@@ -72,19 +72,36 @@ type Directory struct {
 }
 
 type index struct {
-	source   *placement.Routes
-	routes   map[string]*hostroute.Route
-	versions map[string]uint64
-	apps     map[wire.AppID]hostroute.App
+	source    *placement.Routes
+	routes    map[string]*hostroute.Route
+	wildcards map[string]*hostroute.Route // by the domain after "*."
+	versions  map[string]uint64
+	apps      map[wire.AppID]hostroute.App
 }
 
 // Find returns the route for a Host header, or nil if the host is the shared one.
 func (d *Directory) Find(header string) *hostroute.Route {
-	routes := d.current().routes
-	if len(routes) == 0 {
+	i := d.current()
+	if len(i.routes) == 0 {
 		return nil
 	}
-	return routes[hostroute.HostOf(header)]
+	host := hostroute.HostOf(header)
+	if route := i.routes[host]; route != nil {
+		return route
+	}
+	return i.findWildcard(host)
+}
+
+// findWildcard returns the nearest wildcard route above a host. The route also takes the names that are too deep to be a
+// room's, and refuses them, so that nothing else is served within its domain.
+func (i *index) findWildcard(host string) *hostroute.Route {
+	for len(i.wildcards) > 0 && host != "" {
+		_, host, _ = strings.Cut(host, ".")
+		if route := i.wildcards[host]; route != nil {
+			return route
+		}
+	}
+	return nil
 }
 
 // App returns what an app's routes mean for its clients at every entrance.
@@ -108,6 +125,7 @@ func (d *Directory) current() *index {
 // parse skips the routes for this node's own names, which another node with other flags may have accepted.
 func (d *Directory) parse(source *placement.Routes) *index {
 	i := &index{source: source, routes: map[string]*hostroute.Route{}, versions: map[string]uint64{}, apps: map[wire.AppID]hostroute.App{}}
+	i.wildcards = map[string]*hostroute.Route{}
 	byApp := map[wire.AppID][]*hostroute.Route{}
 	for _, r := range source.All {
 		route, err := hostroute.New(r.App, r.Rules, r.DefaultRoom, r.ServerLogin)
@@ -121,6 +139,9 @@ func (d *Directory) parse(source *placement.Routes) *index {
 		}
 		route.Host, route.SharedDomain = r.Host, sharedDomain(r, source.All)
 		i.routes[r.Host], i.versions[r.Host] = route, r.Version
+		if domain, isWildcard := hostroute.CutWildcard(r.Host); isWildcard {
+			i.wildcards[domain] = route
+		}
 	}
 	for app, routes := range byApp {
 		i.apps[app] = hostroute.AppOf(routes)
