@@ -305,7 +305,12 @@ func (s *upstream) reacts(ctx context.Context) bool {
 
 // get returns the status of a request without the URL's query. With it, Socket.IO might open a session.
 func (s *upstream) get(ctx context.Context, u *url.URL, header http.Header) (int, error) {
-	target := &url.URL{Scheme: strings.Replace(u.Scheme, "ws", "http", 1), Host: u.Host, Path: u.Path, RawPath: u.RawPath}
+	return s.getWithQuery(ctx, &url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}, header)
+}
+
+func (s *upstream) getWithQuery(ctx context.Context, u *url.URL, header http.Header) (int, error) {
+	target := new(*u)
+	target.Scheme = strings.Replace(u.Scheme, "ws", "http", 1)
 	response, err := s.transport.RoundTrip((&http.Request{Method: http.MethodGet, URL: target, Header: header}).WithContext(ctx))
 	if err != nil {
 		return 0, err

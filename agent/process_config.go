@@ -37,9 +37,13 @@ type ProcessConfig struct {
 	MaxRoomsPerAddress int
 	// StartsPerMinute limits the rate at which one user or address starts rooms. The default is 30.
 	StartsPerMinute int
-	// StartTimeout is how long a process may take to accept a connection. The default is 30 seconds.
+	// ReadyPath is a path, such as "/healthz", at which a new process must answer a GET with a status from 200 to 399 before it gets
+	// clients. Without it, a process is ready when its port is open, and its first clients wait while it answers 503.
+	ReadyPath string
+	// StartTimeout is how long a process may take to become ready. The default is 30 seconds.
 	StartTimeout time.Duration
-	// Idle is how long a process runs without a session or a request. The default is one minute.
+	// Idle is how long a process runs without a session, a request or a touch of the file that TRUNKLINE_BUSY_FILE names. The
+	// default is one minute.
 	Idle time.Duration
 	// StopTimeout is the time between SIGTERM and SIGKILL. The default is 10 seconds.
 	StopTimeout time.Duration
@@ -74,6 +78,9 @@ func (c *ProcessConfig) check(serverURL, secret string) error {
 		return fmt.Errorf("invalid server URL %.64q: each room's process has its own port, so use the form ws://127.0.0.1:{port}", serverURL)
 	case strings.Count(serverURL, portPlaceholder) > 1:
 		return fmt.Errorf("invalid server URL %.64q: {port} may stand only after the host", serverURL)
+	}
+	if err := checkReadyPath(c.ReadyPath); err != nil {
+		return err
 	}
 	for _, arg := range c.Command {
 		if revealsSecret(arg, secret) {

@@ -1,9 +1,7 @@
 package agent
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -42,8 +40,8 @@ type programTemplate struct {
 	env     []string
 }
 
-// fill returns the program for one start. The caller removes its TempFile, which has the data of the room's create.
-func (t programTemplate) fill(room *sdk.Room, port string, data []byte) (p supervisor.Program, err error) {
+// fill returns the program for one start.
+func (t programTemplate) fill(room *sdk.Room, port string, files processFiles) (p supervisor.Program, err error) {
 	p.Path, err = exec.LookPath(t.command[0])
 	if err != nil {
 		return p, err
@@ -53,29 +51,14 @@ func (t programTemplate) fill(room *sdk.Room, port string, data []byte) (p super
 	for _, arg := range t.command {
 		p.Args = append(p.Args, placeholders.Replace(arg))
 	}
-	p.TempFile, err = writeTempFile(data)
-	if err != nil {
-		return p, fmt.Errorf("write the room's data: %w", err)
-	}
+	p.TempDir = files.dir
 	p.Env = slices.Concat(t.env, []string{
 		"PORT=" + port,
 		"TRUNKLINE_ROOM=" + strings.ReplaceAll(room.Name(), "\x00", "\uFFFD"),
 		"TRUNKLINE_ROOM_ID=" + room.ID().String(),
 		"TRUNKLINE_EPOCH=" + strconv.FormatUint(uint64(room.Epoch()), 10),
-		"TRUNKLINE_ROOM_DATA=" + p.TempFile,
+		"TRUNKLINE_ROOM_DATA=" + files.data,
+		"TRUNKLINE_BUSY_FILE=" + files.busy.path,
 	})
 	return p, nil
-}
-
-func writeTempFile(data []byte) (name string, err error) {
-	file, err := os.CreateTemp("", "trunkline-room-")
-	if err != nil {
-		return "", err
-	}
-	_, err = file.Write(data)
-	err = errors.Join(err, file.Close())
-	if err != nil {
-		_ = os.Remove(file.Name())
-	}
-	return file.Name(), err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
@@ -12,76 +13,133 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// This file runs one process of a match, from its start to its end.
+// processRun is one process of a match, from its start to its end. The fields are constant, or safe for concurrent use.
+type processRun struct {
+	match *match
+	tree  *supervisor.Tree
+	port  string
+	files processFiles
+	began time.Time
 
-// runProcess returns when one process and its descendants have ended. The error is nil if it has listened and exited with 0.
-func (m *match) runProcess(output *processOutput) (hasListened bool, err error) {
+	ctx context.Context // ends when the process exits or is given up, or the match ends
+	// giveUp has the process killed, and makes cause the result of its run. Only the first call counts.
+	giveUp  context.CancelCauseFunc
+	watches sync.WaitGroup // goroutines that end with ctx
+}
+
+// errExited ends the context of a processRun whose process has ended by itself.
+var errExited = errors.New("the process has exited")
+
+// runProcess returns when one process and its descendants have ended. The error is nil if it was ready and has exited with 0.
+func (m *match) runProcess(output *processOutput) (wasReady bool, err error) {
 	reservation, err := reservePort(m.env.hostname) // a crashed process's port may be unusable for a minute
 	if err != nil {
 		return false, err
 	}
 	defer reservation.release()
-	program, err := m.env.template.fill(m.room, reservation.port, m.data)
+	files, err := newProcessFiles(m.data)
+	if err != nil {
+		return false, fmt.Errorf("write the room's files: %w", err)
+	}
+	defer os.RemoveAll(files.dir)
+	program, err := m.env.template.fill(m.room, reservation.port, files)
 	if err != nil {
 		return false, err
 	}
-	defer os.Remove(program.TempFile)
 	m.log.Info("started a room's process", "port", reservation.port)
 	tree, err := supervisor.Start(program, output)
 	if err != nil {
 		return false, err
 	}
 	defer context.AfterFunc(m.killed, func() { tree.Stop(0) })()
-	hasListened = m.serve(tree, reservation.port)
-	switch hasExited := chans.IsClosed(tree.Done()); {
-	case m.ctx.Err() != nil:
-		tree.Stop(m.env.cfg.StopTimeout)
-		return hasListened, nil
-	case hasExited && !hasListened && tree.Err() == nil:
-		return false, errors.New("it exited with status 0 before it listened; it must stay in the foreground")
-	case hasExited:
-		return hasListened, tree.Err()
-	}
-	tree.Stop(0)
-	if hasListened {
-		return true, errHung
-	}
-	return false, fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", reservation.port, m.env.hostname, m.env.cfg.StartTimeout)
+	r := &processRun{match: m, tree: tree, port: reservation.port, files: files, began: time.Now()}
+	r.ctx, r.giveUp = context.WithCancelCause(m.ctx)
+	r.startWatches()
+	wasReady = r.serve()
+	r.watches.Wait()
+	return wasReady, r.stop(wasReady)
 }
 
-// serve offers a process to the clients once it listens. It returns when the process exits, hangs or is late, or the match ends.
-func (m *match) serve(tree *supervisor.Tree, port string) (hasListened bool) {
-	began := time.Now()
-	ctx, cancel := context.WithCancel(m.ctx)
-	defer cancel()
-	m.env.running.Go(func() {
-		<-tree.Done()
-		cancel()
+func (r *processRun) startWatches() {
+	r.watches.Go(func() {
+		chans.Wait(r.ctx, r.tree.Done())
+		r.giveUp(errExited)
 	})
-	text := withPort(m.env.serverURL, port)
-	u, _ := parseServerURL(text) // newPerRoom has checked it with another port
-	server := newUpstream(text, u, func(sdk.Health) {}, func(health sdk.Health) {
-		if health == sdk.Failed {
-			cancel()
-		}
-	})
-	server.hang.limit.fixed = m.env.hangWait
-	listens := m.awaitListening(ctx, server)
-	if !listens {
+	r.watches.Go(r.watchBusyFile)
+}
+
+// serve offers the process to the clients once it is ready. It returns when r.ctx has ended.
+func (r *processRun) serve() (wasReady bool) {
+	m := r.match
+	server := r.newUpstream()
+	if err := r.awaitReady(server); err != nil {
+		r.giveUp(err)
 		return false
 	}
-	m.log.Info("a room's process listens", "after", time.Since(began).Round(time.Millisecond))
+	m.log.Info("a room's process listens", "after", time.Since(r.began).Round(time.Millisecond))
 	m.env.failures.addStart()
 	m.publish(server)
-	server.watch(ctx)
+	server.watch(r.ctx)
 	return true
 }
 
-// awaitListening counts as a use of the room, so that the idle time of a created room begins when its process is ready.
-func (m *match) awaitListening(ctx context.Context, server *upstream) bool {
+func (r *processRun) newUpstream() *upstream {
+	text := withPort(r.match.env.serverURL, r.port)
+	u, _ := parseServerURL(text) // newPerRoom has checked it with another port
+	server := newUpstream(text, u, func(sdk.Health) {}, func(health sdk.Health) {
+		if health == sdk.Failed {
+			r.giveUp(errHung)
+		}
+	})
+	server.hang.limit.fixed = r.match.env.hangWait
+	return server
+}
+
+// awaitReady counts as a use of the room, so that the idle time of a created room begins when its process is ready.
+func (r *processRun) awaitReady(server *upstream) error {
+	m := r.match
 	m.use.begin()
 	defer m.endUse()
-	ctx, cancel := context.WithTimeout(ctx, m.env.cfg.StartTimeout)
+	cfg := m.env.cfg
+	ctx, cancel := context.WithTimeout(r.ctx, cfg.StartTimeout)
 	defer cancel()
-	return awaitPort(ctx, server.health.probe)
+	if !awaitPort(ctx, server.health.probe) {
+		return fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", r.port, m.env.hostname, cfg.StartTimeout)
+	}
+	if cfg.ReadyPath == "" {
+		return nil
+	}
+	if err := awaitReadyPath(ctx, server, cfg.ReadyPath, m.room.Name()); err != nil {
+		return fmt.Errorf("it was not ready within %v: GET %s %w; check --ready-path, or raise --start-timeout", cfg.StartTimeout, cfg.ReadyPath, err)
+	}
+	return nil
+}
+
+// watchBusyFile counts each touch of the busy file as a use of the room that ends at once. So a busy process that crashes is
+// restarted only for clients.
+func (r *processRun) watchBusyFile() {
+	m := r.match
+	r.files.busy.watch(r.ctx, m.env.cfg.Idle, func() {
+		if !m.use.hasUsers() {
+			r.files.busy.notice.Do(func() { m.log.Info("a room's process has no clients but says that it is busy, so it keeps running") })
+		}
+		m.use.begin()
+		m.endUse()
+	})
+}
+
+// stop follows the end of r.ctx. It ends the process if that still runs, and returns the result of the run.
+func (r *processRun) stop(wasReady bool) error {
+	cause := context.Cause(r.ctx)
+	switch {
+	case r.match.ctx.Err() != nil:
+		r.tree.Stop(r.match.env.cfg.StopTimeout)
+		return nil
+	case !errors.Is(cause, errExited):
+		r.tree.Stop(0)
+		return cause
+	case !wasReady && r.tree.Err() == nil:
+		return errors.New("it exited with status 0 before it listened; it must stay in the foreground")
+	}
+	return r.tree.Err()
 }

@@ -68,8 +68,8 @@ func supervise() (err error) {
 		close(abandoned)
 	}()
 	wasAbandoned := r.watch(abandoned)
-	if wasAbandoned && p.TempFile != "" {
-		_ = os.Remove(p.TempFile)
+	if wasAbandoned && p.TempDir != "" {
+		_ = os.RemoveAll(p.TempDir)
 	}
 	r.killAll()
 	_ = reports.Encode(r.exit)

@@ -36,8 +36,8 @@ type Program struct {
 	Path string   // the executable file
 	Args []string // including the program's name
 	Env  []string // the whole environment
-	// TempFile is removed on Linux if the caller dies. Otherwise the caller removes it.
-	TempFile string
+	// TempDir is removed on Linux if the caller dies. Otherwise the caller removes it.
+	TempDir string
 }
 
 // Tree is a running program with its descendants.

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	switch os.Args[2] {
 	case "caller":
 		p := program("parent", "daemon")
-		p.TempFile = os.Args[3]
+		p.TempDir = os.Args[3]
 		_, _ = Start(p, os.Stdout)
 	case "parent":
 		spawn(os.Args[3])

@@ -1,0 +1,80 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+const (
+	// The busy file is checked ten times within ProcessConfig.Idle, but within these bounds.
+	minBusyPoll = 5 * time.Millisecond
+	maxBusyPoll = 250 * time.Millisecond
+	// busyNoticeInterval is the least time between two log lines about one busy process.
+	busyNoticeInterval = 10 * time.Minute
+)
+
+// processFiles are the files that the agent shares with one process.
+type processFiles struct {
+	dir  string // has both. It is private, so that no other user can take the place of a file that the process has deleted
+	data string // the path of the file with the body of the room's create
+	busy *busyFile
+}
+
+// newProcessFiles creates the files. After a success, the caller removes their directory.
+func newProcessFiles(data []byte) (processFiles, error) {
+	dir, err := os.MkdirTemp("", "trunkline-room-")
+	if err != nil {
+		return processFiles{}, err
+	}
+	f := processFiles{dir: dir, data: filepath.Join(dir, "data")}
+	f.busy, err = newBusyFile(filepath.Join(dir, "busy"))
+	err = errors.Join(err, os.WriteFile(f.data, data, 0o600))
+	if err != nil {
+		_ = os.RemoveAll(dir)
+	}
+	return f, err
+}
+
+// busyFile is the file that a process touches to say that it is busy.
+type busyFile struct {
+	path   string
+	seen   os.FileInfo    // at the last touch, or at its creation; only for watch
+	notice rate.Sometimes // limits the log lines
+}
+
+// newBusyFile creates the file, because some functions that set a file's times need it to exist.
+func newBusyFile(path string) (*busyFile, error) {
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		return nil, err
+	}
+	seen, err := os.Stat(path)
+	return &busyFile{path: path, seen: seen, notice: rate.Sometimes{Interval: busyNoticeInterval}}, err
+}
+
+// watch calls onTouch soon after each touch, until ctx ends.
+func (f *busyFile) watch(ctx context.Context, idle time.Duration, onTouch func()) {
+	for chans.Sleep(ctx, min(max(idle/10, minBusyPoll), maxBusyPoll)) {
+		if f.wasTouched() {
+			onTouch()
+		}
+	}
+}
+
+// wasTouched reports whether the file has been modified or replaced since the last call. Only the change counts, and not the time
+// itself, so neither a time in the future nor a step of the clock keeps a process for longer.
+func (f *busyFile) wasTouched() bool {
+	now, err := os.Stat(f.path)
+	if err != nil {
+		return false
+	}
+	before := f.seen
+	f.seen = now
+	return !now.ModTime().Equal(before.ModTime()) || !os.SameFile(now, before)
+}

@@ -1,0 +1,68 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// This file asks a new process at ProcessConfig.ReadyPath whether it is ready.
+
+const (
+	// maxReadyPoll is the longest pause between two requests. They begin at listenPoll, and slow down because servers log them.
+	maxReadyPoll = 200 * time.Millisecond
+	// firstReadyTimeout limits a request, which a server that is still starting may never answer. It doubles whenever it has
+	// passed, so that a slow answer counts too.
+	firstReadyTimeout = time.Second
+)
+
+func checkReadyPath(path string) error {
+	if path == "" {
+		return nil
+	}
+	if _, err := url.ParseRequestURI(path); err != nil || !strings.HasPrefix(path, "/") || strings.ContainsAny(path, " #") {
+		return fmt.Errorf("invalid ready path %.64q: use a percent-encoded path such as /healthz, with or without a query", path)
+	}
+	if other := otherPlaceholder.FindString(strings.ReplaceAll(path, roomPlaceholder, "0")); other != "" {
+		return fmt.Errorf("invalid ready path %.64q: unknown placeholder %.32q; only {room} is replaced, by the room's name", path, other)
+	}
+	return nil
+}
+
+// awaitReadyPath returns nil when server has answered at path with a status from 200 to 399, as a probe of Kubernetes requires.
+// If ctx ends first, the error describes the last answer, as the end of a sentence about the request.
+func awaitReadyPath(ctx context.Context, server *upstream, path, room string) error {
+	defer server.transport.CloseIdleConnections()
+	scheme, _, _ := strings.Cut(server.url, ":")
+	u, err := roomURL(strings.ToLower(scheme)+"://"+server.host+path, room)
+	if err != nil {
+		return err
+	}
+	last := errors.New("got no answer")
+	timeout := firstReadyTimeout
+	for pause := listenPoll; ; pause = min(2*pause, maxReadyPoll) {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		status, err := server.getWithQuery(attempt, u, http.Header{})
+		isLate := attempt.Err() != nil
+		cancel()
+		switch {
+		case err == nil && status >= http.StatusOK && status < http.StatusBadRequest:
+			return nil
+		case err == nil:
+			last = fmt.Errorf("was last answered with status %d", status)
+		case isLate:
+			timeout *= 2
+		default:
+			last = fmt.Errorf("last failed (%w)", withoutResponse(err))
+		}
+		if !chans.Sleep(ctx, pause) {
+			return last
+		}
+	}
+}
