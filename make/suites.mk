@@ -68,9 +68,9 @@ transports: build csharp ## test every client on every transport
 examples: build npm csharp ## test the programs in examples
 	@$(LOGGED) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/examples
 
-# Jupyter's folder comes last in PATH, so that its Python and its tools replace none of the system's.
-real: build npm $(JUPYTER) ## test with real proxies, clients and servers on both sides of a node (needs micromamba)
-	@$(LOGGED) env PATH="$$PATH:$(JUPYTER)" $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
+# The folder of Jupyter and Streamlit comes last in PATH, so that its Python and its tools replace none of the system's.
+real: build npm $(NOTEBOOKS) ## test with real proxies, clients and servers on both sides of a node (needs micromamba)
+	@$(LOGGED) env PATH="$$PATH:$(NOTEBOOKS)" $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
 
 s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs micromamba)
 	@$(LOGGED) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store

@@ -15,7 +15,7 @@ AZURE       := $(PROVIDERS)/registry.opentofu.org/hashicorp/azurerm/4.74.0
 MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
 KUBERNETES  := $(TOOLS)/kubernetes-1.34.3/bin
 MINIO       := $(TOOLS)/minio-2025.01.20.14.49.07/bin
-JUPYTER     := $(TOOLS)/jupyter-2.21.1/bin
+NOTEBOOKS   := $(TOOLS)/jupyterlab-4.6.4-streamlit-1.65.0/bin
 RUNTIMES    := $(TOOLS)/bun-1.3.11-deno-2.8.0-node-24.13.0/bin
 DOTNET      := $(TOOLS)/dotnet-8.0.408/lib/dotnet
 OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
@@ -53,8 +53,8 @@ $(TOOLS)/dotnet-%/lib/dotnet:
 $(RUNTIMES):
 	micromamba create -qy -p $(@D) -c conda-forge bun=1.3.11 deno=2.8.0 nodejs=24.13.0
 
-$(TOOLS)/jupyter-%/bin:
-	micromamba create -qy -p $(@D) -c conda-forge jupyter_server=$* ipykernel=7.4.0 python=3.13
+$(NOTEBOOKS):
+	micromamba create -qy -p $(@D) -c conda-forge jupyterlab=4.6.4 streamlit=1.65.0 jupyter_server=2.21.1 ipykernel=7.4.0 python=3.13
 
 $(TOOLS)/minio-%/bin:
 	micromamba create -qy -p $(@D) -c conda-forge minio-server=$*
