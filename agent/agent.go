@@ -30,6 +30,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/reporting"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -59,12 +60,13 @@ type Config struct {
 // Agent relays the sessions and requests of one tunnel to one server, or to a process for each room.
 type Agent struct {
 	// These are constant after New.
-	cfg           Config        // with its defaults; with Config.Process, ServerURL has the port 0
-	backend       *sdk.Backend  // calls the handlers in this file and in request.go
-	servers       servers       // a *shared, or a *perRoom with Config.Process
-	engineIO      string        // the URL's parameter EIO, which is empty unless the server uses Socket.IO
-	roomParams    []string      // the names of the URL's query parameters that contain the room's name
-	slowHandshake time.Duration // how long the server may take to answer, before it counts as down
+	cfg           Config         // with its defaults; with Config.Process, ServerURL has the port 0
+	backend       *sdk.Backend   // calls the handlers in this file and in request.go
+	servers       servers        // a *shared, or a *perRoom with Config.Process
+	onTunnel      reporting.Hook // nil without Config.Process
+	engineIO      string         // the URL's parameter EIO, which is empty unless the server uses Socket.IO
+	roomParams    []string       // the names of the URL's query parameters that contain the room's name
+	slowHandshake time.Duration  // how long the server may take to answer, before it counts as down
 
 	// These are safe for concurrent use.
 	buffers        copyBuffers         // for the bodies of all responses
@@ -134,6 +136,7 @@ func (a *Agent) chooseServers() error {
 	a.servers = processes
 	cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
 	cfg.Reconnect = cfg.Reconnect || !cfg.Keep
+	a.onTunnel = processes.reports.setTunnel
 	cfg.Backend.Capacity = cfg.Process.MaxRooms
 	cfg.Backend.Load = processes.limits.load
 	return nil
@@ -155,7 +158,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		closeTunnel()
 	})()
 	a.goroutines.Go(func() { a.servers.watch(tunnelCtx, a.backend) })
-	return a.backend.Run(tunnelCtx)
+	return a.backend.Run(reporting.WithHook(tunnelCtx, a.onTunnel))
 }
 
 func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {

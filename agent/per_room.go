@@ -78,6 +78,9 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 		return previous, nil
 	}
 	if err := p.takePlace(room.ID(), s); err != nil {
+		if errors.Is(err, errAgentFull) {
+			p.reports.refusedAsFull(room)
+		}
 		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", "room", room.ID().String(), "reason", reasonOf(err))
 		return nil, err
 	}

@@ -50,6 +50,9 @@ type ProcessConfig struct {
 	// FinishWithin is how long running rooms may continue after the context of [Agent.Run] has ended. Their processes are then
 	// stopped, and have StopTimeout for their open requests.
 	FinishWithin time.Duration
+	// ReportOutput lets the last lines of a process that has failed through to the node, which shows them to all who may look at the
+	// room in its admin API. By default they stay in the agent's log, because they may hold game data.
+	ReportOutput bool
 }
 
 // Supervise must be the first call in the main function, or in TestMain, of a program that uses a [ProcessConfig]. On Linux, the agent

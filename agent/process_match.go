@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -27,9 +28,10 @@ var (
 	errStartFailed  = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process failed to start; see the agent's log"}
 	errKeepsFailing = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process keeps failing; try again in a minute"}
 
-	errHung = errors.New("the process has stopped answering")
+	errHung = endedBy(wire.ProcessHung, errors.New("the process has stopped answering"))
 	// errRoomLeaves closes no client, because those that are kept follow their room.
 	errRoomLeaves = errors.New("the room leaves this agent")
+	errRoomIdle   = fmt.Errorf("%w, because it is idle", errRoomLeaves)
 )
 
 // matchEnv is what all matches of an agent share. Its fields are constant, or safe for concurrent use.
@@ -41,6 +43,7 @@ type matchEnv struct {
 	template  programTemplate     // what each process is started with
 	limits    *roomLimits         // has a place for each match that has not ended
 	failures  failureHistory      // bans rooms, and shows a broken command
+	reports   processReports      // tell the node about the processes
 	slots     *semaphore.Weighted // processes. One that is stopping has its slot, but no longer counts in limits
 	log       *slog.Logger        // never nil
 	running   sync.WaitGroup      // the goroutines of all matches
@@ -50,13 +53,14 @@ type matchEnv struct {
 // It implements roomServer.
 type match struct {
 	// These are constant.
-	env   *matchEnv     // the same for all matches of the agent
-	room  *sdk.Room     // it may have left the agent
-	use   *roomUse      // the room's Data, for calls outside its handlers
-	place starter       // for whom the room counts
-	data  []byte        // the body of the create, or nil
-	log   *slog.Logger  // names the room
-	done  chan struct{} // closed when the last process has ended
+	env    *matchEnv      // the same for all matches of the agent
+	room   *sdk.Room      // it may have left the agent
+	use    *roomUse       // the room's Data, for calls outside its handlers
+	place  starter        // for whom the room counts
+	data   []byte         // the body of the create, or nil
+	log    *slog.Logger   // names the room
+	report *processReport // tells the node about each process
+	done   chan struct{}  // closed when the last process has ended
 
 	ctx    context.Context         // its cause is what the clients are told, unless the room has left
 	cancel context.CancelCauseFunc // only end calls it
@@ -75,6 +79,7 @@ func newMatch(env *matchEnv, room *sdk.Room, p starter, data []byte) *match {
 		env: env, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
 		log: env.log.With("room", room.ID().String()), done: make(chan struct{}),
 	}
+	m.report = &processReport{all: &env.reports, room: room.ID(), epoch: room.Epoch(), withOutput: env.cfg.ReportOutput}
 	m.ctx, m.cancel = context.WithCancelCause(room.Context())
 	m.killed, m.kill = context.WithCancel(context.Background())
 	return m
@@ -136,7 +141,9 @@ func (m *match) run(previous *match) {
 	for m.ctx.Err() == nil {
 		output := newProcessOutput(m.log)
 		hasListened, err := m.runProcess(output)
-		cause := m.handleExit(hasListened, err, output.finish())
+		lastLines := output.finish()
+		m.report.ended(err, context.Cause(m.ctx), lastLines)
+		cause := m.handleExit(hasListened, err, lastLines)
 		if cause != nil {
 			m.end(cause)
 		}

@@ -2,8 +2,12 @@ package agent
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
+	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/time/rate"
 )
@@ -12,7 +16,20 @@ const (
 	maxOutputLine   = 2 << 10
 	outputLineRate  = 100 // per second
 	outputLineBurst = 1000
-	keptOutputLines = 10
+	keptOutputLines = 20
+	// An error's message is kept with this many lines in all, if the process writes its last line within errorLife of it.
+	errorLines = 3
+	errorLife  = 10 * time.Second
+	// errorPrefix is how much of a line is searched for the start of an error's message.
+	errorPrefix = 128
+)
+
+var (
+	colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+	// errorStart matches the line with which Node, Go, Rust, Java, .NET and Python say why a program ends. All but Python follow it with
+	// a stack trace of any length.
+	errorStart = regexp.MustCompile(`^(\x1b\[[0-9;]*m)*(panic: |fatal error: |FATAL ERROR: |Uncaught |Unhandled exception|Exception in thread |` +
+		`thread '.* panicked |[\w.$]*(Error|Exception)\b)`)
 )
 
 // processOutput logs the lines that one process writes, and keeps the last ones. It is not safe for concurrent use.
@@ -20,7 +37,7 @@ type processOutput struct {
 	log     *slog.Logger
 	limit   *rate.Limiter // of the lines in the log
 	line    []byte        // without its end so far
-	last    []string      // at most keptOutputLines, oldest first, whether logged or not
+	last    lastLines     // whether logged or not
 	skipped int           // lines since the last one in the log
 }
 
@@ -45,7 +62,7 @@ func (o *processOutput) endLine() {
 	if line == "" {
 		return
 	}
-	o.last = append(o.last[max(len(o.last)+1-keptOutputLines, 0):], line)
+	o.last.add(line, time.Now())
 	allowed := o.limit.Allow()
 	if !allowed {
 		o.skipped++
@@ -66,5 +83,39 @@ func (o *processOutput) logSkipped() {
 func (o *processOutput) finish() string {
 	o.endLine()
 	o.logSkipped()
-	return strings.Join(o.last, "\n")
+	return strings.Join(o.last.all(), "\n")
+}
+
+// lastLines keeps the end of a process's output, and the message of an error whose stack trace is longer than that.
+type lastLines struct {
+	tail  []string // at most keptOutputLines, oldest first
+	count int      // of all lines
+
+	message      []string  // the first errorLines of the latest error; empty once it is older than errorLife
+	messageIndex int       // the number of lines before it
+	messageAt    time.Time // when it began
+}
+
+func (l *lastLines) add(line string, now time.Time) {
+	switch {
+	case errorStart.MatchString(line[:min(len(line), errorPrefix)]):
+		l.message, l.messageIndex, l.messageAt = []string{line}, l.count, now
+	case now.Sub(l.messageAt) > errorLife:
+		l.message = nil
+	case len(l.message) < errorLines:
+		l.message = append(l.message, line)
+	}
+	l.tail = append(l.tail[max(len(l.tail)+1-keptOutputLines, 0):], line)
+	l.count++
+}
+
+func (l *lastLines) all() []string {
+	beforeTail := l.count - len(l.tail) - l.messageIndex // lines of the error that the tail lacks
+	switch {
+	case len(l.message) == 0 || beforeTail <= 0:
+		return l.tail
+	case beforeTail <= len(l.message):
+		return slices.Concat(l.message[:beforeTail], l.tail)
+	}
+	return slices.Concat(l.message, []string{fmt.Sprintf("[lines left out: %d]", beforeTail-len(l.message))}, l.tail)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // processRun is one process of a match, from its start to its end. The fields are constant, or safe for concurrent use.
@@ -51,6 +52,7 @@ func (m *match) runProcess(output *processOutput) (wasReady bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	m.report.started(tree.PID())
 	defer context.AfterFunc(m.killed, func() { tree.Stop(0) })()
 	r := &processRun{match: m, tree: tree, port: reservation.port, files: files, began: time.Now()}
 	r.ctx, r.giveUp = context.WithCancelCause(m.ctx)
@@ -66,6 +68,7 @@ func (r *processRun) startWatches() {
 		r.giveUp(errExited)
 	})
 	r.watches.Go(r.watchBusyFile)
+	r.watches.Go(func() { r.match.report.repeat(r.ctx, r.tree.Memory) })
 }
 
 // serve offers the process to the clients once it is ready. It returns when r.ctx has ended.
@@ -73,11 +76,12 @@ func (r *processRun) serve() (wasReady bool) {
 	m := r.match
 	server := r.newUpstream()
 	if err := r.awaitReady(server); err != nil {
-		r.giveUp(err)
+		r.giveUp(endedBy(wire.ProcessStartTimeout, err))
 		return false
 	}
 	m.log.Info("a room's process listens", "after", time.Since(r.began).Round(time.Millisecond))
 	m.env.failures.addStart()
+	m.report.ready()
 	m.publish(server)
 	server.watch(r.ctx)
 	return true
@@ -139,7 +143,7 @@ func (r *processRun) stop(wasReady bool) error {
 		r.tree.Stop(0)
 		return cause
 	case !wasReady && r.tree.Err() == nil:
-		return errors.New("it exited with status 0 before it listened; it must stay in the foreground")
+		return endedBy(wire.ProcessExited, errors.New("it exited with status 0 before it listened; it must stay in the foreground"))
 	}
 	return r.tree.Err()
 }

@@ -47,7 +47,7 @@ func releaseIfIdle(room *sdk.Room) {
 		return
 	}
 	if use.match != nil && !chans.IsClosed(use.match.done) {
-		use.match.end(errRoomLeaves)
+		use.match.end(errRoomIdle)
 		use.timer.Reset(rejectedRoomTTL)
 		return
 	}

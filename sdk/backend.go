@@ -209,7 +209,9 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	}
 	replacement := make(chan *registered)
 	go func() { replacement <- b.connector.awaitReplacement(ctx, att, retry) }()
+	withdraw := att.offerReporting(ctx)
 	err = att.serve(ctx)
+	withdraw()
 	if tunnel.ReasonOf(err) == tunnel.ReasonIdle {
 		b.connector.nodes.Avoid(a.remote)
 	}

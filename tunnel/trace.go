@@ -11,10 +11,10 @@ type Trace struct {
 	Kind   wire.TraceKind
 	Room   wire.RoomID
 	Epoch  wire.Epoch
-	Code   uint16 // a wire.Handler, or the count of wire.TraceAlarmFailed
+	Code   uint16 // a wire.Handler, a wire.ProcessNews, or the count of wire.TraceAlarmFailed
 	Index  uint64
 	Client wire.ClientID
-	User   string // or the encoded wire.Activity of wire.TraceActivity
+	User   string // or the body of wire.TraceActivity or wire.TraceProcess
 }
 
 // SendTrace queues a Trace frame. It ends the tunnel unless both ends have wire.FeatureTrace.
@@ -23,6 +23,11 @@ func (m *connMux) SendTrace(t Trace) {
 		Type: wire.Trace, Size: uint32(t.Kind), Room: t.Room, Epoch: t.Epoch,
 		Code: wire.Code(t.Code), Index: t.Index, Client: t.Client, User: []byte(t.User),
 	})
+}
+
+// SupportsProcessReports reports whether the node takes frames of the kind wire.TraceProcess.
+func (a *Attachment) SupportsProcessReports() bool {
+	return a.SupportsTraces() && a.features&wire.FeatureProcesses != 0
 }
 
 func traceOf(f *wire.Frame) Trace {

@@ -223,6 +223,9 @@
 // With FeatureActivity, O sends TraceAskActivity when an operator looks at a room. B answers each one at once with TraceActivity,
 // also while the room's handler runs.
 //
+// With FeatureProcesses, an agent sends TraceProcess when a room's process starts, becomes ready or ends, and every few seconds while it
+// runs. The frame may follow the room's release, also on a later tunnel. O does not answer.
+//
 // # Unreliable messages
 //
 // A message with the flag Unreliable is dropped if it would have to wait. It is never acknowledged, resent or fragmented.

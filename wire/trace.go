@@ -18,6 +18,7 @@ const (
 	TracePostponed                        // the room's handler code was running in a crash, so the node keeps it back for index milliseconds
 	TraceAskActivity                      // with FeatureActivity, the node asks what the backend has measured in the room
 	TraceActivity                         // the answer; user is an Activity, or empty if the backend lacks the room
+	TraceProcess                          // with FeatureProcesses, an agent reports on the room's process with the ID index; code is a ProcessNews
 )
 
 // TraceHasBlocked is the code of a TraceOn whose room has blocked another backend.

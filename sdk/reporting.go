@@ -1,0 +1,22 @@
+package sdk
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/internal/reporting"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// offerReporting lets the agent, if it runs this backend, report its processes on the tunnel until withdraw is called.
+func (att *attachment) offerReporting(ctx context.Context) (withdraw func()) {
+	hook := reporting.HookOf(ctx)
+	if hook == nil || !att.tun.SupportsProcessReports() {
+		return func() {}
+	}
+	hook(func(f reporting.Frame) {
+		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceProcess, Room: f.Room, Epoch: f.Epoch, Code: uint16(f.News), Index: f.Process, User: f.Body})
+		att.scheduleFlush()
+	})
+	return func() { hook(nil) }
+}

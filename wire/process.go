@@ -1,0 +1,116 @@
+package wire
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+)
+
+// ProcessNews is the code of a TraceProcess frame. It says why the frame was sent.
+type ProcessNews uint16
+
+// The codes of TraceProcess frames. A receiver ignores any other.
+const (
+	NewsStatus ProcessNews = 1 + iota // user is a Process, in which nothing has happened that is counted
+	NewsReady                         // user is a Process that has just become ready
+	NewsEnded                         // user is a Process that has just ended
+	NewsOutput                        // user is one of the last lines of a process that has failed. The lines follow its NewsEnded
+	NewsFull                          // the agent has refused a caller of the room, because it runs as many rooms as it may
+)
+
+// MaxOutputLines is the number of NewsOutput frames that a node keeps for one process.
+const MaxOutputLines = 24
+
+// ProcessEnd tells how a room's process has ended.
+type ProcessEnd uint16
+
+// The ends of a process. The zero value means that it still runs. Later versions may add others.
+const (
+	ProcessFinished     ProcessEnd = 1 + iota // it was ready, and has exited with status 0
+	ProcessIdle                               // the agent has stopped it, because nobody used the room
+	ProcessStopped                            // the same, because the room has left, or the agent stops
+	ProcessNoLease                            // the same, because the agent has lost contact with its cluster
+	ProcessExited                             // it has failed with Process.ExitStatus or Process.Signal
+	ProcessNotRun                             // the agent could not run the command
+	ProcessStartTimeout                       // the agent has killed it, because it was not ready in time
+	ProcessHung                               // the same, because it no longer answered
+	ProcessOutOfMemory                        // it has exceeded its memory limit, or the kernel has killed it for lack of memory
+)
+
+// IsFailure reports whether the end is a crash or a failed start. That is not assumed of an unknown end.
+func (e ProcessEnd) IsFailure() bool { return e >= ProcessExited && e <= ProcessOutOfMemory }
+
+// Signal is the number that a signal has on Linux, whatever system the agent runs on.
+type Signal uint8
+
+// signalNames are those of the signals from 1 on.
+var signalNames = []string{
+	"SIGHUP", "SIGINT", "SIGQUIT", "SIGILL", "SIGTRAP", "SIGABRT", "SIGBUS", "SIGFPE", "SIGKILL", "SIGUSR1", "SIGSEGV", "SIGUSR2", "SIGPIPE",
+	"SIGALRM", "SIGTERM", "SIGSTKFLT", "SIGCHLD", "SIGCONT", "SIGSTOP", "SIGTSTP", "SIGTTIN", "SIGTTOU", "SIGURG", "SIGXCPU", "SIGXFSZ",
+	"SIGVTALRM", "SIGPROF", "SIGWINCH", "SIGIO", "SIGPWR", "SIGSYS",
+}
+
+// SignalNamed returns the signal with a name such as "SIGKILL", and 0 for "". All other names share one value.
+func SignalNamed(name string) Signal {
+	i := slices.Index(signalNames, name)
+	if i < 0 && name != "" {
+		return math.MaxUint8
+	}
+	return Signal(i + 1)
+}
+
+// String returns the signal's name, "unknown", or "" for 0.
+func (s Signal) String() string {
+	switch {
+	case s == 0:
+		return ""
+	case int(s) > len(signalNames):
+		return "unknown"
+	}
+	return signalNames[s-1]
+}
+
+// Process describes one process of a room. It is the User of a TraceProcess frame: each field in order as a u64. Later versions may
+// append fields.
+type Process struct {
+	PID         uint64 // 0 if it is not known
+	AgeMicros   uint64 // since its start
+	RanMicros   uint64 // between its start and its end; 0 while it runs
+	MemoryBytes uint64 // with its descendants, when last measured; 0 if it never was
+	Restarts    uint64 // the failures in a row after which the agent has started it
+	WasReady    bool
+	End         ProcessEnd
+	ExitStatus  uint32
+	Signal      Signal // the signal that has ended it, or 0
+}
+
+const processSize = 9 * 8
+
+// Append appends the encoded process to dst.
+func (p *Process) Append(dst []byte) []byte {
+	var wasReady uint64
+	if p.WasReady {
+		wasReady = 1
+	}
+	for _, field := range []uint64{
+		p.PID, p.AgeMicros, p.RanMicros, p.MemoryBytes, p.Restarts, wasReady, uint64(p.End), uint64(p.ExitStatus), uint64(p.Signal),
+	} {
+		dst = binary.BigEndian.AppendUint64(dst, field)
+	}
+	return dst
+}
+
+// Decode parses a process. It returns ErrField if b is too short.
+func (p *Process) Decode(b []byte) error {
+	if len(b) < processSize {
+		return ErrField
+	}
+	field := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
+	*p = Process{
+		PID: field(0), AgeMicros: field(1), RanMicros: field(2), MemoryBytes: field(3), Restarts: field(4), WasReady: field(5) != 0,
+		End:        ProcessEnd(min(field(6), math.MaxUint16)),
+		ExitStatus: uint32(min(field(7), math.MaxUint32)),
+		Signal:     Signal(min(field(8), math.MaxUint8)),
+	}
+	return nil
+}
