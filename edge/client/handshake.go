@@ -252,6 +252,9 @@ func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance
 	c.name = join.Name
 	c.room = join.RoomName
 	c.maxMessage = int32(admitted.MaxMessage)
+	if admitted.Login != nil {
+		c.expiry = &tokenExpiry{login: admitted.Login}
+	}
 	join.Transport = wire.AgentTransport
 	join.RTT = hs.pc.RTT()
 	join.Out = out

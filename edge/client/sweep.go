@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -84,6 +86,8 @@ type tokenExpiry struct {
 	expires      atomic.Int64 // Unix milliseconds, 0 for never
 	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
 	readerWaited atomic.Bool  // the reader was blocked since the last sweep
+
+	login *request.Login // replaces the other fields for a browser at a room's host; never changes
 }
 
 func newTokenExpiry(expires time.Time, room wire.RoomID) *tokenExpiry {
@@ -176,6 +180,12 @@ func (c *client) measureIfCheap() {
 // expired.
 func (c *client) checkExpiry(now time.Time) {
 	if c.expiry == nil {
+		return
+	}
+	if login := c.expiry.login; login != nil {
+		if login.HasEnded(now) {
+			c.Close(wire.CodeTokenExpired, gateway.LoginEnded.Message)
+		}
 		return
 	}
 	expires := c.expiry.expires.Load()

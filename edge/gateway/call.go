@@ -2,7 +2,8 @@
 // headers each side may see, and which status stands for a close code.
 //
 // All apps share the origin of /room/, so no cookie passes there, and a response can neither run script nor change the origin's
-// settings. An app's own host belongs to that app. The package has no I/O and no goroutine.
+// settings. An app's own host belongs to that app. A room's own host has a login for browsers, and is isolated from those of other
+// rooms. The package has no I/O and no goroutine.
 package gateway
 
 import (
@@ -64,6 +65,9 @@ func (s Sites) withoutPrefix(path string) string {
 // ServerLogin reports whether the app's server checks logins, and the node no token.
 func (s Site) ServerLogin() bool { return s.Route != nil && s.Route.ServerLogin }
 
+// isRoomHost reports whether the host belongs to one room.
+func (s Site) isRoomHost() bool { return s.Route != nil && s.Route.HostPerRoom }
+
 // Peer is what the node knows about a request's client.
 type Peer struct {
 	Addr     netip.Addr
@@ -79,6 +83,10 @@ type Call struct {
 	Room       string // not yet validated
 	Token      string
 	TokenInURL bool
+	// TokenInCookie means that the token is a browser's login at a room's host.
+	TokenInCookie bool
+	// Link is set if the node answers the request itself, with that login.
+	Link *Link
 	// BackendVersion is the version that the room's backend must have, or empty.
 	BackendVersion string
 	// VersionInQuery means that BackendVersion may also be a parameter of the app's own. Its length is then unchecked.
@@ -89,6 +97,8 @@ type Call struct {
 	sites       Sites
 	path, query string // for the backend
 	hasQuery    bool   // the query may be empty nevertheless
+
+	tokenInHeader bool // Authorization is for the node
 }
 
 // Parse finds the room and the token of a request.
@@ -106,7 +116,7 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 		return c, BadRequest("The path has a dot segment or an invalid escape.")
 	case site.Route == nil && r.Header["Service-Worker"] != nil:
 		return c, Forbidden("A service worker needs a host of its own; see 'trunkline apps route set'.")
-	case !site.ServerLogin():
+	case !site.ServerLogin() && !site.isRoomHost():
 		c.takeToken()
 	}
 	version, inQuery := c.requiredVersion()
@@ -121,6 +131,9 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	c.Home = home
 	name, p := c.takeRoom()
 	c.Room = strings.Clone(name) // a session must not retain the whole URL
+	if p == nil && site.isRoomHost() && !site.ServerLogin() {
+		p = c.takeLogin()
+	}
 	return c, p
 }
 
@@ -167,28 +180,41 @@ func isPlainPath(path string, allowDots bool) bool {
 	return err == nil && (allowDots || !hostroute.HasDotSegment(decoded))
 }
 
-// takeToken removes the token from the query, or else finds it in Authorization, with or without "Bearer".
+// takeToken removes the token from the query, or else finds it in Authorization.
 func (c *Call) takeToken() {
-	if strings.Contains(c.query, "token=") {
-		var others []string
-		for pair := range strings.SplitSeq(c.query, "&") {
-			if token, ok := strings.CutPrefix(pair, "token="); !ok {
-				others = append(others, pair)
-			} else if !c.TokenInURL {
-				c.Token, c.TokenInURL = token, true
-			}
-		}
-		c.query, c.hasQuery = strings.Join(others, "&"), len(others) > 0
+	c.takeURLToken(func(string) bool { return true })
+	if !c.TokenInURL {
+		c.Token = bearerOf(c.request.Header.Get("Authorization"))
+		c.tokenInHeader = c.Token != ""
 	}
-	if c.TokenInURL {
+}
+
+// takeURLToken removes the parameters "token" that are meant for the node, and takes the first.
+func (c *Call) takeURLToken(isForNode func(token string) bool) {
+	if !strings.Contains(c.query, "token=") {
 		return
 	}
-	first, rest, hasScheme := strings.Cut(c.request.Header.Get("Authorization"), " ")
-	if strings.EqualFold(first, "Bearer") {
-		c.Token = strings.TrimLeft(rest, " ")
-	} else if !hasScheme {
-		c.Token = first
+	var others []string
+	for pair := range strings.SplitSeq(c.query, "&") {
+		if token, ok := strings.CutPrefix(pair, "token="); !ok || !isForNode(token) {
+			others = append(others, pair)
+		} else if !c.TokenInURL {
+			c.Token, c.TokenInURL = token, true
+		}
 	}
+	c.query, c.hasQuery = strings.Join(others, "&"), len(others) > 0
+}
+
+// bearerOf returns the token in a value of Authorization, with or without "Bearer", or "" for another scheme.
+func bearerOf(authorization string) string {
+	first, rest, hasScheme := strings.Cut(authorization, " ")
+	switch {
+	case strings.EqualFold(first, "Bearer"):
+		return strings.TrimLeft(rest, " ")
+	case hasScheme:
+		return ""
+	}
+	return first
 }
 
 // requiredVersion takes the version from a header, or else from the query. With the server's own login, the query is the server's.

@@ -81,7 +81,10 @@ func CheckUpgrade(r *http.Request) *Problem {
 	case r.Method != http.MethodGet || !r.ProtoAtLeast(1, 1) || !isInConnection(r.Header, "upgrade"):
 		return BadRequest("An upgrade must be a GET of HTTP/1.1 with Connection: Upgrade.")
 	case list(r.Header, "Sec-Websocket-Version") != "13":
-		return &Problem{http.StatusUpgradeRequired, "bad_request", "Sec-WebSocket-Version must be 13.", http.Header{"Sec-WebSocket-Version": {"13"}}}
+		return &Problem{
+			Status: http.StatusUpgradeRequired, Code: "bad_request", Message: "Sec-WebSocket-Version must be 13.",
+			Header: http.Header{"Sec-WebSocket-Version": {"13"}},
+		}
 	case err != nil || len(key) != 16:
 		return BadRequest("Sec-WebSocket-Key must be 16 bytes in base64.")
 	}

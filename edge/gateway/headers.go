@@ -85,10 +85,8 @@ func (c *Call) appendFromClient(dst wire.Headers, fields http.Header, byProxy bo
 			continue
 		}
 		for _, value := range values {
-			if name == "Cookie" {
-				value = withoutConsoleCookie(value)
-			}
-			if name != "Cookie" || value != "" {
+			value, ok := c.withoutLogins(name, value)
+			if ok {
 				dst = wire.AppendHeader(dst, name, value)
 			}
 		}
@@ -105,7 +103,7 @@ func (c *Call) isWithheld(folded []byte) bool {
 		"x-forwarded-ssl", "x-forwarded-server", "x-forwarded-prefix", "x-forwarded-path", "x-forwarded-uri": // a client could forge these
 		return true
 	case "authorization":
-		return c.Token != "" && !c.TokenInURL
+		return c.tokenInHeader
 	case "cookie":
 		return c.Route == nil
 	}
@@ -148,11 +146,30 @@ func (c *Call) appendForwarded(dst wire.Headers) wire.Headers {
 	return append(dst, "X-Forwarded-Proto: http\r\n"...)
 }
 
+// withoutLogins returns what the backend gets of a client's header.
+func (s Site) withoutLogins(name, value string) (_ string, ok bool) {
+	switch name {
+	case "Cookie":
+		value = withoutConsoleCookie(value)
+		if s.isRoomHost() {
+			value = withoutCookies(value, isLoginCookie)
+		}
+		return value, value != ""
+	case "Referer":
+		return value, !s.isRoomHost() || !hasNodeToken(value)
+	}
+	return value, true
+}
+
 func withoutConsoleCookie(cookies string) string {
 	if !strings.Contains(cookies, consoleCookie) {
 		return cookies
 	}
-	others := slices.DeleteFunc(strings.Split(cookies, ";"), isConsoleCookie)
+	return withoutCookies(cookies, isConsoleCookie)
+}
+
+func withoutCookies(cookies string, isWithheld func(pair string) bool) string {
+	others := slices.DeleteFunc(strings.Split(cookies, ";"), isWithheld)
 	return strings.TrimSpace(strings.Join(others, ";")) // a longer separator could exceed wire.MaxHead
 }
 

@@ -39,6 +39,7 @@ func (s Site) AppendFields(dst, lines wire.Headers) wire.Headers {
 func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 	var buffer nameBuffer
 	connection := lines.Get("Connection")
+	isRoomHost := s.isRoomHost()
 	for line := range strings.Lines(string(lines)) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
 		folded := buffer.fold(name)
@@ -54,7 +55,13 @@ func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 			}
 			value = s.Route.ConfineCookie(value)
 		}
-		pass(name, value)
+		ok := true
+		if isRoomHost {
+			value, ok = confineField(folded, value)
+		}
+		if ok {
+			pass(name, value)
+		}
 	}
 }
 
@@ -70,7 +77,10 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 	if location := dst["Location"]; location != nil && c.TokenInURL {
 		location[0] = c.withToken(location[0], head.Status)
 	}
-	if c.ServerLogin() {
+	if c.isRoomHost() {
+		isolate(dst, head.Status, c.TokenInCookie)
+	}
+	if c.ServerLogin() || c.TokenInCookie {
 		return
 	}
 	if dst[allowOrigin] == nil {

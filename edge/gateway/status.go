@@ -7,25 +7,42 @@ import (
 	"maps"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Problem is an error response in the format of the node's API.
+// Problem is a response of the node itself, nearly always an error, in the format of its API.
 type Problem struct {
 	Status  int         `json:"-"`
 	Code    string      `json:"code"`
 	Message string      `json:"message"` // the default is the status's text
 	Header  http.Header `json:"-"`       // further headers; read-only
+
+	asText bool // the body is only the message
 }
 
-// Encode sets the headers of the response, and returns its body. origin is the request's Origin, or empty. A Problem depends on
-// no cookie, so any page may read it.
+// ForCaller returns p as plain text if a person has opened a room's host in a browser.
+func (c *Call) ForCaller(p *Problem) *Problem {
+	if !c.isRoomHost() || !strings.Contains(c.request.Header.Get("Accept"), "text/html") {
+		return p
+	}
+	plain := *p
+	plain.asText = true
+	return &plain
+}
+
+// Encode sets the headers of the response, and returns its body. origin is the request's Origin, or empty. Another page's
+// request gets no Problem that depends on a cookie, so any page may read it.
 func (p Problem) Encode(header http.Header, origin string) (body []byte) {
 	p.Message = cmp.Or(p.Message, http.StatusText(p.Status)+".")
 	body, _ = json.Marshal(p) // strings cannot fail
 	maps.Copy(header, p.Header)
 	header.Set("Content-Type", "application/json")
+	if p.asText {
+		body = []byte(p.Message + "\n")
+		header.Set("Content-Type", "text/plain; charset=utf-8")
+	}
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Cache-Control", "no-store")

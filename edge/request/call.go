@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +32,7 @@ type call struct {
 	join       entrance.JoinRequest // each attempt fills in the head
 	maxMessage int                  // the app's size limit for a message
 	consumer   ratelimit.Consumer   // whom the call counts against
+	login      *Login               // nil without a cookie
 
 	flags  wire.RequestFlags // those that the admission has decided, for each attempt's head
 	places places            // zero again after release
@@ -71,7 +73,25 @@ func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.Toke
 	if claims.Server {
 		c.flags |= wire.RequestServer
 	}
+	if c.TokenInCookie || c.Link != nil {
+		return c.enterAsBrowser(claims)
+	}
 	return c.enterRoom(claims)
+}
+
+// enterAsBrowser is like enterRoom for a cookie. It answers a link, which thus never reaches the room.
+func (c *call) enterAsBrowser(claims entrance.Claims) *gateway.Problem {
+	if p := checkBrowserClaims(&claims); p != nil {
+		return p
+	}
+	if p := c.enterRoom(claims); p != nil {
+		return p
+	}
+	if c.Link != nil {
+		return c.Link.Exchange(time.Until(claims.Expires))
+	}
+	c.login = &Login{admitter: c.srv.deps.Admitter, token: strings.Clone(c.Token), expires: claims.Expires}
+	return nil
 }
 
 // authorize returns the claims of the call's token, or only the app if its server checks logins.
@@ -99,6 +119,9 @@ func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p
 	}
 	if !gateway.IsPreflight(c.http) {
 		c.srv.deps.Counters.Failed.Add("bad_token", 1)
+	}
+	if c.TokenInCookie {
+		return claims, gateway.LoginEnded
 	}
 	return claims, gateway.Unauthorized(cmp.Or(refusal.Reason, "The token is invalid. Log in again."))
 }

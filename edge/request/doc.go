@@ -10,6 +10,7 @@
 //	call.go      call          the admission and the attempts, which a request and an upgrade have in common
 //	request.go   request       one request for a room, from its head to the end of its response
 //	upgrade.go   Upgrade       the call of a WebSocket whose backend has yet to accept it
+//	login.go     Login         a browser's cookie at a room's host, with which its connections end
 //	body.go      body          reads a request's body, and keeps a copy for the next attempt
 //	upload.go    upload        sends a body that streams
 //	inbox.go     inbox         queues the backend's messages for the handler

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -53,12 +55,19 @@ func (o *openRequests) allLong() []*request {
 	return slices.Collect(maps.Keys(o.long))
 }
 
-// Sweep ends the long requests whose client has left behind unread input.
+// Sweep ends the long requests whose client has left behind unread input, or whose login has ended.
 func (s *Server) Sweep() {
+	now := time.Now()
 	for _, r := range s.requests.allLong() {
 		hasUnreadInput := r.conn.readAhead.Load() || !r.body.done.Load()
 		if hasUnreadInput && r.conn.pc.PeerHasLeft() {
 			r.cancel()
+		}
+		if r.login != nil && now.Sub(r.loginCheckedAt) >= time.Second {
+			r.loginCheckedAt = now
+			if r.login.HasEnded(now) {
+				r.stop(gateway.LoginEnded)
+			}
 		}
 	}
 }

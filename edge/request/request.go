@@ -31,6 +31,7 @@ type request struct {
 	streams        bool        // the attempts have wire.RequestStreamed
 	isLong         bool        // the request is in openRequests.long
 	timeout        *time.Timer // for the response's head; each part of an upload restarts it; nil before run
+	loginCheckedAt time.Time   // owned by Server.Sweep
 
 	sent     atomic.Bool                // the current attempt needs no copy of the body any more
 	answered atomic.Bool                // the response has begun
@@ -255,7 +256,7 @@ func (r *request) fail(p *gateway.Problem) {
 	if isEventSource && (p.Status == http.StatusTooManyRequests || p.Status >= http.StatusBadGateway) {
 		r.abortWithoutStatus() // it would give up for good after any status other than 200
 	}
-	writeProblem(r.w, r.http, p)
+	writeProblem(r.w, r.http, r.ForCaller(p))
 }
 
 func (r *request) allowPreflight(credentials bool) {

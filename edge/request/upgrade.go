@@ -29,6 +29,7 @@ type Admitted struct {
 	Join       entrance.JoinRequest // without Out and Request
 	MaxMessage int                  // the app's size limit for a message
 	Head       []byte               // the encoded wire.RequestHead
+	Login      *Login               // nil unless a cookie has admitted the client
 }
 
 // Admit admits the upgrade like a request, and counts it against its room. A client that its caller has admitted skips this.
@@ -40,7 +41,7 @@ func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gatewa
 	if p != nil {
 		return Admitted{}, p
 	}
-	return Admitted{Join: u.join, MaxMessage: u.maxMessage, Head: u.encodeHead(0, nil)}, nil
+	return Admitted{Join: u.join, MaxMessage: u.maxMessage, Head: u.encodeHead(0, nil), Login: u.login}, nil
 }
 
 // Run calls attempt as often as the state machine says, within Config.RequestTimeout. An attempt returns nil if the backend has

@@ -1,0 +1,92 @@
+package gateway
+
+import (
+	"bytes"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// This file keeps the responses of a room's host from other rooms. Browsers take all those hosts for one site, and a room's server
+// may run its user's code.
+
+// confineField returns what a room's host may send of a header or a trailer.
+func confineField(folded []byte, value string) (_ string, ok bool) {
+	switch string(folded) {
+	case "set-cookie":
+		return withoutDomain(value), !isLoginCookie(value)
+	case "clear-site-data":
+		value = withoutClearingCookies(value)
+		return value, value != ""
+	case "set-cookie2", "secure-session-registration": // other ways to the site's cookies
+		return "", false
+	case "nel": // the browser would report the URLs of later links to the server
+		return "", false
+	case "surrogate-control", "edge-control", "x-accel-expires": // shared caches prefer these to Cache-Control
+		return "", false
+	}
+	return value, !bytes.HasSuffix(folded, []byte("-cache-control")) // such as CDN-Cache-Control
+}
+
+func withoutDomain(setCookie string) string {
+	parts := strings.Split(setCookie, ";")
+	attributes := slices.DeleteFunc(parts[1:], func(attribute string) bool { return nameOf(attribute) == "domain" })
+	return strings.Join(parts[:1+len(attributes)], ";")
+}
+
+// nameOf returns the name of an attribute or a directive, in lower case.
+func nameOf(item string) string {
+	name, _, _ := strings.Cut(item, "=")
+	return strings.ToLower(strings.TrimSpace(name))
+}
+
+// withoutClearingCookies keeps the types of Clear-Site-Data that apply to one origin. Browsers clear cookies for a whole site.
+func withoutClearingCookies(types string) string {
+	kept := slices.DeleteFunc([]string{`"cache"`, `"storage"`, `"executionContexts"`}, func(each string) bool {
+		return !strings.Contains(types, each) && !strings.Contains(types, `"*"`)
+	})
+	return strings.Join(kept, ", ")
+}
+
+// isolate adds the node's headers to a final response of a room's host.
+func isolate(header http.Header, status uint16, byCookie bool) {
+	// A header of a 304 replaces the stored one, so adding it alone would erase the server's.
+	mayAdd := func(name string) bool { return status != http.StatusNotModified || header[name] != nil }
+	if mayAdd("Content-Security-Policy") {
+		header.Add("Content-Security-Policy", framingPolicy(header)) // browsers enforce each policy by itself
+	}
+	if mayAdd("Cache-Control") {
+		header.Set("Cache-Control", privately(list(header, "Cache-Control")))
+	}
+	if mayAdd("Vary") {
+		addShared(header, "Vary", byAuthorization)
+	}
+	if byCookie { // another room's page could get the response from the browser's cache, without asking the node
+		header.Del(allowOrigin)
+		header.Set("Cross-Origin-Resource-Policy", "same-origin")
+	}
+}
+
+// framingPolicy repeats a server's X-Frame-Options: DENY, because browsers ignore that header beside any frame-ancestors.
+func framingPolicy(header http.Header) string {
+	denies := strings.Contains(strings.ToLower(list(header, "X-Frame-Options")), "deny")
+	if denies && !strings.Contains(strings.ToLower(list(header, "Content-Security-Policy")), "frame-ancestors") {
+		return "frame-ancestors 'none'"
+	}
+	return "frame-ancestors 'self'"
+}
+
+// fieldNames matches the argument with which private and no-cache apply only to some headers.
+var fieldNames = regexp.MustCompile(`="[^"]*[^"\d][^"]*"`)
+
+// privately returns a Cache-Control with which only the browser stores the response.
+func privately(cacheControl string) string {
+	directives := []string{"private"}
+	for directive := range strings.SplitSeq(fieldNames.ReplaceAllString(cacheControl, ""), ",") {
+		if name := nameOf(directive); name != "" && name != "public" && name != "private" && name != "s-maxage" {
+			directives = append(directives, strings.TrimSpace(directive))
+		}
+	}
+	return strings.Join(directives, ", ")
+}

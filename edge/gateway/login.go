@@ -1,0 +1,151 @@
+package gateway
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the login at a room's own host. The cookie holds the token itself, so every node can check it, and none stores it.
+
+// loginCookie has a prefix with which browsers let no other host set it.
+const loginCookie = "__Host-trunkline"
+
+// maxCookieToken is what browsers store of a cookie's name and value, less the name.
+const maxCookieToken = 4096 - len(loginCookie+"=")
+
+// These are the refusals of a browser at a room's host.
+var (
+	LoginEnded  = Unauthorized("Your login has ended. Open the room again with a new link.")
+	NotForARoom = Forbidden("Only a user's token for this one room logs a browser in. Issue the token with the claim room.")
+
+	noLogin = Unauthorized("You are not logged in to this room. Open it with a link from its app, and allow cookies. " +
+		"A program sends the header Authorization: Bearer TOKEN.")
+	foreignPage = Forbidden("A page of another host cannot use this room's login. Open the room in a tab of its own, or send a token.")
+	needsHTTPS  = BadRequest("A browser keeps the login only over HTTPS. Open the link with https://. " +
+		"If a proxy ends TLS, add it to the node's --proxy-from, and let it set X-Forwarded-Proto.")
+	tooLargeForCookie = BadRequest(fmt.Sprintf("The token exceeds the %d bytes that fit into a cookie. Put less data in it.", maxCookieToken))
+)
+
+// takeLogin is takeToken for a room's host. The server may have a parameter and an Authorization of its own there, which it keeps.
+func (c *Call) takeLogin() *Problem {
+	header := c.request.Header
+	page := visit{c.request, c.From.Secure}
+	for _, value := range header["Authorization"] {
+		if token := bearerOf(value); isNodeToken(token) {
+			c.Token = token
+			c.tokenInHeader = true
+		}
+	}
+	c.takeURLToken(isNodeToken)
+	switch {
+	case c.TokenInURL && page.followsLink():
+		c.Link = &Link{token: c.Token, location: localReference(string(c.AppendTarget(nil))), isSecure: page.keepsSecureCookies()}
+		return nil
+	case c.Token != "":
+		return nil
+	case page.isForeign(): // whether or not it has a cookie, so that the page cannot learn who is logged in
+		return foreignPage
+	}
+	c.Token = loginOf(header["Cookie"])
+	if c.Token == "" {
+		return noLogin
+	}
+	c.TokenInCookie = true
+	return nil
+}
+
+// isNodeToken reports whether text is a JWT for an app, valid or not.
+func isNodeToken(text string) bool {
+	parts := strings.SplitN(text, ".", 3)
+	if len(parts) < 3 {
+		return false
+	}
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	var claims struct {
+		Audience jwt.ClaimStrings `json:"aud"`
+	}
+	if err != nil || json.Unmarshal(payload, &claims) != nil {
+		return false
+	}
+	return slices.ContainsFunc(claims.Audience, func(audience string) bool {
+		_, err := wire.ParseAppID(audience)
+		return err == nil
+	})
+}
+
+// hasNodeToken reports whether a URL has such a JWT as a parameter.
+func hasNodeToken(url string) bool {
+	_, query, _ := strings.Cut(url, "?")
+	return slices.ContainsFunc(strings.FieldsFunc(query, func(c rune) bool { return strings.ContainsRune("?&;=#", c) }), isNodeToken)
+}
+
+// loginOf returns the value of the login cookie. It takes only the exact name, because older browsers let other hosts set the name
+// in another case.
+func loginOf(cookieHeaders []string) (token string) {
+	for _, line := range cookieHeaders {
+		for pair := range strings.SplitSeq(line, ";") {
+			name, value, _ := strings.Cut(pair, "=")
+			if strings.Trim(name, " \t") == loginCookie && !isNodeToken(token) {
+				token = strings.Trim(value, " \t")
+			}
+		}
+	}
+	return token
+}
+
+// isLoginCookie reports whether anyone could read the login cookie in one pair of a Cookie header, or in a Set-Cookie header. Some
+// programs join such headers with commas, and a browser sends the value of a cookie without a name as if it were a pair.
+func isLoginCookie(text string) bool {
+	for part := range strings.SplitSeq(text, ",") {
+		pair, _, _ := strings.Cut(part, ";")
+		name, _, _ := strings.Cut(strings.TrimLeft(pair, "= \t"), "=")
+		if strings.EqualFold(strings.TrimSpace(name), loginCookie) {
+			return true
+		}
+	}
+	return false
+}
+
+// Link is a request whose token a browser exchanges for the login cookie.
+type Link struct {
+	token    string
+	location string // the request's target without the token
+	isSecure bool   // the browser accepts a Secure cookie
+}
+
+// Exchange returns the response to a link whose token is valid for exactly its room, for the given time.
+func (l *Link) Exchange(lifetime time.Duration) *Problem {
+	switch {
+	case !l.isSecure:
+		return needsHTTPS
+	case len(l.token) > maxCookieToken:
+		return tooLargeForCookie
+	}
+	cookie := http.Cookie{
+		Name: loginCookie, Value: l.token, Path: "/", MaxAge: max(1, int(lifetime/time.Second)), Secure: true, HttpOnly: true,
+		SameSite: http.SameSiteLaxMode, // with Strict, the browser would withhold it after a click on another site
+	}
+	return &Problem{Status: http.StatusSeeOther, Code: "logged_in", Message: "You are logged in.", Header: http.Header{
+		"Location": {l.location}, "Set-Cookie": {cookie.String()}, "Referrer-Policy": {"no-referrer"},
+	}}
+}
+
+// localReference returns a Location that leads to a target on the same host. It names neither scheme nor port, which a proxy may
+// have changed.
+func localReference(target string) string {
+	path, _, _ := strings.Cut(target, "?")
+	reference := strings.ReplaceAll(path, `\`, "%5C") + target[len(path):] // a browser reads a backslash as a slash
+	if strings.HasPrefix(reference, "//") {
+		return "/." + reference
+	}
+	return reference
+}

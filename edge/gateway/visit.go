@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+)
+
+// visit reads what a browser says about a request to a room's host. No page can forge Origin or a header that begins with Sec-.
+type visit struct {
+	*http.Request
+	secure bool // the node knows that the client uses TLS
+}
+
+// followsLink reports whether a token in the URL is meant for the cookie. A script that calls from another host sends an Origin,
+// and could not use the cookie.
+func (v visit) followsLink() bool {
+	return v.Method == http.MethodGet && !IsUpgrade(v.Request) && (v.Header["Origin"] == nil || v.navigates())
+}
+
+func (v visit) navigates() bool { return v.Header.Get("Sec-Fetch-Mode") == "navigate" }
+
+// keepsSecureCookies also recognizes TLS that has ended at an unknown proxy, because browsers send Sec-Fetch-Site only to URLs that
+// they consider secure.
+func (v visit) keepsSecureCookies() bool {
+	return v.secure || v.Header["Sec-Fetch-Site"] != nil || strings.HasSuffix(hostroute.HostOf(v.Host), ".localhost")
+}
+
+// isForeign reports whether a page of another origin has made the request, other than by a link that opens the room in a tab.
+func (v visit) isForeign() bool {
+	site := list(v.Header, "Sec-Fetch-Site")
+	origin := list(v.Header, "Origin")
+	switch {
+	case origin == "null": // also the room's own forms, under Referrer-Policy: no-referrer
+		return site != "same-origin"
+	case v.Header["Origin"] != nil:
+		return !v.isOwnOrigin(origin)
+	}
+	return site != "" && site != "same-origin" && site != "none" && !v.opensTab()
+}
+
+// isOwnOrigin accepts https on a plain connection, which may come from a proxy.
+func (v visit) isOwnOrigin(origin string) bool {
+	scheme, host, _ := strings.Cut(origin, "://")
+	switch scheme {
+	case "https":
+		return strings.EqualFold(host, strings.TrimSuffix(v.Host, ":443"))
+	case "http":
+		return !v.secure && strings.EqualFold(host, strings.TrimSuffix(v.Host, ":80"))
+	}
+	return false
+}
+
+// opensTab reports whether the user will see the response as a page of its own. A navigation that the room's service worker passes
+// on has the destination "empty", and one that a page only prefetches has Sec-Purpose.
+func (v visit) opensTab() bool {
+	destination := v.Header.Get("Sec-Fetch-Dest")
+	isPage := destination == "document" || destination == "empty"
+	return v.Method == http.MethodGet && v.navigates() && isPage && v.Header["Sec-Purpose"] == nil
+}

@@ -1,0 +1,37 @@
+package request
+
+import (
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+)
+
+// Login is the cookie with which a browser has entered a room's host. A WebSocket or a long request ends with it. Its fields never
+// change.
+type Login struct {
+	admitter *entrance.Admitter
+	token    string
+	expires  time.Time
+}
+
+// HasEnded reports whether the token has expired or has lost its signing key. The room enforces bans.
+func (l *Login) HasEnded(now time.Time) bool {
+	if !now.Before(l.expires) {
+		return true
+	}
+	_, err := l.admitter.Verify([]byte(l.token))
+	return err != nil && !errors.Is(err, entrance.ErrKeysOutdated)
+}
+
+// checkBrowserClaims refuses a valid token that no cookie may hold. The leeway for clocks does not prolong a login.
+func checkBrowserClaims(claims *entrance.Claims) *gateway.Problem {
+	switch {
+	case claims.Room == "" || claims.Server:
+		return gateway.NotForARoom
+	case !time.Now().Before(claims.Expires):
+		return gateway.LoginEnded
+	}
+	return nil
+}
