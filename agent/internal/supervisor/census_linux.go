@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -57,6 +58,9 @@ func parseStat(pid int, line []byte) (s processStat, ok bool) {
 func procPath(pid int, file string) string { return "/proc/" + strconv.Itoa(pid) + "/" + file }
 
 func allProcesses() (pids []int) {
+	if !hasProc() {
+		return nil
+	}
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
@@ -80,23 +84,27 @@ type census struct {
 	readAt   time.Time           // when all processes were last read
 	stats    map[int]processStat // only their lineage is current
 	children map[int][]int
+	strays   map[int][]int // by session, those whose parent is outside it, as orphans are without a subreaper
 }
 
 // machine serves all trees.
 var machine census
 
-// descendants returns those of a supervisor, parents first.
+// descendants returns those of a supervisor.
 func (c *census) descendants(supervisor int) []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.listedAt) > listingAge {
 		c.update()
 	}
-	pids := slices.Clone(c.children[supervisor])
-	for i := 0; i < len(pids) && len(pids) <= len(c.stats); i++ { // reused IDs could form a cycle
-		pids = append(pids, c.children[pids[i]]...)
+	found := map[int]bool{}
+	for pids := slices.Concat(c.children[supervisor], c.strays[supervisor]); len(pids) > 0; pids = pids[1:] {
+		if pid := pids[0]; !found[pid] && pid != supervisor {
+			found[pid] = true
+			pids = append(pids, c.children[pid]...)
+		}
 	}
-	return pids
+	return slices.Collect(maps.Keys(found))
 }
 
 // forget makes the next call of descendants read all processes.
@@ -124,6 +132,12 @@ func (c *census) update() {
 		if ok {
 			stats[pid] = s
 			c.children[s.parent] = append(c.children[s.parent], pid)
+		}
+	}
+	c.strays = make(map[int][]int, len(c.strays))
+	for pid, s := range stats {
+		if pid != s.session && stats[s.parent].session != s.session {
+			c.strays[s.session] = append(c.strays[s.session], pid)
 		}
 	}
 	c.stats = stats

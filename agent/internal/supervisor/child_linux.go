@@ -18,11 +18,15 @@ type child struct {
 	lifeline io.WriteCloser
 	reports  *os.File     // see reportsFD
 	decoder  *gob.Decoder // of reports
-	program  int          // its process ID, or 0 if it could not be run
+	started  startReport  // zero if the program could not be run
 }
 
 func startChild(p Program, cmd *exec.Cmd) (*child, error) {
-	cmd.Path = "/proc/self/exe" // works even if an upgrade has replaced the file
+	path, err := ownExecutable()
+	if err != nil {
+		return nil, err
+	}
+	cmd.Path = path
 	cmd.Args = []string{processName}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals reach only the parent
 	reports, reporter, err := os.Pipe()
@@ -32,7 +36,7 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	cmd.ExtraFiles = []*os.File{reporter}
 	lifeline, err := cmd.StdinPipe()
 	if err == nil {
-		err = cmd.Start()
+		err = supervisors.start(cmd)
 	}
 	_ = reporter.Close()
 	if err != nil {
@@ -40,16 +44,16 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	}
 	// As arguments, the command would make the supervisor a target of whoever kills the program by its name.
 	if err := gob.NewEncoder(lifeline).Encode(p); err != nil {
-		return nil, errors.Join(err, lifeline.Close(), cmd.Wait(), reports.Close())
+		return nil, errors.Join(err, lifeline.Close(), supervisors.wait(cmd), reports.Close())
 	}
 	c := &child{cmd: cmd, lifeline: lifeline, reports: reports, decoder: gob.NewDecoder(reports)}
-	_ = c.decoder.Decode(&c.program) // after a failure, the output and wait have the cause
+	_ = c.decoder.Decode(&c.started) // after a failure, the output and wait have the cause
 	return c, nil
 }
 
-func (c *child) pid() int { return c.program }
+func (c *child) pid() int { return c.started.PID }
 
-func (c *child) memory() int64 { return measure(machine.descendants(c.cmd.Process.Pid)).total() }
+func (c *child) memory() int64 { return measure(machine.descendants(c.cmd.Process.Pid)) }
 
 func (c *child) terminate() { _ = c.cmd.Process.Signal(syscall.SIGTERM) } // fails only after the exit
 
@@ -67,20 +71,21 @@ func (c *child) wait() (exit Exit) {
 	if err == nil {
 		killSession(c.cmd.Process.Pid)
 	}
-	_ = c.cmd.Wait() // the state has the result, and a broken output is no failure
+	_ = supervisors.wait(c.cmd) // the state has the result, and a broken output is no failure
 	if !isReported {
 		return exitOfState(c.cmd.ProcessState)
 	}
 	return exit
 }
 
+// killSession spares the session's leader.
 func killSession(id int) {
 	isInSession := func(pid int) bool {
 		session, err := unix.Getsid(pid)
 		return err == nil && session == id
 	}
 	for _, pid := range allProcesses() {
-		if !isInSession(pid) {
+		if pid == id || !isInSession(pid) {
 			continue
 		}
 		process, _ := os.FindProcess(pid) // never fails on Linux; the handle does not follow the ID to another process

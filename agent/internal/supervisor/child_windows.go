@@ -18,8 +18,6 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 
 func (c *child) pid() int { return c.cmd.Process.Pid }
 
-func (c *child) memory() int64 { return 0 }
-
 // terminate kills the program, because Windows has no signal that asks it to stop.
 func (c *child) terminate() { c.kill() }
 

@@ -21,6 +21,9 @@ type Exit struct {
 // IsOutOfMemory reports whether the program has exceeded its own limit, or was killed by the kernel.
 func (e Exit) IsOutOfMemory() bool { return e.MemoryLimit > 0 || e.IsOOMKill }
 
+// isKill also recognizes the status with which a shell passes on its child's SIGKILL.
+func (e Exit) isKill() bool { return e.Signal == "SIGKILL" || e.Status == 128+int(syscall.SIGKILL) }
+
 func (e Exit) Error() string {
 	switch {
 	case e.MemoryLimit > 0:

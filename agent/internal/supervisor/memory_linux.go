@@ -11,28 +11,22 @@ import (
 // This file measures the memory that the kernel cannot take back from a tree: anonymous and shared memory, resident or swapped.
 // Reservations, mapped files and the page cache do not count, and a page that several processes share counts once.
 
-// measurement has the bytes of each process.
-type measurement struct {
-	shares map[int]int64 // with a proportional part of each shared page
-	// wholes is for the processes whose share the system does not tell. They may all have the same pages, so they cannot be added.
-	wholes map[int]int64
-}
-
 // measure takes time in proportion to the memory, because the kernel walks the page tables.
-func measure(pids []int) measurement {
-	m := measurement{shares: map[int]int64{}, wholes: map[int]int64{}}
+func measure(pids []int) int64 {
+	// The processes whose share the system does not tell may all have the same pages, so they cannot be added.
+	var shares, largestWhole int64
 	for _, pid := range pids {
 		if s, ok := readStat(pid); !ok || usesMemoryOf(pid, s.parent) {
 			continue
 		}
 		sizes := readSizes(procPath(pid, "smaps_rollup"))
 		if anonymous, ok := sizes["Pss_Anon"]; ok {
-			m.shares[pid] = max(anonymous-sizes["LazyFree"], 0) + sizes["Pss_Shmem"] + sizes["SwapPss"]
+			shares += max(anonymous-sizes["LazyFree"], 0) + sizes["Pss_Shmem"] + sizes["SwapPss"]
 		} else {
-			m.wholes[pid] = measureWhole(pid)
+			largestWhole = max(largestWhole, measureWhole(pid))
 		}
 	}
-	return m
+	return max(shares, largestWhole)
 }
 
 func measureWhole(pid int) int64 {
@@ -41,17 +35,6 @@ func measureWhole(pid int) int64 {
 		return anonymous + sizes["RssShmem"] + sizes["VmSwap"]
 	}
 	return readSizes(procPath(pid, "smaps"))["Anonymous"]
-}
-
-func (m measurement) total() int64 {
-	var sum, largest int64
-	for _, share := range m.shares {
-		sum += share
-	}
-	for _, whole := range m.wholes {
-		largest = max(largest, whole)
-	}
-	return max(sum, largest)
 }
 
 // usesMemoryOf reports whether pid is between vfork and exec, when /proc shows its parent's memory as its own.

@@ -19,13 +19,20 @@ import (
 const (
 	// processName is the supervisor's only argument.
 	processName = "room-supervisor"
-	// reportsFD is the pipe on which the supervisor sends the program's ID, and at the end its Exit.
+	// reportsFD is the pipe on which the supervisor sends a startReport, and at the end the program's Exit.
 	reportsFD = 3
 	// statusCannotRun follows the convention of shells.
 	statusCannotRun = 127
 	// killInterval is the longest time between two searches for children to kill. No signal announces an adoption.
 	killInterval = 20 * time.Millisecond
+	// strayInterval is the time between two searches for descendants that are stopping, and whose end sends no signal.
+	strayInterval = 100 * time.Millisecond
 )
+
+type startReport struct {
+	PID                      int // of the program
+	IsSubreaper, HasOOMScore bool
+}
 
 // takeOver exits at the end if this process was started as a supervisor, and otherwise returns at once.
 func takeOver() {
@@ -53,15 +60,20 @@ func supervise() (err error) {
 	if err := gob.NewDecoder(os.Stdin).Decode(&p); err != nil {
 		return fmt.Errorf("read the command: %w", err)
 	}
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("become a subreaper: %w", err)
+	r.adopts = hasProc() && unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil // it finds the adopted only in /proc
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0)                        // otherwise ps shows "exe"
+	restoreOOMScore, scoreErr := raiseOOMScore()
+	started := startReport{IsSubreaper: r.adopts, HasOOMScore: scoreErr == nil}
+	if p.Path == "" { // a trial
+		return reports.Encode(started)
 	}
-	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	r.program, err = startProgram(p)
 	if err != nil {
 		return fmt.Errorf("run %s: %w", p.Path, err)
 	}
-	_ = reports.Encode(r.program)
+	restoreOOMScore()
+	started.PID = r.program
+	_ = reports.Encode(started)
 	abandoned := make(chan struct{})
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -89,8 +101,10 @@ func startProgram(p Program) (pid int, err error) {
 }
 
 // reaper waits for the program and for adopted descendants. It signals only its own children and the program's group. One goroutine
-// does both, so no ID can pass to another process between the search and the signal.
+// does both, so no ID can pass to another process between the search and the signal. Where it cannot adopt, its session stands in for
+// its children.
 type reaper struct {
+	adopts       bool
 	exits, stops chan os.Signal
 	program      int // its process ID, which is also that of its group
 	hasExited    bool
@@ -102,15 +116,20 @@ type reaper struct {
 // may outlast the program, because that may be a script that does not wait for its server.
 func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	for isStopping := false; ; {
-		anyRemain := r.reap()
+		anyRemain := r.reap() || isStopping && r.hasStrays()
 		if !anyRemain || r.hasExited && !isStopping {
 			return false
 		}
 		if isStopping {
 			r.terminateAdopted()
 		}
+		var poll <-chan time.Time
+		if r.hasExited && !r.adopts {
+			poll = time.After(strayInterval)
+		}
 		select {
 		case <-r.exits:
+		case <-poll:
 		case <-abandoned:
 			return true
 		case <-r.stops:
@@ -138,8 +157,20 @@ func (r *reaper) reap() bool {
 	}
 }
 
+// hasStrays reports whether descendants run that this process could not adopt.
+func (r *reaper) hasStrays() bool {
+	if !hasProc() {
+		return unix.Kill(-r.program, 0) == nil
+	}
+	return !r.adopts && len(sessionMembers()) > 0
+}
+
 func (r *reaper) terminateAdopted() {
-	for _, pid := range children() {
+	find := children
+	if !r.adopts {
+		find = sessionMembers
+	}
+	for _, pid := range find() {
 		if group, _ := unix.Getpgid(pid); group != r.program && !r.terminated[pid] {
 			r.terminated[pid] = true
 			_ = unix.Kill(pid, unix.SIGTERM)
@@ -149,6 +180,12 @@ func (r *reaper) terminateAdopted() {
 
 // killAll kills one generation after another, because the children of a killed process become this process's own.
 func (r *reaper) killAll() {
+	if !r.hasExited || !r.adopts { // once the program has been collected, only a member keeps the group's ID from a stranger
+		_ = unix.Kill(-r.program, unix.SIGKILL)
+	}
+	if !r.adopts {
+		killSession(os.Getpid())
+	}
 	for {
 		anyRemain := r.reap()
 		if !anyRemain {
@@ -168,6 +205,20 @@ func (r *reaper) killAll() {
 func children() (pids []int) {
 	for _, pid := range allProcesses() {
 		if unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), unix.WEXITED|unix.WNOHANG|unix.WNOWAIT|unix.WALL, nil) == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// sessionMembers returns the other running processes of this one's session.
+func sessionMembers() (pids []int) {
+	self := os.Getpid()
+	for _, pid := range allProcesses() {
+		if session, _ := unix.Getsid(pid); session != self || pid == self {
+			continue
+		}
+		if s, ok := readStat(pid); ok && !s.isZombie {
 			pids = append(pids, pid)
 		}
 	}

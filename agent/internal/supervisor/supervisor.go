@@ -4,6 +4,8 @@
 // all when the program exits or the caller dies. The caller's main function must begin with Main, which takes over that
 // copy. Other Unix systems only signal the program's process group, and Windows only kills the program itself.
 //
+// On Linux, a Tree also measures and limits its memory, and makes the kernel's OOM killer choose it before the caller.
+//
 // Each Tree owns its goroutines, which end before Done is closed.
 package supervisor
 
@@ -11,6 +13,7 @@ import (
 	"context"
 	"io"
 	"os/exec"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,17 +41,21 @@ type Program struct {
 	Env  []string // the whole environment
 	// TempDir is removed on Linux if the caller dies. Otherwise the caller removes it.
 	TempDir string
+	// MemoryLimit, unless it is 0, is the result of Tree.Memory above which the tree is killed. It requires CanMeasure.
+	MemoryLimit int64
 }
 
 // Tree is a running program with its descendants.
 type Tree struct {
-	child *child
-	done  chan struct{}
-	exit  Exit // set before done is closed
+	child    *child
+	done     chan struct{}
+	exit     Exit        // set before done is closed
+	isKilled atomic.Bool // by Stop
 }
 
 // Start runs p, and copies its standard output and error to output. Its standard input is empty. It requires IsReady.
 func Start(p Program, output io.Writer) (*Tree, error) {
+	awaitOOMKill := watchOOMKills()
 	c, err := startChild(p, &exec.Cmd{Env: p.Env, Stdout: output, Stderr: output, WaitDelay: outputWait})
 	if err != nil {
 		return nil, err
@@ -56,9 +63,35 @@ func Start(p Program, output io.Writer) (*Tree, error) {
 	t := &Tree{child: c, done: make(chan struct{})}
 	go func() {
 		defer close(t.done)
-		t.exit = c.wait()
+		t.exit = t.watch(p.MemoryLimit, awaitOOMKill)
 	}()
 	return t, nil
+}
+
+// watch enforces the memory limit until the tree has ended, and returns why it has.
+func (t *Tree) watch(limit int64, awaitOOMKill func(context.Context) bool) Exit {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watchers sync.WaitGroup
+	var excess int64
+	var hasKernelKilled bool
+	watchers.Go(func() { hasKernelKilled = awaitOOMKill(ctx) })
+	if limit > 0 {
+		watchers.Go(func() {
+			excess = t.child.awaitExcess(ctx, limit)
+			if excess > 0 {
+				t.child.kill()
+			}
+		})
+	}
+	exit := t.child.wait()
+	cancel()
+	watchers.Wait()
+	if excess > 0 {
+		exit.Memory, exit.MemoryLimit = excess, limit
+	} else {
+		exit.IsOOMKill = hasKernelKilled && exit.isKill() && !t.isKilled.Load()
+	}
+	return exit
 }
 
 // Done is closed when the program and its descendants have ended.
@@ -96,6 +129,7 @@ func (t *Tree) Stop(grace time.Duration) {
 	defer cancel()
 	t.child.terminate()
 	if !chans.Wait(ctx, t.done) {
+		t.isKilled.Store(true)
 		t.child.kill()
 		<-t.done
 	}

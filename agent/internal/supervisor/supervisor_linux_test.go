@@ -41,13 +41,18 @@ func TestMain(m *testing.M) {
 	case "stubborn":
 		signal.Ignore(syscall.SIGTERM)
 		fmt.Println("ready")
-	case "tidy":
+	case "tidy", "slow to save":
 		stop := make(chan os.Signal, 1)
 		signal.Notify(stop, syscall.SIGTERM)
 		fmt.Println("ready")
 		<-stop
+		if os.Args[2] == "slow to save" {
+			time.Sleep(3 * strayInterval)
+		}
 		fmt.Println("saved")
 		syscall.Exit(0)
+	default:
+		playMemory(os.Args[2])
 	}
 	time.Sleep(time.Minute)
 	fmt.Println("survived")

@@ -1,0 +1,62 @@
+package supervisor
+
+import (
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// This file finds out what a sandbox such as gVisor, an old kernel or a container takes away.
+
+// hasProc is false also for the /proc of another PID namespace, whose IDs mean other processes here.
+var hasProc = sync.OnceValue(func() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
+})
+
+// ownExecutable prefers the path that works even if an upgrade has replaced the file.
+func ownExecutable() (string, error) {
+	const path = "/proc/self/exe"
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	return exec.LookPath(os.Args[0])
+}
+
+// CanMeasure reports whether Tree.Memory and Program.MemoryLimit work.
+func CanMeasure() bool { return hasProc() }
+
+// Shortcomings says in sentences what this system lacks, and what is lost by that. It requires IsReady.
+func Shortcomings(limitsMemory bool) (lost []string) {
+	if !hasProc() {
+		return []string{"/proc is not mounted for this PID namespace, so memory is not measured, " +
+			"and a descendant that leaves its process group outlives its room"}
+	}
+	trial, hasRun := trySupervisor()
+	if hasRun && !trial.IsSubreaper {
+		lost = append(lost, "there is no child subreaper, so a descendant that starts a session of its own can outlive its room, "+
+			"and its memory may not count")
+	}
+	if hasRun && !trial.HasOOMScore {
+		lost = append(lost, "oom_score_adj cannot be set, so the kernel may kill the agent when a room fills the memory")
+	}
+	if _, ok := readSizes("/proc/self/smaps_rollup")["Pss_Anon"]; !ok && limitsMemory {
+		lost = append(lost, "/proc does not tell shared pages apart, so the memory limit applies to each process of a room, and not to their sum")
+	}
+	if group, _ := os.ReadFile(cgroupFile("", "memory.oom.group")); strings.TrimSpace(string(group)) == "1" && !limitsMemory {
+		lost = append(lost, "memory.oom.group is set, so the kernel kills all rooms when one fills the memory; set --room-memory")
+	}
+	return lost
+}
+
+// trySupervisor runs one without a program. The caller cannot try for itself, because gVisor lets only PID 1 be a subreaper.
+var trySupervisor = sync.OnceValues(func() (startReport, bool) {
+	c, err := startChild(Program{}, &exec.Cmd{Stderr: io.Discard})
+	if err != nil {
+		return startReport{}, false
+	}
+	return c.started, c.wait() == Exit{}
+})

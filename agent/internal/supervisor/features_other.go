@@ -1,0 +1,20 @@
+//go:build !linux
+
+package supervisor
+
+import "context"
+
+// CanMeasure reports whether Tree.Memory and Program.MemoryLimit work.
+func CanMeasure() bool { return false }
+
+// Shortcomings is empty, because it lists only what one Linux system lacks and others have.
+func Shortcomings(bool) []string { return nil }
+
+// ReapOrphans returns at once, because only Linux runs ordinary programs as PID 1.
+func ReapOrphans(context.Context) {}
+
+func (c *child) memory() int64 { return 0 }
+
+func (c *child) awaitExcess(context.Context, int64) int64 { return 0 }
+
+func watchOOMKills() func(context.Context) bool { return func(context.Context) bool { return false } }

@@ -1,0 +1,82 @@
+package supervisor
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+const (
+	// A tree is checked again before it could reach its limit at fastestGrowth, in bytes a second, but within these intervals.
+	fastestGrowth    = 2 << 30
+	minCheckInterval = 100 * time.Millisecond
+	maxCheckInterval = time.Second
+	// measureCost is how long a tree is left alone for each GiB that a measurement has walked through.
+	measureCost = 200 * time.Millisecond
+	// confirmDelay lies between the two measurements that must both exceed the limit.
+	confirmDelay = 20 * time.Millisecond
+)
+
+var pageSize = int64(os.Getpagesize())
+
+// memoryWatch finds out that a tree exceeds its limit. Measuring is slow, so it keeps an estimate from the kernel's counters that errs
+// upward, and measures only when that is above the limit. A tree at rest costs one small read for each process.
+type memoryWatch struct {
+	supervisor int
+	limit      int64
+	estimate   int64               // the last measurement, and all growth since
+	last       map[int]processStat // of the last check
+}
+
+// awaitExcess returns the tree's memory once that exceeds limit, or 0 when ctx ends.
+func (c *child) awaitExcess(ctx context.Context, limit int64) int64 {
+	w := memoryWatch{supervisor: c.cmd.Process.Pid, limit: limit}
+	// All trees wake at the same instants, so that they share one listing of /proc.
+	for wait := minCheckInterval; chans.Sleep(ctx, time.Until(time.Now().Add(wait).Truncate(minCheckInterval))); {
+		pids := machine.descendants(w.supervisor)
+		resident := w.addGrowth(pids)
+		wait = 0
+		if w.estimate > limit {
+			w.estimate = w.measure(ctx, pids)
+			wait = time.Duration(float64(resident) / (1 << 30) * float64(measureCost))
+		}
+		if w.estimate > limit {
+			return w.estimate
+		}
+		untilFull := time.Duration(float64(limit-w.estimate) / fastestGrowth * float64(time.Second))
+		wait = min(max(wait, untilFull, minCheckInterval), maxCheckInterval)
+	}
+	return 0
+}
+
+// addGrowth raises the estimate, and returns the sum of the resident sizes. It counts page faults too, because a write to a shared
+// page takes a new one without changing any resident size.
+func (w *memoryWatch) addGrowth(pids []int) (resident int64) {
+	current := make(map[int]processStat, len(pids))
+	for _, pid := range pids {
+		s, ok := readStat(pid)
+		if !ok {
+			continue
+		}
+		current[pid] = s
+		last := w.last[pid]
+		w.estimate += (max(s.resident-last.resident, 0) + max(s.faults-last.faults, 0)) * pageSize
+		resident += s.resident * pageSize
+	}
+	w.last = current
+	return resident
+}
+
+// measure repeats a measurement that exceeds the limit. The processes are read one after another, so a fork or an exit in between can
+// make pages count twice.
+func (w *memoryWatch) measure(ctx context.Context, pids []int) int64 {
+	first := measure(pids)
+	if first <= w.limit {
+		return first
+	}
+	chans.Sleep(ctx, confirmDelay)
+	machine.forget()
+	return measure(machine.descendants(w.supervisor))
+}

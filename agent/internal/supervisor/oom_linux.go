@@ -1,0 +1,86 @@
+package supervisor
+
+import (
+	"context"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// This file deals with the kernel's OOM killer.
+
+const (
+	oomScoreFile = "/proc/self/oom_score_adj"
+	// oomScoreRaise makes a program look larger than its caller by half of the memory. The maximum would make the kernel kill one
+	// innocent program after another while a stranger fills the machine.
+	oomScoreRaise = 500
+	maxOOMScore   = 1000
+	// oomSampleInterval is at least how long a kill is remembered. A large program takes seconds to die.
+	oomSampleInterval = 5 * time.Second
+)
+
+// raiseOOMScore changes the score of this process, so that a program has it from its first instruction on. Neither the change nor its
+// undoing needs a privilege.
+func raiseOOMScore() (undo func(), err error) {
+	old, err := os.ReadFile(oomScoreFile)
+	if err != nil {
+		return func() {}, err
+	}
+	score, _ := strconv.Atoi(strings.TrimSpace(string(old)))
+	err = os.WriteFile(oomScoreFile, []byte(strconv.Itoa(min(score+oomScoreRaise, maxOOMScore))), 0)
+	return func() { _ = os.WriteFile(oomScoreFile, old, 0) }, err
+}
+
+// cgroupFile returns the path of a file of this process's control group. The controller is empty for version 2.
+func cgroupFile(controller, name string) string {
+	groups, _ := os.ReadFile("/proc/self/cgroup")
+	for line := range strings.Lines(string(groups)) {
+		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 && fields[1] == controller {
+			return path.Join("/sys/fs/cgroup", controller, fields[2], name)
+		}
+	}
+	return ""
+}
+
+// oomCounter is the file that counts the kernel's kills: that of the control group, or else that of the machine.
+var oomCounter = sync.OnceValue(func() string {
+	for _, file := range []string{cgroupFile("", "memory.events"), cgroupFile("memory", "memory.oom_control")} {
+		if _, ok := readOOMKills(file); ok {
+			return file
+		}
+	}
+	return "/proc/vmstat"
+})
+
+func readOOMKills(file string) (count int, ok bool) {
+	text, _ := os.ReadFile(file)
+	for line := range strings.Lines(string(text)) {
+		if number, ok := strings.CutPrefix(line, "oom_kill "); ok {
+			count, err := strconv.Atoi(strings.TrimSpace(number))
+			return count, err == nil
+		}
+	}
+	return 0, false
+}
+
+// watchOOMKills returns a function that waits until ctx ends, and reports whether the kernel has killed a process shortly before.
+// Only its log, which needs a privilege, says which one.
+func watchOOMKills() func(ctx context.Context) bool {
+	file := oomCounter()
+	latest, canCount := readOOMKills(file)
+	return func(ctx context.Context) bool {
+		earlier := latest
+		for canCount && chans.Sleep(ctx, oomSampleInterval) {
+			if count, ok := readOOMKills(file); ok {
+				earlier, latest = latest, count
+			}
+		}
+		count, _ := readOOMKills(file)
+		return canCount && count > earlier
+	}
+}
