@@ -15,6 +15,8 @@ func TestOnlyRootCanShareASecretWithTheGroup(t *testing.T) {
 		want               bool
 	}{
 		{0o440, 0, node, node, true},
+		{0o440, 0, 0, node, true}, // a credential of systemd 254
+		{0o444, 0, 0, node, false},
 		{0o444, 0, node, node, false},
 		{0o460, 0, node, node, false},
 		{0o640, 0, node, node, false},
