@@ -43,7 +43,7 @@ type perRoom struct {
 // newPerRoom validates cfg, whose Process is set.
 func newPerRoom(cfg Config) (*perRoom, error) {
 	secret := usertext.Trim(string(cfg.Backend.Secret))
-	if err := cfg.Process.check(cfg.ServerURL, secret); err != nil {
+	if err := cfg.Process.check(cfg.ServerURL, secret, cfg.Backend.Log); err != nil {
 		return nil, err
 	}
 	u, err := parseServerURL(withPort(cfg.ServerURL, "0"))

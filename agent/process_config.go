@@ -4,18 +4,19 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os/exec"
+	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/agent/internal/command"
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 )
 
 const (
-	portPlaceholder   = "{port}"
-	roomIDPlaceholder = "{room-id}"
+	portPlaceholder   = command.Port
+	roomIDPlaceholder = command.RoomID
 )
 
 // ProcessConfig makes an agent start one process for each room. Config.ServerURL must then have "{port}" as its port, and
@@ -68,8 +69,8 @@ func withPort(serverURL, port string) string {
 	return strings.ReplaceAll(serverURL, portPlaceholder, port)
 }
 
-// check validates c for an agent's URL and secret.
-func (c *ProcessConfig) check(serverURL, secret string) error {
+// check validates c for an agent's URL and secret, and logs what is only suspect.
+func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error {
 	switch {
 	case len(c.Command) == 0:
 		return errors.New("agent: ProcessConfig.Command is empty; name the program that serves one room")
@@ -93,8 +94,12 @@ func (c *ProcessConfig) check(serverURL, secret string) error {
 			return fmt.Errorf("invalid argument %.64q: clients choose a room's name, so use {room-id}, or read TRUNKLINE_ROOM", arg)
 		}
 	}
-	if _, err := exec.LookPath(c.Command[0]); err != nil {
-		return fmt.Errorf("cannot run the command %.64q: %w", c.Command[0], errors.Unwrap(err))
+	warnings, err := command.Check(c.Command)
+	if err != nil {
+		return fmt.Errorf("cannot run the command %.64q: %w", c.Command[0], err)
+	}
+	for _, warning := range warnings {
+		log.Warn("check the command: " + warning)
 	}
 	if !supervisor.IsReady() {
 		return errors.New("agent: Config.Process is set, so the program's main function must first call agent.Supervise")
