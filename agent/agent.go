@@ -243,6 +243,15 @@ func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
 	return r, nil
 }
 
+// warnOfFailure is like warn for a failed request or upgrade, but prefers a mismatch of protocols as the reason.
+func (a *Agent) warnOfFailure(ctx context.Context, server *upstream, text string, err error) {
+	if mismatch := server.mismatch.explain(ctx, err); mismatch != nil {
+		a.warnings.Log(slog.LevelWarn, "mismatch", mismatch.Error())
+		return
+	}
+	a.warn(text, err)
+}
+
 // warn logs at a limited rate, because a server failure affects all sessions at once.
 func (a *Agent) warn(text string, err error) {
 	a.warnings.Log(slog.LevelWarn, "server", text, "err", err)

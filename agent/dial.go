@@ -26,6 +26,7 @@ func (r *relay) dial() (*serverConn, error) {
 	if r.upgrade.isPending { // no node limits the wait of any other session
 		defer r.server.hang.limit.beginRequest()()
 	}
+	isWarming := r.server.warmUp.lasts()
 	r.server.hang.beginWait()
 	conn, err := dialServer(ctx, r.url, websocket.Options{
 		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
@@ -40,12 +41,15 @@ func (r *relay) dial() (*serverConn, error) {
 	if err != nil && (r.ctx.Err() != nil || r.upgrade.passesRefusal() && errors.Is(err, context.Canceled)) {
 		return nil, err
 	}
+	if isWarming && r.server.warmUp.holdsUpgrade(err) {
+		return nil, errWarmingUp
+	}
 	if r.upgrade.passesRefusal() && isDropped(err) && r.server.health.isRunning(r.ctx) {
 		err = errServerDropped
 	}
 	explained := r.upgrade.explainDial(err)
 	if isRefused := errors.Is(explained, errRefusedUpgrade); err != nil && !isRefused {
-		r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
+		r.agent.warnOfFailure(r.ctx, r.server, "cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
 	} else if isRefused && meansDown(err) && r.server.answers(r.ctx) {
 		err = explained // 503 concerns only this client, as with a room that is full
 	}
@@ -57,9 +61,11 @@ func (r *relay) dial() (*serverConn, error) {
 }
 
 // isAnswer reports whether the result of dialServer comes from a response.
-func isAnswer(err error) bool {
-	_, hasStatus := errors.AsType[websocket.StatusError](err)
-	return hasStatus || !meansDown(err)
+func isAnswer(err error) bool { return hasStatus(err) || !meansDown(err) }
+
+func hasStatus(err error) bool {
+	_, ok := errors.AsType[websocket.StatusError](err)
+	return ok
 }
 
 // watchHandshake returns when the handshake should be given up. A paused server answers once it continues, so the handshake stays

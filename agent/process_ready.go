@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,7 +60,7 @@ func awaitReadyPath(ctx context.Context, server *upstream, path, room string) er
 		case isLate:
 			timeout *= 2
 		default:
-			last = fmt.Errorf("last failed (%w)", withoutResponse(err))
+			last = fmt.Errorf("last failed (%w)", cmp.Or(server.mismatch.explain(ctx, err), withoutResponse(err)))
 		}
 		if !chans.Sleep(ctx, pause) {
 			return last

@@ -96,6 +96,9 @@ func (r *processRun) newUpstream() *upstream {
 		}
 	})
 	server.hang.limit.fixed = r.match.env.hangWait
+	if cfg := r.match.env.cfg; cfg.ReadyPath == "" {
+		server.warmUp = warmUp{deadline: r.began.Add(cfg.StartTimeout), log: r.match.log}
+	}
 	return server
 }
 

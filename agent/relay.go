@@ -235,7 +235,7 @@ func (r *relay) connectLoop() error {
 		if _, final := errors.AsType[*sdk.CloseError](err); final {
 			return err
 		}
-		if time.Since(downSince) >= r.agent.cfg.ServerWait {
+		if time.Since(downSince) >= r.agent.cfg.ServerWait && !errors.Is(err, errWarmingUp) {
 			return errServerUnreachable
 		}
 		awaitRetry(r.ctx, delay, recovery)

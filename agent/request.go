@@ -165,10 +165,9 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	describeCaller(header, x.room, x.caller.User, x.caller.Info, sdk.RequestFlags(r.In))
 }
 
-// RoundTrip waits for a server that is down. It repeats only a request that has not reached the server, and GET and HEAD
+// RoundTrip waits for a server that is down or warms up. It repeats only a request that has not reached the server, and GET and HEAD
 // without a streamed body.
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
-	a := x.agent
 	ctx := req.Context()
 	start := time.Now()
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
@@ -183,8 +182,12 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if x.server.health.hangs() && x.leavesSoon(ctx, recovery) {
 			return nil, sdk.ErrUnhandled
 		}
+		attempt := x.attempt
+		if x.server.warmUp.lasts() {
+			attempt = x.attemptWhileWarming
+		}
 		x.setCounted(!isLongPoll(req))
-		response, err := x.attempt(req)
+		response, err := attempt(req)
 		x.setCounted(x.counted && err == nil && !isEndless(req, response))
 		if err == nil {
 			x.server.health.responded()
@@ -193,27 +196,11 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 			x.roomTTL = x.roomTTLAfter(req, response.StatusCode)
 			return response, nil
 		}
-		if ctx.Err() != nil { // the server may still handle the request
-			x.roomTTL = doubtfulRoomTTL
-			x.server.hang.limit.noteCanceled(ctx, time.Since(start))
-			return nil, context.Cause(ctx)
-		}
-		if x.server.hang.gaveUp.Load() && !isUnreached(err) { // the agent ends a room's process that hangs
-			err = errServerHung
-		}
-		a.warn("an HTTP request has failed; check that the server is running at the agent's URL", withoutResponse(err))
-		if !isUnreached(err) && x.server.health.isRunning(ctx) {
-			return nil, err
-		}
-		x.server.health.dialed(err)
-		if !isUnreached(err) && (!isReadOnly(req) || x.upload != nil) {
-			return nil, err
-		}
-		if time.Since(start) >= a.cfg.ServerWait {
-			return nil, errServerUnreachable
+		if final := x.handleFailure(req, err, start); final != nil {
+			return nil, final
 		}
 		awaitRetry(ctx, delay, recovery)
-		if chans.IsClosed(x.leaving) || chans.IsClosed(a.stopping) {
+		if chans.IsClosed(x.leaving) || chans.IsClosed(x.agent.stopping) {
 			return nil, sdk.ErrUnhandled
 		}
 		if req.GetBody != nil {
@@ -221,6 +208,34 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 			req.Body, _ = req.GetBody() // the body is in memory
 		}
 	}
+}
+
+// handleFailure records a failed attempt of a request that has waited since start. It returns nil if another attempt should follow.
+func (x *exchange) handleFailure(req *http.Request, err error, start time.Time) error {
+	ctx := req.Context()
+	if ctx.Err() != nil { // the server may still handle the request
+		x.roomTTL = doubtfulRoomTTL
+		x.server.hang.limit.noteCanceled(ctx, time.Since(start))
+		return context.Cause(ctx)
+	}
+	if errors.Is(err, errWarmingUp) {
+		return nil
+	}
+	if x.server.hang.gaveUp.Load() && !isUnreached(err) { // the agent ends a room's process that hangs
+		err = errServerHung
+	}
+	x.agent.warnOfFailure(ctx, x.server, "an HTTP request has failed; check that the server is running at the agent's URL", withoutResponse(err))
+	if !isUnreached(err) && x.server.health.isRunning(ctx) {
+		return err
+	}
+	x.server.health.dialed(err)
+	if !isUnreached(err) && (!isReadOnly(req) || x.upload != nil) {
+		return err
+	}
+	if time.Since(start) >= x.agent.cfg.ServerWait {
+		return errServerUnreachable
+	}
+	return nil
 }
 
 // findServer sets x.server, and reports whether that is a process which is new to the exchange. It may wait for one to listen, and
@@ -310,6 +325,8 @@ func withoutResponse(err error) error {
 		return op
 	} else if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return invalid
+	} else if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return plain
 	} else if errors.Is(err, errServerHung) {
 		return err
 	}

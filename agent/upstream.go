@@ -17,6 +17,8 @@ type upstream struct {
 	health    *serverHealth   // whether it is down
 	hang      *hangWatch      // whether it has stopped answering
 	transport *http.Transport // for requests and probes; WebSockets do not use it
+	mismatch  mismatchSearch  // whether it speaks another protocol
+	warmUp    warmUp          // whether its 503 means that it is still loading
 }
 
 // newUpstream takes a URL as text and parsed. onHealth gets each change of the health, and onHang each result of the hang watch.
@@ -24,6 +26,7 @@ func newUpstream(text string, u *url.URL, onHealth, onHang func(sdk.Health)) *up
 	addr := websocket.Addr(&url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host})
 	s := &upstream{url: text, host: u.Host, health: newServerHealth(addr, onHealth), transport: newTransport()}
 	s.hang = newHangWatch(s.reacts, onHang)
+	s.mismatch.server = s
 	return s
 }
 

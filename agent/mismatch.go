@@ -1,0 +1,103 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+)
+
+const (
+	// mismatchTTL is how long the result of a search is kept, because servers log its connections as errors.
+	mismatchTTL = time.Minute
+	// http2Greeting is a client's preface and an empty SETTINGS frame, as in RFC 9113 §3.4. A server begins with SETTINGS too.
+	http2Greeting   = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+	http2HeaderSize = 9
+	http2Settings   = 4
+)
+
+var (
+	errOnlyHTTP2 = errors.New("the server speaks only HTTP/2, as gRPC servers do, but the agent needs HTTP/1.1; " +
+		"enable that in the server, and use gRPC-Web or Connect instead of gRPC")
+	errNeedsTLS = errors.New("the server expects TLS; use https or wss in the agent's URL, or turn TLS off in the server")
+	errLacksTLS = errors.New("the server does not use TLS; use http or ws in the agent's URL")
+)
+
+// mismatchSearch finds out whether a server that has given no valid response speaks another protocol than the agent. It is safe for
+// concurrent use.
+type mismatchSearch struct {
+	server *upstream // constant
+
+	mu      sync.Mutex // guards the fields below, and is held during a search
+	found   error      // the last result
+	foundAt time.Time
+}
+
+// explain returns the mismatch that has caused the failure of a request or an upgrade, or nil.
+func (m *mismatchSearch) explain(ctx context.Context, failure error) error {
+	if _, isPlain := errors.AsType[tls.RecordHeaderError](failure); isPlain {
+		return errLacksTLS
+	}
+	if isUnreached(failure) || isTimeout(failure) || hasStatus(failure) || errors.Is(failure, errServerHung) {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.foundAt) >= mismatchTTL {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other clients share the result
+		defer cancel()
+		m.found = m.search(ctx)
+		m.foundAt = time.Now()
+	}
+	return m.found
+}
+
+// search tries other protocols only if HTTP/1.1 fails at probePath too. Many servers drop a single request to reject it.
+func (m *mismatchSearch) search(ctx context.Context) error {
+	home, err := roomURL(m.server.url, "")
+	if err != nil {
+		return nil
+	}
+	_, err = m.server.get(ctx, &url.URL{Scheme: home.Scheme, Host: home.Host, Path: probePath}, http.Header{})
+	isSecure := home.Scheme == "wss"
+	switch addr := m.server.health.addr; {
+	case err == nil || isUnreached(err) || ctx.Err() != nil:
+		return nil
+	case speaksHTTP2(ctx, addr, isSecure):
+		return errOnlyHTTP2
+	case !isSecure && speaksTLS(ctx, addr):
+		return errNeedsTLS
+	}
+	return nil
+}
+
+func speaksHTTP2(ctx context.Context, addr string, isSecure bool) bool {
+	dial := new(net.Dialer).DialContext
+	if isSecure {
+		dial = (&tls.Dialer{Config: &tls.Config{NextProtos: []string{"h2"}}}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(answerTimeout / 2)) // leaves time for speaksTLS
+	_, _ = io.WriteString(conn, http2Greeting)              // the read reports a broken connection
+	var header [http2HeaderSize]byte
+	_, err = io.ReadFull(conn, header[:])
+	return err == nil && header[3] == http2Settings && string(header[5:]) == "\x00\x00\x00\x00" // on stream 0
+}
+
+func speaksTLS(ctx context.Context, addr string) bool {
+	conn, err := new(tls.Dialer).DialContext(ctx, "tcp", addr)
+	if err == nil {
+		_ = conn.Close()
+	}
+	_, hasCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	return err == nil || hasCertificate
+}
