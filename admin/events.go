@@ -28,6 +28,12 @@ const (
 	EventRoomUnassigned  = "room-unassigned" // the room has left Backend
 	EventBackendAttached = "backend-attached"
 	EventBackendEnded    = "backend-ended"
+
+	// These describe the process that an agent runs for a room.
+	EventProcessStarted     = "process-started"      // it is ready; Reason is like "PID 4711"
+	EventProcessEnded       = "process-ended"        // without a failure; Reason is a ProcessEnd.Cause
+	EventProcessStartFailed = "process-start-failed" // Reason is like "exit status 7"
+	EventProcessCrashed     = "process-crashed"      // the same, after it was ready
 )
 
 // EventKinds returns the values of Event.Kind.
@@ -36,6 +42,7 @@ func EventKinds() []string {
 		EventJoined, EventRefused, EventHeld, EventMoved, EventContinued, EventUnserved, EventResumed, EventRTTChanged,
 		EventDisconnected, EventLeft,
 		EventRoomAssigned, EventRoomUnassigned, EventBackendAttached, EventBackendEnded, EventLimited,
+		EventProcessStarted, EventProcessEnded, EventProcessStartFailed, EventProcessCrashed,
 	}
 }
 
@@ -63,7 +70,7 @@ type Event struct {
 	Region string `json:"region,omitempty"`
 
 	Code   uint64 `json:"code,omitempty"`   // Code, Reason and Fault are as in Disconnect
-	Reason string `json:"reason,omitempty"` // with CauseHandlerFailed, the handler's name
+	Reason string `json:"reason,omitempty"` // with CauseHandlerFailed, the handler's name; see also EventProcessStarted
 	Fault  string `json:"fault,omitempty"`
 
 	RTTMillis    float64 `json:"rttMillis,omitempty"`

@@ -15,6 +15,8 @@ type RoomExplanation struct {
 	Waiting       *RoomWait     `json:"waiting,omitempty"`           // nil unless the room stands still
 	Place         *RoomPlace    `json:"place,omitempty"`             // nil in a cluster with one region, unless the room is away from its home
 	Activity      *RoomActivity `json:"activity,omitempty"`          // nil unless an SDK backend has the room and has answered in time
+	Processes     []RoomProcess `json:"processes,omitempty"`         // the last ones that agents have started for the room, oldest first
+	AgentFull     *AgentRefusal `json:"agentFull,omitempty"`         // nil if the room has had a process since
 	Sessions      []SessionPath `json:"sessions"`                    // oldest first
 	TotalSessions int           `json:"totalSessions"`               // includes the sessions beyond the limit
 	Unresponsive  []string      `json:"unresponsiveNodes,omitempty"` // nodes that did not send their sessions or their history
@@ -61,6 +63,8 @@ type Assignment struct {
 	// JavaScript SDK, such as "message". The error's text stays on the backend, because it may hold game data.
 	FailedHandler string    `json:"failedHandler,omitempty"`
 	FailedAt      time.Time `json:"failedAt,omitzero"`
+	// Detail says why an agent has given up the room, such as "its process crashed (exit status 7)".
+	Detail string `json:"detail,omitempty"`
 }
 
 // Cause tells why a room has left a backend.

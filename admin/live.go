@@ -53,6 +53,8 @@ type Live struct {
 	Rooms    []Room      `json:"rooms"`    // the MaxLiveRooms with the most sessions
 
 	Failures []LiveFailure `json:"failures"` // of the last five minutes, oldest first; the last one of each of MaxLiveFailures rooms
+	// ProcessProblems has the latest MaxLiveFailures kinds of trouble with the processes that agents run for rooms.
+	ProcessProblems []ProcessProblem `json:"processProblems,omitempty"`
 
 	Network *DevNetwork `json:"network,omitempty"` // only from 'trunkline dev'
 }

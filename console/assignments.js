@@ -76,14 +76,14 @@ function lane(assignment) {
 }
 
 function steps(app, assignment) {
-  const { start, end, backendName, nodeId, cause, failedHandler, pause, unserved } = assignment;
+  const { start, end, backendName, nodeId, cause, detail, failedHandler, pause, unserved } = assignment;
   const link = backendLink(app, backendName);
   const waited = unserved
     ? ` A connection ended after a wait of ${formatWait(unserved.to - unserved.from, cause)}.`
     : pause && ` The players waited ${formatPause(assignment)}.`;
   return [
     start && { time: start, text: ["Assigned to backend ", link, nodeId && ` at ${nodeId}`, "."] },
-    end && { time: end, text: ["Left backend ", link, `: ${causeText(cause, failedHandler)}.`, waited], warning: Boolean(pause || failedHandler) },
+    end && { time: end, text: ["Left backend ", link, `: ${detail ?? causeText(cause, failedHandler)}.`, waited], warning: Boolean(pause || failedHandler) },
   ].filter(Boolean);
 }
 
@@ -100,7 +100,7 @@ export function assignmentTimeline({ app, range, rows, silent, csv }) {
     From: ({ start }) => start ? timestamp(start) : "–",
     Until: ({ end }) => end ? timestamp(end) : "–",
     Pause: formatPause,
-    Cause: ({ cause, failedHandler }) => cause && causeText(cause, failedHandler),
+    Cause: ({ cause, detail, failedHandler }) => cause && (detail ?? causeText(cause, failedHandler)),
   };
   return [
     timeline({ title: "Backends of this room", axis: fitAxis(range, rows), lanes: rows.map(lane), legend, silent, csv }, () => table(rows, columns)),

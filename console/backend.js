@@ -10,6 +10,8 @@ import { roomLink } from "./widgets.js";
 export { SLOW_RELOAD as reloadInterval } from "./records.js";
 
 const MAX_EVENTS = 100;
+const WARNINGS = ["backend-ended", "process-start-failed", "process-crashed"];
+const KINDS = ["backend-attached", "room-assigned", "room-unassigned", ...WARNINGS].join();
 const CHARTS = [
   { title: "Players", metric: "players" },
   { title: "Rooms", metric: "rooms" },
@@ -26,7 +28,7 @@ export async function load(parameters) {
     request("GET", withQuery("backends", { app })),
     orError(Promise.all([
       loadCharts(CHARTS.map((chart) => ({ ...chart, by: "backend", label: backend })), range, parameters),
-      loadEvents({ app, backend, kind: "backend-attached,backend-ended,room-assigned,room-unassigned", limit: MAX_EVENTS }, range),
+      loadEvents({ app, backend, kind: KINDS, limit: MAX_EVENTS }, range),
     ])),
   ]);
   return { attached: backends.filter(({ backendName }) => backendName === backend), records };
@@ -37,7 +39,7 @@ function history([charts, list]) {
   const steps = list.events.toReversed().map((event) => {
     const [before, after] = event.room ? event.text.split(event.room) : [event.text];
     const link = after && roomLink({ ...event, roomName: names.get(event.room) });
-    return { time: event.time, text: [before, link, after], warning: event.kind === "backend-ended" };
+    return { time: event.time, text: [before, link, after], warning: WARNINGS.includes(event.kind) };
   });
   return [
     Object.values(charts).map((chart) => chartSection(chart, "third")),

@@ -1,6 +1,7 @@
 // What is wrong now, or has been in the last minutes, for the overview.
 
 import { h } from "./dom.js";
+import { processProblems } from "./process.js";
 import { state } from "./state.js";
 import { backendProblem, roomProblem } from "./status.js";
 import { backendLink, count, hasFailed, noBackendAdvice, roomHref, sortRooms, timestamp } from "./widgets.js";
@@ -46,7 +47,9 @@ function ofHandlers(failures) {
 
 export function problemSection() {
   const live = /** @type {any} */ (state.live);
-  const problems = [...ofCluster(live), ...ofBackends(live.backends), ...ofRooms(live.rooms), ...ofHandlers(live.failures)];
+  const problems = [
+    ...ofCluster(live), ...ofBackends(live.backends), ...ofRooms(live.rooms), ...ofHandlers(live.failures), ...processProblems(live.processProblems),
+  ];
   if (!problems.length && live.backends.length) return h("section.problems", h("p.dot.good", "All backends are healthy, and no room with players has stopped."));
   if (!problems.length) return h("section.problems.advice", noBackendAdvice());
   return h("section.problems.alarming",

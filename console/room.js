@@ -4,6 +4,7 @@ import { activityFigures, errorSection } from "./activity.js";
 import { assignmentsIn, assignmentTimeline } from "./assignments.js";
 import { backendGoneNotice, crashNotice, failureNotice, suspectNotice } from "./crash.js";
 import { h, isolatedText } from "./dom.js";
+import { agentFullNotice, processSection } from "./process.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
 import { loadEvents, missingEvents, orError } from "./records.js";
 import { request, runAction, state, withQuery } from "./state.js";
@@ -77,9 +78,11 @@ export function view(parameters, { why, list }) {
       why.place && placeNotice(why.place),
       why.waiting && status !== "free" && h("p.bad", `This room is waiting: ${why.waiting.text}.`),
       failureNotice(app, why.assignments),
+      agentFullNotice(app, why),
       why.room.crash && crashNotice(why.room.crash),
       why.room.suspect && suspectNotice(why.room.suspect)),
     exists && activityFigures(why, assignments),
+    processSection(app, why),
     errorSection(app, why, assignments),
     exists && h("section",
       h("h2", "Players"),

@@ -61,6 +61,8 @@ type Deps struct {
 	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.
 	// It must not block.
 	OnHold func(Hold)
+	// OnProcess, if set, gets what the agents on this node report about their rooms' processes. It must not block.
+	OnProcess func(ProcessReport)
 	// Follow, if set, calls Owner.Move with a backend in the region of the room's users, or returns owner.ErrNoTarget.
 	Follow func(context.Context, owner.FollowRequest) error
 	// Targets, if set, finds the next backend of a room that its own cannot load or commit.
@@ -70,6 +72,9 @@ type Deps struct {
 	// Slots, if set, lets only a few held clients continue at a time.
 	Slots *overload.Slots
 }
+
+// ProcessReport is the argument of Deps.OnProcess.
+type ProcessReport = owner.ProcessReport
 
 // Hold is the argument of Deps.OnHold.
 type Hold = room.Hold
@@ -119,6 +124,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe})
 	r.owner.Remote = r.bridge
 	r.owner.OnAttached = deps.OnAttached
+	r.owner.OnProcess = deps.OnProcess
 	r.owner.Follow = deps.Follow
 	r.owner.Targets = deps.Targets
 	r.owner.Apps = new(entrance.AppLimits)

@@ -118,6 +118,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	}
 	n.history = history.New(n.cluster.Table(), n.events.TableChanged)
 	n.events.History = n.history
+	n.processes = n.newProcessRegistry()
 	files, _ := n.cert.(certs.Files)
 	n.hosts = &hosts.Directory{Table: n.cluster.Table(), Own: s.ownNames(files), Log: n.log}
 	return nil

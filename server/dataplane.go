@@ -101,7 +101,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	p.drain.PublishMark()
 	n.api.Join(adminapi.Services{
 		Router: p.router, Disconnects: &p.disconnects, Moves: p.moves, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
-		Scaling: p.scaling, Waker: p.waker, Usage: p.usage, DNS: p.dns,
+		Scaling: p.scaling, Waker: p.waker, Usage: p.usage, DNS: p.dns, Processes: n.processes,
 	}, p.rpcHandlers(n.spread)...)
 	n.joined.Store(p)
 	return p, nil
@@ -145,6 +145,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
+	deps.OnProcess = n.processes.Receive
 	p.moves = moves.NewDispatcher(n.cluster, n.log)
 	deps.Follow, deps.Gate, deps.Probe = p.moves.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
 	deps.Targets, deps.Slots = p.moves, p.slots

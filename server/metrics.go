@@ -43,6 +43,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 		p.scaling.Collect(emit)
 	}
 	collectCrashingRooms(emit, p.router)
+	n.processes.Collect(emit)
 	n.webhooks.Collect(emit)
 	if p.usage != nil {
 		p.usage.Collect(emit)

@@ -23,6 +23,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/otlp"
+	"github.com/trunkline-edge/trunkline/server/processes"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 )
 
@@ -42,16 +43,17 @@ type node struct {
 	left       chan struct{} // closed when the node has left the cluster at an operator's request
 	leaveOnce  sync.Once
 
-	sockets sockets
-	certs   *certs.Set
-	tls     *tls.Config // nil with --tls off
-	cluster *cluster.Node
-	history *history.History
-	hosts   *hosts.Directory
-	events  *events.Source
-	logins  *logins.Store
-	spread  *spread.Node
-	api     *adminapi.API
+	sockets   sockets
+	certs     *certs.Set
+	tls       *tls.Config // nil with --tls off
+	cluster   *cluster.Node
+	history   *history.History
+	processes *processes.Registry
+	hosts     *hosts.Directory
+	events    *events.Source
+	logins    *logins.Store
+	spread    *spread.Node
+	api       *adminapi.API
 
 	webhooks *webhook.Sender
 	otlp     *otlp.Exporter // nil without --otlp-endpoint

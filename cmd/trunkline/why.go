@@ -41,6 +41,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t, fmt.Sprintf("It is waiting (%s, seen by node %s): %s.", w.Reason, w.NodeID, w.Text))
 	}
 	writeActivity(t, e.Activity)
+	writeProcessSummary(t, e, now)
 	if failure := describeLastFailure(e.Assignments); failure != "" {
 		writeRow(t, failure)
 	}
@@ -70,11 +71,13 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	for _, node := range e.Unresponsive {
 		writeRow(t, "Node "+node+" is silent, so its sessions and their pauses are missing. See 'trunkline members'.")
 	}
+	writeProcesses(t, e.Processes)
 	if former := slices.DeleteFunc(slices.Clone(e.Assignments), func(a admin.Assignment) bool { return a.Cause == "" }); len(former) > 0 {
 		writeRow(t)
 		writeRow(t, "FORMER BACKEND", "NODE", "FROM", "UNTIL", "PAUSE", "CAUSE")
 		for _, a := range former {
-			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), a.Cause.SentenceFor(a.FailedHandler))
+			cause := cmp.Or(a.Detail, a.Cause.SentenceFor(a.FailedHandler))
+			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), cause)
 		}
 	}
 	if len(e.Sessions) > 0 {

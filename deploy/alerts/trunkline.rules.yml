@@ -214,6 +214,24 @@ groups:
         annotations:
           summary: The handler {{ $labels.handler }} of room {{ $labels.room }} crashes or blocks the backends of app {{ $labels.app }}.
           runbook: docs/operations/alerts.md#trunklineroomcrashesbackends
+      - alert: TrunklineProcessCannotStart
+        expr: sum by (job, app, reason) (trunkline_room_process_recent_failed_starts) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Rooms' processes of app {{ $labels.app }} fail to start: {{ $labels.reason }} ({{ $value }} in 10 minutes)."
+          runbook: docs/operations/alerts.md#trunklineprocesscannotstart
+      - alert: TrunklineProcessCrashes
+        expr: sum by (job, app, reason) (trunkline_room_process_recent_crashes) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Rooms' processes of app {{ $labels.app }} crash: {{ $labels.reason }} ({{ $value }} in 10 minutes)."
+          runbook: docs/operations/alerts.md#trunklineprocesscrashes
+      - alert: TrunklineAgentsFull
+        expr: sum by (job, app) (trunkline_agent_full_recent_refusals) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Agents of app {{ $labels.app }} are full, and refuse rooms ({{ $value }} times in 10 minutes).
+          runbook: docs/operations/alerts.md#trunklineagentsfull
       - alert: TrunklinePanic
         expr: increase(trunkline_client_panics_total[1h]) + increase(trunkline_http_panics_total[1h]) > 0
         labels: {severity: warning}

@@ -109,6 +109,8 @@ type Deps struct {
 	RoomsEnd func(wire.AppID) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches.
 	OnAttached func(wire.BackendID)
+	// OnProcess, if set, is called on a tunnel's reader with each report of an agent.
+	OnProcess func(ProcessReport)
 	// Follow, if set, moves a room to a backend in another region. It returns ErrNoTarget if the region has none.
 	Follow func(context.Context, FollowRequest) error
 	// Targets, if set, lets a room leave a backend that cannot load or commit it.

@@ -349,6 +349,8 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 		t.byTrace.answerAsk(f)
 	case wire.TraceActivity:
 		t.activity.answered(f)
+	case wire.TraceProcess:
+		t.passProcessReport(f, t.owner.OnProcess)
 	}
 }
 

@@ -60,6 +60,18 @@ type CrashingRoom struct {
 	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, up to 10 for each app."`
 }
 
+// RoomProcesses describes the processes of the agents on this node. It has the label "app".
+type RoomProcesses struct {
+	Starts       uint64 `room_process_starts_total:"Processes of rooms that have become ready, on the agents of each app at this node."`
+	FailedStarts uint64 `room_process_failed_starts_total:"Processes of rooms that have failed before they were ready."`
+	Crashes      uint64 `room_process_crashes_total:"Processes of rooms that have failed after they were ready."`
+	Refusals     uint64 `agent_full_refusals_total:"Joins, requests and creates that an agent has refused, because it runs --max-rooms processes."`
+
+	RecentFailedStarts map[string]int `room_process_recent_failed_starts:"Failed starts in the last 10 minutes, by reason, such as the exit status. Each app has up to 5 reasons." labels:"reason"`
+	RecentCrashes      map[string]int `room_process_recent_crashes:"Crashes of rooms' processes in the last 10 minutes, by reason. Each app has up to 5 reasons." labels:"reason"`
+	RecentRefusals     int            `agent_full_recent_refusals:"Refusals by full agents in the last 10 minutes."`
+}
+
 // Webhook has the label "app".
 type Webhook struct {
 	Delivered uint64 `webhook_events_total:"Events for each app's webhook, by result: delivered or dropped." labels:"result=delivered"`

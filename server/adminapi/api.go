@@ -29,6 +29,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/moves"
+	"github.com/trunkline-edge/trunkline/server/processes"
 	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/server/webhook"
@@ -84,6 +85,7 @@ type Services struct {
 	Webhooks    *webhook.Sender
 	Scaling     *scaling.Signal
 	Waker       *alarms.Waker
+	Processes   *processes.Registry
 	Usage       *usage.Recorder // nil with --usage off
 	DNS         *dns.Server     // nil if disabled
 }
@@ -140,8 +142,11 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		node: id, cluster: c, policy: policy, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,
 		deletions: ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst), log: log,
 	}
-	a.rooms = roomHandler{describer: describe, moves: s.Moves, waker: s.Waker, history: a.node.History, disconnects: s.Disconnects, usage: s.Usage, log: log}
-	a.overview = overview{describer: describe, started: a.node.Started, locations: a.node.Locations, localNodes: 1}
+	a.rooms = roomHandler{
+		describer: describe, moves: s.Moves, waker: s.Waker, history: a.node.History, processes: s.Processes, disconnects: s.Disconnects,
+		usage: s.Usage, log: log,
+	}
+	a.overview = overview{describer: describe, processes: s.Processes, started: a.node.Started, locations: a.node.Locations, localNodes: 1}
 	if a.node.Dev != nil {
 		a.overview.localNodes = a.node.Dev.Nodes
 	}

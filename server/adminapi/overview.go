@@ -15,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/live"
+	"github.com/trunkline-edge/trunkline/server/processes"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,6 +27,7 @@ const maxScannedRows = 5000
 // overview collects the state of all nodes for the console's stream.
 type overview struct {
 	describer
+	processes  *processes.Registry
 	started    time.Time
 	locations  *dns.Locations // nil without --geo-db
 	localNodes int            // the number of nodes in this process
@@ -49,6 +51,7 @@ type liveReport struct {
 	BackendSessions map[wire.BackendID]int     `json:"backendSessions"`
 	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
 	GraceMillis     map[wire.BackendID]float64 `json:"graceMillis"`
+	ProcessProblems []admin.ProcessProblem     `json:"processProblems"`
 }
 
 type roomWait struct {
@@ -68,6 +71,7 @@ func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
 	if req.TotalsOnly {
 		return report
 	}
+	report.ProcessProblems = h.processes.Problems(req.App)
 	rooms := h.router.OccupiedRooms(req.App)
 	report.Sessions = 0
 	for _, room := range rooms {
@@ -124,8 +128,17 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 	state.Nodes, state.Links = h.liveNodes(members, reports), liveLinks(reports)
 	if watched {
 		state.Backends, state.Rooms = h.liveBackends(backends, reports), h.liveRooms(req.App, reports)
+		state.ProcessProblems = liveProcessProblems(reports)
 	}
 	return state
+}
+
+func liveProcessProblems(reports map[string]liveReport) []admin.ProcessProblem {
+	var all []admin.ProcessProblem
+	for _, report := range reports {
+		all = append(all, report.ProcessProblems...)
+	}
+	return processes.MergeProblems(all)
 }
 
 // liveNodes relies on gossip to detect silent nodes if reports is nil.

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/moves"
+	"github.com/trunkline-edge/trunkline/server/processes"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -30,6 +31,7 @@ type roomHandler struct {
 	moves       *moves.Dispatcher
 	waker       *alarms.Waker
 	history     *history.History
+	processes   *processes.Registry
 	disconnects *events.Disconnects
 	usage       *usage.Recorder // nil with --usage off
 	log         *slog.Logger

@@ -14,15 +14,17 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/server/processes"
 )
 
 var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
 
 // roomReport holds one node's history and round-trip times for a room. An unmeasured time is 0.
 type roomReport struct {
-	Node    string
-	History admin.RoomHistory
-	Relay   string // the relay between this node and the room's owner node, if any
+	Node      string
+	History   admin.RoomHistory
+	Processes processes.Record
+	Relay     string // the relay between this node and the room's owner node, if any
 
 	OwnerRTT, RelayRTT time.Duration // on the direct paths from this node
 	TunnelRTT          time.Duration // set only by the owner node
@@ -61,8 +63,10 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	}
 	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
 	byNode := map[string]roomReport{}
+	var records []processes.Record
 	for _, report := range reports {
 		histories, byNode[report.Node] = append(histories, report.History), report
+		records = append(records, report.Processes)
 	}
 	if out.RoomHistory = history.Merge(histories); len(out.Assignments) == 0 && out.Room.Alarm == nil {
 		return nil, roomWithoutHistory(f.Room)
@@ -70,6 +74,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	if out.Assignments == nil { // a room can rest for longer than its history lasts
 		out.Assignments = []admin.Assignment{}
 	}
+	processes.Merge(&out, records)
 	switch at := byNode[out.Room.NodeID].Alarm; {
 	case at == nil:
 	case *at == 0:
@@ -100,7 +105,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 
 func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomReport {
 	id := roomID(f.App, f.Room)
-	report := roomReport{Node: h.node, History: h.history.Room(f.App, id)}
+	report := roomReport{Node: h.node, History: h.history.Room(f.App, id), Processes: h.processes.Room(f.App, id)}
 	if overdue := h.listLocalOverdue(ctx, f).Items; len(overdue) > 0 {
 		report.WakeFailure = overdue[0].Reason
 	}

@@ -48,10 +48,33 @@ func Describe(e *admin.Event) string {
 		return fmt.Sprintf("Backend %s attached to node %s.", backend, e.NodeID)
 	case admin.EventBackendEnded:
 		return fmt.Sprintf("Backend %s ended, because %s.", backend, cause)
+	case admin.EventProcessStarted:
+		return fmt.Sprintf("The process of room %s is ready on backend %s (%s).", room, backend, e.Reason)
+	case admin.EventProcessEnded, admin.EventProcessStartFailed, admin.EventProcessCrashed:
+		return fmt.Sprintf("The process of room %s on backend %s %s.", room, backend, DescribeProcessEnd(e.Kind, e.Reason))
 	case admin.EventLimited:
 		return "The log omits the remaining events of this minute, because there were too many."
 	}
 	return e.Kind
+}
+
+// plannedEnds are the texts for the values of admin.ProcessEnd.Cause that are no failure.
+var plannedEnds = map[string]string{
+	"finished": "finished (exit status 0)",
+	"idle":     "was stopped, because it was idle",
+	"stopped":  "was stopped, because the room left or the agent stopped",
+	"no-lease": "was stopped, because the agent had lost contact with the cluster",
+}
+
+// DescribeProcessEnd says what a process did, given the kind and the reason of its last event.
+func DescribeProcessEnd(kind, reason string) string {
+	switch kind {
+	case admin.EventProcessCrashed:
+		return "crashed (" + reason + ")"
+	case admin.EventProcessStartFailed:
+		return "failed to start (" + reason + ")"
+	}
+	return cmp.Or(plannedEnds[reason], "ended")
 }
 
 func capitalize(s string) string {

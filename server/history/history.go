@@ -34,6 +34,7 @@ type History struct {
 	onChange func(placement.Event, admin.Assignment)
 
 	mu        sync.Mutex
+	onDropped func(wire.AppID) // never nil
 	caughtUp  bool
 	skippedAt time.Time // when the table last skipped entries
 	refusedAt time.Time // when the node was last too full for an app without a history
@@ -72,10 +73,17 @@ type endedBackend struct {
 func New(table *placement.Table, onChange func(placement.Event, admin.Assignment)) *History {
 	h := &History{
 		table: table, onChange: onChange, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100, listedOnly: 30_000},
-		apps: map[wire.AppID]*app{}, ended: map[wire.BackendID]*endedBackend{},
+		apps: map[wire.AppID]*app{}, ended: map[wire.BackendID]*endedBackend{}, onDropped: func(wire.AppID) {},
 	}
 	table.Observe(h.observe)
 	return h
+}
+
+// OnAppDropped makes h call f, under the table's lock, for each app that leaves the table.
+func (h *History) OnAppDropped(f func(wire.AppID)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.onDropped = f
 }
 
 // CaughtUp reports that the table is current. Earlier events get no time, because they come from old log entries.
@@ -118,6 +126,7 @@ func (h *History) observe(e placement.Event) {
 			h.size -= p.size
 			delete(h.apps, e.App)
 		}
+		h.onDropped(e.App)
 		return
 	case placement.Skipped:
 		h.skippedAt = now()

@@ -41,6 +41,8 @@ type State struct {
 	TotalBackends int
 	TotalRooms    int
 	Counters      map[string]Counters // by node; nil if the observer has not queried the nodes
+
+	ProcessProblems []admin.ProcessProblem
 }
 
 // Counters holds the traffic of one node since its start.

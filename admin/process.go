@@ -1,0 +1,67 @@
+package admin
+
+import "time"
+
+// RoomProcess describes a process that an agent has started for a room.
+type RoomProcess struct {
+	ID          string    `json:"id"` // random; a PID may repeat
+	Epoch       uint64    `json:"epoch,string"`
+	BackendName string    `json:"backendName"`
+	State       string    `json:"state"`         // ProcessStarting, ProcessRunning, ProcessEnded or ProcessUnknown
+	PID         uint64    `json:"pid,omitempty"` // on the agent's machine; 0 if the command could not be run
+	StartedAt   time.Time `json:"startedAt"`
+	ReportedAt  time.Time `json:"reportedAt"` // when a node has last heard of it
+	// MemoryBytes includes its descendants, and is the last measurement of a process that has ended. It is 0 if there is none.
+	MemoryBytes uint64      `json:"memoryBytes,omitempty"`
+	Restarts    uint64      `json:"restarts"`      // how many of the room's processes have failed in a row before it
+	End         *ProcessEnd `json:"end,omitempty"` // nil unless State is ProcessEnded
+}
+
+// These are the values of RoomProcess.State.
+const (
+	ProcessStarting = "starting"
+	ProcessRunning  = "running"
+	ProcessEnded    = "ended"
+	ProcessUnknown  = "unknown" // the agent has lost the room, and has reported no end
+)
+
+// ProcessEnd tells how a room's process has ended. Only Output has text that the process has chosen.
+type ProcessEnd struct {
+	Time time.Time `json:"time"`
+	// Cause is "finished", "idle", "stopped" or "no-lease". For a failure, it is "exited", "not-run", "start-timeout", "hung" or
+	// "out-of-memory".
+	Cause      string `json:"cause"`
+	Failure    string `json:"failure,omitempty"`    // ProblemFailedStart or ProblemCrash
+	ExitStatus uint32 `json:"exitStatus,omitempty"` // with the cause "exited"
+	Signal     string `json:"signal,omitempty"`     // such as "SIGSEGV"
+	Text       string `json:"text"`                 // what the process did, such as "crashed (exit status 7)"
+	// Output has the last lines of the room's latest failure, if the agent runs with --report-output. They may hold game data.
+	Output []string `json:"output,omitempty"`
+}
+
+// AgentRefusal describes an agent's last refusal of a room for which it had no place.
+type AgentRefusal struct {
+	Time        time.Time `json:"time"`
+	Epoch       uint64    `json:"epoch,string"`
+	BackendName string    `json:"backendName"`
+}
+
+// ProcessProblem counts one kind of trouble with an app's processes in the last ten minutes.
+type ProcessProblem struct {
+	App    string `json:"appId"`
+	Kind   string `json:"kind"`             // ProblemFailedStart, ProblemCrash or ProblemAgentFull
+	Reason string `json:"reason,omitempty"` // for a failure, such as "exit status 7"
+	Count  int    `json:"count"`
+
+	// These describe the latest case.
+	Time        time.Time `json:"time"`
+	Room        string    `json:"room"`
+	BackendName string    `json:"backendName"`
+}
+
+// These are the values of ProcessProblem.Kind.
+const (
+	ProblemFailedStart = "failed-start"
+	ProblemCrash       = "crash"
+	ProblemAgentFull   = "agent-full"
+)

@@ -1,0 +1,20 @@
+package server
+
+import (
+	"github.com/trunkline-edge/trunkline/server/processes"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// newProcessRegistry returns the records of rooms' processes, which end with their app.
+func (n *node) newProcessRegistry() *processes.Registry {
+	table := n.cluster.Table()
+	registry := processes.New(processes.Config{
+		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Publish: n.events.Stream.Publish,
+		LookUpApp: func(id wire.AppID) (exists, isListed bool) {
+			_, exists = table.App(id)
+			return exists, table.IsListed(id)
+		},
+	})
+	n.history.OnAppDropped(registry.DropApp)
+	return registry
+}

@@ -1,0 +1,159 @@
+package processes
+
+import (
+	"container/list"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Failures and restarts get only this many events, at once and in each later minute, so that they push no others out of the app's log.
+const (
+	appEventBurst, appEventsPerMinute   = 60, 6
+	roomEventBurst, roomEventsPerMinute = 10, 1
+)
+
+// app has the records of one app. Registry.mu guards it.
+type app struct {
+	isListed bool
+	rooms    map[wire.RoomID]*room
+	// Each room is in one of these lists, least recently reported first. So neither kind can displace all of the other.
+	failed, others list.List
+	withOutput     []*room // oldest failure first
+
+	totals     metrics.RoomProcesses // only its counters
+	problems   problems
+	eventLimit *rate.Limiter
+}
+
+func newApp() *app {
+	return &app{rooms: map[wire.RoomID]*room{}, eventLimit: rate.NewLimiter(appEventsPerMinute/60.0, appEventBurst)}
+}
+
+// receive returns the event for the report, or nil.
+func (a *app) receive(report edge.ProcessReport, now time.Time) *admin.Event {
+	switch report.News {
+	case wire.NewsStatus, wire.NewsReady, wire.NewsEnded:
+		return a.receiveProcess(report, now)
+	case wire.NewsOutput:
+		a.receiveOutput(report)
+	case wire.NewsFull:
+		a.receiveRefusal(report, now)
+	}
+	return nil
+}
+
+func (a *app) receiveProcess(report edge.ProcessReport, now time.Time) *admin.Event {
+	var state wire.Process
+	if err := state.Decode([]byte(report.Body)); err != nil {
+		return nil
+	}
+	r := a.findOrAdd(report.Room)
+	defer a.touch(r)
+	p := r.update(report, state, now)
+	event := &admin.Event{Time: now, Room: report.Room.String(), Epoch: uint64(report.Epoch), Backend: report.BackendName}
+	switch {
+	case p == nil, report.News == wire.NewsStatus:
+		return nil
+	case report.News == wire.NewsReady:
+		a.totals.Starts++
+		event.Kind, event.Reason = admin.EventProcessStarted, fmt.Sprint("PID ", p.PID)
+	case !p.End.IsFailure():
+		event.Kind, event.Reason = admin.EventProcessEnded, causeOf(p.End)
+		return event
+	case p.WasReady:
+		a.totals.Crashes++
+		event.Kind, event.Reason = admin.EventProcessCrashed, reasonOf(p.Process)
+	default:
+		a.totals.FailedStarts++
+		event.Kind, event.Reason = admin.EventProcessStartFailed, reasonOf(p.Process)
+	}
+	if p.End.IsFailure() {
+		a.dropOutput(r) // it belongs to an earlier failure
+		a.problems.add(problemOf(report, failureOf(p.Process), event.Reason, now))
+	}
+	isRoutine := !p.End.IsFailure() && p.Restarts == 0
+	if isRoutine || r.allowEvent(now) && a.eventLimit.AllowN(now, 1) {
+		return event
+	}
+	return nil
+}
+
+func (a *app) receiveOutput(report edge.ProcessReport) {
+	r := a.rooms[report.Room]
+	if r == nil || len(r.output) >= wire.MaxOutputLines {
+		return
+	}
+	if p := r.lastFailure(); p == nil || p.id != report.Process {
+		return
+	}
+	if r.output == nil {
+		a.withOutput = append(a.withOutput, r)
+	}
+	r.output = append(r.output, report.Body)
+}
+
+func (a *app) receiveRefusal(report edge.ProcessReport, now time.Time) {
+	r := a.findOrAdd(report.Room)
+	r.refusal = &admin.AgentRefusal{Time: now, Epoch: uint64(report.Epoch), BackendName: report.BackendName}
+	a.touch(r)
+	a.totals.Refusals++
+	a.problems.add(problemOf(report, admin.ProblemAgentFull, "", now))
+}
+
+func problemOf(report edge.ProcessReport, kind, reason string, now time.Time) admin.ProcessProblem {
+	return admin.ProcessProblem{
+		App: report.App.String(), Kind: kind, Reason: reason, Time: now, Room: report.Room.String(), BackendName: report.BackendName,
+	}
+}
+
+// findOrAdd must be followed by touch.
+func (a *app) findOrAdd(id wire.RoomID) *room {
+	if a.rooms[id] == nil {
+		a.rooms[id] = &room{id: id}
+	}
+	return a.rooms[id]
+}
+
+// touch makes r the last one to be dropped of its kind.
+func (a *app) touch(r *room) {
+	a.unlink(r)
+	if r.lastFailure() != nil {
+		r.element = a.failed.PushBack(r)
+	} else {
+		r.element = a.others.PushBack(r)
+	}
+}
+
+func (a *app) unlink(r *room) {
+	if r.element != nil { // Remove ignores an element of another list
+		a.failed.Remove(r.element)
+		a.others.Remove(r.element)
+	}
+}
+
+// dropRoom forgets the oldest room of the longer list.
+func (a *app) dropRoom() {
+	longer := &a.others
+	if a.failed.Len() > a.others.Len() {
+		longer = &a.failed
+	}
+	r := longer.Front().Value.(*room)
+	a.unlink(r)
+	a.dropOutput(r)
+	delete(a.rooms, r.id)
+}
+
+func (a *app) dropOutput(r *room) {
+	if r.output != nil {
+		r.output = nil
+		a.withOutput = slices.DeleteFunc(a.withOutput, func(other *room) bool { return other == r })
+	}
+}

@@ -1,0 +1,100 @@
+package processes
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// Record is what one node knows about a room.
+type Record struct {
+	Processes []admin.RoomProcess // oldest first
+	Refusal   *admin.AgentRefusal
+}
+
+// Merge adds the records of several nodes to an explanation that has its room and its assignments. It takes over the records.
+func Merge(e *admin.RoomExplanation, records []Record) {
+	for _, record := range records {
+		for _, p := range record.Processes {
+			e.Processes = mergeProcess(e.Processes, p)
+		}
+		if r := record.Refusal; r != nil && (e.AgentFull == nil || r.Time.After(e.AgentFull.Time)) {
+			e.AgentFull = r
+		}
+	}
+	slices.SortStableFunc(e.Processes, func(a, b admin.RoomProcess) int {
+		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), a.StartedAt.Compare(b.StartedAt))
+	})
+	countRestarts(e.Processes)
+	e.Processes = e.Processes[max(len(e.Processes)-maxProcesses, 0):]
+	markLost(e)
+	explainAssignments(e)
+	if n := len(e.Processes); n > 0 && e.AgentFull != nil && e.Processes[n-1].StartedAt.After(e.AgentFull.Time) {
+		e.AgentFull = nil // the room has found a place since
+	}
+}
+
+// mergeProcess keeps the later report of a process whose agent has changed its node.
+func mergeProcess(known []admin.RoomProcess, p admin.RoomProcess) []admin.RoomProcess {
+	i := slices.IndexFunc(known, func(other admin.RoomProcess) bool { return other.ID == p.ID })
+	if i < 0 {
+		return append(known, p)
+	}
+	restarts := max(known[i].Restarts, p.Restarts)
+	if known[i].End == nil && (p.End != nil || p.ReportedAt.After(known[i].ReportedAt)) {
+		known[i] = p
+	}
+	known[i].Restarts = restarts
+	return known
+}
+
+// countRestarts includes the failures that other nodes have seen.
+func countRestarts(sorted []admin.RoomProcess) {
+	for i := 1; i < len(sorted); i++ {
+		if before := sorted[i-1]; hasFailed(before) {
+			sorted[i].Restarts = max(sorted[i].Restarts, before.Restarts+1)
+		}
+	}
+}
+
+func hasFailed(p admin.RoomProcess) bool { return p.End != nil && p.End.Failure != "" }
+
+// markLost finds the processes whose end nobody will report, as after the death of their agent.
+func markLost(e *admin.RoomExplanation) {
+	for i, p := range e.Processes {
+		isCurrent := i == len(e.Processes)-1 && p.Epoch == e.Room.Epoch && e.Room.Status != "free"
+		if p.End == nil && !isCurrent {
+			e.Processes[i].State = admin.ProcessUnknown
+		}
+	}
+}
+
+// explainAssignments says why an agent has given up the room.
+func explainAssignments(e *admin.RoomExplanation) {
+	details := map[uint64]string{}
+	if e.AgentFull != nil {
+		details[e.AgentFull.Epoch] = "the agent was full"
+	}
+	for _, p := range e.Processes {
+		delete(details, p.Epoch)
+		if p.End != nil {
+			details[p.Epoch] = "its process " + p.End.Text
+		}
+	}
+	for i, a := range e.Assignments {
+		if a.Cause == admin.CauseReleased || a.Cause == admin.CauseNotAccepted || a.Cause == admin.CauseMoved && hasFailedIn(e.Processes, a.Epoch) {
+			e.Assignments[i].Detail = details[a.Epoch]
+		}
+	}
+}
+
+// hasFailedIn reports whether the last process of an epoch has failed.
+func hasFailedIn(sorted []admin.RoomProcess, epoch uint64) bool {
+	for _, p := range slices.Backward(sorted) {
+		if p.Epoch == epoch {
+			return hasFailed(p)
+		}
+	}
+	return false
+}

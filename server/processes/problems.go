@@ -1,0 +1,145 @@
+package processes
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	recentMinutes = 10
+	// maxReasons limits the labels of one app for each kind of problem. The reason that was seen longest ago gives way.
+	maxReasons = 5
+)
+
+// problems counts an app's recent failures and refusals, least recently seen first. Registry.mu guards it.
+type problems []*problem
+
+type problem struct {
+	latest admin.ProcessProblem // without its count
+	counts []minuteCount        // at most recentMinutes, oldest first
+}
+
+type minuteCount struct {
+	start time.Time
+	count int
+}
+
+func (m minuteCount) isOld(now time.Time) bool { return now.Sub(m.start) >= recentMinutes*time.Minute }
+
+func (l *problems) add(latest admin.ProcessProblem) {
+	p := l.take(latest.Kind, latest.Reason)
+	p.latest = latest
+	p.counts = slices.DeleteFunc(p.counts, func(m minuteCount) bool { return m.isOld(latest.Time) })
+	if n := len(p.counts); n == 0 || latest.Time.Sub(p.counts[n-1].start) >= time.Minute {
+		p.counts = append(p.counts, minuteCount{start: latest.Time})
+	}
+	p.counts[len(p.counts)-1].count++
+	*l = append(*l, p)
+}
+
+// take removes a problem from the list and returns it, or else makes space for a new one.
+func (l *problems) take(kind, reason string) *problem {
+	var ofKind []int
+	for i, p := range *l {
+		if p.latest.Kind != kind {
+			continue
+		}
+		if p.latest.Reason == reason {
+			*l = slices.Delete(*l, i, i+1)
+			return p
+		}
+		ofKind = append(ofKind, i)
+	}
+	if len(ofKind) == maxReasons {
+		*l = slices.Delete(*l, ofKind[0], ofKind[0]+1)
+	}
+	return &problem{}
+}
+
+func (l problems) recent(now time.Time) (out []admin.ProcessProblem) {
+	for _, p := range l {
+		described := p.latest
+		for _, m := range p.counts {
+			if !m.isOld(now) {
+				described.Count += m.count
+			}
+		}
+		if described.Count > 0 {
+			out = append(out, described)
+		}
+	}
+	return out
+}
+
+// Problems returns the recent problems of one app, or of all for nil. The result is already merged.
+func (r *Registry) Problems(only *wire.AppID) []admin.ProcessProblem {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var all []admin.ProcessProblem
+	for id, a := range r.apps {
+		if only == nil || id == *only {
+			all = append(all, a.problems.recent(time.Now())...)
+		}
+	}
+	return MergeProblems(all)
+}
+
+// MergeProblems adds up the problems of several nodes. It returns the latest admin.MaxLiveFailures, in a stable order.
+func MergeProblems(all []admin.ProcessProblem) []admin.ProcessProblem {
+	compare := func(a, b admin.ProcessProblem) int {
+		return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Reason, b.Reason))
+	}
+	slices.SortFunc(all, func(a, b admin.ProcessProblem) int { return b.Time.Compare(a.Time) })
+	var merged []admin.ProcessProblem
+	for _, p := range all {
+		i, found := slices.BinarySearchFunc(merged, p, compare)
+		if found {
+			merged[i].Count += p.Count
+		} else if len(merged) < admin.MaxLiveFailures {
+			merged = slices.Insert(merged, i, p)
+		}
+	}
+	return merged
+}
+
+// Collect emits the metrics of each app. Listed apps come first, so that the limit on series omits the others.
+func (r *Registry) Collect(emit admin.Emit) {
+	for _, isListed := range []bool{true, false} {
+		for id, set := range r.measure(isListed) {
+			metrics.Collect(emit, set, "app", id.String())
+		}
+	}
+}
+
+func (r *Registry) measure(isListed bool) map[wire.AppID]*metrics.RoomProcesses {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sets := map[wire.AppID]*metrics.RoomProcesses{}
+	for id, a := range r.apps {
+		if a.isListed == isListed {
+			sets[id] = a.measure(time.Now())
+		}
+	}
+	return sets
+}
+
+func (a *app) measure(now time.Time) *metrics.RoomProcesses {
+	set := a.totals
+	set.RecentFailedStarts, set.RecentCrashes = map[string]int{}, map[string]int{}
+	for _, p := range a.problems.recent(now) {
+		switch p.Kind {
+		case admin.ProblemFailedStart:
+			set.RecentFailedStarts[p.Reason] = p.Count
+		case admin.ProblemCrash:
+			set.RecentCrashes[p.Reason] = p.Count
+		case admin.ProblemAgentFull:
+			set.RecentRefusals = p.Count
+		}
+	}
+	return &set
+}

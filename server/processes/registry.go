@@ -1,0 +1,126 @@
+// Package processes remembers what the agents on this node report about their rooms' processes, and makes events and metrics of it.
+// [Merge] combines the records of several nodes.
+//
+// Records are in memory only, and outlast their rooms. When a limit is reached, the app that has the most gives way. A process's output
+// leaves the package only through [Registry.Room]. The package starts no goroutines.
+package processes
+
+import (
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/server/events"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// These limits hold for one node.
+const (
+	maxRooms   = 30_000
+	maxOutputs = 500
+	maxApps    = 1000 // listed apps may exceed it
+)
+
+// Config has the dependencies of a Registry. All are required.
+type Config struct {
+	NodeID, Region string
+	// LookUpApp reports whether the table has an app, and whether an operator has added it.
+	LookUpApp func(wire.AppID) (exists, isListed bool)
+	Publish   func(events.Event)
+}
+
+// Registry has the records of one node. It is safe for concurrent use.
+type Registry struct {
+	cfg Config
+
+	mu      sync.Mutex // guards the fields below, and all that they reach; never held in a call of cfg's functions
+	apps    map[wire.AppID]*app
+	rooms   int // of all apps
+	outputs int // the same
+}
+
+// New returns an empty registry.
+func New(cfg Config) *Registry { return &Registry{cfg: cfg, apps: map[wire.AppID]*app{}} }
+
+// Receive is the value of [edge.Deps.OnProcess]. It ignores a report that it does not understand.
+func (r *Registry) Receive(report edge.ProcessReport) {
+	exists, isListed := r.cfg.LookUpApp(report.App)
+	if !exists {
+		return
+	}
+	event := r.record(report, isListed)
+	if event != nil {
+		event.NodeID, event.Region = r.cfg.NodeID, r.cfg.Region
+		r.cfg.Publish(events.Event{AppID: report.App, Event: *event})
+	}
+}
+
+// record returns the event for the report, or nil.
+func (r *Registry) record(report edge.ProcessReport, isListed bool) *admin.Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a := r.apps[report.App]
+	if a == nil && !isListed && len(r.apps) >= maxApps {
+		return nil
+	}
+	if a == nil {
+		a = newApp()
+		r.apps[report.App] = a
+	}
+	a.isListed = isListed
+	defer r.enforceLimits()
+	var event *admin.Event
+	r.change(a, func() { event = a.receive(report, time.Now().UTC()) })
+	return event
+}
+
+// change keeps the totals while f changes a.
+func (r *Registry) change(a *app, f func()) {
+	rooms, outputs := len(a.rooms), len(a.withOutput)
+	f()
+	r.rooms += len(a.rooms) - rooms
+	r.outputs += len(a.withOutput) - outputs
+}
+
+func (r *Registry) enforceLimits() {
+	if r.rooms > maxRooms {
+		a := r.largest(func(a *app) int { return len(a.rooms) })
+		r.change(a, a.dropRoom)
+	}
+	if r.outputs > maxOutputs {
+		a := r.largest(func(a *app) int { return len(a.withOutput) })
+		r.change(a, func() { a.dropOutput(a.withOutput[0]) })
+	}
+}
+
+func (r *Registry) largest(size func(*app) int) (found *app) {
+	for _, a := range r.apps {
+		if found == nil || size(a) > size(found) {
+			found = a
+		}
+	}
+	return found
+}
+
+// DropApp forgets an app that has left the table.
+func (r *Registry) DropApp(id wire.AppID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a := r.apps[id]; a != nil {
+		r.rooms -= len(a.rooms)
+		r.outputs -= len(a.withOutput)
+		delete(r.apps, id)
+	}
+}
+
+// Room returns what this node knows about a room's processes.
+func (r *Registry) Room(app wire.AppID, id wire.RoomID) Record {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a := r.apps[app]
+	if a == nil || a.rooms[id] == nil {
+		return Record{}
+	}
+	return a.rooms[id].describe()
+}

@@ -1,0 +1,104 @@
+package processes
+
+import (
+	"container/list"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	maxProcesses = 5 // of one room
+	// maxAge keeps the times of a false report within the years that JSON can have.
+	maxAge = 20 * 365 * 24 * time.Hour
+)
+
+// room has the last processes of one room. Registry.mu guards it.
+type room struct {
+	id         wire.RoomID
+	element    *list.Element       // in app.failed or app.others
+	processes  []*process          // at most maxProcesses, oldest first
+	output     []string            // of lastFailure, as the agent has sent it; nil unless the room is in app.withOutput
+	refusal    *admin.AgentRefusal // the last one, or nil; never changed in place
+	eventLimit *rate.Limiter       // nil until allowEvent
+}
+
+type process struct {
+	wire.Process // as last reported, but Restarts includes the failures of earlier matches
+	id           uint64
+	epoch        wire.Epoch
+	backendName  string
+	startedAt    time.Time
+	reportedAt   time.Time
+}
+
+// update records a report, and returns its process. It returns nil if that had already ended.
+func (r *room) update(report edge.ProcessReport, state wire.Process, now time.Time) *process {
+	i := slices.IndexFunc(r.processes, func(p *process) bool { return p.id == report.Process })
+	var p *process
+	if i >= 0 {
+		p = r.processes[i]
+	} else {
+		p = &process{id: report.Process, epoch: report.Epoch, backendName: report.BackendName, startedAt: now.Add(-durationOf(state.AgeMicros))}
+		r.add(p)
+	}
+	if p.End != 0 {
+		return nil
+	}
+	state.Restarts = max(state.Restarts, p.Restarts)
+	p.Process, p.reportedAt = state, now
+	return p
+}
+
+// add appends a new process, which counts as a restart if its predecessor has failed.
+func (r *room) add(p *process) {
+	if n := len(r.processes); n > 0 && r.processes[n-1].End.IsFailure() {
+		p.Restarts = r.processes[n-1].Restarts + 1
+	}
+	if len(r.processes) == maxProcesses {
+		r.processes = slices.Delete(r.processes, 0, 1)
+	}
+	r.processes = append(r.processes, p)
+}
+
+// lastFailure returns nil if none of the kept processes has failed.
+func (r *room) lastFailure() *process {
+	for _, p := range slices.Backward(r.processes) {
+		if p.End.IsFailure() {
+			return p
+		}
+	}
+	return nil
+}
+
+// allowEvent keeps one room from using up its app's events.
+func (r *room) allowEvent(now time.Time) bool {
+	if r.eventLimit == nil {
+		r.eventLimit = rate.NewLimiter(roomEventsPerMinute/60.0, roomEventBurst)
+	}
+	return r.eventLimit.AllowN(now, 1)
+}
+
+func (r *room) describe() Record {
+	record := Record{Refusal: r.refusal}
+	lastFailure := r.lastFailure()
+	for _, p := range r.processes {
+		described := p.describe()
+		if p == lastFailure {
+			for _, line := range r.output {
+				described.End.Output = append(described.End.Output, printable(line))
+			}
+		}
+		record.Processes = append(record.Processes, described)
+	}
+	return record
+}
+
+func durationOf(micros uint64) time.Duration {
+	return time.Duration(min(micros, uint64(maxAge.Microseconds()))) * time.Microsecond
+}
