@@ -236,6 +236,7 @@ const (
 type TokenRequest struct {
 	User string `json:"user,omitempty"` // defaults to a new anonymous user
 	Name string `json:"name,omitempty"`
+	Room string `json:"room,omitempty"` // the only room that the token opens; defaults to all rooms
 }
 
 // Token is the response to POST /v1/apps/{app}/tokens.
@@ -244,6 +245,7 @@ type Token struct {
 	AppID   string    `json:"appId"`
 	User    string    `json:"user"`
 	Expires time.Time `json:"expires"`
+	Link    string    `json:"link,omitempty"` // logs a browser in, if the token is for one room that has a host of its own
 }
 
 // DNSRoute explains which nodes DNS returns for a client address.

@@ -15,6 +15,8 @@ type Identity struct {
 	Email, Locale, Picture string
 	// Renewable is set for a guest whose login has asked for a token that [Tokens.VerifyGuest] accepts.
 	Renewable bool
+	// Room, if set, restricts the token that [Tokens.Mint] issues to one room. Nodes of 0.4.0 ignore that restriction.
+	Room string
 }
 
 // Verified holds the claims of a verified token.

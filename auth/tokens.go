@@ -154,6 +154,9 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	if len(id.Name) > maxName {
 		return "", fmt.Errorf("mint token: user name has %d bytes, limit is %d", len(id.Name), maxName)
 	}
+	if len(id.Room) > maxRoom {
+		return "", fmt.Errorf("mint token: room name has %d bytes, limit is %d", len(id.Room), maxRoom)
+	}
 	now := t.cfg.Clock()
 	b := make([]byte, 0, 2048)
 	b = append(b, t.header...)
@@ -174,7 +177,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 // Verification is the most expensive part of a join.
 func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Time) {
 	e := cachedToken{
-		verified: Verified{App: app, ID: id.ID, Type: id.Type, Name: id.Name, Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0)},
+		verified: Verified{App: app, ID: id.ID, Type: id.Type, Name: id.Name, Room: id.Room, Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0)},
 		kid:      t.cfg.KeyID,
 	}
 	copy(e.key[:], t.cfg.Private.Public().(ed25519.PublicKey))
@@ -195,7 +198,10 @@ func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) 
 			p = append(appendPair(p, extra.key, extra.value), ',')
 		}
 	}
-	if id.Renewable {
+	if id.Room != "" {
+		p = append(appendPair(p, "room", id.Room), ',')
+	}
+	if id.Renewable && id.Room == "" { // a renewed token would open all rooms
 		p = append(p, `"renewable":true,`...)
 	}
 	p = append(appendPair(p, "aud", app), ',')
@@ -226,9 +232,9 @@ func (c *claims) validate() (v Verified, ok bool) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return v, false
 	}
-	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Expires: c.ExpiresAt.Time}
+	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Room: c.Room, Expires: c.ExpiresAt.Time}
 	if c.kid == "" {
-		v.ID, v.Type, v.Room, v.Server = c.Subject, "", c.Room, string(c.Server) == "true"
+		v.ID, v.Type, v.Server = c.Subject, "", string(c.Server) == "true"
 		if string(c.Data) != "null" {
 			v.Data = c.Data
 		}

@@ -560,3 +560,21 @@ func FuzzVerify(f *testing.F) {
 		}
 	})
 }
+
+func TestNodesTokenForOneRoomStaysForThatRoom(t *testing.T) {
+	rig := newTokenRig(t, nil)
+	id := Identity{Type: TypeAnonymous, ID: "ann", Room: "plän \"1\"", Renewable: true}
+	cached, err := rig.Mint(testApp, id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id.ID = "bob"
+	for _, token := range []string{cached, mustMint(t, rig.Tokens, id)} {
+		if got, err := rig.Verify([]byte(token)); err != nil || got.Room != id.Room {
+			t.Errorf("got %+v, %v", got, err)
+		}
+		if _, err := rig.VerifyGuest(testApp, token); err == nil {
+			t.Error("the token can be renewed")
+		}
+	}
+}

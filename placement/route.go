@@ -10,6 +10,12 @@ import (
 // RoutesLevel is the feature level that adds routes.
 const RoutesLevel = 3
 
+// WildcardsLevel is the feature level that adds routes for hosts such as *.notes.example.com.
+const WildcardsLevel = 5
+
+// RoomTokensLevel is the feature level at which every node restricts a token to its room even if a node has signed it.
+const RoomTokensLevel = 5
+
 // MaxRoutes limits the routes of a table. The certificate of each host takes three of the MaxRecords.
 const MaxRoutes = 100
 
@@ -21,12 +27,19 @@ const (
 
 // Route gives a host name to an app. The table does not interpret Rules, DefaultRoom and ServerLogin.
 type Route struct {
-	Host        string // lowercase ASCII
+	Host        string // lowercase ASCII; may begin with "*."
 	App         wire.AppID
 	Rules       []string
 	DefaultRoom string
 	ServerLogin bool
 	Version     uint64 // index of the entry that last set the route
+}
+
+func (r *Route) level() uint16 {
+	if strings.HasPrefix(r.Host, "*.") {
+		return WildcardsLevel
+	}
+	return RoutesLevel
 }
 
 func (r *Route) layout(c *codec) {
@@ -49,10 +62,12 @@ type Routes struct {
 func (t *Table) Routes() *Routes { return t.state.Load().routes.Load() }
 
 // Rival returns a route of another app than app, whose host is the given one, or a parent domain or subdomain of it. Browsers
-// can share cookies between such hosts.
+// can share cookies between such hosts. A wildcard counts as its domain.
 func (r *Routes) Rival(app wire.AppID, host string) (Route, bool) {
+	own := "." + strings.TrimPrefix(host, "*.")
 	for _, other := range r.All {
-		if other.App != app && (strings.HasSuffix("."+host, "."+other.Host) || strings.HasSuffix(other.Host, "."+host)) {
+		theirs := "." + strings.TrimPrefix(other.Host, "*.")
+		if other.App != app && (strings.HasSuffix(own, theirs) || strings.HasSuffix(theirs, own)) {
 			return other, true
 		}
 	}
@@ -74,7 +89,7 @@ func (c *tableState) putRoute(route Route) Outcome {
 	_, taken := routes.Rival(route.App, route.Host)
 	i, replaces := slices.BinarySearchFunc(routes.All, route.Host, func(r Route, host string) int { return strings.Compare(r.Host, host) })
 	switch e := c.appIndex.find(route.App); {
-	case c.level < RoutesLevel || route.Host == "":
+	case c.level < route.level() || route.Host == "":
 		return Refused
 	case e == nil || !e.listed:
 		return NoApp
@@ -96,7 +111,7 @@ type PutRoute struct{ Route }
 
 func (*PutRoute) Kind() Kind { return KindPutRoute }
 
-func (*PutRoute) NeedsLevel() uint16 { return RoutesLevel }
+func (p *PutRoute) NeedsLevel() uint16 { return p.level() }
 
 func (p *PutRoute) apply(c *tableState, index uint64) Result {
 	route := p.Route

@@ -77,3 +77,21 @@ func TestRoutesAreLimited(t *testing.T) {
 	w.wantOutcome(Full, &PutRoute{Route{Host: "more.test", App: appA}})
 	w.mustApply(&PutRoute{Route{Host: "0.test", App: appA, DefaultRoom: "replaced"}})
 }
+
+func TestWildcardsNeedTheirLevelAndCountAsTheirDomain(t *testing.T) {
+	w := newRouteFixture(t)
+	put := &PutRoute{Route{Host: "*.a.b.test", App: appA, Rules: []string{"host"}}}
+	w.mustApply(&RaiseLevel{Level: WildcardsLevel - 1})
+	w.wantOutcome(Refused, put)
+	if LevelOf(put) != WildcardsLevel || LevelOf(&PutRoute{}) != RoutesLevel {
+		t.Errorf("a wildcard needs level %d, and another route %d", LevelOf(put), LevelOf(&PutRoute{}))
+	}
+	w.mustApply(&RaiseLevel{Level: WildcardsLevel})
+	w.mustApply(put)
+	for _, host := range []string{"*.a.b.test", "a.b.test", "b.test", "*.b.test", "x.a.b.test", "y.x.a.b.test", "*.x.a.b.test"} {
+		w.wantOutcome(Stale, &PutRoute{Route{Host: host, App: appB}})
+	}
+	w.mustApply(&PutRoute{Route{Host: "*.xa.b.test", App: appB}})
+	w.mustApply(&PutRoute{Route{Host: "www.a.b.test", App: appA}})
+	w.wantHosts("*.a.b.test", "*.xa.b.test", "www.a.b.test")
+}

@@ -164,21 +164,8 @@ func writeRowAndMore(t io.Writer, withLast bool, cells ...any) {
 	writeRow(t, cells...)
 }
 
-type tokenCommand struct {
-	adminFlags
-	outputFlags
-	devAppFlag
-	User string `help:"User ID for the token. If omitted, the token identifies a new anonymous user." placeholder:"ID"`
-	Name string `help:"Display name of the user." placeholder:"NAME"`
-}
-
 type devAppFlag struct {
 	App string `help:"Name, ID or ID prefix of the app." placeholder:"APP" default:"dev"`
 }
 
 func (f *devAppFlag) selectedApp() string { return f.App }
-
-func (c *tokenCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	token, err := client.MintToken(ctx, app, admin.TokenRequest{User: c.User, Name: c.Name})
-	return c.printResult(w, token, err, func(t io.Writer) { writeRow(t, token.Token) })
-}

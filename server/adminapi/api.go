@@ -66,6 +66,8 @@ type Dev struct {
 	Nodes int // in this process
 	// Mint signs a token of Node.DevApp with the app's key. Such a token outlasts a restart, unlike the keys of an in-memory node.
 	Mint func(auth.Identity) (string, error)
+	// RoomHosts is the wildcard under which links log a browser in to the rooms of Node.DevApp, or empty.
+	RoomHosts string
 	// Network is the simulated network in front of the clients.
 	Network DevNetwork
 	// StopBackend and CutLink simulate faults. They are nil without --bots.

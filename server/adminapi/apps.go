@@ -209,33 +209,6 @@ func (h *appHandler) removeSecret(r *http.Request, id wire.AppID) (any, error) {
 	return nil, appChangeError(h.cluster.RemoveSecret(r.Context(), id, fingerprint))
 }
 
-// mintToken issues a user token for tests and tools.
-func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenRequest) (_ any, err error) {
-	if !h.policy.Allowed(app) {
-		return nil, admin.NotFound.Errorf("app %s not found; create it with 'trunkline apps create'", app)
-	}
-	id := auth.Identity{Type: auth.TypeNickname, ID: req.User, Name: cmp.Or(req.Name, req.User)}
-	if req.User == "" {
-		if id, err = h.providers.Login(r.Context(), auth.LoginRequest{Method: auth.TypeAnonymous}); err != nil {
-			return nil, err
-		}
-	}
-	var token string
-	if h.dev != nil && app == h.devApp {
-		token, err = h.dev.Mint(id)
-	} else {
-		token, err = h.tokens.Mint(app.String(), id)
-	}
-	if err != nil {
-		return nil, apiError(err)
-	}
-	claims, err := h.tokens.Verify([]byte(token))
-	if err != nil {
-		return nil, fmt.Errorf("verify new token: %w", err)
-	}
-	return admin.Created{Result: admin.Token{Token: token, AppID: app.String(), User: id.ID, Expires: claims.Expires}}, nil
-}
-
 // getScaling fails on a node without a lease, because an autoscaler should rather keep its backends than act on a stale table.
 func (h *appHandler) getScaling(r *http.Request, app wire.AppID) (any, error) {
 	if err := h.checkCluster(); err != nil {

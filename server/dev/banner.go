@@ -111,7 +111,9 @@ Start your server, and then an agent with the server's port in place of 3000:
 Each room has a host of its own. The room "lobby" is at:
   http{{if eq .TLS "on"}}s{{end}}://lobby.localhost:{{.Port}}{{.Route.Example}}
 {{- if .Route.NeedsToken}}
-  (TOKEN is from 'trunkline token --room lobby{{$admin}}'. If your server has its own login, add --login server.)
+
+This prints such a link, which logs a browser in:
+  trunkline token --room lobby --link{{$admin}}
 {{- end}}
 {{- else}}
 

@@ -66,8 +66,11 @@ func (n *Node) ConfigureCluster(cfg *cluster.Config) {
 func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	n.cluster = parts.Cluster
 	parts.Dev = &adminapi.Dev{Nodes: len(n.members), Mint: func(id auth.Identity) (string, error) {
-		return sdk.IssueToken(Secret, sdk.UserToken{User: id.ID, Name: id.Name, Lifetime: n.cfg.TokenTTL})
+		return sdk.IssueToken(Secret, sdk.UserToken{User: id.ID, Name: id.Name, Room: id.Room, Lifetime: n.cfg.TokenTTL})
 	}}
+	if n.Route != nil && n.Route.HostPerRoom() && n.Route.NeedsToken() {
+		parts.Dev.RoomHosts = n.Route.route.Host
+	}
 	parts.Dev.Network = &n.Network
 	if n.bots != nil {
 		parts.Dev.StopBackend, parts.Dev.CutLink = n.stopBackend, n.cutLink

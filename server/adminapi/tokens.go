@@ -1,0 +1,105 @@
+package adminapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// mintToken issues a user token for tests and tools.
+func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenRequest) (_ any, err error) {
+	if !h.policy.Allowed(app) {
+		return nil, admin.NotFound.Errorf("app %s not found; create it with 'trunkline apps create'", app)
+	}
+	if err := h.checkTokenRoom(app, req.Room); err != nil {
+		return nil, err
+	}
+	id := auth.Identity{Type: auth.TypeNickname, ID: req.User, Name: cmp.Or(req.Name, req.User)}
+	if req.User == "" {
+		if id, err = h.providers.Login(r.Context(), auth.LoginRequest{Method: auth.TypeAnonymous}); err != nil {
+			return nil, err
+		}
+	}
+	id.Room = req.Room
+	var token string
+	if h.dev != nil && app == h.devApp {
+		token, err = h.dev.Mint(id)
+	} else {
+		token, err = h.tokens.Mint(app.String(), id)
+	}
+	if err != nil {
+		return nil, apiError(err)
+	}
+	claims, err := h.tokens.Verify([]byte(token))
+	if err != nil {
+		return nil, fmt.Errorf("verify new token: %w", err)
+	}
+	out := admin.Token{Token: token, AppID: app.String(), User: id.ID, Expires: claims.Expires}
+	if host := h.hostOfRoom(app, req.Room); host != "" {
+		out.Link = loginLink(h.clientURL(r), host, token)
+	}
+	return admin.Created{Result: out}, nil
+}
+
+func (h *appHandler) checkTokenRoom(app wire.AppID, room string) error {
+	if room == "" {
+		return nil
+	}
+	if _, err := wire.RoomOf(app, room); err != nil {
+		return admin.BadRequest.Errorf("invalid room %.80q: %v", room, err)
+	}
+	if h.cluster.Table().Level() < placement.RoomTokensLevel {
+		return admin.NotYet.Errorf("a node's tokens for one room need feature level %d; %s", placement.RoomTokensLevel, placement.LevelAdvice)
+	}
+	return nil
+}
+
+// hostOfRoom returns the first host at which a token logs a browser in to a room, or "".
+func (h *appHandler) hostOfRoom(app wire.AppID, room string) string {
+	if !hostroute.IsLabel(room) {
+		return ""
+	}
+	routes := h.cluster.Table().Routes().All
+	var wildcards []string
+	if h.dev != nil && app == h.devApp {
+		wildcards = append(wildcards, h.dev.RoomHosts)
+	}
+	for _, route := range routes {
+		if route.App == app && !route.ServerLogin {
+			wildcards = append(wildcards, route.Host)
+		}
+	}
+	for _, wildcard := range wildcards {
+		domain, isWildcard := hostroute.CutWildcard(wildcard)
+		host := room + "." + domain
+		if isWildcard && !slices.ContainsFunc(routes, func(r placement.Route) bool { return r.Host == host }) {
+			return host
+		}
+	}
+	return ""
+}
+
+// loginLink returns a link to host, at the port of clientURL. Only a link under .localhost may lack TLS.
+func loginLink(clientURL, host, token string) string {
+	link := url.URL{Scheme: "https", Host: host, Path: "/", RawQuery: "token=" + token}
+	client, err := url.Parse(clientURL)
+	if err != nil {
+		return link.String()
+	}
+	if strings.HasSuffix(host, ".localhost") {
+		link.Scheme = client.Scheme
+	}
+	if port := client.Port(); port != "" && (port != "443" || link.Scheme != "https") {
+		link.Host += ":" + port
+	}
+	return link.String()
+}
