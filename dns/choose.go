@@ -83,6 +83,7 @@ type view struct {
 	names        map[string]*Node
 	regions      map[string]bool
 	exists       map[string]bool // names that have records, and their parents
+	wildcards    map[string]bool // the domains of Config.Wildcards, relative to the zone
 	all          pool            // the ready nodes, or the live nodes if none is ready
 	ipv4         pool            // like all, but only for nodes with an IPv4 address
 	readyCount   int
@@ -105,6 +106,7 @@ func (s *Server) buildView() *view {
 	for _, ns := range v.ns {
 		v.addName(ns.Name)
 	}
+	s.addWildcards(v)
 	var ready, live []*Node
 	for i := range nodes {
 		n := &nodes[i]

@@ -56,6 +56,9 @@ type Config struct {
 	Locations   *Locations // routes by GeoIP position; may be nil
 	// Challenges is an optional function that returns the ACME TXT records for a name.
 	Challenges func(name string) []string
+	// Wildcards is an optional function that returns lowercase domains. If one is inside the zone, every name directly below it
+	// leads to the nearest node.
+	Wildcards func() []string
 	// Secret is used to derive the key for DNS cookies. All nodes must have the same Secret.
 	Secret [32]byte
 	Log    *slog.Logger

@@ -88,11 +88,11 @@ func (s *Server) resolve(q *query) {
 	q.answer.Authoritative = true
 	v := s.currentView()
 	label := strings.TrimSuffix(strings.TrimSuffix(name, s.zone), ".")
-	parent, isChallenge := strings.CutPrefix(label+".", acmeChallengeLabel+".")
-	isChallenge = isChallenge && v.exists[strings.TrimSuffix(parent, ".")]
+	first, parent, _ := strings.Cut(label, ".")
+	isChallenge := first == acmeChallengeLabel && (v.exists[parent] || len(s.challenges(name)) > 0)
 	nameServer := slices.IndexFunc(v.ns, func(ns NameServer) bool { return ns.Name == label })
 	switch {
-	case !isChallenge && !v.exists[label]:
+	case !isChallenge && !v.exists[label] && !v.wildcards[parent]:
 		q.answer.Rcode = dns.RcodeNameError
 	case q.question.Qtype == dns.TypeANY: // RFC 8482 allows a minimal answer to ANY queries
 		q.add(&dns.HINFO{Hdr: q.header(dns.TypeHINFO, longTTL), Cpu: "RFC8482"})
@@ -106,6 +106,8 @@ func (s *Server) resolve(q *query) {
 		q.addAddresses(v.names[label].addrs(), ttl)
 	case v.regions[label]:
 		s.answerWithNode(q, v, label)
+	case v.wildcards[parent]:
+		s.answerWithNode(q, v, "")
 	}
 	if len(q.answer.Answer) == 0 {
 		q.answer.Ns = []dns.RR{s.soa(v)}
@@ -119,6 +121,19 @@ func (s *Server) resolve(q *query) {
 func (v *view) addName(name string) {
 	for more := true; more; _, name, more = strings.Cut(name, ".") {
 		v.exists[name] = true
+	}
+}
+
+func (s *Server) addWildcards(v *view) {
+	if s.cfg.Wildcards == nil {
+		return
+	}
+	v.wildcards = map[string]bool{}
+	for _, domain := range s.cfg.Wildcards() {
+		if name, isInside := strings.CutSuffix(domain+".", "."+s.zone); isInside {
+			v.wildcards[name] = true
+			v.addName(name)
+		}
 	}
 }
 
@@ -170,12 +185,19 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 }
 
 func (s *Server) answerChallenge(q *query, name string) {
-	if q.question.Qtype != dns.TypeTXT || s.cfg.Challenges == nil {
+	if q.question.Qtype != dns.TypeTXT {
 		return
 	}
-	for _, text := range s.cfg.Challenges(strings.TrimSuffix(name, ".")) {
+	for _, text := range s.challenges(name) {
 		q.add(&dns.TXT{Hdr: q.header(dns.TypeTXT, 0), Txt: []string{text}})
 	}
+}
+
+func (s *Server) challenges(name string) []string {
+	if s.cfg.Challenges == nil {
+		return nil
+	}
+	return s.cfg.Challenges(strings.TrimSuffix(name, "."))
 }
 
 func (s *Server) soa(v *view) *dns.SOA {

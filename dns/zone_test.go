@@ -168,3 +168,36 @@ func TestNodesThatAreNotReadyLeaveTheAnswers(t *testing.T) {
 		t.Errorf("the route does not mention that no node is ready: %+v", r)
 	}
 }
+
+func TestWildcardsInsideTheZoneLeadToTheNearestNode(t *testing.T) {
+	cfg := config()
+	cfg.Wildcards = func() []string { return []string{"notes.apps.play.example.com", "x.play.example.com", "other.example"} }
+	cfg.Challenges = func(name string) []string {
+		return map[string][]string{"_acme-challenge.notes.apps.play.example.com": {"one"}, "_acme-challenge.new.play.example.com": {"two"}}[name]
+	}
+	w := startServer(t, cfg, threeRegions())
+	for _, c := range []struct {
+		name string
+		kind uint16
+		code int
+		want string
+	}{
+		{"plan.notes.apps", dns.TypeA, dns.RcodeSuccess, "192.0.2.1"},
+		{"pLAn.NOtes.apps", dns.TypeAAAA, dns.RcodeSuccess, "2001:db8::1"},
+		{"plan.notes.apps", dns.TypeCAA, dns.RcodeSuccess, ""},
+		{"notes.apps", dns.TypeA, dns.RcodeSuccess, ""},
+		{"apps", dns.TypeA, dns.RcodeSuccess, ""},
+		{"a.plan.notes.apps", dns.TypeA, dns.RcodeNameError, ""},
+		{"plan.apps", dns.TypeA, dns.RcodeNameError, ""},
+		{"plan", dns.TypeA, dns.RcodeNameError, ""},
+		{"plan.other.example", dns.TypeA, dns.RcodeNameError, ""},
+		{"sin-1.x", dns.TypeA, dns.RcodeSuccess, "192.0.2.3"}, // a node keeps its name
+		{"_acme-challenge.notes.apps", dns.TypeTXT, dns.RcodeSuccess, `"one"`},
+		{"_acme-challenge.new", dns.TypeTXT, dns.RcodeSuccess, `"two"`}, // an order may precede its route
+	} {
+		m := w.ask(t, newQuery(c.name+".play.example.com.", c.kind), "tcp")
+		if m.Rcode != c.code || recordData(m.Answer) != c.want {
+			t.Errorf("%+v: got %s %q", c, dns.RcodeToString[m.Rcode], recordData(m.Answer))
+		}
+	}
+}

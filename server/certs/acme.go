@@ -35,11 +35,11 @@ type ACMEConfig struct {
 	Email   string
 	Domains []string // lowercase names, each with its own certificate
 	Server  string   // URL of the ACME directory
-	// Hosts returns the names of apps, which change while the node runs, and are neither in Domains nor in Zone. A name with a
-	// new version, never 0, is ordered without a pause if it lacks a certificate. Hosts may be nil.
+	// Hosts returns the names of apps, which change while the node runs. Only wildcards among them may be in Domains or in Zone.
+	// A name with a new version, never 0, is ordered without a pause if it lacks a certificate. Hosts may be nil.
 	Hosts func() map[string]uint64
 	// Zone is the DNS zone that the nodes serve, if any. Domains in the zone use DNS-01 challenges, the only kind that can
-	// validate a wildcard.
+	// validate a wildcard. A wildcard outside the zone needs a CNAME record that leads to ChallengeName(Zone).
 	Zone string
 	// TLSAddr and HTTPAddr are the node's listen addresses for TLS-ALPN-01 and HTTP-01 challenges. An empty HTTPAddr
 	// disables HTTP-01.
@@ -52,6 +52,7 @@ type ACMEConfig struct {
 // challenge.
 type ACME struct {
 	cfg           ACMEConfig
+	files         Files            // from NewSet; a wildcard of cfg.Hosts that they cover is not ordered
 	temporaryCert *tls.Certificate // served until a certificate is issued
 	state         atomic.Pointer[certmagicState]
 	loaded        chan struct{} // closed once the stored certificates are in use
@@ -64,11 +65,11 @@ type certmagicState struct {
 	cache      *certmagic.Cache
 	config     *certmagic.Config
 	issuer     *certmagic.ACMEIssuer
-	zoneConfig *certmagic.Config // used for names in the DNS zone
+	zoneConfig *certmagic.Config // used for wildcards, and for names in the DNS zone
 }
 
 func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
-	if InZone(name, a.cfg.Zone) {
+	if InZone(name, a.cfg.Zone) || isWildcard(name) {
 		return r.zoneConfig
 	}
 	return r.config
@@ -152,7 +153,7 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 		return nil, err
 	}
 	r.issuer = setIssuer(r.config, template)
-	template.DNS01Solver = dnsSolver{a.cfg.Table}
+	template.DNS01Solver = dnsSolver{a.cfg.Table, a.cfg.Zone}
 	setIssuer(r.zoneConfig, template)
 	return r, nil
 }
@@ -258,7 +259,8 @@ func (a *ACME) Collect(emit metrics.Emit) { metrics.Collect(emit, &a.stats) }
 func (a *ACME) managesName(name string) bool {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	_, parent, _ := strings.Cut(name, ".")
-	return a.hosts()[name] != 0 || slices.Contains(a.cfg.Domains, name) || slices.Contains(a.cfg.Domains, "*."+parent)
+	manages := func(subject string) bool { return a.ordersHost(subject) || slices.Contains(a.cfg.Domains, subject) }
+	return manages(name) || manages("*."+parent)
 }
 
 // certificate returns the certificate for the server name in hello, or nil if that certificate has not been issued yet. For

@@ -150,6 +150,11 @@ func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, err
 	return f[0].pair.Load(), nil
 }
 
+// covers reports whether a certificate is valid for a host. If host is a wildcard, the certificate must have the same one.
+func (f Files) covers(host string) bool {
+	return slices.ContainsFunc(f, func(r *Reloader) bool { return r.pair.Load().Leaf.VerifyHostname(host) == nil })
+}
+
 // Reload calls [Reloader.Reload] on every certificate and joins the errors.
 func (f Files) Reload() error {
 	var failed []error

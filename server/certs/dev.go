@@ -16,6 +16,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,6 +40,9 @@ const (
 type DevCA struct {
 	// File is the path of the CA certificate in PEM format.
 	File string
+	// HasRoomHosts gives each name under .localhost a certificate of its own, because clients such as curl reject a wildcard
+	// directly below a top-level domain. It must be set before the first handshake.
+	HasRoomHosts bool
 
 	hosts []string
 	ca    *tls.Certificate
@@ -141,11 +145,14 @@ func writePEM(path, kind string, der []byte) error {
 }
 
 // GetCertificate returns the leaf certificate, reissuing it if it is about to expire.
-func (d *DevCA) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+func (d *DevCA) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if d.HasRoomHosts && hello != nil && strings.HasSuffix(strings.ToLower(hello.ServerName), ".localhost") {
+		return d.issueLeaf([]string{hello.ServerName})
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pair == nil || time.Until(d.pair.Leaf.NotAfter) < renewBefore {
-		pair, err := d.issueLeaf()
+		pair, err := d.issueLeaf(d.hosts)
 		if err != nil {
 			return nil, err
 		}
@@ -164,12 +171,12 @@ func (d *DevCA) Hash() (string, error) {
 	return base64.StdEncoding.EncodeToString(sum[:]), nil
 }
 
-func (d *DevCA) issueLeaf() (*tls.Certificate, error) {
+func (d *DevCA) issueLeaf(hosts []string) (*tls.Certificate, error) {
 	leaf := newCertTemplate("localhost", time.Now())
 	leaf.NotAfter = leaf.NotBefore.Add(leafLifetime)
 	leaf.KeyUsage = x509.KeyUsageDigitalSignature
 	leaf.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
-	for _, host := range d.hosts {
+	for _, host := range hosts {
 		if addr, err := netip.ParseAddr(host); err == nil {
 			leaf.IPAddresses = append(leaf.IPAddresses, addr.Unmap().AsSlice())
 		} else {

@@ -35,11 +35,27 @@ func isStaleChallenge(record string) bool {
 }
 
 // dnsSolver solves DNS-01 challenges through the nodes' own name servers.
-type dnsSolver struct{ Table }
+type dnsSolver struct {
+	Table
+	zone string
+}
+
+// ChallengeName returns the name at which an ACME server looks for the DNS-01 challenges of a domain and of its wildcard.
+func ChallengeName(domain string) string { return "_acme-challenge." + domain }
+
+// recordRoot returns the place of a challenge in the table. A domain outside the zone uses the zone's own TXT record, to which
+// its owner has added a CNAME record.
+func (s dnsSolver) recordRoot(c acme.Challenge) string {
+	domain := c.Identifier.Value
+	if !InZone(domain, s.zone) {
+		domain = s.zone
+	}
+	return path.Join(dnsRecordPrefix, ChallengeName(domain))
+}
 
 // Present stores the challenge record in the table, and deletes expired challenge records for the same name.
 func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
-	root := path.Join(dnsRecordPrefix, c.DNS01TXTRecordName())
+	root := s.recordRoot(c)
 	for _, record := range s.Records(root) {
 		if isStaleChallenge(record) {
 			_ = s.DeleteRecords(ctx, record) // stale records are ignored anyway
@@ -57,7 +73,7 @@ func (s dnsSolver) Wait(ctx context.Context, _ acme.Challenge) error { return s.
 
 // CleanUp deletes the challenge record that Present stored.
 func (s dnsSolver) CleanUp(ctx context.Context, c acme.Challenge) error {
-	for _, record := range s.Records(path.Join(dnsRecordPrefix, c.DNS01TXTRecordName())) {
+	for _, record := range s.Records(s.recordRoot(c)) {
 		if data, ok := s.Record(record); ok && string(data) == c.DNS01KeyAuthorization() {
 			return s.DeleteRecords(ctx, record)
 		}

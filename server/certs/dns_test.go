@@ -13,7 +13,7 @@ import (
 func TestConcurrentDNSChallenges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := &memoryTable{records: map[string][]byte{}}
-		s := dnsSolver{table}
+		s := dnsSolver{table, "edge.test"}
 		order := func(key string) acme.Challenge {
 			return acme.Challenge{Identifier: acme.Identifier{Type: "dns", Value: "edge.test"}, KeyAuthorization: key}
 		}

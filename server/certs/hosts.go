@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddyserver/certmagic"
@@ -57,13 +58,14 @@ func (h *hostOrders) update(ctx context.Context) {
 func (h *hostOrders) start(ctx context.Context, host string, version uint64) hostOrder {
 	ctx, cancel := context.WithCancel(ctx)
 	order := hostOrder{version, cancel, make(chan struct{})}
-	if _, err := h.state.config.CacheManagedCertificate(ctx, host); err == nil {
+	config := h.acme.configFor(h.state, host)
+	if _, err := config.CacheManagedCertificate(ctx, host); err == nil {
 		close(order.done)
 		return order
 	}
 	go func() {
 		defer close(order.done)
-		h.acme.obtainCertificate(ctx, h.state.config, host)
+		h.acme.obtainCertificate(ctx, config, host)
 	}()
 	return order
 }
@@ -72,13 +74,14 @@ func (h *hostOrders) start(ctx context.Context, host string, version uint64) hos
 func (h *hostOrders) forget(ctx context.Context, host string) bool {
 	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
 	table, root := h.acme.cfg.Table, certmagic.StorageKeys.CertsSitePrefix(h.state.issuer.IssuerKey(), host)
-	if len(table.Records(root)) == 0 {
+	isInFile := h.acme.hasRoute(host) && !h.acme.ordersHost(host) // other nodes may lack that file
+	if isInFile || len(table.Records(root)) == 0 {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
 	defer cancel()
 	// A node that lags must not delete the certificate of a route that was set again.
-	return table.CatchUp(ctx) == nil && !h.acme.managesName(host) && table.DeleteRecords(ctx, root) == nil
+	return table.CatchUp(ctx) == nil && !h.acme.hasRoute(host) && table.DeleteRecords(ctx, root) == nil
 }
 
 func (h *hostOrders) stop() {
@@ -87,11 +90,29 @@ func (h *hostOrders) stop() {
 	}
 }
 
+// CanOrder reports whether some challenge can validate a host.
+func (a *ACME) CanOrder(host string) bool { return !isWildcard(host) || a.cfg.Zone != "" }
+
+func isWildcard(name string) bool { return strings.HasPrefix(name, "*.") }
+
+func (a *ACME) hasRoute(host string) bool { return a.cfg.Hosts != nil && a.cfg.Hosts()[host] != 0 }
+
+// ordersHost reports whether host is one of ACMEConfig.Hosts, and needs an order of its own.
+func (a *ACME) ordersHost(host string) bool {
+	if !a.hasRoute(host) || !a.CanOrder(host) {
+		return false
+	}
+	return !isWildcard(host) || !slices.Contains(a.cfg.Domains, host) && !a.files.covers(host)
+}
+
+// hosts returns the hosts that need an order of their own, with their versions.
 func (a *ACME) hosts() map[string]uint64 {
 	if a.cfg.Hosts == nil {
 		return nil
 	}
-	return a.cfg.Hosts()
+	hosts := maps.Clone(a.cfg.Hosts())
+	maps.DeleteFunc(hosts, func(host string, _ uint64) bool { return !a.ordersHost(host) })
+	return hosts
 }
 
 // names returns the domains, and then the hosts of apps.

@@ -3,6 +3,7 @@ package certs
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -41,5 +42,28 @@ func TestStoredCertificateIsUsedUntilItsRouteIsDeleted(t *testing.T) {
 	hosts = nil
 	if orders.update(t.Context()); set.Covers(host) || len(table.Records("certificates")) != 1 {
 		t.Errorf("after the deletion, the table has %q", table.Records("certificates"))
+	}
+}
+
+func TestWildcardIsOrderedOnlyIfNothingElseCoversItAndDNSCanValidateIt(t *testing.T) {
+	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+	writeNamedPair(t, cert, key, "*.file.test", time.Now())
+	files, err := LoadFiles([]string{cert}, []string{key}, discardLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	routes := map[string]uint64{"docs.test": 1, "*.file.test": 1, "*.a.file.test": 1, "*.flag.edge.test": 1, "*.notes.edge.test": 1}
+	for zone, want := range map[string]string{"": "docs.test", "edge.test": "*.a.file.test *.notes.edge.test docs.test"} {
+		a, err := NewACME(ACMEConfig{Domains: []string{"*.flag.edge.test"}, Zone: zone, Hosts: func() map[string]uint64 { return routes }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		set := NewSet(files, a)
+		if got := strings.Join(a.names()[1:], " "); got != want {
+			t.Errorf("with the zone %q, the orders are %s", zone, got)
+		}
+		if !set.Covers("*.file.test") || set.Covers("*.a.file.test") || a.managesName("plan.notes.edge.test") != (zone != "") {
+			t.Errorf("with the zone %q, the wrong names are covered", zone)
+		}
 	}
 }

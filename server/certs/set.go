@@ -25,11 +25,14 @@ type Set struct {
 	tickets Tickets
 }
 
-// NewSet combines source and acme, which may both be nil.
+// NewSet combines source and acme, which may both be nil. It must precede [ACME.Run].
 func NewSet(source Source, acme *ACME) *Set {
 	s := &Set{ACME: acme}
 	s.Files, _ = source.(Files)
 	s.devCA, _ = source.(*DevCA)
+	if acme != nil {
+		acme.files = s.Files
+	}
 	if source != nil || acme != nil {
 		s.Config = ServerConfig(source, acme)
 		s.tickets.Configure(s.Config)
@@ -47,8 +50,7 @@ func (s *Set) Certificates() []Info {
 
 // Covers reports whether the set has a certificate for host, other than the temporary one.
 func (s *Set) Covers(host string) bool {
-	matches := func(r *Reloader) bool { return r.pair.Load().Leaf.VerifyHostname(host) == nil }
-	return slices.ContainsFunc(s.Files, matches) || s.ACME != nil && s.ACME.leaf(host) != nil || s.devCA != nil && slices.Contains(s.devCA.hosts, host)
+	return s.Files.covers(host) || s.ACME != nil && s.ACME.leaf(host) != nil || s.devCA != nil && slices.Contains(s.devCA.hosts, host)
 }
 
 // PlainHandler serves HTTP-01 challenges, and redirects other requests for the set's host names to HTTPS.
