@@ -16,11 +16,12 @@ const (
 const (
 	CertificateReady   = "ready"
 	CertificatePending = "pending" // the ACME server has not issued it yet
-	CertificateMissing = "missing" // no file covers the host, and the node does not use ACME
+	CertificateMissing = "missing" // no file covers the host, and the node cannot order it by ACME
 	CertificateTLSOff  = "tls-off" // a proxy must have the certificate
 )
 
-// RouteRequest is the body of POST /v1/apps/{app}/routes. It needs a rule or a default room.
+// RouteRequest is the body of POST /v1/apps/{app}/routes. It needs a rule or a default room, unless its host is a wildcard such
+// as *.notes.example.com. That gives each room a host, and has only the rule "host", which is its default.
 type RouteRequest struct {
 	Host        string   `json:"host"`
 	Rules       []string `json:"rules"`                 // path:/docs/{room}, query:NAME or header:NAME; the first match names the room
@@ -34,6 +35,8 @@ type HostRoute struct {
 	App string `json:"appId"`
 	RouteRequest
 	Certificate string `json:"certificate"` // at the node that has responded
+	// Advice names the next step towards a wildcard's certificate, while that is pending or missing.
+	Advice string `json:"advice,omitempty"`
 }
 
 // RouteList is the response to GET /v1/routes.

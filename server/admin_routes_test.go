@@ -70,9 +70,68 @@ func TestNoRouteTakesANameOfTheCluster(t *testing.T) {
 	for host, want := range map[string]bool{
 		"n1.example.com": true, "in.example.com": true, "play.example.com": true, "eu.play.example.com": true, "edge.example.com": true,
 		"example.com": false, "replay.example.com": false, "docs.edge.example.com": false,
+		"*.example.com": true, "*.play.example.com": true, "*.com.play.example.com": true,
+		"*.notes.play.example.com": false, "*.edge.example.com": false, "*.notes.example.com": false,
 	} {
 		if err := own.Check(host); (err != nil) != want {
 			t.Errorf("%s: got %v", host, err)
 		}
+	}
+}
+
+func TestWildcardGivesEachRoomAHost(t *testing.T) {
+	cfg := loopbackConfig()
+	cfg.PublicURL = "https://edge.example.com:8443/prefix"
+	n, c := startNodeWith(t, cfg)
+	ctx, notes, chat := t.Context(), createApp(t, c, "notes"), createApp(t, c, "chat")
+	set := func(app, host string, rules ...string) error {
+		return errOf(c.SetRoute(ctx, app, admin.RouteRequest{Host: host, Rules: rules}))
+	}
+	route, err := c.SetRoute(ctx, notes.ID, admin.RouteRequest{Host: "*.Notes.example.com"})
+	if err != nil || route.Host != "*.notes.example.com" || !slices.Equal(route.Rules, []string{"host"}) {
+		t.Fatalf("got %+v, %v", route, err)
+	}
+	harness.Check(t, set(notes.ID, "www.notes.example.com", "query:room"))
+	harness.Check(t, set(notes.ID, "*.us.notes.example.com", "host"))
+	harness.Check(t, set(chat.ID, "chat.example.com", "query:room"))
+	for _, tc := range []struct {
+		err  error
+		text string
+	}{
+		{set(chat.ID, "plan.notes.example.com", "query:room"), "cookies"},
+		{set(chat.ID, "notes.example.com", "query:room"), "cookies"},
+		{set(notes.ID, "*.chat.example.com"), "cookies"},
+		{set(chat.ID, "*.example.com"), "--public-url"},
+		{set(chat.ID, "*.b.example.com", "query:room"), "its only rule is host"},
+		{set(chat.ID, "*.b.example.com", "host", "query:room"), "remove the other rules"},
+		{set(chat.ID, "b.example.com", "host"), "'*.b.example.com'"},
+		{errOf(c.SetRoute(ctx, chat.ID, admin.RouteRequest{Host: "*.b.example.com", DefaultRoom: "a"})), "default room"},
+		{errOf(c.MintToken(ctx, notes.ID, admin.TokenRequest{Room: strings.Repeat("a", 65)})), "1 to 64 bytes"},
+	} {
+		if tc.err == nil || !strings.Contains(tc.err.Error(), tc.text) {
+			t.Errorf("got %v, want %q", tc.err, tc.text)
+		}
+	}
+	for header, want := range map[string]string{
+		"plan.NOTES.example.com.:443": "*.notes.example.com", "a.b.notes.example.com": "*.notes.example.com",
+		"www.notes.example.com": "www.notes.example.com", "us.notes.example.com": "*.notes.example.com",
+		"plan.us.notes.example.com": "*.us.notes.example.com", "notes.example.com": "", "plan.xnotes.example.com": "",
+	} {
+		if r := n.hosts.Find(header); (r == nil) != (want == "") || r != nil && r.Host != want {
+			t.Errorf("%s leads to %+v", header, r)
+		}
+	}
+	if got := n.hosts.Find("chat.example.com").ConfineCookie("s=1; Domain=example.com"); got != "s=1" {
+		t.Errorf("another app can send %q to the rooms' hosts", got)
+	}
+	for room, want := range map[string]string{"plan": "https://plan.notes.example.com:8443/?token=", "Plan": "", "": ""} {
+		token, err := c.MintToken(ctx, notes.ID, admin.TokenRequest{Room: room})
+		if err != nil || strings.TrimSuffix(token.Link, token.Token) != want {
+			t.Errorf("room %q: got the link %q, %v", room, token.Link, err)
+		}
+	}
+	harness.Check(t, c.DeleteRoute(ctx, notes.ID, "*.NOTES.example.com"))
+	if n.hosts.Find("plan.notes.example.com") != nil {
+		t.Error("a deleted wildcard is served")
 	}
 }

@@ -38,7 +38,7 @@ type DevConfig struct {
 
 // RouteFlags holds the settings that `trunkline dev` shares with `trunkline apps route set`.
 type RouteFlags struct {
-	Room        []string `help:"Rule that finds the room of a request: path:/parties/*/{room}, query:NAME or header:NAME. Of several rules, the first match counts." placeholder:"RULE" sep:"none"`
+	Room        []string `help:"Rule that finds the room of a request: path:/parties/*/{room}, query:NAME or header:NAME. Of several rules, the first match counts. The rule 'host' gives each room a host of its own, and is the default for a wildcard." placeholder:"RULE" sep:"none"`
 	DefaultRoom string   `help:"Room for the requests that match no rule, such as those for the app's page. If omitted, they get status 404." placeholder:"NAME"`
 	Login       string   `help:"Who checks logins. With 'token', the node requires a Trunkline token. With 'server', it passes every request to the app's server." enum:"token,server" default:"token" placeholder:"MODE"`
 	Exclusive   bool     `help:"Whether to close /room/ and /agent/ to the app's clients. Its own servers can still call rooms there."`
@@ -75,7 +75,7 @@ func (c *DevConfig) Check() error {
 		return fmt.Errorf("invalid --bots %d: must be between 0 and %d", c.Bots, maxBots)
 	}
 	route, routeErr := c.devRoute()
-	if route != nil && c.Static != "" {
+	if route != nil && !route.HostPerRoom() && c.Static != "" {
 		return errors.New("--static cannot share localhost with --room or --default-room; let the app's server send the page, with --default-room")
 	}
 	return cmp.Or(c.Config.Check(), routeErr, c.checkNetwork(), c.checkNodes(), c.checkLoopback())
@@ -94,6 +94,7 @@ func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 			return err
 		}
 		defer remove()
+		ca.HasRoomHosts = slices.Contains(c.Rules(), hostroute.HostRule)
 		r.cert, r.caFile = ca, ca.File
 	}
 	return c.runNodes(ctx, r)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
@@ -24,6 +25,9 @@ func (s *Config) ownNames(files certs.Files) hosts.OwnNames {
 		add(files.Certificates()[0].Names[0], "the first name in --tls-cert, because --public-url is not set")
 	}
 	add(s.NodeID, "--node-id")
+	if own.Zone != "" && strings.Contains(s.NodeID, ".") { // a wildcard inside the zone could take this name
+		add(s.NodeID+"."+own.Zone, "--node-id")
+	}
 	add(s.AdvertiseAddr, "--advertise-addr")
 	for _, domain := range s.ACMEDomain {
 		add(domain, "--acme-domain")
@@ -52,7 +56,7 @@ func (n *node) certificateState(host string) string {
 		return admin.CertificateTLSOff
 	case n.certs.Covers(host):
 		return admin.CertificateReady
-	case n.certs.ACME != nil:
+	case n.certs.ACME != nil && n.certs.ACME.CanOrder(host):
 		return admin.CertificatePending
 	}
 	return admin.CertificateMissing

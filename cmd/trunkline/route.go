@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -16,7 +17,7 @@ type routeCommand struct {
 }
 
 type routeHostArg struct {
-	Host string `arg:"" help:"Host name, such as docs.example.com."`
+	Host string `arg:"" help:"Host name, such as docs.example.com. A wildcard, such as '*.notes.example.com', gives each room a host of its own."`
 }
 
 type routeSetCommand struct {
@@ -26,7 +27,7 @@ type routeSetCommand struct {
 }
 
 func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	if len(c.Rules()) == 0 && c.DefaultRoom == "" {
+	if len(c.Rules()) == 0 && c.DefaultRoom == "" && !strings.Contains(c.Host, "*") {
 		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
 	}
 	route, err := client.SetRoute(ctx, app, admin.RouteRequest{
@@ -43,16 +44,19 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		writeRow(t, "login", route.Login)
 		writeRow(t, "exclusive", yesNo(route.Exclusive))
 		writeRow(t, "certificate", route.Certificate)
-		if route.Certificate == admin.CertificatePending {
+		if route.Certificate == admin.CertificatePending && route.Advice == "" {
 			writeRow(t, "The order needs a DNS record that leads the host to the nodes. If you add one later, repeat this command to order at once.")
 		}
 	})
 }
 
 func warnOfMissingCertificate(w *cli, route admin.HostRoute) {
-	if route.Certificate == admin.CertificateMissing {
-		w.warn("no certificate covers " + route.Host + ", so its TLS clients will fail; add one with --tls-cert on every node, " +
-			"or see docs/operations/certificates.md")
+	switch {
+	case route.Certificate == admin.CertificateMissing:
+		advice := cmp.Or(route.Advice, "add one with --tls-cert on every node, or see docs/operations/certificates.md")
+		w.warn("no certificate covers " + route.Host + ", so its TLS clients will fail; " + advice)
+	case route.Advice != "":
+		w.warn("the certificate of " + route.Host + " is not issued yet; " + route.Advice + "; after a change in DNS, set the route again")
 	}
 }
 

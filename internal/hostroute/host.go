@@ -35,7 +35,7 @@ func ParseHost(text string) (string, error) {
 	case !utf8.ValidString(u.Host): // package idna would encode the broken bytes as another name
 		return "", invalid("it is not UTF-8; change the encoding, or use the name's form with xn--")
 	case strings.Contains(u.Host, "*"):
-		return "", invalid("wildcards are not supported; set a route for each name")
+		return "", invalid("a wildcard must be the whole first label, as in *.notes.example.com")
 	case strings.Contains(u.Host, "_"):
 		return "", invalid("no certificate can cover a name with an underscore; use a name with a hyphen instead")
 	}
@@ -73,9 +73,9 @@ func Within(host, domain string) bool {
 }
 
 // ConfineCookie returns the value of a Set-Cookie header without a Domain attribute that would make browsers send the cookie to
-// another app's host. They then send it only to the host that has set it.
+// another app's host, or another room's. They then send it only to the host that has set it.
 func (r *Route) ConfineCookie(setCookie string) string {
-	if r.SharedDomain == "" {
+	if r.SharedDomain == "" && !r.HostPerRoom {
 		return setCookie
 	}
 	parts := strings.Split(setCookie, ";")
@@ -83,7 +83,8 @@ func (r *Route) ConfineCookie(setCookie string) string {
 	for _, attribute := range parts[1:] {
 		name, value, _ := strings.Cut(attribute, "=")
 		domain := strings.ToLower(strings.TrimPrefix(strings.TrimSpace(value), "."))
-		if !strings.EqualFold(strings.TrimSpace(name), "Domain") || Within(r.Host, domain) && len(domain) > len(r.SharedDomain) {
+		isOwn := !r.HostPerRoom && Within(r.Host, domain) && len(domain) > len(r.SharedDomain)
+		if isOwn || !strings.EqualFold(strings.TrimSpace(name), "Domain") {
 			kept = append(kept, attribute)
 		}
 	}

@@ -21,6 +21,21 @@ type Spec struct {
 	Exclusive   bool
 }
 
+// ForHost checks that the rules suit the result of [ParseRouteHost]. It gives [HostRule] to a wildcard without rules.
+func (s Spec) ForHost(host string) (Spec, error) {
+	_, isWildcard := CutWildcard(host)
+	if isWildcard && len(s.Rules) == 0 {
+		s.Rules = []string{HostRule}
+	}
+	switch hasHostRule := slices.Contains(s.Rules, HostRule); {
+	case isWildcard && !hasHostRule:
+		return s, fmt.Errorf("the first label of %s names the room, so its only rule is host; omit the rules", host)
+	case !isWildcard && hasHostRule:
+		return s, fmt.Errorf("the rule host needs a wildcard; use the host '*.%s'", host)
+	}
+	return s, nil
+}
+
 // StoredRules returns the rules as the table stores them, and as [New] takes them.
 func (s Spec) StoredRules() []string {
 	if s.Exclusive {

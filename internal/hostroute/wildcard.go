@@ -2,7 +2,10 @@ package hostroute
 
 import (
 	"errors"
+	"fmt"
 	"strings"
+
+	"golang.org/x/net/publicsuffix"
 )
 
 // HostRule is the only rule of a route that gives each room a host: the first label of the host is the room's name.
@@ -11,6 +14,8 @@ const HostRule = "host"
 const (
 	wildcardPrefix = "*."
 	maxLabel       = 63 // bytes
+	// maxWildcard leaves space for "wildcard_", which stands for the star in the name of a certificate's record.
+	maxWildcard = MaxHost - 8
 )
 
 // ErrRoomLabel is the error for a room whose name cannot be part of a host.
@@ -20,6 +25,37 @@ var ErrRoomLabel = errors.New("a room with a host of its own needs a name of 1 t
 // CutWildcard returns the domain of a host such as *.notes.example.com. It returns any other host unchanged.
 func CutWildcard(host string) (domain string, isWildcard bool) {
 	return strings.CutPrefix(host, wildcardPrefix)
+}
+
+// ParseRouteHost is like [ParseHost], but also accepts a wildcard such as *.notes.example.com.
+func ParseRouteHost(text string) (string, error) {
+	scheme, rest, isWildcard := strings.Cut(strings.TrimSpace(text), wildcardPrefix)
+	if !isWildcard || scheme != "" && !strings.HasSuffix(scheme, "://") {
+		return ParseHost(text)
+	}
+	const room = "room."
+	host, err := ParseHost(scheme + room + rest)
+	if err != nil {
+		return "", errors.New(strings.Replace(err.Error(), room, wildcardPrefix, 1))
+	}
+	domain := strings.TrimPrefix(host, room)
+	suffix, isICANN := publicsuffix.PublicSuffix(domain)
+	switch host = wildcardPrefix + domain; {
+	case isICANN && suffix == domain:
+		return "", fmt.Errorf("invalid host %q: anyone can register names under %s; use a domain of your own, as in *.notes.example.com", host, domain)
+	case len(host) > maxWildcard:
+		return "", fmt.Errorf("invalid host %q: a wildcard has at most %d bytes", host, maxWildcard)
+	}
+	return host, nil
+}
+
+// Takes reports whether a route's host stands for a name. A wildcard takes every name below its domain.
+func Takes(host, name string) bool {
+	domain, isWildcard := CutWildcard(host)
+	if !isWildcard {
+		return name == host
+	}
+	return name != domain && Within(name, domain)
 }
 
 // IsLabel reports whether a name is one lower-case DNS label.

@@ -69,3 +69,53 @@ func TestAgentsNeverGetTheHostRule(t *testing.T) {
 		t.Errorf("got the rules %q", got)
 	}
 }
+
+func TestWildcardsAreNormalized(t *testing.T) {
+	for text, want := range map[string]string{
+		" *.Notes.Example.COM. ":              "*.notes.example.com",
+		"https://*.notes.example.com:8443/":   "*.notes.example.com",
+		"*.bücher.example":                    "*.xn--bcher-kva.example",
+		"*.localhost":                         "*.localhost",
+		"*.room.example.com":                  "*.room.example.com",
+		"*.github.io":                         "*.github.io", // its owner has put it on the list of public suffixes
+		"docs.example.com":                    "docs.example.com",
+		"*.com":                               "anyone can register",
+		"*.co.uk":                             "anyone can register",
+		"*":                                   "whole first label",
+		"*.":                                  "with a dot",
+		"*.*.example.com":                     "whole first label",
+		"a.*.example.com":                     "whole first label",
+		"a*.example.com":                      "whole first label",
+		"*a.example.com":                      "whole first label",
+		"*.10.0.0.1":                          "IP address",
+		"*.a_b.example":                       "underscore",
+		"*.example.com/docs":                  "omit the path",
+		"*." + strings.Repeat("a.", 40) + "a": "at most 82",
+	} {
+		got, err := ParseRouteHost(text)
+		if got != want && (err == nil || !strings.Contains(err.Error(), want) || strings.Contains(want, ".") || strings.Contains(err.Error(), "room.")) {
+			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestEveryRoomIDIsALabel(t *testing.T) {
+	for _, id := range []wire.RoomID{0, 35, 1 << 63, 1<<64 - 1} {
+		got, err := wire.RoomOf(wire.AppID{1}, id.String())
+		if !IsLabel(id.String()) || got != id || err != nil {
+			t.Errorf("%s names the room %s: %v", id, got, err)
+		}
+		if padded, _ := wire.RoomOf(wire.AppID{1}, "0"+id.String()); padded == id {
+			t.Errorf("%s has a second host with a leading zero", id)
+		}
+	}
+}
+
+func TestCookiesStayOnTheirRoomsHost(t *testing.T) {
+	route := &Route{HostPerRoom: true, Host: "*.notes.example.com"}
+	for _, domain := range []string{"notes.example.com", ".EXAMPLE.com", "a.notes.example.com", "*.notes.example.com"} {
+		if got := route.ConfineCookie("s=1; domain=" + domain + "; Secure"); got != "s=1; Secure" {
+			t.Errorf("%s: got %q", domain, got)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -24,6 +25,7 @@ type hostHandler struct {
 
 func (h *hostHandler) describe(r placement.Route) admin.HostRoute {
 	out := admin.HostRoute{App: r.App.String(), Certificate: h.certificate(r.Host)}
+	out.Advice = wildcardAdvice(r.Host, out.Certificate, h.own.Zone)
 	rules, exclusive := hostroute.CutExclusive(r.Rules)
 	out.RouteRequest = admin.RouteRequest{
 		Host: r.Host, Rules: append([]string{}, rules...), DefaultRoom: r.DefaultRoom, Login: admin.LoginToken, Exclusive: exclusive,
@@ -32,6 +34,22 @@ func (h *hostHandler) describe(r placement.Route) admin.HostRoute {
 		out.Login = admin.LoginServer
 	}
 	return out
+}
+
+// wildcardAdvice returns the value of [admin.HostRoute.Advice].
+func wildcardAdvice(host, certificate, zone string) string {
+	switch domain, isWildcard := hostroute.CutWildcard(host); {
+	case !isWildcard:
+		return ""
+	case certificate == admin.CertificateMissing:
+		return "add one for that wildcard with --tls-cert on every node, or let the nodes order it, which needs both --acme-domain and --dns-zone"
+	case certificate != admin.CertificatePending:
+		return ""
+	case hostroute.Within(domain, zone):
+		return "the nodes validate it by DNS, so the parent zone must delegate " + zone + " to them"
+	default:
+		return "it needs the DNS record '" + certs.ChallengeName(domain) + ". CNAME " + certs.ChallengeName(zone) + ".'"
+	}
 }
 
 func hostsOf(routes *placement.Routes, app wire.AppID) (hosts []string) {
@@ -59,15 +77,18 @@ func (h *hostHandler) list(r *http.Request) (any, error) {
 }
 
 func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequest) (placement.Route, error) {
-	host, hostErr := hostroute.ParseHost(req.Host)
+	host, hostErr := hostroute.ParseRouteHost(req.Host)
 	spec := hostroute.Spec{Rules: req.Rules, DefaultRoom: req.DefaultRoom, ServerLogin: req.Login == admin.LoginServer, Exclusive: req.Exclusive}
+	spec, specErr := spec.ForHost(host)
 	route := placement.Route{Host: host, App: app, Rules: spec.StoredRules(), DefaultRoom: spec.DefaultRoom, ServerLogin: spec.ServerLogin}
 	parsed, rulesErr := spec.Parse(app)
-	switch err := cmp.Or(hostErr, rulesErr, h.own.Check(host)); {
+	switch err := cmp.Or(hostErr, specErr, rulesErr, h.own.Check(host)); {
 	case err != nil:
 		return route, admin.BadRequest.Errorf("%v", err)
 	case host == hostroute.HostOf(r.Host):
 		return route, admin.BadRequest.Errorf("%s is a name of the cluster, because its admin API is there; choose another host", host)
+	case hostroute.Takes(host, hostroute.HostOf(r.Host)):
+		return route, admin.BadRequest.Errorf("%s would take the name of the cluster's admin API; choose a domain for rooms alone", host)
 	case !route.ServerLogin && req.Login != "" && req.Login != admin.LoginToken:
 		return route, admin.BadRequest.Errorf("invalid login %.64q: must be %q or %q", req.Login, admin.LoginToken, admin.LoginServer)
 	case hostroute.AppOf(append(h.otherRoutes(route), parsed)).HasTooManyRules:
@@ -100,6 +121,9 @@ func (h *hostHandler) set(r *http.Request, app wire.AppID, req admin.RouteReques
 	if req.Exclusive && h.cluster.Table().Level() < placement.EntrancesLevel {
 		return nil, admin.NotYet.Errorf("exclusive routes need feature level %d; %s", placement.EntrancesLevel, placement.LevelAdvice)
 	}
+	if _, isWildcard := hostroute.CutWildcard(route.Host); isWildcard && h.cluster.Table().Level() < placement.WildcardsLevel {
+		return nil, admin.NotYet.Errorf("wildcard routes need feature level %d; %s", placement.WildcardsLevel, placement.LevelAdvice)
+	}
 	switch err := h.cluster.PutRoute(r.Context(), route); {
 	case errors.Is(err, placement.ErrNoApp):
 		return nil, admin.NotFound.Errorf("app %.12s does not exist or is unlisted; create it with 'trunkline apps create'", app)
@@ -127,7 +151,7 @@ func (h *hostHandler) conflict(route placement.Route) error {
 }
 
 func (h *hostHandler) remove(r *http.Request, app wire.AppID) (any, error) {
-	host, err := hostroute.ParseHost(r.URL.Query().Get("host"))
+	host, err := hostroute.ParseRouteHost(r.URL.Query().Get("host"))
 	if err != nil {
 		return nil, admin.BadRequest.Errorf("%v", err)
 	}

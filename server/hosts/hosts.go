@@ -7,6 +7,7 @@ package hosts
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -48,8 +49,11 @@ func (o OwnNames) ClusterHost(header string) string {
 	return net.JoinHostPort(name, port)
 }
 
-// Check returns an error if host is one of the names.
+// Check returns an error if host is one of the names, or a wildcard that would take one.
 func (o OwnNames) Check(host string) error {
+	if domain, isWildcard := hostroute.CutWildcard(host); isWildcard {
+		return o.checkWildcard(host, domain)
+	}
 	origin, own := o.Hosts[host]
 	if hostroute.Within(host, o.Zone) {
 		origin, own = "--dns-zone", true
@@ -59,6 +63,20 @@ func (o OwnNames) Check(host string) error {
 	}
 	return fmt.Errorf("%s is a name of the cluster (%s), which all apps share; choose another host, and point its DNS record at the cluster",
 		host, origin)
+}
+
+// checkWildcard accepts a domain inside the zone, because the names of nodes and regions are directly below the zone.
+func (o OwnNames) checkWildcard(host, domain string) error {
+	if hostroute.Within(o.Zone, domain) {
+		return fmt.Errorf("%s would take the names of nodes and regions (--dns-zone); choose a domain for rooms alone, such as *.rooms.%s", host, o.Zone)
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.Hosts)) {
+		if hostroute.Takes(host, name) {
+			return fmt.Errorf("%s would take %s, a name of the cluster (%s); choose a domain for rooms alone, such as *.rooms.%s",
+				host, name, o.Hosts[name], domain)
+		}
+	}
+	return nil
 }
 
 // Directory finds the routes of apps. It is safe for concurrent use.
@@ -109,6 +127,11 @@ func (d *Directory) App(app wire.AppID) hostroute.App { return d.current().apps[
 
 // Versions returns the [placement.Route.Version] of each host that Find knows. The map must not be modified.
 func (d *Directory) Versions() map[string]uint64 { return d.current().versions }
+
+// WildcardDomains returns the domain of each wildcard that Find knows, such as notes.example.com.
+func (d *Directory) WildcardDomains() []string {
+	return slices.Collect(maps.Keys(d.current().wildcards))
+}
 
 func (d *Directory) current() *index {
 	if i := d.parsed.Load(); i != nil && i.source == d.Table.Routes() {

@@ -34,6 +34,8 @@ import (
 const (
 	edgeName = "edge.test"
 	lateName = "late.test"
+	// delegatedName is outside the zone edgeName, but has a CNAME record for its DNS challenges.
+	delegatedName = "notes.test"
 	// certificateLifetime is the validity period of issued certificates, in seconds.
 	certificateLifetime = 30
 	renewAfter          = 10 * time.Second
@@ -99,6 +101,9 @@ func (a *acmeServer) resolve(w dns.ResponseWriter, q *dns.Msg) {
 	m.SetReply(q)
 	switch q.Question[0].Qtype {
 	case dns.TypeTXT: // the nodes serve the DNS challenge
+		if q.Question[0].Name == "_acme-challenge."+delegatedName+"." { // follow its CNAME record, as a resolver does
+			q.Question[0].Name = "_acme-challenge." + edgeName + "."
+		}
 		if answer, _, err := dnsClient.Exchange(q, a.nodes[0].IP+":5353"); err == nil {
 			m = answer
 		}
@@ -271,4 +276,45 @@ func TestWildcardIsOrderedByDNS(t *testing.T) {
 	harness.WaitFor(t, "the challenge records to be removed", func() bool {
 		return len(queryDNS(t, nodes[1], "_acme-challenge."+edgeName, dns.TypeTXT)) == 0
 	})
+}
+
+// One certificate covers all rooms of a wildcard route, whether its domain is inside the nodes' zone or has a CNAME record there.
+func TestWildcardRoutesGetOneCertificateEach(t *testing.T) {
+	t.Parallel()
+	a, nodes := startWithACME(t, 9, 9, 2, "--dns-zone", edgeName, "--dns-addr", ":5353")
+	a.waitNewCertificate(t, nodes)
+	ctx, api := t.Context(), nodes[0].AdminAPI()
+	app, err := api.CreateApp(ctx, admin.CreateAppRequest{})
+	harness.Check(t, err)
+	advice := map[string]string{"rooms." + edgeName: "delegate edge.test", delegatedName: "_acme-challenge.notes.test. CNAME _acme-challenge.edge.test."}
+	for domain, want := range advice {
+		route, err := api.SetRoute(ctx, app.ID, admin.RouteRequest{Host: "*." + domain})
+		if err != nil || route.Certificate != admin.CertificatePending || !strings.Contains(route.Advice, want) {
+			t.Fatalf("got %+v, %v", route, err)
+		}
+	}
+	for domain := range advice {
+		harness.WaitFor(t, "one certificate for two rooms of "+domain+" at two nodes", func() bool {
+			one, _ := a.fetchSerialForName(nodes[0].Client, "a."+domain)
+			other, _ := a.fetchSerialForName(nodes[1].Client, "b."+domain)
+			return one != "" && one == other
+		})
+	}
+	if got := queryDNS(t, nodes[1], "a.rooms."+edgeName, dns.TypeA); len(got) != 1 {
+		t.Errorf("a room's host resolves to %q", got)
+	}
+	list, err := api.Routes(ctx, app.ID)
+	harness.Check(t, err)
+	for _, route := range list.Routes {
+		if route.Certificate != admin.CertificateReady || route.Advice != "" {
+			t.Errorf("got %+v", route)
+		}
+	}
+	if listed := nodes[0].Status().Certificates; len(listed) != 3 {
+		t.Errorf("status lists %+v, want the cluster's name and two wildcards", listed)
+	}
+	harness.Check(t, api.DeleteRoute(ctx, app.ID, "*."+delegatedName))
+	if _, err := a.fetchSerialForName(nodes[0].Client, "a."+delegatedName); err == nil {
+		t.Error("the certificate of a deleted route is served")
+	}
 }

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/quic-go/quic-go"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+func TestDevGivesEachRoomAHostUnderLocalhost(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--room", "host")
+	_, port, _ := strings.Cut(a.ports.Client[0], ":")
+	a.out.await(t, "trunkline token --room lobby --link")
+	attached := make(chan struct{}, 8)
+	b, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: a.ports.Tunnel[:1], Secret: server.DevSecret, Plain: true, OnAttached: func(string) { attached <- struct{}{} },
+	}, sdk.Handlers{
+		Request: func(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.Caller) {
+			_, _ = fmt.Fprintf(w, "room %s at %s", r.Name(), req.URL.Path)
+		},
+	})
+	testenv.Check(t, err)
+	testenv.Go(t, b.Run)
+	testenv.Receive(t, attached, "the backend does not attach")
+	link, err := url.Parse(strings.TrimSpace(a.mustRun(t, "", "token", "--room", "my-plan", "--link")))
+	if err != nil || link.Scheme != "http" || link.Host != "my-plan.localhost:"+port {
+		t.Fatalf("got the link %v, %v", link, err)
+	}
+	client := &http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{RootCAs: rootsOf(t, a.ports.CAFile)},
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, a.ports.Client[0])
+		},
+	}}
+	for target, want := range map[string]string{
+		"http://my-plan.localhost/readyz":  "200 room my-plan at /readyz",
+		"https://my-plan.localhost/room/b": "200 room my-plan at /room/b",
+		"http://other.localhost/":          "for another room",
+		"http://My-Plan.localhost/":        "lower-case",
+		"http://a.my-plan.localhost/":      "lower-case",
+		"http://localhost/room/my-plan/a":  "200 room my-plan at /a",
+	} {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, target, nil)
+		testenv.Check(t, err)
+		req.Header.Set("Authorization", "Bearer "+link.Query().Get("token"))
+		resp, err := client.Do(req)
+		testenv.Check(t, err)
+		body, _ := io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+		if got := fmt.Sprintf("%d %s", resp.StatusCode, body); !strings.Contains(got, want) {
+			t.Errorf("%s: got %.200q, want %q", target, got, want)
+		}
+	}
+	a.mustRun(t, "", "apps", "create", "shop")
+	a.mustFail(t, "apps route set", "token", "--app", "shop", "--room", "plan", "--link")
+	for _, args := range [][]string{{"token", "--link"}, {"token", "--link", "--room", "Plan"}, {"token", "--room", ""}} {
+		if status := runCLI(t, newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL()), args...); status != 2 {
+			t.Errorf("%q: status %d", args, status)
+		}
+	}
+}
+
+func rootsOf(t *testing.T, file string) *x509.CertPool {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	testenv.Check(t, err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(text)
+	return roots
+}
+
+// certificateFlags returns the flags for a new certificate of a name, and the file of its CA.
+func certificateFlags(t *testing.T, name string) (flags []string, caFile string) {
+	t.Helper()
+	ca, err := certs.OpenDevCA(t.TempDir()+"/ca", []string{name})
+	testenv.Check(t, err)
+	pair, err := ca.GetCertificate(nil)
+	testenv.Check(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	testenv.Check(t, err)
+	write := func(kind string, der []byte) string {
+		return writeFile(t, "file.pem", string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})), 0o600)
+	}
+	return []string{"--tls-cert", write("CERTIFICATE", pair.Certificate[0]), "--tls-key", write("PRIVATE KEY", key)}, ca.File
+}
+
+func TestWildcardCertificateComesFromAFile(t *testing.T) {
+	t.Parallel()
+	own, _ := certificateFlags(t, "edge.example.com")
+	wildcard, caFile := certificateFlags(t, "*.notes.example.com")
+	a := startNode(t, append(append([]string{"dev"}, own...), wildcard...)...)
+	a.mustRun(t, "", "apps", "create", "notes")
+	for host, warns := range map[string]bool{"*.notes.example.com": false, "*.other.example.com": true} {
+		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
+		status := runCLI(t, term, "apps", "route", "set", "notes", host)
+		if status != 0 || strings.Contains(term.err.String(), "--acme-domain and --dns-zone") != warns {
+			t.Errorf("%s: status %d: %s", host, status, term.err.String())
+		}
+	}
+	config := &tls.Config{RootCAs: rootsOf(t, caFile), ServerName: "plan.notes.example.com"}
+	conn, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", a.ports.Client[0])
+	testenv.Check(t, err)
+	_ = conn.Close()
+	config.NextProtos = []string{"h3"}
+	overQUIC, err := quic.DialAddr(t.Context(), a.ports.QUIC[0], config, nil)
+	testenv.Check(t, err)
+	_ = overQUIC.CloseWithError(0, "")
+}
