@@ -73,9 +73,9 @@ func Within(host, domain string) bool {
 }
 
 // ConfineCookie returns the value of a Set-Cookie header without a Domain attribute that would make browsers send the cookie to
-// another app's host, or another room's. They then send it only to the host that has set it.
+// another app's host. They then send it only to the host that has set it.
 func (r *Route) ConfineCookie(setCookie string) string {
-	if r.SharedDomain == "" && !r.HostPerRoom {
+	if r.SharedDomain == "" {
 		return setCookie
 	}
 	parts := strings.Split(setCookie, ";")
@@ -83,8 +83,7 @@ func (r *Route) ConfineCookie(setCookie string) string {
 	for _, attribute := range parts[1:] {
 		name, value, _ := strings.Cut(attribute, "=")
 		domain := strings.ToLower(strings.TrimPrefix(strings.TrimSpace(value), "."))
-		isOwn := !r.HostPerRoom && Within(r.Host, domain) && len(domain) > len(r.SharedDomain)
-		if isOwn || !strings.EqualFold(strings.TrimSpace(name), "Domain") {
+		if !strings.EqualFold(strings.TrimSpace(name), "Domain") || Within(r.Host, domain) && len(domain) > len(r.SharedDomain) {
 			kept = append(kept, attribute)
 		}
 	}

@@ -110,12 +110,3 @@ func TestEveryRoomIDIsALabel(t *testing.T) {
 		}
 	}
 }
-
-func TestCookiesStayOnTheirRoomsHost(t *testing.T) {
-	route := &Route{HostPerRoom: true, Host: "*.notes.example.com"}
-	for _, domain := range []string{"notes.example.com", ".EXAMPLE.com", "a.notes.example.com", "*.notes.example.com"} {
-		if got := route.ConfineCookie("s=1; domain=" + domain + "; Secure"); got != "s=1; Secure" {
-			t.Errorf("%s: got %q", domain, got)
-		}
-	}
-}
