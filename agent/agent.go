@@ -168,7 +168,7 @@ func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {
 		return nil
 	}
 	use.begin()
-	server, err := a.servers.create(room, creator, data)
+	server, err := a.servers.create(room, sdk.RoomCreator(room), data)
 	if err != nil { // the node offers the room to another backend
 		use.timer.Stop()
 		return err

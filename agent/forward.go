@@ -60,7 +60,8 @@ func statusOf(failure *sdk.CloseError) int {
 		return http.StatusBadRequest
 	case errOtherRoom:
 		return http.StatusForbidden
-	case errServerUnreachable, errStartFailed, errKeepsFailing, errNoLease, errAgentFull, errAgentStopping, errTooManyRooms, errTooManyStarts:
+	case errServerUnreachable, errStartFailed, errKeepsFailing, errNoLease, errAgentFull, errAgentStopping,
+		errUserRooms, errAddressRooms, errUserStarts, errAddressStarts:
 		return http.StatusServiceUnavailable
 	case errMatchOver:
 		return http.StatusGone

@@ -61,8 +61,9 @@ func newPerRoom(cfg Config) (*perRoom, error) {
 	}, nil
 }
 
-func (p *perRoom) create(room *sdk.Room, creator string, data []byte) (roomServer, error) {
-	return p.findOrStart(room, creatorOf(creator), data)
+func (p *perRoom) create(room *sdk.Room, by wire.Creator, data []byte) (roomServer, error) {
+	server, err := p.findOrStart(room, creatorOf(by), data)
+	return server, refusalOfCreate(err)
 }
 
 func (p *perRoom) enter(room *sdk.Room, user, addr string, flags wire.RequestFlags) (roomServer, error) {

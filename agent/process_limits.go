@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -17,16 +16,10 @@ const (
 	maxRefusals   = 10_000
 )
 
-var (
-	errAgentFull     = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The agent runs as many rooms as it may; try again later"}
-	errTooManyRooms  = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "This user or address has started too many rooms; try again when one has ended"}
-	errTooManyStarts = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "This user or address starts rooms too often; try again later"}
-)
-
 // starter is the caller for whom a process starts. The zero value has the app's secret, and no limits of its own.
 type starter struct {
 	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
-	addr netip.Addr // invalid for loopback and for a creator
+	addr netip.Addr // invalid for loopback, and for a create that has passed an older node
 }
 
 func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
@@ -44,7 +37,13 @@ func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
 	return s
 }
 
-func creatorOf(user string) starter { return starter{user: "user " + user} }
+func creatorOf(by wire.Creator) starter {
+	var flags wire.RequestFlags
+	if by.Server {
+		flags = wire.RequestServer
+	}
+	return starterOf(by.User, by.Addr.String(), flags)
+}
 
 // roomLimits decides who may start a room. It is safe for concurrent use.
 type roomLimits struct {
@@ -73,11 +72,11 @@ func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser {
-		return errTooManyRooms
+		return errUserRooms
 	}
-	withinLimit := l.countAddress(s.addr)
+	withinLimit := !s.addr.IsValid() || l.addrRooms.Acquire(s.addr, l.cfg.MaxRoomsPerAddress)
 	if !withinLimit {
-		return errTooManyRooms
+		return errAddressRooms
 	}
 	if err := l.checkStart(room, s); err != nil {
 		l.releaseAddress(s.addr)
@@ -105,18 +104,18 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	}
 	userMay := s.user == "" || l.userStarts.Allow(s.user, now)
 	if !userMay {
-		return errTooManyStarts
+		return rateError{errUserStarts, l.startInterval()}
 	}
 	addrMay := !s.addr.IsValid() || l.addrStarts.Allow(s.addr, now)
 	if !addrMay {
-		return errTooManyStarts
+		return rateError{errAddressStarts, l.startInterval()}
 	}
 	delete(l.refusals, key)
 	return nil
 }
 
-func (l *roomLimits) countAddress(addr netip.Addr) bool {
-	return !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress)
+func (l *roomLimits) startInterval() time.Duration {
+	return time.Minute / time.Duration(l.cfg.StartsPerMinute)
 }
 
 func (l *roomLimits) releaseAddress(addr netip.Addr) {
@@ -125,13 +124,13 @@ func (l *roomLimits) releaseAddress(addr netip.Addr) {
 	}
 }
 
-func (l *roomLimits) release(p starter) {
+func (l *roomLimits) release(s starter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rooms--
-	l.releaseAddress(p.addr)
-	if p.user != "" {
-		l.userRooms.Release(p.user)
+	l.releaseAddress(s.addr)
+	if s.user != "" {
+		l.userRooms.Release(s.user)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +22,13 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 		want   [2]int // of 2 and of 20 rooms
 	}{
 		"user":    {func(i int) starter { return starterOf("ann", fmt.Sprint("192.0.2.", i), 0) }, [2]int{1, 3}},
-		"creator": {func(int) starter { return creatorOf("ann") }, [2]int{1, 3}},
+		"creator": {func(int) starter { return creatorOf(wire.Creator{User: "ann"}) }, [2]int{1, 3}},
+		"creators at one address": {func(i int) starter {
+			return creatorOf(wire.Creator{User: fmt.Sprint(i), Addr: netip.MustParseAddr(fmt.Sprint("2001:db8::", i))})
+		}, [2]int{1, 15}},
+		"creator with the secret": {func(int) starter {
+			return creatorOf(wire.Creator{User: "server", Addr: netip.MustParseAddr("192.0.2.1"), Server: true})
+		}, [2]int{2, 20}},
 		"stranger": {func(i int) starter {
 			return starterOf(fmt.Sprint(i), fmt.Sprint("2001:db8::", i), wire.RequestAnonymous)
 		}, [2]int{1, 3}},
@@ -44,7 +51,7 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 // Proves rule processes.2.
 func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 	for _, caller := range []func(i int) starter{
-		func(int) starter { return creatorOf("ann") },
+		func(int) starter { return creatorOf(wire.Creator{User: "ann"}) },
 		func(i int) starter { return starterOf(fmt.Sprint(i), "192.0.2.1", 0) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -57,12 +64,30 @@ func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 					}
 					limits.release(caller(i))
 				}
-				if err := limits.takePlace(1, caller(want)); !errors.Is(err, errTooManyStarts) {
+				if err := limits.takePlace(1, caller(want)); !errors.Is(err, errUserStarts) && !errors.Is(err, errAddressStarts) {
 					t.Errorf("after %d starts, got %v", want, err)
 				}
 				time.Sleep(11 * time.Second)
 			}
 		})
+	}
+}
+
+// Proves rule processes.2.
+func TestGuestsAtOneAddressFillNoAgentWithCreatesAndJoins(t *testing.T) {
+	addr := netip.MustParseAddr("192.0.2.1")
+	for maxRooms := 2; maxRooms <= 30; maxRooms++ {
+		limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms}.withDefaults())
+		for i := range 100 {
+			guest := fmt.Sprint(i / 4)
+			_ = limits.takePlace(1, []starter{creatorOf(wire.Creator{User: guest, Addr: addr}), starterOf(guest, addr.String(), 0)}[i%2])
+		}
+		if limits.rooms != limits.cfg.MaxRoomsPerAddress {
+			t.Errorf("the address has %d of %d rooms", limits.rooms, maxRooms)
+		}
+		if err := limits.takePlace(1, creatorOf(wire.Creator{User: "ann", Addr: addr.Next()})); err != nil {
+			t.Errorf("with %d rooms of %d, another address gets %v", limits.rooms, maxRooms, err)
+		}
 	}
 }
 

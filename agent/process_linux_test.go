@@ -122,25 +122,6 @@ func TestCreateStartsAProcessWithItsData(t *testing.T) {
 	app.expectClose(err, wire.CodeTryLater, "too many rooms")
 }
 
-func TestCreatesLeavePlacesForOtherClientsAndKeepTheirData(t *testing.T) {
-	app := newProcessApp(t)
-	agent := app.startAgent(ProcessConfig{MaxRooms: 4})
-	var rooms []string
-	for i := range 4 {
-		room, err := app.create(fmt.Sprint("guest", i), fmt.Sprint("map=", i))
-		app.check(err)
-		rooms = append(rooms, room)
-	}
-	agent.awaitLog("process listens")
-	app.join("lobby", "ann")
-	if agent.starts() != 2 {
-		t.Errorf("four creates and a join have started %d processes", agent.starts())
-	}
-	if r, _ := app.fetch(rooms[3]); r.Data != "map=3" {
-		t.Errorf("a process that has waited for its first client has the data %q", r.Data)
-	}
-}
-
 // Proves rule processes.2.
 func TestIdleProcessStopsAndFreesItsPlace(t *testing.T) {
 	app := newProcessApp(t)

@@ -90,6 +90,7 @@ func (a *Agent) refuseRequest(room *sdk.Room, w http.ResponseWriter, req *http.R
 		sdk.Detach(req, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(sdk.ErrUnhandled) }))
 		return
 	}
+	setRetryAfter(w.Header(), err)
 	respondWithFailure(w, err)
 }
 

@@ -13,7 +13,7 @@ import (
 type servers interface {
 	// create returns the server for a room that a user creates with data. enter does the same for a session or a request. Both run
 	// in the room's handlers, after roomUse.begin. After a success, the caller must call roomServer.leave.
-	create(room *sdk.Room, creator string, data []byte) (roomServer, error)
+	create(room *sdk.Room, by wire.Creator, data []byte) (roomServer, error)
 	enter(room *sdk.Room, user, addr string, flags wire.RequestFlags) (roomServer, error)
 	// sendElsewhere releases a room that enter has refused with err, if another agent should take it, and reports whether it has.
 	sendElsewhere(room *sdk.Room, err error) bool

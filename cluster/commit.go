@@ -50,6 +50,8 @@ func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) 
 		return fmt.Errorf("invalid proposal: kind %d cannot have %d commands", p.Kind, len(p.decoded))
 	case max(len(p.Region), len(p.Home)) > placement.MaxRegion:
 		return fmt.Errorf("invalid proposal: region has %d bytes, limit is %d", max(len(p.Region), len(p.Home)), placement.MaxRegion)
+	case len(p.RefusedBy) > placement.MaxRefusedBy:
+		return fmt.Errorf("invalid proposal: it excludes %d backends, limit is %d", len(p.RefusedBy), placement.MaxRefusedBy)
 	case p.Request.Counter != 0:
 		if lease, ok := l.table.Lease(p.Request.Lease); ok && lease.Node != from.NodeID {
 			return fmt.Errorf("invalid proposal: lease %d does not belong to node %s", lease.ID, from.NodeID)

@@ -32,9 +32,9 @@ func codeProposal(c *codec, item **proposal) {
 	codeInt(c, &p.Request.Counter)
 }
 
-// codeKindAndOptions omits empty options, so that nodes below placement.VersionsLevel and placement.HomesLevel can decode the proposal.
+// codeKindAndOptions omits empty options, so that nodes below their feature levels can decode the proposal.
 func codeKindAndOptions(c *codec, p *proposal) {
-	const versionFollows, homeFollows = 0x80, 0x40
+	const versionFollows, homeFollows, refusalsFollow = 0x80, 0x40, 0x20
 	kind := p.Kind
 	if p.Version != "" {
 		kind |= versionFollows
@@ -42,8 +42,11 @@ func codeKindAndOptions(c *codec, p *proposal) {
 	if p.Home != "" || p.Asker != placement.NoPlayer {
 		kind |= homeFollows
 	}
+	if len(p.RefusedBy) > 0 {
+		kind |= refusalsFollow
+	}
 	if codeInt(c, &kind); c.decoding {
-		p.Kind = kind &^ (versionFollows | homeFollows)
+		p.Kind = kind &^ (versionFollows | homeFollows | refusalsFollow)
 	}
 	if kind&versionFollows != 0 {
 		codeBytes(c, &p.Version)
@@ -51,6 +54,9 @@ func codeKindAndOptions(c *codec, p *proposal) {
 	if kind&homeFollows != 0 {
 		codeBytes(c, &p.Home)
 		codeInt(c, &p.Asker)
+	}
+	if kind&refusalsFollow != 0 {
+		codeList(c, &p.RefusedBy, codeInt)
 	}
 }
 

@@ -69,6 +69,8 @@ type proposal struct {
 	Avoid   wire.BackendID
 	Version string
 
+	RefusedBy []wire.BackendID // only for proposeCreate
+
 	// These fields are set for proposeCommands.
 	Commands []byte            // encoded by placement.AppendCommand
 	Request  placement.Request // set if the commands must apply at most once
@@ -122,6 +124,9 @@ func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (place
 	// All attempts use the same ID, so a retry cannot create a second room.
 	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid, Version: r.Version}
 	p.addHome(create, r.Home, placement.NoPlayer)
+	if p.table.Level() >= placement.CreatorsLevel {
+		create.RefusedBy = r.RefusedBy
+	}
 	for range maxConflicts {
 		resp, err := p.submit(ctx, create)
 		if err != nil {

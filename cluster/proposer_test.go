@@ -44,6 +44,8 @@ func TestBatchGolden(t *testing.T) {
 		"01"+hex.EncodeToString(app[:])+"0802657506000000"+
 		"03"+noApp+"000000170500000300016b1100000c0000000000000006000000070315"+
 		"04"+noApp+"000000000000")
+	refused := []*proposal{{Kind: proposeCreate, Room: 8, RefusedBy: []wire.BackendID{6, 7}}}
+	checkGolden(t, refused, codeProposal, "01"+"21020607"+noApp+"080000000000")
 	checkGolden(t, sampleResponses(), codeResponse, "03"+"010906070000"+"06090000026e6f00"+
 		"050900000001"+"020000000000000001000000000000000200000003000000000000000401")
 }
@@ -94,6 +96,7 @@ func TestLeaderRejectsInvalidProposals(t *testing.T) {
 		"barrier with a command": {Kind: proposeBarrier, Commands: one},
 		"unknown kind":           {Kind: 9},
 		"long region":            {Kind: proposeCreate, App: app, Region: strings.Repeat("x", placement.MaxRegion+1)},
+		"many refusals":          {Kind: proposeCreate, App: app, RefusedBy: make([]wire.BackendID, placement.MaxRefusedBy+1)},
 		"too long":               {Kind: proposeCommands, Commands: bytes.Repeat(one, maxCommandBytes/len(one)+1)},
 	} {
 		if rejectionReason(t, n, p) == "" {

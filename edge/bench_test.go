@@ -34,7 +34,7 @@ func (*nullOut) Flush()                          {}
 
 func (nullTunnel) Downlink(wire.RoomID, wire.Epoch) tunnel.Downlink { return nullDownlink{} }
 func (nullTunnel) Flush()                                           {}
-func (nullDownlink) New(string, []byte)                             {}
+func (nullDownlink) New(wire.Creator, []byte)                       {}
 func (nullDownlink) Open(*tunnel.Session)                           {}
 func (nullDownlink) Data(*tunnel.Session, uint64, []byte, bool)     {}
 func (nullDownlink) Close(*tunnel.Session, uint64, wire.Code)       {}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -30,22 +29,8 @@ import (
 // The level may rise during a create. So the row itself says whether it needs a confirmation, and each try to remove it reads the
 // level again.
 
-const (
-	// triesPerRound limits the rows that a create commits before it gives up or waits for a backend.
-	triesPerRound = 3
-	// maxUnanswered limits the backends that get one create and do not answer, because its handler may crash them.
-	maxUnanswered = 3
-	// createBackoff is the pause between rounds while a backend is in the table but has no tunnel.
-	createBackoff = 100 * time.Millisecond
-)
-
-var (
-	errRefused  = errors.New("backend did not accept the room")
-	errNoTunnel = errors.New("backend has no tunnel")
-	// errEnded and errSilent mean that a backend may have got the room.
-	errEnded  = fmt.Errorf("%w any more", errNoTunnel)
-	errSilent = errors.New("backend did not answer in time")
-)
+// createBackoff is the pause between rounds while a backend is in the table but has no tunnel.
+const createBackoff = 100 * time.Millisecond
 
 // roomCreator creates rooms on the backends of any node. It is safe for concurrent use, and its fields never change.
 type roomCreator struct {
@@ -96,7 +81,7 @@ func (c *roomCreator) Create(ctx context.Context, q *api.CreateRequest) (wire.Ro
 		case <-backoff:
 		case <-timeout:
 			c.rooms.Waiters.NoteRejection(q.App)
-			return 0, api.ErrNoBackend
+			return 0, failures.causeOr(api.ErrNoBackend)
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		case <-c.env.Done():
@@ -110,7 +95,8 @@ type backendSignal chan struct{}
 
 func (s backendSignal) BackendsChanged() { chans.Wake(s) }
 
-// tryBackends runs one round. Each of its tries commits a row with a new room ID, and avoids the backend of the previous try.
+// tryBackends runs one round. Each of its tries commits a row with a new room ID, and avoids the backend of the previous try
+// and the agents that have refused.
 func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, failures *createFailures) (wire.RoomID, error) {
 	if c.env.Draining.Load() {
 		return 0, api.ErrBusy
@@ -119,10 +105,14 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 	request.Home = cmp.Or(q.Home, c.lobbyHome(q))
 	failures.beginRound()
 	for {
+		request.RefusedBy = failures.refusedBy
 		placed, err := c.env.Placer.Create(ctx, request)
-		if errors.Is(err, placement.ErrTooManyRooms) {
+		switch {
+		case errors.Is(err, placement.ErrTooManyRooms):
 			return 0, api.ErrTooManyRooms
-		} else if err != nil {
+		case errors.Is(err, placement.ErrNoBackend) && len(failures.refusedBy) > 0:
+			return 0, failures.cause
+		case err != nil:
 			return 0, fmt.Errorf("place new room: %w", err)
 		}
 		err = c.completeCreate(ctx, newRoom{placed, q.App}, q)
@@ -137,45 +127,6 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 		}
 		request.Avoid = placed.Backend
 	}
-}
-
-// createFailures decides when one create stops trying, and with which error.
-type createFailures struct {
-	unanswered int // tries of all rounds that a backend may have got, and has not answered
-
-	// These fields describe the current round.
-	tries       int            // that have failed; at most triesPerRound
-	lastBackend wire.BackendID // of the latest one, or 0
-	result      error          // what the round ends with; errNoTunnel until a backend has been reached
-}
-
-func (f *createFailures) beginRound() {
-	*f = createFailures{unanswered: f.unanswered, result: errNoTunnel}
-}
-
-// add records a failed try. It returns nil if another follows, and otherwise the round's error. Only errNoTunnel leads to
-// another round.
-func (f *createFailures) add(backend wire.BackendID, err error) error {
-	if errors.Is(err, errEnded) || errors.Is(err, errSilent) {
-		f.unanswered++
-	}
-	if f.unanswered == maxUnanswered {
-		return api.ErrNoBackend
-	}
-	if backend == f.lastBackend && errors.Is(err, errNoTunnel) {
-		return err // the app has no other backend
-	}
-	if errors.Is(err, api.ErrTooBig) || errors.As(err, new(api.KindError)) {
-		f.result = err
-	} else if errors.Is(f.result, errNoTunnel) && !errors.Is(err, errNoTunnel) {
-		f.result = api.ErrNoBackend
-	}
-	f.lastBackend = backend
-	f.tries++
-	if f.tries == triesPerRound {
-		return f.result
-	}
-	return nil
 }
 
 // lobbyHome returns the region of a lobby if it counts as a named home. Hathora's clients must send a region, so it does not if the
@@ -234,7 +185,8 @@ func (c *roomCreator) connect(id wire.BackendID) owner.Creator {
 // sendRoom sends a new room to its backend and waits for the reply.
 func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n newRoom, q *api.CreateRequest) error {
 	replies := make(chan owner.CreateReply, 1)
-	backend.Create(n.Room, n.Epoch, q.User, q.Data, func(reply owner.CreateReply) { replies <- reply })
+	by := wire.Creator{User: q.User, Addr: q.Addr, Server: q.Server}
+	backend.Create(n.Room, n.Epoch, by, q.Data, func(reply owner.CreateReply) { replies <- reply })
 	select {
 	case reply := <-replies:
 		return errorOfReply(reply)
@@ -246,22 +198,6 @@ func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n new
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-func errorOfReply(reply owner.CreateReply) error {
-	switch reply.Code {
-	case 0:
-		return nil
-	case wire.CodeNoBackend:
-		return errNoTunnel
-	case owner.CodeTunnelEnded:
-		return errEnded
-	case wire.CodeTooBig:
-		return api.ErrTooBig
-	case wire.CodeUnknownKind:
-		return api.KindError(strings.ToValidUTF8(reply.Reason, ""))
-	}
-	return errRefused
 }
 
 // rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. It keeps

@@ -2,9 +2,13 @@ package edge
 
 import (
 	"errors"
+	"net/netip"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -19,9 +23,9 @@ func TestCreateGivesUpWithTheMostTellingError(t *testing.T) {
 	}{
 		"no tunnels":            {[][]try{{{1, errNoTunnel}, {2, errNoTunnel}, {1, errNoTunnel}}}, errNoTunnel},
 		"no other backend":      {[][]try{{{1, errRefused}, {1, errNoTunnel}}}, errNoTunnel},
-		"a refusal":             {[][]try{{{1, errNoTunnel}, {2, errRefused}, {1, errNoTunnel}}}, api.ErrNoBackend},
+		"a refusal":             {[][]try{{{1, errNoTunnel}, {2, errRefused}, {1, errNoTunnel}}}, errRefused},
 		"too big":               {[][]try{{{1, errRefused}, {2, api.ErrTooBig}, {1, errRefused}}}, api.ErrTooBig},
-		"unanswered, in rounds": {[][]try{{{1, errSilent}, {1, errEnded}}, {{2, errEnded}}}, api.ErrNoBackend},
+		"unanswered, in rounds": {[][]try{{{1, errSilent}, {1, errEnded}}, {{2, errEnded}}}, errSilent},
 	} {
 		var failures createFailures
 		var got error
@@ -37,5 +41,42 @@ func TestCreateGivesUpWithTheMostTellingError(t *testing.T) {
 		if !errors.Is(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestCreateAsksEachAgentOnceAndNamesWhatItsCallerCanChange(t *testing.T) {
+	full, limit := api.RefusedError{Code: wire.CodeAgentFull}, api.RefusedError{Code: wire.CodeUserRooms}
+	var failures createFailures
+	for agent := range wire.BackendID(placement.MaxRefusedBy - 1) {
+		refusal := full
+		if agent == 1 {
+			refusal = limit
+		}
+		if err := failures.add(agent+1, refusal); err != nil {
+			t.Fatalf("gave up after %d agents: %v", agent+1, err)
+		}
+	}
+	repeated := failures
+	if err := repeated.add(1, full); !errors.Is(err, limit) {
+		t.Errorf("after an agent's second refusal, got %v", err)
+	}
+	if err := failures.add(placement.MaxRefusedBy, full); !errors.Is(err, limit) {
+		t.Errorf("after the last agent, got %v", err)
+	}
+}
+
+func TestBackendLearnsWhoCreatesUnlessItsNodeIsOld(t *testing.T) {
+	by := wire.Creator{User: "ann", Addr: netip.MustParseAddr("2001:db8::1"), Server: true}
+	for home, want := range []wire.Creator{{User: "ann"}, by} { // the first node has no feature level
+		withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+			backend := w[home].attachBackend(tunnel.Legacy, secret, "s1")
+			inFragments := make([]byte, 2*wire.MaxFragment)
+			create := entrance.CreateRequest{App: room7.App, User: by.User, Addr: by.Addr, Server: true, Data: inFragments}
+			if _, refusal := w[1-home].r.ForClients().Create(w[1-home].ctx, create); refusal != nil {
+				t.Errorf("got %+v", refusal)
+			} else if got := *backend.creator.Load(); got != want {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
 	}
 }

@@ -286,7 +286,7 @@ func TestCreateStopsThreeBackendsAtMost(t *testing.T) {
 			synctest.Wait()
 		}
 		_, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
-		if !errors.Is(err, api.ErrNoBackend) || stopped.Load() != 3 {
+		if !errors.Is(err, errRefused) || stopped.Load() != 3 {
 			t.Errorf("the create has stopped %d backends, and returned %v", stopped.Load(), err)
 		}
 	})
@@ -332,8 +332,8 @@ func TestSilentNativeBackendLosesTheCreate(t *testing.T) {
 		b1 := w.attachBackend(tunnel.Native, secret, "s1")
 		start := time.Now()
 		_, err := w.r.Create(w.ctx, api.CreateRequest{App: wire.AppIDOf(secret), User: "ann"})
-		if err != api.ErrNoBackend || time.Since(start) != 15*time.Second {
-			t.Errorf("%v after %v, want ErrNoBackend after three times 5 s", err, time.Since(start))
+		if !errors.Is(err, errSilent) || time.Since(start) != 15*time.Second {
+			t.Errorf("%v after %v, want errSilent after three times 5 s", err, time.Since(start))
 		}
 		if n := len(w.r.env.Table.Rooms(wire.AppIDOf(secret), 0, 10)); n != 0 {
 			t.Errorf("%d rows left behind", n)

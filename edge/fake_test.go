@@ -48,6 +48,7 @@ var room7 = room.Key{App: wire.AppIDOf(secret), ID: 7}
 
 // fakeTunnel records the frames for a backend. Like a real tunnel, it calls its sink only from the goroutine of Run.
 type fakeTunnel struct {
+	creator          atomic.Pointer[wire.Creator] // of the latest new room
 	kind             tunnel.Kind
 	calls            chan func(tunnel.Sink)
 	done             chan string
@@ -173,7 +174,10 @@ type fakeDownlink struct {
 	ended *atomic.Bool
 }
 
-func (l *fakeDownlink) New(user string, data []byte) { l.t.record("new %s %s %q", l.room, user, data) }
+func (l *fakeDownlink) New(by wire.Creator, data []byte) {
+	l.t.creator.Store(&by)
+	l.t.record("new %s %s %q", l.room, by.User, data)
+}
 
 func (l *fakeDownlink) Open(s *tunnel.Session) {
 	l.t.mu.Lock()

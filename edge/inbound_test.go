@@ -74,7 +74,7 @@ func TestForgottenRemoteSessionsLeaveTheirRoom(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b, in, row := placeRoom7(w[0], w[1], tunnel.Legacy)
 		in.Open(sessionInfo(row, 1, "ann"))
-		in.NewRoom(7, row.Epoch, []byte("ann"), nil) // the room already exists
+		in.NewRoom(7, row.Epoch, wire.Creator{User: "ann"}, nil) // the room already exists
 		awaitRoomLoad()
 		checkReceived(t, "backend", b.takeFrames(), "open 7 ann; close 7 ann")
 		if n := remoteSessionCount(w[0]); n != 0 {
@@ -225,7 +225,7 @@ func TestBackendDropsARoomThatAnUnreachableNodeRolledBack(t *testing.T) {
 		entry := w[0].r.env.Table.Backends(app)[0]
 		w[1].placer.apply(&placement.Create{App: app, Room: 8, Backend: entry.ID, Mode: placement.PendingRow})
 		row, _ := w[0].r.env.Table.Lookup(app, 8)
-		in.NewRoom(8, row.Epoch, []byte("ann"), []byte("data"))
+		in.NewRoom(8, row.Epoch, wire.Creator{User: "ann"}, []byte("data"))
 		w[0].fromBackend(b, func(s tunnel.Sink) { s.RoomAccepted(8, row.Epoch) })
 		checkReceived(t, "backend", b.takeFrames(), `new 8 ann "data"`)
 		w[1].placer.apply(&placement.Remove{App: app, Room: 8, Epoch: row.Epoch})

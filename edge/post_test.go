@@ -162,8 +162,14 @@ func TestOpenPostsOfATunnelAreLimitedAndEndWithIt(t *testing.T) {
 	})
 }
 
-func TestCreatorLearnsOnlyOfAnUnknownKind(t *testing.T) {
-	for code, want := range map[wire.Code]error{wire.CodeUnknownKind: api.KindError("no such kind"), wire.CodeRoomNotFound: api.ErrNoBackend} {
+func TestCreatorLearnsWhyTheBackendHasRefused(t *testing.T) {
+	for code, want := range map[wire.Code]error{
+		wire.CodeUnknownKind:  api.KindError("no such kind"),
+		wire.CodeRoomNotFound: api.RefusedError{Code: wire.CodeCreateRefused, Reason: "no such kind"},
+		wire.CodeNoBackend:    api.RefusedError{Code: wire.CodeCreateRefused, Reason: "no such kind"},
+		4600:                  api.RefusedError{Code: wire.CodeCreateForbidden, Reason: "no such kind"},
+		wire.CodeAgentFull:    api.RefusedError{Code: wire.CodeAgentFull, Reason: "no such kind"},
+	} {
 		withMove(t, func(t *testing.T, m *moveFixture) {
 			for _, b := range m.backends {
 				b.onFrame = func(frame string) {

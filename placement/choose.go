@@ -57,22 +57,24 @@ type Distances interface {
 
 // Inputs holds the candidate backends and the preferences for placing one room.
 type Inputs struct {
-	Candidates []Candidate    // Choose reorders this slice
-	Version    string         // required backend version, if any
-	Needs      Needs          // from Table.Needs; Version overrides the version in it
-	Region     string         // preferred region, if any
-	Fallback   string         // preferred instead of a Region that has no candidate and no known distance to one
-	Distances  Distances      // nil if none are known
-	Taint      string         // name of a backend that is chosen only as a last resort
-	Avoid      wire.BackendID // backend to use only if all other candidates are tainted
-	Random     uint64         // random number that selects the two candidates to compare
+	Candidates []Candidate      // Choose reorders this slice
+	Version    string           // required backend version, if any
+	Needs      Needs            // from Table.Needs; Version overrides the version in it
+	Region     string           // preferred region, if any
+	Fallback   string           // preferred instead of a Region that has no candidate and no known distance to one
+	Distances  Distances        // nil if none are known
+	Taint      string           // name of a backend that is chosen only as a last resort
+	Avoid      wire.BackendID   // backend to use only if all other candidates are tainted
+	RefusedBy  []wire.BackendID // backends that have refused the room
+	Random     uint64           // random number that selects the two candidates to compare
 }
 
 // Choose selects a backend for a room. Equal inputs yield the same choice.
 //
 // Choose excludes backends that are draining or lack Version or the room's store, and returns ErrNoBackend if no candidate remains.
 // It then filters by the rest of Needs, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
-// would exclude all candidates.
+// would exclude all candidates. It also returns ErrNoBackend if all that remain after the filter for health are in RefusedBy, because
+// a refusal is better than a backend that cannot run the room.
 // Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool {
@@ -92,6 +94,10 @@ func Choose(in Inputs) (wire.BackendID, error) {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.AppStore })
 	}
 	left = filterOrAll(left, func(c *Candidate) bool { return c.ReportedLoad < wire.LoadDegraded })
+	left = filter(left, func(c *Candidate) bool { return !slices.Contains(in.RefusedBy, c.ID) })
+	if len(left) == 0 {
+		return 0, ErrNoBackend
+	}
 	if in.Taint != "" {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.BackendName != in.Taint })
 	}

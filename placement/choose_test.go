@@ -145,3 +145,12 @@ func TestUnhealthyBackendIsTheLastResort(t *testing.T) {
 		}
 	}
 }
+
+func TestBackendThatHasRefusedIsNotChosen(t *testing.T) {
+	for want, refusedBy := range map[wire.BackendID][]wire.BackendID{2: {1}, 0: {1, 2}} {
+		candidates := []Candidate{{ID: 1}, {ID: 2, Capacity: 1, Rows: 1}, {ID: 3, ReportedLoad: wire.LoadDegraded}}
+		if id, err := Choose(Inputs{Candidates: candidates, RefusedBy: refusedBy}); id != want || (err != nil) != (want == 0) {
+			t.Errorf("after refusals of %v, chose backend %d with error %v", refusedBy, id, err)
+		}
+	}
+}

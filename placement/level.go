@@ -15,7 +15,7 @@ import (
 //	   HTTP requests to rooms, the host names of apps, and the reminders of alarms
 //	4: the stores of backends and apps, the version and store of a released room, canceled reminders, and the body limit and
 //	   compression of apps
-//	5: the homes of rooms, and creates with one commit
+//	5: the homes of rooms, creates with one commit, and the address of a creator
 const MaxLevel = 5
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
@@ -29,6 +29,9 @@ const CrashesLevel = 4
 
 // RoundTripsLevel is the feature level from which a node forwards the frames of wire.FeatureRoundTrips.
 const RoundTripsLevel = 4
+
+// CreatorsLevel is the feature level from which a node knows the flag wire.WithCreator, and a leader CreateRequest.RefusedBy.
+const CreatorsLevel = 5
 
 // UploadsLevel is the feature level from which a node knows wire.RequestStreamed.
 const UploadsLevel = 4

@@ -43,7 +43,12 @@ type CreateRequest struct {
 	Home    string         // the region that the client names as the room's home, if any
 	Avoid   wire.BackendID // backend to use only as a last resort, or 0
 	Version string         // required backend version, if any; needs VersionsLevel
+	// RefusedBy has up to MaxRefusedBy backends that must not be chosen. It is ignored below CreatorsLevel.
+	RefusedBy []wire.BackendID
 }
+
+// MaxRefusedBy limits the agents that one create asks, because each costs two commits.
+const MaxRefusedBy = 16
 
 // Placed identifies a newly created room and the backend that was chosen for it.
 type Placed struct {

@@ -84,6 +84,9 @@ func (a API) Login(ctx context.Context, provider string, credentials Credentials
 
 // Create creates a room on behalf of the token's user and returns the room's ID, for use
 // as ClientConfig.Room. The backend receives data in Handlers.NewRoom.
+//
+// The app's own server passes the app's secret as the token. It then creates as the user
+// "server", and an agent's limits for users and addresses do not apply.
 func (a API) Create(ctx context.Context, token string, data []byte) (room string, err error) {
 	header := http.Header{"Content-Type": {"application/octet-stream"}, "Authorization": {"Bearer " + cleanText(token)}}
 	var response struct {

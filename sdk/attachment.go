@@ -151,10 +151,11 @@ func (att *attachment) Flush() {
 }
 
 // NewRoom sets up a room that a user has created.
-func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
+func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte) {
 	r, created := att.b.findOrCreateRoom(att, id, epoch)
 	if created {
-		att.enqueue(r, event{kind: evNew, user: string(user)}, data)
+		r.life.creator = &by
+		att.enqueue(r, event{kind: evNew}, data)
 	}
 }
 

@@ -115,7 +115,7 @@ func TestClientThatChangesItsNodeWhileItsRoomLoadsLosesNothing(t *testing.T) {
 	l.Data(here, 1, []byte("one"), false)
 	l.Data(here, 2, []byte("two"), false)
 	l.Data(here, 3, []byte("three"), false)
-	a.Downlink(3, 1).New("x", nil)
+	a.Downlink(3, 1).New(wire.Creator{User: "x"}, nil)
 	a.Flush()
 	j.awaitPrefix(t, "new 3") // the backend has read all earlier frames
 	close(opened)

@@ -61,7 +61,7 @@ func TestRoomLifecycle(t *testing.T) {
 	l := a.Downlink(5, 9)
 	alice := &tunnel.Session{Channel: 1, User: "alice", Client: clientID(1), Next: 1}
 	bob := &tunnel.Session{Channel: 2, User: "bob", Client: clientID(2), Next: 5}
-	l.New("alice", []byte("map"))
+	l.New(wire.Creator{User: "alice"}, []byte("map"))
 	l.Open(alice)
 	l.Data(alice, 1, []byte("all"), false)
 	l.Open(bob)
@@ -111,7 +111,7 @@ func TestHandlerErrorRejectsTheRoom(t *testing.T) {
 	h.Load = func(r *Room) error { rejected <- r; return errors.New("no such file") }
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 	a := c.nextTunnel(t)
-	a.Downlink(1, 1).New("u", nil)
+	a.Downlink(1, 1).New(wire.Creator{User: "u"}, nil)
 	a.Flush()
 	c.expect(t, "refused 1 1 1013 full")
 	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}

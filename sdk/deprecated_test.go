@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestDeprecatedBackendFieldsTakeEffect(t *testing.T) {
@@ -24,7 +25,7 @@ func TestDeprecatedBackendFieldsTakeEffect(t *testing.T) {
 	if a.reg.BackendName != "store-1" {
 		t.Errorf("the backend registered as %q", a.reg.BackendName)
 	}
-	a.Downlink(5, 9).New("alice", []byte("map"))
+	a.Downlink(5, 9).New(wire.Creator{User: "alice"}, []byte("map"))
 	a.Flush()
 	j.expect(t, "new 5 alice map")
 

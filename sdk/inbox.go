@@ -39,7 +39,6 @@ type event struct {
 	request     *request    // evRequest, evCommit, evPost
 	seq         uint64      // evData, evRepeat: the message's number; evPost: its index; evExpireSession: Session.binds when the wait began
 	from, to    int
-	user        string     // evNew: the creator
 	do          func()     // evDo, evTask: the function to run
 	done        chan error // evDo, evCommit: receives the result
 }

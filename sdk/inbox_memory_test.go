@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // A slow handler causes a backlog of thousands of messages. The room must free that memory afterwards.
@@ -32,7 +33,7 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 	for seq := range uint64(messages) {
 		l.Data(ann, 2+seq, nil, false)
 	}
-	a.Downlink(3, 1).New("x", nil)
+	a.Downlink(3, 1).New(wire.Creator{User: "x"}, nil)
 	a.Flush()
 	c.awaitLine(t, "accepted 3 1") // the backend has read all earlier frames
 	close(unblock)

@@ -45,7 +45,7 @@ func TestClientsThatLeaveWhileAHandlerHangsAreForgotten(t *testing.T) {
 		a.Flush()
 	}
 	l.Open(&tunnel.Session{Channel: clients + 2, User: "bob", Client: clientID(3), Next: 1})
-	a.Downlink(3, 1).New("x", nil)
+	a.Downlink(3, 1).New(wire.Creator{User: "x"}, nil)
 	a.Flush()
 	j.awaitLine(t, "new 3 x ") // the backend has read all earlier frames
 	s := b.findRoom(2, 1)

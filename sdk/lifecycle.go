@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // phase is a stage in a room's lifecycle. It only ever rises.
@@ -40,11 +41,12 @@ type lifecycle struct {
 	createCanceled atomic.Bool // the node has given up the creation. Nobody learns the room's ID, so the store must not keep it
 	phase          phase       // only rises; guarded by Room.mu
 
-	// Owned by the room's worker. The tunnel's reader sets the first one before the first event.
-	loader     loader    // what has asked for the room first
-	unborn     bool      // NewRoom has begun for a room that the store lacks, and the room is not accepted yet
-	moving     bool      // the room is released for a move, so it does not rest
-	acceptedAt time.Time // when the room became active, or zero
+	// Owned by the room's worker. The tunnel's reader sets the first two before the first event.
+	loader     loader        // what has asked for the room first
+	creator    *wire.Creator // nil unless the room is being created, so that no room keeps an address
+	unborn     bool          // NewRoom has begun for a room that the store lacks, and the room is not accepted yet
+	moving     bool          // the room is released for a move, so it does not rest
+	acceptedAt time.Time     // when the room became active, or zero
 }
 
 // begin starts the life of a room, in phaseLoading.

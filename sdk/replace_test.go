@@ -26,7 +26,7 @@ func TestBackendKeepsItsTunnelUntilAnotherNodeAcceptsIt(t *testing.T) {
 			t.Fatalf("the tunnel ended without a replacement: %v", err)
 		}
 	}
-	old.Downlink(2, 1).New("ann", []byte("data"))
+	old.Downlink(2, 1).New(wire.Creator{User: "ann"}, []byte("data"))
 	old.Flush()
 	j.expect(t, "new 2 ann data")
 	first.awaitLine(t, "accepted 2 1")

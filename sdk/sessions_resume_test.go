@@ -40,7 +40,7 @@ func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	l.Open(again)
 	l.Data(again, 1, []byte("out"), false)
 	l.Data(again, 2, []byte("back"), false)
-	a.Downlink(3, 1).New("x", nil)
+	a.Downlink(3, 1).New(wire.Creator{User: "x"}, nil)
 	a.Flush()
 	j.awaitLine(t, "new 3 x ") // the backend has read all earlier frames
 	close(unblock)
@@ -127,7 +127,7 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 			a.Flush()
 			j.awaitLine(t, "storing")
 			a.Downlink(2, epoch).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1})
-			a.Downlink(3, 1).New("x", nil)
+			a.Downlink(3, 1).New(wire.Creator{User: "x"}, nil)
 			a.Flush()
 			j.awaitLine(t, "new 3 x ")
 			time.Sleep(20 * time.Millisecond) // gives a premature Load time to run

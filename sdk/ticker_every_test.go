@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // recordTicks makes the room tick from its load on. The result returns the elapsed times since its last call.
@@ -134,7 +135,7 @@ func TestSlowStartDoesNotUseUpReleaseAfter(t *testing.T) {
 			time.Sleep(2 * sec)
 			return nil
 		}
-		f.tun.Downlink(2, 1).New("ann", nil)
+		f.tun.Downlink(2, 1).New(wire.Creator{User: "ann"}, nil)
 		f.tun.Flush()
 		f.until(3*sec-1, `commit "" none`)
 		f.until(3*sec, "released")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Rule 2.1: An SDK backend starts no handler of a room that another backend has. Its [lease](docs/internals/design/leases.md)
@@ -18,7 +19,7 @@ func TestRoomsPauseWithoutALease(t *testing.T) {
 		NewRoom: func(r *Room, _ string, _ []byte) error { rooms <- r; return nil },
 	})
 	a := c.nextTunnel(t)
-	a.Downlink(2, 1).New("ann", nil)
+	a.Downlink(2, 1).New(wire.Creator{User: "ann"}, nil)
 	a.Flush()
 	room := <-rooms
 	c.awaitLine(t, "accepted 2 1")
@@ -55,7 +56,7 @@ func TestBlockedLoadFunctionPausesNoRoom(t *testing.T) {
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Load: func() float64 { <-unblock; return 0 }}, recordingHandlers(j))
 	defer close(unblock)
 	a := c.nextTunnel(t)
-	a.Downlink(2, 1).New("ann", []byte("data"))
+	a.Downlink(2, 1).New(wire.Creator{User: "ann"}, []byte("data"))
 	a.Flush()
 	j.expect(t, "new 2 ann data")
 }

@@ -135,6 +135,9 @@ func (n *Near) AllowRoomRules() { n.sendsRules = true }
 // AllowRoundTrips lets Downlink.RoundTrip and Downlink.AckNow send their frames to the peer. Call it before the first Open.
 func (n *Near) AllowRoundTrips() { n.sendsRoundTrips = true }
 
+// AllowCreators lets Downlink.New pass all of a wire.Creator to the peer. Call it before any other method.
+func (n *Near) AllowCreators() { n.sendsCreators = true }
+
 // FlushNow writes a batch that Flush has left to another goroutine. Call it before closing the Carrier.
 func (n *Near) FlushNow() { _ = n.w.Flush() }
 

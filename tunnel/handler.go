@@ -38,7 +38,7 @@ type FarHandler interface {
 // commonHandler is what a Handler and a FarHandler share: the start and the end of a room, and its sessions.
 type commonHandler interface {
 	// NewRoom is called when the node asks the backend to create a room. Reply with Uplink.Accept or Uplink.Refuse.
-	NewRoom(room wire.RoomID, epoch wire.Epoch, user, data []byte)
+	NewRoom(room wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte)
 	// Released is called when the node confirms an Uplink.Release.
 	Released(room wire.RoomID, epoch wire.Epoch)
 	// NotOwner is called when the room has moved to another backend.

@@ -262,9 +262,9 @@ func (r *legacyRoom) estimateQueued(drained uint64) int {
 	return int(r.total - base)
 }
 
-func (r *legacyRoom) New(user string, data []byte) {
-	r.sendFrame(len(user)+len(data), func(b []byte) []byte {
-		return hathora.AppendNewState(b, r.id, user, data)
+func (r *legacyRoom) New(by wire.Creator, data []byte) {
+	r.sendFrame(len(by.User)+len(data), func(b []byte) []byte {
+		return hathora.AppendNewState(b, r.id, by.User, data)
 	})
 }
 

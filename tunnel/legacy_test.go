@@ -26,7 +26,7 @@ func TestLegacyWritesTheGoldenBytesInOrder(t *testing.T) {
 	tun.GoAway()
 	l := tun.Downlink(room1, 5)
 	alice := &Session{User: "alice", Room: room1}
-	l.New("alice", []byte{1, 2, 3})
+	l.New(wire.Creator{User: "alice"}, []byte{1, 2, 3})
 	l.Open(alice)
 	l.Data(alice, 1, []byte("hi"), false)
 	l.Data(alice, 2, nil, true)

@@ -18,6 +18,7 @@ type mux struct {
 	transport       transport // what core.w writes to
 	sendsRegion     bool      // the peer supports wire.FeatureRegion
 	sendsRules      bool      // the peer can decode wire.JoinBody.RoomRules
+	sendsCreators   bool      // the peer knows the flag wire.WithCreator
 	sendsRoundTrips bool      // the peer knows the frames of wire.FeatureRoundTrips
 	growsLarge      bool      // the peer takes a largeMessage beyond its credit
 	isBackend       bool      // the sender counts its reliable messages, so the queues must keep all of them

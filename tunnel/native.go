@@ -20,6 +20,7 @@ func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 	t.granter.setGrace(0)
 	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
 	t.sendsRules = hello.Features&wire.FeatureRoomRules != 0
+	t.sendsCreators = hello.Features&wire.FeatureProcesses != 0
 	t.growsLarge = hello.Features&wire.FeatureWindows != 0
 	t.sendsRoundTrips = hello.Features&wire.FeatureRoundTrips != 0
 	if hello.Features&wire.FeatureLease != 0 && c.cfg.BackendLease > 0 {

@@ -40,7 +40,7 @@ func nativeConversation(t *testing.T, p *pair) {
 	l := p.near.Downlink(5, 9)
 	alice := &Session{Channel: 1, Room: 5, Epoch: 9, Gen: 3, User: "alice", Next: 1}
 	bob := &Session{Channel: 2, Room: 5, Epoch: 9, User: "bob", Next: 8, Resumed: true}
-	l.New("alice", []byte("map"))
+	l.New(wire.Creator{User: "alice"}, []byte("map"))
 	l.Open(alice)
 	l.Data(alice, 1, []byte("hi"), false)
 	l.Open(bob)
@@ -462,7 +462,7 @@ func TestEndedTunnelQueuesNothing(t *testing.T) {
 	p.nodeRun.awaitReason(t)
 	for range 100 {
 		l.Data(s, 1, make([]byte, 30<<10), false)
-		l.New("u", make([]byte, 100<<10))
+		l.New(wire.Creator{User: "u"}, make([]byte, 100<<10))
 	}
 	p.node.Flush()
 	if q := p.node.Queued(); q > highWater {

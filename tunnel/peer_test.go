@@ -128,8 +128,8 @@ func (n *recorder) Flush() {
 	}
 }
 
-func (n *recorder) NewRoom(s wire.RoomID, e wire.Epoch, user, data []byte) {
-	n.record("new %v %d %s %s", s, e, user, abbreviate(data))
+func (n *recorder) NewRoom(s wire.RoomID, e wire.Epoch, by wire.Creator, data []byte) {
+	n.record("new %v %d %s %s", s, e, by.User, abbreviate(data))
 }
 
 func (n *recorder) Open(s Session) {

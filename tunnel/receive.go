@@ -309,7 +309,7 @@ func (m *mux) handleNewRoom(f *wire.Frame, h commonHandler) error {
 	if err != nil || !whole {
 		return err
 	}
-	h.NewRoom(f.Room, f.Epoch, f.User, f.Payload)
+	h.NewRoom(f.Room, f.Epoch, f.Creator(), f.Payload)
 	r.creditMessage(f)
 	return nil
 }

@@ -145,10 +145,12 @@ func (r *muxRoom) removeLocked() {
 	}
 }
 
-func (r *muxRoom) New(user string, data []byte) {
-	r.sendMessage(&wire.Frame{
-		Type: wire.NewRoom, Room: r.id, Epoch: r.epoch, User: []byte(user), Payload: data,
-	})
+func (r *muxRoom) New(by wire.Creator, data []byte) {
+	f := wire.Frame{Type: wire.NewRoom, Room: r.id, Epoch: r.epoch, User: []byte(by.User), Payload: data}
+	if r.m.sendsCreators {
+		f.SetCreator(by)
+	}
+	r.sendMessage(&f)
 }
 
 func (r *muxRoom) Open(s *Session) {

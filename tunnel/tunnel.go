@@ -145,8 +145,8 @@ type nativeCalls interface {
 // Downlink queues one room's frames for the backend, in call order. Its methods copy their payloads and never block.
 // [Tunnel.Flush] writes the frames. See [Uplink] for the opposite direction.
 type Downlink interface {
-	// New asks the backend to create the room (NEW_STATE on a legacy tunnel).
-	New(user string, data []byte)
+	// New asks the backend to create the room (NEW_STATE on a legacy tunnel). An older peer learns only by.User.
+	New(by wire.Creator, data []byte)
 	// Open notifies the backend of a new session (SUBSCRIBE_USER on a legacy tunnel).
 	Open(s *Session)
 	// Data sends one message of a session. Unreliable messages bypass CheckSpace, are numbered separately, and are dropped under

@@ -61,6 +61,8 @@
 //	                  B to O to E. In a first fragment, size u32 follows epoch.
 //	11 NewRoom        │ seq u64 │ room u64 │ epoch u64 │ [size u32] │ user │ payload
 //	                  O to B. A client created the room with this payload. B replies with RoomAccept or RoomRefuse.
+//	                  With the flag WithCreator, client and code u16 follow epoch in each fragment. client is the creator's IPv6
+//	                  or IPv4-mapped address, or zero if it is unknown. Bit 0 of code says that the creator has the app's secret.
 //	12 RoomAccept     │ room u64 │ epoch u64 │
 //	                  B to O. The backend has the room. O to E, it also ends the hold of a RoomStore.
 //	13 RoomRefuse     │ room u64 │ epoch u64 │ code u16 │ reason

@@ -71,7 +71,8 @@ const (
 	FeatureActivity Features = 1 << 27
 	// FeatureWindows lets the window of any response grow, and the later fragments of a message overdraw their room's credit.
 	FeatureWindows Features = 1 << 28
-	// FeatureProcesses allows what an agent needs to run a process for each room. With FeatureTrace, that includes the kind
+	// FeatureProcesses allows what an agent needs to run a process for each room, such as the flag WithCreator.
+	// With FeatureTrace, that includes the kind
 	// TraceProcess.
 	FeatureProcesses Features = 1 << 29
 	// FeatureNodeRegion asks the node to give its own region to a backend that names none, and to state it in

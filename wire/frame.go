@@ -290,7 +290,7 @@ var layouts = [typeEnd]layout{
 	Accept:       {"accept", fChannel, 0},
 	Credit:       {"credit", fRoom | fSize, 0},
 	Broadcast:    {"broadcast", fSeq | fRoom | fEpoch | fPayload, More | Cont | Unreliable | Except | ToUser},
-	NewRoom:      {"new_room", fSeq | fRoom | fEpoch | fUser | fPayload, More | Cont},
+	NewRoom:      {"new_room", fSeq | fRoom | fEpoch | fUser | fPayload, More | Cont | WithCreator},
 	RoomAccept:   {"room_accept", fRoom | fEpoch, 0},
 	RoomRefuse:   {"room_refuse", fRoom | fEpoch | fCode | fReason, 0},
 	RoomRelease:  {"room_release", fRoom | fEpoch, 0},
@@ -348,6 +348,8 @@ func fieldsOf(t Type, flags Flags) (fieldSet, error) {
 		fields |= fChannel
 	case flags&ToUser != 0:
 		fields |= fUser
+	case flags&WithCreator != 0:
+		fields |= fClient | fCode
 	}
 	if flags&(More|Cont) == More {
 		fields |= fSize | fFirst

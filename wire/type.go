@@ -55,12 +55,13 @@ type Flags uint8
 
 // Frame flags. Except and ToUser are mutually exclusive. A Broadcast with neither flag goes to every session of the room.
 const (
-	More       Flags = 1 << iota // further fragments of this message follow
-	Cont                         // this fragment continues a message
-	Unreliable                   // the message may be dropped under congestion, and is never fragmented
-	Resumed                      // the client of an Open or Connect had an earlier session
-	Except                       // a Broadcast skips the session on Channel
-	ToUser                       // a Broadcast reaches only the sessions of User
+	More        Flags = 1 << iota // further fragments of this message follow
+	Cont                          // this fragment continues a message
+	Unreliable                    // the message may be dropped under congestion, and is never fragmented
+	Resumed                       // the client of an Open or Connect had an earlier session
+	Except                        // a Broadcast skips the session on Channel
+	ToUser                        // a Broadcast reaches only the sessions of User
+	WithCreator                   // a NewRoom has the address of its creator; it needs FeatureProcesses
 )
 
 // String returns the type's name in lower case, for metrics and logs.

@@ -16,6 +16,7 @@ import (
 
 const (
 	createTimeout  = 30 * time.Second // applies to requests with an Idempotency-Key, which continue after the client disconnects
+	serverUser     = "server"         // creates with the app's secret; the SDKs' requests to rooms have the same user
 	maxLobbies     = 1000
 	maxRegion      = 64
 	lobbyOverhead  = 4 << 10 // bytes allowed in a lobby request in addition to initialConfig
@@ -24,7 +25,7 @@ const (
 
 // handleCreate creates a room and forwards the request body to its backend.
 func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
-	claims, err := a.authenticateUser(r, app, problemForbidden)
+	claims, err := a.authenticateCreator(r, app, problemForbidden)
 	if err != nil {
 		return err
 	}
@@ -42,6 +43,14 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 		RoomID string `json:"stateId"`
 	}{result.room.String()})
 	return nil
+}
+
+// authenticateCreator is like authenticateUser, but also accepts the app's secret.
+func (a *API) authenticateCreator(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
+	if given := requestCredential(r); given != "" && a.deps.Apps.HasSecret(app, wire.Secret(given)) {
+		return entrance.Claims{App: app, User: serverUser, Server: true}, nil
+	}
+	return a.authenticateUser(r, app, refused)
 }
 
 func (a *API) roomDataLimit(app wire.AppID) bodyLimit {
@@ -67,6 +76,8 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 	q.Home = home
 	consumer := a.consumerOf(r, q.App, claims.User)
 	q.User = claims.User
+	q.Addr = clientAddr(r)
+	q.Server = claims.Server
 	if !claims.Server {
 		q.Consumer = consumer
 	}
@@ -135,7 +146,7 @@ func lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
 // handleCreateLobby creates a room, sends initialConfig to the room's backend, and records the room as a lobby. The lobby
 // keeps initialConfig only if the lobby is public and the value fits in MaxLobbyConfig bytes.
 func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
-	claims, err := a.authenticateUser(r, app, problemToken)
+	claims, err := a.authenticateCreator(r, app, problemToken)
 	if err != nil {
 		return err
 	}

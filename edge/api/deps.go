@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
@@ -81,6 +82,8 @@ const MaxLobbyConfig = 4 << 10
 type CreateRequest struct {
 	App            wire.AppID
 	User           string
+	Addr           netip.Addr // the client's, which only the backend learns
+	Server         bool       // the client has the app's secret
 	Data           []byte
 	Region         string // that of a lobby, or empty
 	Home           string // the region that the client names as the room's home, or empty
@@ -94,7 +97,7 @@ type CreateRequest struct {
 // Rooms creates and lists rooms.
 type Rooms interface {
 	// Create creates a room and returns once it exists. The API responds with status 500 to errors other than ErrNoBackend,
-	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled, BanError, KindError and context errors.
+	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled, BanError, KindError, RefusedError and context errors.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// CheckBan returns a BanError if the user is banned from the app.
 	CheckBan(app wire.AppID, user string) error

@@ -129,6 +129,9 @@ func problemOf(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}
+	if refusal, ok := errors.AsType[RefusedError](err); ok {
+		return refusal.problem()
+	}
 	switch {
 	case errors.Is(err, ErrNoBackend):
 		return problemNoBackend

@@ -41,7 +41,7 @@ type request struct {
 	code     wire.Code
 	session  *remoteSession // nil if the request concerns the whole room
 	seq      uint64
-	user     string
+	creator  *wire.Creator // only for requestCreate
 	payload  []byte
 	queuedAt time.Time
 	deadline time.Time // when to stop waiting for the table to catch up; zero until the wait begins

@@ -15,9 +15,9 @@ import (
 // table. The owner node forwards the request to the backend and relays the reply.
 
 // Create implements owner.Creator.
-func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(owner.CreateReply)) {
+func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(owner.CreateReply)) {
 	out.creates.Add(id, epoch, done)
-	out.near.Downlink(id, epoch).New(user, data)
+	out.near.Downlink(id, epoch).New(by, data)
 	out.near.Flush()
 }
 
@@ -78,10 +78,10 @@ func (cs *remoteCreates) keys(yield func(room.Key) bool) {
 }
 
 // NewRoom passes a peer's new room to the backend.
-func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []byte) {
+func (in *Inbound) NewRoom(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte) {
 	rr := in.findOrAddRoom(id, epoch)
 	if rr != nil {
-		rr.handleOrEnqueue(request{kind: requestCreate, user: string(user), payload: data})
+		rr.handleOrEnqueue(request{kind: requestCreate, creator: &by, payload: data})
 	} else {
 		in.far.Uplink(id, epoch).Refuse(wire.CodeTryLater, "")
 	}
@@ -98,7 +98,7 @@ func (rr *remoteRoom) create(key room.Key, ours bool, q *request) {
 		rr.replyToCreate(owner.CreateReply{Code: wire.CodeNoBackend})
 		return
 	}
-	t.Create(rr.id, rr.epoch, q.user, q.payload, rr.replyToCreate)
+	t.Create(rr.id, rr.epoch, *q.creator, q.payload, rr.replyToCreate)
 }
 
 // trackCreate reports whether the row may belong to a new room. It tracks a pending row, and owner.Creations a firm one.

@@ -118,6 +118,9 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	if peer.Level >= placement.EntrancesLevel {
 		out.near.AllowRoomRules()
 	}
+	if peer.Level >= placement.CreatorsLevel {
+		out.near.AllowCreators()
+	}
 	if peer.Level >= placement.RoundTripsLevel {
 		out.near.AllowRoundTrips()
 	}

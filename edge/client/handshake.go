@@ -274,7 +274,8 @@ func (hs *handshake) createRoom(ctx context.Context, admitted entrance.Admission
 	}
 	hs.srv.conns.halfOpen.Remove(hs.prelude)
 	hs.c.Waiting()
-	room, refusal := hs.srv.deps.Router.Create(ctx, entrance.CreateRequest{App: admitted.App, User: admitted.User, Data: data, Addr: hs.addr})
+	create := entrance.CreateRequest{App: admitted.App, User: admitted.User, Data: data, Addr: hs.addr, Server: admitted.Server}
+	room, refusal := hs.srv.deps.Router.Create(ctx, create)
 	if refusal != nil {
 		hs.refuse(refusal)
 		return 0, false

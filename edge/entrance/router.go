@@ -62,10 +62,11 @@ type JoinRequest struct {
 
 // CreateRequest is a request to create a room. Only clients of Hathora revisions A and B create rooms over their WebSocket.
 type CreateRequest struct {
-	App  wire.AppID
-	User string
-	Data []byte // valid during the call only
-	Addr netip.Addr
+	App    wire.AppID
+	User   string
+	Data   []byte // valid during the call only
+	Addr   netip.Addr
+	Server bool // as in Claims
 }
 
 // Refusal is the close code and reason for a rejected request.

@@ -9,7 +9,7 @@ import (
 // A Creator passes new rooms to one backend.
 type Creator interface {
 	// Create sends a new room to the backend. It calls done at most once, which must not block.
-	Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(CreateReply))
+	Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply))
 	// Disown cancels a pending create and makes a native backend drop the room.
 	Disown(id wire.RoomID, epoch wire.Epoch)
 	// Done returns a channel that is closed when the connection to the backend has ended.
@@ -19,16 +19,20 @@ type Creator interface {
 // CreateReply is the result of a Create.
 type CreateReply struct {
 	Code   wire.Code // 0 on success
-	Reason string    // the backend's text for the creator; empty unless Code is wire.CodeUnknownKind
+	Reason string    // the backend's text for the creator, or empty
 }
 
-// replyOf returns the result for a backend's RoomRefuse. Its other codes could be mistaken for those of the node, and its other
-// reasons are not meant for the creator.
+// replyOf returns the result for a backend's RoomRefuse. It replaces the codes that could be mistaken for those of the node. The SDKs
+// send a reason only if the handler has chosen one for its client, and never the text of another error.
 func replyOf(code wire.Code, reason []byte) CreateReply {
-	if code == wire.CodeUnknownKind {
+	isOfApp := code >= 3000 && !code.Known()
+	switch {
+	case code == wire.CodeUnknownKind, code.IsAgentRefusal():
 		return CreateReply{code, string(reason)}
+	case isOfApp && code.Reconnect() == wire.ReconnectNever:
+		return CreateReply{wire.CodeCreateForbidden, string(reason)}
 	}
-	return CreateReply{Code: wire.CodeTryLater}
+	return CreateReply{wire.CodeCreateRefused, string(reason)}
 }
 
 // CodeTunnelEnded is the result of a Create whose tunnel has ended after the room was sent.
@@ -59,7 +63,7 @@ func (c *PendingCreates) Refuse(id wire.RoomID, epoch wire.Epoch, reply CreateRe
 }
 
 // Create implements Creator. If the backend confirms nothing, Create reports success once it has flushed the frame.
-func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(CreateReply)) {
+func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data []byte, done func(CreateReply)) {
 	if t.maxMessage > 0 && len(data) > t.maxMessage {
 		done(CreateReply{Code: wire.CodeTooBig})
 		return
@@ -91,7 +95,7 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 	t.driver.Creating(id)
 	t.creates.Add(id, epoch, done)
 	downlink := t.Conn.Downlink(id, epoch)
-	downlink.New(user, data)
+	downlink.New(by, data)
 	t.Conn.Flush()
 	if t.backend.tunnel.Load() != t {
 		t.creates.Finish(id, epoch, CodeTunnelEnded)

@@ -1,0 +1,65 @@
+package agent
+
+import (
+	"errors"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has what a caller learns when its room gets no place.
+
+var (
+	errAgentFull     = tryLater("The agent runs as many rooms as it may (--max-rooms); try again later")
+	errUserRooms     = tryLater("This user has started too many rooms (--max-rooms-per-user); try again when one has ended")
+	errAddressRooms  = tryLater("This address has started too many rooms (--max-rooms-per-address); try again when one has ended")
+	errUserStarts    = tryLater("This user starts rooms too often (--starts-per-minute); try again later")
+	errAddressStarts = tryLater("This address starts rooms too often (--starts-per-minute); try again later")
+)
+
+func tryLater(reason string) *sdk.CloseError {
+	return &sdk.CloseError{Code: wire.CodeTryLater, Reason: reason}
+}
+
+// rateError is a refusal that ends by itself.
+type rateError struct {
+	*sdk.CloseError
+	wait time.Duration // at most, until the caller may start a room
+}
+
+func (e rateError) Unwrap() error { return e.CloseError }
+
+// refusalOfCreate gives the error of a create the code that names its cause to the node. A join has only 1013 and the text.
+func refusalOfCreate(err error) error {
+	refusal, _ := errors.AsType[*sdk.CloseError](err)
+	var code wire.Code
+	switch refusal {
+	case errUserRooms:
+		code = wire.CodeUserRooms
+	case errAddressRooms:
+		code = wire.CodeAddressRooms
+	case errUserStarts, errAddressStarts:
+		code = wire.CodeStartRate
+	case errAgentFull:
+		code = wire.CodeAgentFull
+	case errAgentStopping:
+		code = wire.CodeAgentStops
+	case errStartFailed, errKeepsFailing:
+		code = wire.CodeStartFailed
+	default:
+		return err
+	}
+	rate, _ := errors.AsType[rateError](err)
+	return &sdk.CloseError{Code: code, Reason: wire.FormatRefusal(rate.wait, refusal.Reason)}
+}
+
+// setRetryAfter tells a refused request when to try again, if that is known.
+func setRetryAfter(header http.Header, err error) {
+	if rate, ok := errors.AsType[rateError](err); ok {
+		header.Set("Retry-After", strconv.Itoa(int(math.Ceil(rate.wait.Seconds()))))
+	}
+}

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// RefusedError is returned by [Rooms.Create] if the app has backends, but none has taken the room.
+type RefusedError struct {
+	Code   wire.Code     // an agent's refusal, wire.CodeCreateRefused or wire.CodeCreateForbidden
+	Reason string        // what the backend has chosen to tell the creator, or empty
+	Wait   time.Duration // until a retry can succeed, or 0 if that is unknown
+}
+
+// refusalProblems has the response for each code of a RefusedError. A limit of the caller holds at every node, so it gets a status
+// below 500, after which the SDKs try no other node.
+var refusalProblems = map[wire.Code]problem{
+	wire.CodeUserRooms:       {http.StatusTooManyRequests, "user_room_limit", "This user has started too many rooms.", 10},
+	wire.CodeAddressRooms:    {http.StatusTooManyRequests, "address_room_limit", "This address has started too many rooms.", 10},
+	wire.CodeStartRate:       {http.StatusTooManyRequests, "start_rate_limit", "This user or address starts rooms too often.", 2},
+	wire.CodeAgentFull:       {http.StatusServiceUnavailable, "agents_full", "The app's agents are full.", 2},
+	wire.CodeAgentStops:      {http.StatusServiceUnavailable, "agent_stopping", "The app's agents are stopping.", 2},
+	wire.CodeStartFailed:     {http.StatusServiceUnavailable, "start_failed", "The room's process failed to start.", 10},
+	wire.CodeCreateRefused:   {http.StatusServiceUnavailable, "create_refused", "The app's backend has not accepted the room. Try again later, or see the backend's log.", 2},
+	wire.CodeCreateForbidden: {http.StatusForbidden, "create_refused", "The app's backend does not allow this room.", 0},
+}
+
+// Error returns the text for the creator.
+func (e RefusedError) Error() string { return cmp.Or(e.Reason, refusalProblems[e.Code].message) }
+
+func (e RefusedError) problem() *problem {
+	p := refusalProblems[e.Code]
+	p.message = e.Error()
+	if last, _ := utf8.DecodeLastRuneInString(p.message); !unicode.Is(unicode.Sentence_Terminal, last) {
+		p.message += "."
+	}
+	p.retryAfter = cmp.Or(int(e.Wait.Seconds()), p.retryAfter)
+	return &p
+}

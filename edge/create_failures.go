@@ -1,0 +1,141 @@
+package edge
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// triesPerRound limits the rows that a create commits before it gives up or waits for a backend. An agent's refusal is no such
+	// try, because it concerns only that agent, which is not asked again.
+	triesPerRound = 3
+	// maxUnanswered limits the backends that get one create and do not answer, because its handler may crash them.
+	maxUnanswered = 3
+)
+
+var (
+	errRefused  = api.RefusedError{Code: wire.CodeCreateRefused}
+	errNoTunnel = errors.New("backend has no tunnel")
+	// errEnded and errSilent mean that a backend may have got the room.
+	errEnded  = fmt.Errorf("%w any more", errNoTunnel)
+	errSilent = api.RefusedError{Code: wire.CodeCreateRefused, Reason: "The app's backend has not answered in time. Try again later, or see the backend's log."}
+)
+
+func errorOfReply(reply owner.CreateReply) error {
+	reason := strings.ToValidUTF8(reply.Reason, "")
+	if reply.Code.IsAgentRefusal() {
+		wait, text := wire.ParseRefusal(reason)
+		return api.RefusedError{Code: reply.Code, Reason: text, Wait: wait}
+	}
+	switch reply.Code {
+	case 0:
+		return nil
+	case wire.CodeNoBackend:
+		return errNoTunnel
+	case owner.CodeTunnelEnded:
+		return errEnded
+	case wire.CodeTooBig:
+		return api.ErrTooBig
+	case wire.CodeUnknownKind:
+		return api.KindError(reason)
+	case wire.CodeCreateRefused, wire.CodeCreateForbidden:
+		return api.RefusedError{Code: reply.Code, Reason: reason}
+	}
+	return errRefused
+}
+
+// createFailures decides when one create stops trying, and with which error.
+type createFailures struct {
+	// These fields describe all rounds.
+	unanswered int              // tries that a backend may have got, and has not answered
+	refusedBy  []wire.BackendID // the agents that have refused; at most placement.MaxRefusedBy
+	cause      error            // the most telling answer; nil until a backend has been reached
+
+	// These fields describe the current round.
+	tries       int            // that have failed; at most triesPerRound
+	lastBackend wire.BackendID // of the latest one, or 0
+}
+
+func (f *createFailures) beginRound() {
+	f.tries = 0
+	f.lastBackend = 0
+}
+
+// add records a failed try. It returns nil if another follows, and otherwise the round's error. Only errNoTunnel leads to
+// another round.
+func (f *createFailures) add(backend wire.BackendID, err error) error {
+	if !errors.Is(err, errNoTunnel) {
+		f.noteAnswer(err)
+	}
+	if errors.Is(err, errEnded) || errors.Is(err, errSilent) {
+		f.unanswered++
+	}
+	if f.unanswered == maxUnanswered {
+		return f.causeOr(errRefused)
+	}
+	if backend == f.lastBackend && errors.Is(err, errNoTunnel) {
+		return err // the app has no other backend
+	}
+	f.lastBackend = backend
+	if refusal, _ := errors.AsType[api.RefusedError](err); refusal.Code.IsAgentRefusal() {
+		return f.addAgent(backend)
+	}
+	f.tries++
+	if f.tries == triesPerRound {
+		return f.causeOr(errNoTunnel)
+	}
+	return nil
+}
+
+// addAgent is the end of add for an agent's refusal. Only a leader below placement.CreatorsLevel chooses an agent twice.
+func (f *createFailures) addAgent(agent wire.BackendID) error {
+	if slices.Contains(f.refusedBy, agent) {
+		return f.cause
+	}
+	f.refusedBy = append(f.refusedBy, agent)
+	if len(f.refusedBy) == placement.MaxRefusedBy {
+		return f.cause
+	}
+	return nil
+}
+
+func (f *createFailures) noteAnswer(err error) {
+	if !errors.Is(err, api.ErrTooBig) && !errors.As(err, new(api.KindError)) && !errors.As(err, new(api.RefusedError)) {
+		err = errRefused // the row could not be confirmed
+	}
+	if f.cause == nil || weightOf(err) >= weightOf(f.cause) {
+		f.cause = err
+	}
+}
+
+// causeOr returns the most telling answer of a backend, or fallback if none has been reached.
+func (f *createFailures) causeOr(fallback error) error {
+	if f.cause == nil {
+		return fallback
+	}
+	return f.cause
+}
+
+// refusalOrder ends with the most telling code. What the creator can change comes last, and what passes by itself first.
+var refusalOrder = []wire.Code{
+	wire.CodeAgentStops, wire.CodeCreateRefused, wire.CodeAgentFull, wire.CodeStartFailed,
+	wire.CodeStartRate, wire.CodeAddressRooms, wire.CodeUserRooms, wire.CodeCreateForbidden,
+}
+
+func weightOf(err error) int {
+	refusal, ok := errors.AsType[api.RefusedError](err)
+	switch {
+	case !ok: // the create itself is wrong
+		return len(refusalOrder)
+	case refusal == errRefused, refusal == errSilent: // they name no cause
+		return -1
+	}
+	return slices.Index(refusalOrder, refusal.Code)
+}

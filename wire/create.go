@@ -1,0 +1,75 @@
+package wire
+
+import (
+	"math"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Creator is the caller of a create. Without the flag WithCreator, a NewRoom has only its User.
+type Creator struct {
+	User   string
+	Addr   netip.Addr // as in a join; invalid if it is unknown
+	Server bool       // the caller has the app's secret
+}
+
+// creatorIsServer is a bit in the Code of a NewRoom. A receiver ignores the others.
+const creatorIsServer Code = 1
+
+// SetCreator gives a NewRoom frame the flag WithCreator, and all fields of c.
+func (f *Frame) SetCreator(c Creator) {
+	f.Flags |= WithCreator
+	f.User = []byte(c.User)
+	f.Client = c.Addr.As16()
+	f.Code = 0
+	if c.Server {
+		f.Code = creatorIsServer
+	}
+}
+
+// Creator returns the creator in a decoded NewRoom frame.
+func (f *Frame) Creator() Creator {
+	c := Creator{User: string(f.User), Server: f.Code&creatorIsServer != 0}
+	if f.Client != (ClientID{}) {
+		c.Addr = netip.AddrFrom16(f.Client).Unmap()
+	}
+	return c
+}
+
+// These are the codes with which an agent refuses a NewRoom. Their reason comes from [FormatRefusal]. No WebSocket close frame carries
+// them, and a node without FeatureProcesses treats them like any other code.
+const (
+	CodeUserRooms    Code = 980 // the creator has started too many of the agent's rooms
+	CodeAddressRooms Code = 981 // so have the users at the creator's address
+	CodeStartRate    Code = 982 // the creator or its address starts rooms too often
+	CodeAgentFull    Code = 983
+	CodeAgentStops   Code = 984
+	CodeStartFailed  Code = 985 // the room's process cannot start
+)
+
+// With these codes, a backend's node passes any other refusal of a NewRoom on to the creator's node, with the backend's reason.
+const (
+	CodeCreateRefused   Code = 986
+	CodeCreateForbidden Code = 987 // the backend has chosen a code of its app that forbids a retry
+)
+
+// IsAgentRefusal reports whether c is one of the codes from CodeUserRooms to CodeStartFailed.
+func (c Code) IsAgentRefusal() bool { return c >= CodeUserRooms && c <= CodeStartFailed }
+
+// FormatRefusal returns the reason for an agent's refusal: the seconds after which a retry can succeed or 0 if that is unknown, a
+// space, and a text for the creator.
+func FormatRefusal(wait time.Duration, text string) string {
+	return strconv.Itoa(int(min(math.Ceil(wait.Seconds()), math.MaxUint16))) + " " + text
+}
+
+// ParseRefusal undoes FormatRefusal. A reason of another form is all text.
+func ParseRefusal(reason string) (wait time.Duration, text string) {
+	number, text, _ := strings.Cut(reason, " ")
+	seconds, err := strconv.ParseUint(number, 10, 16)
+	if err != nil {
+		return 0, reason
+	}
+	return time.Duration(seconds) * time.Second, text
+}
