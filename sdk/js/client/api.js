@@ -56,7 +56,8 @@ export async function post({ nodes, app }, path, time, body, headers) {
     const json = await answer.json().catch(() => {});
     if (answer.ok && json) return json;
     const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
-    throw Object.assign(new Error(message), { code: json?.code, status: answer.status });
+    const retryAfter = Number(answer.headers?.get("Retry-After")) || undefined;
+    throw Object.assign(new Error(message), { code: json?.code, status: answer.status, retryAfter });
   };
   while (untried.size) {
     try {
@@ -76,7 +77,7 @@ export async function post({ nodes, app }, path, time, body, headers) {
 
 /**
  * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set. `region` names
- * the room's home.
+ * the room's home. The app's own server passes its secret as `token`, which exempts it from an agent's limits for users.
  * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string, region?: string }} options
  * @returns {Promise<string>}
  */
