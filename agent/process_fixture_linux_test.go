@@ -45,6 +45,8 @@ func TestMain(m *testing.M) {
 	case "broken":
 		fmt.Fprint(os.Stderr, "unknown option")
 		syscall.Exit(2)
+	case "loading":
+		serveLoadingRoom(os.Args[2])
 	case "deaf":
 		time.Sleep(testTimeout)
 	case "slow":

@@ -12,11 +12,11 @@ const (
 	RoomID = "{room-id}"
 )
 
-const knownNames = `(?:port|room(?:[-_. ]?(?:id|name))?)`
+const knownNames = ` ?(?:port|room(?:[-_. ]?(?:id|name))?) ?`
 
 var (
 	// nearMiss matches the placeholders in any spelling, and any other name in braces that is a whole value. JSON does not match.
-	nearMiss = regexp.MustCompile(`(?i)\$?\{+ ?` + knownNames + ` ?\}+|<` + knownNames + `>|(?:^|=)\{[a-z][\w-]*\}$`)
+	nearMiss = regexp.MustCompile(`(?i)\{\{` + knownNames + `\}\}|\$?\{` + knownNames + `\}|<` + knownNames + `>|(?:^|=)\{[a-z][\w-]*\}$`)
 	// variable matches the process's variables as a shell, Windows or Kubernetes would replace them.
 	variable = regexp.MustCompile(`\$[{(]?(?:PORT|TRUNKLINE_[A-Z_]+)\b[})]?|%(?:PORT|TRUNKLINE_[A-Z_]+)%`)
 	// scriptFlag matches the option after which a shell expects its script.
