@@ -86,7 +86,8 @@ func (c *Client) DisconnectSession(ctx context.Context, app, room, sessionID str
 	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions/"+url.PathEscape(sessionID), appFilter(app), nil, &s)
 }
 
-// CloseRoom closes all sessions of a room with code 4405. The app is required only if several apps have the room.
+// CloseRoom closes all sessions of a room with code 4405, and stops its process if an agent runs one for it. The app is required only
+// if several apps have the room.
 func (c *Client) CloseRoom(ctx context.Context, app, room string) (s ClosedSessions, err error) {
 	return s, c.do(ctx, http.MethodDelete, roomPath(room), appFilter(app), nil, &s)
 }

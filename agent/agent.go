@@ -64,6 +64,7 @@ type Agent struct {
 	backend       *sdk.Backend   // calls the handlers in this file and in request.go
 	servers       servers        // a *shared, or a *perRoom with Config.Process
 	onTunnel      reporting.Hook // nil without Config.Process
+	onRoomClosed  reporting.Stop // nil without Config.Process
 	engineIO      string         // the URL's parameter EIO, which is empty unless the server uses Socket.IO
 	roomParams    []string       // the names of the URL's query parameters that contain the room's name
 	slowHandshake time.Duration  // how long the server may take to answer, before it counts as down
@@ -137,6 +138,7 @@ func (a *Agent) chooseServers() error {
 	cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
 	cfg.Reconnect = cfg.Reconnect || !cfg.Keep
 	a.onTunnel = processes.reports.setTunnel
+	a.onRoomClosed = processes.stopProcess
 	cfg.Backend.Capacity = cfg.Process.MaxRooms
 	cfg.Backend.Load = processes.limits.load
 	return nil
@@ -158,7 +160,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		closeTunnel()
 	})()
 	a.goroutines.Go(func() { a.servers.watch(tunnelCtx, a.backend) })
-	return a.backend.Run(reporting.WithHook(tunnelCtx, a.onTunnel))
+	return a.backend.Run(reporting.WithStop(reporting.WithHook(tunnelCtx, a.onTunnel), a.onRoomClosed))
 }
 
 func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {

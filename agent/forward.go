@@ -63,7 +63,7 @@ func statusOf(failure *sdk.CloseError) int {
 	case errServerUnreachable, errStartFailed, errKeepsFailing, errNoLease, errAgentFull, errAgentStopping,
 		errUserRooms, errAddressRooms, errUserStarts, errAddressStarts:
 		return http.StatusServiceUnavailable
-	case errMatchOver:
+	case errMatchOver, errRoomClosed:
 		return http.StatusGone
 	}
 	return http.StatusBadGateway

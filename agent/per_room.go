@@ -26,6 +26,7 @@ const (
 var (
 	errAgentStopping = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The agent is stopping, and starts no new rooms; try again later"}
 	errNoLease       = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The agent has lost contact with its cluster; reconnect"}
+	errRoomClosed    = &sdk.CloseError{Code: wire.CodeRoomClosed, Reason: wire.CodeRoomClosed.Reason()}
 )
 
 // perRoom implements servers for an agent with a ProcessConfig. It decides when a room gets a match. The fields before mu are
@@ -172,6 +173,15 @@ func (p *perRoom) isStopping() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.stoppingAt.IsZero()
+}
+
+// stopProcess ends the match of a room that an operator has closed.
+func (p *perRoom) stopProcess(room wire.RoomID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if m := p.matches[room]; m != nil {
+		m.end(errRoomClosed)
+	}
 }
 
 func (p *perRoom) endAll(cause error) {

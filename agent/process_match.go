@@ -182,6 +182,9 @@ func stopReason(ctx context.Context) string {
 	if errors.Is(context.Cause(ctx), errNoLease) {
 		return "the agent has no lease, so the room may have moved"
 	}
+	if errors.Is(context.Cause(ctx), errRoomClosed) {
+		return "an operator has closed the room"
+	}
 	return "the room is idle or leaves this agent"
 }
 

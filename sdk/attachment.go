@@ -409,6 +409,8 @@ func (att *attachment) PostAnswered(try tunnel.PostTry, result wire.PostResult) 
 func (att *attachment) Traced(f tunnel.Trace) {
 	if f.Kind == wire.TraceAskActivity {
 		att.reportActivity(f.Room, f.Epoch)
+	} else if f.Kind == wire.TraceStopProcess {
+		att.stopProcess(f.Room, f.Epoch)
 	} else if f.Kind == wire.TracePostponed {
 		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
 			"room", f.Room, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/reporting"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
@@ -54,7 +55,8 @@ type Backend struct {
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
 	warnings *loglimit.Logger     // for what many requests or rooms may cause at once
 
-	stepper stepping.Driver // runs the ticks in a test, or is nil; Run sets it before the first room exists
+	stepper     stepping.Driver // runs the ticks in a test, or is nil; Run sets it before the first room exists
+	stopProcess reporting.Stop  // nil unless an agent runs a process for each room; set like stepper
 
 	// These parts say what guards their fields.
 	roomTable
@@ -123,6 +125,7 @@ func (b *Backend) Run(ctx context.Context) error {
 		return err
 	}
 	b.stepper = stepping.DriverOf(ctx)
+	b.stopProcess = reporting.StopOf(ctx)
 	stepping.OfferHurry(ctx, b.hurryPosts)
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()

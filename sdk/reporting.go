@@ -20,3 +20,12 @@ func (att *attachment) offerReporting(ctx context.Context) (withdraw func()) {
 	})
 	return func() { hook(nil) }
 }
+
+// stopProcess passes the node's TraceStopProcess to the agent, if it runs a process for each room of this backend.
+func (att *attachment) stopProcess(id wire.RoomID, epoch wire.Epoch) {
+	if att.b.runsProcesses() && att.b.findRoom(id, epoch) != nil {
+		att.b.stopProcess(id)
+	}
+}
+
+func (b *Backend) runsProcesses() bool { return b.stopProcess != nil }

@@ -31,8 +31,11 @@ func (r *Room) suspend() (keep bool) {
 	return keep
 }
 
-// startExpiry begins to measure the room's idle time.
+// startExpiry begins to measure the room's idle time. An agent's process has its own, even after it has refused its only client.
 func (r *Room) startExpiry() {
+	if r.b.runsProcesses() {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expiry.start(func() { r.worker.post(event{kind: evUnused}) })

@@ -227,6 +227,7 @@
 //
 // With FeatureProcesses, an agent sends TraceProcess when a room's process starts, becomes ready or ends, and every few seconds while it
 // runs. The frame may follow the room's release, also on a later tunnel. O does not answer.
+// O sends TraceStopProcess after an operator has closed a room's sessions. A backend without a process for that room ignores it.
 //
 // # Unreliable messages
 //

@@ -19,6 +19,7 @@ const (
 	TraceAskActivity                      // with FeatureActivity, the node asks what the backend has measured in the room
 	TraceActivity                         // the answer; user is an Activity, or empty if the backend lacks the room
 	TraceProcess                          // with FeatureProcesses, an agent reports on the room's process with the ID index; code is a ProcessNews
+	TraceStopProcess                      // with FeatureProcesses, an operator has closed the room, so an agent stops its process
 )
 
 // TraceHasBlocked is the code of a TraceOn whose room has blocked another backend.

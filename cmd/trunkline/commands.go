@@ -25,7 +25,7 @@ type commands struct {
 	Sessions    sessionsCommand    `cmd:"" help:"List who is in a room." group:"Sessions:"`
 	Disconnects disconnectsCommand `cmd:"" help:"List recent disconnects and rejected joins, with their reasons." group:"Sessions:"`
 	Disconnect  disconnectCommand  `cmd:"" help:"Disconnect one session of a room." group:"Sessions:"`
-	CloseRoom   closeRoomCommand   `cmd:"" help:"Disconnect all sessions of a room." group:"Sessions:"`
+	CloseRoom   closeRoomCommand   `cmd:"" help:"Disconnect all sessions of a room, and stop its process if it has one." group:"Sessions:"`
 
 	Usage  usageCommand  `cmd:"" help:"Show players, joins, traffic and quality over time." group:"Usage and events:"`
 	Events eventsCommand `cmd:"" help:"List or follow the events of sessions, rooms and backends." group:"Usage and events:"`

@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -24,4 +25,22 @@ func (c *backendConn) passProcessReport(f tunnel.Trace, onProcess func(ProcessRe
 	onProcess(ProcessReport{
 		App: c.process.App, BackendName: c.process.Name, Room: f.Room, Epoch: f.Epoch, News: wire.ProcessNews(f.Code), Process: f.Index, Body: f.User,
 	})
+}
+
+// confirmIfReady keeps the row of a room whose process is ready. That process may run on although it has answered no client, and its
+// agent releases the room when it ends.
+func (t *Tunnel) confirmIfReady(f tunnel.Trace) {
+	if row := t.row(f.Room); wire.ProcessNews(f.Code) == wire.NewsReady && row.Tentative && row.Assigns(t.Backend, f.Epoch) {
+		t.owner.ConfirmRow(t.key(f.Room), f.Epoch)
+	}
+}
+
+// StopProcess tells a room's backend to stop the room's process, if that backend is attached to this node and may have one.
+func (o *Owner) StopProcess(key room.Key) {
+	const needed = wire.FeatureTrace | wire.FeatureProcesses
+	row := o.rooms.Row(key)
+	if t := o.Tunnel(row.Backend); t != nil && t.Conn.Features()&needed == needed {
+		t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStopProcess, Room: key.ID, Epoch: row.Epoch})
+		t.Conn.Flush()
+	}
 }

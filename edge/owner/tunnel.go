@@ -350,6 +350,7 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	case wire.TraceActivity:
 		t.activity.answered(f)
 	case wire.TraceProcess:
+		t.confirmIfReady(f)
 		t.passProcessReport(f, t.owner.OnProcess)
 	}
 }

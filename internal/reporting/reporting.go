@@ -35,3 +35,20 @@ func HookOf(ctx context.Context) Hook {
 	hook, _ := ctx.Value(hookKey{}).(Hook)
 	return hook
 }
+
+// Stop ends a room's process, if it has one. It does not block.
+type Stop func(wire.RoomID)
+
+type stopKey struct{}
+
+// WithStop returns a context for a backend that calls stop when an operator has closed a room. Unless stop is nil, the backend also
+// releases no room by itself, because the agent must first stop the room's process.
+func WithStop(ctx context.Context, stop Stop) context.Context {
+	return context.WithValue(ctx, stopKey{}, stop)
+}
+
+// StopOf returns the Stop in a context, or nil.
+func StopOf(ctx context.Context) Stop {
+	stop, _ := ctx.Value(stopKey{}).(Stop)
+	return stop
+}

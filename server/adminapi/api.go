@@ -156,6 +156,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodCountSessions.Answer(a.rooms.countLocalSessions),
 		methodListSessions.Answer(a.rooms.listLocalSessions),
 		methodCloseSessions.Answer(a.rooms.closeLocalSessions),
+		methodStopProcess.Answer(a.rooms.stopLocalProcess),
 		methodDisconnects.Answer(a.rooms.listLocalDisconnects),
 		methodForgetUser.Answer(a.users.forget),
 		methodRoomReport.Answer(a.rooms.reportRoom),

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -20,6 +22,7 @@ var (
 	methodListSessions  = rpc.Method[sessionFilter, partialList[admin.Session]]{Name: "list-sessions", Bulk: true}
 	methodDisconnects   = rpc.Method[sessionFilter, partialList[admin.Disconnect]]{Name: "disconnects", Bulk: true}
 	methodCloseSessions = rpc.Method[closeRequest, int]{Name: "close-sessions", Bulk: true}
+	methodStopProcess   = rpc.Method[closeRequest, struct{}]{Name: "stop-process", Bulk: true}
 )
 
 func oldestSessionFirst(a, b admin.Session) int {
@@ -92,7 +95,26 @@ type closeRequest struct {
 }
 
 func (h *roomHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
-	return h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}), nil
+	q := closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}
+	result := h.closeSessions(r.Context(), q)
+	h.stopProcess(r.Context(), q)
+	return result, nil
+}
+
+// stopProcess follows the close of a room's sessions on all nodes. Otherwise a client could see the process end, and start the next.
+func (h *roomHandler) stopProcess(ctx context.Context, q closeRequest) {
+	row, ok := h.cluster.Table().Lookup(q.App, q.Room)
+	if !ok || row.Free {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	_, _ = peers.Call(ctx, h.cluster.Nodes(), row.Node, methodStopProcess, q) // an old node lacks it, and closeSessions names a silent one
+}
+
+func (h *roomHandler) stopLocalProcess(_ context.Context, q closeRequest) struct{} {
+	h.router.Owner().StopProcess(room.Key{App: q.App, ID: q.Room})
+	return struct{}{}
 }
 
 func (h *roomHandler) disconnect(r *http.Request, f sessionFilter) (any, error) {

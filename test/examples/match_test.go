@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -69,4 +71,30 @@ func winMatch(player webSocketEnd) {
 		}
 	}
 	player.t.Fatal("no number from 1 to 100 wins")
+}
+
+func TestProcessOutlivesARefusalButNotCloseRoom(t *testing.T) {
+	nodes := harness.NewCluster(t, 2, harness.NewDev)
+	nodes.Start()
+	f := agentFixture{T: t, app: harness.DevApp, agentNode: nodes[0], clientNode: nodes[1]}
+	f.flags = []string{"--max-rooms", "20", "--idle", "1h", "--", harness.BuildGo(t, "examples/match"), "--port", "{port}"}
+	agent := f.startAgent("ws://127.0.0.1:{port}")
+	route := admin.RouteRequest{Host: "match.example.com", Rules: []string{"path:/{room}"}, Login: admin.LoginServer}
+	_, err := f.clientNode.AdminAPI().SetRoute(harness.Context(t), f.app.ID, route)
+	harness.Check(t, err)
+
+	f.expectResponse(f.begin("GET", "/red", "", "Host: match.example.com"), 400, "")
+	time.Sleep(time.Second) // no event shows that the room is not released
+	ann, first := f.joinMatch("red", "Ann")
+	if log := agent.Log(); strings.Contains(log, "stopped a room's process") {
+		t.Errorf("the process was stopped after it had refused a request:\n%s", log)
+	}
+
+	_, err = f.clientNode.AdminAPI().CloseRoom(harness.Context(t), f.app.ID, "red")
+	harness.Check(t, err)
+	ann.expectClose(4405, "")
+	harness.WaitFor(t, "the process to stop", func() bool { return strings.Contains(agent.Log(), "an operator has closed the room") })
+	if _, next := f.joinMatch("red", "Ann"); next == first {
+		t.Errorf("the next join has the same process %d", first)
+	}
 }
