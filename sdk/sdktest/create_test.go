@@ -18,7 +18,8 @@ func TestCreatorLearnsOnlyTheReasonOfACloseError(t *testing.T) {
 		}
 		return &sdk.CloseError{Code: 4600, Reason: "Unknown map"}
 	}}
-	access := sdktest.StartWith(t, sdktest.Config{Handlers: handlers, AllowFailures: true}).Access
+	cfg := sdktest.Config{Handlers: func(sdk.FetchConfig) sdk.Handlers { return handlers }, AllowFailures: true}
+	access := sdktest.StartWith(t, cfg).Access
 	api := sdk.API{URL: access.URL, App: wire.AppIDOf(string(access.Secret)).String()}
 	for data, status := range map[string]int{"": http.StatusServiceUnavailable, "moon": http.StatusForbidden} {
 		_, err := api.Create(t.Context(), string(access.Secret), []byte(data))
