@@ -67,6 +67,8 @@ type Deps struct {
 	Follow func(context.Context, owner.FollowRequest) error
 	// Targets, if set, finds the next backend of a room that its own cannot load or commit.
 	Targets owner.Targets
+	// StartTargets, if set together with Targets, does the same for a room whose process fails to start.
+	StartTargets owner.StartTargets
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *memory.Budget
 	// Slots, if set, lets only a few held clients continue at a time.
@@ -127,6 +129,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.owner.OnProcess = deps.OnProcess
 	r.owner.Follow = deps.Follow
 	r.owner.Targets = deps.Targets
+	r.owner.StartTargets = deps.StartTargets
 	r.owner.Apps = new(entrance.AppLimits)
 	r.hathora = hathora.New(e, r.rooms, &r.owner.Leaves, r.bridge)
 	r.owner.Legacy = r.hathora

@@ -24,6 +24,9 @@ type attachment struct {
 	addr   nodeAddr       // what the backend has dialed
 	remote netip.AddrPort // where that has led
 	goAway chan struct{}  // signaled when the tunnel must be replaced, as after GoAway
+	ended  chan struct{}  // closed when the tunnel's reader has returned
+
+	notes noteExchange // says what guards its fields
 
 	// Owned by the tunnel's reader.
 	inputs   map[uint32]*inboundChannel // by channel, until the node has closed it
@@ -55,7 +58,7 @@ type inboundChannel struct {
 
 func newAttachment(b *Backend, a *registered) *attachment {
 	att := &attachment{
-		b: b, tun: a.Attachment, addr: a.addr, remote: a.remote, goAway: make(chan struct{}, 1),
+		b: b, tun: a.Attachment, addr: a.addr, remote: a.remote, goAway: make(chan struct{}, 1), ended: make(chan struct{}),
 		inputs: make(map[uint32]*inboundChannel), requests: make(map[uint32]*request), traces: make(map[wire.RoomID]*roomTrace),
 	}
 	att.flusher.start(att.tun)
@@ -66,12 +69,11 @@ func newAttachment(b *Backend, a *registered) *attachment {
 // serve handles incoming frames until the tunnel closes. Canceling ctx notifies the node of the shutdown and closes the
 // tunnel.
 func (att *attachment) serve(ctx context.Context) error {
-	ended := make(chan struct{})
 	var loop sync.WaitGroup
-	loop.Go(func() { att.controlLoop(ctx, ended) })
+	loop.Go(func() { att.controlLoop(ctx, att.ended) })
 	err := att.tun.Run(context.WithoutCancel(ctx), att)
 	att.flushTimer.Stop()
-	close(ended)
+	close(att.ended)
 	loop.Wait()
 	return err
 }
@@ -407,6 +409,10 @@ func (att *attachment) PostAnswered(try tunnel.PostTry, result wire.PostResult) 
 
 // Traced passes the node's instruction to a room's trace, or keeps it for a room that is about to be loaded.
 func (att *attachment) Traced(f tunnel.Trace) {
+	wasForStart := att.tracedStart(f)
+	if wasForStart {
+		return
+	}
 	if f.Kind == wire.TraceAskActivity {
 		att.reportActivity(f.Room, f.Epoch)
 	} else if f.Kind == wire.TraceStopProcess {

@@ -66,6 +66,8 @@ type Backend struct {
 	unsavable unsavableRooms
 	uploads   uploadBudget
 
+	startedElsewhere atomic.Pointer[func(wire.RoomID, time.Duration)] // the argument of OnStartedElsewhere, or nil
+
 	lease           lease.Deadline             // handlers start only while it is valid
 	attached        atomic.Pointer[attachment] // nil without a tunnel
 	sessions        atomic.Int64               // of all rooms

@@ -34,6 +34,7 @@ type Room struct {
 	postSender   postSender
 	postReceiver postReceiver
 	activity     roomActivity
+	lateStart    LateStart
 
 	// Owned by the worker.
 	failures  failures
@@ -52,6 +53,8 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	}
 	env := &r.roomEnv
 	r.life.begin()
+	r.lateStart = LateStart{room: r, note: att.notes.take(id)}
+	r.name = string(r.lateStart.note.Name)
 	r.kind.Store(b.kinds.initial())
 	r.useTunnel(att)
 	r.trace.env = env

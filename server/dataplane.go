@@ -149,6 +149,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	p.moves = moves.NewDispatcher(n.cluster, n.log)
 	deps.Follow, deps.Gate, deps.Probe = p.moves.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
 	deps.Targets, deps.Slots = p.moves, p.slots
+	deps.StartTargets = p.moves
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
 	if err != nil {

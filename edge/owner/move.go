@@ -93,6 +93,7 @@ type move struct {
 	// These fields are constant once beginMove and drain have set them, under the room's lock.
 	tunnel     *Tunnel           // of the backend that the room leaves; never nil
 	forced     bool              // the room moves even if its backend fails to save it
+	unstarted  bool              // the room's process has failed to start, so it has seen no open request or upgrade
 	audiences  []Audience        // the peers that pause their clients' messages until the end; none after a failure
 	drained    []<-chan struct{} // one for each audience, closed when its last message has been forwarded
 	decided    chan struct{}     // closed when the state is decided
@@ -408,8 +409,11 @@ func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
 		if m.state.isDecided() {
 			return
 		}
-		if m.refusal != nil && !m.loaded {
+		if m.unstarted || m.refusal != nil && !m.loaded {
 			h.returnRequests(&t.backendConn)
+		}
+		if m.unstarted {
+			h.returnUpgrades()
 		}
 		h.saveSentOn = nil
 		h.freezeForTransfer()

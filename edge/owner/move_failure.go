@@ -169,24 +169,29 @@ type releaseFunc func(context.Context, *HostedRoom, *move)
 
 // moveToHealthyTarget returns the room's next backend.
 func (mv *mover) moveToHealthyTarget(ctx context.Context, h *HostedRoom, m *move, handover Handover, release releaseFunc) (wire.BackendID, error) {
-	key := h.room.Key
 	to, err := mv.findTarget(ctx, h.backend.id, handover)
 	if err != nil {
 		return 0, err
 	}
+	handover.To = to
+	return to, mv.moveTo(ctx, h, m, handover, release)
+}
+
+// moveTo takes a room from its backend, and assigns it to handover.To.
+func (mv *mover) moveTo(ctx context.Context, h *HostedRoom, m *move, handover Handover, release releaseFunc) error {
+	key := h.room.Key
 	if mv.rooms.Row(key).Tentative { // only a firm row can be transferred
 		if err := mv.env.Placer.Confirm(ctx, key.App, key.ID, h.epoch); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	release(ctx, h, m)
 	h.abortMove(m, errPanicked) // release has decided m, unless ctx has ended or its last step has panicked
 	if m.err != nil {
-		return 0, m.err
+		return m.err
 	}
-	handover.To = to
 	handover.Tried = mv.tried.of(key)
-	return to, mv.reassign(ctx, h, m, handover, mv.deps.Targets.HandOver)
+	return mv.reassign(ctx, h, m, handover, mv.deps.Targets.HandOver)
 }
 
 // findTarget returns a backend other than source that responds, and has the room's store.

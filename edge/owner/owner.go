@@ -12,6 +12,7 @@
 //   - [Creations] (creations.go) lets a new room wait until its backend has accepted it (create.go).
 //   - mover (move.go) moves a room to another backend, through the states of move_state.go. It also starts a move after a failure
 //     (move_failure.go), and receives rooms (handover.go, arrival.go).
+//   - unstartedMover (move_unstarted.go) moves a room whose process has failed to start, at its agent's request (starts.go).
 //   - [Leaves] (leaves.go) notifies a backend of the sessions that ended while it was unreachable.
 //   - waitReporter (waits.go) says why rooms wait.
 //   - crashReports (crash_reports.go) tells all nodes which rooms crash their backends.
@@ -115,6 +116,8 @@ type Deps struct {
 	Follow func(context.Context, FollowRequest) error
 	// Targets, if set, lets a room leave a backend that cannot load or commit it.
 	Targets Targets
+	// StartTargets, if set together with Targets, does the same for a room whose process fails to start.
+	StartTargets StartTargets
 	// Apps counts each open post as a request of its app. It is required.
 	Apps *entrance.AppLimits
 }
@@ -131,6 +134,8 @@ type Owner struct {
 	mover        // moves rooms away, and receives them
 	waitReporter // says why rooms wait
 	crashReports // tells all nodes which rooms crash their backends
+
+	unstartedMover // moves the rooms whose processes fail to start
 
 	Leaves    Leaves    // the leave notifications that backends have yet to receive
 	Creations Creations // the new rooms that backends have yet to accept
@@ -163,6 +168,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 		env: e, rooms: rooms, deps: deps, backends: backends, hostedRoom: o.HostedRoom,
 		handovers: newHandovers(), arrivals: newArrivals(), tried: newTriedBackends(e), failures: newHandlerFailures(),
 	}
+	o.unstartedMover = unstartedMover{&o.mover}
 	o.waitReporter = waitReporter{env: e, rooms: rooms, backends: backends}
 	o.crashReports = crashReports{env: e, deps: deps, log: &rooms.Crashes}
 	o.Leaves = Leaves{env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, ledgers: make(map[Process]*ledger)}
@@ -196,6 +202,8 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	t.stalls = stallReports{conn: c}
 	t.activity = activityQuestions{conn: c, open: map[assignment]*activityQuestion{}}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
+	t.starts = startReports{tunnel: t, mover: o.unstartedMover}
+	t.starts.isProven.Store(len(reg.KeptRooms) > 0)
 	t.releaser = releaser{conn: c, rooms: o.rooms, rows: &o.rowKeeper, reminders: &t.reminders, failures: &t.failures}
 	t.byAcks = byAcks{conn: c, deps: &o.Deps, log: &o.rooms.InFlight, isolator: room.NewIsolator()}
 	t.byTrace = byTrace{conn: c, reports: &o.crashReports, sessionOn: t.sessionOn}

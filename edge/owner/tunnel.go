@@ -23,6 +23,7 @@ type Tunnel struct {
 	postRelay   // passes the rooms' posts to their targets
 
 	failures failureReports    // commits the failures of handlers
+	starts   startReports      // moves the rooms whose processes fail to start
 	stalls   stallReports      // has the rooms that stand still
 	activity activityQuestions // asks for the ticks and errors of rooms
 	byTrace  byTrace           // finds a room that crashes its backends
@@ -341,6 +342,8 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	switch f.Kind {
 	case wire.TraceFailed:
 		t.handlerFailed(failure{f.Room, f.Epoch, wire.Handler(f.Code)})
+	case wire.TraceNote, wire.TraceUnstarted, wire.TraceStarted:
+		t.starts.traced(f)
 	case wire.TraceStart:
 		t.byTrace.started(f)
 	case wire.TraceEnd:

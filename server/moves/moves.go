@@ -6,6 +6,7 @@
 //	moves.go            Dispatcher     assembles the parts, and answers the calls of other nodes
 //	calls.go            ownerCalls     the calls to the owner nodes
 //	targets.go          targets        the choice of a target, for each cause of a move
+//	unstarted.go                       the targets and the calls for a room whose process has failed to start
 //	evacuator.go        evacuator      finds this node's failed backends, and moves their rooms
 //	evacuation.go       evacuation     how fast the rooms leave one failed backend
 //	stays.go            stays          keeps an evacuated room from going back at once
@@ -95,6 +96,7 @@ func (d *Dispatcher) Handlers() []rpc.Handler {
 	return []rpc.Handler{
 		methodMove.Action(d.moveLocal), methodHandover.Action(d.acceptHandover),
 		methodArrival.Action(d.awaitLocalArrival), methodSettle.Action(d.settleLocal),
+		methodNote.Action(d.acceptNote), methodProof.Action(d.acceptProof),
 	}
 }
 

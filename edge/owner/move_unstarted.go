@@ -1,0 +1,228 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file moves a room whose process has failed to start on an agent. It is a move after a failure (move_failure.go), with two
+// differences. The agent has accepted the room long before, so it asks for the move, and answers the clients itself if there is none.
+// And the room takes a note along, which has the body of its create and the agents that it has tried. A start can take minutes, so no
+// node remembers any of that.
+
+// maxStarts limits the backends that one room tries. It also tries none after triedTTL.
+const maxStarts = 8
+
+var (
+	errNoFreeTarget = errors.New("no other healthy backend has a free place for the room")
+	errUnproven     = errors.New("the target backend has started no room yet")
+	errTakesNoNote  = errors.New("the target backend is too old to take a room that has failed to start")
+)
+
+// StartTargets finds and reaches the other backends of a room that has failed to start.
+type StartTargets interface {
+	// FreeTargets returns the healthy backends that may take the room and have a free place, the best first. It must not block.
+	FreeTargets(key room.Key, except []wire.BackendID) []wire.BackendID
+	// PassNote calls Owner.AcceptNote on the owner node of the target.
+	PassNote(context.Context, Note) error
+	// AwaitArrival calls Owner.AwaitArrival there.
+	AwaitArrival(context.Context, MoveRequest) error
+	// PassProof calls Owner.AcceptProof on the owner node of the backend that has failed.
+	PassProof(context.Context, Proof) error
+}
+
+// Note is a part of what an agent tells the next one about a room that has failed to start. It may hold game data.
+type Note struct {
+	room.Key
+	To     wire.BackendID
+	Store  wire.StoreID // the store that the target must have, or 0
+	Proven bool         // the target must have started a room
+	Offset int
+	Data   []byte // at most tunnel.NoteBurst
+}
+
+// Proof says that a room has started on another backend, after it had failed on this one.
+type Proof struct {
+	room.Key
+	Failed wire.BackendID
+	Took   time.Duration // of the start that has succeeded
+}
+
+// unstartedMover moves the rooms that have failed to start, and tells their agents the outcome. It is safe for concurrent use, and its
+// fields are constant.
+type unstartedMover struct{ mover *mover }
+
+// unstartedRoom is an agent's request to move a room. It is constant.
+type unstartedRoom struct {
+	tunnel *Tunnel
+	assignment
+	note   []byte           // nil if it is incomplete
+	tried  []wire.BackendID // before the tunnel's backend
+	waited time.Duration    // since the room's first failure
+}
+
+// ask handles a request. The agent either loses the room, or learns that it stays.
+func (u unstartedMover) ask(q unstartedRoom) {
+	mv := u.mover
+	t := q.tunnel
+	mv.env.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
+		defer cancel()
+		defer t.starts.endMove(q.note)
+		to := u.move(ctx, q)
+		if to == 0 {
+			t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStays, Room: q.ID, Epoch: q.epoch}) // ignored if the room has left after all
+			t.Conn.Flush()
+			return
+		}
+		// The process must start even if no client waits. If this fails, the room's first client starts it.
+		_ = mv.deps.StartTargets.AwaitArrival(ctx, MoveRequest{Key: q.Key, Epoch: q.epoch, To: to})
+	})
+}
+
+// move returns the room's next backend, or 0.
+func (u unstartedMover) move(ctx context.Context, q unstartedRoom) (to wire.BackendID) {
+	mv := u.mover
+	h, m := u.begin(q)
+	if m == nil {
+		return 0
+	}
+	handover := Handover{Key: q.Key, Store: q.tunnel.store}
+	err := mv.run(h, m, func() (err error) {
+		handover.To, err = u.findTarget(ctx, q)
+		if err != nil {
+			return err
+		}
+		return mv.moveTo(ctx, h, m, handover, mv.forceRelease)
+	})
+	mv.count("failed", err)
+	mv.logMoveAfterFailure(h, "a room's process has failed to start", err)
+	if err != nil {
+		return 0
+	}
+	return handover.To
+}
+
+// begin returns a nil move if the room has nowhere to go.
+func (u unstartedMover) begin(q unstartedRoom) (hosted *HostedRoom, m *move) {
+	mv := u.mover
+	mayTry := q.note != nil && len(q.tried)+1 < maxStarts && q.waited < triedTTL
+	canCommit := mv.env.Table.Level() >= placement.TransferLevel && mv.env.Lease.Held()
+	if !mayTry || !canCommit || mv.deps.StartTargets == nil || mv.rooms.Row(q.Key).Pending {
+		return nil, nil
+	}
+	if len(mv.deps.StartTargets.FreeTargets(q.Key, q.tried)) == 0 {
+		return nil, nil
+	}
+	mv.updateUnmovedRoom(q.tunnel, q.ID, q.epoch, func(h *HostedRoom) {
+		hosted = h
+		m = h.beginMove(moveSaving, true)
+		m.unstarted = true
+	})
+	return hosted, m
+}
+
+// findTarget returns a backend that has taken the room's note. Each try that fails may cost the clients a whole --start-timeout. So
+// the backends that have started a room come first, and then the oldest, which are the least likely to belong to the same rollout.
+func (u unstartedMover) findTarget(ctx context.Context, q unstartedRoom) (wire.BackendID, error) {
+	targets := u.freeTargets(ctx, q)
+	for _, proven := range []bool{true, false} {
+		for _, to := range targets {
+			if err := u.passNote(ctx, Note{Key: q.Key, To: to, Store: q.tunnel.store, Proven: proven}, q.note); err == nil {
+				return to, nil
+			}
+		}
+		slices.Sort(targets)
+	}
+	return 0, errNoFreeTarget
+}
+
+// freeTargets first waits for versionWait, if the room might go to a backend of another version.
+func (u unstartedMover) freeTargets(ctx context.Context, q unstartedRoom) []wire.BackendID {
+	mv := u.mover
+	targets := mv.deps.StartTargets.FreeTargets(q.Key, q.tried)
+	hasOtherVersion := func(id wire.BackendID) bool {
+		target, _ := mv.env.LiveBackend(id)
+		return target.Version != q.tunnel.Version
+	}
+	if q.tunnel.Version == "" || !slices.ContainsFunc(targets, hasOtherVersion) { // no client can require a missing version
+		return targets
+	}
+	chans.Sleep(ctx, versionWait)
+	return mv.deps.StartTargets.FreeTargets(q.Key, q.tried)
+}
+
+func (u unstartedMover) passNote(ctx context.Context, part Note, note []byte) error {
+	for data := range slices.Chunk(note, tunnel.NoteBurst) {
+		part.Data = data
+		if err := u.mover.deps.StartTargets.PassNote(ctx, part); err != nil {
+			return err
+		}
+		part.Offset += len(data)
+	}
+	return nil
+}
+
+// AcceptNote passes a part of a note to a backend of this node, and returns when that has read it.
+func (u unstartedMover) AcceptNote(ctx context.Context, q Note) error {
+	t := u.mover.backends.Tunnel(q.To)
+	switch {
+	case t == nil || t.backend.App != q.App || t.backend.shuttingDown.Load():
+		return errTargetDetached
+	case !tunnel.SupportsStarts(t.Conn):
+		return errTakesNoNote
+	case q.Store != 0 && t.store != q.Store:
+		return ErrOtherStore
+	case q.Proven && !t.starts.isProven.Load():
+		return errUnproven
+	}
+	ctx, cancel := context.WithTimeout(ctx, targetProbeTimeout)
+	defer cancel()
+	if err := tunnel.SendNote(ctx, t.Conn, q.ID, 0, q.Offset, q.Data); err != nil {
+		return err
+	}
+	return t.Conn.Probe(ctx)
+}
+
+// prove tells the backends on which a room has failed that it has started elsewhere.
+func (u unstartedMover) prove(key room.Key, failed []wire.BackendID, took time.Duration) {
+	mv := u.mover
+	if mv.deps.StartTargets == nil {
+		return
+	}
+	for _, id := range failed[:min(len(failed), maxStarts)] {
+		mv.env.Go(func(ctx context.Context) {
+			_ = mv.deps.StartTargets.PassProof(ctx, Proof{Key: key, Failed: id, Took: took}) // the backend's next room brings another
+		})
+	}
+}
+
+// AcceptProof passes a proof to a backend of this node, which then decides whether to take further rooms.
+func (u unstartedMover) AcceptProof(q Proof) error {
+	t := u.mover.backends.Tunnel(q.Failed)
+	if t == nil || t.backend.App != q.App || !tunnel.SupportsStarts(t.Conn) {
+		return errDetached
+	}
+	t.starts.isProven.Store(false)
+	t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStartedElsewhere, Room: q.ID, Index: uint64(q.Took.Milliseconds())})
+	t.Conn.Flush()
+	return nil
+}
+
+// returnUpgrades closes the upgrades that wait for a process which has not started, so that their node repeats them. It would count
+// them as lost otherwise, and repeat them only twice.
+func (h *HostedRoom) returnUpgrades() {
+	for _, s := range h.sessions {
+		if s.info.Kind == tunnel.Upgrade && !s.info.Resumed && s.isOpen() {
+			s.Kick(wire.CodeUnhandled, "")
+		}
+	}
+}

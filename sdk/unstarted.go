@@ -1,0 +1,228 @@
+package sdk
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file lets a room try another backend after it has been accepted. The agent needs that, because a node waits only a few seconds for
+// a new room, and a process may take minutes to start. Any other backend returns an error from NewRoom or Load.
+
+const (
+	// verdictTimeout exceeds the time that a node may take for the move.
+	verdictTimeout = 40 * time.Second
+	// noteTTL is how long a backend keeps the note of a room that does not arrive.
+	noteTTL = time.Minute
+)
+
+// startNote is what a room takes along to its next backend. It travels as a line of JSON, followed by the data.
+type startNote struct {
+	Name   []byte        // of the room, or empty
+	Tried  wire.Backends // that have had the room
+	Failed wire.Backends // those of them that have tried to start it
+	Waited time.Duration // since the first of them gave up
+	Size   int           // of data
+
+	data       []byte
+	receivedAt time.Time // zero unless the note has come from another backend
+}
+
+func (n startNote) encode() []byte {
+	n.Size = len(n.data)
+	head, _ := json.Marshal(n) // the type cannot fail
+	return append(append(head, '\n'), n.data...)
+}
+
+// decodeStartNote returns the zero value unless b is a whole note.
+func decodeStartNote(b []byte) (n startNote) {
+	head, data, _ := bytes.Cut(b, []byte("\n"))
+	if err := json.Unmarshal(head, &n); err != nil || n.Size != len(data) || max(len(n.Tried), len(n.Failed)) >= wire.MaxUser/8 {
+		return startNote{}
+	}
+	n.data = data
+	n.receivedAt = time.Now()
+	return n
+}
+
+// noteExchange sends and receives the notes of one tunnel.
+type noteExchange struct {
+	sending sync.Mutex // the node reads one note at a time
+
+	incoming map[wire.RoomID]*incomingNote // of the rooms that are about to arrive, or nil; owned by the tunnel's reader
+}
+
+type incomingNote struct {
+	encoded []byte
+	began   time.Time
+}
+
+func (x *noteExchange) receive(f tunnel.Trace) {
+	if f.Index == 0 {
+		x.dropOld()
+		x.incoming[f.Room] = &incomingNote{began: time.Now()}
+	}
+	if note := x.incoming[f.Room]; note != nil {
+		note.encoded = tunnel.AppendNote(note.encoded, f)
+	}
+}
+
+func (x *noteExchange) dropOld() {
+	recent := map[wire.RoomID]*incomingNote{}
+	for id, note := range x.incoming {
+		if time.Since(note.began) < noteTTL {
+			recent[id] = note
+		}
+	}
+	x.incoming = recent
+}
+
+// take returns the zero value for a room without a note.
+func (x *noteExchange) take(id wire.RoomID) startNote {
+	note := x.incoming[id]
+	delete(x.incoming, id)
+	if note == nil || time.Since(note.began) >= noteTTL {
+		return startNote{}
+	}
+	return decodeStartNote(note.encoded)
+}
+
+// ask sends a room's note, and asks the node for a move.
+func (x *noteExchange) ask(ctx context.Context, att *attachment, r *Room, note startNote, tried wire.Backends) error {
+	x.sending.Lock()
+	defer x.sending.Unlock()
+	if err := tunnel.SendNote(ctx, att.tun, r.id, r.epoch, 0, note.encode()); err != nil {
+		return err
+	}
+	att.tun.SendTrace(tunnel.Trace{
+		Kind: wire.TraceUnstarted, Room: r.id, Epoch: r.epoch, Index: uint64(note.Waited.Milliseconds()), User: string(tried.Append(nil)),
+	})
+	att.scheduleFlush()
+	return nil
+}
+
+// tracedStart handles a Trace frame that concerns a start, and reports whether f is one.
+func (att *attachment) tracedStart(f tunnel.Trace) bool {
+	switch f.Kind {
+	case wire.TraceNote:
+		att.notes.receive(f)
+	case wire.TraceStays:
+		if r := att.b.findRoom(f.Room, f.Epoch); r != nil {
+			r.lateStart.stays.Broadcast()
+		}
+	case wire.TraceStartedElsewhere:
+		if handler := att.b.startedElsewhere.Load(); handler != nil {
+			(*handler)(f.Room, time.Duration(f.Index)*time.Millisecond)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+// OnStartedElsewhere sets the function that is called when another backend has started a room after [LateStart.Fail]. took is the
+// argument of that backend's [LateStart.Succeed]. The function must not block.
+func (b *Backend) OnStartedElsewhere(f func(room wire.RoomID, took time.Duration)) {
+	b.startedElsewhere.Store(&f)
+}
+
+// LateStart is the part of a room's start that follows NewRoom or Load, such as the start of a process by the agent. If it fails, the
+// room tries another backend while its clients wait. It is safe for concurrent use.
+type LateStart struct {
+	room  *Room        // never changes
+	stays chans.Signal // when the node has found no other backend
+
+	note startNote // zero unless the room has failed elsewhere, and its start here has no result yet; guarded by room.mu
+}
+
+// LateStart returns the room's LateStart. Most backends need none, and return an error from NewRoom or Load instead.
+func (r *Room) LateStart() *LateStart { return &r.lateStart }
+
+// CanMove reports whether the backend's node is recent enough for Fail and Decline to have an effect.
+func (s *LateStart) CanMove() bool { return s.room.lastTunnel().tun.SupportsStarts() }
+
+// Data returns what the room's previous backend has passed to Fail or Decline, or nil. The caller must not change it.
+func (s *LateStart) Data() []byte {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	return s.note.data
+}
+
+func (s *LateStart) takeNote() startNote {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	note := s.note
+	s.note = startNote{}
+	return note
+}
+
+// Succeed reports a start that has taken the given time. The backends on which the room has failed learn of it.
+func (s *LateStart) Succeed(took time.Duration) {
+	r := s.room
+	failed := s.takeNote().Failed
+	att := r.lastTunnel()
+	if !att.tun.SupportsStarts() {
+		return
+	}
+	att.tun.SendTrace(tunnel.Trace{
+		Kind: wire.TraceStarted, Room: r.id, Epoch: r.epoch, Index: uint64(took.Milliseconds()), User: string(failed.Append(nil)),
+	})
+	att.scheduleFlush()
+}
+
+// Fail offers the room to the other backends, with data for the next one, and reports whether it has left. It waits for the node, so
+// no handler may call it. The node repeats all open requests and upgrades, and all unacknowledged messages, so none of them may have
+// had an effect, or have one before Fail returns.
+func (s *LateStart) Fail(data []byte) (hasLeft bool) { return s.move(data, true) }
+
+// Decline is like Fail for a backend that has not tried to start the room, for example because it is full.
+func (s *LateStart) Decline(data []byte) (hasLeft bool) { return s.move(data, false) }
+
+func (s *LateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
+	r := s.room
+	ctx, cancel := context.WithTimeout(r.life.ctx, verdictTimeout)
+	defer cancel()
+	for r.inPhase(phaseLoading) && ctx.Err() == nil { // the node moves no room that it is still creating
+		chans.Sleep(ctx, finishPoll)
+	}
+	att := r.lastTunnel()
+	note := s.takeNote()
+	if !att.tun.SupportsStarts() || ctx.Err() != nil {
+		return r.life.ctx.Err() != nil
+	}
+	tried := note.Tried
+	note.visit(att.tun.Backend(), hasFailed)
+	note.Name = []byte(r.givenName())
+	note.data = data
+	stays := s.stays.Next()
+	if err := att.notes.ask(ctx, att, r, note, tried); err == nil {
+		s.awaitVerdict(ctx, att, stays)
+	}
+	return r.life.ctx.Err() != nil
+}
+
+// visit records that a backend gives the room up now.
+func (n *startNote) visit(backend wire.BackendID, hasFailed bool) {
+	n.Tried = append(n.Tried, backend)
+	if hasFailed {
+		n.Failed = append(n.Failed, backend)
+	}
+	if !n.receivedAt.IsZero() {
+		n.Waited += time.Since(n.receivedAt)
+	}
+}
+
+// awaitVerdict returns when the room has left or stays. The node cancels a move whose tunnel has ended.
+func (s *LateStart) awaitVerdict(ctx context.Context, att *attachment, stays <-chan struct{}) {
+	select {
+	case <-stays:
+	case <-att.ended:
+	case <-ctx.Done():
+	}
+}

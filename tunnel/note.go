@@ -1,0 +1,59 @@
+package tunnel
+
+import (
+	"context"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file carries the note of a room that has failed to start. See wire.TraceNote.
+
+// NoteBurst is how much of a note a sender queues before it waits for a round trip, because Trace frames need no credit.
+const NoteBurst = 256 << 10
+
+// A NoteSender is either end of a tunnel.
+type NoteSender interface {
+	SendTrace(Trace)
+	Probe(context.Context) error
+}
+
+// SendNote sends the part of a note that begins at offset. Unless that fits into one frame, it waits until the other end has read it.
+func SendNote(ctx context.Context, to NoteSender, room wire.RoomID, epoch wire.Epoch, offset int, note []byte) error {
+	for burst := range slices.Chunk(note, NoteBurst) {
+		for part := range slices.Chunk(burst, wire.MaxUser) {
+			to.SendTrace(Trace{Kind: wire.TraceNote, Room: room, Epoch: epoch, Index: uint64(offset), User: string(part)})
+			offset += len(part)
+		}
+		if len(note) <= wire.MaxUser {
+			return nil
+		}
+		if err := to.Probe(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AppendNote returns note with the part in the TraceNote frame f. A first part replaces the note. The result is nil if a part is
+// missing, or if the note exceeds wire.MaxNote.
+func AppendNote(note []byte, f Trace) []byte {
+	switch {
+	case f.Index == 0:
+		return []byte(f.User)
+	case f.Index != uint64(len(note)) || len(note)+len(f.User) > wire.MaxNote:
+		return nil
+	}
+	return append(note, f.User...)
+}
+
+// SupportsStarts reports whether the node lets a room that fails to start try another backend.
+func (a *Attachment) SupportsStarts() bool { return hasStarts(a.features) }
+
+// SupportsStarts reports whether a tunnel's backend takes the note of a room that has failed to start.
+func SupportsStarts(t Tunnel) bool { return hasStarts(t.Features()) }
+
+func hasStarts(f wire.Features) bool {
+	const needed = wire.FeatureTrace | wire.FeatureProcesses
+	return f&needed == needed
+}

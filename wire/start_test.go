@@ -1,0 +1,26 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/hex"
+	"testing"
+)
+
+func TestGoldenBackends(t *testing.T) {
+	got := hex.EncodeToString(Backends{7, 1 << 56}.Append(nil))
+	if want := "00000000000000070100000000000000"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if TraceNote != 15 || TraceStartedElsewhere != 19 {
+		t.Errorf("the kinds are %d to %d", TraceNote, TraceStartedElsewhere)
+	}
+}
+
+func FuzzDecodeBackends(f *testing.F) {
+	f.Add([]byte("eight by and a rest"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if again := DecodeBackends(b).Append(nil); !bytes.Equal(again, b[:len(b)/8*8]) {
+			t.Errorf("%x has become %x", b, again)
+		}
+	})
+}
