@@ -167,6 +167,7 @@ func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {
 	use := newRoomUse(room)
 	room.Data = use
 	if creator == "" {
+		a.servers.takeOver(room)
 		return nil
 	}
 	use.begin()
@@ -202,13 +203,10 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	if isPending {
 		return nil
 	}
-	if a.servers.delaysFirstJoin() && len(room.Sessions()) <= 1 {
-		stays := a.awaitServer(room, r)
-		if !stays {
-			return nil
-		}
+	stays := a.delayJoin(room, r)
+	if stays {
+		r.sendHello()
 	}
-	r.sendHello()
 	return nil
 }
 

@@ -21,6 +21,15 @@ const (
 
 var errMovedUndelivered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved before its server received all messages; reconnect"}
 
+// delayJoin blocks Join for as long as the room may have to move for lack of a server. It returns false if it has released the room.
+func (a *Agent) delayJoin(room *sdk.Room, r *relay) (stays bool) {
+	if a.servers.delaysFirstJoin() {
+		return len(room.Sessions()) > 1 || a.awaitServer(room, r)
+	}
+	defer a.moveRequests.Delete(room)
+	return r.roomServer.awaitStart(a.moveRequest(room), a.flushing)
+}
+
 // awaitServer blocks Join until the server has responded to the room's first session. The agent acknowledges no message
 // meanwhile, so the room can move without loss. awaitServer returns false if it has released the room for such a move.
 func (a *Agent) awaitServer(room *sdk.Room, r *relay) bool {

@@ -75,9 +75,8 @@ func (p *perRoom) enter(room *sdk.Room, user, addr string, flags wire.RequestFla
 func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServer, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	previous := p.matches[room.ID()]
-	if previous != nil && previous.room == room && previous.ctx.Err() == nil {
-		return previous, nil
+	if m := useOf(room).match; m != nil && (m.ctx.Err() == nil || m.answersQueue) {
+		return &visit{match: m}, nil
 	}
 	if err := p.takePlace(room.ID(), s); err != nil {
 		if errors.Is(err, errAgentFull) {
@@ -87,13 +86,19 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 		return nil, err
 	}
 	m := newMatch(p.matchEnv, room, s, data)
-	p.matches[room.ID()] = m
-	useOf(room).match = m
+	p.begin(m)
+	return &visit{match: m}, nil
+}
+
+// begin runs a new match. The caller holds p.mu.
+func (p *perRoom) begin(m *match) {
+	previous := p.matches[m.room.ID()]
+	p.matches[m.room.ID()] = m
+	m.use.match = m
 	p.running.Go(func() {
 		defer p.forget(m)
 		m.run(previous)
 	})
-	return m, nil
 }
 
 func reasonOf(err error) string {
@@ -149,19 +154,14 @@ func (p *perRoom) takesNoMessages() bool { return false }
 // watch reports the agent's health, and ends all matches when their rooms may have moved. It returns when ctx ends.
 func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
 	leasedAt := time.Now()
-	wasBroken := false
+	backend.OnStartedElsewhere(p.startedElsewhere)
 	for chans.Sleep(ctx, perRoomCheckInterval) {
 		if backend.HasLease() {
 			leasedAt = time.Now()
 		} else if time.Since(leasedAt) >= p.leaseWait {
 			p.endAll(errNoLease)
 		}
-		isBroken := p.failures.isCommandBroken()
-		if isBroken && !wasBroken {
-			p.log.Error("the processes of several rooms have failed to start, so new rooms go to other agents; check the command")
-		}
-		wasBroken = isBroken
-		if isBroken || p.isStopping() {
+		if p.build.isPaused() || p.isStopping() {
 			backend.SetHealth(sdk.Degraded)
 		} else {
 			backend.SetHealth(sdk.Healthy)

@@ -95,16 +95,12 @@ func TestFailuresExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h failureHistory
 		for range maxFailures {
-			h.addFailure(1, false)
+			h.addFailure(1)
 		}
-		if !h.isBanned(1) || h.isBanned(2) || h.isCommandBroken() {
+		if !h.isBanned(1) || h.isBanned(2) {
 			t.Error("one room's failures must ban it, and nothing else")
 		}
-		h.addFailure(2, false)
-		if h.addFailure(3, false); !h.isCommandBroken() {
-			t.Error("three rooms have failed to start, but the command counts as working")
-		}
-		if time.Sleep(failureWindow); h.isBanned(1) || h.isCommandBroken() {
+		if time.Sleep(failureWindow); h.isBanned(1) {
 			t.Error("the failures still count")
 		}
 	})

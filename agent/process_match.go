@@ -42,7 +42,8 @@ type matchEnv struct {
 	hangWait  time.Duration       // Config.HangWait
 	template  programTemplate     // what each process is started with
 	limits    *roomLimits         // has a place for each match that has not ended
-	failures  failureHistory      // bans rooms, and shows a broken command
+	failures  failureHistory      // bans rooms
+	build     buildHealth         // shows a broken command
 	reports   processReports      // tell the node about the processes
 	slots     *semaphore.Weighted // processes. One that is stopping has its slot, but no longer counts in limits
 	log       *slog.Logger        // never nil
@@ -50,7 +51,7 @@ type matchEnv struct {
 }
 
 // match is the life of a room's process, including its restarts. A room gets a new match if a client arrives after the end of one.
-// It implements roomServer.
+// Each session and request sees it through a visit.
 type match struct {
 	// These are constant.
 	env    *matchEnv      // the same for all matches of the agent
@@ -61,6 +62,14 @@ type match struct {
 	log    *slog.Logger   // names the room
 	report *processReport // tells the node about each process
 	done   chan struct{}  // closed when the last process has ended
+
+	refusal error // why a room from another agent has got no place, or nil; constant once run has begun
+
+	// The goroutine of run owns these.
+	startTimeout time.Duration // of the current start
+	mustStay     bool          // no other agent has taken the room since its last start has failed
+
+	answersQueue bool // the match has ended, but the clients in the room's queue still belong to it; only for the room's handlers
 
 	ctx    context.Context         // its cause is what the clients are told, unless the room has left
 	cancel context.CancelCauseFunc // only end calls it
@@ -134,11 +143,16 @@ func (m *match) run(previous *match) {
 	if previous != nil {
 		<-previous.done
 	}
+	if m.refusal != nil {
+		m.decline()
+		return
+	}
 	if err := m.env.slots.Acquire(m.ctx, 1); err != nil {
 		return
 	}
 	defer m.env.slots.Release(1)
 	for m.ctx.Err() == nil {
+		m.chooseStartTimeout()
 		output := newProcessOutput(m.log)
 		hasListened, err := m.runProcess(output)
 		lastLines := output.finish()
@@ -163,10 +177,10 @@ func (m *match) handleExit(hasListened bool, err error, output string) error {
 		m.log.Info("a room's process has finished")
 		return errMatchOver
 	}
-	failures.addFailure(id, hasListened)
+	failures.addFailure(id)
 	if !hasListened {
 		m.log.Error("a room's process failed to start", "err", err, "output", output)
-		return errStartFailed
+		return m.startElsewhere(err)
 	}
 	m.log.Error("a room's process has crashed", "err", err, "output", output)
 	switch {

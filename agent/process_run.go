@@ -80,7 +80,7 @@ func (r *processRun) serve() (wasReady bool) {
 		return false
 	}
 	m.log.Info("a room's process listens", "after", time.Since(r.began).Round(time.Millisecond))
-	m.env.failures.addStart()
+	m.noteStart(time.Since(r.began))
 	m.report.ready()
 	m.publish(server)
 	server.watch(r.ctx)
@@ -108,16 +108,16 @@ func (r *processRun) awaitReady(server *upstream) error {
 	m.use.begin()
 	defer m.endUse()
 	cfg := m.env.cfg
-	ctx, cancel := context.WithTimeout(r.ctx, cfg.StartTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, m.startTimeout)
 	defer cancel()
 	if !awaitPort(ctx, server.health.probe) {
-		return fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", r.port, m.env.hostname, cfg.StartTimeout)
+		return fmt.Errorf("nothing listened on port %s of %s within %v; pass {port} or read PORT", r.port, m.env.hostname, m.startTimeout)
 	}
 	if cfg.ReadyPath == "" {
 		return nil
 	}
 	if err := awaitReadyPath(ctx, server, cfg.ReadyPath, m.room.Name()); err != nil {
-		return fmt.Errorf("it was not ready within %v: GET %s %w; check --ready-path, or raise --start-timeout", cfg.StartTimeout, cfg.ReadyPath, err)
+		return fmt.Errorf("it was not ready within %v: GET %s %w; check --ready-path, or raise --start-timeout", m.startTimeout, cfg.ReadyPath, err)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -25,6 +26,7 @@ type roomUse struct {
 	timer   *time.Timer  // calls releaseIfIdle; restarted whenever users drops to 0
 	leaving chans.Signal // when a move begins
 	match   *match       // the latest; nil until the room has had one; only for the room's handlers
+	served  atomic.Int32 // the sessions and requests that a process may have seen, or whose messages the agent acknowledges
 
 	mu        sync.Mutex // guards the fields below
 	users     int        // calls of begin without their end: sessions, requests, and a process that starts

@@ -15,6 +15,8 @@ type servers interface {
 	// in the room's handlers, after roomUse.begin. After a success, the caller must call roomServer.leave.
 	create(room *sdk.Room, by wire.Creator, data []byte) (roomServer, error)
 	enter(room *sdk.Room, user, addr string, flags wire.RequestFlags) (roomServer, error)
+	// takeOver is called in the handler of each room that is loaded. It starts a server for one that another agent has failed to start.
+	takeOver(room *sdk.Room)
 	// sendElsewhere releases a room that enter has refused with err, if another agent should take it, and reports whether it has.
 	sendElsewhere(room *sdk.Room, err error) bool
 
@@ -40,11 +42,14 @@ type servers interface {
 	close()
 }
 
-// roomServer is a room's server as its sessions and requests see it: the shared one, or the room's match.
+// roomServer is a room's server as its sessions and requests see it: the shared one, or a visit to the room's match.
 type roomServer interface {
 	// find returns the upstream to connect to, and waits for one if necessary. last is the caller's previous result, or nil. isNew
 	// means that the caller must take over the upstream's address, and begin its wait for the server anew.
 	find(ctx context.Context, last *upstream) (server *upstream, isNew bool, err error)
+	// awaitStart blocks Join while the room's own server starts, or until stopping is closed. If moving is signaled first, it releases
+	// the room and returns false.
+	awaitStart(moving, stopping <-chan struct{}) (stays bool)
 	// explainBreak returns what to tell a client whose connection to server has broken, or nil if that is no end for good.
 	explainBreak(ctx context.Context, server *upstream) *sdk.CloseError
 	// leave ends a use of the room. ttl is how long the client's treatment by the server suggests to keep the room.

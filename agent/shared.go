@@ -54,6 +54,10 @@ func (s *shared) enter(*sdk.Room, string, string, wire.RequestFlags) (roomServer
 	return s, nil
 }
 
+// takeOver and awaitStart have nothing to start or to wait for.
+func (s *shared) takeOver(*sdk.Room)                   {}
+func (s *shared) awaitStart(_, _ <-chan struct{}) bool { return true }
+
 // sendElsewhere has nothing to decide, because enter refuses nobody.
 func (s *shared) sendElsewhere(*sdk.Room, error) bool { return false }
 

@@ -1,0 +1,80 @@
+package agent
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// unluckyPause is how long an agent whose command has worked takes no rooms after its first proven failure.
+	unluckyPause = 10 * time.Second
+	// brokenPause applies to any other agent, and after further failures.
+	brokenPause = time.Minute
+	// trialMargin is added to twice the time that a start has taken elsewhere.
+	trialMargin = 2 * time.Second
+)
+
+// buildHealth decides whether the agent's command is broken. A failed start alone does not show that, because the room may be at fault.
+// It takes the same room's start on another agent. The zero value is ready, and is safe for concurrent use.
+type buildHealth struct {
+	mu          sync.Mutex    // guards all fields
+	hasWorked   bool          // a process has been ready
+	lastFailed  bool          // the last start has failed
+	pause       time.Duration // 0 unless the command is broken
+	pausedUntil time.Time     // the agent asks for no rooms before; it must take one some time, to learn of a repair
+	trialTime   time.Duration // what a start may take while the command is broken
+}
+
+// beginStart returns how long a process may take to get ready. While the command is broken, the start is a trial. That is short, because
+// its clients wait, and no further rooms should come meanwhile.
+func (b *buildHealth) beginStart(timeout time.Duration) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.pause == 0 {
+		return timeout
+	}
+	b.pausedUntil = time.Now().Add(b.pause)
+	return min(timeout, b.trialTime)
+}
+
+// started records that a process is ready, and reports whether the command was broken until now.
+func (b *buildHealth) started() (wasBroken bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	wasBroken = b.pause != 0
+	b.hasWorked = true
+	b.lastFailed = false
+	b.pause = 0
+	b.pausedUntil = time.Time{}
+	return wasBroken
+}
+
+func (b *buildHealth) failed() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.lastFailed = true
+}
+
+// startedElsewhere records that a room which has failed here has taken the given time to start on another agent. It returns the pause,
+// or 0 if a process has got ready here since.
+func (b *buildHealth) startedElsewhere(took time.Duration) (pause time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.lastFailed {
+		return 0
+	}
+	isFirst := b.pause == 0
+	b.pause = brokenPause
+	if isFirst && b.hasWorked {
+		b.pause = unluckyPause
+	}
+	b.pausedUntil = time.Now().Add(b.pause)
+	b.trialTime = 2*took + trialMargin
+	return b.pause
+}
+
+func (b *buildHealth) isPaused() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Now().Before(b.pausedUntil)
+}

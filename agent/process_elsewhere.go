@@ -1,0 +1,182 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file lets a room whose process fails to start try another agent, while its clients wait. The node repeats there whatever this
+// agent has not acknowledged, so a room may leave only while no process has seen any of its clients.
+
+// matchOrder is what the next agent needs to start a room's match.
+type matchOrder struct {
+	User string     // as in starter
+	Addr netip.Addr // the same
+	Data []byte     // the body of the create
+}
+
+func (m *match) order() []byte {
+	order, _ := json.Marshal(matchOrder{m.place.user, m.place.addr, m.data}) // the type cannot fail
+	return order
+}
+
+// takeOver starts the match of a room that another agent has failed to start. It does nothing for any other room.
+func (p *perRoom) takeOver(room *sdk.Room) {
+	var order matchOrder
+	if err := json.Unmarshal(room.LateStart().Data(), &order); err != nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := starter{user: order.User, addr: order.Addr}
+	refusal := p.takePlace(room.ID(), s)
+	m := newMatch(p.matchEnv, room, s, order.Data)
+	m.refusal = refusal
+	m.isCounted = refusal == nil
+	p.begin(m)
+}
+
+// decline ends a match that has got no place. Its room came from another agent, and may go on to a third.
+func (m *match) decline() {
+	hasLeft := m.room.LateStart().Decline(m.order())
+	if hasLeft {
+		m.log.Info("passing on a room that failed to start elsewhere", "reason", reasonOf(m.refusal))
+		return
+	}
+	m.log.Warn("refusing a room that failed to start elsewhere", "reason", reasonOf(m.refusal))
+	m.end(m.refusal)
+}
+
+// chooseStartTimeout precedes each start.
+func (m *match) chooseStartTimeout() {
+	full := m.env.cfg.StartTimeout
+	m.startTimeout = full
+	if !m.mustStay {
+		m.startTimeout = m.env.build.beginStart(full)
+	}
+	if m.startTimeout < full {
+		m.log.Info("trying whether the command works again, with a shorter start timeout", "within", m.startTimeout.Round(time.Millisecond))
+	}
+}
+
+// noteStart is called when a process has got ready.
+func (m *match) noteStart(took time.Duration) {
+	m.mustStay = false
+	m.room.LateStart().Succeed(took)
+	wasBroken := m.env.build.started()
+	if wasBroken {
+		m.log.Info("the command works again, so the agent takes new rooms")
+	}
+}
+
+// startElsewhere follows a start that has failed with err. It returns the reason to end the match, or nil for another start.
+func (m *match) startElsewhere(err error) error {
+	m.env.build.failed()
+	if !m.mustStay && m.use.served.Load() == 0 {
+		hasLeft := m.room.LateStart().Fail(m.order())
+		if hasLeft {
+			m.log.Warn("a room that failed to start has gone to another agent, and its clients wait for it")
+			return errRoomLeaves
+		}
+	}
+	m.mustStay = true
+	wasCutShort := m.startTimeout < m.env.cfg.StartTimeout && endOf(err, nil) == wire.ProcessStartTimeout
+	if wasCutShort { // no other agent takes the room, so the trial must not be what fails it
+		return nil
+	}
+	return errStartFailed
+}
+
+// startedElsewhere handles the proof that a room which has failed here was not at fault.
+func (p *perRoom) startedElsewhere(room wire.RoomID, took time.Duration) {
+	p.failures.forgive(room)
+	pause := p.build.startedElsewhere(took)
+	if pause > 0 {
+		p.log.Error("a room that failed to start here has started on another agent, so this one takes no new rooms; check the command",
+			"room", room.String(), "for", pause)
+	}
+}
+
+// visit is a match as one session or request sees it. It implements roomServer, and keeps roomUse.served.
+type visit struct {
+	*match
+	isServed atomic.Bool // the visit counts in roomUse.served, or has ended
+}
+
+func (v *visit) markServed() {
+	wasServed := v.isServed.Swap(true)
+	if !wasServed {
+		v.use.served.Add(1)
+	}
+}
+
+func (v *visit) find(ctx context.Context, last *upstream) (server *upstream, isNew bool, err error) {
+	server, isNew, err = v.match.find(ctx, last)
+	if err == nil {
+		v.markServed()
+	}
+	return server, isNew, err
+}
+
+func (v *visit) leave(use *roomUse, ttl time.Duration) {
+	wasServed := v.isServed.Swap(true)
+	if wasServed {
+		v.use.served.Add(-1)
+	}
+	v.match.leave(use, ttl)
+}
+
+// awaitStart blocks Join until a process is ready, so that the agent acknowledges no message that another agent may have to deliver.
+func (v *visit) awaitStart(moving, stopping <-chan struct{}) (stays bool) {
+	for v.room.LateStart().CanMove() && !chans.IsClosed(stopping) {
+		isReady, changed := v.readiness()
+		if isReady {
+			break
+		}
+		select {
+		case <-changed:
+		case <-stopping:
+		case <-moving:
+			return v.releaseForMove() != nil
+		case <-v.ctx.Done():
+			v.shareEnd()
+			return true
+		}
+	}
+	v.markServed()
+	return true
+}
+
+func (m *match) readiness() (isReady bool, changed <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.listening != nil, m.changed.Next()
+}
+
+// releaseForMove gives up a room that is still starting. It runs in a handler, for which prepareMove would wait.
+func (m *match) releaseForMove() error {
+	ctx, cancel := context.WithTimeout(context.Background(), moveStopTime)
+	defer cancel()
+	m.stop(ctx)
+	return m.room.Release()
+}
+
+// shareEnd gives the clients that have waited behind a Join the same answer. Otherwise each would start a process, and wait again.
+func (m *match) shareEnd() {
+	_, isAnswer := errors.AsType[*sdk.CloseError](context.Cause(m.ctx))
+	if !isAnswer || m.answersQueue {
+		return
+	}
+	m.answersQueue = true
+	go func() {
+		_ = m.room.Do(func() { m.answersQueue = false }) // fails only if the room is gone
+	}()
+}
