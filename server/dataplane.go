@@ -263,7 +263,7 @@ func (n *node) initDNS(p *dataPlane) (err error) {
 	}
 	cfg := dns.Config{
 		Zone: s.DNSZone, Node: s.NodeID, Nodes: p.regions.Nodes, Learned: p.regions.RTTs, Locations: s.locations,
-		Secret: n.cluster.MACKey(), Log: n.log, Now: time.Now,
+		Secret: n.cluster.MACKey(), Log: n.log, Now: time.Now, Wildcards: n.hosts.WildcardDomains,
 	}
 	if cfg.Overrides, cfg.NameServers, err = s.parseDNSFlags(); err != nil {
 		return err
