@@ -89,10 +89,12 @@ func (b *Browser) send(session, method string, params Params) (id int64, err err
 type Tab struct {
 	AllowFailedRequests bool
 	AllowHints          bool // whether console.debug, console.info and console.log pass, which development builds call
+	AllowWarnings       bool // whether console.warn passes too
 
 	t       *testing.T
 	browser *Browser
 	session string
+	profile string // the browser context of a private window
 }
 
 // OpenWindow loads url in a new window, and closes the window when the test ends. The test fails if the page logs an error.
@@ -104,7 +106,18 @@ func (b *Browser) OpenWindow(t *testing.T, url string) *Tab {
 func (b *Browser) OpenPrivateWindow(t *testing.T, url string) *Tab {
 	var created struct{ BrowserContextID string }
 	(&Tab{t: t, browser: b}).Call("Target.createBrowserContext", Params{}, &created)
-	return b.open(t, url, Params{"newWindow": true, "browserContextId": created.BrowserContextID})
+	return b.openInProfile(t, url, created.BrowserContextID)
+}
+
+// OpenSibling opens another private window, which shares its cookies and storage with the private window of tab.
+func (tab *Tab) OpenSibling(url string) *Tab {
+	return tab.browser.openInProfile(tab.t, url, tab.profile)
+}
+
+func (b *Browser) openInProfile(t *testing.T, url, profile string) *Tab {
+	tab := b.open(t, url, Params{"newWindow": true, "browserContextId": profile})
+	tab.profile = profile
+	return tab
 }
 
 // OpenTab is like OpenWindow, but uses the latest window, whose other tabs become hidden.
@@ -168,7 +181,8 @@ func (tab *Tab) isError(m devToolsMessage) bool {
 		Type  string
 	}
 	if m.Method == "Runtime.consoleAPICalled" && tab.AllowHints && json.Unmarshal(m.Params, &event) == nil {
-		return event.Type != "debug" && event.Type != "info" && event.Type != "log"
+		isHint := event.Type == "debug" || event.Type == "info" || event.Type == "log"
+		return !isHint && (event.Type != "warning" || !tab.AllowWarnings)
 	}
 	if m.Method == "Log.entryAdded" && json.Unmarshal(m.Params, &event) == nil {
 		return event.Entry.Level == "error" && (event.Entry.Source != "network" || !tab.AllowFailedRequests)

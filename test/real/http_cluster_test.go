@@ -18,6 +18,9 @@ import (
 // sharedHost is the name of a webCluster. Its certificate also covers the neighbouring names, for routes.
 const sharedHost = "edge.web.test"
 
+// roomHosts is the route of docs/build/notebooks.md, which a webCluster's certificate covers too.
+const roomHosts = "*.notes.example.com"
+
 // webCluster is two nodes with TLS. Clients use one and agents the other, so each request crosses a link.
 type webCluster struct {
 	entry, owner *harness.Node
@@ -27,7 +30,7 @@ type webCluster struct {
 
 func startWebCluster(t *testing.T, flags ...string) *webCluster {
 	c := &webCluster{pemFile: filepath.Join(t.TempDir(), "web.pem"), roots: x509.NewCertPool()}
-	cert, key := selfSigned(t, "127.0.0.1", "*.web.test")
+	cert, key := selfSigned(t, "127.0.0.1", "*.web.test", roomHosts)
 	c.roots.AppendCertsFromPEM(cert)
 	harness.Check(t, os.WriteFile(c.pemFile, slices.Concat(cert, key), 0o600))
 	nodes := harness.NewCluster(t, 2, harness.NewServe, flags...)
