@@ -134,6 +134,7 @@ func (a *Agent) chooseServers() error {
 	if err != nil {
 		return err
 	}
+	warnOfShortcomings(cfg.Backend.Log, *cfg.Process)
 	a.servers = processes
 	cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
 	cfg.Reconnect = cfg.Reconnect || !cfg.Keep

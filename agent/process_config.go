@@ -48,6 +48,9 @@ type ProcessConfig struct {
 	Idle time.Duration
 	// StopTimeout is the time between SIGTERM and SIGKILL. The default is 10 seconds.
 	StopTimeout time.Duration
+	// RoomMemory is the number of bytes above which a process is killed, as a crash. Its descendants count, but not mapped files or
+	// memory that is only reserved. It needs Linux. The default is no limit.
+	RoomMemory int64
 	// FinishWithin is how long running rooms may continue after the context of [Agent.Run] has ended. Their processes are then
 	// stopped, and have StopTimeout for their open requests.
 	FinishWithin time.Duration
@@ -82,6 +85,9 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 		return fmt.Errorf("invalid server URL %.64q: each room's process has its own port, so use the form ws://127.0.0.1:{port}", serverURL)
 	case strings.Count(serverURL, portPlaceholder) > 1:
 		return fmt.Errorf("invalid server URL %.64q: {port} may stand only after the host", serverURL)
+	}
+	if err := checkRoomMemory(c.RoomMemory); err != nil {
+		return err
 	}
 	if err := checkReadyPath(c.ReadyPath); err != nil {
 		return err

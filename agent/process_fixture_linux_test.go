@@ -104,6 +104,8 @@ func serveRoom(w http.ResponseWriter, req *http.Request) {
 		if status, err := strconv.Atoi(string(message)); err == nil {
 			_ = wsutil.WriteServerText(conn, text)
 			syscall.Exit(status)
+		} else if string(message) == "allocate" {
+			exceedRoomMemory()
 		} else if string(message) == "hang" {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 			time.Sleep(testTimeout) // the signal takes a moment

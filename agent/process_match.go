@@ -158,6 +158,7 @@ func (m *match) run(previous *match) {
 		lastLines := output.finish()
 		m.report.ended(err, context.Cause(m.ctx), lastLines)
 		cause := m.handleExit(hasListened, err, lastLines)
+		cause = m.explainMemory(err, cause)
 		if cause != nil {
 			m.end(cause)
 		}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"runtime"
 	"strconv"
 	"sync"
 	"time"
@@ -55,7 +54,7 @@ func reservePort(host string) (r *portReservation, err error) {
 }
 
 func (r *portReservation) claim(host string) (err error) {
-	if runtime.GOOS == "linux" {
+	if hasAbstractSockets() {
 		r.lock, err = net.Listen("unix", "@trunkline-port-"+r.port)
 		if err != nil {
 			return err

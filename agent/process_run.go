@@ -47,6 +47,7 @@ func (m *match) runProcess(output *processOutput) (wasReady bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	program.MemoryLimit = m.env.cfg.RoomMemory
 	m.log.Info("started a room's process", "port", reservation.port)
 	tree, err := supervisor.Start(program, output)
 	if err != nil {
@@ -141,6 +142,9 @@ func (r *processRun) stop(wasReady bool) error {
 	switch {
 	case r.match.ctx.Err() != nil:
 		r.tree.Stop(r.match.env.cfg.StopTimeout)
+		if r.tree.Exit().IsOutOfMemory() {
+			r.match.log.Error("a room's process was killed while it stopped", "err", r.tree.Err())
+		}
 		return nil
 	case !errors.Is(cause, errExited):
 		r.tree.Stop(0)

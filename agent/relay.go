@@ -287,7 +287,7 @@ func (r *relay) explainEnd(err error) error {
 	case deliberate || keeps:
 		return err
 	}
-	return errServerRestarted
+	return r.server.restartReason()
 }
 
 // serve relays messages in both directions until conn ends, and returns the reason. isRejoin states that the client has talked

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/internal/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -19,6 +20,8 @@ type upstream struct {
 	transport *http.Transport // for requests and probes; WebSockets do not use it
 	mismatch  mismatchSearch  // whether it speaks another protocol
 	warmUp    warmUp          // whether its 503 means that it is still loading
+
+	isOutOfMemory atomic.Bool // set when a room's process has ended for that reason
 }
 
 // newUpstream takes a URL as text and parsed. onHealth gets each change of the health, and onHang each result of the hang watch.

@@ -72,6 +72,9 @@ func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) er
 	if err != nil {
 		return usageError{err}
 	}
+	reaping, stopReaping := context.WithCancel(ctx) // it outlasts the first signal
+	defer stopReaping()
+	go agent.ReapOrphans(reaping)
 	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
 	backend.Log.Info("starting the agent; clients connect to /room/ROOM?token=TOKEN on a node's client port")

@@ -24,6 +24,7 @@ type processFlags struct {
 	StartTimeout       server.Duration `group:"One process for each room" help:"Maximum time until a process is ready." placeholder:"TIME" default:"30s" zero:"invalid"`
 	Idle               server.Duration `group:"One process for each room" help:"Time without sessions, requests and touches of its TRUNKLINE_BUSY_FILE after which a process is stopped." placeholder:"TIME" default:"1m" zero:"invalid"`
 	StopTimeout        server.Duration `group:"One process for each room" help:"Time between SIGTERM and SIGKILL for a process." placeholder:"TIME" default:"10s" zero:"invalid"`
+	RoomMemory         server.Size     `group:"One process for each room" help:"Measured memory of a process and its descendants above which they are killed. Linux only. Default: no limit." placeholder:"SIZE" zero:"invalid"`
 	ReportOutput       bool            `group:"One process for each room" help:"Last lines of a failed process in 'rooms why' and the console. They may hold game data, so by default only the agent's log has them."`
 }
 
@@ -52,7 +53,7 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 	cfg.Process = &agent.ProcessConfig{
 		Command: c.Command, MaxRooms: c.MaxRooms, MaxRoomsPerUser: c.MaxRoomsPerUser, MaxRoomsPerAddress: c.MaxRoomsPerAddress,
 		StartsPerMinute: c.StartsPerMinute, StartTimeout: c.StartTimeout.Duration(), Idle: c.Idle.Duration(), StopTimeout: c.StopTimeout.Duration(),
-		ReadyPath: c.ReadyPath, ReportOutput: c.ReportOutput,
+		ReadyPath: c.ReadyPath, ReportOutput: c.ReportOutput, RoomMemory: int64(c.RoomMemory),
 	}
 	if slices.Contains(given, "finish-within") {
 		cfg.Process.FinishWithin = c.FinishWithin.Duration()

@@ -1,0 +1,60 @@
+package agent
+
+import (
+	"errors"
+	"runtime"
+
+	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// This file tells operators and clients about a process's memory. Its supervisor.Tree measures it, and enforces the limit.
+
+// minRoomMemory catches a size without its unit. No server runs in less.
+const minRoomMemory = 1 << 20
+
+// errOutOfMemory replaces errServerRestarted for the clients of such a process.
+var errOutOfMemory = &sdk.CloseError{Code: errServerRestarted.Code, Reason: "The room's process ran out of memory; reconnect"}
+
+func checkRoomMemory(limit int64) error {
+	switch {
+	case limit == 0:
+		return nil
+	case limit < minRoomMemory:
+		return errors.New("invalid --room-memory: must be at least 1MiB; give the size a unit, as in 512MiB")
+	case runtime.GOOS != "linux":
+		return errors.New("--room-memory works only on Linux, where the agent can measure memory; remove it")
+	case !supervisor.CanMeasure():
+		return errors.New("--room-memory needs /proc to measure memory; mount it for the agent's PID namespace, or remove the flag")
+	}
+	return nil
+}
+
+// explainMemory follows the end of a process with the result err. If that was for lack of memory, it makes sure that clients are told
+// so: those of a process that restarts, and those that get cause, which it returns with another text.
+func (m *match) explainMemory(err, cause error) error {
+	if exit, _ := errors.AsType[supervisor.Exit](err); !exit.IsOutOfMemory() {
+		return cause
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.listening != nil {
+		m.listening.isOutOfMemory.Store(true)
+	}
+	closed, ok := errors.AsType[*sdk.CloseError](cause)
+	if !ok {
+		return cause
+	}
+	if closed == errServerRestarted {
+		return errOutOfMemory
+	}
+	return errors.Join(&sdk.CloseError{Code: closed.Code, Reason: "The room's process ran out of memory; try again later"}, cause)
+}
+
+// restartReason is what a client is told whose connection to s has broken.
+func (s *upstream) restartReason() *sdk.CloseError {
+	if s.isOutOfMemory.Load() {
+		return errOutOfMemory
+	}
+	return errServerRestarted
+}
