@@ -37,6 +37,15 @@ contents:
     dst: /etc/trunkline/trunkline.yaml
     type: config|noreplace
     file_info: {mode: 0640, owner: root, group: trunkline}
+  - src: deploy/systemd/trunkline-agent@.service
+    dst: /usr/lib/systemd/system/trunkline-agent@.service
+  - src: deploy/package/agent.env
+    dst: /etc/trunkline/agents/example.env
+    type: config|noreplace
+    file_info: {mode: 0600}
+  - src: deploy/package/needrestart.conf
+    dst: /etc/needrestart/conf.d/trunkline.conf
+    type: config|noreplace
   - dst: /var/lib/trunkline
     type: dir
     file_info: {mode: 0700, owner: trunkline, group: trunkline}

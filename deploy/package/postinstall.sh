@@ -1,5 +1,6 @@
 #!/bin/sh
 # Reloads systemd without starting the node. A new node needs its settings first, and upgraded nodes must restart one at a time.
+# Agents keep running too, because a restart ends their rooms' processes.
 set -e
 
 # Only a new installation gets the admin socket: dpkg then passes no earlier version, and rpm passes 1. The setting is not in

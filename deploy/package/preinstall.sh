@@ -1,5 +1,7 @@
 #!/bin/sh
-# Creates the user of the service, which owns files in the package.
+# Creates the users of the services. That of the node owns files in the package.
 set -e
-getent passwd trunkline >/dev/null || useradd --system --user-group --home-dir /var/lib/trunkline --no-create-home \
-	--shell /usr/sbin/nologin trunkline
+for user in trunkline trunkline-agent; do
+	getent passwd $user >/dev/null || useradd --system --user-group --home-dir /var/lib/$user --no-create-home \
+		--shell /usr/sbin/nologin $user
+done
