@@ -98,7 +98,7 @@ func TestAgentAsPID1ReapsAnOrphanAndStopsOnSIGTERM(t *testing.T) {
 	// The agent inherits a child that it has not started. Its network is empty, so it reaches no node.
 	const script = `tail -f /dev/null & exec "$0" agent --max-rooms 1 'ws://127.0.0.1:{port}' -- true`
 	cmd := exec.Command("sh", "-c", script, harness.Binary(t))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET}
 	testenv.NeedTools(t, "pgrep")
 	if os.Getuid() != 0 {
 		testenv.SkipOrFail(t, "namespaces need root")
