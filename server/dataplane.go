@@ -214,6 +214,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		deps.Tunnels = p.router
 	}
 	n.hooks.ConfigureClients(&cfg, &deps)
+	admitter.AppRoutes = deps.AppRoutes // after the hook, which adds the route of 'trunkline dev'
 	p.client, err = client.New(cfg, deps)
 	if err != nil {
 		return err

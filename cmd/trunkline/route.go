@@ -44,6 +44,9 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		writeRow(t, "login", route.Login)
 		writeRow(t, "exclusive", yesNo(route.Exclusive))
 		writeRow(t, "certificate", route.Certificate)
+		if strings.HasPrefix(route.Host, "*.") && route.Login == admin.LoginToken {
+			writeRow(t, "The app's clients now need a token for one room, on every host. Guests can neither join nor create its rooms.")
+		}
 		if route.Certificate == admin.CertificatePending && route.Advice == "" {
 			writeRow(t, "The order needs a DNS record that leads the host to the nodes. If you add one later, repeat this command to order at once.")
 		}

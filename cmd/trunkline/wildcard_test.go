@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quic-go/quic-go"
 
@@ -20,6 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestDevGivesEachRoomAHostUnderLocalhost(t *testing.T) {
@@ -73,6 +76,41 @@ func TestDevGivesEachRoomAHostUnderLocalhost(t *testing.T) {
 	for _, args := range [][]string{{"token", "--link"}, {"token", "--link", "--room", "Plan"}, {"token", "--room", ""}} {
 		if status := runCLI(t, newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL()), args...); status != 2 {
 			t.Errorf("%q: status %d", args, status)
+		}
+	}
+}
+
+func TestGuestGetsNoRoomOfAnAppWithRoomHosts(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--room", "host")
+	call := func(method, host, path, token string) (status int, body string) {
+		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+a.ports.Client[0]+path, strings.NewReader(`{"visibility":"private"}`))
+		testenv.Check(t, err)
+		req.Host = host
+		req.Header.Set("Authorization", "Bearer "+token)
+		resp, err := (&http.Client{Timeout: 5 * time.Second}).Do(req) // an admitted call would wait for a backend
+		testenv.Check(t, err)
+		defer resp.Body.Close()
+		text, _ := io.ReadAll(resp.Body)
+		return resp.StatusCode, string(text)
+	}
+	var notes struct {
+		ID string `json:"appId"`
+	}
+	testenv.Check(t, json.Unmarshal([]byte(a.mustRun(t, "", "apps", "create", "notes", "--json")), &notes))
+	if out := a.mustRun(t, "", "apps", "route", "set", "notes", "*.notes.example.com"); !strings.Contains(out, "a token for one room") {
+		t.Errorf("route set does not mention the tokens: %s", out)
+	}
+	for app, host := range map[string]string{wire.AppIDOf(server.DevSecret).String(): "plan.localhost", notes.ID: "plan.notes.example.com"} {
+		var guest struct{ Token string }
+		_, body := call("POST", "localhost", "/"+app+"/login/anonymous", "")
+		testenv.Check(t, json.Unmarshal([]byte(body), &guest))
+		for path, host := range map[string]string{
+			"/": host, "/room/plan/": "localhost", "/" + app + "/create": "localhost", "/lobby/v2/" + app + "/create": "localhost",
+		} {
+			if status, body := call("POST", host, path, guest.Token); status != 403 || !strings.Contains(body, "a token for one room") {
+				t.Errorf("%s%s: got %d %s", host, path, status, body)
+			}
 		}
 	}
 }

@@ -45,12 +45,19 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	return nil
 }
 
-// authenticateCreator is like authenticateUser, but also accepts the app's secret.
+// authenticateCreator is like authenticateUser, but also accepts the app's secret, and refuses a user whom no room would admit.
 func (a *API) authenticateCreator(r *http.Request, app wire.AppID, refused *problem) (entrance.Claims, error) {
 	if given := requestCredential(r); given != "" && a.deps.Apps.HasSecret(app, wire.Secret(given)) {
 		return entrance.Claims{App: app, User: serverUser, Server: true}, nil
 	}
-	return a.authenticateUser(r, app, refused)
+	claims, err := a.authenticateUser(r, app, refused)
+	if err != nil {
+		return entrance.Claims{}, err
+	}
+	if _, refusal := a.deps.Admitter.Admit(claims); refusal != nil {
+		return entrance.Claims{}, problemForbidden.withMessage("%s.", refusal.Reason)
+	}
+	return claims, nil
 }
 
 func (a *API) roomDataLimit(app wire.AppID) bodyLimit {

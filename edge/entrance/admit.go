@@ -15,7 +15,7 @@ import (
 // This file admits a client in three steps, each of which needs the result of the one before:
 //
 //	Admitter.Verify    the token is valid
-//	Admitter.Admit     the node serves its app
+//	Admitter.Admit     the node serves its app, and the app takes such a token
 //	Admission.Join     the token opens the room, which yields the JoinRequest
 //
 // The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
@@ -46,6 +46,7 @@ type Claims struct {
 	Data    []byte    // passed to the backend; read-only
 	Expires time.Time // zero if the token never expires
 	Server  bool      // the app's secret has signed the token for one of the app's servers
+	NoToken bool      // the client has come by a route that leaves logins to the app's server
 }
 
 // Authenticator verifies client tokens. Implementations must be safe for concurrent use. If Verify returns an error, the
@@ -72,7 +73,10 @@ const (
 // ErrTokenSize rejects a token above wire.MaxToken.
 var ErrTokenSize = TokenError(fmt.Sprintf("The token exceeds the limit of %d bytes; put less data in it", wire.MaxToken))
 
-const reasonWrongRoom = "The token is for another room"
+const (
+	reasonWrongRoom = "The token is for another room"
+	reasonAllRooms  = "The app's rooms have hosts of their own, so a client needs a token for one room; get it from the app's server"
+)
 
 // ErrOneRoom means that a token is valid, but only for one room, while the call needs one for the whole app.
 const ErrOneRoom = TokenError(reasonWrongRoom)
@@ -235,11 +239,14 @@ func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal
 	return maxMessage, nil
 }
 
-// Admit applies the app's policy to verified claims.
+// Admit applies the app's policy and routes to verified claims.
 func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) {
 	maxMessage, refusal := a.CheckPolicy(claims.App)
 	if refusal != nil {
 		return Admission{}, refusal
+	}
+	if !claims.isForOneRoom() && !claims.NoToken && a.routesFor(&claims).NeedsRoomTokens {
+		return Admission{}, &Refusal{Code: wire.CodePolicy, Reason: reasonAllRooms}
 	}
 	return Admission{Claims: claims, MaxMessage: maxMessage, admitter: a}, nil
 }

@@ -107,6 +107,30 @@ func TestOnlyAServerPassesAClosedSharedPath(t *testing.T) {
 	}
 }
 
+func TestRoomHostsNeedTokensForOneRoom(t *testing.T) {
+	for _, c := range []struct {
+		rule        string
+		serverLogin bool
+		claims      Claims
+		admitted    bool
+	}{
+		{"host", false, Claims{User: "guest"}, false},
+		{"host", false, Claims{User: "ann", Room: "abc"}, true},
+		{"host", false, Claims{User: "server", Server: true}, true},
+		{"host", false, Claims{NoToken: true}, true},
+		{"host", true, Claims{User: "guest"}, true},
+		{"query:room", false, Claims{User: "guest"}, true},
+	} {
+		route, _ := hostroute.New(app, []string{c.rule}, "", c.serverLogin)
+		page, _ := hostroute.New(app, nil, "page", true)
+		a := newAdmitter(nil)
+		a.AppRoutes = func(wire.AppID) hostroute.App { return hostroute.AppOf([]*hostroute.Route{route, page}) }
+		if _, refusal := a.Admit(c.claims); (refusal == nil) != c.admitted {
+			t.Errorf("%+v: got %+v", c, refusal)
+		}
+	}
+}
+
 func TestTokenForOneRoomCreatesNone(t *testing.T) {
 	for room, allowed := range map[string]bool{"": true, "abc": false} {
 		admitted, _ := newAdmitter(nil).Admit(Claims{App: app, Room: room})

@@ -99,7 +99,7 @@ func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p
 	var err error
 	switch {
 	case c.ServerLogin():
-		return entrance.Claims{App: c.Route.App}, nil
+		return entrance.Claims{App: c.Route.App, NoToken: true}, nil
 	case c.TokenInURL && !c.srv.cfg.URLTokens:
 		err = entrance.TokenError("URL tokens are disabled; send the header Authorization: Bearer TOKEN, or start the node with --url-tokens")
 	case c.Token == "":

@@ -11,6 +11,9 @@ import (
 type App struct {
 	// Exclusive closes /room/ and /agent/ to the app's clients.
 	Exclusive bool
+	// NeedsRoomTokens refuses the tokens for all rooms, because any visitor can get one as a guest. A route with a host for each room
+	// sets it, unless it leaves logins to the server.
+	NeedsRoomTokens bool
 	// RoomRules is the wire.JoinBody.RoomRules of a client whose token is for one room. It must not be modified.
 	RoomRules []byte
 	// HasTooManyRules reports that the rules exceed wire.MaxRoomRules. An agent then refuses all such clients.
@@ -28,6 +31,7 @@ func AppOf(routes []*Route) App {
 	var rules []string
 	for _, r := range routes {
 		a.Exclusive = a.Exclusive || r.Exclusive
+		a.NeedsRoomTokens = a.NeedsRoomTokens || r.HostPerRoom && !r.ServerLogin
 		rules = append(rules, r.texts...)
 	}
 	if len(rules) == 0 {
