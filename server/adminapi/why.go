@@ -75,6 +75,9 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 		out.Assignments = []admin.Assignment{}
 	}
 	processes.Merge(&out, records)
+	if admin.CallerOf(r).ReadOnly { // a share link shows no game data
+		processes.RemoveOutput(&out)
+	}
 	switch at := byNode[out.Room.NodeID].Alarm; {
 	case at == nil:
 	case *at == 0:

@@ -35,6 +35,15 @@ func Merge(e *admin.RoomExplanation, records []Record) {
 	}
 }
 
+// RemoveOutput follows Merge for a caller who may not see game data.
+func RemoveOutput(e *admin.RoomExplanation) {
+	for _, p := range e.Processes {
+		if p.End != nil {
+			p.End.Output = nil
+		}
+	}
+}
+
 // mergeProcess keeps the later report of a process whose agent has changed its node.
 func mergeProcess(known []admin.RoomProcess, p admin.RoomProcess) []admin.RoomProcess {
 	i := slices.IndexFunc(known, func(other admin.RoomProcess) bool { return other.ID == p.ID })
