@@ -116,3 +116,19 @@ tests:
       - expr: *firing
         eval_time: 2m
         exp_samples: [{labels: '{alertname="TrunklineLoginStoreFilling",instance="a"}', value: 1}]
+
+  - name: one app's build cannot start, one's processes crash, one's agents are full, and one is healthy
+    interval: 15s
+    input_series:
+      - {series: 'trunkline_room_process_recent_failed_starts{job="trunkline",instance="a",app="broken",reason="exit status 3"}', values: _ 2x8}
+      - {series: 'trunkline_room_process_recent_crashes{job="trunkline",instance="a",app="shaky",reason="signal SIGSEGV"}', values: _ 1x8}
+      - {series: 'trunkline_agent_full_recent_refusals{job="trunkline",instance="b",app="popular"}', values: 0+1x8}
+      - {series: 'trunkline_agent_full_recent_refusals{job="trunkline",instance="b",app="healthy"}', values: 0x8}
+      - {series: 'trunkline_room_process_starts_total{job="trunkline",instance="b",app="healthy"}', values: 0+50x8}
+    promql_expr_test:
+      - expr: count by (alertname, app, reason) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - {labels: '{alertname="TrunklineProcessCannotStart",app="broken",reason="exit status 3"}', value: 1}
+          - {labels: '{alertname="TrunklineProcessCrashes",app="shaky",reason="signal SIGSEGV"}', value: 1}
+          - {labels: '{alertname="TrunklineAgentsFull",app="popular"}', value: 1}
