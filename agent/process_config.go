@@ -19,6 +19,9 @@ const (
 	roomIDPlaceholder = command.RoomID
 )
 
+// ErrCannotRun is wrapped by the error of [New] if the program of ProcessConfig.Command is missing, or can never start.
+var ErrCannotRun = errors.New("cannot run the command")
+
 // ProcessConfig makes an agent start one process for each room. Config.ServerURL must then have "{port}" as its port, and
 // Config.Reconnect is the default for all clients. A process that answers nothing for Config.HangWait is killed. All processes
 // stop when the agent has had no lease for Config.ServerWait.
@@ -102,7 +105,7 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 	}
 	warnings, err := command.Check(c.Command)
 	if err != nil {
-		return fmt.Errorf("cannot run the command %.64q: %w", c.Command[0], err)
+		return fmt.Errorf("%w %.64q: %w", ErrCannotRun, c.Command[0], err)
 	}
 	for _, warning := range warnings {
 		log.Warn("check the command: " + warning)

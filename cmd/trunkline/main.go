@@ -139,8 +139,10 @@ func reportError(w *cli, err error) int {
 		return exitOK
 	}
 	_, _ = fmt.Fprintln(w.stderr, "trunkline:", escapeControls(err.Error()))
-	if _, ok := errors.AsType[usageError](err); ok {
-		_, _ = fmt.Fprintln(w.stderr, "Run `trunkline --help` for commands, or `trunkline COMMAND --help` for flags.")
+	if usage, ok := errors.AsType[usageError](err); ok {
+		if !errors.Is(usage.error, agent.ErrCannotRun) { // the help says nothing about another program
+			_, _ = fmt.Fprintln(w.stderr, "Run `trunkline --help` for commands, or `trunkline COMMAND --help` for flags.")
+		}
 		return exitUsage
 	}
 	return exitFailed
