@@ -60,7 +60,7 @@ func statusOf(failure *sdk.CloseError) int {
 		return http.StatusBadRequest
 	case errOtherRoom:
 		return http.StatusForbidden
-	case errServerUnreachable, errStartFailed, errKeepsFailing, errNoLease, errAgentFull, errAgentStopping,
+	case errServerUnreachable, errStartFailed, errKeepsFailing, errStaysOutOfMemory, errNoLease, errAgentFull, errAgentStopping,
 		errUserRooms, errAddressRooms, errUserStarts, errAddressStarts:
 		return http.StatusServiceUnavailable
 	case errMatchOver, errRoomClosed:

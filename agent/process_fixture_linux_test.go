@@ -47,6 +47,9 @@ func TestMain(m *testing.M) {
 		syscall.Exit(2)
 	case "loading":
 		serveLoadingRoom(os.Args[2])
+	case "huge":
+		exceedRoomMemory()
+		time.Sleep(testTimeout)
 	case "deaf":
 		time.Sleep(testTimeout)
 	case "slow":

@@ -6,6 +6,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file tells operators and clients about a process's memory. Its supervisor.Tree measures it, and enforces the limit.
@@ -13,8 +14,12 @@ import (
 // minRoomMemory catches a size without its unit. No server runs in less.
 const minRoomMemory = 1 << 20
 
-// errOutOfMemory replaces errServerRestarted for the clients of such a process.
-var errOutOfMemory = &sdk.CloseError{Code: errServerRestarted.Code, Reason: "The room's process ran out of memory; reconnect"}
+var (
+	// errOutOfMemory replaces errServerRestarted for the clients of such a process.
+	errOutOfMemory = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process ran out of memory; reconnect"}
+	// errStaysOutOfMemory replaces errStartFailed and errKeepsFailing.
+	errStaysOutOfMemory = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The room's process ran out of memory; try again later"}
+)
 
 func checkRoomMemory(limit int64) error {
 	switch {
@@ -41,14 +46,13 @@ func (m *match) explainMemory(err, cause error) error {
 	if m.listening != nil {
 		m.listening.isOutOfMemory.Store(true)
 	}
-	closed, ok := errors.AsType[*sdk.CloseError](cause)
-	if !ok {
-		return cause
-	}
-	if closed == errServerRestarted {
+	switch {
+	case errors.Is(cause, errServerRestarted):
 		return errOutOfMemory
+	case errors.Is(cause, errStartFailed), errors.Is(cause, errKeepsFailing):
+		return errStaysOutOfMemory
 	}
-	return errors.Join(&sdk.CloseError{Code: closed.Code, Reason: "The room's process ran out of memory; try again later"}, cause)
+	return cause
 }
 
 // restartReason is what a client is told whose connection to s has broken.

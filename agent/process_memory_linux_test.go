@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"net/http"
 	"regexp"
 	"strings"
 	"syscall"
@@ -33,6 +34,15 @@ func TestRoomAboveItsMemoryEndsAloneAndSaysSo(t *testing.T) {
 	if !regexp.MustCompile(`has crashed.*out of memory: it used [\d.]+ MiB, and its limit is 160.0 MiB`).MatchString(a.log.String()) {
 		t.Error("the log lacks the figures")
 	}
+}
+
+func TestRequestGets503IfItsProcessRunsOutOfMemoryAtItsStart(t *testing.T) {
+	app := newProcessApp(t)
+	a := app.startAgent(ProcessConfig{MaxRooms: 4, RoomMemory: testRoomMemory})
+	if _, status := app.fetch("huge"); status != http.StatusServiceUnavailable {
+		t.Errorf("got status %d", status)
+	}
+	a.awaitLog("out of memory")
 }
 
 func TestRoomMemoryWithoutAUnitIsRefused(t *testing.T) {

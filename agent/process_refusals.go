@@ -48,7 +48,7 @@ func refusalOfCreate(err error) error {
 		code = wire.CodeAgentFull
 	case errAgentStopping:
 		code = wire.CodeAgentStops
-	case errStartFailed, errKeepsFailing:
+	case errStartFailed, errKeepsFailing, errStaysOutOfMemory:
 		code = wire.CodeStartFailed
 	default:
 		return err
