@@ -42,7 +42,11 @@ func creatorOf(by wire.Creator) starter {
 	if by.Server {
 		flags = wire.RequestServer
 	}
-	return starterOf(by.User, by.Addr.String(), flags)
+	addr := netip.AddrFrom16(by.Addr).Unmap()
+	if addr.IsUnspecified() {
+		return starterOf(by.User, "", flags)
+	}
+	return starterOf(by.User, addr.String(), flags)
 }
 
 // roomLimits decides who may start a room. It is safe for concurrent use.

@@ -24,10 +24,10 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 		"user":    {func(i int) starter { return starterOf("ann", fmt.Sprint("192.0.2.", i), 0) }, [2]int{1, 3}},
 		"creator": {func(int) starter { return creatorOf(wire.Creator{User: "ann"}) }, [2]int{1, 3}},
 		"creators at one address": {func(i int) starter {
-			return creatorOf(wire.Creator{User: fmt.Sprint(i), Addr: netip.MustParseAddr(fmt.Sprint("2001:db8::", i))})
+			return creatorOf(wire.Creator{User: fmt.Sprint(i), Addr: netip.MustParseAddr(fmt.Sprint("2001:db8::", i)).As16()})
 		}, [2]int{1, 15}},
 		"creator with the secret": {func(int) starter {
-			return creatorOf(wire.Creator{User: "server", Addr: netip.MustParseAddr("192.0.2.1"), Server: true})
+			return creatorOf(wire.Creator{User: "server", Addr: netip.MustParseAddr("192.0.2.1").As16(), Server: true})
 		}, [2]int{2, 20}},
 		"stranger": {func(i int) starter {
 			return starterOf(fmt.Sprint(i), fmt.Sprint("2001:db8::", i), wire.RequestAnonymous)
@@ -80,12 +80,12 @@ func TestGuestsAtOneAddressFillNoAgentWithCreatesAndJoins(t *testing.T) {
 		limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms}.withDefaults())
 		for i := range 100 {
 			guest := fmt.Sprint(i / 4)
-			_ = limits.takePlace(1, []starter{creatorOf(wire.Creator{User: guest, Addr: addr}), starterOf(guest, addr.String(), 0)}[i%2])
+			_ = limits.takePlace(1, []starter{creatorOf(wire.Creator{User: guest, Addr: addr.As16()}), starterOf(guest, addr.String(), 0)}[i%2])
 		}
 		if limits.rooms != limits.cfg.MaxRoomsPerAddress {
 			t.Errorf("the address has %d of %d rooms", limits.rooms, maxRooms)
 		}
-		if err := limits.takePlace(1, creatorOf(wire.Creator{User: "ann", Addr: addr.Next()})); err != nil {
+		if err := limits.takePlace(1, creatorOf(wire.Creator{User: "ann", Addr: addr.Next().As16()})); err != nil {
 			t.Errorf("with %d rooms of %d, another address gets %v", limits.rooms, maxRooms, err)
 		}
 	}

@@ -54,7 +54,8 @@ func refusalOfCreate(err error) error {
 		return err
 	}
 	rate, _ := errors.AsType[rateError](err)
-	return &sdk.CloseError{Code: code, Reason: wire.FormatRefusal(rate.wait, refusal.Reason)}
+	seconds := uint16(min(math.Ceil(rate.wait.Seconds()), math.MaxUint16))
+	return &sdk.CloseError{Code: code, Reason: wire.FormatRefusal(seconds, refusal.Reason)}
 }
 
 // setRetryAfter tells a refused request when to try again, if that is known.

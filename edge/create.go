@@ -185,7 +185,7 @@ func (c *roomCreator) connect(id wire.BackendID) owner.Creator {
 // sendRoom sends a new room to its backend and waits for the reply.
 func (c *roomCreator) sendRoom(ctx context.Context, backend owner.Creator, n newRoom, q *api.CreateRequest) error {
 	replies := make(chan owner.CreateReply, 1)
-	by := wire.Creator{User: q.User, Addr: q.Addr, Server: q.Server}
+	by := wire.Creator{User: q.User, Addr: q.Addr.As16(), Server: q.Server}
 	backend.Create(n.Room, n.Epoch, by, q.Data, func(reply owner.CreateReply) { replies <- reply })
 	select {
 	case reply := <-replies:

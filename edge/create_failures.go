@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/owner"
@@ -31,8 +32,8 @@ var (
 func errorOfReply(reply owner.CreateReply) error {
 	reason := strings.ToValidUTF8(reply.Reason, "")
 	if reply.Code.IsAgentRefusal() {
-		wait, text := wire.ParseRefusal(reason)
-		return api.RefusedError{Code: reply.Code, Reason: text, Wait: wait}
+		seconds, text := wire.ParseRefusal(reason)
+		return api.RefusedError{Code: reply.Code, Reason: text, Wait: time.Duration(seconds) * time.Second}
 	}
 	switch reply.Code {
 	case 0:

@@ -66,12 +66,12 @@ func TestCreateAsksEachAgentOnceAndNamesWhatItsCallerCanChange(t *testing.T) {
 }
 
 func TestBackendLearnsWhoCreatesUnlessItsNodeIsOld(t *testing.T) {
-	by := wire.Creator{User: "ann", Addr: netip.MustParseAddr("2001:db8::1"), Server: true}
+	by := wire.Creator{User: "ann", Addr: netip.MustParseAddr("2001:db8::1").As16(), Server: true}
 	for home, want := range []wire.Creator{{User: "ann"}, by} { // the first node has no feature level
 		withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 			backend := w[home].attachBackend(tunnel.Legacy, secret, "s1")
 			inFragments := make([]byte, 2*wire.MaxFragment)
-			create := entrance.CreateRequest{App: room7.App, User: by.User, Addr: by.Addr, Server: true, Data: inFragments}
+			create := entrance.CreateRequest{App: room7.App, User: by.User, Addr: netip.AddrFrom16(by.Addr), Server: true, Data: inFragments}
 			if _, refusal := w[1-home].r.ForClients().Create(w[1-home].ctx, create); refusal != nil {
 				t.Errorf("got %+v", refusal)
 			} else if got := *backend.creator.Load(); got != want {

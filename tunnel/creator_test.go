@@ -10,7 +10,7 @@ import (
 )
 
 func TestNewRoomCarriesItsCreatorOnlyIfNegotiated(t *testing.T) {
-	by := wire.Creator{User: "ann", Addr: netip.MustParseAddr("192.0.2.1"), Server: true}
+	by := wire.Creator{User: "ann", Addr: netip.MustParseAddr("192.0.2.1").As16(), Server: true}
 	for features, want := range map[wire.Features]wire.Creator{0: {User: "ann"}, wire.FeatureProcesses: by} {
 		cfg := testConfig()
 		ours, theirs := testnet.Pair(t)

@@ -1,18 +1,15 @@
 package wire
 
 import (
-	"math"
-	"net/netip"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // Creator is the caller of a create. Without the flag WithCreator, a NewRoom has only its User.
 type Creator struct {
 	User   string
-	Addr   netip.Addr // as in a join; invalid if it is unknown
-	Server bool       // the caller has the app's secret
+	Addr   [16]byte // as from netip.Addr.As16; zero if it is unknown
+	Server bool     // the caller has the app's secret
 }
 
 // creatorIsServer is a bit in the Code of a NewRoom. A receiver ignores the others.
@@ -22,7 +19,7 @@ const creatorIsServer Code = 1
 func (f *Frame) SetCreator(c Creator) {
 	f.Flags |= WithCreator
 	f.User = []byte(c.User)
-	f.Client = c.Addr.As16()
+	f.Client = c.Addr
 	f.Code = 0
 	if c.Server {
 		f.Code = creatorIsServer
@@ -31,11 +28,7 @@ func (f *Frame) SetCreator(c Creator) {
 
 // Creator returns the creator in a decoded NewRoom frame.
 func (f *Frame) Creator() Creator {
-	c := Creator{User: string(f.User), Server: f.Code&creatorIsServer != 0}
-	if f.Client != (ClientID{}) {
-		c.Addr = netip.AddrFrom16(f.Client).Unmap()
-	}
-	return c
+	return Creator{User: string(f.User), Addr: f.Client, Server: f.Code&creatorIsServer != 0}
 }
 
 // These are the codes with which an agent refuses a NewRoom. Their reason comes from [FormatRefusal]. No WebSocket close frame carries
@@ -60,16 +53,16 @@ func (c Code) IsAgentRefusal() bool { return c >= CodeUserRooms && c <= CodeStar
 
 // FormatRefusal returns the reason for an agent's refusal: the seconds after which a retry can succeed or 0 if that is unknown, a
 // space, and a text for the creator.
-func FormatRefusal(wait time.Duration, text string) string {
-	return strconv.Itoa(int(min(math.Ceil(wait.Seconds()), math.MaxUint16))) + " " + text
+func FormatRefusal(seconds uint16, text string) string {
+	return strconv.Itoa(int(seconds)) + " " + text
 }
 
 // ParseRefusal undoes FormatRefusal. A reason of another form is all text.
-func ParseRefusal(reason string) (wait time.Duration, text string) {
+func ParseRefusal(reason string) (seconds uint16, text string) {
 	number, text, _ := strings.Cut(reason, " ")
-	seconds, err := strconv.ParseUint(number, 10, 16)
+	parsed, err := strconv.ParseUint(number, 10, 16)
 	if err != nil {
 		return 0, reason
 	}
-	return time.Duration(seconds) * time.Second, text
+	return uint16(parsed), text
 }
