@@ -9,7 +9,7 @@ const emit = (event) => writeSync(1, JSON.stringify(event) + "\n");
 
 function stopIf(condition, room, handler, n = 0) {
   if (!condition || room.name !== "guilty" || fault === "none") return;
-  emit({ Op: "stops", Room: handler, N: n });
+  emit({ At: Date.now() * 1e6, Op: "stops", Room: handler, N: n });
   if (fault === "block") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   process.exit(70);
 }

@@ -30,6 +30,10 @@ type crashingApp struct {
 	started         int
 	backend         *harness.Process
 	stops           eventlog.Log[harness.Event]
+	lastStop        time.Time // of the last backend that replace has waited for
+	lastVerdict     time.Time
+	guiltyID        string
+	refusals        *refusalClock
 }
 
 // Rule 16.1: A message, post, request, join or load stops at most four backends of either SDK, and no other room loses anything.
@@ -52,8 +56,8 @@ func TestRoomThatStopsItsBackendsIsContained(t *testing.T) {
 				continue
 			}
 			running.Go(func() error {
-				t.Run(kind+" "+name, func(t *testing.T) {
-					a := &crashingApp{App: harness.NewApp("crashes"), t: t, nodes: nodes, sdk: sdk, fault: fault, dir: t.TempDir()}
+				repeatIfLate(t, kind+" "+name, func(t *testing.T, refusals *refusalClock) {
+					a := &crashingApp{App: harness.NewApp("crashes"), t: t, nodes: nodes, sdk: sdk, fault: fault, dir: t.TempDir(), refusals: refusals}
 					a.startBackend()
 					defer a.startNeighbour()()
 					test(a)
@@ -123,7 +127,7 @@ func (a *crashingApp) startNeighbour() (check func()) {
 	})
 	return func() {
 		stop()
-		if a.t.Failed() {
+		if a.t.Failed() || a.refusals.isLate {
 			return
 		}
 		a.flush(c)
@@ -136,9 +140,11 @@ func (a *crashingApp) startNeighbour() (check func()) {
 // replace waits for n more backends to stop in the handler, and starts a new one for each.
 func (a *crashingApp) replace(n int, handler string) {
 	for range n {
-		if e := harness.WaitNext(a.t, "a backend to stop", &a.stops); e.Room != handler {
+		e := harness.WaitNext(a.t, "a backend to stop", &a.stops)
+		if e.Room != handler {
 			a.t.Fatalf("a backend has stopped in %s", e.Room)
 		}
+		a.lastStop = e.Time()
 		a.startBackend()
 	}
 }
@@ -150,31 +156,57 @@ func (a *crashingApp) replaceUntilVerdict(n int, handler string) {
 	a.replace(1, handler)
 }
 
-// expectVerdict returns the ID of the guilty room.
-func (a *crashingApp) expectVerdict(handler, action string) (room string) {
+// verdict returns nil while the guilty room has none. It also notes the room's ID.
+func (a *crashingApp) verdict() (*admin.RoomCrash, error) {
+	why, err := a.nodes[1].AdminAPI().ExplainRoom(a.t.Context(), admin.Filter{App: a.ID, Room: "guilty"})
+	a.guiltyID = why.Room.Room
+	return why.Room.Crash, err
+}
+
+// expectVerdict waits for a verdict that does not end by itself.
+func (a *crashingApp) expectVerdict(handler, action string) {
 	harness.Retry(a.t, harness.Timeout, func() error {
-		why, err := a.nodes[1].AdminAPI().ExplainRoom(a.t.Context(), admin.Filter{App: a.ID, Room: "guilty"})
-		if crash := why.Room.Crash; err != nil || crash == nil || crash.Handler != handler || crash.Action != action {
+		if crash, err := a.verdict(); err != nil || crash == nil || crash.Handler != handler || crash.Action != action {
 			return fmt.Errorf("the room has the crash %+v (%v) after %d stops", crash, err, len(a.stops.All()))
 		}
-		room = why.Room.Room
 		return nil
 	})
-	return room
 }
 
-func (a *crashingApp) expectQuarantineInList(room string) {
+// duringRefusal waits for the verdict on the last stop, and runs checks that hold only as long as it refuses something. If it returns
+// false, the case must end.
+func (a *crashingApp) duringRefusal(handler, action string, checks ...func() error) bool {
+	var verdict *admin.RoomCrash
+	harness.WaitFor(a.t, "a new verdict", func() bool {
+		verdict, _ = a.verdict()
+		return verdict != nil && verdict.Time.After(a.lastVerdict)
+	})
+	a.lastVerdict = verdict.Time
+	checkVerdict := func() error {
+		if verdict.Handler != handler || verdict.Action != action {
+			return fmt.Errorf("the room has the crash %+v after %d stops", verdict, len(a.stops.All()))
+		}
+		return nil
+	}
+	return a.refusals.check(a.t, a.lastStop, append([]func() error{checkVerdict}, checks...))
+}
+
+func (a *crashingApp) checkQuarantineInList() error {
 	list, err := a.nodes[1].CLI("rooms", "list", "--app", a.ID, "--admin", "http://"+a.nodes[1].Admin)
-	if marked := regexp.MustCompile(`(?m)^(\S+) .* quarantined$`).FindAllStringSubmatch(string(list), -1); len(marked) != 1 || marked[0][1] != room {
-		a.t.Errorf("want the mark of a quarantine on room %s alone, got (%v):\n%s", room, err, list)
+	if marked := regexp.MustCompile(`(?m)^(\S+) .* quarantined$`).FindAllStringSubmatch(string(list), -1); len(marked) != 1 || marked[0][1] != a.guiltyID {
+		return fmt.Errorf("want the mark of a quarantine on room %s alone, got (%v):\n%s", a.guiltyID, err, list)
 	}
+	return nil
 }
 
-func (a *crashingApp) expectStops(n int) {
+func (a *crashingApp) checkStops(n int) error {
 	if got := len(a.stops.All()); got != n {
-		a.t.Errorf("%d backends have stopped, want %d", got, n)
+		return fmt.Errorf("%d backends have stopped, want %d", got, n)
 	}
+	return nil
 }
+
+func (a *crashingApp) expectStops(n int) { harness.Check(a.t, a.checkStops(n)) }
 
 func (a *crashingApp) post() {
 	a.flush(a.connect("teller", "ann"), "tell")
@@ -212,13 +244,20 @@ func (a *crashingApp) message() {
 	a.expectStops(4)
 }
 
-// expectRefused returns when a new client of the guilty room has been asked to try later.
-func (a *crashingApp) expectRefused(user string) {
-	var ends eventlog.Log[error]
-	c := a.Connect(a.t, sdk.ClientConfig{Addrs: []string{"ws://" + a.nodes[0].Client}, Token: a.token(user), Room: "guilty", OnDisconnected: ends.Add})
-	defer c.Stop()
-	if err := harness.WaitNext(a.t, "a refusal", &ends); !strings.Contains(err.Error(), "has crashed its backends") {
-		a.t.Errorf("the client has got %v", err)
+// refuses returns a check that a new client of the guilty room is asked to try later.
+func (a *crashingApp) refuses(user string) func() error {
+	return func() error {
+		var ends eventlog.Log[error]
+		c := a.Connect(a.t, sdk.ClientConfig{Addrs: []string{"ws://" + a.nodes[0].Client}, Token: a.token(user), Room: "guilty", OnDisconnected: ends.Add})
+		defer c.Stop()
+		end, err := ends.Next(harness.Context(a.t))
+		if err != nil {
+			return fmt.Errorf("wait for a refusal: %w", err)
+		}
+		if !strings.Contains(end.Error(), "has crashed its backends") {
+			return fmt.Errorf("the client has got %w", end)
+		}
+		return nil
 	}
 }
 
@@ -227,10 +266,13 @@ func (a *crashingApp) join() {
 	a.flush(player, "before")
 	a.connect("guilty", "mallory")
 	a.replaceUntilVerdict(4, "join")
-	a.expectVerdict("join", "user_refused")
-	a.flush(player, "after")
-	a.expectRefused("mallory")
-	a.expectStops(4)
+	othersGoOn := func() error {
+		a.flush(player, "after")
+		return nil
+	}
+	if a.duringRefusal("join", "user_refused", othersGoOn, a.refuses("mallory")) {
+		a.expectStops(4)
+	}
 }
 
 func (a *crashingApp) request() {
@@ -247,12 +289,13 @@ func (a *crashingApp) request() {
 		statuses <- status
 	}()
 	a.replace(1, "request")
-	a.expectVerdict("request", "request_refused")
-	retried, _ := a.get("guilty", "stop")
-	if tried, other := <-statuses, a.content(); first != http.StatusBadGateway || tried != retried || retried != http.StatusServiceUnavailable || other != "before;" {
-		a.t.Errorf("the request has got %d, its retries %d and %d, and another one %q", first, tried, retried, other)
-	}
-	a.expectStops(4)
+	a.duringRefusal("request", "request_refused", func() error {
+		retried, _ := a.get("guilty", "stop")
+		if tried, other := <-statuses, a.content(); first != http.StatusBadGateway || tried != retried || retried != http.StatusServiceUnavailable || other != "before;" {
+			return fmt.Errorf("the request has got %d, its retries %d and %d, and another one %q", first, tried, retried, other)
+		}
+		return a.checkStops(4)
+	})
 }
 
 func (a *crashingApp) content() string {
@@ -265,31 +308,33 @@ func (a *crashingApp) load() {
 	a.flush(player, "load")
 	a.get("guilty", "release")
 	a.replace(4, "load")
-	room := a.expectVerdict("load", "quarantined")
-	a.expectRefused("bob")
-	a.expectStops(4)
-
-	why, err := a.nodes[1].CLI("rooms", "why", "guilty", "--app", a.ID, "--admin", "http://"+a.nodes[1].Admin)
-	_, metrics := a.nodes[1].Do(http.MethodGet, "http://"+a.nodes[1].Admin+"/metrics", nil, "")
-	series := fmt.Sprintf(`trunkline_crashing_room{app=%q,handler="load",room=%q} 1`, a.ID, room)
-	if err != nil || !strings.Contains(string(why), `Its handler "load" crashed`) || !strings.Contains(metrics, series) {
-		a.t.Errorf("the metrics lack %s, or the room is explained as %s (%v)", series, why, err)
+	hasFourStops := func() error { return a.checkStops(4) }
+	if !a.duringRefusal("load", "quarantined", a.refuses("bob"), hasFourStops, a.checkLoadIsExplained, a.checkQuarantineInList, a.retry) {
+		return
 	}
 
-	a.expectQuarantineInList(room)
-
-	// A retry costs one backend. The next one has the fix.
-	retry := func() {
-		_, err := a.nodes[1].CLI("rooms", "retry", "guilty", "--app", a.ID, "--admin", "http://"+a.nodes[1].Admin)
-		harness.Check(a.t, err)
-	}
-	retry()
+	// The retry costs one backend. The next one has the fix.
 	a.fault = "none"
 	a.replace(1, "load")
-	a.expectVerdict("load", "quarantined")
-	retry()
-	a.flush(player, "after")
-	a.expectStops(5)
+	if a.duringRefusal("load", "quarantined", a.retry) {
+		a.flush(player, "after")
+		a.expectStops(5)
+	}
+}
+
+func (a *crashingApp) checkLoadIsExplained() error {
+	why, err := a.nodes[1].CLI("rooms", "why", "guilty", "--app", a.ID, "--admin", "http://"+a.nodes[1].Admin)
+	_, metrics := a.nodes[1].Do(http.MethodGet, "http://"+a.nodes[1].Admin+"/metrics", nil, "")
+	series := fmt.Sprintf(`trunkline_crashing_room{app=%q,handler="load",room=%q} 1`, a.ID, a.guiltyID)
+	if err != nil || !strings.Contains(string(why), `Its handler "load" crashed`) || !strings.Contains(metrics, series) {
+		return fmt.Errorf("the metrics lack %s, or the room is explained as %s (%v)", series, why, err)
+	}
+	return nil
+}
+
+func (a *crashingApp) retry() error {
+	_, err := a.nodes[1].CLI("rooms", "retry", "guilty", "--app", a.ID, "--admin", "http://"+a.nodes[1].Admin)
+	return err
 }
 
 func (a *crashingApp) save() {
@@ -297,23 +342,25 @@ func (a *crashingApp) save() {
 	a.flush(player, "before")
 	player.SendText(a.t, "save")
 	a.replaceUntilVerdict(5, "save") // one crash during a save postpones nothing
-	a.expectVerdict("save", "quarantined")
-	a.expectRefused("bob")
-	a.expectStops(5)
+	if a.duringRefusal("save", "quarantined", a.refuses("bob")) {
+		a.expectStops(5)
+	}
 }
 
 // A release is no call that the next backend repeats, so a crash beside the other room's call leaves it undecided.
 func (a *crashingApp) release() {
 	const maxStops = 7
 	for range maxStops {
-		a.get("neighbour", "") // it answers once the last crash counts
+		a.get("neighbour", "")                         // it answers once the last crash counts
+		if verdict, _ := a.verdict(); verdict != nil { // its refusal may have ended already
+			break
+		}
 		if status, _ := a.get("guilty", "mark&release"); status == http.StatusServiceUnavailable {
 			break
 		}
 		a.replace(1, "release")
 	}
-	a.expectVerdict("release", "quarantined")
-	a.expectRefused("bob")
+	a.duringRefusal("release", "quarantined", a.refuses("bob"))
 }
 
 func (a *crashingApp) alarm() {
