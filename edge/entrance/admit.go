@@ -15,7 +15,7 @@ import (
 // This file admits a client in three steps, each of which needs the result of the one before:
 //
 //	Admitter.Verify    the token is valid
-//	Admitter.Admit     the node serves its app, and the app takes such a token
+//	Admitter.Admit     the node serves its app, and the app takes such a token (AdmitAt, on an app's own host)
 //	Admission.Join     the token opens the room, which yields the JoinRequest
 //
 // The steps are separate calls, because some protocols name the room in a later message than the token, and the app's size limit
@@ -46,7 +46,6 @@ type Claims struct {
 	Data    []byte    // passed to the backend; read-only
 	Expires time.Time // zero if the token never expires
 	Server  bool      // the app's secret has signed the token for one of the app's servers
-	NoToken bool      // the client has come by a route that leaves logins to the app's server
 }
 
 // Authenticator verifies client tokens. Implementations must be safe for concurrent use. If Verify returns an error, the
@@ -175,6 +174,9 @@ func (a *Admitter) VerifyRenewal(token []byte, app wire.AppID, user string, room
 	if claims.App != app || claims.User != user || !claims.allowsRoom(room) {
 		return time.Time{}, errOtherSession
 	}
+	if a.lacksRoom(&claims) {
+		return time.Time{}, TokenError(reasonAllRooms)
+	}
 	return claims.Expires, nil
 }
 
@@ -222,7 +224,7 @@ func (a *Admitter) routesFor(claims *Claims) hostroute.App {
 	return a.AppRoutes(claims.App)
 }
 
-// Admission is a client whose app the node serves, and which has yet to enter a room. Only Admit returns a usable one.
+// Admission is a client whose app the node serves, and which has yet to enter a room. Only an Admitter returns a usable one.
 type Admission struct {
 	Claims
 	MaxMessage int // the app's size limit for a message, in bytes
@@ -239,16 +241,25 @@ func (a *Admitter) CheckPolicy(app wire.AppID) (maxMessage int, refusal *Refusal
 	return maxMessage, nil
 }
 
-// Admit applies the app's policy and routes to verified claims.
-func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) {
+// Admit applies the app's policy and routes to the verified claims of a client at one of the node's own entrances.
+func (a *Admitter) Admit(claims Claims) (Admission, *Refusal) { return a.AdmitAt(nil, claims) }
+
+// AdmitAt is like Admit for a client that has come by a route, which may be nil. The hosts of rooms do not change whom the app's
+// other routes admit.
+func (a *Admitter) AdmitAt(route *hostroute.Route, claims Claims) (Admission, *Refusal) {
 	maxMessage, refusal := a.CheckPolicy(claims.App)
 	if refusal != nil {
 		return Admission{}, refusal
 	}
-	if !claims.isForOneRoom() && !claims.NoToken && a.routesFor(&claims).NeedsRoomTokens {
+	if (route == nil || route.NeedsRoomTokens()) && a.lacksRoom(&claims) {
 		return Admission{}, &Refusal{Code: wire.CodePolicy, Reason: reasonAllRooms}
 	}
 	return Admission{Claims: claims, MaxMessage: maxMessage, admitter: a}, nil
+}
+
+// lacksRoom reports whether a client's token is for all rooms, while its app needs tokens for one.
+func (a *Admitter) lacksRoom(claims *Claims) bool {
+	return !claims.isForOneRoom() && a.routesFor(claims).NeedsRoomTokens
 }
 
 // FindRoom returns the ID of the app's room with the given name or ID.

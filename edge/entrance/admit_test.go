@@ -108,25 +108,49 @@ func TestOnlyAServerPassesAClosedSharedPath(t *testing.T) {
 }
 
 func TestRoomHostsNeedTokensForOneRoom(t *testing.T) {
-	for _, c := range []struct {
-		rule        string
-		serverLogin bool
-		claims      Claims
-		admitted    bool
+	hosts, _ := hostroute.New(app, []string{"host"}, "", false)
+	openHosts, _ := hostroute.New(app, []string{"host"}, "", true)
+	ordinary, _ := hostroute.New(app, []string{"query:room"}, "", false)
+	page, _ := hostroute.New(app, nil, "page", true)
+	guest := Claims{User: "guest"}
+	for i, c := range []struct {
+		has, at  *hostroute.Route
+		claims   Claims
+		admitted bool
 	}{
-		{"host", false, Claims{User: "guest"}, false},
-		{"host", false, Claims{User: "ann", Room: "abc"}, true},
-		{"host", false, Claims{User: "server", Server: true}, true},
-		{"host", false, Claims{NoToken: true}, true},
-		{"host", true, Claims{User: "guest"}, true},
-		{"query:room", false, Claims{User: "guest"}, true},
+		{hosts, nil, guest, false},
+		{hosts, hosts, guest, false},
+		{hosts, nil, Claims{User: "ann", Room: "abc"}, true},
+		{hosts, hosts, Claims{User: "ann", Room: "abc"}, true},
+		{hosts, nil, Claims{User: "server", Server: true}, true},
+		{hosts, ordinary, guest, true},
+		{hosts, page, Claims{}, true},
+		{hosts, openHosts, Claims{}, true},
+		{openHosts, nil, guest, true},
+		{ordinary, nil, guest, true},
 	} {
-		route, _ := hostroute.New(app, []string{c.rule}, "", c.serverLogin)
-		page, _ := hostroute.New(app, nil, "page", true)
 		a := newAdmitter(nil)
-		a.AppRoutes = func(wire.AppID) hostroute.App { return hostroute.AppOf([]*hostroute.Route{route, page}) }
-		if _, refusal := a.Admit(c.claims); (refusal == nil) != c.admitted {
-			t.Errorf("%+v: got %+v", c, refusal)
+		a.AppRoutes = func(wire.AppID) hostroute.App { return hostroute.AppOf([]*hostroute.Route{c.has, page}) }
+		if _, refusal := a.AdmitAt(c.at, c.claims); (refusal == nil) != c.admitted {
+			t.Errorf("case %d: got %+v", i, refusal)
+		}
+	}
+}
+
+// roomAsToken takes a token's text for the room that it opens.
+type roomAsToken struct{}
+
+func (roomAsToken) Verify(token []byte) (Claims, error) {
+	return Claims{App: app, User: "ann", Room: string(token)}, nil
+}
+
+func TestTokenForAllRoomsRenewsNoSessionWhereRoomsHaveHosts(t *testing.T) {
+	hosts, _ := hostroute.New(app, []string{"host"}, "", false)
+	a := Admitter{Auth: roomAsToken{}, AppRoutes: func(wire.AppID) hostroute.App { return hostroute.AppOf([]*hostroute.Route{hosts}) }}
+	room, _ := wire.RoomOf(app, "abc")
+	for token, want := range map[string]error{"abc": nil, "": TokenError(reasonAllRooms)} {
+		if _, err := a.VerifyRenewal([]byte(token), app, "ann", room); !errors.Is(err, want) {
+			t.Errorf("a token for the room %q: got %v, want %v", token, err, want)
 		}
 	}
 }

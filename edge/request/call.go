@@ -99,7 +99,7 @@ func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p
 	var err error
 	switch {
 	case c.ServerLogin():
-		return entrance.Claims{App: c.Route.App, NoToken: true}, nil
+		return entrance.Claims{App: c.Route.App}, nil
 	case c.TokenInURL && !c.srv.cfg.URLTokens:
 		err = entrance.TokenError("URL tokens are disabled; send the header Authorization: Bearer TOKEN, or start the node with --url-tokens")
 	case c.Token == "":
@@ -128,7 +128,7 @@ func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p
 
 // enterRoom admits the claims to the call's room.
 func (c *call) enterRoom(claims entrance.Claims) *gateway.Problem {
-	admitted, refusal := c.srv.deps.Admitter.Admit(claims)
+	admitted, refusal := c.srv.deps.Admitter.AdmitAt(c.Route, claims)
 	if refusal != nil {
 		return problemOfAdmission(refusal)
 	}

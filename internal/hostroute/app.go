@@ -11,8 +11,7 @@ import (
 type App struct {
 	// Exclusive closes /room/ and /agent/ to the app's clients.
 	Exclusive bool
-	// NeedsRoomTokens refuses the tokens for all rooms, because any visitor can get one as a guest. A route with a host for each room
-	// sets it, unless it leaves logins to the server.
+	// NeedsRoomTokens extends [Route.NeedsRoomTokens] of any route to the node's own entrances, but not to the app's other routes.
 	NeedsRoomTokens bool
 	// RoomRules is the wire.JoinBody.RoomRules of a client whose token is for one room. It must not be modified.
 	RoomRules []byte
@@ -31,7 +30,7 @@ func AppOf(routes []*Route) App {
 	var rules []string
 	for _, r := range routes {
 		a.Exclusive = a.Exclusive || r.Exclusive
-		a.NeedsRoomTokens = a.NeedsRoomTokens || r.HostPerRoom && !r.ServerLogin
+		a.NeedsRoomTokens = a.NeedsRoomTokens || r.NeedsRoomTokens()
 		rules = append(rules, r.texts...)
 	}
 	if len(rules) == 0 {

@@ -64,6 +64,9 @@ func IsLabel(name string) bool {
 	return name != "" && len(name) <= maxLabel && name[0] != '-' && name[len(name)-1] != '-' && !strings.ContainsFunc(name, isOther)
 }
 
+// NeedsRoomTokens reports whether the route refuses tokens for all rooms, which any visitor can get as a guest.
+func (r *Route) NeedsRoomTokens() bool { return r.HostPerRoom && !r.ServerLogin }
+
 // RoomOfHost returns the name of the room that a Host header names, or ErrRoomLabel. The route must have HostPerRoom.
 //
 // Upper case is refused and not folded, because "Plan" and "plan" are different rooms at every other entrance.
