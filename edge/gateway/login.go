@@ -29,8 +29,9 @@ var (
 
 	noLogin = Unauthorized("You are not logged in to this room. Open it with a link from its app, and allow cookies. " +
 		"A program sends the header Authorization: Bearer TOKEN.")
-	foreignPage = Forbidden("A page of another host cannot use this room's login. Open the room in a tab of its own, or send a token.")
-	needsHTTPS  = BadRequest("A browser keeps the login only over HTTPS. Open the link with https://. " +
+	foreignPage  = Forbidden("A page of another host cannot use this room's login. Open the room in a tab of its own, or send a token.")
+	linkNeedsTab = Forbidden("A link logs a browser in only in a tab of its own. Open it there, and not in a frame.")
+	needsHTTPS   = BadRequest("A browser keeps the login only over HTTPS. Open the link with https://. " +
 		"If a proxy ends TLS, add it to the node's --proxy-from, and let it set X-Forwarded-Proto.")
 	tooLargeForCookie = BadRequest(fmt.Sprintf("The token exceeds the %d bytes that fit into a cookie. Put less data in it.", maxCookieToken))
 )
@@ -50,6 +51,8 @@ func (c *Call) takeLogin() *Problem {
 	case c.TokenInURL && page.followsLink():
 		c.Link = &Link{token: c.Token, location: localReference(string(c.AppendTarget(nil))), isSecure: page.keepsSecureCookies()}
 		return nil
+	case c.TokenInURL && page.Method == http.MethodGet && page.navigates(): // a frame or a prefetched page would keep the token in its URL
+		return linkNeedsTab
 	case c.Token != "":
 		return nil
 	case page.isForeign(): // whether or not it has a cookie, so that the page cannot learn who is logged in

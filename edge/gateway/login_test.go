@@ -59,6 +59,35 @@ func TestLinkLeadsToItsTargetWithoutTheToken(t *testing.T) {
 	}
 }
 
+func TestOnlyATabExchangesALink(t *testing.T) {
+	for _, c := range []struct {
+		headers string
+		isLink  bool
+		problem *Problem
+	}{
+		{"", true, nil},
+		{fetchHeaders("none", "navigate", "document"), true, nil},
+		{fetchHeaders("same-site", "navigate", "document"), true, nil},
+		{fetchHeaders("cross-site", "navigate", "empty"), true, nil}, // through the room's service worker
+
+		{"Origin: https://b.notes.test", false, nil},
+		{"Sec-Fetch-Mode: cors", false, nil},
+		{fetchHeaders("same-site", "no-cors", "image"), false, nil},
+		{fetchHeaders("same-site", "no-cors", "script"), false, nil},
+		{fetchHeaders("same-site", "no-cors", "empty"), false, nil},
+		{fetchHeaders("same-origin", "cors", "empty"), false, nil},
+
+		{fetchHeaders("same-site", "navigate", "iframe"), false, linkNeedsTab},
+		{fetchHeaders("same-site", "navigate", "object"), false, linkNeedsTab},
+		{fetchHeaders("none", "navigate", "document") + "\nSec-Purpose: prefetch;prerender", false, linkNeedsTab},
+	} {
+		call, p := atRoomHost("GET", "/?token=TOKEN", c.headers)
+		if (call.Link != nil) != c.isLink || p != c.problem || call.TokenInCookie {
+			t.Errorf("%q: got the link %v and %v", c.headers, call.Link, p)
+		}
+	}
+}
+
 func TestLinkNeedsABrowserThatKeepsTheCookie(t *testing.T) {
 	for _, c := range []struct {
 		host, site string

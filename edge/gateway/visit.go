@@ -13,10 +13,14 @@ type visit struct {
 	secure bool // the node knows that the client uses TLS
 }
 
-// followsLink reports whether a token in the URL is meant for the cookie. A script that calls from another host sends an Origin,
-// and could not use the cookie.
+// followsLink reports whether a token in the URL is meant for the cookie. A page that loads the URL as an image or by a script must
+// not replace the user's login unseen. A client that does not say why it asks may be an old browser, unless it sends an Origin.
 func (v visit) followsLink() bool {
-	return v.Method == http.MethodGet && !IsUpgrade(v.Request) && (v.Header["Origin"] == nil || v.navigates())
+	if v.Method != http.MethodGet || IsUpgrade(v.Request) {
+		return false
+	}
+	isSilent := v.Header["Sec-Fetch-Site"] == nil && v.Header["Sec-Fetch-Mode"] == nil && v.Header["Sec-Fetch-Dest"] == nil
+	return v.opensTab() || isSilent && v.Header["Origin"] == nil
 }
 
 func (v visit) navigates() bool { return v.Header.Get("Sec-Fetch-Mode") == "navigate" }
