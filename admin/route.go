@@ -37,6 +37,8 @@ type HostRoute struct {
 	Certificate string `json:"certificate"` // at the node that has responded
 	// Advice names the next step towards a wildcard's certificate, while that is pending or missing.
 	Advice string `json:"advice,omitempty"`
+	// Warning is set if the route opens rooms that need a token for one room at their own hosts. It names the next step.
+	Warning string `json:"warning,omitempty"`
 }
 
 // RouteList is the response to GET /v1/routes.

@@ -246,6 +246,8 @@ type Token struct {
 	User    string    `json:"user"`
 	Expires time.Time `json:"expires"`
 	Link    string    `json:"link,omitempty"` // logs a browser in, if the token is for one room that has a host of its own
+	// NeedsRoom means that the token is for all rooms, which the app refuses except at its ordinary routes, because its rooms have hosts.
+	NeedsRoom bool `json:"needsRoom,omitempty"`
 }
 
 // DNSRoute explains which nodes DNS returns for a client address.

@@ -1,6 +1,7 @@
 // One player of the playground: an ordinary client on the node's client port, and a log of its traffic.
 
-import { redraw, request, state } from "./state.js";
+import { redraw, state } from "./state.js";
+import { issueToken } from "./token.js";
 import { connect } from "./trunkline.js";
 import { count } from "./widgets.js";
 
@@ -56,7 +57,7 @@ export class Player {
       }
     }
     try {
-      const token = () => this.#issueToken(app);
+      const token = () => this.#issueToken(app, roomName);
       this.room = connect({ nodes: state.viewer.clientUrl, app, room: roomName, token, WebSocket: DroppableSocket });
       this.#logEvents(this.room, roomName);
     } catch (error) {
@@ -86,10 +87,9 @@ export class Player {
   }
 
   // A session can resume only as the same user.
-  async #issueToken(app) {
+  #issueToken(app, roomName) {
     this.#user ??= `playground-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
-    const { token } = await request("POST", `apps/${app}/tokens`, { user: this.#user, name: this.name });
-    return token;
+    return issueToken(app, roomName, { user: this.#user, name: this.name });
   }
 
   #logEvents(room, roomName) {

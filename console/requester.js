@@ -1,7 +1,8 @@
 // The playground's form for an HTTP request to the room. It shows the response as text, while that arrives.
 
 import { h } from "./dom.js";
-import { redraw, request, state } from "./state.js";
+import { redraw, state } from "./state.js";
+import { issueToken } from "./token.js";
 import { field, form } from "./widgets.js";
 
 const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE"];
@@ -33,7 +34,7 @@ async function send(app, room, { method, path, body }) {
   last = shown;
   redraw();
   try {
-    const { token } = await request("POST", `apps/${app}/tokens`, { user: "playground" });
+    const token = await issueToken(app, room, { user: "playground" });
     const start = performance.now();
     const response = await fetch(`${clientUrl}/room/${encodeURIComponent(room)}${target}`, {
       method, headers: { Authorization: `Bearer ${token}` }, body: method === "GET" ? undefined : body, cache: "no-store", signal: running.signal,

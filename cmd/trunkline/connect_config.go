@@ -32,9 +32,6 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 	if cfg.Token, err = readOptionalSecret("--token-file", c.TokenFile); err != nil {
 		return cfg, err
 	}
-	if cfg.Token == "" {
-		cfg.TokenSource = (&tokenSource{nodes: nodes, app: app, user: c.User}).token
-	}
 	if len(c.URL) == 0 || cfg.Token == "" {
 		if err := c.checkApp(ctx, w, firstReachable(ctx, nodes), app); err != nil {
 			return cfg, err
@@ -48,6 +45,9 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 			return cfg, err
 		}
 		ca, cfg.TLS.ServerName = cmp.Or(ca, statuses[0].CAFile), sharedCertificateName(statuses)
+	}
+	if cfg.Token == "" {
+		cfg.TokenSource = (&tokenSource{nodes: nodes, app: app, user: c.User, room: cfg.Room}).token
 	}
 	if ca != "" {
 		cfg.TLS.RootCAs, err = loadCertPool("--ca", ca)
@@ -130,6 +130,7 @@ func discoverNodes(ctx context.Context, nodes []*admin.Client) (urls []string, s
 type tokenSource struct {
 	nodes     []*admin.Client
 	app, user string
+	room      string // restricts the tokens, if the app needs that
 	cached    string
 }
 
@@ -138,7 +139,11 @@ func (m *tokenSource) token(ctx context.Context, renew bool) (string, error) {
 	if m.cached != "" && !renew {
 		return m.cached, nil
 	}
-	t, err := firstReachable(ctx, m.nodes).MintToken(ctx, m.app, admin.TokenRequest{User: m.user})
+	node := firstReachable(ctx, m.nodes)
+	t, err := node.MintToken(ctx, m.app, admin.TokenRequest{User: m.user})
+	if err == nil && t.NeedsRoom { // only then, because nodes of 0.4.0 refuse a request with a room
+		t, err = node.MintToken(ctx, m.app, admin.TokenRequest{User: m.user, Room: m.room})
+	}
 	if err != nil {
 		return "", err
 	}

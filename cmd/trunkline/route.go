@@ -37,6 +37,11 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 	defer warnOfMissingCertificate(w, route)
+	needsRoomTokens := strings.HasPrefix(route.Host, "*.") && route.Login == admin.LoginToken
+	if needsRoomTokens {
+		defer warnOfOtherRoutes(ctx, w, client, app)
+	}
+	defer warnOfOpenRooms(w, route)
 	return c.print(w, route, func(t io.Writer) {
 		writeRow(t, "host", route.Host)
 		writeRow(t, "room", orDash(strings.Join(route.Rules, " ")))
@@ -44,13 +49,30 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		writeRow(t, "login", route.Login)
 		writeRow(t, "exclusive", yesNo(route.Exclusive))
 		writeRow(t, "certificate", route.Certificate)
-		if strings.HasPrefix(route.Host, "*.") && route.Login == admin.LoginToken {
-			writeRow(t, "The app's clients now need a token for one room, on every host. Guests can neither join nor create its rooms.")
+		if needsRoomTokens {
+			writeRow(t, "The app's clients now need a token for one room, except at its other routes. Guests cannot create its rooms.")
 		}
 		if route.Certificate == admin.CertificatePending && route.Advice == "" {
 			writeRow(t, "The order needs a DNS record that leads the host to the nodes. If you add one later, repeat this command to order at once.")
 		}
 	})
+}
+
+// warnOfOtherRoutes names the routes that open the rooms to which a new wildcard has given hosts.
+func warnOfOtherRoutes(ctx context.Context, w *cli, client *admin.Client, app appID) {
+	list, err := client.Routes(ctx, app)
+	if err != nil {
+		w.warn("cannot check whether the app's other routes open its rooms; run 'trunkline apps route list': " + err.Error())
+	}
+	for _, route := range list.Routes {
+		warnOfOpenRooms(w, route)
+	}
+}
+
+func warnOfOpenRooms(w *cli, route admin.HostRoute) {
+	if route.Warning != "" {
+		w.warn(route.Warning)
+	}
 }
 
 func warnOfMissingCertificate(w *cli, route admin.HostRoute) {
@@ -75,6 +97,7 @@ func (c *routeListCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	list, err := client.Routes(ctx, app)
 	for _, r := range list.Routes {
 		warnOfMissingCertificate(w, r)
+		warnOfOpenRooms(w, r)
 	}
 	return c.printResult(w, list, err, func(t io.Writer) {
 		writeRow(t, "HOST", "APP", "ROOM", "DEFAULT ROOM", "LOGIN", "CERTIFICATE", "EXCLUSIVE")

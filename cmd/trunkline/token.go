@@ -43,6 +43,9 @@ func (c *tokenCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if err != nil {
 		return err
 	}
+	if token.NeedsRoom {
+		w.warn("the app's rooms have hosts of their own, so only its ordinary routes take a token for all rooms; add --room")
+	}
 	text := token.Token
 	if c.Link {
 		text = token.Link

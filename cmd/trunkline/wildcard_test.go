@@ -115,6 +115,72 @@ func TestGuestGetsNoRoomOfAnAppWithRoomHosts(t *testing.T) {
 	}
 }
 
+func TestToolsWorkWhereRoomsHaveHosts(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--room", "host")
+	a.out.await(t, "Ctrl-C stops it")
+	_, shell, _ := strings.Cut(a.out.String(), "Shell:")
+	if strings.Contains(shell, "login/anonymous") || !strings.Contains(shell, "trunkline token --room lobby") {
+		t.Errorf("the banner suggests tokens for all rooms: %s", shell)
+	}
+	startEcho(t, a)
+	for _, room := range []string{"lobby", "No Label"} {
+		a.expectEcho(t, "hello\n", room)
+	}
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
+	if status := runCLI(t, term, "token"); status != 0 || !strings.Contains(term.err.String(), "add --room") {
+		t.Errorf("token: status %d: %s", status, term.err.String())
+	}
+}
+
+func TestOrdinaryRouteStaysOpenBesideRoomHostsAndWarns(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	route := func(warns bool, args ...string) {
+		t.Helper()
+		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
+		status := runCLI(t, term, append([]string{"apps", "route"}, args...)...)
+		if status != 0 || strings.Count(term.err.String(), "--default-room _site") != map[bool]int{true: 1}[warns] {
+			t.Errorf("%q: status %d: %s", args, status, term.err.String())
+		}
+	}
+	a.mustRun(t, "", "apps", "create", "notes")
+	route(false, "set", "notes", "api.example.com", "--room", "query:room")
+	route(false, "set", "notes", "*.notes.example.com", "--login", "server")
+	route(true, "set", "notes", "*.notes.example.com")
+	route(true, "list")
+	route(true, "set", "notes", "api.example.com", "--room", "query:doc", "--login", "server")
+	route(true, "set", "notes", "api.example.com", "--default-room", "plan")
+	route(false, "set", "notes", "api.example.com", "--default-room", "_site", "--exclusive")
+	route(false, "set", "notes", "www.notes.example.com", "--default-room", "www")
+	route(false, "list")
+	route(true, "set", "notes", "*.open.example.com", "--login", "server")
+
+	dev := wire.AppIDOf(server.DevSecret).String()
+	route(false, "set", dev, "*.rooms.example.org")
+	route(true, "set", dev, "api.example.org", "--room", "query:room")
+	b, err := sdk.NewBackend(sdk.BackendConfig{Addrs: a.ports.Tunnel[:1], Secret: server.DevSecret, Plain: true}, sdk.Handlers{
+		Request: func(_ *sdk.Room, w http.ResponseWriter, _ *http.Request, _ sdk.Caller) {
+			w.WriteHeader(http.StatusAccepted)
+		},
+	})
+	testenv.Check(t, err)
+	testenv.Go(t, b.Run)
+	forAllRooms := strings.TrimSpace(a.mustRun(t, "", "token"))
+	for host, want := range map[string]int{"api.example.org": 202, "plan.rooms.example.org": 403, "localhost": 403} {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+a.ports.Client[0]+"/room/plan/?room=plan", nil)
+		testenv.Check(t, err)
+		req.Host = host
+		req.Header.Set("Authorization", "Bearer "+forAllRooms)
+		resp, err := http.DefaultClient.Do(req)
+		testenv.Check(t, err)
+		_ = resp.Body.Close()
+		if resp.StatusCode != want {
+			t.Errorf("%s: got status %d, want %d", host, resp.StatusCode, want)
+		}
+	}
+}
+
 func rootsOf(t *testing.T, file string) *x509.CertPool {
 	t.Helper()
 	text, err := os.ReadFile(file)

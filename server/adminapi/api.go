@@ -74,6 +74,14 @@ type Dev struct {
 	StopBackend, CutLink admin.Endpoint
 }
 
+// roomHostsOf returns RoomHosts for the dev app, and otherwise "".
+func (d *Dev) roomHostsOf(app, devApp wire.AppID) string {
+	if d == nil || app != devApp {
+		return ""
+	}
+	return d.RoomHosts
+}
+
 func (d *Dev) hasBots() bool { return d != nil && d.StopBackend != nil }
 
 // Services holds the parts of a node that the handlers use only after the join.
@@ -118,7 +126,7 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 	c := node.Cluster
 	a := &API{id: cfg.NodeID, log: cfg.Log, clientURL: cfg.ClientURL, node: node}
 	a.cluster = clusterHandler{node: a.id, cluster: c, maxVoters: node.MaxVoters, leaveCluster: node.Leave}
-	a.hosts = hostHandler{cluster: c, own: node.OwnNames, certificate: node.Certificate, log: a.log}
+	a.hosts = hostHandler{cluster: c, own: node.OwnNames, certificate: node.Certificate, dev: node.Dev, devApp: node.DevApp, log: a.log}
 	a.Live = live.NewHub(a.overview.observe)
 	if cfg.ConsoleFiles, err = readConsoleFiles(); err != nil {
 		return nil, err

@@ -20,12 +20,15 @@ type hostHandler struct {
 	cluster     *cluster.Node
 	own         hosts.OwnNames
 	certificate func(host string) string
+	dev         *Dev
+	devApp      wire.AppID
 	log         *slog.Logger
 }
 
 func (h *hostHandler) describe(r placement.Route) admin.HostRoute {
 	out := admin.HostRoute{App: r.App.String(), Certificate: h.certificate(r.Host)}
 	out.Advice = wildcardAdvice(r.Host, out.Certificate, h.own.Zone)
+	out.Warning = roomHostsOf(h.cluster.Table().Routes().All, r.App, h.dev.roomHostsOf(r.App, h.devApp)).warningFor(r)
 	rules, exclusive := hostroute.CutExclusive(r.Rules)
 	out.RouteRequest = admin.RouteRequest{
 		Host: r.Host, Rules: append([]string{}, rules...), DefaultRoom: r.DefaultRoom, Login: admin.LoginToken, Exclusive: exclusive,

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -20,7 +18,7 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 	if !h.policy.Allowed(app) {
 		return nil, admin.NotFound.Errorf("app %s not found; create it with 'trunkline apps create'", app)
 	}
-	if err := h.checkTokenRoom(app, req.Room); err != nil {
+	if err := checkTokenRoom(h.cluster.Table(), app, req.Room); err != nil {
 		return nil, err
 	}
 	id := auth.Identity{Type: auth.TypeNickname, ID: req.User, Name: cmp.Or(req.Name, req.User)}
@@ -44,48 +42,26 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 		return nil, fmt.Errorf("verify new token: %w", err)
 	}
 	out := admin.Token{Token: token, AppID: app.String(), User: id.ID, Expires: claims.Expires}
-	if host := h.hostOfRoom(app, req.Room); host != "" {
+	hosts := roomHostsOf(h.cluster.Table().Routes().All, app, h.dev.roomHostsOf(app, h.devApp))
+	out.NeedsRoom = req.Room == "" && hosts.exist()
+	if host := hosts.hostOf(req.Room); host != "" {
 		out.Link = loginLink(h.clientURL(r), host, token)
 	}
 	return admin.Created{Result: out}, nil
 }
 
-func (h *appHandler) checkTokenRoom(app wire.AppID, room string) error {
+// checkTokenRoom refuses a room while the cluster may have a node that would take the token for all rooms.
+func checkTokenRoom(table *placement.Table, app wire.AppID, room string) error {
 	if room == "" {
 		return nil
 	}
 	if _, err := wire.RoomOf(app, room); err != nil {
 		return admin.BadRequest.Errorf("invalid room %.80q: %v", room, err)
 	}
-	if h.cluster.Table().Level() < placement.RoomTokensLevel {
+	if table.Level() < placement.RoomTokensLevel {
 		return admin.NotYet.Errorf("a node's tokens for one room need feature level %d; %s", placement.RoomTokensLevel, placement.LevelAdvice)
 	}
 	return nil
-}
-
-// hostOfRoom returns the first host at which a token logs a browser in to a room, or "".
-func (h *appHandler) hostOfRoom(app wire.AppID, room string) string {
-	if !hostroute.IsLabel(room) {
-		return ""
-	}
-	routes := h.cluster.Table().Routes().All
-	var wildcards []string
-	if h.dev != nil && app == h.devApp {
-		wildcards = append(wildcards, h.dev.RoomHosts)
-	}
-	for _, route := range routes {
-		if route.App == app && !route.ServerLogin {
-			wildcards = append(wildcards, route.Host)
-		}
-	}
-	for _, wildcard := range wildcards {
-		domain, isWildcard := hostroute.CutWildcard(wildcard)
-		host := room + "." + domain
-		if isWildcard && !slices.ContainsFunc(routes, func(r placement.Route) bool { return r.Host == host }) {
-			return host
-		}
-	}
-	return ""
 }
 
 // loginLink returns a link to host, at the port of clientURL. Only a link under .localhost may lack TLS.

@@ -139,9 +139,12 @@ Backend on a Hathora SDK:
 {{- end}}
 
 Shell:
+{{- $guests := not (and .Route .Route.HostPerRoom .Route.NeedsToken)}}
+{{- if $guests}}
   curl -s{{if and .CA (eq .TLS "on")}} --cacert {{.CA}}{{end}} -X POST {{$url}}/{{.App}}/login/anonymous
+{{- end}}
   trunkline status{{$admin}}
-  trunkline token{{$admin}}
+  trunkline token{{if not $guests}} --room lobby{{end}}{{$admin}}
   trunkline connect lobby{{$admin}}
 {{- if .Bots}}
   trunkline connect arena-1 --app bots --user Ann{{$admin}}

@@ -40,6 +40,7 @@ func TestConsole(t *testing.T) {
 	(&fixture{t: t, nodes: harness.Cluster{node}}).startEchoBackend()
 	t.Run("playground", func(t *testing.T) { testPlayground(t, browser, node) })
 	t.Run("request", func(t *testing.T) { testPlaygroundRequest(t, browser, node) })
+	t.Run("rooms with hosts", func(t *testing.T) { testPlaygroundWithRoomHosts(t, browser) })
 	t.Run("bad network", func(t *testing.T) { testBadNetwork(t, browser) })
 	t.Run("room and disconnects", func(t *testing.T) { testRoomAndDisconnects(t, browser, node) })
 	t.Run("names with a direction or dots", func(t *testing.T) { testAwkwardNames(t, browser, node) })

@@ -103,3 +103,14 @@ func testPlaygroundRequest(t *testing.T, browser *harness.Browser, node *harness
 
 	browser.OpenWindow(t, consoleURL(node, "usage")).WaitText(".legend", "2xx")
 }
+
+func testPlaygroundWithRoomHosts(t *testing.T, browser *harness.Browser) {
+	node := harness.NewLocalDev(t, "--room", "host").Start()
+	(&fixture{t: t, nodes: harness.Cluster{node}}).startEchoBackend()
+	tab := browser.OpenWindow(t, consoleURL(node, "play"))
+	tab.WaitText("#player-1 .log", "Joined lobby.")
+	tab.Submit("[name=room]", "No Label")
+	tab.WaitText("#player-1 .log", "Joined No Label")
+	tab.Submit("#request [name=path]", "score")
+	tab.WaitText("#request .received", "GET /score")
+}

@@ -1,0 +1,16 @@
+// The playground's tokens.
+
+import { request } from "./state.js";
+
+/**
+ * Returns a token that opens a room. It is for all rooms, unless the app refuses such tokens.
+ * @param {string} app
+ * @param {string} room
+ * @param {{ user: string, name?: string }} identity
+ * @returns {Promise<string>}
+ */
+export async function issueToken(app, room, identity) {
+  const path = `apps/${app}/tokens`;
+  const { token, needsRoom } = await request("POST", path, identity);
+  return needsRoom ? (await request("POST", path, { ...identity, room })).token : token;
+}

@@ -1,0 +1,67 @@
+package adminapi
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// roomHosts are the hosts at which only a token for one room opens an app's rooms.
+type roomHosts struct {
+	wildcards []string
+	routes    []placement.Route // of all apps
+}
+
+// roomHostsOf finds an app's wildcards among the routes. devWildcard is one more, or empty.
+func roomHostsOf(routes []placement.Route, app wire.AppID, devWildcard string) roomHosts {
+	h := roomHosts{routes: routes}
+	if devWildcard != "" {
+		h.wildcards = append(h.wildcards, devWildcard)
+	}
+	for _, route := range routes {
+		if _, isWildcard := hostroute.CutWildcard(route.Host); isWildcard && route.App == app && !route.ServerLogin {
+			h.wildcards = append(h.wildcards, route.Host)
+		}
+	}
+	return h
+}
+
+func (h roomHosts) exist() bool { return len(h.wildcards) > 0 }
+
+// hostOf returns the first host at which a token logs a browser in to a room, or "".
+func (h roomHosts) hostOf(room string) string {
+	if !hostroute.IsLabel(room) {
+		return ""
+	}
+	for _, wildcard := range h.wildcards {
+		domain, _ := hostroute.CutWildcard(wildcard)
+		host := room + "." + domain
+		if !slices.ContainsFunc(h.routes, func(r placement.Route) bool { return r.Host == host }) {
+			return host
+		}
+	}
+	return ""
+}
+
+// warningFor returns the value of [admin.HostRoute.Warning] for a route of the same app.
+func (h roomHosts) warningFor(route placement.Route) string {
+	if !h.exist() || slices.Contains(h.wildcards, route.Host) {
+		return ""
+	}
+	who := "any token for all rooms, such as a guest's,"
+	if route.ServerLogin {
+		who = "any visitor"
+	}
+	if rules, _ := hostroute.CutExclusive(route.Rules); len(rules) > 0 {
+		return fmt.Sprintf("%s lets %s into the rooms of %s; to keep them private, delete that route, move it to another app, "+
+			"or give one host only a default room, as in --default-room _site", route.Host, who, h.wildcards[0])
+	}
+	if host := h.hostOf(route.DefaultRoom); host != "" {
+		return fmt.Sprintf("%s lets %s into the room of %s; to keep it private, choose a default room that cannot be part of a host, "+
+			"as in --default-room _site", route.Host, who, host)
+	}
+	return ""
+}
