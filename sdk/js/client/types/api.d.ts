@@ -40,7 +40,7 @@ export declare function warnUnknown(name: string, options: object, known: string
 export declare function post({ nodes, app }: App, path: string, time: number, body: string | Uint8Array, headers?: Record<string, string>): Promise<any>;
 /**
  * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set. `region` names
- * the room's home.
+ * the room's home. The app's own server passes its secret as `token`, which exempts it from an agent's limits for users.
  * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string, region?: string }} options
  * @returns {Promise<string>}
  */
