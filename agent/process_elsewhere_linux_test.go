@@ -32,7 +32,8 @@ func (app processApp) startHealthy(maxRooms int) testAgent {
 	return agent
 }
 
-// Proves rule processes.4.
+// Rule processes.8: A room whose process cannot start starts on another agent while its clients wait, and the broken agent then takes
+// no rooms.
 func TestFirstClientsFollowARoomThatCannotStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		script string
@@ -69,6 +70,7 @@ func TestFirstClientsFollowARoomThatCannotStart(t *testing.T) {
 	}
 }
 
+// Proves rule processes.8.
 func TestCreatedRoomTakesItsBodyToTheNextAgent(t *testing.T) {
 	app := newProcessApp(t)
 	app.startHealthy(5)
@@ -105,6 +107,7 @@ func TestRoomStaysWithItsErrorIfTheOtherAgentsAreFull(t *testing.T) {
 	}
 }
 
+// Proves rule processes.8.
 func TestRoomPassesSeveralBrokenAgents(t *testing.T) {
 	app := newProcessApp(t)
 	for range 4 {

@@ -18,6 +18,7 @@ func exceedRoomMemory() {
 	_, _ = syscall.Mmap(-1, 0, testRoomMemory, syscall.PROT_READ|syscall.PROT_WRITE, flags)
 }
 
+// Rule processes.9: A process that exceeds `--room-memory` ends alone, and its clients learn why.
 func TestRoomAboveItsMemoryEndsAloneAndSaysSo(t *testing.T) {
 	app := newProcessApp(t)
 	a := app.startAgent(ProcessConfig{MaxRooms: 4, RoomMemory: testRoomMemory})
@@ -36,6 +37,7 @@ func TestRoomAboveItsMemoryEndsAloneAndSaysSo(t *testing.T) {
 	}
 }
 
+// Proves rule processes.9.
 func TestRequestGets503IfItsProcessRunsOutOfMemoryAtItsStart(t *testing.T) {
 	app := newProcessApp(t)
 	a := app.startAgent(ProcessConfig{MaxRooms: 4, RoomMemory: testRoomMemory})

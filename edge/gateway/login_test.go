@@ -111,6 +111,7 @@ func TestLinkNeedsABrowserThatKeepsTheCookie(t *testing.T) {
 	}
 }
 
+// Rule processes.10: The login at a room's host works only for that room's own pages and for links to it, and never reaches its server.
 func TestOnlyTheRoomsOwnPagesAndLinksUseItsCookie(t *testing.T) {
 	const upgrade = "Upgrade: websocket\n"
 	for _, c := range []struct {
@@ -150,6 +151,7 @@ func TestOnlyTheRoomsOwnPagesAndLinksUseItsCookie(t *testing.T) {
 	}
 }
 
+// Proves rule processes.10.
 func TestServerGetsItsOwnCredentialsAndNeverTheNodes(t *testing.T) {
 	const otherPage = "Origin: https://app.test"
 	for _, c := range []struct{ method, target, headers, want string }{

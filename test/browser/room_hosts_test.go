@@ -34,6 +34,7 @@ const useRoom = `
 	for (const [name, way] of Object.entries(ways)) await way().then(() => worked.push(name), () => {});
 	return "worked: " + worked.join(" ");`
 
+// Proves rule processes.10.
 func TestOneRoomsPageCannotUseTheLoginOfAnother(t *testing.T) {
 	node, browser := harness.NewLocalDev(t, "--room", "host").Start(), harness.StartBrowser(t)
 	var requests eventlog.Log[string]

@@ -14,7 +14,7 @@ import (
 
 // Each agent has a node of its own, and the clients use both.
 //
-// Proves rule processes.4.
+// Proves rule processes.8.
 func TestRolloutOfABuildThatCannotStartFailsNoJoin(t *testing.T) {
 	nodes := harness.NewCluster(t, 2, harness.NewServe).Start()
 	nodes.WaitHealthy()
