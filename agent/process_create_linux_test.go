@@ -19,11 +19,11 @@ func (app processApp) createAsServer(data string) (string, error) {
 }
 
 // expectRefusal checks the error of a create, and returns its Retry-After.
-func (app processApp) expectRefusal(err error, status int, code, text string) time.Duration {
+func (app processApp) expectRefusal(err error, code, text string) time.Duration {
 	app.Helper()
 	refusal, ok := errors.AsType[*sdk.APIError](err)
-	if !ok || refusal.Status != status || refusal.Code != code || !strings.Contains(refusal.Message, text) {
-		app.Fatalf("got %#v, %v; want %d %s with %q", refusal, err, status, code, text)
+	if !ok || refusal.Status != http.StatusServiceUnavailable || refusal.Code != code || !strings.Contains(refusal.Message, text) {
+		app.Fatalf("got %#v, %v; want 503 %s with %q", refusal, err, code, text)
 	}
 	return refusal.RetryAfter
 }
@@ -48,7 +48,7 @@ func TestServersConcurrentCreatesFillAllAgentsAndKeepTheirData(t *testing.T) {
 	}
 	creates.Wait()
 	_, err := app.createAsServer("")
-	app.expectRefusal(err, http.StatusServiceUnavailable, "agents_full", "--max-rooms)")
+	app.expectRefusal(err, "agents_full", "--max-rooms)")
 }
 
 func TestCreateFindsTheOnlyAgentThatTakesIt(t *testing.T) {
@@ -59,7 +59,7 @@ func TestCreateFindsTheOnlyAgentThatTakesIt(t *testing.T) {
 		app.check(err)
 	}
 	_, err := app.create("server", "")
-	app.expectRefusal(err, http.StatusTooManyRequests, "user_room_limit", "--max-rooms-per-user")
+	app.expectRefusal(err, "user_room_limit", "--max-rooms-per-user")
 	app.startAgent(ProcessConfig{MaxRooms: 2})
 	app.join("lobby", "ann")
 	_, err = app.create("server", "")
@@ -72,7 +72,7 @@ func TestRefusedCreateLearnsWhenToTryAgain(t *testing.T) {
 	room, err := app.create("ann", "")
 	app.check(err)
 	_, err = app.create("ann", "")
-	if wait := app.expectRefusal(err, http.StatusTooManyRequests, "start_rate_limit", "--starts-per-minute"); wait < time.Minute {
+	if wait := app.expectRefusal(err, "start_rate_limit", "--starts-per-minute"); wait < time.Minute {
 		t.Errorf("Retry-After is %v", wait)
 	}
 	response, err := http.Get(app.access.URL + "/room/next?token=" + app.token("ann"))
@@ -85,6 +85,6 @@ func TestRefusedCreateLearnsWhenToTryAgain(t *testing.T) {
 	agent.stop()
 	agent.awaitLog("waiting for the running rooms")
 	_, err = app.create("bob", "")
-	app.expectRefusal(err, http.StatusServiceUnavailable, "agent_stopping", "stopping")
+	app.expectRefusal(err, "agent_stopping", "stopping")
 	_, _ = app.exit(ann, 0)
 }

@@ -48,8 +48,6 @@ func refusalOfCreate(err error) error {
 		code = wire.CodeAgentFull
 	case errAgentStopping:
 		code = wire.CodeAgentStops
-	case errStartFailed, errKeepsFailing, errStaysOutOfMemory:
-		code = wire.CodeStartFailed
 	default:
 		return err
 	}

@@ -22,11 +22,11 @@ const (
 )
 
 var (
-	errRefused  = api.RefusedError{Code: wire.CodeCreateRefused}
+	errRefused  = api.RefusedError{Code: wire.CodeTryLater}
 	errNoTunnel = errors.New("backend has no tunnel")
 	// errEnded and errSilent mean that a backend may have got the room.
 	errEnded  = fmt.Errorf("%w any more", errNoTunnel)
-	errSilent = api.RefusedError{Code: wire.CodeCreateRefused, Reason: "The app's backend has not answered in time. Try again later, or see the backend's log."}
+	errSilent = api.RefusedError{Code: wire.CodeTryLater, Reason: "The app's backend has not answered in time. Try again later, or see the backend's log."}
 )
 
 func errorOfReply(reply owner.CreateReply) error {
@@ -46,8 +46,6 @@ func errorOfReply(reply owner.CreateReply) error {
 		return api.ErrTooBig
 	case wire.CodeUnknownKind:
 		return api.KindError(reason)
-	case wire.CodeCreateRefused, wire.CodeCreateForbidden:
-		return api.RefusedError{Code: reply.Code, Reason: reason}
 	}
 	return errRefused
 }
@@ -124,19 +122,15 @@ func (f *createFailures) causeOr(fallback error) error {
 	return f.cause
 }
 
-// refusalOrder ends with the most telling code. What the creator can change comes last, and what passes by itself first.
+// refusalOrder ends with the most telling code. What names no cause comes first, and what the creator can change last.
 var refusalOrder = []wire.Code{
-	wire.CodeAgentStops, wire.CodeCreateRefused, wire.CodeAgentFull, wire.CodeStartFailed,
-	wire.CodeStartRate, wire.CodeAddressRooms, wire.CodeUserRooms, wire.CodeCreateForbidden,
+	wire.CodeTryLater, wire.CodeAgentStops, wire.CodeAgentFull, wire.CodeStartRate, wire.CodeAddressRooms, wire.CodeUserRooms,
 }
 
 func weightOf(err error) int {
 	refusal, ok := errors.AsType[api.RefusedError](err)
-	switch {
-	case !ok: // the create itself is wrong
+	if !ok { // the create itself is wrong
 		return len(refusalOrder)
-	case refusal == errRefused, refusal == errSilent: // they name no cause
-		return -1
 	}
 	return slices.Index(refusalOrder, refusal.Code)
 }

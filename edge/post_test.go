@@ -162,12 +162,12 @@ func TestOpenPostsOfATunnelAreLimitedAndEndWithIt(t *testing.T) {
 	})
 }
 
-func TestCreatorLearnsWhyTheBackendHasRefused(t *testing.T) {
+func TestCreatorLearnsOnlyOfAnUnknownKindOrAnAgentsRefusal(t *testing.T) {
 	for code, want := range map[wire.Code]error{
 		wire.CodeUnknownKind:  api.KindError("no such kind"),
-		wire.CodeRoomNotFound: api.RefusedError{Code: wire.CodeCreateRefused, Reason: "no such kind"},
-		wire.CodeNoBackend:    api.RefusedError{Code: wire.CodeCreateRefused, Reason: "no such kind"},
-		4600:                  api.RefusedError{Code: wire.CodeCreateForbidden, Reason: "no such kind"},
+		wire.CodeRoomNotFound: errRefused,
+		wire.CodeNoBackend:    errRefused,
+		4600:                  errRefused,
 		wire.CodeAgentFull:    api.RefusedError{Code: wire.CodeAgentFull, Reason: "no such kind"},
 	} {
 		withMove(t, func(t *testing.T, m *moveFixture) {

@@ -43,13 +43,10 @@ type clientRouter struct{ *Router }
 
 func (c clientRouter) Create(ctx context.Context, q entrance.CreateRequest) (wire.RoomID, *entrance.Refusal) {
 	id, err := c.Router.Create(ctx, api.CreateRequest{App: q.App, User: q.User, Addr: q.Addr, Server: q.Server, Data: q.Data})
-	refused, isRefused := errors.AsType[api.RefusedError](err)
 	switch {
 	case err == nil:
 		return id, nil
-	case refused.Code == wire.CodeCreateForbidden:
-		return 0, &entrance.Refusal{Code: wire.CodePolicy, Reason: err.Error(), ByBackend: true}
-	case isRefused:
+	case errors.As(err, new(api.RefusedError)):
 		return 0, &entrance.Refusal{Code: wire.CodeTryLater, Reason: err.Error(), ByBackend: true}
 	case errors.Is(err, api.ErrNoBackend):
 		return 0, room.Refusal(wire.CodeNoBackend)

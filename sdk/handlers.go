@@ -11,8 +11,7 @@ import "net/http"
 // are unaffected.
 type Handlers struct {
 	// NewRoom initializes a new room. It receives the creator's user ID and the data of the create request. data is only
-	// valid during the call. If NewRoom returns an error, the room is offered to another backend. If none takes it, the
-	// creator gets the reason of a *CloseError, but never the text of another error.
+	// valid during the call. If NewRoom returns an error, the room is offered to another backend.
 	NewRoom func(r *Room, user string, data []byte) error
 	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
 	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by

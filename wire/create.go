@@ -39,17 +39,10 @@ const (
 	CodeStartRate    Code = 982 // the creator or its address starts rooms too often
 	CodeAgentFull    Code = 983
 	CodeAgentStops   Code = 984
-	CodeStartFailed  Code = 985 // the room's process cannot start
 )
 
-// With these codes, a backend's node passes any other refusal of a NewRoom on to the creator's node, with the backend's reason.
-const (
-	CodeCreateRefused   Code = 986
-	CodeCreateForbidden Code = 987 // the backend has chosen a code of its app that forbids a retry
-)
-
-// IsAgentRefusal reports whether c is one of the codes from CodeUserRooms to CodeStartFailed.
-func (c Code) IsAgentRefusal() bool { return c >= CodeUserRooms && c <= CodeStartFailed }
+// IsAgentRefusal reports whether c is one of the codes from CodeUserRooms to CodeAgentStops.
+func (c Code) IsAgentRefusal() bool { return c >= CodeUserRooms && c <= CodeAgentStops }
 
 // FormatRefusal returns the reason for an agent's refusal: the seconds after which a retry can succeed or 0 if that is unknown, a
 // space, and a text for the creator.

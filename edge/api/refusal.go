@@ -12,22 +12,19 @@ import (
 
 // RefusedError is returned by [Rooms.Create] if the app has backends, but none has taken the room.
 type RefusedError struct {
-	Code   wire.Code     // an agent's refusal, wire.CodeCreateRefused or wire.CodeCreateForbidden
-	Reason string        // what the backend has chosen to tell the creator, or empty
+	Code   wire.Code     // an agent's refusal, or wire.CodeTryLater for any other
+	Reason string        // replaces the code's own text, unless it is empty
 	Wait   time.Duration // until a retry can succeed, or 0 if that is unknown
 }
 
-// refusalProblems has the response for each code of a RefusedError. A limit of the caller holds at every node, so it gets a status
-// below 500, after which the SDKs try no other node.
+// refusalProblems has the response for each code of a RefusedError. Released programs expect the status 503 for every refusal.
 var refusalProblems = map[wire.Code]problem{
-	wire.CodeUserRooms:       {http.StatusTooManyRequests, "user_room_limit", "This user has started too many rooms.", 10},
-	wire.CodeAddressRooms:    {http.StatusTooManyRequests, "address_room_limit", "This address has started too many rooms.", 10},
-	wire.CodeStartRate:       {http.StatusTooManyRequests, "start_rate_limit", "This user or address starts rooms too often.", 2},
-	wire.CodeAgentFull:       {http.StatusServiceUnavailable, "agents_full", "The app's agents are full.", 2},
-	wire.CodeAgentStops:      {http.StatusServiceUnavailable, "agent_stopping", "The app's agents are stopping.", 2},
-	wire.CodeStartFailed:     {http.StatusServiceUnavailable, "start_failed", "The room's process failed to start.", 10},
-	wire.CodeCreateRefused:   {http.StatusServiceUnavailable, "create_refused", "The app's backend has not accepted the room. Try again later, or see the backend's log.", 2},
-	wire.CodeCreateForbidden: {http.StatusForbidden, "create_refused", "The app's backend does not allow this room.", 0},
+	wire.CodeUserRooms:    {http.StatusServiceUnavailable, "user_room_limit", "This user has started too many rooms.", 10},
+	wire.CodeAddressRooms: {http.StatusServiceUnavailable, "address_room_limit", "This address has started too many rooms.", 10},
+	wire.CodeStartRate:    {http.StatusServiceUnavailable, "start_rate_limit", "This user or address starts rooms too often.", 2},
+	wire.CodeAgentFull:    {http.StatusServiceUnavailable, "agents_full", "The app's agents are full.", 2},
+	wire.CodeAgentStops:   {http.StatusServiceUnavailable, "agent_stopping", "The app's agents are stopping.", 2},
+	wire.CodeTryLater:     {http.StatusServiceUnavailable, "create_refused", "The app's backend has not accepted the room. Try again later, or see the backend's log.", 2},
 }
 
 // Error returns the text for the creator.

@@ -22,25 +22,20 @@ func TestOnlyTheSecretCreatesAsTheAppsServer(t *testing.T) {
 }
 
 func TestRefusedCreateNamesItsCause(t *testing.T) {
-	for code, want := range map[wire.Code]struct {
-		status int
-		code   string
-	}{
-		wire.CodeUserRooms:       {429, "user_room_limit"},
-		wire.CodeAddressRooms:    {429, "address_room_limit"},
-		wire.CodeStartRate:       {429, "start_rate_limit"},
-		wire.CodeAgentFull:       {503, "agents_full"},
-		wire.CodeAgentStops:      {503, "agent_stopping"},
-		wire.CodeStartFailed:     {503, "start_failed"},
-		wire.CodeCreateRefused:   {503, "create_refused"},
-		wire.CodeCreateForbidden: {403, "create_refused"},
+	for code, want := range map[wire.Code]string{
+		wire.CodeUserRooms:    "user_room_limit",
+		wire.CodeAddressRooms: "address_room_limit",
+		wire.CodeStartRate:    "start_rate_limit",
+		wire.CodeAgentFull:    "agents_full",
+		wire.CodeAgentStops:   "agent_stopping",
+		wire.CodeTryLater:     "create_refused",
 	} {
 		r := newTestAPI(t, nil)
 		r.rooms.create = func(context.Context, int) (wire.RoomID, error) { return 0, RefusedError{Code: code, Reason: "Not now"} }
 		w := r.do("POST", "/"+testApp.String()+"/create?backendVersion=2", "", "Authorization", r.token(testApp, "ann"))
-		checkResponse(t, want.code, w, want.status, want.code)
-		if !strings.Contains(w.Body.String(), "Not now") || (w.Header().Get("Retry-After") == "") != (want.status == 403) {
-			t.Errorf("%s: got %s with %v", want.code, w.Body, w.Header())
+		checkResponse(t, want, w, 503, want)
+		if !strings.Contains(w.Body.String(), "Not now") || w.Header().Get("Retry-After") == "" {
+			t.Errorf("%s: got %s with %v", want, w.Body, w.Header())
 		}
 	}
 }

@@ -19,20 +19,16 @@ type Creator interface {
 // CreateReply is the result of a Create.
 type CreateReply struct {
 	Code   wire.Code // 0 on success
-	Reason string    // the backend's text for the creator, or empty
+	Reason string    // the backend's text for the creator; only with wire.CodeUnknownKind or an agent's refusal
 }
 
-// replyOf returns the result for a backend's RoomRefuse. It replaces the codes that could be mistaken for those of the node. The SDKs
-// send a reason only if the handler has chosen one for its client, and never the text of another error.
+// replyOf returns the result for a backend's RoomRefuse. Its other codes could be mistaken for those of the node, and its other
+// reasons are not meant for the creator.
 func replyOf(code wire.Code, reason []byte) CreateReply {
-	isOfApp := code >= 3000 && !code.Known()
-	switch {
-	case code == wire.CodeUnknownKind, code.IsAgentRefusal():
+	if code == wire.CodeUnknownKind || code.IsAgentRefusal() {
 		return CreateReply{code, string(reason)}
-	case isOfApp && code.Reconnect() == wire.ReconnectNever:
-		return CreateReply{wire.CodeCreateForbidden, string(reason)}
 	}
-	return CreateReply{wire.CodeCreateRefused, string(reason)}
+	return CreateReply{Code: wire.CodeTryLater}
 }
 
 // CodeTunnelEnded is the result of a Create whose tunnel has ended after the room was sent.
