@@ -66,6 +66,19 @@ func TestCreateFindsTheOnlyAgentThatTakesIt(t *testing.T) {
 	app.check(err)
 }
 
+func TestUserAtTheLimitIsNoDemandAtAFullAgent(t *testing.T) {
+	app := newProcessApp(t)
+	full := app.startAgent(ProcessConfig{MaxRooms: 1})
+	app.join("first", "bob")
+	app.startAgent(ProcessConfig{MaxRooms: 5, MaxRoomsPerUser: 1})
+	app.join("second", "ann")
+	_, err := app.create("ann", "")
+	app.expectRefusal(err, "user_room_limit", "--max-rooms-per-user")
+	if load := full.servers.(*perRoom).limits.load(); int(load*1000) != wire.LoadNoPlace {
+		t.Errorf("the full agent reports the load %v, want just below 1", load)
+	}
+}
+
 func TestRefusedCreateLearnsWhenToTryAgain(t *testing.T) {
 	app := newProcessApp(t)
 	agent := app.startAgent(ProcessConfig{MaxRooms: 5, StartsPerMinute: 1, FinishWithin: time.Hour})

@@ -138,14 +138,17 @@ func (l *roomLimits) release(s starter) {
 	}
 }
 
-// load is the BackendConfig.Load. The cluster counts the rooms itself and without delay, so this reports only the demand that a full
-// agent has refused.
+// load is the BackendConfig.Load. The cluster counts the rooms itself and without delay, so this reports only that the agent is
+// full, and the demand that it has refused.
 func (l *roomLimits) load() float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.refusals, func(_ string, at time.Time) bool { return time.Since(at) >= refusalMemory })
-	if l.rooms < l.cfg.MaxRooms || len(l.refusals) == 0 {
+	if l.rooms < l.cfg.MaxRooms {
 		return 0
+	}
+	if len(l.refusals) == 0 {
+		return (wire.LoadNoPlace + 0.5) / 1000 // the middle of that thousandth
 	}
 	const leastExcess = 0.002 // reports are cut to thousandths
 	return 1 + max(float64(len(l.refusals))/float64(l.cfg.MaxRooms), leastExcess)

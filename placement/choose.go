@@ -73,8 +73,8 @@ type Inputs struct {
 //
 // Choose excludes backends that are draining or lack Version or the room's store, and returns ErrNoBackend if no candidate remains.
 // It then filters by the rest of Needs, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
-// would exclude all candidates. It also returns ErrNoBackend if all that remain after the filter for health are in RefusedBy, because
-// a refusal is better than a backend that cannot run the room.
+// would exclude all candidates. It also returns ErrNoBackend if all that remain after the filters for health and capacity are in
+// RefusedBy. An unhealthy backend cannot run the room, and a full agent would count it as demand for more agents.
 // Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool {
@@ -94,7 +94,9 @@ func Choose(in Inputs) (wire.BackendID, error) {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.AppStore })
 	}
 	left = filterOrAll(left, func(c *Candidate) bool { return c.ReportedLoad < wire.LoadDegraded })
-	left = filter(left, func(c *Candidate) bool { return !slices.Contains(in.RefusedBy, c.ID) })
+	if len(in.RefusedBy) > 0 {
+		left = filter(withSpace(left), func(c *Candidate) bool { return !slices.Contains(in.RefusedBy, c.ID) })
+	}
 	if len(left) == 0 {
 		return 0, ErrNoBackend
 	}
@@ -107,7 +109,7 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	if in.Needs.ReservedUntil != 0 {
 		left = filterOrAll(left, hasLastVersion)
 	}
-	left = filterOrAll(left, (*Candidate).HasCapacity)
+	left = withSpace(left)
 	if in.Needs.Version != "" {
 		left = filterOrAll(left, hasLastVersion)
 	}
@@ -117,6 +119,15 @@ func Choose(in Inputs) (wire.BackendID, error) {
 		return other.ID, nil
 	}
 	return best.ID, nil
+}
+
+// withSpace returns the candidates below their capacity. If there are none, it leaves out the agents that report no place. The others
+// may have one, because a room that an agent refuses has a row for a moment.
+func withSpace(cs []Candidate) []Candidate {
+	if kept := filter(cs, (*Candidate).HasCapacity); len(kept) > 0 {
+		return kept
+	}
+	return filterOrAll(cs, func(c *Candidate) bool { return c.ReportedLoad != wire.LoadNoPlace })
 }
 
 // nearest returns the candidates nearest to Region or else to Fallback, and all of them if no distance is known.

@@ -146,9 +146,25 @@ func TestUnhealthyBackendIsTheLastResort(t *testing.T) {
 	}
 }
 
+// The rows of agent 1 belong to rooms that it is about to refuse for their caller's limit.
+func TestFullAgentIsAskedOnlyIfNoOtherHasSpace(t *testing.T) {
+	crowded := Candidate{ID: 1, Capacity: 5, Rows: 20}
+	full := Candidate{ID: 2, Capacity: 5, Rows: 5, ReportedLoad: wire.LoadNoPlace}
+	if id, err := Choose(Inputs{Candidates: []Candidate{crowded, full}}); id != 1 {
+		t.Errorf("chose agent %d with error %v", id, err)
+	}
+	if id, err := Choose(Inputs{Candidates: []Candidate{crowded, full}, Avoid: 1, RefusedBy: []wire.BackendID{1}}); err == nil {
+		t.Errorf("chose agent %d after a refusal", id)
+	}
+	freed := Candidate{ID: 3, Capacity: 5, Rows: 4, ReportedLoad: wire.LoadNoPlace} // its report is out of date
+	if id, err := Choose(Inputs{Candidates: []Candidate{crowded, freed}}); id != 3 {
+		t.Errorf("chose agent %d with error %v", id, err)
+	}
+}
+
 func TestBackendThatHasRefusedIsNotChosen(t *testing.T) {
 	for want, refusedBy := range map[wire.BackendID][]wire.BackendID{2: {1}, 0: {1, 2}} {
-		candidates := []Candidate{{ID: 1}, {ID: 2, Capacity: 1, Rows: 1}, {ID: 3, ReportedLoad: wire.LoadDegraded}}
+		candidates := []Candidate{{ID: 1}, {ID: 2, Capacity: 2, Rows: 1}, {ID: 3, ReportedLoad: wire.LoadDegraded}, {ID: 4, Capacity: 1, Rows: 1}}
 		if id, err := Choose(Inputs{Candidates: candidates, RefusedBy: refusedBy}); id != want || (err != nil) != (want == 0) {
 			t.Errorf("after refusals of %v, chose backend %d with error %v", refusedBy, id, err)
 		}

@@ -52,7 +52,11 @@ const (
 	LoadFailed = math.MaxUint32
 )
 
-// HealthOf returns "degraded" or "failed" for those two loads, and "" for any other.
+// LoadNoPlace is the load of an agent whose places are all taken, and which has refused no room for that. It is below 1000, so that a
+// place that becomes free is used before the next report.
+const LoadNoPlace = 999
+
+// HealthOf returns "degraded" or "failed" for LoadDegraded and LoadFailed, and "" for any other.
 func HealthOf(load uint32) string {
 	switch load {
 	case LoadDegraded:
