@@ -11,8 +11,8 @@ func TestGoldenBackends(t *testing.T) {
 	if want := "00000000000000070100000000000000"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if TraceNote != 15 || TraceStartedElsewhere != 19 {
-		t.Errorf("the kinds are %d to %d", TraceNote, TraceStartedElsewhere)
+	if TraceStopProcess != 15 || TraceNote != 16 || TraceStartedElsewhere != 20 {
+		t.Errorf("the kinds are %d, and %d to %d", TraceStopProcess, TraceNote, TraceStartedElsewhere)
 	}
 }
 

@@ -20,6 +20,18 @@ const (
 	TraceActivity                         // the answer; user is an Activity, or empty if the backend lacks the room
 	TraceProcess                          // with FeatureProcesses, an agent reports on the room's process with the ID index; code is a ProcessNews
 	TraceStopProcess                      // with FeatureProcesses, an operator has closed the room, so an agent stops its process
+
+	// With the next kinds, a room that fails to start tries another backend. They need FeatureProcesses.
+	//
+	// B sends a note in parts, and then TraceUnstarted. O passes the note, which it does not read, to the next backend, and then takes the
+	// room with NotOwner. If no backend is left, O answers TraceStays. The next backend thus gets the note before the room's row changes, so
+	// those parts have the epoch 0.
+
+	TraceNote             // user is the part of a note that begins at the offset index
+	TraceUnstarted        // no client has reached the room; it has tried the Backends in user for index milliseconds
+	TraceStays            // the answer if the room does not move
+	TraceStarted          // the room has started in index milliseconds, after it failed on the Backends in user
+	TraceStartedElsewhere // O passes that on to each of those backends, with the same index
 )
 
 // TraceHasBlocked is the code of a TraceOn whose room has blocked another backend.
