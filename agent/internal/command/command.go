@@ -1,7 +1,7 @@
 // Package command finds the mistakes in a command that the agent will run for each room, before any room needs it. The system reports
 // most of them only at a start, and then as "no such file or directory" or "exec format error".
 //
-// It reads files, runs none of the program's code, and starts no goroutines.
+// It reads files, and starts no processes or goroutines.
 package command
 
 import (
@@ -36,13 +36,6 @@ func Check(args []string) (warnings []string, err error) {
 		return warnings, nil
 	case found.certainty == neverStarts:
 		return nil, errors.New(found.text)
-	case found.certainty == needsEmulator:
-		refuses, isKnown := kernelRefuses(path)
-		if refuses {
-			return nil, errors.New(found.text)
-		} else if isKnown {
-			return warnings, nil
-		}
 	}
 	return append(warnings, found.text), nil
 }

@@ -32,8 +32,7 @@ var machines = map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AA
 type certainty int
 
 const (
-	mayStart      certainty = iota
-	needsEmulator           // the kernel refuses the file, unless it has a handler for it, as with binfmt_misc
+	mayStart certainty = iota // for example with an emulator, which a container cannot see
 	neverStarts
 )
 
@@ -71,17 +70,17 @@ func inspect(path string, interpreters int) *finding {
 	case begins("#!"):
 		return inspectScript(path, string(head), interpreters)
 	case begins("\xef\xbb\xbf"), begins("\xff\xfe"), begins("\xfe\xff"):
-		return newFinding(needsEmulator, "%q begins with a byte order mark (BOM), but its first line must begin with #!; save it as UTF-8 without a BOM", path)
+		return newFinding(neverStarts, "%q begins with a byte order mark (BOM), but its first line must begin with #!; save it as UTF-8 without a BOM", path)
 	case len(head) == 0:
-		return newFinding(needsEmulator, "%q is empty; build or copy it again", path)
+		return newFinding(neverStarts, "%q is empty; build or copy it again", path)
 	case !bytes.Contains(head, []byte{0}):
-		return newFinding(needsEmulator, "the first line of %q names no interpreter; begin it with a shebang such as #!/bin/sh", path)
+		return newFinding(neverStarts, "the first line of %q names no interpreter; begin it with a shebang such as #!/bin/sh", path)
 	case runtime.GOOS != "linux":
 		return nil
 	case begins(elf.ELFMAG):
 		return inspectELF(path)
 	}
-	return newFinding(needsEmulator, "%q is no program for Linux; build it for this system, or name its interpreter in the command", path)
+	return newFinding(mayStart, "%q is no program for Linux; build it for this system, or name its interpreter in the command", path)
 }
 
 func inspectScript(path, head string, interpreters int) *finding {
@@ -91,7 +90,7 @@ func inspectScript(path, head string, interpreters int) *finding {
 		interpreter, argument = interpreter[:i], strings.TrimLeft(interpreter[i:], " \t")
 	}
 	if interpreter == "" {
-		return newFinding(needsEmulator, "the first line of %q names no interpreter; add one, as in #!/bin/sh", path)
+		return newFinding(neverStarts, "the first line of %q names no interpreter; add one, as in #!/bin/sh", path)
 	}
 	if !filepath.IsAbs(interpreter) { // the kernel does not search PATH
 		interpreter = "./" + interpreter
@@ -144,11 +143,11 @@ func checkShellArgument(program string, args []string) (warnings []string) {
 func inspectELF(path string) *finding {
 	file, err := elf.Open(path)
 	if err != nil {
-		return newFinding(needsEmulator, "%q is damaged or incomplete (%v); build or copy it again", path, err)
+		return newFinding(mayStart, "%q is damaged or incomplete (%v); build or copy it again", path, err)
 	}
 	defer file.Close()
 	if own, ok := machines[runtime.GOARCH]; ok && file.Machine != own {
-		return newFinding(needsEmulator, "%q is built for the architecture %s, but this machine has %s; build it for %s",
+		return newFinding(mayStart, "%q is built for the architecture %s, but this machine has %s; build it for %s",
 			path, machineName(file.Machine), machineName(own), runtime.GOARCH)
 	}
 	for _, segment := range file.Progs {
@@ -158,7 +157,7 @@ func inspectELF(path string) *finding {
 		name, _ := io.ReadAll(io.LimitReader(segment.Open(), headSize)) // the kernel has the last word
 		loader, _, _ := strings.Cut(string(name), "\x00")
 		if _, err := os.Stat(loader); err != nil {
-			return newFinding(needsEmulator, "%q needs the loader (ELF interpreter) %.128q, which is missing; "+
+			return newFinding(neverStarts, "%q needs the loader (ELF interpreter) %.128q, which is missing; "+
 				"build it for this system's C library, or link it statically", path, loader)
 		}
 	}
