@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -49,6 +50,22 @@ func TestServersConcurrentCreatesFillAllAgentsAndKeepTheirData(t *testing.T) {
 	creates.Wait()
 	_, err := app.createAsServer("")
 	app.expectRefusal(err, "agents_full", "--max-rooms)")
+}
+
+func TestCreatedRoomKeepsItsDataThroughACrashWithoutClients(t *testing.T) {
+	app := newProcessApp(t)
+	agent := app.startAgent(ProcessConfig{MaxRooms: 1, Idle: time.Hour})
+	room, err := app.createAsServer("map=desert")
+	app.check(err)
+	first, _ := app.fetch(room)
+	if first.PID == 0 {
+		t.Fatal("no process has answered")
+	}
+	app.check(syscall.Kill(first.PID, syscall.SIGKILL))
+	agent.awaitLog("has crashed")
+	if next := app.join(room, "ann"); next.Data != "map=desert" || next.PID == first.PID {
+		t.Errorf("process %d has the data %q", next.PID, next.Data)
+	}
 }
 
 func TestCreateFindsTheOnlyAgentThatTakesIt(t *testing.T) {

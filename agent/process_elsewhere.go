@@ -70,6 +70,9 @@ func (m *match) chooseStartTimeout() {
 // noteStart is called when a process has got ready.
 func (m *match) noteStart(took time.Duration) {
 	m.mustStay = false
+	if m.firstReady.IsZero() {
+		m.firstReady = time.Now()
+	}
 	m.room.LateStart().Succeed(took)
 	wasBroken := m.env.build.started()
 	if wasBroken {

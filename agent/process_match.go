@@ -68,6 +68,7 @@ type match struct {
 	// The goroutine of run owns these.
 	startTimeout time.Duration // of the current start
 	mustStay     bool          // no other agent has taken the room since its last start has failed
+	firstReady   time.Time     // when the first process got ready; zero until then
 
 	answersQueue bool // the match has ended, but the clients in the room's queue still belong to it; only for the room's handlers
 
@@ -187,10 +188,16 @@ func (m *match) handleExit(hasListened bool, err error, output string) error {
 	switch {
 	case failures.isBanned(id):
 		return errKeepsFailing
-	case !m.use.hasUsers():
+	case !m.use.hasUsers() && !m.expectsClients():
 		return errServerRestarted
 	}
 	return nil
+}
+
+// expectsClients reports whether the room's first clients may still be on their way, and need the body of its create, which ends with
+// the match. A restart does not extend that time.
+func (m *match) expectsClients() bool {
+	return len(m.data) > 0 && time.Since(m.firstReady) < m.env.cfg.Idle
 }
 
 func stopReason(ctx context.Context) string {
