@@ -215,11 +215,27 @@ groups:
           summary: The handler {{ $labels.handler }} of room {{ $labels.room }} crashes or blocks the backends of app {{ $labels.app }}.
           runbook: docs/operations/alerts.md#trunklineroomcrashesbackends
       - alert: TrunklineProcessCannotStart
-        expr: sum by (job, app, reason) (trunkline_room_process_recent_failed_starts) > 0
+        expr: sum by (job, app, reason) (trunkline_room_process_recent_agent_faults) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Rooms' processes of app {{ $labels.app }} fail to start: {{ $labels.reason }} ({{ $value }} in 10 minutes)."
+          summary: "An agent of app {{ $labels.app }} cannot start rooms that another agent can: {{ $labels.reason }}."
           runbook: docs/operations/alerts.md#trunklineprocesscannotstart
+      - alert: TrunklineNoProcessStarts
+        expr: >-
+          sum by (job, app, reason) (trunkline_room_process_recent_failed_starts) > 0
+          and on (job, app) increase(trunkline_room_process_failed_starts_total[3m]) > 0
+          unless on (job, app) increase(trunkline_room_process_starts_total[3m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Every start of a room's process of app {{ $labels.app }} fails: {{ $labels.reason }}."
+          runbook: docs/operations/alerts.md#trunklinenoprocessstarts
+      - alert: TrunklineProcessStartFailed
+        expr: sum by (job, app, reason) (trunkline_room_process_recent_failed_starts) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Rooms' processes of app {{ $labels.app }} fail to start: {{ $labels.reason }} ({{ $value }} in 10 minutes)."
+          runbook: docs/operations/alerts.md#trunklineprocessstartfailed
       - alert: TrunklineProcessCrashes
         expr: sum by (job, app, reason) (trunkline_room_process_recent_crashes) > 0
         labels: {severity: warning}
@@ -228,10 +244,17 @@ groups:
           runbook: docs/operations/alerts.md#trunklineprocesscrashes
       - alert: TrunklineAgentsFull
         expr: sum by (job, app) (trunkline_agent_full_recent_refusals) > 0
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: Agents of app {{ $labels.app }} are full, and refuse rooms ({{ $value }} times in 10 minutes).
           runbook: docs/operations/alerts.md#trunklineagentsfull
+      - alert: TrunklineAgentsStayFull
+        expr: sum by (job, app) (increase(trunkline_agent_full_refusals_total[3m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Agents of app {{ $labels.app }} have been refusing rooms for minutes, because they are full.
+          runbook: docs/operations/alerts.md#trunklineagentsstayfull
       - alert: TrunklinePanic
         expr: increase(trunkline_client_panics_total[1h]) + increase(trunkline_http_panics_total[1h]) > 0
         labels: {severity: warning}

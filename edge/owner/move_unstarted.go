@@ -212,6 +212,9 @@ func (u unstartedMover) AcceptProof(q Proof) error {
 		return errDetached
 	}
 	t.starts.isProven.Store(false)
+	if onProcess := t.owner.OnProcess; onProcess != nil {
+		onProcess(ProcessReport{App: q.App, BackendName: t.process.Name, Room: q.ID, StartedElsewhere: true})
+	}
 	t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStartedElsewhere, Room: q.ID, Index: uint64(q.Took.Milliseconds())})
 	t.Conn.Flush()
 	return nil

@@ -15,6 +15,10 @@ type ProcessReport struct {
 	News        wire.ProcessNews
 	Process     uint64 // identifies one of the room's processes
 	Body        string // not checked
+
+	// StartedElsewhere marks the one report that is no frame: the room has failed to start on the backend, and has started on another.
+	// It has only App, BackendName and Room.
+	StartedElsewhere bool
 }
 
 // passProcessReport hands a frame to onProcess, which may be nil.

@@ -68,6 +68,7 @@ type RoomProcesses struct {
 	Refusals     uint64 `agent_full_refusals_total:"Joins, requests and creates that an agent has refused, because it runs --max-rooms processes."`
 
 	RecentFailedStarts map[string]int `room_process_recent_failed_starts:"Failed starts in the last 10 minutes, by reason, such as the exit status. Each app has up to 5 reasons." labels:"reason"`
+	RecentAgentFaults  map[string]int `room_process_recent_agent_faults:"Failed starts in the last 10 minutes whose rooms have then started on another agent, by reason." labels:"reason"`
 	RecentCrashes      map[string]int `room_process_recent_crashes:"Crashes of rooms' processes in the last 10 minutes, by reason. Each app has up to 5 reasons." labels:"reason"`
 	RecentRefusals     int            `agent_full_recent_refusals:"Refusals by full agents in the last 10 minutes."`
 }

@@ -30,6 +30,7 @@ type app struct {
 
 	totals     metrics.RoomProcesses // only its counters
 	problems   problems
+	faults     problems // the failed starts of rooms that have then started on another agent
 	eventLimit *rate.Limiter
 }
 
@@ -39,6 +40,10 @@ func newApp() *app {
 
 // receive returns the event for the report, or nil.
 func (a *app) receive(report edge.ProcessReport, now time.Time) *admin.Event {
+	if report.StartedElsewhere {
+		a.receiveProof(report, now)
+		return nil
+	}
 	switch report.News {
 	case wire.NewsStatus, wire.NewsReady, wire.NewsEnded:
 		return a.receiveProcess(report, now)
@@ -106,6 +111,20 @@ func (a *app) receiveRefusal(report edge.ProcessReport, now time.Time) {
 	a.touch(r)
 	a.totals.Refusals++
 	a.problems.add(problemOf(report, admin.ProblemAgentFull, "", now))
+}
+
+// receiveProof blames an agent for the last start that the room has failed there.
+func (a *app) receiveProof(report edge.ProcessReport, now time.Time) {
+	r := a.rooms[report.Room]
+	if r == nil {
+		return
+	}
+	for _, p := range slices.Backward(r.processes) {
+		if p.backendName == report.BackendName && failureOf(p.Process) == admin.ProblemFailedStart {
+			a.faults.add(problemOf(report, admin.ProblemFailedStart, reasonOf(p.Process), now))
+			return
+		}
+	}
 }
 
 func problemOf(report edge.ProcessReport, kind, reason string, now time.Time) admin.ProcessProblem {

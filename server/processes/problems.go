@@ -141,5 +141,9 @@ func (a *app) measure(now time.Time) *metrics.RoomProcesses {
 			set.RecentRefusals = p.Count
 		}
 	}
+	set.RecentAgentFaults = map[string]int{}
+	for _, p := range a.faults.recent(now) {
+		set.RecentAgentFaults[p.Reason] = p.Count
+	}
 	return &set
 }

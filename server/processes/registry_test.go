@@ -81,6 +81,21 @@ func TestOnlyFailuresAndRefusalsAlarmAndOnlyForTenMinutes(t *testing.T) {
 	})
 }
 
+func TestAgentIsAtFaultOnlyIfTheRoomStartsElsewhere(t *testing.T) {
+	f := newFixture()
+	f.end(game, 1, wire.Process{End: wire.ProcessExited, ExitStatus: 3})
+	f.end(game, 2, wire.Process{End: wire.ProcessExited, ExitStatus: 9})
+	f.Receive(edge.ProcessReport{App: game, Room: 1, StartedElsewhere: true})
+	f.Receive(edge.ProcessReport{App: game, Room: 3, StartedElsewhere: true})
+	want := []string{
+		"room_process_recent_agent_faults[reason exit status 3] 1",
+		"room_process_recent_failed_starts[reason exit status 3] 1", "room_process_recent_failed_starts[reason exit status 9] 1",
+	}
+	if got := f.alarming(); !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestOutputIsTextAndReachesNoEventOrMetric(t *testing.T) {
 	f := newFixture()
 	f.end(game, 1, crash, "\x1b]0;canary\a\t\xff é")

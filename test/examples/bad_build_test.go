@@ -43,7 +43,7 @@ func TestRolloutOfABuildThatCannotStartFailsNoJoin(t *testing.T) {
 	}
 	harness.WaitFor(t, "the broken agent to take no rooms", func() bool { return strings.Contains(broken.Log(), "takes no new rooms") })
 
-	const metric = "trunkline_room_process_recent_failed_starts"
+	const metric = "trunkline_room_process_recent_agent_faults"
 	rules, err := os.ReadFile("../../deploy/alerts/trunkline.rules.yml")
 	harness.Check(t, err)
 	if !strings.Contains(string(rules), "expr: sum by (job, app, reason) ("+metric+") > 0") {

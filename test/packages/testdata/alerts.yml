@@ -129,6 +129,32 @@ tests:
       - expr: count by (alertname, app, reason) (ALERTS{alertstate="firing"})
         eval_time: 1m
         exp_samples:
-          - {labels: '{alertname="TrunklineProcessCannotStart",app="broken",reason="exit status 3"}', value: 1}
+          - {labels: '{alertname="TrunklineProcessStartFailed",app="broken",reason="exit status 3"}', value: 1}
           - {labels: '{alertname="TrunklineProcessCrashes",app="shaky",reason="signal SIGSEGV"}', value: 1}
           - {labels: '{alertname="TrunklineAgentsFull",app="popular"}', value: 1}
+
+  - name: a bad rollout and lasting failures are critical, but one bad create, a bad client among good ones and one refusal are not
+    interval: 1m
+    input_series:
+      - {series: 'trunkline_room_process_recent_agent_faults{job="trunkline",instance="a",app="rollout",reason="exit status 78"}', values: _ 1x9}
+      - {series: 'trunkline_room_process_recent_failed_starts{job="trunkline",instance="a",app="down",reason="exit status 3"}', values: _ 1+1x9}
+      - {series: 'trunkline_room_process_failed_starts_total{job="trunkline",instance="a",app="down"}', values: _ 1+1x9}
+      - {series: 'trunkline_room_process_starts_total{job="trunkline",instance="a",app="down"}', values: _ 0x9}
+      - {series: 'trunkline_room_process_recent_failed_starts{job="trunkline",instance="a",app="once",reason="exit status 9"}', values: 0 2 3x8}
+      - {series: 'trunkline_room_process_failed_starts_total{job="trunkline",instance="a",app="once"}', values: 0 2 3x8}
+      - {series: 'trunkline_room_process_recent_failed_starts{job="trunkline",instance="a",app="mixed",reason="exit status 9"}', values: 0+5x10}
+      - {series: 'trunkline_room_process_failed_starts_total{job="trunkline",instance="a",app="mixed"}', values: 0+5x10}
+      - {series: 'trunkline_room_process_starts_total{job="trunkline",instance="b",app="mixed"}', values: 0+1x10}
+      - {series: 'trunkline_agent_full_refusals_total{job="trunkline",instance="a",app="once"}', values: 0 1x9}
+      - {series: 'trunkline_agent_full_recent_refusals{job="trunkline",instance="a",app="once"}', values: 0 1x9}
+      - {series: 'trunkline_agent_full_refusals_total{job="trunkline",instance="a",app="full"}', values: 0+2x10}
+    promql_expr_test:
+      - expr: &critical count by (alertname, app, reason) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="TrunklineProcessCannotStart",app="rollout",reason="exit status 78"}', value: 1}]
+      - expr: *critical
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="TrunklineProcessCannotStart",app="rollout",reason="exit status 78"}', value: 1}
+          - {labels: '{alertname="TrunklineNoProcessStarts",app="down",reason="exit status 3"}', value: 1}
+          - {labels: '{alertname="TrunklineAgentsStayFull",app="full"}', value: 1}
