@@ -29,8 +29,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/reporting"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -60,14 +60,13 @@ type Config struct {
 // Agent relays the sessions and requests of one tunnel to one server, or to a process for each room.
 type Agent struct {
 	// These are constant after New.
-	cfg           Config         // with its defaults; with Config.Process, ServerURL has the port 0
-	backend       *sdk.Backend   // calls the handlers in this file and in request.go
-	servers       servers        // a *shared, or a *perRoom with Config.Process
-	onTunnel      reporting.Hook // nil without Config.Process
-	onRoomClosed  reporting.Stop // nil without Config.Process
-	engineIO      string         // the URL's parameter EIO, which is empty unless the server uses Socket.IO
-	roomParams    []string       // the names of the URL's query parameters that contain the room's name
-	slowHandshake time.Duration  // how long the server may take to answer, before it counts as down
+	cfg           Config            // with its defaults; with Config.Process, ServerURL has the port 0
+	backend       *sdk.Backend      // calls the handlers in this file and in request.go
+	servers       servers           // a *shared, or a *perRoom with Config.Process
+	hooks         *agenthooks.Hooks // nil without Config.Process
+	engineIO      string            // the URL's parameter EIO, which is empty unless the server uses Socket.IO
+	roomParams    []string          // the names of the URL's query parameters that contain the room's name
+	slowHandshake time.Duration     // how long the server may take to answer, before it counts as down
 
 	// These are safe for concurrent use.
 	buffers        copyBuffers         // for the bodies of all responses
@@ -138,8 +137,7 @@ func (a *Agent) chooseServers() error {
 	a.servers = processes
 	cfg.ServerURL = withPort(cfg.ServerURL, "0") // relays and exchanges replace the port
 	cfg.Reconnect = cfg.Reconnect || !cfg.Keep
-	a.onTunnel = processes.reports.setTunnel
-	a.onRoomClosed = processes.stopProcess
+	a.hooks = processes.hooks()
 	cfg.Backend.Capacity = cfg.Process.MaxRooms
 	cfg.Backend.Load = processes.limits.load
 	return nil
@@ -161,7 +159,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		closeTunnel()
 	})()
 	a.goroutines.Go(func() { a.servers.watch(tunnelCtx, a.backend) })
-	return a.backend.Run(reporting.WithStop(reporting.WithHook(tunnelCtx, a.onTunnel), a.onRoomClosed))
+	return a.backend.Run(agenthooks.With(tunnelCtx, a.hooks))
 }
 
 func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {
@@ -172,7 +170,7 @@ func (a *Agent) openRoom(room *sdk.Room, creator string, data []byte) error {
 		return nil
 	}
 	use.begin()
-	server, err := a.servers.create(room, sdk.RoomCreator(room), data)
+	server, err := a.servers.create(room, data)
 	if err != nil { // the node offers the room to another backend
 		use.timer.Stop()
 		return err

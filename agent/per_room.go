@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
@@ -62,8 +63,15 @@ func newPerRoom(cfg Config) (*perRoom, error) {
 	}, nil
 }
 
-func (p *perRoom) create(room *sdk.Room, by wire.Creator, data []byte) (roomServer, error) {
-	server, err := p.findOrStart(room, creatorOf(by), data)
+// hooks returns what the agent's backend calls besides its handlers.
+func (p *perRoom) hooks() *agenthooks.Hooks {
+	return &agenthooks.Hooks{SetTunnel: p.reports.setTunnel, StopProcess: p.stopProcess, StartedElsewhere: p.startedElsewhere}
+}
+
+func startOf(room *sdk.Room) agenthooks.Start { return agenthooks.StartOf(room.Context()) }
+
+func (p *perRoom) create(room *sdk.Room, data []byte) (roomServer, error) {
+	server, err := p.findOrStart(room, creatorOf(startOf(room).Creator()), data)
 	return server, refusalOfCreate(err)
 }
 
@@ -154,7 +162,6 @@ func (p *perRoom) takesNoMessages() bool { return false }
 // watch reports the agent's health, and ends all matches when their rooms may have moved. It returns when ctx ends.
 func (p *perRoom) watch(ctx context.Context, backend *sdk.Backend) {
 	leasedAt := time.Now()
-	backend.OnStartedElsewhere(p.startedElsewhere)
 	for chans.Sleep(ctx, perRoomCheckInterval) {
 		if backend.HasLease() {
 			leasedAt = time.Now()

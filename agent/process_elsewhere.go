@@ -31,7 +31,7 @@ func (m *match) order() []byte {
 // takeOver starts the match of a room that another agent has failed to start. It does nothing for any other room.
 func (p *perRoom) takeOver(room *sdk.Room) {
 	var order matchOrder
-	if err := json.Unmarshal(room.LateStart().Data(), &order); err != nil {
+	if err := json.Unmarshal(startOf(room).Data(), &order); err != nil {
 		return
 	}
 	p.mu.Lock()
@@ -46,7 +46,7 @@ func (p *perRoom) takeOver(room *sdk.Room) {
 
 // decline ends a match that has got no place. Its room came from another agent, and may go on to a third.
 func (m *match) decline() {
-	hasLeft := m.room.LateStart().Decline(m.order())
+	hasLeft := startOf(m.room).Decline(m.order())
 	if hasLeft {
 		m.log.Info("passing on a room that failed to start elsewhere", "reason", reasonOf(m.refusal))
 		return
@@ -73,7 +73,7 @@ func (m *match) noteStart(took time.Duration) {
 	if m.firstReady.IsZero() {
 		m.firstReady = time.Now()
 	}
-	m.room.LateStart().Succeed(took)
+	startOf(m.room).Succeed(took)
 	wasBroken := m.env.build.started()
 	if wasBroken {
 		m.log.Info("the command works again, so the agent takes new rooms")
@@ -84,7 +84,7 @@ func (m *match) noteStart(took time.Duration) {
 func (m *match) startElsewhere(err error) error {
 	m.env.build.failed()
 	if !m.mustStay && m.use.served.Load() == 0 {
-		hasLeft := m.room.LateStart().Fail(m.order())
+		hasLeft := startOf(m.room).Fail(m.order())
 		if hasLeft {
 			m.log.Warn("a room that failed to start has gone to another agent, and its clients wait for it")
 			return errRoomLeaves
@@ -139,7 +139,7 @@ func (v *visit) leave(use *roomUse, ttl time.Duration) {
 
 // awaitStart blocks Join until a process is ready, so that the agent acknowledges no message that another agent may have to deliver.
 func (v *visit) awaitStart(moving, stopping <-chan struct{}) (stays bool) {
-	for v.room.LateStart().CanMove() && !chans.IsClosed(stopping) {
+	for startOf(v.room).CanMove() && !chans.IsClosed(stopping) {
 		isReady, changed := v.readiness()
 		if isReady {
 			break

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
+	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/reporting"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -55,13 +55,13 @@ type unsentReport struct {
 // processReports sends the reports of all matches, and keeps news while the agent has no tunnel. Its zero value is ready, and is safe
 // for concurrent use.
 type processReports struct {
-	mu     sync.Mutex     // guards the fields below; it is taken after the lock of a processReport
-	send   reporting.Send // nil without a tunnel
-	unsent []unsentReport // oldest first; empty while there is a tunnel
+	mu     sync.Mutex      // guards the fields below; it is taken after the lock of a processReport
+	send   agenthooks.Send // nil without a tunnel
+	unsent []unsentReport  // oldest first; empty while there is a tunnel
 }
 
-// setTunnel is the reporting.Hook.
-func (r *processReports) setTunnel(send reporting.Send) {
+// setTunnel is agenthooks.Hooks.SetTunnel.
+func (r *processReports) setTunnel(send agenthooks.Send) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.send = send
@@ -87,7 +87,7 @@ func (r *processReports) publish(news wire.ProcessNews, s processState) {
 
 // write requires r.mu and a tunnel.
 func (r *processReports) write(news wire.ProcessNews, s processState) {
-	frame := reporting.Frame{News: news, Room: s.room, Epoch: s.epoch, Process: s.id}
+	frame := agenthooks.Report{News: news, Room: s.room, Epoch: s.epoch, Process: s.id}
 	if news != wire.NewsFull {
 		s.AgeMicros = uint64(time.Since(s.startedAt).Microseconds())
 		frame.Body = string(s.Append(nil))

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/agent/internal/supervisor"
-	"github.com/trunkline-edge/trunkline/internal/reporting"
+	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,8 +37,8 @@ func TestEndWaitsForATunnelAndHasOutputOnlyIfAllowed(t *testing.T) {
 		report := &processReport{all: new(processReports), withOutput: c.withOutput}
 		report.started(4711)
 		report.ended(supervisor.Exit{Status: 7}, c.stop, "first\nsecond")
-		var frames []reporting.Frame
-		report.all.setTunnel(func(f reporting.Frame) { frames = append(frames, f) })
+		var frames []agenthooks.Report
+		report.all.setTunnel(func(f agenthooks.Report) { frames = append(frames, f) })
 		var got wire.Process
 		if len(frames) != 1+c.lines || got.Decode([]byte(frames[0].Body)) != nil || got.End != c.end || got.PID != 4711 {
 			t.Errorf("%+v: got %+v in %d frames", c, got, len(frames))

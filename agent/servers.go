@@ -13,7 +13,7 @@ import (
 type servers interface {
 	// create returns the server for a room that a user creates with data. enter does the same for a session or a request. Both run
 	// in the room's handlers, after roomUse.begin. After a success, the caller must call roomServer.leave.
-	create(room *sdk.Room, by wire.Creator, data []byte) (roomServer, error)
+	create(room *sdk.Room, data []byte) (roomServer, error)
 	enter(room *sdk.Room, user, addr string, flags wire.RequestFlags) (roomServer, error)
 	// takeOver is called in the handler of each room that is loaded. It starts a server for one that another agent has failed to start.
 	takeOver(room *sdk.Room)

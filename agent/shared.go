@@ -48,7 +48,7 @@ func (s *shared) reportHang(health sdk.Health) {
 	}
 }
 
-func (s *shared) create(*sdk.Room, wire.Creator, []byte) (roomServer, error) { return s, nil }
+func (s *shared) create(*sdk.Room, []byte) (roomServer, error) { return s, nil }
 
 func (s *shared) enter(*sdk.Room, string, string, wire.RequestFlags) (roomServer, error) {
 	return s, nil

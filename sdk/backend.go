@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/reporting"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
@@ -55,8 +55,8 @@ type Backend struct {
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
 	warnings *loglimit.Logger     // for what many requests or rooms may cause at once
 
-	stepper     stepping.Driver // runs the ticks in a test, or is nil; Run sets it before the first room exists
-	stopProcess reporting.Stop  // nil unless an agent runs a process for each room; set like stepper
+	stepper stepping.Driver   // runs the ticks in a test, or is nil; Run sets it before the first room exists
+	agent   *agenthooks.Hooks // nil unless an agent runs a process for each room; set like stepper
 
 	// These parts say what guards their fields.
 	roomTable
@@ -65,8 +65,6 @@ type Backend struct {
 	stalls    stalls
 	unsavable unsavableRooms
 	uploads   uploadBudget
-
-	startedElsewhere atomic.Pointer[func(wire.RoomID, time.Duration)] // the argument of OnStartedElsewhere, or nil
 
 	lease           lease.Deadline             // handlers start only while it is valid
 	attached        atomic.Pointer[attachment] // nil without a tunnel
@@ -127,7 +125,7 @@ func (b *Backend) Run(ctx context.Context) error {
 		return err
 	}
 	b.stepper = stepping.DriverOf(ctx)
-	b.stopProcess = reporting.StopOf(ctx)
+	b.agent = agenthooks.Of(ctx)
 	stepping.OfferHurry(ctx, b.hurryPosts)
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -214,7 +212,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	}
 	replacement := make(chan *registered)
 	go func() { replacement <- b.connector.awaitReplacement(ctx, att, retry) }()
-	withdraw := att.offerReporting(ctx)
+	withdraw := att.offerReporting()
 	err = att.serve(ctx)
 	withdraw()
 	if tunnel.ReasonOf(err) == tunnel.ReasonIdle {

@@ -34,7 +34,7 @@ type Room struct {
 	postSender   postSender
 	postReceiver postReceiver
 	activity     roomActivity
-	lateStart    LateStart
+	lateStart    lateStart
 
 	// Owned by the worker.
 	failures  failures
@@ -53,7 +53,7 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	}
 	env := &r.roomEnv
 	r.life.begin()
-	r.lateStart = LateStart{room: r, note: att.notes.take(id)}
+	r.lateStart.begin(r, att.notes.take(id))
 	r.name = string(r.lateStart.note.Name)
 	r.kind.Store(b.kinds.initial())
 	r.useTunnel(att)

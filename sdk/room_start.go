@@ -46,15 +46,6 @@ func (r *Room) checkLoader() {
 	}
 }
 
-// RoomCreator returns what the node knows about the caller of a create. Call it only in Handlers.NewRoom. It returns the zero value for
-// a room that is loaded, and only the user if an older node has taken part in the create.
-func RoomCreator(r *Room) wire.Creator {
-	if r.life.creator == nil {
-		return wire.Creator{}
-	}
-	return *r.life.creator
-}
-
 var errLeft = errors.New("the room has left the backend before it was ready")
 
 // initialize starts the room for an evNew or evLoad event, and reports the result to the node.
@@ -62,7 +53,7 @@ func (r *Room) initialize(e *event, data []byte) {
 	if !r.inPhase(phaseLoading) {
 		return
 	}
-	err := r.start(e.kind == evLoad, RoomCreator(r).User, data)
+	err := r.start(e.kind == evLoad, r.lateStart.Creator().User, data)
 	r.life.creator = nil
 	if errors.Is(err, errLeft) {
 		return

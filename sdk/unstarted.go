@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -117,8 +118,8 @@ func (att *attachment) tracedStart(f tunnel.Trace) bool {
 			r.lateStart.stays.Broadcast()
 		}
 	case wire.TraceStartedElsewhere:
-		if handler := att.b.startedElsewhere.Load(); handler != nil {
-			(*handler)(f.Room, time.Duration(f.Index)*time.Millisecond)
+		if att.b.runsProcesses() {
+			att.b.agent.StartedElsewhere(f.Room, time.Duration(f.Index)*time.Millisecond)
 		}
 	default:
 		return false
@@ -126,35 +127,39 @@ func (att *attachment) tracedStart(f tunnel.Trace) bool {
 	return true
 }
 
-// OnStartedElsewhere sets the function that is called when another backend has started a room after [LateStart.Fail]. took is the
-// argument of that backend's [LateStart.Succeed]. The function must not block.
-func (b *Backend) OnStartedElsewhere(f func(room wire.RoomID, took time.Duration)) {
-	b.startedElsewhere.Store(&f)
-}
-
-// LateStart is the part of a room's start that follows NewRoom or Load, such as the start of a process by the agent. If it fails, the
-// room tries another backend while its clients wait. It is safe for concurrent use.
-type LateStart struct {
+// lateStart implements agenthooks.Start, which describes the methods.
+type lateStart struct {
 	room  *Room        // never changes
 	stays chans.Signal // when the node has found no other backend
 
 	note startNote // zero unless the room has failed elsewhere, and its start here has no result yet; guarded by room.mu
 }
 
-// LateStart returns the room's LateStart. Most backends need none, and return an error from NewRoom or Load instead.
-func (r *Room) LateStart() *LateStart { return &r.lateStart }
+// begin follows lifecycle.begin, before anything else uses the room's context.
+func (s *lateStart) begin(r *Room, note startNote) {
+	s.room = r
+	s.note = note
+	if r.b.runsProcesses() {
+		r.life.ctx = agenthooks.WithStart(r.life.ctx, s)
+	}
+}
 
-// CanMove reports whether the backend's node is recent enough for Fail and Decline to have an effect.
-func (s *LateStart) CanMove() bool { return s.room.lastTunnel().tun.SupportsStarts() }
+func (s *lateStart) Creator() wire.Creator {
+	if by := s.room.life.creator; by != nil {
+		return *by
+	}
+	return wire.Creator{}
+}
 
-// Data returns what the room's previous backend has passed to Fail or Decline, or nil. The caller must not change it.
-func (s *LateStart) Data() []byte {
+func (s *lateStart) CanMove() bool { return s.room.lastTunnel().tun.SupportsStarts() }
+
+func (s *lateStart) Data() []byte {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
 	return s.note.data
 }
 
-func (s *LateStart) takeNote() startNote {
+func (s *lateStart) takeNote() startNote {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
 	note := s.note
@@ -162,8 +167,7 @@ func (s *LateStart) takeNote() startNote {
 	return note
 }
 
-// Succeed reports a start that has taken the given time. The backends on which the room has failed learn of it.
-func (s *LateStart) Succeed(took time.Duration) {
+func (s *lateStart) Succeed(took time.Duration) {
 	r := s.room
 	failed := s.takeNote().Failed
 	att := r.lastTunnel()
@@ -176,15 +180,11 @@ func (s *LateStart) Succeed(took time.Duration) {
 	att.scheduleFlush()
 }
 
-// Fail offers the room to the other backends, with data for the next one, and reports whether it has left. It waits for the node, so
-// no handler may call it. The node repeats all open requests and upgrades, and all unacknowledged messages, so none of them may have
-// had an effect, or have one before Fail returns.
-func (s *LateStart) Fail(data []byte) (hasLeft bool) { return s.move(data, true) }
+func (s *lateStart) Fail(data []byte) (hasLeft bool) { return s.move(data, true) }
 
-// Decline is like Fail for a backend that has not tried to start the room, for example because it is full.
-func (s *LateStart) Decline(data []byte) (hasLeft bool) { return s.move(data, false) }
+func (s *lateStart) Decline(data []byte) (hasLeft bool) { return s.move(data, false) }
 
-func (s *LateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
+func (s *lateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
 	r := s.room
 	ctx, cancel := context.WithTimeout(r.life.ctx, verdictTimeout)
 	defer cancel()
@@ -219,7 +219,7 @@ func (n *startNote) visit(backend wire.BackendID, hasFailed bool) {
 }
 
 // awaitVerdict returns when the room has left or stays. The node cancels a move whose tunnel has ended.
-func (s *LateStart) awaitVerdict(ctx context.Context, att *attachment, stays <-chan struct{}) {
+func (s *lateStart) awaitVerdict(ctx context.Context, att *attachment, stays <-chan struct{}) {
 	select {
 	case <-stays:
 	case <-att.ended:

@@ -1,0 +1,47 @@
+// Package agenthooks is what an agent that runs a process for each room needs from the SDK beyond its API. Hooks passes through the
+// context of Backend.Run, and each room's Start through the context of that room, so that the API shows neither. The package has no
+// goroutines.
+package agenthooks
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Hooks are the functions of the agent that its backend calls. All must be set, and none may block. A backend with Hooks releases no
+// room by itself, because the agent must first stop the room's process.
+type Hooks struct {
+	// SetTunnel is called when the backend has a new tunnel to a node with wire.FeatureProcesses, and with nil when that has ended.
+	SetTunnel func(Send)
+	// StopProcess is called when an operator has closed a room.
+	StopProcess func(wire.RoomID)
+	// StartedElsewhere is called when another backend has started a room after Start.Fail. took is what it has passed to Start.Succeed.
+	StartedElsewhere func(room wire.RoomID, took time.Duration)
+}
+
+// Send queues a report on one tunnel. It does not block.
+type Send func(Report)
+
+// Report is the content of a Trace frame of the kind wire.TraceProcess.
+type Report struct {
+	News    wire.ProcessNews
+	Room    wire.RoomID
+	Epoch   wire.Epoch
+	Process uint64 // a random number that identifies the process
+	Body    string // at most wire.MaxUser bytes
+}
+
+type hooksKey struct{}
+
+// With returns a context for a backend that calls hooks, which may be nil.
+func With(ctx context.Context, hooks *Hooks) context.Context {
+	return context.WithValue(ctx, hooksKey{}, hooks)
+}
+
+// Of returns the hooks in a context, or nil.
+func Of(ctx context.Context) *Hooks {
+	hooks, _ := ctx.Value(hooksKey{}).(*Hooks)
+	return hooks
+}
