@@ -8,7 +8,7 @@ import (
 
 // offerReporting lets the agent, if it runs this backend, report its processes on the tunnel until withdraw is called.
 func (att *attachment) offerReporting() (withdraw func()) {
-	if !att.b.runsProcesses() || !att.tun.SupportsProcessReports() {
+	if !att.b.runsProcesses() || !att.tun.SupportsProcesses() {
 		return func() {}
 	}
 	att.b.agent.SetTunnel(func(f agenthooks.Report) {

@@ -151,7 +151,7 @@ func (s *lateStart) Creator() wire.Creator {
 	return wire.Creator{}
 }
 
-func (s *lateStart) CanMove() bool { return s.room.lastTunnel().tun.SupportsStarts() }
+func (s *lateStart) CanMove() bool { return s.room.lastTunnel().tun.SupportsProcesses() }
 
 func (s *lateStart) Data() []byte {
 	s.room.mu.Lock()
@@ -171,7 +171,7 @@ func (s *lateStart) Succeed(took time.Duration) {
 	r := s.room
 	failed := s.takeNote().Failed
 	att := r.lastTunnel()
-	if !att.tun.SupportsStarts() {
+	if !att.tun.SupportsProcesses() {
 		return
 	}
 	att.tun.SendTrace(tunnel.Trace{
@@ -193,7 +193,7 @@ func (s *lateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
 	}
 	att := r.lastTunnel()
 	note := s.takeNote()
-	if !att.tun.SupportsStarts() || ctx.Err() != nil {
+	if !att.tun.SupportsProcesses() || ctx.Err() != nil {
 		return r.life.ctx.Err() != nil
 	}
 	tried := note.Tried

@@ -46,14 +46,3 @@ func AppendNote(note []byte, f Trace) []byte {
 	}
 	return append(note, f.User...)
 }
-
-// SupportsStarts reports whether the node lets a room that fails to start try another backend.
-func (a *Attachment) SupportsStarts() bool { return hasStarts(a.features) }
-
-// SupportsStarts reports whether a tunnel's backend takes the note of a room that has failed to start.
-func SupportsStarts(t Tunnel) bool { return hasStarts(t.Features()) }
-
-func hasStarts(f wire.Features) bool {
-	const needed = wire.FeatureTrace | wire.FeatureProcesses
-	return f&needed == needed
-}

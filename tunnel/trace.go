@@ -25,9 +25,15 @@ func (m *connMux) SendTrace(t Trace) {
 	})
 }
 
-// SupportsProcessReports reports whether the node takes frames of the kind wire.TraceProcess.
-func (a *Attachment) SupportsProcessReports() bool {
-	return a.SupportsTraces() && a.features&wire.FeatureProcesses != 0
+// SupportsProcesses reports whether the node takes the Trace frames about a room's process and its start.
+func (a *Attachment) SupportsProcesses() bool { return hasProcesses(a.features) }
+
+// SupportsProcesses reports the same of a tunnel's backend.
+func SupportsProcesses(t Tunnel) bool { return hasProcesses(t.Features()) }
+
+func hasProcesses(f wire.Features) bool {
+	const needed = wire.FeatureTrace | wire.FeatureProcesses
+	return f&needed == needed
 }
 
 func traceOf(f *wire.Frame) Trace {

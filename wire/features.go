@@ -71,9 +71,8 @@ const (
 	FeatureActivity Features = 1 << 27
 	// FeatureWindows lets the window of any response grow, and the later fragments of a message overdraw their room's credit.
 	FeatureWindows Features = 1 << 28
-	// FeatureProcesses allows what an agent needs to run a process for each room, such as the flag WithCreator.
-	// With FeatureTrace, that includes the kind
-	// TraceProcess.
+	// FeatureProcesses allows what an agent needs to run a process for each room: the flag WithCreator and, together with
+	// FeatureTrace, the kinds of Trace frames from TraceProcess to TraceStartedElsewhere.
 	FeatureProcesses Features = 1 << 29
 	// FeatureNodeRegion asks the node to give its own region to a backend that names none, and to state it in
 	// RegisteredBody.Region. Without it, such a backend keeps the region that it has had.

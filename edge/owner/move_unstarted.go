@@ -177,7 +177,7 @@ func (u unstartedMover) AcceptNote(ctx context.Context, q Note) error {
 	switch {
 	case t == nil || t.backend.App != q.App || t.backend.shuttingDown.Load():
 		return errTargetDetached
-	case !tunnel.SupportsStarts(t.Conn):
+	case !tunnel.SupportsProcesses(t.Conn):
 		return errTakesNoNote
 	case q.Store != 0 && t.store != q.Store:
 		return ErrOtherStore
@@ -208,7 +208,7 @@ func (u unstartedMover) prove(key room.Key, failed []wire.BackendID, took time.D
 // AcceptProof passes a proof to a backend of this node, which then decides whether to take further rooms.
 func (u unstartedMover) AcceptProof(q Proof) error {
 	t := u.mover.backends.Tunnel(q.Failed)
-	if t == nil || t.backend.App != q.App || !tunnel.SupportsStarts(t.Conn) {
+	if t == nil || t.backend.App != q.App || !tunnel.SupportsProcesses(t.Conn) {
 		return errDetached
 	}
 	t.starts.isProven.Store(false)

@@ -23,7 +23,7 @@ type ProcessReport struct {
 
 // passProcessReport hands a frame to onProcess, which may be nil.
 func (c *backendConn) passProcessReport(f tunnel.Trace, onProcess func(ProcessReport)) {
-	if onProcess == nil || c.Conn.Features()&wire.FeatureProcesses == 0 {
+	if onProcess == nil || !tunnel.SupportsProcesses(c.Conn) {
 		return
 	}
 	onProcess(ProcessReport{
@@ -41,9 +41,8 @@ func (t *Tunnel) confirmIfReady(f tunnel.Trace) {
 
 // StopProcess tells a room's backend to stop the room's process, if that backend is attached to this node and may have one.
 func (o *Owner) StopProcess(key room.Key) {
-	const needed = wire.FeatureTrace | wire.FeatureProcesses
 	row := o.rooms.Row(key)
-	if t := o.Tunnel(row.Backend); t != nil && t.Conn.Features()&needed == needed {
+	if t := o.Tunnel(row.Backend); t != nil && tunnel.SupportsProcesses(t.Conn) {
 		t.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceStopProcess, Room: key.ID, Epoch: row.Epoch})
 		t.Conn.Flush()
 	}

@@ -30,7 +30,7 @@ type startReports struct {
 
 func (r *startReports) traced(f tunnel.Trace) {
 	t := r.tunnel
-	if !tunnel.SupportsStarts(t.Conn) {
+	if !tunnel.SupportsProcesses(t.Conn) {
 		return
 	}
 	switch f.Kind {
