@@ -80,8 +80,9 @@ func (m *match) noteStart(took time.Duration) {
 	}
 }
 
-// startElsewhere follows a start that has failed with err. It returns the reason to end the match, or nil for another start.
-func (m *match) startElsewhere(err error) error {
+// startElsewhere follows a start that has failed. It returns the reason to end the match, which is failure if the room stays, or nil for
+// another start.
+func (m *match) startElsewhere(end wire.ProcessEnd, failure error) error {
 	m.env.build.failed()
 	if !m.mustStay && m.use.served.Load() == 0 {
 		hasLeft := startOf(m.room).Fail(m.order())
@@ -91,11 +92,11 @@ func (m *match) startElsewhere(err error) error {
 		}
 	}
 	m.mustStay = true
-	wasCutShort := m.startTimeout < m.env.cfg.StartTimeout && endOf(err, nil) == wire.ProcessStartTimeout
+	wasCutShort := m.startTimeout < m.env.cfg.StartTimeout && end == wire.ProcessStartTimeout
 	if wasCutShort { // no other agent takes the room, so the trial must not be what fails it
 		return nil
 	}
-	return errStartFailed
+	return failure
 }
 
 // startedElsewhere handles the proof that a room which has failed here was not at fault.

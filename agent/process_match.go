@@ -155,41 +155,53 @@ func (m *match) run(previous *match) {
 	for m.ctx.Err() == nil {
 		m.chooseStartTimeout()
 		output := newProcessOutput(m.log)
-		hasListened, err := m.runProcess(output)
+		wasReady, err := m.runProcess(output)
 		lastLines := output.finish()
 		m.report.ended(err, context.Cause(m.ctx), lastLines)
-		cause := m.handleExit(hasListened, err, lastLines)
-		cause = m.explainMemory(err, cause)
-		if cause != nil {
+		if cause := m.handleExit(wasReady, err, lastLines); cause != nil {
 			m.end(cause)
 		}
 		m.publish(nil)
 	}
 }
 
+// failureReasons are what clients are told when a failure of a process ends its match.
+type failureReasons struct{ startFailed, keepsFailing, crashed error }
+
+var (
+	plainReasons  = failureReasons{startFailed: errStartFailed, keepsFailing: errKeepsFailing, crashed: errServerRestarted}
+	memoryReasons = failureReasons{startFailed: errStaysOutOfMemory, keepsFailing: errStaysOutOfMemory, crashed: errOutOfMemory}
+)
+
 // handleExit logs the end of a process, and returns the reason to end the match, or nil for a restart.
-func (m *match) handleExit(hasListened bool, err error, output string) error {
+func (m *match) handleExit(wasReady bool, err error, output string) error {
 	failures := &m.env.failures
 	id := m.room.ID()
+	end := endOf(err, nil)
+	reasons := plainReasons
+	if end == wire.ProcessOutOfMemory {
+		reasons = memoryReasons
+		m.markOutOfMemory()
+	}
 	switch {
 	case m.ctx.Err() != nil:
 		m.log.Info("stopped a room's process", "reason", stopReason(m.ctx))
 		return nil
-	case err == nil:
+	case end == wire.ProcessFinished:
 		m.log.Info("a room's process has finished")
 		return errMatchOver
 	}
 	failures.addFailure(id)
-	if !hasListened {
+	if !wasReady {
 		m.log.Error("a room's process failed to start", "err", err, "output", output)
-		return m.startElsewhere(err)
+		return m.startElsewhere(end, reasons.startFailed)
 	}
 	m.log.Error("a room's process has crashed", "err", err, "output", output)
 	switch {
 	case failures.isBanned(id):
-		return errKeepsFailing
+		return reasons.keepsFailing
 	case !m.use.hasUsers() && !m.expectsClients():
-		return errServerRestarted
+		return reasons.crashed
 	}
 	return nil
 }

@@ -35,24 +35,13 @@ func checkRoomMemory(limit int64) error {
 	return nil
 }
 
-// explainMemory follows the end of a process with the result err. If that was for lack of memory, it makes sure that clients are told
-// so: those of a process that restarts, and those that get cause, which it returns with another text.
-func (m *match) explainMemory(err, cause error) error {
-	if exit, _ := errors.AsType[supervisor.Exit](err); !exit.IsOutOfMemory() {
-		return cause
-	}
+// markOutOfMemory lets the clients of the process that has just ended learn the cause, also if it restarts.
+func (m *match) markOutOfMemory() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.listening != nil {
 		m.listening.isOutOfMemory.Store(true)
 	}
-	switch {
-	case errors.Is(cause, errServerRestarted):
-		return errOutOfMemory
-	case errors.Is(cause, errStartFailed), errors.Is(cause, errKeepsFailing):
-		return errStaysOutOfMemory
-	}
-	return cause
 }
 
 // restartReason is what a client is told whose connection to s has broken.
