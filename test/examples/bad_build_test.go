@@ -12,11 +12,11 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// Each agent has a node of its own, and the clients use both.
+// Each agent has a node of its own, and the clients use all three.
 //
 // Proves rule processes.8.
 func TestRolloutOfABuildThatCannotStartFailsNoJoin(t *testing.T) {
-	nodes := harness.NewCluster(t, 2, harness.NewServe).Start()
+	nodes := harness.NewCluster(t, 3, harness.NewServe).Start()
 	nodes.WaitHealthy()
 	f := agentFixture{T: t, app: harness.NewApp("bad-build"), agentNode: nodes[0], clientNode: nodes[1]}
 	f.flags = []string{"--max-rooms", "30", "--", harness.BuildGo(t, "examples/match"), "--port", "{port}"}
@@ -38,7 +38,7 @@ func TestRolloutOfABuildThatCannotStartFailsNoJoin(t *testing.T) {
 	early.Expect(t, "Early: 0 is too low.")
 
 	for i := range 100 {
-		f.clientNode = nodes[i%2]
+		f.clientNode = nodes[i%3]
 		f.joinMatch(fmt.Sprint("match-", i%25), fmt.Sprint("Player", i)) // fails the test unless a process greets the player
 	}
 	harness.WaitFor(t, "the broken agent to take no rooms", func() bool { return strings.Contains(broken.Log(), "takes no new rooms") })
