@@ -132,7 +132,7 @@ func TestRunbookJoinAndProfile(t *testing.T) {
 }
 
 func TestRunbookUpgradeAndRollBack(t *testing.T) {
-	p := openRunbook(t, "upgrade.md", "## From 06d001e9") // format1_test.go has the steps for that release
+	p := openRunbook(t, "upgrade.md", "")
 	released, _ := buildRelease(t)
 	nodes, app := p.startCluster(released)
 	n := nodes[1]
