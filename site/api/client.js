@@ -1,0 +1,12 @@
+/**
+ * The package `@trunkline/client` connects browsers and Node to rooms. Import `auto` from `@trunkline/client/auto`, and `useRoom` from
+ * `@trunkline/client/react`.
+ * @module
+ */
+
+export * from "../../sdk/js/client/client.js";
+export * from "../../sdk/js/client/auto.js";
+export * from "../../sdk/js/client/react.js";
+
+// The signatures name this type, but the package does not export it.
+/** @typedef {import("../../sdk/js/client/remember.js").Guest} Guest */

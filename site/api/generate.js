@@ -1,0 +1,68 @@
+// Writes the reference pages of both JavaScript packages from their JSDoc. With --check, it fails instead if a page is out of date.
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Application, ReflectionKind } from "typedoc";
+
+const root = join(import.meta.dirname, "../..");
+
+/** @type {import("typedoc").TypeDocOptions & import("typedoc-plugin-markdown").PluginOptions} */
+const options = {
+  plugin: ["typedoc-plugin-markdown"],
+  tsconfig: join(import.meta.dirname, "tsconfig.json"),
+  skipErrorChecking: true, // `make lint` checks the types
+  logLevel: "Warn",
+  readme: "none",
+  router: "module",
+  disableSources: true,
+  excludeTags: ["@template"], // the table of type parameters has them
+  excludeExternals: true,
+  groupOrder: ["Functions", "Classes", "Constructors", "Properties", "Accessors", "Methods", "*"],
+  sort: ["source-order"],
+  hidePageHeader: true,
+  hidePageTitle: true,
+  useCodeBlocks: true,
+  expandObjects: true,
+  expandParameters: true,
+  tableColumnSettings: { hideDefaults: true, hideInherited: true, hideOverrides: true, hideModifiers: true },
+  parametersFormat: "table",
+  interfacePropertiesFormat: "table",
+  classPropertiesFormat: "table",
+  typeAliasPropertiesFormat: "table",
+  typeDeclarationFormat: "table",
+  propertyMembersFormat: "table",
+};
+
+/**
+ * Reports whether only the packages themselves use something that they export. Users construct no class but CloseError.
+ * @param {import("typedoc").Reflection} reflection
+ */
+function isInternal(reflection) {
+  if (reflection.kindOf(ReflectionKind.Constructor)) return reflection.parent?.name !== "CloseError";
+  return ["Frame", "Pipe"].includes(reflection.name);
+}
+
+/** Returns the reference page of a package. @param {string} name */
+async function render(name) {
+  const out = join(root, ".build/api", name);
+  const app = await Application.bootstrapWithPlugins({ ...options, entryPoints: [join(import.meta.dirname, name + ".js")], out });
+  app.converter.on("resolveBegin", ({ project }) => {
+    for (const internal of Object.values(project.reflections).filter(isInternal)) project.removeReflection(internal);
+  });
+  const project = await app.convert();
+  if (project) await app.generateOutputs(project);
+  if (!project || app.logger.hasErrors()) throw new Error(`TypeDoc could not describe sdk/js/${name}`);
+  const notice = `This page is generated from the JSDoc in [sdk/js/${name}](../../sdk/js/${name}). To change it, edit the JSDoc and run \`make site-api\`.`;
+  return `# JavaScript ${name} API\n\n${notice}\n\n${readFileSync(join(out, "README.md"), "utf8")}`;
+}
+
+for (const name of ["client", "backend"]) {
+  const page = `docs/reference/javascript-${name}.md`;
+  const text = await render(name);
+  if (!process.argv.includes("--check")) {
+    writeFileSync(join(root, page), text);
+  } else if (text !== readFileSync(join(root, page), "utf8")) {
+    console.error(`${page} is out of date: run \`make site-api\``);
+    process.exitCode = 1;
+  }
+}
