@@ -2,7 +2,6 @@ package wire
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -79,22 +78,27 @@ func TestGoldenCodesForOtherLanguages(t *testing.T) {
 }
 
 func TestDocListsEveryCode(t *testing.T) {
-	doc, err := os.ReadFile("../docs/reference/close-codes.md")
+	const page = "../docs/reference/close-codes.md"
+	doc, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var want []string
+	const begin, end = "<!-- codes -->\n", "\n<!-- end of codes -->"
+	before, rest, _ := strings.Cut(string(doc), begin)
+	got, after, found := strings.Cut(rest, end)
+	if !found {
+		t.Fatalf("%s has no section for the codes", page)
+	}
+	want := "\n| code | name | default reason | reconnect | cause or remedy |\n|---|---|---|---|---|\n"
 	for _, i := range Codes() {
-		want = append(want, i.row())
+		want += i.row() + "\n"
 	}
-	var got []string
-	for line := range strings.Lines(string(doc)) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "| ") && len(line) > 6 && line[2] >= '0' && line[2] <= '9' {
-			got = append(got, line)
+	if *update {
+		if err := os.WriteFile(page, []byte(before+begin+want+end+after), 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("docs/reference/close-codes.md has the lines\n%s\nthe table has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	} else if got != want {
+		t.Errorf("%s is not up to date: run go test ./wire -update", page)
 	}
 }
 
