@@ -25,7 +25,7 @@ GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
 LOGGED   = test/logged.sh $@
 
 # tools.mk comes first, because the others name its tools as prerequisites.
-include make/tools.mk make/suites.mk make/nightly.mk make/bench.mk make/release.mk
+include make/tools.mk make/suites.mk make/nightly.mk make/bench.mk make/release.mk make/site.mk
 
 .PHONY: $(shell sed -nE 's/^([a-z0-9-]+):.*/\1/p' $(MAKEFILE_LIST))
 
@@ -50,7 +50,7 @@ demo: ## kill a backend and a node of a small cluster, and count every message
 fmt: $(GOFUMPT) ## format the tree
 	$(GOFUMPT) -w .
 
-lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) examples/yjs/node_modules/.package-lock.json ## run the linters and tsc, and check the Windows and macOS builds
+lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/node_modules/.package-lock.json ## run the linters and tsc, and check the Windows and macOS builds
 	@unformatted=$$($(GOFUMPT) -l .); \
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
@@ -65,7 +65,7 @@ test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 	@test/steps.sh build '-j2 unit js'
 
 # Each argument of steps.sh is a stage. The gate comes last, because it checks the logs of all other steps.
-test-all: test ## also run lint, govulncheck, the race detector, browsers, faults, compatibility and real software (needs root)
+test-all: test ## also run lint, govulncheck, the site's build, the race detector, browsers, faults, compatibility and real software (needs root)
 	@test/steps.sh --append '-j2 build npm csharp' '-j2 cluster test-background' '-j2 test-clients test-race' \
 	  '-j2 test-nodes test-installs' gate
 
@@ -90,5 +90,8 @@ BENCH ?= echo
 bench: build-bench ## run one benchmark: make bench BENCH="echo --conns 100"
 	bin/trunkline-bench $(BENCH)
 
+site: $(SITE_TOOLS) ## serve the manual as a site with a sidebar and search
+	npm run --silent --prefix site serve
+
 clean: ## remove all generated files
-	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules test/real/node_modules test/postgres/node_modules test/packages/node_modules examples/*/node_modules $(JS)/node_modules
+	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules test/real/node_modules test/postgres/node_modules test/packages/node_modules examples/*/node_modules $(JS)/node_modules site/node_modules site/.vitepress/.temp

@@ -2,7 +2,7 @@
 
 # Each of these is one of two lanes. Suites with time limits mostly wait, so the other lane takes the idle processor time.
 test-background:
-	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint vulncheck build-race compile-race tools
+	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint vulncheck build-race compile-race tools site-check
 
 test-clients:
 	@MAKEFLAGS= $(MAKE) -sk browser transports world

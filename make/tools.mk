@@ -20,6 +20,7 @@ RUNTIMES    := $(TOOLS)/bun-1.3.11-deno-2.8.0-node-24.13.0/bin
 DOTNET      := $(TOOLS)/dotnet-8.0.408/lib/dotnet
 OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 JS_TOOLS    := $(JS)/node_modules/.package-lock.json
+SITE_TOOLS  := site/node_modules/.package-lock.json
 
 tools: $(GOFUMPT) $(STATICCHECK) $(GOVULNCHECK) $(NFPM) ## install the pinned tools in .tools
 

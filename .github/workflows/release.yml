@@ -45,6 +45,31 @@ jobs:
             --title "Trunkline $(cat VERSION)" --notes "[Changes]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)"
           gh release upload "$GITHUB_REF_NAME" dist/trunkline* dist/SHA256SUMS --clobber
           gh release edit "$GITHUB_REF_NAME" --draft=false
+  # CONTRIBUTING.md names the settings that this job needs in the repository.
+  site:
+    needs: publish
+    runs-on: ubuntu-24.04
+    permissions: {contents: read, pages: write, id-token: write}
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    env:
+      ARTIFACT: site-${{ github.run_attempt }} # deploy-pages fails if an earlier attempt has left an artifact of the same name
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with: {node-version: 20}
+      - uses: actions/configure-pages@v5
+        id: pages
+      - run: make site-build
+        env:
+          SITE_BASE: ${{ steps.pages.outputs.base_path }}/
+          SITE_REF: ${{ github.ref_name }}
+      - uses: actions/upload-pages-artifact@v4
+        with: {name: "${{ env.ARTIFACT }}", path: .build/site}
+      - uses: actions/deploy-pages@v4
+        id: deploy
+        with: {artifact_name: "${{ env.ARTIFACT }}"}
   # npm never replaces a version, so this job comes last, and every attempt gets the same tarballs.
   # It fails for a package that npm does not have yet. CONTRIBUTING.md says how to publish that one by hand.
   npm:

@@ -4,7 +4,7 @@
  */
 
 export * from "../../sdk/js/backend/backend.js";
-export * from "../../sdk/js/backend/testing.js";
+export { startApp, testBucket } from "../../sdk/js/backend/testing.js";
 
 // The signatures name these classes and types, but the package does not export them as values.
 export { TestApp } from "../../sdk/js/backend/kit-app.js";

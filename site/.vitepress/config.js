@@ -1,0 +1,44 @@
+// The site shows the Markdown in docs. `make site` serves it, and `make site-build` writes it to .build/site.
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { slug } from "github-slugger";
+import { defineConfig } from "vitepress";
+import { languageTabs, literalCode, repositoryLinks } from "./markdown.js";
+import { REPOSITORY, ROOT } from "./repository.js";
+import { readSidebar } from "./sidebar.js";
+
+const icon = readFileSync(join(ROOT, "console/icon.svg"), "base64");
+
+/** Ranks the guides above the reference, and the internals last. It runs in the browser. @param {string} url */
+const boostDocument = (url) => (url.includes("/build/") ? 2 : url.includes("/internals/") ? 0.5 : 1);
+
+export default defineConfig({
+  title: "Trunkline",
+  description: "An edge coordinator for stateful backends",
+  head: [["link", { rel: "icon", href: `data:image/svg+xml;base64,${icon}` }]],
+  base: process.env.SITE_BASE,
+  srcDir: join(ROOT, "docs"),
+  outDir: join(ROOT, ".build/site"),
+  cacheDir: join(ROOT, ".build/site-cache"),
+  rewrites: { "README.md": "index.md" },
+  ignoreDeadLinks: "localhostLinks",
+  metaChunk: true,
+  markdown: {
+    anchor: { slugify: (heading) => slug(heading) },
+    attrs: { disable: true }, // GitHub shows text in braces as it is
+    config: (md) => void md.use(repositoryLinks).use(literalCode).use(languageTabs),
+  },
+  themeConfig: {
+    sidebar: readSidebar(),
+    search: { provider: "local", options: { detailedView: true, miniSearch: { searchOptions: { boostDocument } } } },
+    outline: [2, 3],
+    nav: [{ text: "GitHub", link: REPOSITORY }],
+    editLink: { pattern: `${REPOSITORY}/edit/main/docs/:path` },
+  },
+  vite: {
+    // Each page becomes a module that imports Vue, but Vite finds no node_modules above docs. Node resolves the import later, from here.
+    plugins: [{ name: "external-vue", resolveId: (id, _, { ssr }) => (ssr && /^vue($|\/)/.test(id) ? { id, external: true } : null) }],
+    build: { chunkSizeWarningLimit: 2000 }, // the search index is one chunk, which loads on the first search
+  },
+});

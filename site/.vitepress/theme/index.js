@@ -1,0 +1,5 @@
+/// <reference types="vitepress/client" />
+
+import "./style.css";
+
+export { default } from "vitepress/theme-without-fonts";
