@@ -33,6 +33,7 @@ func (r *relay) dial() (*serverConn, error) {
 		Extensions: r.upgrade.extensions,
 	})
 	r.server.hang.endWait(isAnswer(err))
+	r.wasRead = isUpgradeLeftOpen(err) || r.wasRead && !isAnswer(err)
 	if err == nil {
 		r.server.hang.watchSocket(r.url, conn)
 	}

@@ -122,8 +122,8 @@ func (v *visit) markServed() {
 	}
 }
 
-func (v *visit) find(ctx context.Context, last *upstream) (server *upstream, isNew bool, err error) {
-	server, isNew, err = v.match.find(ctx, last)
+func (v *visit) find(ctx context.Context, last *upstream, wasRead bool) (server *upstream, isNew bool, err error) {
+	server, isNew, err = v.match.find(ctx, last, wasRead)
 	if err == nil {
 		v.markServed()
 	}

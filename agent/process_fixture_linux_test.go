@@ -50,6 +50,8 @@ func TestMain(m *testing.M) {
 	case "huge":
 		exceedRoomMemory()
 		time.Sleep(testTimeout)
+	case "unread":
+		crashBeforeReading(os.Args[2])
 	case "deaf":
 		time.Sleep(testTimeout)
 	case "slow":
@@ -83,12 +85,20 @@ type report struct {
 }
 
 // serveRoom exits with the status in a message, hangs at the message or path "hang", and answers any other with its report.
+// The paths "crash" and "allocate", and the user "crasher", end the process before it responds.
 func serveRoom(w http.ResponseWriter, req *http.Request) {
 	data, _ := os.ReadFile(os.Getenv("TRUNKLINE_ROOM_DATA"))
 	text, _ := json.Marshal(report{os.Getpid(), os.Args[2:], os.Environ(), string(data)})
 	if req.URL.Path == "/hang" {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 		time.Sleep(testTimeout)
+	}
+	if req.URL.Path == "/crash" || req.Header.Get("Trunkline-User-Id") == "crasher" {
+		syscall.Exit(1)
+	}
+	if req.URL.Path == "/allocate" {
+		exceedRoomMemory()
+		time.Sleep(testTimeout) // until the next measurement
 	}
 	if req.Method == http.MethodPost {
 		fmt.Println("waiting for SIGTERM")

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -230,8 +231,11 @@ func (m *match) publish(server *upstream) {
 }
 
 // find returns the process as soon as it listens, or the reason for the end of the match or of ctx.
-func (m *match) find(ctx context.Context, last *upstream) (server *upstream, isNew bool, err error) {
-	server, err = m.awaitThat(ctx, func(server *upstream) bool { return server != nil })
+func (m *match) find(ctx context.Context, last *upstream, wasRead bool) (server *upstream, isNew bool, err error) {
+	server, err = m.awaitThat(ctx, func(server *upstream) bool { return server != nil || wasRead })
+	if err == nil && wasRead && server != last {
+		return nil, false, cmp.Or(context.Cause(m.ctx), error(last.crashReason()))
+	}
 	return server, err == nil && server != last, err
 }
 

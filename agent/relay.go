@@ -64,6 +64,7 @@ type relay struct {
 	server      *upstream // what roomServer has last found; nil before that
 	url         *url.URL  // where the relay dials server; it is replaced, never changed
 	upgrade     upgrade   // the client's handshake, and whether it has been answered
+	wasRead     bool      // server may have read an upgrade, and has answered none since
 	connectedAt time.Time // when the server first accepted the client, or zero
 
 	// The room's handlers and the relay's goroutines share these.
@@ -254,7 +255,7 @@ func (r *relay) connectLoop() error {
 
 // findServer sets r.server, and reports whether that is a process which is new to the relay. It may wait for one to listen.
 func (r *relay) findServer() (isNew bool, err error) {
-	server, isNew, err := r.roomServer.find(r.ctx, r.server)
+	server, isNew, err := r.roomServer.find(r.ctx, r.server, r.wasRead)
 	if err != nil {
 		return false, err
 	}

@@ -54,6 +54,7 @@ type exchange struct {
 	upload     *upload         // nil unless the body is streamed
 
 	answered bool          // the server has responded, so the exchange counts as one of its open connections
+	wasRead  bool          // the room's process has read the request, and has not answered
 	counted  bool          // in serverHealth.requests
 	upgrades []string      // the header Upgrade of the response, which the proxy removes
 	roomTTL  time.Duration // how long the request keeps its room; rejectedRoomTTL until the server shows otherwise
@@ -167,7 +168,7 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 }
 
 // RoundTrip waits for a server that is down or warms up. It repeats only a request that has not reached the server, and GET and HEAD
-// without a streamed body.
+// without a streamed body. What a room's process has read never goes to the next one.
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	start := time.Now()
@@ -242,7 +243,7 @@ func (x *exchange) handleFailure(req *http.Request, err error, start time.Time) 
 // findServer sets x.server, and reports whether that is a process which is new to the exchange. It may wait for one to listen, and
 // points req, which is the proxy's own copy, at it.
 func (x *exchange) findServer(req *http.Request) (isNew bool, err error) {
-	server, isNew, err := x.roomServer.find(req.Context(), x.server)
+	server, isNew, err := x.roomServer.find(req.Context(), x.server, x.wasRead)
 	if err != nil && x.room.Context().Err() != nil || errors.Is(err, errRoomLeaves) {
 		return false, sdk.ErrUnhandled
 	}
@@ -284,7 +285,11 @@ func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 		x.upload.setWatch(s.hang)
 		return x.upload.roundTrip(s.transport, req)
 	}
-	response, err := s.roundTrip(req)
+	roundTrip := s.roundTrip
+	if x.agent.cfg.Process != nil {
+		roundTrip = x.roundTripWithReceipt
+	}
+	response, err := roundTrip(req)
 	if err == nil {
 		s.hang.watchResponse(response)
 	}

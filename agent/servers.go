@@ -45,8 +45,9 @@ type servers interface {
 // roomServer is a room's server as its sessions and requests see it: the shared one, or a visit to the room's match.
 type roomServer interface {
 	// find returns the upstream to connect to, and waits for one if necessary. last is the caller's previous result, or nil. isNew
-	// means that the caller must take over the upstream's address, and begin its wait for the server anew.
-	find(ctx context.Context, last *upstream) (server *upstream, isNew bool, err error)
+	// means that the caller must take over the upstream's address, and begin its wait for the server anew. wasRead states that last has
+	// read the caller's request without an answer. If last was a process that has crashed, find then fails.
+	find(ctx context.Context, last *upstream, wasRead bool) (server *upstream, isNew bool, err error)
 	// awaitStart blocks Join while the room's own server starts, or until stopping is closed. If moving is signaled first, it releases
 	// the room and returns false.
 	awaitStart(moving, stopping <-chan struct{}) (stays bool)

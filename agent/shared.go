@@ -79,7 +79,7 @@ func (s *shared) stop() {}
 
 func (s *shared) close() { s.upstream.transport.CloseIdleConnections() }
 
-func (s *shared) find(context.Context, *upstream) (server *upstream, isNew bool, err error) {
+func (s *shared) find(context.Context, *upstream, bool) (server *upstream, isNew bool, err error) {
 	return s.upstream, false, nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -34,6 +36,8 @@ type httpConn struct {
 	net.Conn
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
+
+	hasDelivered atomic.Bool // a write has begun since this was cleared, and nothing shows that the server has left it unread
 }
 
 func dialHTTP(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -58,10 +62,23 @@ func httpConnOf(conn net.Conn) *httpConn {
 // Write leaves it to Read to report a broken connection. A server that refuses a body responds and closes, and after a failed
 // write the transport would discard that response.
 func (c *httpConn) Write(p []byte) (int, error) {
-	if n, err := c.Conn.Write(p); errors.Is(err, net.ErrClosed) {
+	c.hasDelivered.Store(true)
+	n, err := c.Conn.Write(p)
+	if err != nil {
+		c.hasDelivered.Store(false)
+	}
+	if errors.Is(err, net.ErrClosed) {
 		return n, err
 	}
 	return len(p), nil
+}
+
+func (c *httpConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if errors.Is(err, syscall.ECONNRESET) {
+		c.hasDelivered.Store(false)
+	}
+	return n, err
 }
 
 // ReadFrom copies a body of known length for the transport.

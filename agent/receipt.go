@@ -1,0 +1,52 @@
+package agent
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"syscall"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file finds out whether a room's process has read a request or an upgrade that it has not answered. Such a request may be why
+// the process crashes, so no later process gets it. Otherwise one request would crash them all, and ban its room.
+//
+// The system resets the connections on which a process has left data unread, and closes the others in order.
+
+var errProcessCrashed = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room's process crashed before it answered; see the agent's log"}
+
+// crashReason is what a client is told whose request s has read, and has not survived.
+func (s *upstream) crashReason() *sdk.CloseError {
+	switch {
+	case s.hang.gaveUp.Load():
+		return errServerHung
+	case s.isOutOfMemory.Load():
+		return errOutOfMemory
+	}
+	return errProcessCrashed
+}
+
+// isUpgradeLeftOpen reports whether the result of dialServer means that the server may have read the upgrade, and has not answered.
+func isUpgradeLeftOpen(err error) bool {
+	return !isAnswer(err) && !isUnreached(err) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE)
+}
+
+// roundTripWithReceipt is like upstream.roundTrip, but sets x.wasRead after a failure. The error cannot tell that. If a connection that
+// has been used before breaks, the transport tries another one, and reports only that the port is closed.
+func (x *exchange) roundTripWithReceipt(req *http.Request) (*http.Response, error) {
+	var conns []*httpConn
+	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { // for HTTP/1, it runs in this goroutine
+		conn := httpConnOf(info.Conn)
+		conn.hasDelivered.Store(false)
+		conns = append(conns, conn)
+	}}
+	response, err := x.server.roundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	if err != nil {
+		hasBody := req.ContentLength > 0 && isReadOnly(req) // the process may have read the head, and have left only the body
+		x.wasRead = x.wasRead || slices.ContainsFunc(conns, func(c *httpConn) bool { return hasBody || c.hasDelivered.Load() })
+	}
+	return response, err
+}
