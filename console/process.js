@@ -22,8 +22,8 @@ function describeState({ state, end }) {
 /** @param {string} app @param {Process} failed */
 function failureOutput(app, { end, backendName }) {
   if (end?.output) return [h("p.muted", "The output of the last failure ended with:"), h("pre", end.output.join("\n"))];
-  return h("p.muted", "The log of agent ", backendLink(app, backendName), " has the output of the last failure. With the agent's ",
-    h("code", "--report-output"), ", its end appears here.");
+  return h("p.muted", "No output of the last failure was reported. Either the process wrote nothing, or agent ",
+    backendLink(app, backendName), " runs without ", h("code", "--report-output"), " and keeps the output in its log.");
 }
 
 /** @param {string} app @param {{ processes?: Process[] }} why */

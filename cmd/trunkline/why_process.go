@@ -43,19 +43,23 @@ func describeProcessEnd(subject string, end *admin.ProcessEnd) string {
 	return fmt.Sprintf("%s ended at %s: it %s.", subject, formatTime(end.Time), end.Text)
 }
 
-// writeProcesses lists the processes that have ended, and the output of the last one that has failed.
+// writeProcesses lists the processes that have ended or are lost, and the output of the last one that has failed.
 func writeProcesses(t io.Writer, all []admin.RoomProcess) {
-	ended := slices.DeleteFunc(slices.Clone(all), func(p admin.RoomProcess) bool { return p.End == nil })
-	if len(ended) == 0 {
+	former := slices.DeleteFunc(slices.Clone(all), func(p admin.RoomProcess) bool { return p.End == nil && p.State != admin.ProcessUnknown })
+	if len(former) == 0 {
 		return
 	}
 	writeRow(t)
 	writeRow(t, "FORMER PID", "AGENT", "FROM", "UNTIL", "MEMORY", "END")
-	for _, p := range ended {
-		writeRow(t, formatPID(p), p.BackendName, formatTime(p.StartedAt), formatTime(p.End.Time), formatProcessMemory(p), p.End.Text)
+	for _, p := range former {
+		until, end := "after "+formatTime(p.ReportedAt), "unknown: its agent has lost the room"
+		if p.End != nil {
+			until, end = formatTime(p.End.Time), p.End.Text
+		}
+		writeRow(t, formatPID(p), p.BackendName, formatTime(p.StartedAt), until, formatProcessMemory(p), end)
 	}
-	for _, p := range slices.Backward(ended) {
-		if p.End.Failure != "" {
+	for _, p := range slices.Backward(former) {
+		if p.End != nil && p.End.Failure != "" {
 			writeFailureOutput(t, p)
 			return
 		}
@@ -65,7 +69,8 @@ func writeProcesses(t io.Writer, all []admin.RoomProcess) {
 func writeFailureOutput(t io.Writer, p admin.RoomProcess) {
 	writeRow(t)
 	if len(p.End.Output) == 0 {
-		writeRow(t, "The log of agent "+p.BackendName+" has the output of the last failure. With the agent's --report-output, its end appears here.")
+		writeRow(t, "No output of the last failure was reported. Either the process wrote nothing, or agent "+p.BackendName+
+			" runs without --report-output and keeps the output in its log.")
 		return
 	}
 	writeRow(t, "The output of the last failure ended with:")
