@@ -56,8 +56,7 @@ export async function post({ nodes, app }, path, time, body, headers) {
     const json = await answer.json().catch(() => {});
     if (answer.ok && json) return json;
     const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
-    const retryAfter = Number(answer.headers?.get("Retry-After")) || undefined;
-    throw Object.assign(new Error(message), { code: json?.code, status: answer.status, retryAfter });
+    throw Object.assign(new Error(message), { code: json?.code, status: answer.status });
   };
   while (untried.size) {
     try {
