@@ -13,6 +13,20 @@ const icon = readFileSync(join(ROOT, "console/icon.svg"), "base64");
 /** Ranks the guides above the reference, and the internals last. It runs in the browser. @param {string} url */
 const boostDocument = (url) => (url.includes("/build/") ? 2 : url.includes("/internals/") ? 0.5 : 1);
 
+/**
+ * Vite looks for packages above docs, where there is no node_modules.
+ * @type {import("vitepress").Plugin}
+ */
+const packagesOutsideDocs = {
+  name: "packages-outside-docs",
+  // Each page becomes a module that imports Vue. Node resolves that import later, from this folder.
+  resolveId: (id, _, { ssr }) => (ssr && /^vue($|\/)/.test(id) ? { id, external: true } : null),
+  // The server of `make site` would warn of each package of VitePress that it cannot bundle in advance.
+  configResolved({ optimizeDeps }) {
+    optimizeDeps.include = ["vue"];
+  },
+};
+
 export default defineConfig({
   title: "Trunkline",
   description: "An edge coordinator for stateful backends",
@@ -37,8 +51,7 @@ export default defineConfig({
     editLink: { pattern: `${REPOSITORY}/edit/main/docs/:path` },
   },
   vite: {
-    // Each page becomes a module that imports Vue, but Vite finds no node_modules above docs. Node resolves the import later, from here.
-    plugins: [{ name: "external-vue", resolveId: (id, _, { ssr }) => (ssr && /^vue($|\/)/.test(id) ? { id, external: true } : null) }],
+    plugins: [packagesOutsideDocs],
     build: { chunkSizeWarningLimit: 2000 }, // the search index is one chunk, which loads on the first search
   },
 });
