@@ -88,7 +88,7 @@ func TestDuplicateOfADetachedRequestGets202FromTheNextBackend(t *testing.T) {
 }
 
 func TestKeysHaveTheDocumentedHashes(t *testing.T) {
-	text, err := os.ReadFile("../docs/internals/design/store.md")
+	text, err := os.ReadFile("store/testdata/golden.md")
 	testenv.Check(t, err)
 	for _, req := range []testRequest{
 		keyed("k1", testRequest{line: "POST /add?n=1", user: "ann", body: "{}", headers: "Cookie: ignored\r\n"}),

@@ -14,7 +14,7 @@ import (
 
 // Rule 7.2: A backend learns who drops, who returns, and when the players of a loaded room are back.
 func TestConnectedPlayersHaveGoldenBytes(t *testing.T) {
-	text, err := os.ReadFile("../../docs/internals/design/store.md")
+	text, err := os.ReadFile("testdata/golden.md")
 	testenv.Check(t, err)
 	golden, err := hex.DecodeString(strings.Join(strings.Fields(regexp.MustCompile("54525331[^`]*").FindString(string(text))), ""))
 	testenv.Check(t, err)

@@ -18,7 +18,7 @@ func documentedRecord(t testing.TB) []byte { return documentedRecords(t)[0] }
 
 // documentedRecords returns the golden bytes of a state with keyed requests, and those of a state with an alarm.
 func documentedRecords(t testing.TB) (records [][]byte) {
-	text, err := os.ReadFile("../../docs/internals/design/store.md")
+	text, err := os.ReadFile("testdata/golden.md")
 	testenv.Check(t, err)
 	for _, block := range regexp.MustCompile("54525332[^`]*").FindAllString(string(text), -1) {
 		data, err := hex.DecodeString(strings.Join(strings.Fields(block), ""))

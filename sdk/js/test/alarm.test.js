@@ -20,7 +20,7 @@ async function joined(t, handlers, limits) {
 }
 
 test("a record with an alarm has the golden bytes", () => {
-  const text = readFileSync(new URL("../../../docs/internals/design/store.md", import.meta.url), "utf8");
+  const text = readFileSync(new URL("../../store/testdata/golden.md", import.meta.url), "utf8");
   const golden = Buffer.from(text.match(/54525332[^`]*/g)[1].replace(/\s/g, ""), "hex"), { state } = decodeRecord(golden, "");
   assert.deepEqual([String(state.content), state.alarm], ["hi", { time: START, retries: 2 }]);
   assert.deepEqual(encodeRecord(STATE, 7n, 3, state), golden);

@@ -11,8 +11,8 @@ import { ANONYMOUS, REPEATED, SERVER, startRequests } from "./http.js";
 import { memoryBucket, until } from "./node.js";
 import { open } from "./router.js";
 
-const design = readFileSync(new URL("../../../docs/internals/design/store.md", import.meta.url), "utf8");
-const [GOLDEN, , WITH_CALLERS] = design.match(/^54525332[^`]+/gm).map((block) => Buffer.from(block.replace(/\s/g, ""), "hex"));
+const goldenText = readFileSync(new URL("../../store/testdata/golden.md", import.meta.url), "utf8");
+const [GOLDEN, , WITH_CALLERS] = goldenText.match(/^54525332[^`]+/gm).map((block) => Buffer.from(block.replace(/\s/g, ""), "hex"));
 
 const key = (value, options) => ({ headers: [`Idempotency-Key: ${value}`], ...options });
 const newest = (files) => [...files.values()].at(-1);

@@ -88,7 +88,7 @@ test("invalid intervals and options are refused", async (t) => {
 });
 
 test("a record with connected players has the golden bytes, and a copy of their entry counts for nothing", () => {
-  const golden = Buffer.from(readPage("internals/design/store.md").match(/54525331[^`]*/)[0].replace(/\s/g, ""), "hex"), { state } = decodeRecord(golden, "");
+  const golden = Buffer.from(readPage("../sdk/store/testdata/golden.md").match(/54525331[^`]*/)[0].replace(/\s/g, ""), "hex"), { state } = decodeRecord(golden, "");
   assert.deepEqual([state.connected.length, state.failed], [1, []]);
   assert.deepEqual(encodeRecord(STATE, 7n, 3, state), golden);
   const copied = { client: Buffer.from("connected player").toString("hex") + "7".padStart(16, "0") + state.connected[0], seq: 0 };
