@@ -260,19 +260,28 @@ func TestCheckerRejectsInvalidHistories(t *testing.T) {
 }
 
 // checkPlayers checks that players received only their own replies, in order. It also checks that, within each session, the
-// backend handled an SDK client's messages in order and without duplicates.
+// backend handled an SDK client's messages in order and without duplicates. A backend that loads a room again handles its
+// unacknowledged messages again, and each such repeat may cause one more reply.
 func (l *workload) checkPlayers() {
 	l.t.Helper()
 	type session struct{ backend, room, user string }
 	replied, handled := map[session]int{}, map[session]int{}
+	type message struct {
+		session
+		n int
+	}
+	runs, replies := map[message]int{}, map[message]int{}
 	mayLose := l.plan.roomsMayMove || l.plan.killsNodes
 	for _, e := range l.history.All() {
 		s := session{backend: e.Backend, room: e.Room, user: e.User}
+		m := message{s, e.N}
 		switch e.Op {
 		case "error":
 			l.t.Errorf("%s in room %s: %s", e.User, e.Room, e.Text)
 		case "reply":
-			if e.N <= replied[s] {
+			replies[m]++
+			answersRepeat := l.players[e.User].Kind == native && runs[m] > 1 && replies[m] <= runs[m]
+			if e.N <= replied[s] && !answersRepeat {
 				l.t.Errorf("%s received reply %d after %d from %s", e.User, e.N, replied[s], e.Backend)
 			}
 			replied[s] = e.N
@@ -286,6 +295,7 @@ func (l *workload) checkPlayers() {
 				l.t.Errorf("%s handled message %d of %s after %d", e.Backend, e.N, e.User, last)
 			}
 			handled[s] = e.N
+			runs[m]++
 		}
 	}
 }
