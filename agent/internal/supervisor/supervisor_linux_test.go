@@ -90,7 +90,11 @@ func newOutput(t *testing.T) output {
 
 func (o output) awaitReady() {
 	o.t.Helper()
-	if line, err := o.reader.ReadString('\n'); line != "ready\n" {
+	line, err := o.reader.ReadString('\n')
+	for strings.Contains(line, "==WARNING: reading executable name failed") { // from the race detector, where /proc is missing
+		line, err = o.reader.ReadString('\n')
+	}
+	if line != "ready\n" {
 		o.t.Fatalf("got %q, %v", line, err)
 	}
 }
