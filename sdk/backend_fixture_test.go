@@ -174,6 +174,9 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 			cfg.Heartbeat = beat
 		}
 		reg, tun, err := tunnel.Accept(ctx, nc, cfg)
+		if err != nil && strings.Contains(err.Error(), tunnel.ReasonProbeOnly) { // a backend measures its nodes after some seconds
+			continue
+		}
 		if err != nil {
 			c.record("refused: %v", err)
 			continue
