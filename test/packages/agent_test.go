@@ -40,8 +40,8 @@ func (s *server) awaitAgentLog(text string) {
 func TestAgentOfThePackageKeepsItsRoomsUntilItIsRemoved(t *testing.T) {
 	t.Parallel()
 	deb, host := debianPackage(t), bootServer(t)
-	const install = "dpkg --install --ignore-depends=ca-certificates --no-triggers /root/package.deb"
-	host.install(deb, "/root/package.deb")
+	const install = "dpkg --install --ignore-depends=ca-certificates --no-triggers /opt/package.deb"
+	host.install(deb, "/opt/package.deb")
 	host.install("testdata/room.cjs", "/opt/room.cjs")
 	host.run("mount --make-rshared /") // credentials need it, and systemd does it only outside containers
 	host.run(install)
