@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,43 +25,24 @@ type quicNode struct {
 	in     frameReader
 }
 
-// faultySocket simulates loss, delay and node failure. Once down is set, it drops all traffic except one outgoing packet.
-// That packet stands for data that was still in flight when the node died.
+// faultySocket simulates loss and delay.
 type faultySocket struct {
 	net.PacketConn
-	down       atomic.Bool
-	dropped    chan struct{} // closed after the first dropped read
-	dropOnce   sync.Once
-	lastPacket chan struct{} // has a token that permits one outgoing packet while the node is down
-	dropCount  atomic.Int32  // number of incoming packets to drop
-	delay      atomic.Int64  // delay of outgoing packets, as a time.Duration
+	dropCount atomic.Int32 // number of incoming packets to drop
+	delay     atomic.Int64 // delay of outgoing packets, as a time.Duration
 }
 
 func (s *faultySocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := s.PacketConn.ReadFrom(b)
-		if err == nil && s.dropCount.Load() > 0 {
-			s.dropCount.Add(-1)
-			continue
-		}
-		if err != nil || !s.down.Load() {
+		if err != nil || s.dropCount.Load() == 0 {
 			return n, from, err
 		}
-		s.dropOnce.Do(func() {
-			s.lastPacket <- struct{}{}
-			close(s.dropped)
-		})
+		s.dropCount.Add(-1)
 	}
 }
 
 func (s *faultySocket) WriteTo(b []byte, to net.Addr) (int, error) {
-	if s.down.Load() {
-		select {
-		case <-s.lastPacket:
-		default:
-			return len(b), nil
-		}
-	}
 	if delay := time.Duration(s.delay.Load()); delay > 0 {
 		b := bytes.Clone(b)
 		time.AfterFunc(delay, func() { _, _ = s.PacketConn.WriteTo(b, to) })
@@ -79,7 +59,7 @@ func newQUICNode(t *testing.T) *quicNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	socket := &faultySocket{PacketConn: udp, dropped: make(chan struct{}), lastPacket: make(chan struct{}, 1)}
+	socket := &faultySocket{PacketConn: udp}
 	ln, err := quic.Listen(socket, server, &quic.Config{EnableDatagrams: true})
 	if err != nil {
 		t.Fatal(err)
@@ -180,36 +160,6 @@ func TestQUICClientStaysWhileItsNodeDoesNotRead(t *testing.T) {
 	}
 	if err := context.Cause(n.conn.Context()); err != nil {
 		t.Errorf("the client has left: %v", err)
-	}
-}
-
-// The client must detect a node that died just before the client's last write, even if a late packet from that node arrives.
-func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
-	n, j := newQUICNode(t), newEventLog()
-	c, _ := runClient(t, j, ClientConfig{Addrs: []string{"quic://" + n.ln.Addr().String()}, TLS: &tls.Config{InsecureSkipVerify: true}})
-	n.accept(ctx)
-	j.expect(t, "connected 5 resumed false")
-	for range 10 { // the node acknowledges each write
-		if err := c.Send([]byte("hello")); err != nil {
-			t.Fatal(err)
-		}
-		n.readFrame()
-	}
-	n.socket.down.Store(true)
-	if err := c.Send([]byte("are you there?")); err != nil {
-		t.Fatal(err)
-	}
-	start := time.Now()
-	<-n.socket.dropped
-	if err := n.conn.SendDatagram(nil); err != nil {
-		t.Fatal(err)
-	}
-	j.expect(t, "disconnected")
-	if took := time.Since(start); took > heartbeatInterval/2 {
-		t.Errorf("the client left after %v", took)
 	}
 }
 

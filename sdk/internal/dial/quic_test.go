@@ -1,8 +1,10 @@
 package dial
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/url"
 	"sync/atomic"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -28,6 +31,7 @@ type quicNode struct {
 type faultySocket struct {
 	net.PacketConn
 	down atomic.Bool
+	lost chan []byte // has the first outgoing packet that was dropped
 }
 
 func (s *faultySocket) ReadFrom(b []byte) (int, net.Addr, error) {
@@ -41,6 +45,7 @@ func (s *faultySocket) ReadFrom(b []byte) (int, net.Addr, error) {
 
 func (s *faultySocket) WriteTo(b []byte, to net.Addr) (int, error) {
 	if s.down.Load() {
+		chans.TrySend(s.lost, bytes.Clone(b))
 		return len(b), nil
 	}
 	return s.PacketConn.WriteTo(b, to)
@@ -54,7 +59,7 @@ func newQUICNode(t *testing.T) *quicNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &quicNode{socket: &faultySocket{PacketConn: udp}}
+	n := &quicNode{socket: &faultySocket{PacketConn: udp, lost: make(chan []byte, 1)}}
 	n.ln, err = quic.Listen(n.socket, server, &quic.Config{EnableDatagrams: true})
 	if err != nil {
 		t.Fatal(err)
@@ -148,6 +153,45 @@ func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 				t.Error("client did not disconnect")
 			}
 		})
+	}
+}
+
+// The client must detect a node that died just before the client's last write, even if a late packet from that node arrives.
+// A transport sends no heartbeats, so only the check after that write can end the connection.
+func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	n := newQUICNode(t)
+	dialled, err := new(Dialer).connectQUIC(ctx, &url.URL{Host: n.ln.Addr().String()}, &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dialled.Close()
+	if n.conn, err = n.ln.Accept(ctx); err != nil {
+		t.Fatal(err)
+	}
+	c := dialled.(*quicTransport)
+	_ = n.conn.SendDatagram(nil)
+	if _, err := c.conn.ReceiveDatagram(ctx); err != nil { // the handshake is over at both ends
+		t.Fatal(err)
+	}
+	n.socket.down.Store(true)
+	_ = n.conn.SendDatagram(nil)
+	late := <-n.socket.lost
+	if err := c.Send([]byte("are you there?")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.socket.PacketConn.WriteTo(late, n.conn.RemoteAddr()); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-c.conn.Context().Done():
+	case <-ctx.Done():
+		t.Fatal("client did not disconnect")
+	}
+	if _, err := c.Receive(nil); !errors.Is(err, ErrUnresponsive) {
+		t.Errorf("the connection ended with %v", err)
 	}
 }
 
