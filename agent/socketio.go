@@ -20,6 +20,7 @@ const (
 	packetConnectError = "44"
 )
 
+// These limits bound what the agent tracks of one session. A session beyond them is closed with 1012 when its server restarts.
 const (
 	maxNamespaces    = 16
 	maxConnectPacket = 8 << 10

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// Any client can send keys, so their size in bytes, their age and their number on one node are limited.
 const (
 	maxIdempotencyKey     = 64
 	idempotencyTTL        = 10 * time.Minute

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// These sizes are in bytes. Anyone can send a login, so its body is limited whatever the app's settings say.
 const (
 	maxLoginBody = 16 << 10
 	maxUserID    = 255
