@@ -17,7 +17,7 @@ import (
 const (
 	createTimeout  = 30 * time.Second // applies to requests with an Idempotency-Key, which continue after the client disconnects
 	serverUser     = "server"         // creates with the app's secret; the SDKs' requests to rooms have the same user
-	maxLobbies     = 1000
+	maxLobbies     = 1000             // in one listing
 	maxRegion      = 64
 	lobbyOverhead  = 4 << 10 // bytes allowed in a lobby request in addition to initialConfig
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
