@@ -231,6 +231,26 @@
 // runs. The frame may follow the room's release, also on a later tunnel. O does not answer.
 // O sends TraceStopProcess after an operator has closed a room's sessions. A backend without a process for that room ignores it.
 //
+// # The agent's sessions
+//
+// Control messages (see [AgentControl]) are Data frames. With AgentHello, which comes once per session and directly before a 101, the
+// agent promises to acknowledge every message that it has taken before it sends GoAway. The node can therefore resend the
+// unacknowledged messages to the next agent. After an agent's crash, the node instead closes each client that has unacknowledged
+// messages. If a session has carried no message yet, its next Open lacks the flag Resumed.
+//
+// The agent answers AgentClose with its server's last messages and a Close with CodeCloseReply, and the node then closes the client.
+// Close carries the WebSocket's code and reason in both directions.
+//
+// With FeatureRoomRules, the Open for a token that is limited to one room has the app's ID and the rules of its routes, one on each line.
+// An agent that refuses a NewRoom with a code from CodeUserRooms to CodeAgentStops is not asked again during that create.
+// The note of TraceNote is a line of JSON followed by data; see sdk/unstarted.go.
+//
+// # Between nodes
+//
+// A link carries these frames uncompressed, with O in the role of the backend. The packages cluster/nodeport, cluster/rpc and edge/link
+// describe the connections on the node port. Package cluster/gossip runs hashicorp/memberlist, encrypted with AES-256-GCM under keys
+// that are derived from the cluster's secrets.
+//
 // # Unreliable messages
 //
 // A message with the flag Unreliable is dropped if it would have to wait. It is never acknowledged, resent or fragmented.

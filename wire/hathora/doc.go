@@ -29,7 +29,11 @@
 // NEW_STATE is the first frame of a newly created state. SUBSCRIBE_USER announces a user's first connection, and
 // UNSUBSCRIBE_USER announces that the user's last connection has closed. Only server-sdk 0.5.0 understands CONNECTED, and
 // older versions crash on it. The store sends CLOSE_CONNECTION for an unknown state or to disconnect a user. It sends PING
-// every 10 s and expects no response.
+// every 10 s and expects no response, which the SDKs would parse as a frame. The node sends CONNECTED only after
+// 'trunkline apps set --greeting'.
+//
+// In the registration, appId, storeId and storeRegion are optional. Without a storeId, the backend's name lasts for one
+// connection. The node skips the frames that precede the registration.
 //
 // # WebSocket clients
 //
@@ -43,13 +47,16 @@
 //
 // In revisions A and B, the server replies to a create request with the room ID as text. In revision D, it replies with an
 // empty binary message. Other handshakes get no reply. Afterwards, each binary WebSocket message carries one application
-// message.
+// message. A client may send before the server's reply. A room ID as text may have any case and leading zeros. An empty,
+// overflowing or malformed one gets the close code 4003.
 //
 // # TCP clients on port 7148
 //
 // The client's handshake is `String(token) String(appID) u64 state`, without a length prefix. The client then sends frames
 // of the form `u32 length, u8 kind, body`, where kind is 0 for data and 1 for a pong. The server first sends the bytes from
-// [FirstChunk], and then frames of the form `u32 length, payload`.
+// [FirstChunk], and then frames of the form `u32 length, payload`. The token has at least 32 bytes. Hathora's SDK treats its
+// first chunk specially, so the node sends a first message raw if it starts with a zero byte. Otherwise the node sends one zero
+// byte, pauses briefly, and sends the first frame.
 //
 // # Invalid input
 //
