@@ -206,7 +206,7 @@ groups:
         expr: increase(trunkline_edge_holds_over_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} closed the clients of {{ $value }} rooms, since no backend reconnected."
+          summary: "{{ $labels.instance }} closed the clients of {{ $value | humanize }} rooms, for lack of a backend, a link or a quorum."
           runbook: docs/operations/alerts.md#trunklineholdsover
       - alert: TrunklineRoomCrashesBackends
         expr: max by (app, room, handler) (trunkline_crashing_room) > 0

@@ -158,3 +158,24 @@ tests:
           - {labels: '{alertname="TrunklineProcessCannotStart",app="rollout",reason="exit status 78"}', value: 1}
           - {labels: '{alertname="TrunklineNoProcessStarts",app="down",reason="exit status 3"}', value: 1}
           - {labels: '{alertname="TrunklineAgentsStayFull",app="full"}', value: 1}
+
+  - name: holds that end on a node without a lease do not blame the backends alone
+    interval: 15s
+    input_series:
+      - {series: 'trunkline_lease_seconds_left{job="trunkline",instance="a"}', values: 5x39 0x8}
+      - {series: 'trunkline_edge_holds_over_total{job="trunkline",instance="a"}', values: 0x41 3x6}
+      - {series: 'trunkline_edge_holds_over_total{job="trunkline",instance="b"}', values: 0x48}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="TrunklineLeaseNotHeld",instance="a"}', value: 1}
+          - {labels: '{alertname="TrunklineHoldsOver",instance="a"}', value: 1}
+    alert_rule_test:
+      - alertname: TrunklineHoldsOver
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: trunkline, instance: a, severity: critical}
+            exp_annotations:
+              summary: a closed the clients of 3 rooms, for lack of a backend, a link or a quorum.
+              runbook: docs/operations/alerts.md#trunklineholdsover
