@@ -19,8 +19,9 @@ hundred-nodes: ## form a cluster of 100 nodes in one process, and take a region 
 runbooks: build ## follow the commands of docs/operations on real nodes
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -tags e2e,nightly -run Runbook ./test/cluster
 
+# Most of the time goes into compiling each mutant, which is faster with fewer garbage collections.
 mutants: build $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails
-	@$(LOGGED) go test -count=1 -timeout 1h -v -tags nightly ./test/mutants
+	@$(LOGGED) env GOGC=400 go test -count=1 -timeout 3h -v -tags nightly ./test/mutants
 
 ONLY     ?= F
 PARALLEL ?= 1
