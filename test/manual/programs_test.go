@@ -10,8 +10,9 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// goProgram matches an example that is a whole program. sdk/js/test/manual.test.js checks those in JavaScript.
-var goProgram = regexp.MustCompile("(?ms)^```go\n(package main\n.*?)^```")
+// goProgram matches an example that is a whole program, or the test of the program before it. sdk/js/test/manual.test.js checks
+// those in JavaScript.
+var goProgram = regexp.MustCompile("(?ms)^```go\n((// main_test.go\n)?package main\n.*?)^```")
 
 // compileErrors checks the types of all whole programs. They exist only in an overlay, and their errors name the page and its line.
 func compileErrors(t *testing.T, pages []Page) (programs int, errors []string) {
@@ -20,13 +21,14 @@ func compileErrors(t *testing.T, pages []Page) (programs int, errors []string) {
 	var folders []string
 	for _, page := range pages {
 		for _, at := range goProgram.FindAllStringSubmatchIndex(page.Text, -1) {
-			folder := fmt.Sprint("./program", len(folders))
-			file, err := filepath.Abs(folder + "/main.go")
+			if isTest := at[4] >= 0; !isTest {
+				folders = append(folders, fmt.Sprint("./program", len(folders)))
+			}
+			file, err := filepath.Abs(fmt.Sprintf("%s/part%d.go", folders[len(folders)-1], at[0]))
 			if err != nil {
 				t.Fatal(err)
 			}
 			config.Overlay[file] = fmt.Appendf(nil, "//line /%s:%d\n%s", page.Name, page.Line(at[2]), page.Text[at[2]:at[3]])
-			folders = append(folders, folder)
 		}
 	}
 	loaded, err := packages.Load(config, folders...)
@@ -55,6 +57,14 @@ func TestBrokenProgramIsFoundWithItsLine(t *testing.T) {
 	page := Page{"docs/page", "# Title\n\n```go\npackage main\n\nfunc main() { missing() }\n```\n\n```go\nfragment()\n```\n"}
 	programs, errors := compileErrors(t, []Page{page})
 	if all := strings.Join(errors, "\n"); programs != 1 || !strings.Contains(all, "docs/page:6") || !strings.Contains(all, "missing") {
+		t.Errorf("%d programs have the errors %q", programs, errors)
+	}
+}
+
+func TestTestIsCompiledWithItsProgram(t *testing.T) {
+	page := Page{"docs/page", "```go\npackage main\n\nfunc main() {}\n```\n\n```go\n// main_test.go\npackage main\n\nvar _ int = main\n```\n"}
+	programs, errors := compileErrors(t, []Page{page})
+	if all := strings.Join(errors, "\n"); programs != 1 || !strings.Contains(all, "docs/page:11") || !strings.Contains(all, "cannot use main") {
 		t.Errorf("%d programs have the errors %q", programs, errors)
 	}
 }
