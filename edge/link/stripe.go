@@ -8,7 +8,8 @@ import (
 )
 
 // This file lets a heavy strand with several players take turns on several lanes. On a lossy line, one connection carries much less
-// than the players' direct connections together.
+// than the players' direct connections together. A download stays on one lane, so that it takes no more of a narrow line than a direct
+// connection would.
 
 const (
 	// maxStripes is the most lanes of one strand.

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the rules for plain WebSocket clients, whose backend is usually an agent. docs/reference/protocols.md describes
-// their control messages.
+// This file has the rules for plain WebSocket clients, whose backend is usually an agent. wire/agent.go describes their
+// control messages.
 
 // An agentPeer is what the session of a plain WebSocket client knows about its backend. Other sessions have a nil agentPeer, for
 // which each method gives the answer that changes nothing. The methods do not require the room's lock.
