@@ -70,7 +70,7 @@ type Assignment struct {
 // Cause tells why a room has left a backend.
 type Cause string
 
-// docs/operations/troubleshooting.md explains these causes.
+// causeSentences describes each cause, and docs/operations/troubleshooting.md those with more than one meaning.
 const (
 	CauseDisconnected  Cause = "backend-disconnected"
 	CauseSilent        Cause = "backend-silent"

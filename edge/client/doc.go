@@ -14,8 +14,8 @@
 //	TCP port, otherwise          the legacy TCP protocol
 //	ServeStream                  native frames and datagrams, for QUIC, WebTransport and UDP
 //
-// Any request of HTTP/1.1 can be an upgrade. Both ports detect TLS from the first byte. The node never takes a cookie for a
-// credential, so every Origin is accepted.
+// Any request of HTTP/1.1 can be an upgrade. Both ports detect TLS from the first byte. A cookie counts as a credential only on a
+// room's own host, so every Origin is accepted elsewhere.
 //
 // # Parts
 //

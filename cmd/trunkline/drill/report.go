@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Counts holds what clients have seen. docs/operations/drill.md defines each number.
+// Counts holds what clients have seen.
 type Counts struct {
 	Disconnects           int `json:"disconnects"`
 	UnexpectedDisconnects int `json:"unexpectedDisconnects"`
