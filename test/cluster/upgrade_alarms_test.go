@@ -29,12 +29,14 @@ const distantRoom = "distant"
 func (w *scenario) startStoredApp(source string) *storedApp {
 	a := &storedApp{tallies: newTallies(w.t, w.nodes, harness.NewApp("stored"), ""), dir: newStoreDir(w.t)}
 	a.releasedScript = filepath.Join(source, "test/cluster", rolesScript)
-	script, err := os.ReadFile(rolesScript)
-	harness.Check(w.t, err)
-	harness.Check(w.t, os.WriteFile(a.releasedScript, script, 0o644))
+	for _, file := range []string{"../harness/write-line.mjs", rolesScript} {
+		script, err := os.ReadFile(file)
+		harness.Check(w.t, err)
+		harness.Check(w.t, os.WriteFile(filepath.Join(source, "test/cluster", file), script, 0o644))
+	}
 	a.replaceBackends(true)
 	a.start()
-	_, err = a.postUntilAnswered(&tallyRoom{id: distantRoom}, "tomorrow", "")
+	_, err := a.postUntilAnswered(&tallyRoom{id: distantRoom}, "tomorrow", "")
 	harness.Check(w.t, err)
 	harness.WaitFor(w.t, "the room with the distant alarm to rest", func() bool {
 		a.distantAlarm = a.distantAlarmAt(w.nodes[0])

@@ -1,11 +1,11 @@
 // The JavaScript twin of crashingBackend in crashing_backend_test.go.
 
-import { writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { directoryBucket, serve } from "../../sdk/js/backend/backend.js";
+import { writeLine } from "../harness/write-line.mjs";
 
 const [nodes, secret, dir, fault] = process.argv.slice(2);
-const emit = (event) => writeSync(1, JSON.stringify(event) + "\n");
+const emit = (event) => writeLine(JSON.stringify(event));
 
 function stopIf(condition, room, handler, n = 0) {
   if (!condition || room.name !== "guilty" || fault === "none") return;

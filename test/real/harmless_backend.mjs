@@ -1,10 +1,11 @@
 // The JavaScript twin of harmlessBackend in harmless_backend_test.go. It also has other work, in slices between turns of the event loop.
 
-import { readFileSync, writeSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { directoryBucket, serve } from "../../sdk/js/backend/backend.js";
+import { writeLine } from "../harness/write-line.mjs";
 
 const { Tunnel, Secrets, CertFile, Dir, Mode, Version } = JSON.parse(process.argv[2]);
-const emit = (event) => writeSync(1, JSON.stringify(event) + "\n");
+const emit = (event) => writeLine(JSON.stringify(event));
 const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms); // as work would, without using a processor
 
 let hasBlocked = false; // a room that is still loading when its tunnel ends is loaded again

@@ -1,17 +1,17 @@
 // The JavaScript twins of storedBackend and steadyClients in rig_roles_test.go: node roles.mjs backend|clients FIELDS_AS_JSON
 
-import { writeSync } from "node:fs";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { directoryBucket, issueToken, serve } from "../../../sdk/js/backend/backend.js";
 import { connect } from "../../../sdk/js/client/client.js";
+import { writeLine } from "../../harness/write-line.mjs";
 
 const KIND_STATE = 2;
 const ALARM_PERIOD = 5000, ALARM_CRASHES = 2, CRASH_STATUS = 3; // see tally_roles_test.go
 
 /** Writes a harness.Event. An epoch may be too large for a number. @param {Record<string, unknown>} event */
 function emit({ Epoch = 0, ...event }) {
-  writeSync(1, `{"Epoch":${Epoch},${JSON.stringify(event).slice(1)}\n`);
+  writeLine(`{"Epoch":${Epoch},${JSON.stringify(event).slice(1)}`);
 }
 
 /** The twin of roomContent.apply. @param {Record<string, number[][]>} content @param {string} user @param {number} n */
