@@ -62,7 +62,28 @@ func (t *target) dialQUIC(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open QUIC stream: %w", err)
 	}
-	return &quicStream{s, conn, conn}, nil
+	stream := &quicStream{s, conn, conn}
+	if t.api.App != "" {
+		return stream, nil // the join waits for the node
+	}
+	if err := awaitEcho(stream); err != nil {
+		stream.Close()
+		return nil, fmt.Errorf("wait for the QUIC echo server: %w", err)
+	}
+	return stream, nil
+}
+
+// awaitEcho returns once an echo server has accepted the connection. A client's handshake ends earlier, so clients that did not
+// wait could overflow the server's accept queue.
+func awaitEcho(nc net.Conn) error {
+	nc.SetDeadline(time.Now().Add(setupTimeout))
+	defer nc.SetDeadline(time.Time{})
+	probe := []byte{0}
+	if _, err := nc.Write(probe); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(nc, probe)
+	return err
 }
 
 func (t *target) dialWebTransport(ctx context.Context) (net.Conn, error) {
