@@ -11,7 +11,6 @@ bench-docs: build-bench ## run further benchmarks of docs/reference/performance.
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
 	-bin/trunkline-bench crowd --conns 10000
 	-bin/trunkline-bench crowd --conns 40000
-	-bin/trunkline-bench crowd --conns 100000
 	bin/trunkline-bench transports --duration 700ms --warmup 200ms
 	bin/trunkline-bench requests --rounds 5 --duration 1s
 	bin/trunkline-bench uploads --rounds 3

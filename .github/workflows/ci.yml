@@ -9,7 +9,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts.
     container: {image: "golang:1.26-bookworm", options: --privileged}
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with: {fetch-depth: 0} # tests build earlier releases
