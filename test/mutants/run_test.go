@@ -11,6 +11,9 @@ import (
 	"testing"
 )
 
+// Compiling a mutant takes longer than testing it, and optimizing is a large part of that time.
+const unoptimized = "-gcflags=github.com/trunkline-edge/trunkline/...=-N -l -dwarf=false"
+
 // Rule simulation.5: A test fails if one of the [listed rules](test/mutants) or inequalities is switched off. `make mutants`
 // checks this every night. It covers the node and both backend SDKs.
 func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
@@ -19,7 +22,7 @@ func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 			t.Parallel()
 			if strings.HasSuffix(m.file, ".js") {
 				m.checkJS(t)
-			} else if out := m.goTest(t, "./"+m.pkg, "-timeout", "1m", "-run", m.run); !strings.Contains(out, "--- FAIL") {
+			} else if out := m.goTest(t, unoptimized, "./"+m.pkg, "-timeout", "1m", "-run", m.run); !strings.Contains(out, "--- FAIL") {
 				t.Errorf("no test failed:\n%.2000s", out)
 			}
 		})
