@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -68,13 +69,17 @@ func killOwnerDuringFlood(r *rig) {
 	attacker := r.net.Host("spare")
 	var opened atomic.Int64
 	stop := harness.Go(r.t, func(ctx context.Context) {
+		var dials sync.WaitGroup // a dial takes a round trip, which must not slow the flood down
+		defer dials.Wait()
 		harness.Repeat(ctx, 5*time.Millisecond, func(i int) {
 			ip := r.nodes[i%3].IP
-			if conn, err := attacker.Dial(ctx, "tcp", ip+[]string{":8080", ":7147", ":7148", ":7947"}[i%4]); err == nil {
-				opened.Add(1)
-				io.WriteString(conn, "GET / HTTP/1.1\r\n"[:i%4*4%12])
-				context.AfterFunc(ctx, func() { conn.Close() })
-			}
+			dials.Go(func() {
+				if conn, err := attacker.Dial(ctx, "tcp", ip+[]string{":8080", ":7147", ":7148", ":7947"}[i%4]); err == nil {
+					opened.Add(1)
+					io.WriteString(conn, "GET / HTTP/1.1\r\n"[:i%4*4%12])
+					context.AfterFunc(ctx, func() { conn.Close() })
+				}
+			})
 			if conn, err := attacker.Dial(ctx, "udp", ip+":7946"); err == nil {
 				for range 10 {
 					conn.Write(make([]byte, 1200))
