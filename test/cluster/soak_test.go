@@ -121,7 +121,12 @@ func (s *soak) startClients() (groups []*harness.Process) {
 			Name: host.Name, App: s.app.ID, Clients: s.plan.clients / len(s.clientHosts), Rooms: rooms, Hosts: hosts,
 			Pace: s.plan.pace, Lifetime: s.plan.lifetime, Seed: s.seed<<8 | uint64(i),
 		}
-		groups = append(groups, harness.StartRole(s.t, host, host.Name, &r, s.ledger.record))
+		group := harness.StartRole(s.t, host, host.Name, &r, s.ledger.record)
+		if s.plan.long {
+			// Real clients take no CPU time from the nodes or the network. Here, thousands that reconnect could starve both.
+			harness.Check(s.t, syscall.Setpriority(syscall.PRIO_PGRP, group.PID(), 10))
+		}
+		groups = append(groups, group)
 	}
 	return groups
 }
