@@ -14,7 +14,7 @@ var commitMutants = []mutant{
 	{"a stalled store pauses its room", "sdk/internal/commit/schedule.go", "now.Sub(s.behindSince) >= s.pauseAfter", "false", "test/scripts", "TestScripts/commits/a_stalled/go"},
 	{"saveEvery stalls no sender", "sdk/internal/commit/schedule.go", "s.unsaved[client] >= maxUnsaved", "false", "test/scripts", "TestScripts/commits/.*sent_much/go"},
 	{"a stop commits before its tunnel closes", "sdk/internal/commit/commits.go", "c.stopping.Store(true)", "", "test/scripts", "TestScripts/commits/a_stop/go"},
-	{"a deletion waits for its files", "sdk/internal/commit/room_writer.go", "w.cleaner.await(0)", "nil", "test/scripts", "TestScripts/commits/a_deleted_room/go"},
+	{"a deletion waits for its files", "sdk/internal/commit/room_writer.go", "return w.cleaner.await(0)", "return nil", "test/scripts", "TestScripts/commits/a_deleted_room/go"},
 	{"the handler Error waits for the lease", "sdk/failures.go", "fl.b.lease.Wait(fl.life.ctx.Done())", "true", "test/scripts", "TestScripts/errors/.*waits_for_the_lease/go"},
 	{"a player is expected until the join", "sdk/rejoins.go", "slices.AppendSeq([]store.Player{}, maps.Keys(j.missing))", "slices.AppendSeq([]store.Player{}, maps.Keys(map[store.Player]bool{}))", "test/scripts", "TestScripts/presence/.*second_crash/go"},
 	{"a checkpoint copies the result of Save", "sdk/internal/commit/stored.go", "bytes.Clone(content)", "content[:]", "sdk", "CommitCopies"},

@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 )
 
@@ -47,11 +46,7 @@ func (m mutant) checkJS(t *testing.T) {
 		t.Fatalf("a test fails without the mutation:\n%.2000s", out)
 	}
 	path := filepath.Join(root, m.file)
-	source, err := os.ReadFile(path)
-	if err == nil {
-		err = os.WriteFile(path, []byte(strings.Replace(string(source), m.code, m.replacement, 1)), 0o600)
-	}
-	if err != nil {
+	if err := os.WriteFile(path, []byte(m.mutate(t, path)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if out, _ := run(); !regexp.MustCompile(`not ok \d+ - .*` + m.run).Match(out) {

@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// A mutant replaces the first occurrence of code in a file. The tests of pkg that match run must then fail.
+// A mutant replaces code in a file. The tests of pkg that match run must then fail.
 type mutant struct{ rule, file, code, replacement, pkg, run string }
 
 var mutants = []mutant{
 	{"a client's message waits for the node's lease", "edge/room/message.go", "renewed != nil {", "renewed != nil && false {", "edge", "Lease"},
 	{"an unreliable message needs the node's lease", "edge/room/message.go", "!r.permit.Held()", "false", "edge", "Lease"},
 	{"a flush to clients waits for the node's lease", "edge/room/batch.go", "> 0 && !b.permit.Held()", "< 0", "edge", "Lease"},
-	{"a background flush waits for the node's lease", "edge/room/batch.go", "!b.permit.Wait(b.Env.Done())", "false", "edge", "Lease"},
+	{"a background flush waits for the node's lease", "edge/room/batch.go", "if !b.permit.Wait(b.Env.Done())", "if false", "edge", "Lease"},
 	{"a flow to a backend waits for the node's lease", "edge/bridge/bridge.go", "permit: in.permit, ", "", "edge", "Lease"},
 	{"a flow from a backend waits for the node's lease", "edge/bridge/outbound.go", "permit: b.env.Permit(entry.App), ", "", "edge", "Lease"},
 	{"a tunnel waits for the node's lease", "tunnel/receive.go", "!c.cfg.NodeLease.Wait(c.done)", "false", "tunnel", "Lease"},
@@ -59,16 +59,22 @@ func TestEveryMutantMatchesItsFile(t *testing.T) {
 // writeOverlay writes the mutated file, and returns the path of an overlay that makes the go command use it.
 func (m mutant) writeOverlay(t *testing.T, root string) string {
 	original, dir := filepath.Join(root, m.file), t.TempDir()
-	source, err := os.ReadFile(original)
-	if err != nil || !strings.Contains(string(source), m.code) {
-		t.Errorf("find %q in %s: %v; update this mutant", m.code, m.file, err)
-	}
 	mutated, overlay := filepath.Join(dir, "mutated.go"), filepath.Join(dir, "overlay.json")
 	replacements, _ := json.Marshal(map[string]any{"Replace": map[string]string{original: mutated}})
-	for path, content := range map[string]string{mutated: strings.Replace(string(source), m.code, m.replacement, 1), overlay: string(replacements)} {
+	for path, content := range map[string]string{mutated: m.mutate(t, original), overlay: string(replacements)} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return overlay
+}
+
+// mutate returns the mutated text of the file at path. The code must occur once, or an edit of the file could shift the mutant
+// to another rule.
+func (m mutant) mutate(t *testing.T, path string) string {
+	source, err := os.ReadFile(path)
+	if n := strings.Count(string(source), m.code); n != 1 {
+		t.Errorf("%s has %q %d times (%v), want once; update this mutant", m.file, m.code, n, err)
+	}
+	return strings.Replace(string(source), m.code, m.replacement, 1)
 }

@@ -17,7 +17,7 @@ var storeMutants = []mutant{
 	{"a failed commit gives no response", "sdk/requests.go", "if saved {\n\t\t\tq.respond", "if true {\n\t\t\tq.respond", "test/scripts", "TestScripts/requests/a_fenced/go"},
 	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
 	{"a key is committed with its effect", "sdk/internal/commit/stored.go", "c.state.Requests = st.keyed.listed", "", "test/scripts", "TestScripts/keys/a_duplicate_gets/go"},
-	{"no commit of an alarm before its pin", "sdk/internal/commit/commits.go", "c.room.AwaitReminder()", "error(nil)", "sdk", "OnlyAfterItsPin"},
+	{"no commit of an alarm before its pin", "sdk/internal/commit/commits.go", "if next.needsReminder {", "if false {", "sdk", "OnlyAfterItsPin"},
 	{"no rest after an unknown commit", "sdk/internal/commit/commits.go", "!c.Uncommitted() && c.writer.opened()", "c.writer.opened()", "sdk", "AfterAnUnknownCommit"},
 	{"a wake fences a room that has no state", "sdk/internal/commit/commits.go", "c.delete(state.Outbox, state.Senders) // a paused", "error(nil) // a paused", "test/scripts", "TestScripts/alarms/.*fences_its_earlier/go"},
 }

@@ -13,7 +13,7 @@ import (
 )
 
 var scriptMutants = []mutant{
-	{"load waits for the lease after the store's open", "room.js", `if (await this.awaitLease() !== "loading") return;`, "", "", "start/load.*open"},
+	{"load waits for the lease after the store's open", "room.js", "begin(handler);\n    if (await this.awaitLease() !== \"loading\") return;", "begin(handler);", "", "start/load.*open"},
 	{"leave waits for the lease", "sessions.js", `await room.awaitLease() !== "active"`, `room.phase !== "active"`, "", "sessions/leave_waits"},
 	{"a failed creation is deleted", "discard.js", "await commits.delete()", "undefined", "", "start/create_is_canceled"},
 	{"the caller with the most loses first", "key-budget.js", "this.#shares.get(entry.caller) === largest", "true", "", "keys/anonymous"},
@@ -63,11 +63,7 @@ func TestScriptsNoticeTheRulesOfTheJavaScriptSDK(t *testing.T) {
 				testenv.Check(t, os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join("../..", dir))))
 			}
 			path := filepath.Join(root, "sdk/js/backend", m.file)
-			source, err := os.ReadFile(path)
-			if err != nil || !strings.Contains(string(source), m.code) {
-				t.Fatalf("%s lacks %q (%v); update the mutant", m.file, m.code, err)
-			}
-			testenv.Check(t, os.WriteFile(path, []byte(strings.Replace(string(source), m.code, m.replacement, 1)), 0o600))
+			testenv.Check(t, os.WriteFile(path, []byte(m.mutate(t, path)), 0o600))
 			backend := filepath.Join(root, "test/scripts/testdata/backend.mjs")
 			out, _ := exec.Command("go", "test", "../scripts", "-count=1", "-run", "TestScripts/"+m.run, "-backend", backend).CombinedOutput()
 			if !strings.Contains(string(out), "    --- FAIL: TestScripts/") || strings.Contains(string(out), "i/o timeout") {
