@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -41,11 +40,17 @@ func (l *workload) checkTablesMatch() {
 	running := l.nodes.Running()
 	seen := map[uint64]map[string][32]byte{} // table hashes by index and node
 	harness.Retry(l.t, harness.Timeout, func() error {
-		// A large table takes seconds to download, so ask all nodes at the same moment.
+		// An idle leader commits four empty entries a second, far followers are always behind, and a large table takes seconds
+		// to download. So each node is asked as soon as it has applied the entry that is now the newest.
+		var newest uint64
+		for _, n := range running {
+			newest = max(newest, n.Status().TableIndex)
+		}
 		indexes, sums := make([]uint64, len(running)), make([][32]byte, len(running))
 		var downloads errgroup.Group
 		for i, n := range running {
 			downloads.Go(func() (err error) {
+				harness.Poll(harness.Slack, func() bool { return n.Status().TableIndex >= newest })
 				indexes[i], sums[i], err = tableHash(l.t.Context(), n)
 				return err
 			})
@@ -67,7 +72,7 @@ func (l *workload) checkTablesMatch() {
 				return nil
 			}
 		}
-		return errors.New("the nodes never reached the same index")
+		return fmt.Errorf("the nodes never reached the same index, and were last at %v", indexes)
 	})
 	running.WaitAll("all nodes to list the same rooms", func(n *harness.Node) bool {
 		return maps.EqualFunc(n.Rooms(l.app), running[0].Rooms(l.app), func(a, b admin.Room) bool {
