@@ -33,7 +33,7 @@ var jsMutants = []mutant{
 // checkJS runs the mutant's tests in a copy of the JavaScript SDK. They must pass without the mutation, and fail with it.
 func (m mutant) checkJS(t *testing.T) {
 	root := t.TempDir()
-	for _, dir := range []string{"bin", "sdk/js", "docs"} { // some tests read examples from the docs
+	for _, dir := range []string{"bin", "sdk/js", "sdk/store/testdata", "docs"} { // some tests read golden records or examples
 		if err := os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join("../..", dir))); err != nil {
 			t.Fatalf("%v; run 'make mutants'", err)
 		}
