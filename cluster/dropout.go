@@ -43,19 +43,23 @@ func NewDropoutDetector(n *Node) *DropoutDetector {
 	return &DropoutDetector{table: n.table, roster: n.roster, keeper: n.keeper, ask: n.statusOfAll, now: n.cfg.Now}
 }
 
-// dropoutTimes follow from Raft's heartbeat timeout. The leader sends a heartbeat at least five times in that time.
+// dropoutTimes follow from Raft's timeouts. The leader sends a heartbeat at least five times within the heartbeat timeout.
 type dropoutTimes struct {
 	heard  time.Duration // a node hears the leader if its last contact is more recent
 	silent time.Duration // exceeds heard by more than a heartbeat interval, so no peer still hears a leader that has died
-	survey time.Duration // how long the peers have to answer
+	survey time.Duration // how long the peers have to answer, which takes four round trips on a new connection
 }
 
 func (s *DropoutDetector) times() dropoutTimes {
-	timeout := raftTiming(s.roster.state.get().Cluster.Profile).Heartbeat
+	timing := raftTiming(s.roster.state.get().Cluster.Profile)
 	if r := s.roster.replica(); r != nil {
-		timeout = r.Timing().Heartbeat // differs after a change of the profile
+		timing = r.Timing() // differs after a change of the profile
 	}
-	return dropoutTimes{heard: timeout * 40 / 100, silent: timeout * 75 / 100, survey: timeout * 65 / 100}
+	return dropoutTimes{
+		heard:  timing.Heartbeat * 40 / 100,
+		silent: timing.Heartbeat * 75 / 100,
+		survey: timing.LeaderLease + 150*time.Millisecond, // a little longer than a leader waits for its voters
+	}
 }
 
 // Dropout returns nil while the node is renewed, or the whole cluster is electing.
@@ -87,6 +91,22 @@ func (s *DropoutDetector) silence() time.Duration {
 	return time.Hour
 }
 
+// awaitSilence waits until the leader is heard again or has been silent for limit, and reports whether it was silent. Only a survey
+// that begins after that silence can show that this node has lost the leader, and an earlier one would delay it.
+func (s *DropoutDetector) awaitSilence(ctx context.Context, limit time.Duration) bool {
+	for began := s.now(); ctx.Err() == nil; {
+		silence := s.silence()
+		if silence >= limit {
+			return true
+		}
+		if silence <= s.now().Sub(began) {
+			return false
+		}
+		chans.Sleep(ctx, min(limit-silence, retryInterval))
+	}
+	return false
+}
+
 // Run asks the peers for their status while the leader is silent or renewals are missing, and tries a new connection to the leader
 // each time. It calls onDropout after each survey that finds a Dropout, and returns when ctx is canceled.
 func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
@@ -105,8 +125,11 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		if leader != "" && leader != s.roster.self {
 			renewals.Go(func() { s.keeper.renewOnFreshConnection(ctx, leader) })
 		}
-		wasSilent := s.silence() >= t.silent
+		wasSilent := s.awaitSilence(ctx, t.silent)
 		d, hasMajority := s.survey(ctx, askAll)
+		if ctx.Err() != nil { // the missing answers say nothing about the peers
+			return
+		}
 		// Without the voters, only the other nodes can tell. A node that has dropped out keeps asking the peers that told it.
 		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
 		if behind++; !d.PeerIsRenewed {

@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // watchDropouts runs the node's DropoutDetector until the test ends. found counts the surveys that have found a dropout.
@@ -120,6 +121,55 @@ func atEachPhase(t *testing.T, test func(t *testing.T, delay time.Duration)) {
 			clustertest.Bubble(t, func(t *testing.T) { test(t, delay) })
 		})
 	}
+}
+
+// formAcrossTheWorld returns three voters that are 90 to 280 ms apart. n1 leads. configure may be nil.
+func formAcrossTheWorld(t *testing.T, configure func(node string, cfg *cluster.Config)) *clustertest.Cluster {
+	c := clustertest.NewCluster(t)
+	c.Configure = func(node string, cfg *cluster.Config) {
+		cfg.Profile = placement.MultiRegion
+		if configure != nil {
+			configure(node, cfg)
+		}
+	}
+	c.Add("n1", "iad")
+	c.Add("n2", "fra")
+	c.Add("n3", "syd")
+	c.Net.SetBoth("n1", "n2", clustertest.Path{Delay: 45 * time.Millisecond})
+	c.Net.SetBoth("n1", "n3", clustertest.Path{Delay: 100 * time.Millisecond})
+	c.Net.SetBoth("n2", "n3", clustertest.Path{Delay: 140 * time.Millisecond})
+	for _, n := range c.All() {
+		n.Start().WaitJoined()
+	}
+	c.WaitVoters(3)
+	return c
+}
+
+func TestDistantFollowerNoticesACutInOneSurvey(t *testing.T) {
+	atEachPhase(t, func(t *testing.T, delay time.Duration) {
+		c := formAcrossTheWorld(t, nil)
+		s, _ := watchDropouts(t, c.Node("n3"))
+		time.Sleep(5*time.Second + 3*delay)
+		c.Partition([]string{"n1", "n2"}, []string{"n3"})
+		time.Sleep(3 * time.Second)
+		if s.Dropout() == nil {
+			t.Error("the node has not noticed the cut")
+		}
+	})
+}
+
+func TestElectionAcrossTheWorldIsNoDropout(t *testing.T) {
+	atEachPhase(t, func(t *testing.T, delay time.Duration) {
+		c := formAcrossTheWorld(t, nil)
+		_, foundAt2 := watchDropouts(t, c.Node("n2"))
+		_, foundAt3 := watchDropouts(t, c.Node("n3"))
+		time.Sleep(20*time.Second + delay) // the followers close their idle connections to each other
+		c.Node("n1").Kill()
+		time.Sleep(20 * time.Second)
+		if found := foundAt2.Load() + foundAt3.Load(); found != 0 {
+			t.Errorf("%d dropouts", found)
+		}
+	})
 }
 
 func TestLeaderThatKeepsOnlyANonVoterCausesNoDropout(t *testing.T) {

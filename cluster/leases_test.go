@@ -20,6 +20,16 @@ func TestTimesOfProfilesAreSafe(t *testing.T) {
 	}
 }
 
+// Raft needs up to three heartbeat timeouts to notice a dead leader. A new connection, the pre-vote, the vote and the first commit
+// then take seven round trips.
+func TestLeasesAllowForAnElectionAcrossTheWorld(t *testing.T) {
+	const roundTrip = 280 * time.Millisecond
+	election := 3*raftTiming(placement.MultiRegion).Heartbeat + 7*roundTrip
+	if allowed := TimesOf(placement.MultiRegion).FailOver; election > allowed {
+		t.Errorf("an election without a second round can take %v, but the leases allow for %v", election, allowed)
+	}
+}
+
 func TestUnsafeTimesAreRefused(t *testing.T) {
 	good := TimesOf(placement.OneRegion)
 	for name, change := range map[string]func(*Times){

@@ -68,7 +68,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	}
 	p := &pipeline{
 		trans: t, follower: id, conn: conn, answers: make(chan raft.AppendFuture), answered: make(chan struct{}, 1),
-		writeTime: requestTimeout(t.stream.cfg.Timing), // the disk counts as slow until it has shown otherwise
+		writeTime: t.stream.cfg.Timing.Request, // the disk counts as slow until it has shown otherwise
 	}
 	p.ctx, p.end = context.WithCancel(t.stream.ctx)
 	t.stream.receivers.Go(p.readAnswers)

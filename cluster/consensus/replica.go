@@ -21,18 +21,29 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Timing holds the timeouts for detecting a lost leader. Raft requires LeaderLease <= Heartbeat <= Election. Election should
-// span about ten round trips between voters, and at least four.
+// Timing holds raft's timeouts. Raft requires LeaderLease <= Heartbeat <= Election.
 type Timing struct {
-	Heartbeat, Election, LeaderLease time.Duration
+	// Heartbeat is the silence after which a follower gives up its leader. Raft checks that at random intervals, so a follower needs
+	// up to three times as long.
+	Heartbeat time.Duration
+	// Election must span the four round trips that a request for a vote takes on a new connection.
+	Election time.Duration
+	// LeaderLease is the time without a majority after which a leader steps down.
+	LeaderLease time.Duration
+	// Request is the timeout of a request. It must be long enough for a large batch and a slow disk.
+	Request time.Duration
 }
 
 // OneRegion returns the timing for voters a few milliseconds apart.
-func OneRegion() Timing { return Timing{time.Second, time.Second, 500 * time.Millisecond} }
+func OneRegion() Timing {
+	return Timing{Heartbeat: time.Second, Election: time.Second, LeaderLease: 500 * time.Millisecond, Request: 4 * time.Second}
+}
 
-// MultiRegion returns the timing for voters up to 250 ms apart.
+// MultiRegion returns the timing for voters on different continents. The followers wait no longer than their leader does, because a
+// leader that has not reached them for that time steps down anyway.
 func MultiRegion() Timing {
-	return Timing{2500 * time.Millisecond, 2500 * time.Millisecond, 1500 * time.Millisecond}
+	const silence = 1500 * time.Millisecond
+	return Timing{Heartbeat: silence, Election: silence, LeaderLease: silence, Request: 10 * time.Second}
 }
 
 // Config configures a Replica.

@@ -36,9 +36,6 @@ type transport struct {
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
 }
 
-// requestTimeout returns a timeout for raft requests that is long enough for a follower with a slow disk.
-func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Second) }
-
 func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
 	t := &transport{
@@ -46,7 +43,7 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver, filtered: make(chan raft.RPC),
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
+		Stream: s, MaxPool: 3, Timeout: r.cfg.Timing.Request, Logger: log,
 		MaxRPCsInFlight: maxInFlight,
 	})
 	return t

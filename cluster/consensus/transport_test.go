@@ -31,7 +31,7 @@ func TestConnectionForAnotherReplicaIsClosed(t *testing.T) {
 			}
 			got <- err
 		}()
-		conn, err := near.Dial(raft.ServerAddress(id), requestTimeout(OneRegion()))
+		conn, err := near.Dial(raft.ServerAddress(id), OneRegion().Request)
 		if err != nil {
 			t.Fatal(err)
 		}
