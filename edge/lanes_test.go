@@ -16,8 +16,30 @@ func (c *testCluster) dials(from, to int) int {
 	return len(c.conns[[2]int{from, to}]) / 2
 }
 
-func TestOnlyLinksToBackendsAreOpenAhead(t *testing.T) {
+func TestSmallClusterOpensLinksToWhereABackendMayAttachNext(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
+		wantDials := func(want int) {
+			t.Helper()
+			for from := range w {
+				for to := range w {
+					if n := c.dials(from, to); from != to && n != want {
+						t.Errorf("node %d has dialed node %d %d times, want %d", from, to, n, want)
+					}
+				}
+			}
+		}
+		time.Sleep(time.Minute + 2*time.Second)
+		wantDials(0)
+		w[0].attachBackend(tunnel.Native, secret, "s1")
+		time.Sleep(2 * time.Second)
+		wantDials(1)
+		time.Sleep(2 * time.Minute)
+		wantDials(1)
+	})
+}
+
+func TestLargeClusterOpensOnlyLinksToBackendsAhead(t *testing.T) {
+	withCluster(t, 10, nil, func(c *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(2 * time.Minute)
 		for from := range w {

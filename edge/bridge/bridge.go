@@ -11,7 +11,7 @@
 // # Parts
 //
 //   - On the client's node, outbound.go has a flow's life and its frames, and path.go a room and a session on that flow.
-//     reopenings (reopen.go) spaces the replacements of a broken flow.
+//     reopenings (reopen.go) spaces the replacements of a broken flow, and linksAhead (ahead.go) opens links before a flow needs them.
 //   - On the owner node, inbound.go forwards a flow's messages, and remote.go has the peer's rooms and sessions. What cannot pass
 //     at once waits in a room's backlog (backlog.go).
 //   - create.go and move.go each have both ends of one exchange. remoteCreates watches the rooms that peers are creating.
@@ -52,8 +52,6 @@ const (
 	// unreachableAfter is how long a link must be disconnected before its peer counts as unreachable.
 	unreachableAfter = time.Second
 	probeTimeout     = time.Second
-	// aheadInterval is how often the node replaces links that were open ahead and have ended.
-	aheadInterval = 10 * time.Second
 	// lanesLevel is the feature level from which a node knows the extra lanes of links, and quiet links.
 	lanesLevel = 5
 )
@@ -82,8 +80,8 @@ type Bridge struct {
 	owner *owner.Owner
 	name  string // this node's name, which stays the same across leases
 
-	leases      []wire.LeaseID // the peers at the last call of NodesChanged, which alone uses it
-	openedAhead time.Time      // when Sweep, which alone uses it, last opened links ahead
+	leases []wire.LeaseID // the peers at the last call of NodesChanged, which alone uses it
+	ahead  linksAhead
 
 	// These parts are safe for concurrent use.
 	peersChanged chans.Signal  // at each lease change or call of OnNotice
@@ -117,6 +115,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 		Self: e.Node, Dial: dial, Accept: accept, OnNotice: b.receiveNotice, KnowsLanes: b.knowsLanes,
 		SharesRegion: b.sharesRegion, OnStale: e.Tunnel.Counters.CountStale, Memory: e.Memory, Log: e.Log,
 	})
+	b.ahead = linksAhead{links: b.Links, table: e.Table, view: b}
 	return b
 }
 
@@ -213,13 +212,14 @@ func (b *Bridge) NodesChanged() {
 		}
 	}
 	b.leases = current
+	b.ahead.peersChanged()
 	b.peersChanged.Broadcast()
 }
 
 // Sweep closes idle flows and the links to expired peers. It also opens links ahead, records which peers are unreachable, and
 // rechecks the rooms that peers are creating. The router calls Sweep once per second.
 func (b *Bridge) Sweep() {
-	b.openAllAhead()
+	b.ahead.sweep()
 	unreachable := b.UnreachablePeers()
 	for _, node := range unreachable {
 		if !b.IsPeer(node) {
@@ -234,28 +234,6 @@ func (b *Bridge) Sweep() {
 	}
 	for key := range b.creates.keys {
 		b.RowChanged(key)
-	}
-}
-
-// openAhead opens a link that players are likely to need: one to a backend of another region. Within a region, a handshake
-// takes too little time to be worth an idle connection.
-func (b *Bridge) openAhead(entry *placement.Backend) {
-	if entry.Gone || b.sharesRegion(entry.Node) || !b.IsPeer(entry.Node) {
-		return
-	}
-	b.Links.OpenAhead(entry.Node, entry.ID)
-	if !b.IsPeer(entry.Node) { // NodesChanged may have missed the new link
-		b.Links.End(entry.Node)
-	}
-}
-
-func (b *Bridge) openAllAhead() {
-	if time.Since(b.openedAhead) < aheadInterval {
-		return
-	}
-	b.openedAhead = time.Now()
-	for _, entry := range b.env.Table.AllBackends() {
-		b.openAhead(&entry)
 	}
 }
 

@@ -180,7 +180,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 func (b *Bridge) Reconcile(id wire.BackendID) {
 	out := b.Find(id)
 	entry, live := b.env.LiveBackend(id)
-	b.openAhead(&entry)
+	b.ahead.backendChanged(&entry)
 	if out == nil {
 		return
 	}

@@ -1,0 +1,80 @@
+package bridge
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// aheadInterval is how often the node replaces links that were open ahead and have ended.
+	aheadInterval = 10 * time.Second
+	// maxStandbyPeers is the number of distant peers up to which each of them gets links, even without a backend. It bounds the idle
+	// connections of a large cluster.
+	maxStandbyPeers = 8
+)
+
+// peerView tells which nodes are peers, and where they are.
+type peerView interface {
+	IsPeer(wire.LeaseID) bool
+	peers() []wire.LeaseID
+	sharesRegion(wire.LeaseID) bool
+}
+
+// linksAhead opens the links to other regions before players need them, because a new link takes four round trips. Within a region,
+// that is too little time to be worth an idle connection.
+type linksAhead struct {
+	links *link.Links
+	table *placement.Table
+	view  peerView
+
+	isOutdated atomic.Bool // the peers or the backends have changed since openedAt
+	openedAt   time.Time   // when sweep, which alone uses it, last opened the links
+}
+
+// backendChanged opens the link to a backend's owner node at once.
+func (a *linksAhead) backendChanged(entry *placement.Backend) {
+	if !entry.Gone {
+		a.open(entry.Node, entry.ID)
+		a.isOutdated.Store(true)
+	}
+}
+
+func (a *linksAhead) peersChanged() { a.isOutdated.Store(true) }
+
+// sweep opens each backend's link to its owner node, and to the nodes at which it may attach next.
+func (a *linksAhead) sweep() {
+	wasOutdated := a.isOutdated.Swap(false)
+	if !wasOutdated && time.Since(a.openedAt) < aheadInterval {
+		return
+	}
+	a.openedAt = time.Now()
+	standby := slices.DeleteFunc(a.view.peers(), a.view.sharesRegion)
+	if len(standby) > maxStandbyPeers {
+		standby = nil
+	}
+	for _, entry := range a.table.AllBackends() {
+		if entry.Gone {
+			continue
+		}
+		a.open(entry.Node, entry.ID)
+		for _, node := range standby {
+			a.open(node, entry.ID)
+		}
+	}
+}
+
+// open opens the link that carries a backend's flows while node has its tunnel.
+func (a *linksAhead) open(node wire.LeaseID, backend wire.BackendID) {
+	if a.view.sharesRegion(node) || !a.view.IsPeer(node) {
+		return
+	}
+	a.links.OpenAhead(node, backend)
+	if !a.view.IsPeer(node) { // Bridge.NodesChanged may have missed the new link
+		a.links.End(node)
+	}
+}
