@@ -44,6 +44,7 @@ type Leader struct {
 	commits  batcher
 	granter  LeaseGranter
 	steering *steering
+	renewals renewalWatch
 
 	serversLock *semaphore.Weighted  // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
@@ -90,6 +91,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	defer cancel()
 	sweeper := &sweeper{Leader: l, term: term}
 	tasks.Go(func() { l.expireLoop(ctx, term) })
+	tasks.Go(func() { l.renewals.run(ctx) })
 	tasks.Go(func() { l.steering.run(ctx) })
 	tasks.Go(func() { l.finishProfileLoop(ctx, term) })
 	tasks.Go(func() {
@@ -184,5 +186,6 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if l.asksTooMuch(req) { // the first check may have read the table before the term began
 		return 0, ErrNoLeader
 	}
+	l.renewals.record(from.NodeID, time.Duration(req.AgeMillis)*time.Millisecond)
 	return AnswerRenewal(l.table, req.Lease, l.replica().ConfirmLeadership(ctx, term) == nil)
 }

@@ -80,6 +80,8 @@ type renewRequest struct {
 	Applied uint64       `json:"applied"` // last log index that the node has applied
 	Server  string       `json:"server"`
 	Profile uint8        `json:"profile,omitempty"` // the profile whose lease the node asks for
+	// AgeMillis is the age of the node's last granted renewal. It shows the leader whether its answers arrive. Release 0.4.0 omits it.
+	AgeMillis uint32 `json:"age_ms,omitempty"`
 }
 
 // leaseKeeper renews this node's lease at the leader, and gives it up if the local table is stuck.
@@ -204,6 +206,7 @@ func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID, ask func(c
 	defer cancel()
 	sent := k.holder.Now()
 	req := renewRequest{Lease: id, Applied: k.table.Index(), Server: k.state.get().Server, Profile: k.state.get().Cluster.Profile}
+	req.AgeMillis = uint32(k.sinceRenewal().Milliseconds())
 	index, err := ask(ctx, req)
 	switch {
 	case err == nil:

@@ -11,5 +11,7 @@ var stopMutants = []mutant{
 	{"a caller can leave a running flush", "cluster/batcher.go", "time.After(outcomeWait)", "time.After(time.Minute)", "cluster", "EveryWaitOfAProposal"},
 	{"voters without a leader are electing", "cluster/dropout.go", "!s.isMajority(leaderless) &&", "len(leaderless) >= 0 &&", "cluster", "KeepsOnlyANonVoter"},
 	{"only a disk makes a stuck table an early dropout", "cluster/dropout.go", " && s.roster.replica().WaitsForDisk()", "", "cluster", "ConnectionForEntries"},
+	{"a leader that renews no voters hands over", "cluster/leader_renewals.go", "late > voters/2", "late > voters", "cluster", "AnswersNoCalls"},
+	{"one late voter changes no leader", "cluster/leader_renewals.go", "late > voters/2", "late >= voters/2", "cluster", "LeaderStaysWhile"},
 	{"a late renewal gets a new connection", "cluster/leases.go", "method.Fresh = true", "", "cluster", "OneSilentConnection"},
 }

@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// renewalWatch hands the leadership over if most voters answer Raft's heartbeats, but cannot renew their leases. A lossy line can pass
+// the small heartbeats alone, and a firewall can block the connections in one direction. Raft sees no fault then, and all nodes but
+// the leader would stop.
+type renewalWatch struct {
+	replica func() *consensus.Replica
+	times   func() Times
+	now     func() time.Time
+	log     *slog.Logger
+
+	mu    sync.Mutex
+	began time.Time // the start of the term
+	// renewedAt has the start of each node's lease, as the node itself has last reported it. It omits the nodes that this term has
+	// never renewed, so that a cluster that is too busy for any leader does not keep changing it. It is nil before the first term.
+	renewedAt map[string]time.Time
+}
+
+// record notes that a node's last granted renewal has the given age.
+func (w *renewalWatch) record(node string, age time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	at := w.now().Add(-age)
+	if w.renewedAt != nil && at.After(w.began) && at.After(w.renewedAt[node]) {
+		w.renewedAt[node] = at
+	}
+}
+
+// run watches until the term's ctx ends.
+func (w *renewalWatch) run(ctx context.Context) {
+	w.startTerm()
+	for chans.Sleep(ctx, leaseCheckInterval) {
+		if !w.mostVotersAreLate() {
+			continue
+		}
+		w.log.Warn("most voters cannot renew their leases at this leader; transferring leadership")
+		err := w.replica().TransferLeadership(ctx, "")
+		if err != nil && ctx.Err() == nil {
+			w.log.Warn("leadership transfer failed", "err", err)
+		}
+		chans.Sleep(ctx, checkInterval) // a transfer blocks proposals
+	}
+}
+
+func (w *renewalWatch) startTerm() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.began = w.now()
+	w.renewedAt = map[string]time.Time{}
+}
+
+// mostVotersAreLate counts the live followers whose lease has just enough time left for a change of the leader.
+func (w *renewalWatch) mostVotersAreLate() bool {
+	r, times, now := w.replica(), w.times(), w.now()
+	leader, _ := r.Leader()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	voters, late := 0, 0
+	for _, s := range r.Servers() {
+		if !s.Voter {
+			continue
+		}
+		voters++
+		at, wasRenewed := w.renewedAt[nodeOf(s.ID)]
+		isLiveFollower := s.ID != leader && r.AckedSince(s.ID, now.Add(-times.Lease))
+		if isLiveFollower && wasRenewed && now.Sub(at) >= times.Lease-times.FailOver {
+			late++
+		}
+	}
+	return late > voters/2
+}
