@@ -47,7 +47,7 @@ func NewDropoutDetector(n *Node) *DropoutDetector {
 type dropoutTimes struct {
 	heard  time.Duration // a node hears the leader if its last contact is more recent
 	silent time.Duration // exceeds heard by more than a heartbeat interval, so no peer still hears a leader that has died
-	survey time.Duration // how long the peers have to answer, which takes four round trips on a new connection
+	survey time.Duration // how long the peers have to answer
 }
 
 func (s *DropoutDetector) times() dropoutTimes {
@@ -58,7 +58,7 @@ func (s *DropoutDetector) times() dropoutTimes {
 	return dropoutTimes{
 		heard:  timing.Heartbeat * 40 / 100,
 		silent: timing.Heartbeat * 75 / 100,
-		survey: timing.LeaderLease + 150*time.Millisecond, // a little longer than a leader waits for its voters
+		survey: timing.LeaderLease + 150*time.Millisecond, // includes the handshakes of a new connection
 	}
 }
 
@@ -99,7 +99,8 @@ func (s *DropoutDetector) awaitSilence(ctx context.Context, limit time.Duration)
 		if silence >= limit {
 			return true
 		}
-		if silence <= s.now().Sub(began) {
+		wasHeardMeanwhile := silence <= s.now().Sub(began)
+		if wasHeardMeanwhile {
 			return false
 		}
 		chans.Sleep(ctx, min(limit-silence, retryInterval))
@@ -120,6 +121,7 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 			chans.Sleep(ctx, min(left, t.heard))
 			continue
 		}
+		grantsBefore := s.keeper.stats.Renewals.Load()
 		leader, _ := s.roster.leader()
 		leader = cmp.Or(leader, s.peersLeader)
 		if leader != "" && leader != s.roster.self {
@@ -132,7 +134,9 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		}
 		// Without the voters, only the other nodes can tell. A node that has dropped out keeps asking the peers that told it.
 		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
-		if behind++; !d.PeerIsRenewed {
+		// Far from the leader, renewals take so long that they can seem to be missing at each check.
+		keepsUp := s.keeper.stats.Renewals.Load() > grantsBefore && !s.keeper.tableStuck()
+		if behind++; keepsUp || !d.PeerIsRenewed {
 			behind = 0
 		}
 		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed || !hasMajority)

@@ -145,6 +145,12 @@ func formAcrossTheWorld(t *testing.T, configure func(node string, cfg *cluster.C
 	return c
 }
 
+func setRoundTrips(c *clustertest.Cluster, roundTrip time.Duration) {
+	for _, pair := range [][2]string{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n3"}} {
+		c.Net.SetBoth(pair[0], pair[1], clustertest.Path{Delay: roundTrip / 2})
+	}
+}
+
 func TestDistantFollowerNoticesACutInOneSurvey(t *testing.T) {
 	atEachPhase(t, func(t *testing.T, delay time.Duration) {
 		c := formAcrossTheWorld(t, nil)
@@ -154,6 +160,19 @@ func TestDistantFollowerNoticesACutInOneSurvey(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		if s.Dropout() == nil {
 			t.Error("the node has not noticed the cut")
+		}
+	})
+}
+
+func TestHealthyNodeHalfASecondAwayIsNoDropout(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := formAcrossTheWorld(t, nil)
+		setRoundTrips(c, 500*time.Millisecond)
+		time.Sleep(5 * time.Second)
+		_, found := watchDropouts(t, c.Node("n3"))
+		time.Sleep(3 * time.Minute)
+		if found.Load() != 0 {
+			t.Errorf("%d dropouts", found.Load())
 		}
 	})
 }

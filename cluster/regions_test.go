@@ -75,6 +75,17 @@ func TestThreeRegions(t *testing.T) {
 	})
 }
 
+func TestLeaderHandsOverToADistantVoter(t *testing.T) {
+	atEachPhase(t, func(t *testing.T, delay time.Duration) {
+		c := formAcrossTheWorld(t, nil)
+		setRoundTrips(c, 400*time.Millisecond)
+		time.Sleep(5*time.Second + delay) // the clock is simulated
+		if err := c.Leader().Get().TransferLeadership(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // Rule 23.11: A distant node keeps up with the leader, even with a 200 ms round trip and 3,000 creates per second.
 //
 // A distant node keeps up while a client near the leader creates rooms continuously.
@@ -154,7 +165,7 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 }
 
 // Rule 23.1: The cluster survives the loss of a region if it has live nodes in three or more regions. Each region has less than
-// half of the voters. The others elect a leader, in about 7 s with `--profile multi-region`.
+// half of the voters. The others elect a leader, within about 7 s with `--profile multi-region`.
 //
 // If the leader's region fails, the other regions elect a new leader without an operator.
 func TestLossOfARegion(t *testing.T) {

@@ -19,10 +19,10 @@ func runWithFakeClock(t *testing.T, test func(t *testing.T)) {
 }
 
 func fastTiming() Timing {
-	return Timing{400 * time.Millisecond, 400 * time.Millisecond, 400 * time.Millisecond, 1600 * time.Millisecond}
+	return Timing{400 * time.Millisecond, 400 * time.Millisecond, 400 * time.Millisecond, 1600 * time.Millisecond, 0}
 }
 
-func stableTiming() Timing { return Timing{time.Second, time.Second, time.Second, 4 * time.Second} }
+func stableTiming() Timing { return Timing{time.Second, time.Second, time.Second, 4 * time.Second, 0} }
 
 // newGroup starts a cluster with the given number of voters and commits its Form command.
 func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group {

@@ -26,12 +26,15 @@ type Timing struct {
 	// Heartbeat is the silence after which a follower gives up its leader. Raft checks that at random intervals, so a follower needs
 	// up to three times as long.
 	Heartbeat time.Duration
-	// Election must span the four round trips that a request for a vote takes on a new connection.
+	// Election is the shortest time after which a candidate tries again. The first request for a vote takes four round trips, because it
+	// needs a new connection.
 	Election time.Duration
 	// LeaderLease is the time without a majority after which a leader steps down.
 	LeaderLease time.Duration
 	// Request is the timeout of a request. It must be long enough for a large batch and a slow disk.
 	Request time.Duration
+	// Transfer, if it exceeds Election, is the time in which a successor must catch up and receive the request to stand.
+	Transfer time.Duration
 }
 
 // OneRegion returns the timing for voters a few milliseconds apart.
@@ -39,11 +42,11 @@ func OneRegion() Timing {
 	return Timing{Heartbeat: time.Second, Election: time.Second, LeaderLease: 500 * time.Millisecond, Request: 4 * time.Second}
 }
 
-// MultiRegion returns the timing for voters on different continents. The followers wait no longer than their leader does, because a
+// MultiRegion returns the timing for voters up to about 300 ms apart. The followers wait no longer than their leader does, because a
 // leader that has not reached them for that time steps down anyway.
 func MultiRegion() Timing {
 	const silence = 1500 * time.Millisecond
-	return Timing{Heartbeat: silence, Election: silence, LeaderLease: silence, Request: 10 * time.Second}
+	return Timing{Heartbeat: silence, Election: silence, LeaderLease: silence, Request: 10 * time.Second, Transfer: 2500 * time.Millisecond}
 }
 
 // Config configures a Replica.

@@ -115,6 +115,9 @@ func (w *watchdog) patience() time.Duration {
 func (w *watchdog) fitElectionTimeout() {
 	r, rf := w.replica, w.replica.raft.Load()
 	want := max(r.cfg.Timing.Election, w.electionDelay())
+	if r.IsLeader() { // a leader uses this timeout only as the deadline of a transfer
+		want = max(want, r.cfg.Timing.Transfer)
+	}
 	if conf := rf.ReloadableConfig(); conf.ElectionTimeout != want {
 		conf.ElectionTimeout = want
 		if err := rf.ReloadConfig(conf); err != nil {

@@ -41,7 +41,7 @@ func (r *rig) spreadOut() {
 	r.nodes.AddFlags("--profile", "multi-region")
 }
 
-// limitsInLayout returns the limits of I5, which are written for one region. The timeouts of the profile multi-region are about
+// limitsInLayout returns the limits of I5, which are written for one region. The leases of the profile multi-region are
 // twice as long, and a client or backend needs four round trips to resume at another node.
 func (r *rig) limitsInLayout() map[string]time.Duration {
 	if !r.layout.distant {
