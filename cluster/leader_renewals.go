@@ -14,14 +14,15 @@ import (
 // the small heartbeats alone, and a firewall can block the connections in one direction. Raft sees no fault then, and all nodes but
 // the leader would stop.
 type renewalWatch struct {
-	replica func() *consensus.Replica
-	times   func() Times
-	now     func() time.Time
-	log     *slog.Logger
+	replica  func() *consensus.Replica
+	transfer func(context.Context) error
+	times    func() Times
+	now      func() time.Time
+	log      *slog.Logger
 
 	mu    sync.Mutex
 	began time.Time // the start of the term
-	// renewedAt has the start of each node's lease, as the node itself has last reported it. It omits the nodes that this term has
+	// renewedAt has each node's last granted renewal, as the node itself has reported it. It omits the nodes that this term has
 	// never renewed, so that a cluster that is too busy for any leader does not keep changing it. It is nil before the first term.
 	renewedAt map[string]time.Time
 }
@@ -44,7 +45,7 @@ func (w *renewalWatch) run(ctx context.Context) {
 			continue
 		}
 		w.log.Warn("most voters cannot renew their leases at this leader; transferring leadership")
-		err := w.replica().TransferLeadership(ctx, "")
+		err := w.transfer(ctx)
 		if err != nil && ctx.Err() == nil {
 			w.log.Warn("leadership transfer failed", "err", err)
 		}
@@ -59,7 +60,8 @@ func (w *renewalWatch) startTerm() {
 	w.renewedAt = map[string]time.Time{}
 }
 
-// mostVotersAreLate counts the live followers whose lease has just enough time left for a change of the leader.
+// mostVotersAreLate counts the followers whose lease has just enough time left for a change of the leader. A follower counts as live
+// for a whole lease after its last answer, because a lossy line also silences the heartbeats for seconds.
 func (w *renewalWatch) mostVotersAreLate() bool {
 	r, times, now := w.replica(), w.times(), w.now()
 	leader, _ := r.Leader()
