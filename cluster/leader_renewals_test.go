@@ -104,6 +104,9 @@ func testLeaderIsReplaced(t *testing.T, passesRequests bool) {
 				}
 			}
 		}
+		if n := strings.Count(c.Log(), "this node leads the cluster"); n != 2 {
+			t.Errorf("the cluster has had %d leaders, want 2", n)
+		}
 		if !strings.Contains(c.Log(), transferLog) {
 			t.Error("the log does not say why the leader has changed")
 		}
