@@ -64,8 +64,15 @@ func (r *rig) busiestBackend() string {
 	return r.busiest(func(_ *checker, c *clientSummary) string { return c.backend })
 }
 
+// busiestOwner skips the first leader if the victim must be a follower. Across the world, a backend returns to that node by itself.
 func (r *rig) busiestOwner() *harness.Node {
-	return r.nodes.NodeByName(r.busiest(func(k *checker, c *clientSummary) string { return k.owners[c.backend] }))
+	return r.nodes.NodeByName(r.busiest(func(k *checker, c *clientSummary) string {
+		owner := k.owners[c.backend]
+		if r.layout.distant && r.spec.tunnelsAtFollowers && owner == r.nodes[0].Name {
+			return ""
+		}
+		return owner
+	}))
 }
 
 func (r *rig) busiestClientNode() *harness.Node {

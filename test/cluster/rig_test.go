@@ -320,7 +320,11 @@ func (r *rig) waitRecovered() {
 		r.restartCrashed()
 		return query(r, func(k *checker) int { return len(k.owners) }) == len(backendNames)
 	})
+	began := time.Now()
 	r.waitAnswersUpTo(atSilentNode)
+	if time.Since(began) > time.Second { // a client has returned late, and its backlog belongs to this run too
+		r.waitAnswersUpTo(atSilentNode)
+	}
 	if r.tallies != nil {
 		r.tallies.waitProgress(time.Now(), r.restartCrashed) // a room's last crash can follow the wait for all backends
 	}
