@@ -90,12 +90,11 @@ func TestLeaderThatAnswersNoCallsIsReplacedWithinTheLeases(t *testing.T) {
 }
 
 func testLeaderIsReplaced(t *testing.T, passesRequests bool) {
-	atEachPhase(t, func(t *testing.T, delay time.Duration) {
+	clustertest.Bubble(t, func(t *testing.T) {
 		c := formWithFirewalls(t)
 		for _, f := range c.firewalls {
 			f.passesRequests.Store(passesRequests)
 		}
-		time.Sleep(delay)
 		c.blockCallsToLeader("n2", "n3")
 		for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(100 * time.Millisecond) {
 			for _, node := range []string{"n2", "n3"} {
