@@ -98,9 +98,9 @@ func refuseAfterStall(ctx context.Context, follower raft.Transport, refusal raft
 	}
 }
 
-// The limits are a tenth above the requests that a voter gets in a minute without a pipeline.
+// The limits are at most a tenth above the requests that a voter gets in a minute without a pipeline.
 func TestIdleFarVoterGetsFewRequests(t *testing.T) {
-	for roundTrip, limit := range map[time.Duration]int64{90 * time.Millisecond: 721, 280 * time.Millisecond: 366} {
+	for roundTrip, limit := range map[time.Duration]int64{90 * time.Millisecond: 721, 280 * time.Millisecond: 336} {
 		t.Run(roundTrip.String(), func(t *testing.T) {
 			runWithFakeClock(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Second) }) // lets the delayed writes arrive
