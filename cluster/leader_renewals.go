@@ -29,6 +29,9 @@ type renewalWatch struct {
 
 // record notes that a node's last granted renewal has the given age.
 func (w *renewalWatch) record(node string, age time.Duration) {
+	if age >= w.times().Lease { // a node without a lease reports this age, even if it was never renewed
+		return
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := w.now().Add(-age)

@@ -30,6 +30,18 @@ func TestLeasesAllowForAnElectionAcrossTheWorld(t *testing.T) {
 	}
 }
 
+func TestNodeWithoutALeaseDoesNotCountAsRenewedInThisTerm(t *testing.T) {
+	now, times := time.Now(), TimesOf(placement.OneRegion)
+	w := renewalWatch{now: func() time.Time { return now }, times: func() Times { return times }}
+	w.startTerm()
+	now = now.Add(time.Minute)
+	w.record("renewed", times.Renew)
+	w.record("without a lease", times.Lease)
+	if _, ok := w.renewedAt["renewed"]; !ok || len(w.renewedAt) != 1 {
+		t.Errorf("the watch has %v, want only the renewed node", w.renewedAt)
+	}
+}
+
 func TestUnsafeTimesAreRefused(t *testing.T) {
 	good := TimesOf(placement.OneRegion)
 	for name, change := range map[string]func(*Times){
