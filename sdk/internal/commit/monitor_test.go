@@ -59,10 +59,9 @@ func startMonitorWith(t *testing.T, rooms func() int) (*StoreMonitor, *faultyBuc
 	return m, bucket
 }
 
-// nextHealth waits for the monitor's next change.
-func nextHealth(t *testing.T, m *StoreMonitor, want Health) {
+// nextHealth waits until the health differs from before. The caller names that health, because the change may already have happened.
+func nextHealth(t *testing.T, m *StoreMonitor, before, want Health) {
 	t.Helper()
-	before := m.Health()
 	for end := time.Now().Add(time.Minute); m.Health() == before && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
 		synctest.Wait() // a check that is due now must end before the test changes the store
@@ -96,8 +95,8 @@ func TestHealthFollowsTheStore(t *testing.T) {
 				}))
 				start, commit := time.Now(), make(chan error, 1)
 				go func() { commit <- m.Create(t.Context(), "room-1", "1", nil) }()
-				nextHealth(t, m, Degraded)
-				nextHealth(t, m, Failed)
+				nextHealth(t, m, Healthy, Degraded)
+				nextHealth(t, m, Degraded, Failed)
 				if took := time.Since(start); took > 8600*time.Millisecond {
 					t.Errorf("the backend has failed after %v, which leaves no time to move within 10s", took)
 				}
@@ -105,8 +104,8 @@ func TestHealthFollowsTheStore(t *testing.T) {
 					t.Error("the room's call has succeeded")
 				}
 				bucket.fault.Store(nil)
-				nextHealth(t, m, Degraded)
-				nextHealth(t, m, Healthy)
+				nextHealth(t, m, Failed, Degraded)
+				nextHealth(t, m, Degraded, Healthy)
 			})
 		})
 	}
