@@ -87,6 +87,9 @@ func TestHealthFollowsTheStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, bucket := startMonitor(t)
+				if m.Health() != Healthy {
+					t.Fatal("the backend is unhealthy before the fault")
+				}
 				bucket.fault.Store(new(func(call, _ string) error {
 					if c.onlyWrites && call != "create" {
 						return nil
