@@ -186,6 +186,6 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if l.asksTooMuch(req) { // the first check may have read the table before the term began
 		return 0, ErrNoLeader
 	}
-	l.renewals.record(from.NodeID, time.Duration(req.AgeMillis)*time.Millisecond)
+	l.renewals.record(from.NodeID, req)
 	return AnswerRenewal(l.table, req.Lease, l.replica().ConfirmLeadership(ctx, term) == nil)
 }

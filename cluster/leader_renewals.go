@@ -27,9 +27,10 @@ type renewalWatch struct {
 	renewedAt map[string]time.Time
 }
 
-// record notes that a node's last granted renewal has the given age.
-func (w *renewalWatch) record(node string, age time.Duration) {
-	if age >= w.times().Lease { // a node without a lease reports this age, even if it was never renewed
+// record notes the last granted renewal that a node's request reports.
+func (w *renewalWatch) record(node string, req renewRequest) {
+	age := time.Duration(req.AgeMillis) * time.Millisecond
+	if age >= TimesOf(req.Profile).Lease { // a node without a lease reports this age, even if it was never renewed
 		return
 	}
 	w.mu.Lock()

@@ -31,12 +31,14 @@ func TestLeasesAllowForAnElectionAcrossTheWorld(t *testing.T) {
 }
 
 func TestNodeWithoutALeaseDoesNotCountAsRenewedInThisTerm(t *testing.T) {
-	now, times := time.Now(), TimesOf(placement.OneRegion)
+	now, times := time.Now(), TimesOf(placement.MultiRegion)
 	w := renewalWatch{now: func() time.Time { return now }, times: func() Times { return times }}
 	w.startTerm()
 	now = now.Add(time.Minute)
-	w.record("renewed", times.Renew)
-	w.record("without a lease", times.Lease)
+	w.record("renewed", renewRequest{Profile: placement.MultiRegion, AgeMillis: uint32(times.Renew.Milliseconds())})
+	for _, profile := range []uint8{placement.OneRegion, placement.MultiRegion} { // a node may not know of a new profile yet
+		w.record("without a lease", renewRequest{Profile: profile, AgeMillis: uint32(TimesOf(profile).Lease.Milliseconds())})
+	}
 	if _, ok := w.renewedAt["renewed"]; !ok || len(w.renewedAt) != 1 {
 		t.Errorf("the watch has %v, want only the renewed node", w.renewedAt)
 	}
