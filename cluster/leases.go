@@ -110,7 +110,8 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 		k.stall.observe(k.table.Index(), k.holder)
 		if k.holder.leaseID() == id && k.stalledFor() >= k.state.times().Lease {
 			g.TryGo(func() error {
-				k.log.Error("the table receives no changes, so this node gives up its lease; check its disk")
+				k.log.Error("the table receives no changes, so this node gives up its lease; " +
+					"check its disk, and that the leader can connect to its node port")
 				k.holder.resign()
 				return ErrLeaseOver
 			})
