@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"strconv"
 	"sync"
 	"time"
@@ -20,8 +21,6 @@ const (
 	firstPort    = 20000
 	portCount    = 10000
 	maxPortTries = 100
-	// portCheckTimeout matters on Windows, which takes seconds to report a closed port.
-	portCheckTimeout = 20 * time.Millisecond
 	// listenPoll is the time between two connects to a process that starts. It adds to a cold join.
 	listenPoll = 4 * time.Millisecond
 )
@@ -61,12 +60,21 @@ func (r *portReservation) claim(host string) (err error) {
 		}
 	}
 	// A trial listen would not do. A fork on another thread could keep a copy of that socket, which would pass for the room's process.
-	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, r.port), portCheckTimeout)
+	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, r.port), portCheckTimeout())
 	if err != nil {
 		return nil
 	}
 	_ = conn.Close()
 	return errors.New("the port is in use")
+}
+
+// portCheckTimeout is the time after which a silent port counts as free. Windows takes seconds to report a closed port, so each start
+// waits this long there. Other systems report it at once, which leaves a busy agent time to notice an open one.
+func portCheckTimeout() time.Duration {
+	if runtime.GOOS == "windows" {
+		return 20 * time.Millisecond
+	}
+	return time.Second
 }
 
 func (r *portReservation) release() {
