@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -13,21 +11,15 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
-// startDevCluster starts `trunkline dev` on fixed ports, which --nodes requires. The ports are below the range that the kernel
-// assigns to other tests.
+// startDevCluster starts `trunkline dev` on fixed ports, which --nodes requires.
 func startDevCluster(t *testing.T, flags ...string) *testNode {
 	t.Helper()
 	a := &testNode{testCLI: newTestCLI(""), status: make(chan int, 1), portsFile: filepath.Join(t.TempDir(), "ports.json")}
 	args := append([]string{"dev", "--ports-file", a.portsFile, "--drain", "200ms"}, flags...)
-	listeners := []string{"client", "tunnel", "tcp", "udp", "gossip", "node", "admin"}
-	for port := 20000 + rand.N(10000); len(listeners) > 0; port++ {
-		if ln, err := net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
-			_ = ln.Close()
-			args, listeners = append(args, fmt.Sprintf("--%s-addr=:%d", listeners[0], port)), listeners[1:]
-		}
-	}
+	args = append(args, testnet.FixedPortFlags(t)...)
 	a.launch(t, args)
 	a.out.await(t, "Ctrl-C stops it")
 	a.readPorts(t)

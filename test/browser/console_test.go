@@ -4,9 +4,6 @@ package browser
 
 import (
 	"encoding/json"
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 // markup must appear as text wherever the console shows it.
@@ -205,22 +203,8 @@ func testEightTabs(t *testing.T, browser *harness.Browser, node *harness.Node) {
 	tabs[0].WaitText("td a", "opened meanwhile")
 }
 
-// fixedPortFlags returns the listen flags that --nodes requires. The ports are below the range that the kernel assigns to other tests.
-func fixedPortFlags(t *testing.T) []string {
-	flags, port := []string{}, 10000+rand.IntN(20000)
-	for _, name := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
-		harness.WaitFor(t, "a free port", func() bool {
-			port++
-			listener, err := net.Listen("tcp", fmt.Sprintf(":%d", port))
-			return err == nil && listener.Close() == nil
-		})
-		flags = append(flags, fmt.Sprintf("--%s-addr=:%d", name, port))
-	}
-	return flags
-}
-
 func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
-	node := harness.NewLocalDev(t, append(fixedPortFlags(t), "--nodes=2", "--rtt=us,eu", "--bots=8")...)
+	node := harness.NewLocalDev(t, append(testnet.FixedPortFlags(t), "--nodes=2", "--rtt=us,eu", "--bots=8")...)
 	node.Args = slices.DeleteFunc(node.Args, func(arg string) bool { return arg == "--bind-addr" || arg == node.IP })
 	node.Start()
 	tab := browser.OpenWindow(t, consoleURL(node, ""))
