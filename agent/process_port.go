@@ -69,7 +69,7 @@ func (r *portReservation) claim(host string) (err error) {
 }
 
 // portCheckTimeout is the time after which a silent port counts as free. Windows takes seconds to report a closed port, so each start
-// waits this long there. Other systems report it at once, which leaves a busy agent time to notice an open one.
+// waits this long there. Other systems report it at once unless they drop the packets, so a busy agent gets time to notice an open one.
 func portCheckTimeout() time.Duration {
 	if runtime.GOOS == "windows" {
 		return 20 * time.Millisecond

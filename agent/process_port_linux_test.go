@@ -20,8 +20,8 @@ func TestBusyAgentClaimsNoPortOfAnotherProgram(t *testing.T) {
 	}
 	for range 5 {
 		r := portReservation{port: port}
-		if r.claim(host) == nil {
-			t.Error("a port on which another program listens counts as free")
+		if err := r.claim(host); err == nil || err.Error() != "the port is in use" {
+			t.Errorf("got %v for a port on which another program listens", err)
 		}
 		r.release()
 	}
