@@ -1,5 +1,5 @@
 // Package testnet gives tests sockets on the loopback address, which close when the test ends, and a certificate for them. It
-// leaves no goroutine running.
+// also picks free ports for flags that do not accept the port 0, and leaves no goroutine running.
 package testnet
 
 import (
