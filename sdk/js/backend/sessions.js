@@ -1,6 +1,7 @@
 import { BROADCAST, EXCEPT, RESUMED, UNRELIABLE } from "./codec.js";
 import { HANDLED, SEQUENCE, SILENT } from "./bodies.js";
 import { CloseError } from "./checks.js";
+import { sessionKey, splitSessionKey } from "./session-key.js";
 import { Channel, SessionState } from "./session.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Session } from "./api.js" */
@@ -23,14 +24,6 @@ function remember(map, key, value) {
   map.set(key, value);
   if (map.size > MAX_ENDED_SESSIONS) map.delete(map.keys().next().value ?? "");
 }
-
-/**
- * Client IDs are not secret, so the key includes the user. Otherwise one user could take over another user's session.
- * @param {Required<Frame>} frame
- */
-const sessionKey = ({ client, user }) => Buffer.from(client).toString("hex") + user;
-/** Reverses `sessionKey`. @param {string} key */
-const splitSessionKey = (key) => ({ client: Buffer.from(key.slice(0, 32), "hex"), user: Buffer.from(key.slice(32)) });
 
 /** @param {any} value */
 const isThenable = (value) => typeof value?.then === "function";
@@ -128,7 +121,7 @@ export class RoomSessions {
   /** @param {Channel} channel @param {boolean} resumed */
   async #join(channel, resumed) {
     const { session } = channel, previous = this.#ended.get(session.key);
-    if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", splitSessionKey(session.key));
+    if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", { sender: session.key });
     if (!this.#isCurrent(channel) || session.joined) return;
     session.lastHandled = previous?.lastHandled ?? 0;
     // A client that stayed connected after its previous session ended has missed the broadcasts in between.
@@ -193,7 +186,8 @@ export class RoomSessions {
     const { session } = channel, { trace, stored } = this.#room;
     if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
     const skipped = trace.skips(session.key, seq);
-    if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq }, session.resumed);
+    const announcing = trace.on && !skipped && trace.begin("message", { sender: session.key, index: seq }, session.resumed);
+    if (announcing) await announcing; // each await makes promises, which slow a room with many messages
     if (!this.#isCurrent(channel) || !session.joined) return;
     const shouldRun = stored ? stored.recordMessage(session, seq) : !seq || seq > session.lastHandled;
     const isNew = shouldRun && !skipped;
@@ -373,7 +367,7 @@ export class RoomSessions {
   async #call(handler, session, ...details) {
     const room = this.#room, { handlers } = room;
     if (!handlers[handler]) return;
-    if (room.trace.on) await (handler === "reconnect" ? room.trace.begin("join", splitSessionKey(session.key)) : room.trace.begin("leave"));
+    if (room.trace.on) await (handler === "reconnect" ? room.trace.begin("join", { sender: session.key }) : room.trace.begin("leave"));
     if (await room.awaitLease() !== "active") return;
     const call = /** @type {(...args: unknown[]) => unknown} */ (handlers[handler]);
     await room.failures.run(handler, () => call.call(handlers, room.api, session.api, ...details), session.api);

@@ -2,6 +2,7 @@
 // while after repeated crashes. `go doc ./wire` describes the frames, and sdk/trace.go is the twin of this file.
 
 import { FEATURE_TRACE, TRACE } from "./bodies.js";
+import { sessionKey, splitSessionKey } from "./session-key.js";
 import { watchdog } from "./watchdog.js";
 /** @import { Log } from "./backend.js" */
 /** @import { Frame } from "./codec.js" */
@@ -30,6 +31,8 @@ const REPEATED = new Set(["create", "load", "join", "request", "alarm"]);
  * crashed a backend is among them, however long the backlog of the room is, because its sender resends only what was not acknowledged.
  */
 const FIRST_MESSAGE_MS = 1875;
+
+/** @typedef {{ sender?: string, index?: number }} Call One call of a handler. `sender` is a session's key, without a user for a post. */
 
 /** @type {WeakMap<Tunnel, Announcer>} */
 const announcers = new WeakMap();
@@ -81,28 +84,41 @@ export class RoomTrace {
       this.#failedAlarm = { time: index, crashes: code };
     } else if (kind === SKIP) {
       this.#skipped ??= new Set();
-      this.#skipped.add(`${index} ${Buffer.from(client).toString("hex")}${user}`);
+      this.#skipped.add(`${index} ${sessionKey({ client, user })}`);
     }
   }
 
   /**
-   * Announces a handler that is about to start. It waits, so the caller must check afterwards that the room is still its own.
+   * Announces a handler that is about to start, unless that would cost too much. Only an announcement returns a promise, after which
+   * the caller must check that the room is still its own.
    * @param {typeof HANDLERS[number]} handler
-   * @param {{ client?: Uint8Array, user?: Uint8Array, index?: number }} [call]
+   * @param {Call} [call]
    * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
+   * @returns {Promise<void> | undefined}
    */
-  async begin(handler, call, mayBeResent = false) {
+  begin(handler, call = {}, mayBeResent = false) {
     this.end();
-    const room = this.#room, { tunnel } = room.uplink;
+    const { tunnel } = this.#room.uplink;
     const start = performance.now(), isPaced = !REPEATED.has(handler);
     if (start >= this.#until) this.#stop();
     const isEssential = handler === "alarm" || mayBeResent && this.#countMessage(call);
     const isAffordable = this.#allowance > 0 && !(isPaced && start < this.#pacedUntil);
-    if (!(tunnel.features & FEATURE_TRACE) || !isEssential && !isAffordable) return;
+    if (!(tunnel.features & FEATURE_TRACE) || !isEssential && !isAffordable) return undefined;
+    return this.#announce(handler, call, { start, isPaced, isEssential });
+  }
+
+  /**
+   * Sends an announcement, and counts its cost.
+   * @param {typeof HANDLERS[number]} handler @param {Call} call
+   * @param {{ start: number, isPaced: boolean, isEssential: boolean }} options
+   */
+  async #announce(handler, { sender, index }, { start, isPaced, isEssential }) {
+    const room = this.#room, { tunnel } = room.uplink;
     this.#told = tunnel;
     const hadLease = !room.paused, announcer = announcers.get(tunnel) ?? new Announcer(tunnel);
     announcers.set(tunnel, announcer);
-    const waited = await announcer.announce({ type: TRACE, size: START, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, ...call });
+    const frame = { type: TRACE, size: START, room: room.id, epoch: room.epoch, code: HANDLERS.indexOf(handler) + 1, index };
+    const waited = await announcer.announce(sender ? { ...frame, ...splitSessionKey(sender) } : frame);
     if (isPaced && !isEssential) this.#pacedUntil = Math.max(this.#pacedUntil, start - BURST_MS * PACE) + waited * PACE;
     if (!isEssential) this.#allowance -= Math.max(waited, MIN_COST_MS);
     if (hadLease && room.paused) await room.awaitLease();
@@ -115,11 +131,11 @@ export class RoomTrace {
     this.#messages = undefined;
   }
 
-  /** Reports whether a message is one of its client's first reliable ones. @param {{ client?: Uint8Array, index?: number }} [message] */
-  #countMessage({ client = new Uint8Array(), index } = {}) {
+  /** Reports whether a message is one of its client's first reliable ones. @param {Call} message */
+  #countMessage({ sender = "", index }) {
     if (!index || !this.#messages) return false;
-    const key = Buffer.from(client).toString("hex"), count = (this.#messages.get(key) ?? 0) + 1;
-    this.#messages.set(key, count);
+    const count = (this.#messages.get(sender) ?? 0) + 1;
+    this.#messages.set(sender, count);
     return count <= this.#firstMessages;
   }
 
@@ -141,9 +157,9 @@ export class RoomTrace {
     tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: HANDLERS.indexOf(handler) + 1 });
   }
 
-  /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sessionKey @param {number} [seq] */
-  skips(sessionKey, seq) {
-    return Boolean(this.#skipped?.has(`${seq} ${sessionKey}`));
+  /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sender @param {number} [seq] */
+  skips(sender, seq) {
+    return Boolean(this.#skipped?.has(`${seq} ${sender}`));
   }
 
   /** Returns how many backends the alarm with the given time has crashed. @param {number} time */

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FEATURE_TRACE } from "../backend/bodies.js";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { promiseHooks } from "node:v8";
+import { FEATURE_TRACE, TRACE } from "../backend/bodies.js";
 import { RoomTrace } from "../backend/trace.js";
+import { DATA } from "../codec.js";
+import { open, startRouter } from "./router.js";
 
 const ON = 4, LONGEST_TRACE_MS = 480_000, WAIT_MS = 4;
 
@@ -39,7 +43,7 @@ test("a returning client's first messages are announced behind any backlog, unti
   const { trace, clock } = slowTrace(t);
   const waitOfMessages = async (client, count, returns = true) => {
     const before = clock.now;
-    for (let index = 1; index <= count; index++) await trace.begin("message", { client: Buffer.of(client), index }, returns);
+    for (let index = 1; index <= count; index++) await trace.begin("message", { sender: Buffer.alloc(16, client).toString("hex"), index }, returns);
     return clock.now - before;
   };
   assert.ok(await waitOfMessages(1, 20_000) < 400 * WAIT_MS);
@@ -47,4 +51,28 @@ test("a returning client's first messages are announced behind any backlog, unti
   assert.ok(await waitOfMessages(4, 100, false) < 50 * WAIT_MS);
   clock.now += LONGEST_TRACE_MS;
   assert.deepEqual([await waitOfMessages(3, 100), trace.on], [0, false]);
+});
+
+// Promises are a large part of a message's cost, so additional ones make a traced room lose ticks on a busy machine.
+test("a message that is not announced makes no more promises than one of an untraced room", async (t) => {
+  t.mock.method(performance, "now", () => 0);
+  let handled = 0, announced = 0;
+  const { tunnel, receive } = startRouter({ message: () => void handled++ });
+  Object.assign(tunnel, { features: FEATURE_TRACE, sendNow: () => void announced++ });
+  const promisesOfMessages = async () => {
+    let promises = 0;
+    const stop = promiseHooks.onInit(() => promises++);
+    for (let i = 1; i <= 100; i++) receive({ type: DATA, seq: handled + i, payload: Buffer.of(1) });
+    await nextTurn();
+    stop();
+    return promises;
+  };
+  receive(open);
+  await nextTurn();
+  const untraced = await promisesOfMessages();
+  receive({ type: TRACE, size: ON, index: 300, code: 0 }); // so short that it allows ten announcements
+  await promisesOfMessages();
+  assert.equal(announced, 10);
+  assert.equal(await promisesOfMessages(), untraced);
+  assert.deepEqual({ handled, announced }, { handled: 300, announced: 10 });
 });

@@ -3,6 +3,10 @@ import type { Frame } from "./codec.js";
 import type { RoomState } from "./room.js";
 /** The handlers in the order of their numbers, from 1. */
 export declare const HANDLERS: readonly ["create", "load", "join", "message", "leave", "request", "alarm", "save", "do", "release", "every", "disconnect", "reconnect", "rejoined", "post", "postFailed"];
+export type Call = {
+    sender?: string;
+    index?: number;
+};
 /** Logs a frame that concerns no loaded room's trace, and reports whether it was one. @param {Required<Frame>} frame @param {Log} log */
 export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log): boolean;
 /** The trace of one room. */
@@ -15,16 +19,14 @@ export declare class RoomTrace {
     /** @param {Required<Frame>} frame */
     receive({ size: kind, index, code, client, user }: Required<Frame>): void;
     /**
-     * Announces a handler that is about to start. It waits, so the caller must check afterwards that the room is still its own.
+     * Announces a handler that is about to start, unless that would cost too much. Only an announcement returns a promise, after which
+     * the caller must check that the room is still its own.
      * @param {typeof HANDLERS[number]} handler
-     * @param {{ client?: Uint8Array, user?: Uint8Array, index?: number }} [call]
+     * @param {Call} [call]
      * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
+     * @returns {Promise<void> | undefined}
      */
-    begin(handler: typeof HANDLERS[number], call?: {
-        client?: Uint8Array;
-        user?: Uint8Array;
-        index?: number;
-    }, mayBeResent?: boolean): Promise<void>;
+    begin(handler: typeof HANDLERS[number], call?: Call, mayBeResent?: boolean): Promise<void> | undefined;
     /** Tells the node that the announced call has ended, or has not been made. It does nothing without such a call. */
     end(): void;
     /**
@@ -32,8 +34,8 @@ export declare class RoomTrace {
      * @param {typeof HANDLERS[number]} handler
      */
     reportFailure(handler: typeof HANDLERS[number]): void;
-    /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sessionKey @param {number} [seq] */
-    skips(sessionKey: string, seq?: number): boolean;
+    /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sender @param {number} [seq] */
+    skips(sender: string, seq?: number): boolean;
     /** Returns how many backends the alarm with the given time has crashed. @param {number} time */
     crashesOf(time: number): number;
 }
