@@ -82,10 +82,10 @@ export class PostReceiver {
   async #handle({ batch, client }, post, stored) {
     const room = this.#room, { trace } = room, earlier = stored.senders.earlierOutcome(batch.sender, post);
     if (earlier !== undefined) return { outcome: earlier };
-    const sender = Buffer.from(client).toString("hex");
-    const hasCrashed = trace.skips(sender, post.counter);
+    const key = Buffer.from(client).toString("hex");
+    const hasCrashed = trace.skips(key, post.counter);
     const hasFailed = hasCrashed || stored.hasFailed(originOf(batch, post), post.counter);
-    if (trace.on && !hasFailed) await trace.begin("post", { sender, index: post.counter }, true);
+    if (trace.on && !hasFailed) await trace.begin("post", { sender: key, index: post.counter }, true);
     if (!room.runsHandlers) return {};
     if (hasCrashed) this.#router.log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.api.id}`);
     stored.changed();

@@ -56,7 +56,7 @@ export class RoomTrace {
   /** The time before which only repeated calls are announced. */
   #pacedUntil = -Infinity;
   #firstMessages = 0;
-  /** How many reliable messages each client has sent during the trace. @type {Map<string, number> | undefined} */
+  /** How many reliable messages each sender has sent during the trace. @type {Map<string, number> | undefined} */
   #messages;
   #hasBlocked = false;
   /** The messages that have crashed backends, each as its number, a space and its session's key. @type {Set<string> | undefined} */
@@ -89,8 +89,8 @@ export class RoomTrace {
   }
 
   /**
-   * Announces a handler that is about to start, unless that would cost too much. Only an announcement returns a promise, after which
-   * the caller must check that the room is still its own.
+   * Announces a handler that is about to start, unless that would cost too much. It returns a promise only if it announces. A caller
+   * that awaits the result must then check that the room is still its own.
    * @param {typeof HANDLERS[number]} handler
    * @param {Call} [call]
    * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
@@ -131,7 +131,7 @@ export class RoomTrace {
     this.#messages = undefined;
   }
 
-  /** Reports whether a message is one of its client's first reliable ones. @param {Call} message */
+  /** Reports whether a message is one of its sender's first reliable ones. @param {Call} message */
   #countMessage({ sender = "", index }) {
     if (!index || !this.#messages) return false;
     const count = (this.#messages.get(sender) ?? 0) + 1;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { promiseHooks } from "node:v8";
 import { FEATURE_TRACE, TRACE } from "../backend/bodies.js";
+import { sessionKey } from "../backend/session-key.js";
 import { RoomTrace } from "../backend/trace.js";
 import { DATA } from "../codec.js";
 import { open, startRouter } from "./router.js";
@@ -16,7 +17,7 @@ function slowTrace(t) {
   const tunnel = { features: FEATURE_TRACE, send() {}, sendNow: async () => void (clock.now += WAIT_MS) };
   const trace = new RoomTrace({ id: 1n, epoch: 1n, uplink: { tunnel } });
   trace.receive({ size: ON, index: LONGEST_TRACE_MS, code: 0 });
-  return { trace, clock };
+  return { trace, clock, tunnel };
 }
 
 test("ticks and unreliable messages of a traced room wait for less than a tenth of its time", async (t) => {
@@ -51,6 +52,15 @@ test("a returning client's first messages are announced behind any backlog, unti
   assert.ok(await waitOfMessages(4, 100, false) < 50 * WAIT_MS);
   clock.now += LONGEST_TRACE_MS;
   assert.deepEqual([await waitOfMessages(3, 100), trace.on], [0, false]);
+});
+
+test("a user's first message is announced behind the backlog of another user with the same client ID", async (t) => {
+  const { trace, tunnel } = slowTrace(t), sendNow = t.mock.method(tunnel, "sendNow");
+  const [ann, zoe] = ["ann", "Zoë"].map((name) => ({ client: Buffer.alloc(16, 7), user: Buffer.from(name) }));
+  for (let index = 1; index <= 1000; index++) await trace.begin("message", { sender: sessionKey(ann), index }, true);
+  await trace.begin("message", { sender: sessionKey(zoe), index: 1 }, true);
+  const { client, user, index } = sendNow.mock.calls.at(-1).arguments[0];
+  assert.deepEqual({ client, user, index }, { ...zoe, index: 1 });
 });
 
 // Promises are a large part of a message's cost, so additional ones make a traced room lose ticks on a busy machine.

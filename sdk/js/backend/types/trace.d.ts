@@ -19,8 +19,8 @@ export declare class RoomTrace {
     /** @param {Required<Frame>} frame */
     receive({ size: kind, index, code, client, user }: Required<Frame>): void;
     /**
-     * Announces a handler that is about to start, unless that would cost too much. Only an announcement returns a promise, after which
-     * the caller must check that the room is still its own.
+     * Announces a handler that is about to start, unless that would cost too much. It returns a promise only if it announces. A caller
+     * that awaits the result must then check that the room is still its own.
      * @param {typeof HANDLERS[number]} handler
      * @param {Call} [call]
      * @param {boolean} [mayBeResent] whether a message's sender was in the room before its session began
