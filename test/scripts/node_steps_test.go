@@ -76,11 +76,11 @@ func (s *scenario) runNode(words []string) {
 	case "lease":
 		n.update(func() { n.noLease = name == "off" })
 		if name == "off" {
-			time.Sleep(leaseTime)
+			time.Sleep(s.leaseTime)
 		}
 	case "drop":
 		n.close()
-		s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, n.noLease, s.oldNode)
+		s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, s.leaseTime, n.noLease, s.oldNode)
 	default:
 		s.fail("unknown step; see README.md")
 	}

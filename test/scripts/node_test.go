@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	roomID    wire.RoomID = 2
-	leaseTime             = 400 * time.Millisecond
-	features              = wire.FeatureRegion | wire.FeatureLease | wire.FeatureMoves | wire.FeatureResume | wire.FeatureSave |
+	roomID   wire.RoomID = 2
+	features             = wire.FeatureRegion | wire.FeatureLease | wire.FeatureMoves | wire.FeatureResume | wire.FeatureSave |
 		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips | wire.FeatureTrace | wire.FeatureActivity |
 		wire.FeaturePosts
 )
@@ -45,6 +44,7 @@ type fakeTunnel struct {
 	mu          sync.Mutex
 	channels    map[uint32]*channel
 	lastChannel uint32
+	leaseTime   time.Duration
 	noLease     bool
 	pinEpoch    wire.Epoch            // of the last AlarmHold
 	failed      []string              // the handlers of all TraceFailed frames
@@ -60,10 +60,10 @@ func accept(t *testing.T, ln net.Listener) net.Conn {
 	return conn
 }
 
-func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, noLease, isOld bool) *fakeTunnel {
+func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, leaseTime time.Duration, noLease, isOld bool) *fakeTunnel {
 	n := &fakeTunnel{
 		conn: accept(t, ln), events: e, headers: headers, done: make(chan struct{}), channels: map[uint32]*channel{}, noLease: noLease,
-		tries: map[string]wire.Frame{}, details: map[string]string{},
+		tries: map[string]wire.Frame{}, details: map[string]string{}, leaseTime: leaseTime,
 	}
 	offer := make([]byte, wire.HelloSize)
 	_, err := io.ReadFull(n.conn, offer)
@@ -144,7 +144,7 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 	case wire.Heartbeat:
 		ack := wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq}
 		if !n.noLease {
-			ack.Size = uint32(leaseTime.Milliseconds())
+			ack.Size = uint32(n.leaseTime.Milliseconds())
 		}
 		n.send(ack)
 	case wire.HeartbeatAck:

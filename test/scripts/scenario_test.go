@@ -33,6 +33,7 @@ type scenario struct {
 
 	listener  net.Listener
 	tunnel    *fakeTunnel
+	leaseTime time.Duration
 	epoch     wire.Epoch
 	clients   map[string]uint32 // the newest channel of each
 	crash     func()
@@ -50,7 +51,7 @@ type scenario struct {
 func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
 	s := &scenario{
 		t: t, launchers: launchers, events: newEvents(), log: newEvents(), store: newFakeStore(),
-		clients: map[string]uint32{}, actions: make(chan string), crash: func() {},
+		clients: map[string]uint32{}, actions: make(chan string), crash: func() {}, leaseTime: leaseTimeFor(steps),
 	}
 	defer func() { s.crash() }()
 	s.replaceBackend(setup{})
@@ -58,6 +59,14 @@ func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
 		s.step = next
 		s.run(next.text)
 	}
+}
+
+// leaseTimeFor is short only for a script that waits for the end of a lease, because a short lease also expires on a busy machine.
+func leaseTimeFor(steps []step) time.Duration {
+	if slices.ContainsFunc(steps, func(s step) bool { return s.text == "node lease off" }) {
+		return 400 * time.Millisecond
+	}
+	return stepTimeout
 }
 
 func (s *scenario) fail(problem string) {
@@ -94,7 +103,7 @@ func (s *scenario) replaceBackend(with setup) {
 		}
 		stop()
 	}
-	s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, false, s.oldNode)
+	s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, s.leaseTime, false, s.oldNode)
 }
 
 // answer runs on the backend's goroutines.

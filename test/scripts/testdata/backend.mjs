@@ -127,7 +127,8 @@ function startBackend({ Control, Node, Setup }) {
   const log = { info() {}, warn: print, error: print };
   const times = { saveEvery: Setup.SaveEvery || undefined, pauseAfter: Setup.PauseAfter || undefined, rejoinWait: Setup.RejoinWait || undefined };
   const store = Setup.Storeless ? undefined : bucketOf(ask);
-  const backend = serve({ nodes: Node, secret: "s", plain: true, log, store, keep: Setup.Keep || undefined, ...times }, kindsOf(ask, Setup.Handlers ?? []));
+  const options = { nodes: Node, secret: "s", plain: true, stayAtNode: true, log, store, keep: Setup.Keep || undefined, ...times };
+  const backend = serve(options, kindsOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);
   socket.on("close", () => backend.close().catch(() => {}));
 }
