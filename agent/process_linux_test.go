@@ -264,7 +264,7 @@ func TestProcessesStopWithoutALease(t *testing.T) {
 	})
 	ann := app.join("lobby", "ann")
 	cut()
-	if agent.awaitLog("has no lease"); isAlive(ann.PID) {
+	if agent.awaitLog("the agent has no lease"); isAlive(ann.PID) {
 		t.Error("the process still runs")
 	}
 }
