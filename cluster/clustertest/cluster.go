@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -106,14 +107,25 @@ func (c *Cluster) Running() []*Node {
 	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.TryGet() == nil })
 }
 
+// instances returns the running nodes by name. Unlike Running followed by Get, it lets a node exit in between.
+func (c *Cluster) instances() map[string]*cluster.Node {
+	running := map[string]*cluster.Node{}
+	for _, n := range c.all {
+		if node := n.TryGet(); node != nil {
+			running[n.Name] = node
+		}
+	}
+	return running
+}
+
 // Leader waits until the running nodes agree on a running leader, and returns it.
 func (c *Cluster) Leader() *Node {
 	c.t.Helper()
 	var leader *Node
 	c.WaitUntil("there is a leader", func() bool {
 		leader = nil
-		for _, n := range c.Running() {
-			name, ok := n.Get().Leader()
+		for _, n := range c.instances() {
+			name, ok := n.Leader()
 			l := c.nodes[name]
 			if !ok || l == nil || l.TryGet() == nil || leader != nil && leader != l {
 				return false
@@ -144,9 +156,9 @@ func (c *Cluster) WaitVoters(want int) {
 	c.t.Helper()
 	c.WaitUntil(fmt.Sprintf("there are %d voters", want), func() bool {
 		c.Leader()
-		for _, n := range c.Running() {
+		for _, n := range c.instances() {
 			voters := 0
-			for _, p := range n.Get().Peers() {
+			for _, p := range n.Peers() {
 				if p.Voter {
 					voters++
 				}
@@ -188,15 +200,16 @@ func (c *Cluster) WaitConverged() {
 	var tables map[string]*placement.Snapshot
 	seen := map[uint64]map[string]*placement.Snapshot{} // by index and node
 	c.WaitUntil("all nodes have the same table", func() bool {
-		running := c.Running()
-		for _, n := range running {
-			s := n.Get().Table().Snapshot()
+		running := c.Tables()
+		names := slices.Sorted(maps.Keys(running))
+		for _, name := range names {
+			s := running[name].Snapshot()
 			if seen[s.Index] == nil {
 				seen[s.Index] = map[string]*placement.Snapshot{}
 			}
 			tables = seen[s.Index]
-			tables[n.Name] = s
-			if s.Index >= newest && !slices.ContainsFunc(running, func(other *Node) bool { return tables[other.Name] == nil }) {
+			tables[name] = s
+			if s.Index >= newest && !slices.ContainsFunc(names, func(other string) bool { return tables[other] == nil }) {
 				return true
 			}
 		}
@@ -214,8 +227,8 @@ func (c *Cluster) WaitConverged() {
 // Tables returns the tables of the running nodes, keyed by node name.
 func (c *Cluster) Tables() map[string]*placement.Table {
 	out := map[string]*placement.Table{}
-	for _, n := range c.Running() {
-		out[n.Name] = n.Get().Table()
+	for name, n := range c.instances() {
+		out[name] = n.Table()
 	}
 	return out
 }
