@@ -145,13 +145,16 @@ describe("with a node", { concurrency: true }, () => {
   });
 });
 
-test("a thousand stalled rooms share one line", async () => {
+test("a thousand stalled rooms share one line", async (t) => {
   const lines = [], write = (line) => lines.push(line), stalls = new Stalls({ warn: write, info: write });
   const reported = until(() => lines.length);
-  await Promise.all(Array.from({ length: 1000 }, (_, id) => stalls.during({ api: { id }, uplink: { tunnel: {} } }, CAUSES.save, reported)));
+  const start = performance.now(), clock = t.mock.method(performance, "now", () => start); // all stalls begin at the same time
+  const waits = Array.from({ length: 1000 }, (_, id) => stalls.during({ api: { id }, uplink: { tunnel: {} } }, CAUSES.save, reported));
+  clock.mock.restore();
+  await Promise.all(waits);
   await until(() => lines.some((line) => line.includes("no room is waiting any more")));
   assert.equal(lines.length, 2);
-  assert.match(lines[0], /^trunkline: \d+ rooms, such as 0, 1, .{20,30}, are waiting \(slow-store\)/);
+  assert.match(lines[0], /^trunkline: 1000 rooms, such as 0, 1, .{20,30}, are waiting \(slow-store\)/);
 });
 
 test("the lead of a client is limited by its transport's smallest send buffer", () => {
