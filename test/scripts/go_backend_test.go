@@ -55,7 +55,7 @@ func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown,
 		Addrs: []string{node}, Secret: "s", Plain: true, Log: slog.New(slog.NewTextHandler(ask, nil)),
 		SaveEvery: milliseconds(with.SaveEvery), PauseAfter: milliseconds(with.PauseAfter), RejoinWait: milliseconds(with.RejoinWait),
 		Keep: with.Keep,
-		// On a busy machine, the fake node seems far away, and it would take a probe for the next tunnel.
+		// On a busy machine, the fake node seems far away, and it would mistake the backend's probe for the next tunnel.
 		StayAtNode: true,
 	}
 	if !with.Storeless {
