@@ -14,6 +14,7 @@ const (
 	AlarmRest                         // the RoomRelease that follows leaves the room with this time
 	AlarmRefused                      // the node's answer to an AlarmHold that it cannot fulfil, with a reason
 	AlarmDeleted                      // the RoomRelease that follows ends a deleted room, whose name may then open in any region
+	AlarmRetry                        // with MoreRetries, before AlarmRest: the room's failed posts or alarm are due again at this time
 )
 
 // The index of a Finish frame says what the frame does.

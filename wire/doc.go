@@ -142,6 +142,9 @@
 //	40 Post           │ seq u64 │ room u64 │ epoch u64 │ payload
 //	                  With FeaturePosts. B to O, the room sends a PostRequest, and seq identifies the try on this tunnel. O to B,
 //	                  the PostResult of that try. The payload may have up to MaxPostPayload bytes.
+//	41 Offer          │ payload
+//	                  With FeatureMore, the sender's MoreFeatures, with the lowest bits first. O sends it directly after its hello,
+//	                  and B as its first frame after Registered. Unknown bits are ignored.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //
@@ -193,6 +196,8 @@
 // it sends AlarmHold. O commits a reminder that is due at once, and echoes the frame, or answers with AlarmRefused or NotOwner.
 // B repeats an unanswered AlarmHold. AlarmReport tells O the committed time, which O only shows to operators. AlarmRest directly
 // precedes a RoomRelease, whose log entry then sets the reminder to that time, or removes it. Without AlarmRest, it stays due.
+// With MoreRetries, AlarmRest has only the time of an alarm that has not failed, and AlarmRetry precedes it if the room must also be
+// loaded to retry posts or an alarm. Such a wake may come late, and comes early when the app's backends change.
 // AlarmDeleted precedes the release of a deleted room, so that the table forgets the room's home.
 //
 // When a reminder is due and its room is not loaded, a node sends the room a GET request with RequestWake. B loads the room and
@@ -204,10 +209,15 @@
 // makes one POST request to the target, with RequestWake, RequestServer and the batch as its body. A backend that knows no posts takes
 // that for a wake, and answers 204. O answers each frame once, at the latest after 30 seconds. A name has a u8 length.
 //
-//	PostRequest  │ target's name │ PostBatch │
+//	PostRequest  │ [0 u8, retries u8, sender's kind] │ target's name │ PostBatch │
 //	PostResult   │ status u16 │ code u16 │ PostAnswer, or a reason │
 //	PostBatch    │ sender u64 │ sender's name │ (epoch u64, counter u64, Unix ms u64, length u32, data) ... │
 //	PostAnswer   │ finished u32 │ outcome u8 │ detail │
+//
+// The part in brackets needs MoreRetries, and reaches the target as two headers. If the handler has thrown for the first post of a batch
+// whose sender retries, the target answers with status 500. A target that refuses its load may first answer the batches that wait.
+//
+// A GET request with RequestWake and the target /waiting asks a room for its [Waiting], or makes it give up posts.
 //
 // # Traces
 //

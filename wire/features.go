@@ -1,5 +1,7 @@
 package wire
 
+import "encoding/binary"
+
 // Features is a set of optional protocol features. A connection uses a feature only if both ends offer it.
 type Features uint32
 
@@ -77,4 +79,34 @@ const (
 	// FeatureNodeRegion asks the node to give its own region to a backend that names none, and to state it in
 	// RegisteredBody.Region. Without it, such a backend keeps the region that it has had.
 	FeatureNodeRegion Features = 1 << 30
+	// FeatureMore makes each end offer its MoreFeatures in the frame Offer. The acceptor sends that directly after its hello, and the
+	// dialer once it has been accepted.
+	FeatureMore Features = 1 << 31
 )
+
+// MoreFeatures are the features for which a hello has no space. A connection uses one only if both ends offer it.
+type MoreFeatures uint64
+
+// The bits of MoreFeatures.
+const (
+	// MoreRetries allows PostRequest.Sender and the kind AlarmRetry, and states that the backend takes a batch of posts above its
+	// RegisterBody.MaxMessage.
+	MoreRetries MoreFeatures = 1 << 0
+	// MoreFetch allows a room to send a request to another room through its tunnel.
+	MoreFetch MoreFeatures = 1 << 1
+)
+
+// Append appends the payload of an Offer frame to dst. The lowest bits come first, so that the payload can grow.
+func (m MoreFeatures) Append(dst []byte) []byte {
+	for ; m != 0; m >>= 8 {
+		dst = append(dst, byte(m))
+	}
+	return dst
+}
+
+// DecodeOffer reads the payload of an Offer frame. It ignores the bits that MoreFeatures cannot hold.
+func DecodeOffer(p []byte) MoreFeatures {
+	var word [8]byte
+	copy(word[:], p)
+	return MoreFeatures(binary.LittleEndian.Uint64(word[:]))
+}

@@ -320,6 +320,7 @@ var layouts = [typeEnd]layout{
 	Stall:        {"stall", fRoom | fEpoch | fSize | fReason, 0},
 	Grace:        {"grace", fSize, 0},
 	Post:         {"post", fSeq | fRoom | fEpoch | fPayload, 0},
+	Offer:        {"offer", fPayload, 0},
 }
 
 func (t Type) maxPayload() int {

@@ -114,6 +114,11 @@ var goldenFrames = []struct {
 	},
 	{"grace", Frame{Type: Grace, Size: 700}, "00000006 27 00 000002bc"},
 	{
+		"offer",
+		Frame{Type: Offer, Payload: (MoreRetries | 1<<9).Append(nil)},
+		"00000004 29 00 0102",
+	},
+	{
 		"post",
 		Frame{Type: Post, Seq: 9, Room: 2, Epoch: 3, Payload: []byte("hi")},
 		"0000001c 28 00 0000000000000009 0000000000000002 0000000000000003 6869",

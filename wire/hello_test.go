@@ -67,3 +67,14 @@ func TestNegotiation(t *testing.T) {
 		t.Error("a version below the range was accepted")
 	}
 }
+
+func TestOfferIgnoresBitsThatItCannotHold(t *testing.T) {
+	for _, offer := range []MoreFeatures{0, MoreRetries, 1 << 63} {
+		if got := DecodeOffer(offer.Append(nil)); got != offer {
+			t.Errorf("%#x is read as %#x", offer, got)
+		}
+	}
+	if got := DecodeOffer([]byte{1, 11: 255}); got != MoreRetries {
+		t.Errorf("a longer offer is read as %#x", got)
+	}
+}

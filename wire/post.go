@@ -22,22 +22,78 @@ const (
 const CodeUnknownKind Code = 995
 
 // ReasonUnknownKind begins the reason with which a backend refuses a room whose kind it does not declare. The sender of a post retries
-// for some minutes after it, because a rollout may bring that kind.
+// after it, because a rollout may bring that kind.
 const ReasonUnknownKind = "unknown kind of room"
 
 // PostRequest is the payload of a backend's Post frame.
 type PostRequest struct {
 	Target string // the name or ID of a room of the same app
 	Batch  []byte // an encoded PostBatch, which the node does not read
+
+	Sender *PostSender // requires MoreRetries, and is omitted if nil
+}
+
+// PostSender is what the sender of a batch says about itself.
+type PostSender struct {
+	Kind    string // empty for a room without a kind
+	Retries bool   // it wants another try of a post whose handler has thrown, and not the outcome PostFailed
+}
+
+// These headers bring a PostSender to the target. A backend that does not know them ignores them.
+const headerKind, headerRetries = "Trunkline-Kind", "Trunkline-Retries"
+
+// maxKind is the length of the longest kind.
+const maxKind = 32
+
+// Head returns the head of the request that carries the batch. It has the flag of a wake, for which a backend that knows no posts runs
+// no handler.
+func (q *PostRequest) Head() RequestHead {
+	head := RequestHead{Flags: RequestWake | RequestServer, Method: []byte("POST")}
+	if q.Sender == nil {
+		return head
+	}
+
+	head.Headers = AppendHeader(nil, headerKind, q.Sender.Kind)
+	if q.Sender.Retries {
+		head.Headers = AppendHeader(head.Headers, headerRetries, "1")
+	}
+	return head
+}
+
+// PostSenderOf reverses PostRequest.Head. It returns nil if the sender's SDK or node is too old to tell.
+func PostSenderOf(head *RequestHead) *PostSender {
+	kind := head.Headers.Get(headerKind)
+	if kind == nil {
+		return nil
+	}
+	return &PostSender{Kind: string(kind), Retries: head.Headers.Get(headerRetries) != nil}
 }
 
 // Append appends the encoded request to dst.
-func (q *PostRequest) Append(dst []byte) []byte { return append(appendName(dst, q.Target), q.Batch...) }
+func (q *PostRequest) Append(dst []byte) []byte {
+	if q.Sender != nil {
+		var retries byte
+		if q.Sender.Retries {
+			retries = 1
+		}
+		dst = appendName(append(dst, 0, retries), q.Sender.Kind) // no target's name has the length 0
+	}
+	return append(appendName(dst, q.Target), q.Batch...)
+}
 
 // Decode reads the payload of a backend's Post frame. Batch aliases p.
 func (q *PostRequest) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
 	*q = PostRequest{Target: string(r.Field8())}
+	if q.Target == "" && len(r.Rest) > 1 {
+		retries, kind := r.U8(), r.Field8()
+		if retries > 1 || len(kind) > maxKind || len(kind) > 0 && !IsHTTPToken(kind) {
+			return ErrField
+		}
+		q.Sender = &PostSender{Kind: string(kind), Retries: retries == 1}
+		q.Target = string(r.Field8())
+	}
+
 	q.Batch = r.Rest
 	if r.Failed || len(q.Batch) == 0 {
 		return ErrShort

@@ -22,6 +22,10 @@ var goldenPosts = []struct {
 	hex     string
 }{
 	{"request", &PostRequest{Target: "top", Batch: []byte{1, 2}}, "03 746f70 0102"},
+	{
+		"request with a sender", &PostRequest{Target: "top", Batch: []byte{1, 2}, Sender: &PostSender{Kind: "m", Retries: true}},
+		"00 01 01 6d 03 746f70 0102",
+	},
 	{"result", &PostResult{Status: 200, Body: []byte{0, 0, 0, 1, 0}}, "00c8 0000 0000000100"},
 	{"result without a response", &PostResult{Code: CodeRoomNotFound, Body: []byte("no")}, "0000 0fa0 6e6f"},
 	{
@@ -70,14 +74,15 @@ func TestInvalidPostsAreRejected(t *testing.T) {
 		data []byte
 		want error
 	}{
-		"no target":          {new(PostRequest), []byte{0, 1}, ErrRoomName},
-		"no batch":           {new(PostRequest), []byte{1, 'a'}, ErrShort},
-		"no post":            {new(PostBatch), batchOf(), ErrShort},
-		"half a post":        {new(PostBatch), batchOf(PostNumber{1, 1})[:20], ErrShort},
-		"counter 0":          {new(PostBatch), batchOf(PostNumber{1, 0}), ErrField},
-		"falling numbers":    {new(PostBatch), batchOf(PostNumber{2, 1}, PostNumber{1, 2}), ErrField},
-		"unknown outcome":    {new(PostAnswer), []byte{0, 0, 0, 1, 4}, ErrField},
-		"outcome of no post": {new(PostAnswer), []byte{0, 0, 0, 0, 1}, ErrField},
+		"no target":           {new(PostRequest), []byte{0, 1}, ErrRoomName},
+		"kind with a newline": {new(PostRequest), []byte{0, 0, 1, '\n', 1, 'a', 1}, ErrField},
+		"no batch":            {new(PostRequest), []byte{1, 'a'}, ErrShort},
+		"no post":             {new(PostBatch), batchOf(), ErrShort},
+		"half a post":         {new(PostBatch), batchOf(PostNumber{1, 1})[:20], ErrShort},
+		"counter 0":           {new(PostBatch), batchOf(PostNumber{1, 0}), ErrField},
+		"falling numbers":     {new(PostBatch), batchOf(PostNumber{2, 1}, PostNumber{1, 2}), ErrField},
+		"unknown outcome":     {new(PostAnswer), []byte{0, 0, 0, 1, 4}, ErrField},
+		"outcome of no post":  {new(PostAnswer), []byte{0, 0, 0, 0, 1}, ErrField},
 	} {
 		if err := c.into.Decode(c.data); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
@@ -88,7 +93,7 @@ func TestInvalidPostsAreRejected(t *testing.T) {
 func TestLargestPostFitsIntoAFrame(t *testing.T) {
 	name := strings.Repeat("n", MaxRoomName)
 	batch := PostBatch{Name: name, Posts: []BatchedPost{{Number: PostNumber{1, 1}, Data: make([]byte, MaxPost)}}}
-	q := PostRequest{Target: name, Batch: batch.Append(nil)}
+	q := PostRequest{Target: name, Batch: batch.Append(nil), Sender: &PostSender{Kind: name[:maxKind]}}
 	if got, want := len(q.Batch), batch.HeadSize()+batch.Posts[0].Size(); got != want {
 		t.Errorf("the batch has %d bytes, want %d", got, want)
 	}
@@ -127,4 +132,28 @@ func FuzzPosts(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestSenderReachesTheTargetInTheHead(t *testing.T) {
+	for _, sender := range []*PostSender{nil, {}, {Kind: "match"}, {Retries: true}} {
+		sent := (&PostRequest{Sender: sender}).Head()
+		var head RequestHead
+		if err := head.Decode(sent.Append(nil)); err != nil || !reflect.DeepEqual(PostSenderOf(&head), sender) {
+			t.Errorf("%+v arrives as %+v and %v", sender, PostSenderOf(&head), err)
+		}
+	}
+}
+
+func TestOnlyAnOperatorsWakeAsksForWhatWaits(t *testing.T) {
+	want := GiveUp{Target: "a b&é\n", UpTo: 7}
+	giveUp, ask := GiveUpHead(want), WaitingHead()
+	if got, ok := ParseWaitingHead(&giveUp); !ok || got != want || giveUp.Check() != nil {
+		t.Errorf("%s is read as %+v", giveUp.Target, got)
+	}
+	if got, ok := ParseWaitingHead(&ask); !ok || got != (GiveUp{}) {
+		t.Errorf("%s is read as %+v", ask.Target, got)
+	}
+	if _, ok := ParseWaitingHead(&RequestHead{}); ok {
+		t.Error("a plain wake is read as a question")
+	}
 }

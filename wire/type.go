@@ -47,6 +47,7 @@ const (
 	Stall
 	Grace
 	Post
+	Offer
 	typeEnd
 )
 

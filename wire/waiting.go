@@ -1,0 +1,70 @@
+package wire
+
+import (
+	"net/url"
+	"strconv"
+)
+
+// This file has the requests with which an operator looks at a room's retries. They are wakes, so an SDK of 0.5.0 answers 204.
+
+const waitingPath = "/waiting"
+
+// Waiting is what a room still has to retry. It is the JSON body of the answer to WaitingHead and GiveUpHead, which has status 200.
+type Waiting struct {
+	// Posts has the first MaxWaitingTargets targets whose last try has failed, or has had no answer for a second.
+	Posts []WaitingPosts `json:"posts"`
+	// Alarm is nil unless the handler of the room's alarm has failed.
+	Alarm *WaitingAlarm `json:"alarm,omitempty"`
+}
+
+// MaxWaitingTargets keeps an encoded Waiting below MaxFragment.
+const MaxWaitingTargets = 20
+
+// WaitingPosts describes a room's unsent posts to one target.
+type WaitingPosts struct {
+	Target string `json:"target"` // as the room has named it in the first of them
+	Count  int    `json:"count"`
+	First  uint64 `json:"first"` // the counter of the oldest one
+	Last   uint64 `json:"last"`  // the counter of the newest one
+	Since  int64  `json:"since"` // when the room has made the oldest one, in Unix milliseconds
+	Cause  string `json:"cause"` // of the last failed try; it may be the game's own text
+}
+
+// WaitingAlarm describes an alarm whose handler has failed.
+type WaitingAlarm struct {
+	Failures int   `json:"failures"`
+	Since    int64 `json:"since"` // the first failure, in Unix milliseconds
+}
+
+// WaitingHead returns the head of the request that asks a room for its Waiting. The answer may take two seconds after the load.
+func WaitingHead() RequestHead {
+	return RequestHead{Flags: RequestWake | RequestServer, Method: []byte("GET"), Target: []byte(waitingPath)}
+}
+
+// GiveUp names the posts that an operator gives up.
+type GiveUp struct {
+	Target string // a name or an ID
+	UpTo   uint64 // WaitingPosts.First or Last, so that a repeated request gives up no further post
+}
+
+// GiveUpHead returns the head of the request that gives up posts. The room first lets an open try end, so a post may still arrive.
+// The answer follows the commit, and has what still waits.
+func GiveUpHead(g GiveUp) RequestHead {
+	head := WaitingHead()
+	query := url.Values{"giveUp": {g.Target}, "upTo": {strconv.FormatUint(g.UpTo, 10)}}
+	head.Target = append(head.Target, "?"+query.Encode()...)
+	return head
+}
+
+// ParseWaitingHead reports whether the head of a wake comes from WaitingHead or GiveUpHead. g is zero for the former.
+func ParseWaitingHead(head *RequestHead) (g GiveUp, ok bool) {
+	target, err := url.Parse(string(head.Target))
+	if err != nil || target.Path != waitingPath {
+		return g, false
+	}
+
+	query := target.Query()
+	g.Target = query.Get("giveUp")
+	g.UpTo, _ = strconv.ParseUint(query.Get("upTo"), 10, 64) // 0 gives up nothing
+	return g, true
+}
