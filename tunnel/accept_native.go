@@ -73,6 +73,7 @@ func nodeHello() wire.Hello {
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace | wire.FeatureRoundTrips | wire.FeatureProxy
 	hello.Features |= wire.FeatureFinish | wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeatureFindRooms
 	hello.Features |= wire.FeaturePause | wire.FeatureNodeRegion | wire.FeatureWindows | wire.FeaturePosts | wire.FeatureProcesses
+	hello.Features |= wire.FeatureMore
 	return hello
 }
 

@@ -26,6 +26,11 @@ func (u Uplink) AlarmRest(at int64) {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRest, at))
 }
 
+// AlarmRetry precedes AlarmRest, with the time of the room's next retry. It needs wire.MoreRetries.
+func (u Uplink) AlarmRetry(at int64) {
+	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmRetry, at))
+}
+
 // ReportDeletion tells the node that the next Release ends a deleted room.
 func (u Uplink) ReportDeletion() {
 	u.room.sendFrame(alarmFrame(u.room.id, u.room.epoch, wire.AlarmDeleted, 0))

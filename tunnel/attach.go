@@ -43,8 +43,16 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	if err != nil {
 		return nil, err
 	}
+
 	var f wire.Frame
+	var theirs wire.MoreFeatures
 	done, err := readFrame(c.r, &f)
+	hasOffer := err == nil && f.Type == wire.Offer
+	if hasOffer {
+		theirs = wire.DecodeOffer(f.Payload)
+		done()
+		done, err = readFrame(c.r, &f)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +63,14 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	if err := ours.Check(answer); err != nil {
 		return nil, newError(ReasonVersion, err)
 	}
-	return newAttachment(c, answer.Features, &f)
+
+	a, err := newAttachment(c, answer.Features, &f)
+	if err == nil && hasOffer {
+		a.more = theirs & backendOffer
+		a.sendControl(offerFrame(backendOffer))
+		a.Flush()
+	}
+	return a, err
 }
 
 // backendHello returns the hello with the features that a backend offers.
@@ -64,7 +79,7 @@ func backendHello(reg *Registration) wire.Hello {
 	hello.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish
 	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
 	hello.Features |= wire.FeatureStalls | wire.FeatureGraceChanges | wire.FeaturePause | wire.FeatureWindows | wire.FeatureActivity
-	hello.Features |= wire.FeaturePosts | wire.FeatureProcesses
+	hello.Features |= wire.FeaturePosts | wire.FeatureProcesses | wire.FeatureMore
 	if reg.TakesNodeRegion {
 		hello.Features |= wire.FeatureNodeRegion
 	}

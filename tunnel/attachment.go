@@ -16,9 +16,10 @@ type Attachment struct {
 	// The node's reply to the registration has set these, and they never change.
 	backend    wire.BackendID
 	gen        wire.Gen
-	features   wire.Features // those that both ends have offered
-	nodeRegion string        // empty without wire.FeatureNodeRegion
-	app        wire.AppID    // zero without wire.FeaturePosts
+	features   wire.Features     // those that both ends have offered
+	more       wire.MoreFeatures // the same
+	nodeRegion string            // empty without wire.FeatureNodeRegion
+	app        wire.AppID        // zero without wire.FeaturePosts
 
 	// These are set before Run, which calls them in its reader.
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list

@@ -1,6 +1,8 @@
 package tunnel
 
 import (
+	"sync/atomic"
+
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -12,6 +14,7 @@ type native struct {
 	helloSent bool                  // hello is in the batch or has left, so other frames may follow; guarded by the lock of w
 	nodes     nodelist.Subscription // the addresses that the backend was last told; inactive until it asks
 	search    roomSearch            // receives the answers to FindRooms and ProbeStore
+	more      atomic.Uint64         // the wire.MoreFeatures that both have offered; only the reader writes it
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
@@ -52,6 +55,9 @@ func (t *native) Confirm(app wire.AppID, backend wire.BackendID, gen wire.Gen) {
 	b := t.w.Acquire()
 	if !t.helloSent && !t.closed.Load() {
 		b = t.appendHello(b)
+		if t.hello.Features&wire.FeatureMore != 0 {
+			b = wire.AppendFrame(b, offerFrame(nodeOffer))
+		}
 		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	}
 	t.w.Release(b)

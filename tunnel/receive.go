@@ -81,6 +81,8 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	switch f.Type {
 	case wire.GoAway:
 		sink.Leaving()
+	case wire.Offer:
+		t.handleOffer(f)
 	case wire.Finish:
 		t.handleFinish(f, sink)
 	case wire.Hold:

@@ -100,6 +100,8 @@ type Tunnel interface {
 	SendConnected(appID string)
 	// Features returns the features that both ends have offered. A legacy tunnel has none.
 	Features() wire.Features
+	// Supports is like Features for one further feature. It is false until the backend's first frame has arrived.
+	Supports(wire.MoreFeatures) bool
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
 	// Probe waits for a heartbeat reply or a TCP acknowledgement that shows the backend is alive. It works only while Run is

@@ -50,6 +50,16 @@ export const POST = 40, FEATURE_POSTS = 1 << 26;
 /** The feature that lets the window of a response grow, and the later fragments of a message overdraw their room's credit. */
 export const FEATURE_WINDOWS = 1 << 28;
 
+/** The frame in which each end offers the features for which its hello has no space, and the feature that allows the frame. */
+export const OFFER = 41;
+const FEATURE_MORE = 2 ** 31;
+
+/** The further feature that lets a post describe its sender, and a resting room name the time of its next retry. */
+export const MORE_RETRIES = 1;
+
+/** The further features that the backend offers. They all fit into the first byte of an Offer. */
+export const MORE_FEATURES = MORE_RETRIES;
+
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
@@ -92,7 +102,7 @@ let attempts = 0n;
 /** @param {number} features */
 function encodeHello(features) {
   const hello = Buffer.from(HELLO);
-  hello.writeUInt32BE(features | FEATURE_LEAVE, hello.length - 4);
+  hello.writeUInt32BE((features | FEATURE_LEAVE) + FEATURE_MORE, hello.length - 4);
   return hello;
 }
 

@@ -1,7 +1,7 @@
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
 import {
   FEATURE_ALARMS, FEATURE_FINISH, FEATURE_GRACE, FEATURE_GRACE_CHANGES, FEATURE_NODES, FEATURE_PAUSE, FEATURE_RESUME, FINISH, FINISH_ASK,
-  FINISH_BUSY, FINISH_PAUSE, FINISH_PAUSED, FINISH_TIME, GRACE, NODES, decodeRegistered, encodeProbe,
+  FINISH_BUSY, FINISH_PAUSE, FINISH_PAUSED, FINISH_TIME, GRACE, MORE_FEATURES, NODES, OFFER, decodeRegistered, encodeProbe,
 } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { GraceFitter } from "./grace.js";
@@ -66,6 +66,8 @@ export class Tunnel {
   app;
   /** The bits of the node's hello. */
   features = 0;
+  /** The further features that both ends have offered. */
+  moreFeatures = 0;
   /** Whether the tunnel has ended because the node was silent. */
   silent = false;
   /** Whether the node's grants no longer extend the lease. */
@@ -352,6 +354,10 @@ export class Tunnel {
 
   /** @param {Required<Frame>} frame */
   #completeHandshake(frame) {
+    if (frame.type === OFFER) {
+      this.moreFeatures = frame.payload[0] & MORE_FEATURES;
+      return this.send({ type: OFFER, payload: Uint8Array.of(MORE_FEATURES) });
+    }
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
     const { heartbeatMs, window, leaseMs, region, app } = decodeRegistered(frame.payload);
     const { leastGrace, grace } = this.#events.lease;

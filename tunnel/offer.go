@@ -1,0 +1,30 @@
+package tunnel
+
+import (
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file carries the frame Offer of wire.FeatureMore.
+
+// The features that each end offers.
+const (
+	nodeOffer    = wire.MoreRetries
+	backendOffer = wire.MoreRetries
+)
+
+func offerFrame(features wire.MoreFeatures) *wire.Frame {
+	return &wire.Frame{Type: wire.Offer, Payload: features.Append(nil)}
+}
+
+// Supports reports whether both ends have offered a feature.
+func (a *Attachment) Supports(feature wire.MoreFeatures) bool { return a.more&feature != 0 }
+
+func (t *native) Supports(feature wire.MoreFeatures) bool {
+	return wire.MoreFeatures(t.more.Load())&feature != 0
+}
+
+func (t *legacy) Supports(wire.MoreFeatures) bool { return false }
+
+func (t *native) handleOffer(f *wire.Frame) {
+	t.more.Store(uint64(wire.DecodeOffer(f.Payload) & nodeOffer))
+}
