@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
@@ -10,9 +11,8 @@ import (
 )
 
 const (
-	// firstAlarmRetry is the pause after an alarm handler's first failure. It doubles with each further one.
-	firstAlarmRetry = 2 * time.Second
-	maxAlarmRetries = 6
+	// maxCrashRetries is the number of failed runs after which one that crashes its backend drops the alarm.
+	maxCrashRetries = 6
 	// alarmClockCheck limits an alarm's timer, which misses steps of the wall clock and suspensions.
 	alarmClockCheck = 10 * time.Second
 	// alarmNear is the time before its alarm in which a room is not released for being idle. A node wakes rooms a second early.
@@ -21,7 +21,7 @@ const (
 
 // AlarmInfo describes a run of Handlers.Alarm.
 type AlarmInfo struct {
-	// Retries is the number of earlier runs for this alarm that have failed or crashed their backend, from 0 to 6.
+	// Retries is the number of earlier runs for this alarm that have failed or crashed their backend, up to 255.
 	Retries int
 }
 
@@ -158,42 +158,87 @@ func (a *roomAlarm) start(hasHandler bool) {
 	a.update() // an overdue alarm precedes the messages and requests that have loaded the room
 }
 
-// countCrashes treats the runs of the stored alarm that have crashed their backends as failed.
+// countCrashes treats the runs of the stored alarm that have crashed their backends as failed. Each crash brings a new process, so the
+// store keeps this pause.
 func (a *roomAlarm) countCrashes(crashes uint8) {
 	a.mu.Lock()
 	crashed := a.saved
 	isStored := a.current == crashed // Load may have set another alarm
+	runs := int(crashed.Retries) + int(crashes)
+	pause := firstRetryPause << min(runs-1, maxCrashRetries)
+	next := store.Alarm{Time: time.Now().Add(pause).UnixMilli(), Retries: uint8(runs)}
+	if runs > maxCrashRetries {
+		next = store.Alarm{}
+	}
 	if isStored {
-		a.current = nextTry(crashed, crashes)
+		a.current = next
 	}
 	a.mu.Unlock()
+
 	if isStored {
 		a.stored.Changed(commit.Plain)
 		a.stored.SaveWithRetries()
-		a.logFailure(crashed, crashes, errCrashed)
+		a.logFailure(next, runs, pause, errCrashed)
 	}
 }
 
 var errCrashed = errors.New("the handler has crashed or blocked its backend")
 
-// nextTry returns the alarm that follows some more failed runs, or the zero Alarm if there were too many.
-func nextTry(failed store.Alarm, runs uint8) store.Alarm {
-	retries := int(failed.Retries) + int(runs)
-	if retries > maxAlarmRetries {
-		return store.Alarm{}
+func (a *roomAlarm) retryKey() retryKey { return retryKey{room: a.id, handler: wire.HandlerAlarm} }
+
+// recordFailure leaves a failed alarm to the reloaded room. Its time becomes that of its first failure, so any other process finds it due.
+func (a *roomAlarm) recordFailure(failed store.Alarm, cause error) {
+	runs := int(failed.Retries) + 1
+	next := store.Alarm{Time: failed.Time, Retries: uint8(min(runs, math.MaxUint8))}
+	if failed.Retries == 0 {
+		next.Time = time.Now().UnixMilli()
+		a.b.retries.forget(a.retryKey())
 	}
-	return store.Alarm{Time: time.Now().Add(retryPause(retries)).UnixMilli(), Retries: uint8(retries)}
+	pause := a.b.retries.fail(a.retryKey(), maxRetryPause).pause
+
+	// The count protects an alarm that has spent its day without a backend.
+	if time.Since(time.UnixMilli(next.Time)) >= retryTime && runs > maxCrashRetries {
+		next = store.Alarm{}
+	}
+	a.stored.RecordAlarmFailure(next)
+	a.logFailure(next, runs, pause, cause)
 }
 
-func retryPause(retries int) time.Duration { return firstAlarmRetry << (retries - 1) }
-
-func (a *roomAlarm) logFailure(failed store.Alarm, runs uint8, cause error) {
-	retries := int(failed.Retries) + int(runs)
-	if retries > maxAlarmRetries {
-		a.b.cfg.Log.Error("dropping an alarm whose handler keeps failing", "room", a.id, "runs", retries, "err", cause)
+func (a *roomAlarm) logFailure(next store.Alarm, runs int, pause time.Duration, cause error) {
+	if next.Time == 0 {
+		a.b.cfg.Log.Error("dropping an alarm whose handler keeps failing", "room", a.id, "runs", runs, "err", cause)
 	} else {
-		a.b.cfg.Log.Warn("an alarm's handler has failed, retrying", "room", a.id, "in", retryPause(retries), "err", cause)
+		a.b.cfg.Log.Warn("an alarm's handler has failed, retrying", "room", a.id, "in", pause, "err", cause)
 	}
+}
+
+// dueAt returns when this process may run an alarm.
+func (a *roomAlarm) dueAt(alarm store.Alarm) time.Time {
+	at := time.UnixMilli(alarm.Time)
+	if alarm.Retries == 0 {
+		return at
+	}
+	if retry := a.b.retries.find(a.retryKey()); retry.due.After(at) {
+		return retry.due
+	}
+	return at
+}
+
+// restUntil returns when the cluster must load the released room for its alarm.
+func (a *roomAlarm) restUntil() rest {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if due := a.dueAt(a.saved).UnixMilli(); due > a.saved.Time {
+		return rest{retry: due}
+	}
+	return rest{due: a.saved.Time}
+}
+
+// isDue reports whether the alarm would run now in a room that is active.
+func (a *roomAlarm) isDue() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.current.Time != 0 && a.handlers().Alarm != nil && a.left() <= 0
 }
 
 // committed is called after each commit.
@@ -230,7 +275,7 @@ func stopTimer(t *time.Timer) {
 }
 
 // left returns the time until the alarm by the wall clock. The caller holds a.mu.
-func (a *roomAlarm) left() time.Duration { return time.Until(time.UnixMilli(a.current.Time)) }
+func (a *roomAlarm) left() time.Duration { return time.Until(a.dueAt(a.current)) }
 
 // canRun reports whether Handlers.Alarm could start now, but for the alarm's time. The caller holds a.mu.
 func (a *roomAlarm) canRun() bool {
@@ -336,7 +381,6 @@ func (a *roomAlarm) run() {
 		}
 	}
 	st.Abandon()
-	st.RecordAlarmFailure(nextTry(alarm, 1))
-	a.logFailure(alarm, 1, err)
+	a.recordFailure(alarm, err)
 	a.room.releaseAfterPanic(wire.HandlerAlarm)
 }

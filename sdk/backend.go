@@ -64,6 +64,7 @@ type Backend struct {
 	workers   workerPool
 	stalls    stalls
 	unsavable unsavableRooms
+	retries   retries
 	uploads   uploadBudget
 
 	lease           lease.Deadline             // handlers start only while it is valid

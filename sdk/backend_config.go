@@ -95,6 +95,9 @@ type BackendConfig struct {
 	// Store. By default, only a room that no session has joined is released, after a minute without a request or a commit.
 	// The ticks of [Room.Every] keep no room.
 	ReleaseAfter time.Duration
+	// RetryPosts keeps trying a post whose target's handler fails, although the sender has Handlers.PostFailed. By default, that
+	// handler learns of the failure at once.
+	RetryPosts bool
 	// ManualUpgrade is for proxies such as the agent. The first message to each new session that has a [Session.Request] must then
 	// be a wire.ResponseHead. By default, the backend accepts the upgrade before Join, with the first offered subprotocol.
 	ManualUpgrade bool

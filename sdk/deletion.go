@@ -10,6 +10,8 @@ import (
 // deletedReason accompanies wire.CodeRoomNotFound for the clients of a deleted room.
 const deletedReason = "Room deleted"
 
+var errDeleted = &CloseError{Code: wire.CodeRoomNotFound, Reason: deletedReason}
+
 // arrivalTime is how long after a room's load its players may still be arriving from other nodes. A deleted room looks for them every
 // arrivalCheck.
 const arrivalTime, arrivalCheck = time.Second, 20 * time.Millisecond

@@ -17,7 +17,7 @@ type Handlers struct {
 	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by
 	// default with code 4000. After a panic, a timeout, an error of the network or the system, or one with a method SQLState, another
 	// backend tries the room first, and the code is 1011. Return a *CloseError with that code for any other failure that may pass.
-	// If Load is nil, NewRoom is called with an empty user and no data.
+	// Only a *CloseError refuses the room's posts too. If Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
 	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during
 	// Join. Returning an error closes the session. Return a *CloseError to choose the code and reason. After a node failure,
@@ -47,16 +47,17 @@ type Handlers struct {
 	// Alarm is called at the time of [Room.SetAlarm], and never earlier. An alarm that is overdue runs directly after Load. The
 	// handler's changes are committed at once, together with the end of the alarm, so they are stored exactly once.
 	//
-	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm runs again after 2
-	// seconds, a pause that doubles each time. It is dropped after the seventh failure.
+	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm runs again for a day, after
+	// pauses that grow from 2 seconds to 5 minutes, and at once in another process.
 	Alarm func(r *Room, info AlarmInfo) error
 	// Post handles what another room has passed to [Room.Post]. Its changes are committed together with the post's number, so they are
 	// stored exactly once. A *CloseError with a code from 4100 to 4399 makes the sender try again later, and any other refuses the post.
 	// The handler's changes stay in both cases. Any other error counts like a panic: the backend drops the uncommitted changes, and
-	// the sender learns that the post has failed. If Post is nil, the sender keeps trying.
+	// the post runs again as a failed alarm does, unless its sender has PostFailed. If Post is nil, the sender keeps trying.
 	Post func(r *Room, post Post) error
 	// PostFailed is called once for each of the room's own posts that is given up. Later posts to the same target wait until its changes
-	// are committed. If PostFailed is nil or the room is deleted, the backend logs an error.
+	// are committed. If PostFailed is nil or the room is deleted, the backend logs an error. It learns at once that a target's Post has
+	// failed, unless BackendConfig.RetryPosts is set. After a panic, it runs again as a failed alarm does.
 	PostFailed func(r *Room, failure PostFailure)
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
 	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.

@@ -88,6 +88,12 @@ func (ks kinds) initial() *kind {
 	return nil
 }
 
+// forName returns the kind that a room's name selects, or nil.
+func (ks kinds) forName(name string) *kind {
+	k, _, _ := ks.forText([]byte(name), 0)
+	return k
+}
+
 // forText applies the one rule for a room's name and a create's data: the text before the first colon selects the kind. rest is what
 // follows the colon, or the whole text for the other handlers. refusal is the code for an unknown kind.
 func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, err error) {
@@ -113,23 +119,51 @@ func quoteKind(name []byte) string {
 	return `"` + string(quoted) + `"`
 }
 
-// selectKind gives a starting room its handlers, and returns the data for NewRoom. stored is the kind that the store has, or empty.
+// selectKind gives a starting room its handlers and its name, and returns the data for NewRoom. stored is the kind that the store has,
+// or empty.
 func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte, err error) {
+	if loading {
+		err = r.awaitName()
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.name.settle(r.name.get())
+
 	var k *kind
 	switch {
 	case stored != "":
 		k, err = r.findStoredKind(stored)
 		_, rest, _ = bytes.Cut(data, []byte(":")) // of a create that is repeated
 	case loading:
-		k, err = r.findKindByName()
+		k, _, err = r.b.kinds.forText([]byte(r.Name()), wire.CodeRoomNotFound)
 	default:
 		k, rest, err = r.findCreatedKind(data)
+	}
+	if loading && r.name.get() == "" {
+		err = cmp.Or(r.checkNameless(k, stored), err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	r.kind.Store(k)
 	return rest, nil
+}
+
+// checkNameless decides on a room that is loaded without a name of its own. k is nil if the backend has no handlers for it.
+func (r *Room) checkNameless(k *kind, stored string) error {
+	offered := r.name.firstOffer()
+	isDeleted := r.stored != nil && r.stored.HasFolder() && !r.deletion.wasStored
+	switch {
+	case offered != "" && r.b.kinds.forName(offered) == k:
+		r.name.settle(offered)
+	case offered != "" && k == nil && stored == "":
+		r.logUnclaimed(offered)
+		return errUnclaimed
+	case isDeleted && (k == nil || stored != ""): // other handlers must not inherit the unsent posts of a created room
+		return errDeleted
+	}
+	return nil
 }
 
 func (r *Room) findStoredKind(name string) (*kind, error) {
@@ -150,15 +184,14 @@ func (r *Room) findCreatedKind(data []byte) (k *kind, rest []byte, err error) {
 	return k, rest, err
 }
 
-// findKindByName first waits for the name if a move has loaded the room, because only a store would have it then.
-func (r *Room) findKindByName() (*kind, error) {
+// awaitName waits for a caller if a move has loaded the room, because only a store would have the name then.
+func (r *Room) awaitName() error {
 	declared := r.b.kinds.declared
 	lacksName := r.life.loader == byMove && len(declared) > 0 && !r.deletion.wasStored && declared[r.id.String()] == nil
 	for deadline := time.Now().Add(nameWait); lacksName && !r.hasCaller(); time.Sleep(arrivalCheck) {
 		if time.Now().After(deadline) || r.life.ctx.Err() != nil {
-			return nil, errNoName
+			return errNoName
 		}
 	}
-	k, _, err := r.b.kinds.forText([]byte(r.Name()), wire.CodeRoomNotFound)
-	return k, err
+	return nil
 }

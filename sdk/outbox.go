@@ -2,7 +2,6 @@ package sdk
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 	"time"
 
@@ -17,7 +16,6 @@ const maxOutboxPosts, maxOutboxBytes = 4096, 1 << 20
 // room's checkpoints. Room.mu guards it.
 type roomOutbox struct {
 	lastCounter uint64       // only rises
-	storedName  string       // the room's name when it made its earlier posts; a deleted room has no other
 	posts       []store.Post // in order; checkpoints share the array, so its elements never change
 	size        int          // of the posts' data
 	frozen      bool         // the room's last commit has begun
@@ -25,7 +23,6 @@ type roomOutbox struct {
 
 func (o *roomOutbox) restore(stored store.Outbox) {
 	o.lastCounter = stored.LastCounter
-	o.storedName = stored.Name
 	o.replace(slices.Clip(stored.Posts))
 }
 
@@ -72,5 +69,5 @@ func (o *roomOutbox) state(name string) store.Outbox {
 	if len(o.posts) == 0 {
 		return store.Outbox{LastCounter: o.lastCounter}
 	}
-	return store.Outbox{LastCounter: o.lastCounter, Name: cmp.Or(name, o.storedName), Posts: slices.Clip(o.posts)}
+	return store.Outbox{LastCounter: o.lastCounter, Name: name, Posts: slices.Clip(o.posts)}
 }

@@ -1,6 +1,8 @@
 package sdk
 
 import (
+	"time"
+
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -44,23 +46,34 @@ func (s *postSender) findFailure() *postQueue {
 	return nil
 }
 
+func (s *postSender) retryKey(q *postQueue) retryKey {
+	return retryKey{room: s.id, handler: wire.HandlerPostFailed, peer: q.target}
+}
+
 func (s *postSender) callHandler(q *postQueue) {
 	post, failure := q.takeFailure()
 	s.remove(post)
 	err := s.room.callPostFailed(failure)
 	if err == nil {
 		s.commitRemoval(q)
-		if s.room.isDeleting() || s.inPhase(phaseGone) {
-			return
-		}
-		err = s.stored.TakeCheckpoint()
-		if err == nil { // changes that Save rejects make the handler fail too
-			return
+		if !s.room.isDeleting() && !s.inPhase(phaseGone) {
+			err = s.stored.TakeCheckpoint() // changes that Save rejects make the handler fail too
 		}
 	}
+	if err == nil {
+		s.b.retries.forget(s.retryKey(q))
+		return
+	}
+
+	// The reloaded room still has the post, and learns of its failure again.
 	s.stored.Abandon()
-	s.stored.RecordDroppedPost(post.Number)
-	s.log("giving up a post, and the handler PostFailed has failed", failure, "err", err)
+	retry := s.b.retries.fail(s.retryKey(q), maxRetryPause)
+	if time.Since(retry.since) >= retryTime || post.Number.Counter <= q.givenUpTo {
+		s.stored.RecordDroppedPost(post.Number)
+		s.log("giving up a post, and the handler PostFailed has failed", failure, "err", err)
+	} else {
+		s.log("the handler PostFailed has failed, retrying", failure, "in", retry.pause, "err", err)
+	}
 	s.room.releaseAfterPanic(wire.HandlerPostFailed)
 }
 

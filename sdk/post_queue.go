@@ -15,15 +15,14 @@ import (
 const (
 	// The pause after a failed try doubles between these limits.
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
-	// maxPostAge is the age from which a failed try gives a post up.
-	maxPostAge = 24 * time.Hour
-	// rolloutTime is the age up to which a post waits for a backend that declares its target's kind.
+	// rolloutTime is the age up to which a post waits for a backend that declares its target's kind, unless its sender retries.
 	rolloutTime = 10 * time.Minute
 )
 
 // postQueue has a room's committed posts to one target, and decides what follows from the result of each try. It has no clock and no I/O.
 type postQueue struct {
-	epoch wire.Epoch // the room's; never changes
+	epoch  wire.Epoch  // the room's; never changes
+	target wire.RoomID // never changes
 
 	posts    []store.Post  // in order, without those that the target has confirmed
 	inFlight int           // how many of them the open try has; 0 without one
@@ -33,7 +32,9 @@ type postQueue struct {
 	notBefore   time.Time     // the end of that pause
 	resumeAfter uint64        // the room's change that has removed the last failed post, or 0
 	lostUpTo    uint64        // the highest counter in a try that has ended without a response
-	oneByOne    bool          // a batch was too large for the target's backend
+	problem     string        // why the last try has failed; valid while pause is set
+	retries     bool          // the last try has asked for retries of a failed handler
+	givenUpTo   uint64        // an operator has given up the posts up to this counter
 }
 
 // isReady reports whether a try may start, once the change resumeAfter is committed.
@@ -43,12 +44,13 @@ func (q *postQueue) awaitsTry() bool {
 	return len(q.posts) > 0 && q.inFlight == 0 && len(q.failures) == 0
 }
 
-// beginTry adds the first post to an empty batch, and further ones while it stays within limit bytes.
-func (q *postQueue) beginTry(batch *wire.PostBatch, limit int) {
+// beginTry adds the first post to an empty batch, and further ones while it stays within wire.MaxPost.
+func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
+	q.retries = retries
 	size := batch.HeadSize()
 	for i := range q.posts {
 		size += q.posts[i].Size()
-		if i > 0 && (size > limit || q.oneByOne) {
+		if i > 0 && size > wire.MaxPost {
 			break
 		}
 		batch.Posts = append(batch.Posts, q.posts[i].BatchedPost)
@@ -63,11 +65,17 @@ func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []s
 	if result.Status == 0 {
 		return nil, q.endWithoutResponse(sent, result, now)
 	}
+	if result.Status == http.StatusInternalServerError { // no post of the batch has had an effect, and only the first was tried
+		problem = textOf(result.Body)
+		q.retry(1, PostFailed, problem, now)
+		return nil, problem
+	}
+
 	var answer wire.PostAnswer
 	err := answer.Decode(result.Body)
 	if result.Status != http.StatusOK || err != nil || int(answer.Finished) > sent {
 		problem = describeStatus(result)
-		q.retry(sent, problem, now)
+		q.retry(sent, PostUnreachable, problem, now)
 		return nil, problem
 	}
 	finished := int(answer.Finished)
@@ -83,7 +91,7 @@ func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []s
 	confirmed = q.take(finished)
 	if finished < sent {
 		problem = "the target asks for a later try: " + detail
-		q.retry(sent-finished, problem, now)
+		q.retry(sent-finished, PostUnreachable, problem, now)
 	}
 	return confirmed, problem
 }
@@ -104,11 +112,10 @@ func textOf(reason []byte) string { return strings.TrimSpace(strings.ToValidUTF8
 
 func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now time.Time) (problem string) {
 	detail := cmp.Or(textOf(result.Body), result.Code.Reason())
+	awaitsRollout := q.retries || now.Sub(time.UnixMilli(q.posts[0].Time)) < rolloutTime
 	switch {
-	case result.Code == wire.CodeTooBig && sent > 1:
-		q.oneByOne = true
-	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && now.Sub(time.UnixMilli(q.posts[0].Time)) < rolloutTime:
-		q.retry(sent, detail, now)
+	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && awaitsRollout:
+		q.retry(sent, PostUnreachable, detail, now)
 		return detail
 	case refusesForGood(result.Code):
 		q.pause = 0
@@ -117,7 +124,7 @@ func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now tim
 		}
 	default:
 		q.lostUpTo = max(q.lostUpTo, q.posts[sent-1].Number.Counter)
-		q.retry(sent, detail, now)
+		q.retry(sent, PostUnreachable, detail, now)
 		return detail
 	}
 	return ""
@@ -126,7 +133,7 @@ func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now tim
 // refusesForGood reports whether a code can only come from a decision of the target's backend, which a later try would not change.
 func refusesForGood(code wire.Code) bool {
 	isOfApp := code >= 3500 && code < 4000 || code >= 4600 && code < 5000
-	return isOfApp || code == wire.CodeRoomNotFound || code == wire.CodePolicy || code == wire.CodeTooBig
+	return isOfApp || code == wire.CodeRoomNotFound || code == wire.CodePolicy
 }
 
 // reasonOfRefusal allows for a target that has handled a post in an earlier try, and has then deleted itself.
@@ -137,16 +144,45 @@ func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 	return PostRefused
 }
 
-// retry starts the pause after a failed try of the first posts, and gives up those of them that are too old.
-func (q *postQueue) retry(tried int, problem string, now time.Time) {
+// retry starts the pause after a failed try of the first posts. It gives up those of them that are too old, and all that an operator
+// has given up.
+func (q *postQueue) retry(tried int, reason PostReason, problem string, now time.Time) {
 	q.pause = min(max(2*q.pause, minPostPause), maxPostPause)
 	q.notBefore = now.Add(q.pause)
-	for _, p := range q.posts[:tried] {
-		if now.Sub(time.UnixMilli(p.Time)) < maxPostAge {
+	q.problem = problem
+
+	for i, p := range q.posts {
+		isOld := i < tried && now.Sub(time.UnixMilli(p.Time)) >= retryTime
+		if !isOld && p.Number.Counter > q.givenUpTo {
 			return
 		}
-		q.fail(PostUnreachable, problem)
+		q.fail(reason, problem)
 	}
+}
+
+// giveUp ends the pause, and makes the next failed try give up the posts up to a counter.
+func (q *postQueue) giveUp(upTo uint64) {
+	if upTo > q.givenUpTo {
+		q.givenUpTo = upTo
+		q.pause = min(q.pause, minPostPause)
+		q.notBefore = time.Time{}
+	}
+}
+
+// wait delays the first try of a new queue.
+func (q *postQueue) wait(until time.Time, problem string) {
+	q.pause = minPostPause
+	q.notBefore = until
+	q.problem = problem
+}
+
+// retryFailed takes back the failure of the target's handler, if the last try has not asked for retries. It reports whether it has.
+func (q *postQueue) retryFailed() bool {
+	if q.retries || q.failures[0].Reason != PostFailed {
+		return false
+	}
+	q.failures = nil
+	return true
 }
 
 // fail gives up the first post that has no failure yet.
@@ -174,7 +210,7 @@ func (q *postQueue) isFailing() bool { return q.pause > 0 && len(q.posts) > 0 &&
 // restUntil returns when a room that is released must try again. The next backend does not know the pause, so the age of the oldest
 // post stands in for it. The queue must be failing.
 func (q *postQueue) restUntil(now time.Time) time.Time {
-	byAge := now.Add(min(now.Sub(time.UnixMilli(q.posts[0].Time))/2, maxPostPause))
+	byAge := now.Add(min(now.Sub(time.UnixMilli(q.posts[0].Time))/2, maxRetryPause))
 	if byAge.After(q.notBefore) {
 		return byAge
 	}

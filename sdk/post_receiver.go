@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"net/http"
@@ -9,6 +10,10 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
+
+// targetRest is how long a room takes no failed post after one has failed again. Each failure reloads the room, so many failing
+// senders would otherwise keep it from serving anyone.
+const targetRest = 4 * time.Second
 
 // receivingRoom is what a postReceiver needs of its room.
 type receivingRoom interface {
@@ -32,6 +37,8 @@ type incomingBatch struct {
 	wire.PostBatch
 	client clientKey       // stands for the sender in traces; never changes
 	answer wire.PostAnswer // so far; Finished is the index of the next post
+	sender wire.PostSender // set with PostBatch
+	failed bool            // the handler has failed for the next post
 }
 
 // failureKey stands for a post's sender among the room's failed messages. The counter alone would repeat after a restored backup.
@@ -46,7 +53,9 @@ func (p *postReceiver) begin(q *request) {
 	if !mayRun {
 		return
 	}
+
 	err := q.batch.Decode(q.body)
+	q.batch.sender = p.senderOf(q)
 	switch {
 	case err != nil:
 		q.response.fail(http.StatusBadRequest, "the batch of posts is invalid")
@@ -59,6 +68,14 @@ func (p *postReceiver) begin(q *request) {
 		return
 	}
 	p.requests.respondAfterCommit(q)
+}
+
+// senderOf takes the kind from the sender's name if its SDK or its node is too old to tell.
+func (p *postReceiver) senderOf(q *request) wire.PostSender {
+	if sender := wire.PostSenderOf(&q.head); sender != nil {
+		return *sender
+	}
+	return wire.PostSender{Kind: cmp.Or(p.b.kinds.forName(q.batch.Name), unselected).name}
 }
 
 // refuseForNow lets the sender try again, because a deploy may bring what is missing.
@@ -86,11 +103,27 @@ func (p *postReceiver) handleNext(q *request) {
 		p.queueNext(q)
 		return
 	}
-	q.response.Header()["Content-Type"] = nil
-	_, _ = q.response.Write(b.answer.Append(nil)) // only fills a buffer
-	q.response.complete()
+	p.answer(q)
+}
+
+// answer ends a batch. An abandoned room has dropped the changes of the batch's earlier posts, so it can confirm none of them.
+func (p *postReceiver) answer(q *request) {
+	b := q.batch
+	if b.failed && b.answer.Finished == 0 {
+		q.response.fail(http.StatusInternalServerError, postHandlerFailed)
+		if p.commits.Abandoned() {
+			q.respond()
+			return
+		}
+	} else {
+		q.response.Header()["Content-Type"] = nil
+		_, _ = q.response.Write(b.answer.Append(nil)) // only fills a buffer
+		q.response.complete()
+	}
 	p.requests.respondAfterCommit(q) // an abandoned room closes the request instead, and the sender repeats it
 }
+
+const postHandlerFailed = "the target's handler for posts has failed; see its backend's log"
 
 func (p *postReceiver) takesPosts() bool {
 	return p.inPhase(phaseActive) && !p.b.messagesStopped.Load()
@@ -103,16 +136,27 @@ func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finishe
 		b.answer.Outcome = outcome
 		return true
 	}
+
 	counter := post.Number.Counter
-	switch {
-	case p.trace.skips(b.client, counter):
+	if p.trace.skips(b.client, counter) {
 		p.b.cfg.Log.Error("skipping a post that has crashed backends", "room", p.id, "from", b.Name, "number", counter)
 		p.record(b, post, wire.PostFailed, "the room's handler has crashed its backends")
 		return true
-	case p.commits.HasFailed(b.failureKey(post), counter):
-		p.record(b, post, wire.PostFailed, handlerFailed)
+	}
+
+	hasFailed := p.b.retries.find(p.retryKey(b, post)).hasFailed() || p.commits.HasFailed(b.failureKey(post), counter)
+	if hasFailed && !b.sender.Retries { // the list of senders must not get this outcome, because the sender may yet be deleted, and retry
+		b.answer.Outcome = wire.PostFailed
+		b.answer.Detail = handlerFailed
 		return true
 	}
+	if hasFailed {
+		mayRun := p.prepareRetry(b, post)
+		if !mayRun {
+			return false
+		}
+	}
+
 	p.trace.begin(wire.HandlerPost, b.client, counter)
 	if !p.inPhase(phaseActive) {
 		return false
@@ -120,14 +164,42 @@ func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finishe
 	return p.callHandler(b, post)
 }
 
+func (p *postReceiver) retryKey(b *incomingBatch, post *wire.BatchedPost) retryKey {
+	return retryKey{room: p.id, handler: wire.HandlerPost, peer: b.Sender, post: post.Number}
+}
+
+// restKey stands for all failed posts of the room.
+func (p *postReceiver) restKey() retryKey { return retryKey{room: p.id, handler: wire.HandlerPost} }
+
+// prepareRetry reports whether a post that has failed may run again. It must lead its batch, so that the earlier ones get confirmed.
+func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (mayRun bool) {
+	p.expect(b, post)
+	isDue := p.b.retries.find(p.retryKey(b, post)).isDue() && p.b.retries.find(p.restKey()).isDue()
+	if !isDue || b.answer.Finished > 0 {
+		b.failed = true
+		b.answer.Detail = postHandlerFailed
+		return false
+	}
+
+	p.stored.TryCheckpoint() // another failure must not take other changes with it
+	p.requests.worker.awaitLease()
+	return true
+}
+
+func (p *postReceiver) expect(b *incomingBatch, post *wire.BatchedPost) {
+	p.senders.expect(b.Sender, post, time.Now())
+	p.commits.Changed(commit.Plain)
+}
+
 func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
 	p.requests.expiry.markWanted()
-	err := p.room.callPost(Post{From: b.Name, Data: post.Data})
+	err := p.room.callPost(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
 	refusal, isRefusal := errors.AsType[*CloseError](err)
 	switch {
 	case err == nil:
 		p.record(b, post, wire.PostHandled, "")
 	case isRefusal && refusal.Code >= 4100 && refusal.Code < 4400:
+		p.expect(b, post)
 		b.answer.Detail = refusal.Reason
 		return false
 	case isRefusal:
@@ -135,7 +207,7 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 	case errors.Is(err, errContinued):
 		p.record(b, post, wire.PostFailed, handlerFailed)
 	default: // the reloaded room lacks the changes since its last checkpoint, so it handles the batch's earlier posts again
-		b.recordFailure(p.commits, post)
+		p.recordFailure(b, post)
 		p.room.releaseAfterPanic(wire.HandlerPost)
 		return false
 	}
@@ -144,14 +216,20 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 
 // record adds a post's number to the checkpoint that has the handler's changes.
 func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
-	p.senders.record(b.Sender, post.Number, outcome, time.Now())
+	p.senders.record(b.Sender, post, outcome, time.Now())
+	p.b.retries.forget(p.retryKey(b, post))
 	p.requests.expiry.markWanted()
 	p.commits.Changed(commit.MustWrite)
 	b.answer.Outcome = outcome
 	b.answer.Detail = detail
 }
 
-// recordFailure keeps a post from the next backend of an abandoned room.
-func (b *incomingBatch) recordFailure(commits commit.Duplicates, post *wire.BatchedPost) {
-	commits.RecordFailure(b.failureKey(post), post.Number.Counter)
+// recordFailure tells the next backend of an abandoned room that a post has failed, and starts its pause.
+func (p *postReceiver) recordFailure(b *incomingBatch, post *wire.BatchedPost) {
+	b.failed = true
+	p.commits.RecordFailure(b.failureKey(post), post.Number.Counter)
+	retry := p.b.retries.fail(p.retryKey(b, post), maxRetryPause)
+	if retry.pause > firstRetryPause {
+		p.b.retries.fail(p.restKey(), targetRest)
+	}
 }

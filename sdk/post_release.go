@@ -17,17 +17,21 @@ func (s *postSender) start() {
 	s.lockAndSchedule()
 }
 
-// finishTries lets a released room learn the results of its open tries before its last commit, unless anybody waits for it.
+// finishTries lets a released room try its posts and learn the results before its last commit, unless anybody waits for it.
 func (s *postSender) finishTries() {
-	if len(s.committed.Posts) == 0 || !s.mayStay() {
+	if s.stored == nil || len(s.committed.Posts) == 0 && !s.unsaved() || s.room.isDeleting() {
 		return
 	}
+	s.noteChange()
 	s.stored.SaveWithRetries() // the room's changes must not wait for the targets
+
 	deadline := time.Now().Add(lastTriesTime)
-	s.endTries()
-	for len(s.tries) > 0 && s.mayStay() && time.Now().Before(deadline) {
+	for s.endTries(); s.mayStay() && time.Now().Before(deadline); s.endTries() {
+		s.startTries(s.stored.IsCommitted)
+		if len(s.tries) == 0 {
+			break
+		}
 		time.Sleep(arrivalCheck)
-		s.endTries()
 	}
 	if !time.Now().Before(deadline) {
 		for id := range s.tries {
@@ -53,5 +57,5 @@ func (s *postSender) reportLate() {
 
 func (s *postSender) mayStay() bool {
 	canCommit := s.hasLease() && !s.stored.Abandoned() && !s.inPhase(phaseGone)
-	return canCommit && !s.room.isDeleting() && !s.room.hasCaller() && !s.b.messagesStopped.Load()
+	return canCommit && !s.room.isDeleting() && !s.room.hasCaller() && !s.room.hasDueAlarm() && !s.b.messagesStopped.Load()
 }

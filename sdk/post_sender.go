@@ -32,6 +32,8 @@ type postingRoom interface {
 	releaseAfterPanic(wire.Handler)
 	hasCaller() bool
 	isDeleting() bool
+	hasDueAlarm() bool
+	failedAlarm() *wire.WaitingAlarm
 }
 
 // postSender sends the committed posts of a room's outbox, and tells the room of those that fail. It never blocks an active room. Without
@@ -49,8 +51,10 @@ type postSender struct {
 	committed store.Outbox               // what the store has
 	results   map[uint64]wire.PostResult // the node's answers that the worker has yet to see, by try
 	posted    bool                       // an evPosts is in the inbox
+	inquiries []*request                 // of operators, some of which may have ended
 
 	// Owned by the room's worker.
+	storedKind string                     // a deleted room has no other
 	queues     map[wire.RoomID]*postQueue // by target; an empty one stays until its last failure is committed
 	queuedUpTo uint64                     // the counter of the newest post that has entered a queue
 	tries      map[uint64]openTry         // by ID; one for each queue with posts in flight
@@ -65,14 +69,15 @@ type openTry struct {
 }
 
 // restore takes the posts that the store has. The caller holds s.mu.
-func (s *postSender) restore(stored store.Outbox) {
+func (s *postSender) restore(stored store.Outbox, kind string) {
+	s.storedKind = kind
 	s.outbox.restore(stored)
 	s.committed = stored
 }
 
 // scheduleUpdate makes the worker call update, if the room has posts. Any goroutine may call it, with s.mu held.
 func (s *postSender) scheduleUpdate() {
-	if !s.posted && len(s.outbox.posts)+len(s.committed.Posts) > 0 {
+	if !s.posted && len(s.outbox.posts)+len(s.committed.Posts)+len(s.inquiries) > 0 {
 		s.posted = s.worker.postLocked(event{kind: evPosts})
 	}
 }
@@ -124,6 +129,7 @@ func (s *postSender) update() {
 	s.endTries()
 	s.noteChange()
 	s.startTries(s.stored.IsCommitted)
+	s.answerInquiries(false)
 	s.schedule()
 	s.reportFailure()
 }
@@ -202,6 +208,7 @@ func (s *postSender) startTries(isCommitted func(change uint64) bool) {
 	}
 	maps.DeleteFunc(s.queues, func(_ wire.RoomID, q *postQueue) bool { return len(q.posts) == 0 && isCommitted(q.resumeAfter) })
 	s.fillQueues(att.tun.App())
+	s.applyGiveUps(att.tun.App())
 	now := time.Now()
 	for _, q := range s.queues {
 		if len(s.tries) < maxOpenTries && q.isReady(now) && isCommitted(q.resumeAfter) {
@@ -222,20 +229,42 @@ func (s *postSender) fillQueues(app wire.AppID) {
 		}
 		id, _ := wire.RoomOf(app, p.Target) // Room.Post or the store has checked the name
 		if s.queues[id] == nil {
-			s.queues[id] = &postQueue{epoch: s.epoch}
+			s.queues[id] = s.newQueue(id)
 		}
 		s.queues[id].posts = append(s.queues[id].posts, p)
 		s.queuedUpTo = p.Number.Counter
 	}
 }
 
+// newQueue keeps the pause after a failure of Handlers.PostFailed, which has reloaded the room.
+func (s *postSender) newQueue(target wire.RoomID) *postQueue {
+	q := &postQueue{epoch: s.epoch, target: target}
+	if retry := s.b.retries.find(s.retryKey(q)); !retry.isDue() {
+		q.wait(retry.due, "the room's own handler for failed posts has failed; see its backend's log")
+	}
+	return q
+}
+
 func (s *postSender) startTry(q *postQueue, att *attachment) {
-	batch := wire.PostBatch{Sender: s.id, Name: cmp.Or(s.committed.Name, s.id.String())}
-	q.beginTry(&batch, min(wire.MaxPost, s.b.cfg.MaxMessage))
+	sender := wire.PostSender{
+		Kind:    cmp.Or(cmp.Or(s.kind.Load(), unselected).name, s.storedKind),
+		Retries: s.b.cfg.RetryPosts || s.isDeleted() || s.handlers().PostFailed == nil,
+	}
+	batch := wire.PostBatch{Sender: s.id, Name: cmp.Or(s.name.get(), s.id.String())}
+	q.beginTry(&batch, sender.Retries)
+	request := wire.PostRequest{Target: q.posts[0].Target, Batch: batch.Append(nil)}
+	if att.tun.Supports(wire.MoreRetries) {
+		request.Sender = &sender
+	}
+
 	id := s.b.lastTry.Add(1)
 	s.tries[id] = openTry{q, att, time.Now().Add(tryTimeout)}
-	request := wire.PostRequest{Target: q.posts[0].Target, Batch: batch.Append(nil)}
 	s.withUplink(att, func(up tunnel.Uplink) { up.Post(id, request) })
+}
+
+// isDeleted reports whether the posts are those of a deleted room, which a wake does not load.
+func (s *postSender) isDeleted() bool {
+	return s.room.isDeleting() || s.life.loader == byWake && s.life.acceptedAt.IsZero()
 }
 
 // schedule sets the timer for the next end of a pause or a try. It also fires for posts that could not be sent for lack of a lease.
@@ -246,7 +275,7 @@ func (s *postSender) schedule() {
 	}
 	now := time.Now()
 	wait := maxPostPause
-	if !s.hasLease() {
+	if !s.hasLease() || len(s.openInquiries()) > 0 {
 		wait = minPostPause
 	}
 	for _, try := range s.tries {
@@ -285,7 +314,10 @@ func (s *postSender) sendLast() {
 	for deadline := time.Now().Add(lastTriesTime); ; time.Sleep(arrivalCheck) {
 		s.endTries()
 		for q := s.findFailure(); q != nil; q = s.findFailure() {
-			s.logFailure(q, "giving up a post of a deleted room")
+			triesAgain := q.retryFailed()
+			if !triesAgain {
+				s.logFailure(q, "giving up a post of a deleted room")
+			}
 		}
 		if s.room.hasCaller() || s.b.messagesStopped.Load() || !s.hasLease() || s.inPhase(phaseGone) {
 			break
@@ -306,10 +338,10 @@ func (s *postSender) sendLast() {
 
 // nextTry returns the earliest result of at for the queues, if the last try of each has failed. Otherwise it returns now.
 func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.Time {
-	next := now.Add(maxPostPause)
 	if !s.lastTunnel().tun.SupportsPosts() {
-		return next
+		return now.Add(maxPostPause)
 	}
+	next := now.Add(maxRetryPause)
 	posts := s.committed.Posts
 	if len(s.queues) == 0 || len(posts) > 0 && posts[len(posts)-1].Number.Counter > s.queuedUpTo {
 		return now
@@ -325,13 +357,17 @@ func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.
 	return next
 }
 
-// restUntil returns when the cluster must load the released room for its posts, in Unix milliseconds, or 0.
-func (s *postSender) restUntil() int64 {
+// restUntil returns when the cluster must load the released room for its posts.
+func (s *postSender) restUntil() rest {
 	if len(s.committed.Posts) == 0 {
-		return 0
+		return rest{}
 	}
 	now := time.Now()
-	return s.nextTry(now, func(q *postQueue) time.Time { return q.restUntil(now) }).UnixMilli()
+	next := s.nextTry(now, func(q *postQueue) time.Time { return q.restUntil(now) })
+	if next.Equal(now) {
+		return rest{due: now.UnixMilli()}
+	}
+	return rest{retry: next.UnixMilli()}
 }
 
 // keepsRoom reports whether an idle room must stay, because it is about to send posts or nothing would wake it. The store never gets

@@ -20,6 +20,8 @@ var errNodeLacksPosts = errors.New("sdk: the node does not support posts; upgrad
 type Post struct {
 	// From is the sender's [Room.Name].
 	From string
+	// Kind is the sender's [Room.Kind]. Unlike From, it also identifies a created room, which has no name.
+	Kind string
 	// Data belongs to the handler.
 	Data []byte
 }
@@ -38,7 +40,7 @@ type PostFailure struct {
 type PostReason string
 
 const (
-	// PostRefused means that the target's Post has returned a *CloseError, or that its Load has refused the room for good.
+	// PostRefused means that the target's Post has returned a *CloseError, or that its Load has refused the room with one.
 	PostRefused PostReason = "refused"
 	// PostFailed means that the target's Post has failed, or has crashed backends.
 	PostFailed PostReason = "failed"

@@ -6,6 +6,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file is the backend's side of "Alarms" in the comment of package wire.
@@ -151,12 +152,32 @@ func (m *reminder) resume() {
 	}
 }
 
-// release sends RoomRelease. If known is set, the store certainly needs the room at the given time, and it rests. Otherwise
-// a pinned reminder has the room loaded again.
-func (m *reminder) release(up tunnel.Uplink, known bool, until int64) {
-	if known && (m.state != reminderNone || m.woken) && m.att.tun.SupportsAlarms() {
-		up.AlarmRest(until)
+// rest says when the cluster must load a released room, in Unix milliseconds. 0 stands for never.
+type rest struct {
+	due   int64 // for work that has not failed
+	retry int64 // for work that has. The cluster may be late, and is early after a deploy
+}
+
+// earlier compares two times of a rest.
+func earlier(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
 	}
+	return min(a, b)
+}
+
+// release sends RoomRelease. If known is set, the store certainly needs the room only at the given times, and it rests. Otherwise
+// a pinned reminder has the room loaded again.
+func (m *reminder) release(up tunnel.Uplink, known bool, until rest) {
+	rests := known && (m.state != reminderNone || m.woken) && m.att.tun.SupportsAlarms()
+	switch {
+	case rests && until.retry != 0 && m.att.tun.Supports(wire.MoreRetries):
+		up.AlarmRetry(until.retry)
+		up.AlarmRest(until.due)
+	case rests:
+		up.AlarmRest(earlier(until.due, until.retry))
+	}
+
 	m.stop()
 	up.Release()
 }

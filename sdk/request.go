@@ -71,9 +71,10 @@ type request struct {
 	body     []byte // a whole body; guarded by room.mu until the request has begun
 	response responseWriter
 	batch    *incomingBatch // nil unless the request has another room's posts
+	inquiry  *inquiry       // nil unless the request is an operator's wake
 	detached func()         // the handler of Detach; nil without one, and after a failure
 	aborted  bool           // the handler has panicked with http.ErrAbortHandler
-	before   *store.State   // the room before the handler of a keyed request; nil if it is unknown
+	before   *store.State   // the room before the handler, for a keyed request or a new room; nil if it is unknown
 }
 
 func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
@@ -90,6 +91,9 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	q.ctx, q.cancel = context.WithCancelCause(context.Background())
 	if err := q.head.Decode(q.join.Request); err != nil {
 		q.head = wire.RequestHead{} // run answers 400
+	}
+	if o.Kind == tunnel.Wake && r.stored != nil {
+		q.inquiry = parseInquiry(&q.head)
 	}
 	q.response.isHead = string(q.head.Method) == http.MethodHead
 	q.readOnly = q.response.isHead || string(q.head.Method) == http.MethodGet
@@ -115,10 +119,16 @@ func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag !=
 // run calls the handler, unless the backend must answer by itself. The response leaves after the room's next commit.
 func (q *request) run() {
 	r := q.room
+	mayEnter := r.takeName(q.roomName())
+	if !mayEnter {
+		q.refuseUnclaimed()
+		return
+	}
 	if q.batch != nil {
 		r.postReceiver.begin(q)
 		return
 	}
+
 	r.trace.begin(wire.HandlerRequest, clientKey{}, uint64(q.channel))
 	mayRun := r.requests.begin(q)
 	if !mayRun {
@@ -145,6 +155,14 @@ func (q *request) run() {
 		}
 	}
 	r.requests.respondAfterCommit(q)
+}
+
+func (q *request) refuseUnclaimed() {
+	mayAnswer := q.room.requests.begin(q)
+	if mayAnswer {
+		q.response.fail(http.StatusConflict, errUnclaimed.Reason)
+		q.respond()
+	}
 }
 
 const handlerFailed = "the room's handler has failed"
@@ -181,7 +199,7 @@ func (q *request) handleOnce() bool {
 	anonymous := q.has(wire.RequestAnonymous)
 	failed := err != nil // the room keeps the changes of such a request, so it must keep the key
 	switch {
-	case anonymous && !failed && w.status >= http.StatusBadRequest:
+	case !failed && w.status >= http.StatusBadRequest && (anonymous || r.isNew() && r.stored.IsUnchangedSince(q.before)):
 		return true
 	case anonymous && !failed && w.status == 0: // a detached handler decides
 		q.mayAccept = true

@@ -50,7 +50,9 @@ func (q *request) register() {
 		q.endLocked(wire.CodeUnhandled)
 	case q.kind == tunnel.Wake:
 		r.alarm.reminder.woken = true
-		if r.life.phase == phaseActive {
+		if q.inquiry != nil {
+			r.postSender.addInquiry(q)
+		} else if r.life.phase == phaseActive {
 			q.answerAtOnce(http.StatusNoContent, "", "")
 		}
 	}
@@ -59,7 +61,7 @@ func (q *request) register() {
 // answerWakes tells the nodes that have woken the room that it is loaded. The caller holds rs.mu.
 func (rs *roomRequests) answerWakes() {
 	for _, q := range rs.open {
-		if q.kind == tunnel.Wake {
+		if q.kind == tunnel.Wake && q.inquiry == nil {
 			q.answerAtOnce(http.StatusNoContent, "", "")
 		}
 	}

@@ -81,7 +81,8 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 func (r *Room) ID() wire.RoomID { return r.id }
 
 // Name returns the name that clients use for the room, such as "Café №7". A stored room keeps its name. If no client has
-// used a name, Name returns the ID as a string. Code that admits users by the name must also check [Session.JoinedByID].
+// used a name, Name returns the ID as a string. The name of a room with a kind never changes, so a kind can admit users by it. The
+// other handlers must also check [Session.JoinedByID].
 func (r *Room) Name() string { return cmp.Or(r.name.get(), r.id.String()) }
 
 // Epoch returns the number of this assignment of the room. A later backend of the room has a higher epoch, so a database can use

@@ -163,6 +163,7 @@ func (r *Room) handleRelease(att *attachment) {
 	r.postSender.freeze()
 	r.commits.SaveWithRetries()
 	r.worker.sendAcks()
+	r.postSender.answerInquiries(true)
 	if r.stored == nil && r.deletion.isAsked() {
 		r.closeDeleted()
 	}
@@ -214,16 +215,20 @@ func (r *Room) hasCaller() bool {
 
 func (r *Room) isDeleting() bool { return r.deletion.isAsked() }
 
-// restUntil returns when the cluster must load the released room for its alarm or its posts, in Unix milliseconds, or 0.
-func (r *Room) restUntil() int64 {
-	forPosts := r.postSender.restUntil()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	forAlarm := r.alarm.saved.Time
-	if forAlarm == 0 || forPosts == 0 {
-		return max(forAlarm, forPosts)
+func (r *Room) hasDueAlarm() bool { return r.alarm.isDue() }
+
+func (r *Room) failedAlarm() *wire.WaitingAlarm {
+	alarm := r.alarm.get()
+	if alarm.Retries == 0 {
+		return nil
 	}
-	return min(forAlarm, forPosts)
+	return &wire.WaitingAlarm{Failures: int(alarm.Retries), Since: alarm.Time}
+}
+
+// restUntil returns when the cluster must load the released room for its alarm or its posts.
+func (r *Room) restUntil() rest {
+	forPosts, forAlarm := r.postSender.restUntil(), r.alarm.restUntil()
+	return rest{due: earlier(forPosts.due, forAlarm.due), retry: earlier(forPosts.retry, forAlarm.retry)}
 }
 
 // evict ends the room on this backend. It discards the sessions and queues the call to Gone.

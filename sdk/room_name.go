@@ -1,16 +1,26 @@
 package sdk
 
 import (
+	"cmp"
+	"fmt"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
+
+// This file decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's
+// name only if that name selects the handlers that the room already has. sdk/js/backend/room-name.js is its twin.
+
+// errUnclaimed refuses a caller whose name selects a kind, while other handlers have written the room's content.
+var errUnclaimed = &CloseError{Code: wire.CodePolicy, Reason: "the room was stored without this name; see its backend's log, and run 'trunkline store claim'"}
 
 // roomName has the name under which a room runs. It is safe for concurrent use, and takes no other lock.
 type roomName struct {
 	mu      sync.Mutex
-	text    string // empty if only the ID is known
-	settled bool   // the room has its handlers, so only its worker may still give it a name
+	offered string // the first name that a caller has brought, or empty
+	own     string // empty if the room runs under its ID
+	settled bool   // own is valid
 }
 
 // nameOf returns what a caller or the store has named, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as a name.
@@ -21,25 +31,70 @@ func nameOf(id wire.RoomID, text string) string {
 	return text
 }
 
+// get returns the room's name, or "". Until that is settled, the offered one stands in for it.
 func (n *roomName) get() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.text
+	if n.settled {
+		return n.own
+	}
+	return n.offered
 }
 
-// offer keeps the first name that a caller brings before the room has its handlers.
 func (n *roomName) offer(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.settled && n.text == "" {
-		n.text = name
-	}
+	n.offered = cmp.Or(n.offered, name)
 }
 
-// settle replaces the offered name.
+func (n *roomName) firstOffer() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.offered
+}
+
 func (n *roomName) settle(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.text = name
+	n.own = name
 	n.settled = true
+}
+
+// takeName precedes the handler of each caller, on the room's worker. It returns false if the caller must be refused with errUnclaimed.
+// The room may have begun to leave meanwhile, and the caller then waits for its next load.
+func (r *Room) takeName(name string) (mayEnter bool) {
+	if name == "" || r.name.get() != "" || !r.inPhase(phaseActive) {
+		return true
+	}
+	if r.b.kinds.forName(name) == r.kind.Load() {
+		r.name.settle(name)
+		return true
+	}
+	if r.stored == nil || r.isNew() && len(r.postSender.committed.Posts) == 0 {
+		r.giveWay()
+		return true
+	}
+
+	r.stored.Changed(commit.MustWrite) // the write fails if an operator has claimed the room since it was loaded
+	r.stored.SaveWithRetries()
+	if r.inPhase(phaseActive) {
+		r.logUnclaimed(name)
+	}
+	return false
+}
+
+// giveWay releases a room of which the store has nothing, so that it loads again under its name. Its clients return a little later.
+func (r *Room) giveWay() {
+	for _, s := range r.copySessions() {
+		if s.byID {
+			_ = s.Close(wire.CodeTryLater, "the room is loaded again under its name") // fails only if the session has ended
+		}
+	}
+	r.releaseOrEvict()
+}
+
+func (r *Room) logUnclaimed(name string) {
+	command := fmt.Sprintf("trunkline store claim NAME --app %v", r.lastTunnel().tun.App())
+	r.b.warnings.Warn("refusing a caller whose name selects a kind, because the room was stored without that name; run '"+command+
+		"' with --keep or --discard", "room", r.id, "name", name)
 }

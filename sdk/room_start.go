@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
@@ -45,7 +46,15 @@ func (r *Room) checkLoader() {
 	}
 }
 
-var errLeft = errors.New("the room has left the backend before it was ready")
+// isNew reports whether the store lacks the room, and gets it only once the room has accepted a caller.
+func (r *Room) isNew() bool {
+	return r.stored != nil && r.expiry.unwanted.Load() && r.stored.Saved() == nil
+}
+
+var (
+	errLeft      = errors.New("the room has left the backend before it was ready")
+	errOnlyKnown = errors.New("a deleted room has only got posts that it has handled before")
+)
 
 // initialize starts the room for an evNew or evLoad event, and reports the result to the node.
 func (r *Room) initialize(e *event, data []byte) {
@@ -62,13 +71,28 @@ func (r *Room) initialize(e *event, data []byte) {
 		r.accept(e.att, e.kind == evLoad)
 	case errors.Is(err, commit.ErrNotStored), errors.Is(err, errNoName):
 		r.releaseUnloaded(e.att)
+	case errors.Is(err, errOnlyKnown):
+		r.stored.RewriteTombstone() // the open has replaced it with a seal
+		r.releaseUnloaded(e.att)
 	case errors.Is(err, commit.ErrEpochBehind): // the node places the room again, with a higher epoch
 		r.withUplink(e.att, tunnel.Uplink.Release)
 	default:
-		code, reason := closeStatus(err, wire.CodeRoomNotFound, "")
-		r.b.rejectRoom(r, func() { r.withUplink(e.att, func(up tunnel.Uplink) { up.Refuse(code, reason) }) })
-		r.evict()
+		r.refuse(e.att, err)
 	}
+}
+
+// refuse ends a room whose start has returned an error. Only a CloseError refuses its posts too.
+func (r *Room) refuse(att *attachment, err error) {
+	code, reason := closeStatus(err, wire.CodeRoomNotFound, "")
+	if refusal, isDecision := errors.AsType[*CloseError](err); isDecision {
+		r.postReceiver.answerUnloaded(att, refusal)
+	} else if r.life.loader == byPost { // an older node would pass the code on to the sender
+		r.b.warnings.Warn("cannot take a post, because the room has failed to load", "room", r.id, "name", r.Name(), "err", err)
+		code = wire.CodeInternal
+	}
+
+	r.b.rejectRoom(r, func() { r.withUplink(att, func(up tunnel.Uplink) { up.Refuse(code, reason) }) })
+	r.evict()
 }
 
 // releaseUnloaded releases a room for which no handler has run. It first accepts the room, because the node would repeat an unanswered
@@ -81,6 +105,7 @@ func (r *Room) releaseUnloaded(att *attachment) {
 	if r.life.loader == byWake {
 		r.postSender.sendLast()
 	}
+	r.postSender.answerInquiries(true)
 	rests := r.stored != nil && r.stored.KnowsAlarm()
 	until := r.restUntil()
 	r.withUplink(att, func(up tunnel.Uplink) { r.alarm.reminder.release(up, rests, until) })
@@ -127,6 +152,17 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 	if err != nil {
 		return err
 	}
+	if loading && r.stored != nil && state.Content == nil {
+		r.expiry.unwanted.Store(true)
+		r.startExpiry()
+	}
+	if r.life.loader == byPost && state.Content == nil && !state.Senders.Equal(store.Senders{}) {
+		r.postReceiver.answerUnloaded(r.lastTunnel(), nil)
+		if !r.hasCaller() {
+			return errOnlyKnown
+		}
+	}
+
 	data, err = r.selectKind(loading, state.Kind, data)
 	if err != nil {
 		return err
@@ -162,7 +198,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 		}
 		return nil
 	})
-	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended && mayPass(err) { // any other error rejects the room
+	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended && (loading || mayPass(err)) {
 		r.trace.reportFailure(handler)
 	}
 	if err != nil || loading && r.commits.Saved() != nil && !r.deletion.isAsked() {
@@ -179,7 +215,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 	}
 	if r.deletion.isDone() {
 		r.callGone()
-		return &CloseError{Code: wire.CodeRoomNotFound, Reason: deletedReason}
+		return errDeleted
 	}
 	return nil
 }
@@ -207,11 +243,11 @@ func (r *Room) restore(loading bool) (state store.State, err error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if name := nameOf(r.id, state.Name); name != "" {
-		r.name.settle(name)
+	if r.deletion.wasStored || len(state.Outbox.Posts) > 0 { // what is stored keeps its name, or the lack of one
+		r.name.settle(cmp.Or(nameOf(r.id, state.Name), nameOf(r.id, state.Outbox.Name)))
 	}
 	r.alarm.restore(state.Alarm)
-	r.postSender.restore(state.Outbox)
+	r.postSender.restore(state.Outbox, state.Kind)
 	return state, err
 }
 

@@ -19,7 +19,7 @@ const (
 // senderList has the last post that a room has got from each other room, and so recognizes duplicates. It is a part of the room's
 // checkpoints, and has no clock. The room's worker owns it.
 type senderList struct {
-	horizon int64          // no forgotten sender's last post has arrived later; 0 if none is forgotten
+	horizon int64          // no forgotten sender's post was made or has arrived later; 0 if none is forgotten
 	list    []store.Sender // oldest arrival first
 	shared  bool           // a checkpoint has the array of list
 }
@@ -49,7 +49,7 @@ func (l *senderList) index(sender wire.RoomID) int {
 func (l *senderList) check(sender wire.RoomID, post *wire.BatchedPost) (isNew bool, outcome wire.PostOutcome) {
 	i := l.index(sender)
 	switch {
-	case i < 0 && l.horizon != 0 && post.Time <= l.horizon+maxClockLead.Milliseconds():
+	case i < 0 && l.horizon != 0 && post.Time <= l.horizon:
 		return false, wire.PostTooOld
 	case i < 0 || post.Number.After(l.list[i].Last):
 		return true, wire.PostHandled
@@ -60,15 +60,31 @@ func (l *senderList) check(sender wire.RoomID, post *wire.BatchedPost) (isNew bo
 }
 
 // record makes a post its sender's last one.
-func (l *senderList) record(sender wire.RoomID, number wire.PostNumber, outcome wire.PostOutcome, now time.Time) {
+func (l *senderList) record(sender wire.RoomID, post *wire.BatchedPost, outcome wire.PostOutcome, now time.Time) {
+	l.renew(store.Sender{Room: sender, Last: post.Number, Outcome: outcome}, post, now)
+}
+
+// expect keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile.
+func (l *senderList) expect(sender wire.RoomID, post *wire.BatchedPost, now time.Time) {
+	entry := store.Sender{Room: sender, Last: wire.PostNumber{Epoch: post.Number.Epoch, Counter: post.Number.Counter - 1}}
+	if i := l.index(sender); i >= 0 {
+		entry = l.list[i]
+	}
+	l.renew(entry, post, now)
+}
+
+// renew makes a sender the newest. If its clock is ahead, the post's own time counts as the arrival, so that the horizon will cover it.
+func (l *senderList) renew(entry store.Sender, post *wire.BatchedPost, now time.Time) {
 	if l.shared {
 		l.list = slices.Clone(l.list)
 		l.shared = false
 	}
-	if i := l.index(sender); i >= 0 {
+	if i := l.index(entry.Room); i >= 0 {
 		l.list = slices.Delete(l.list, i, i+1)
 	}
-	l.list = append(l.list, store.Sender{Room: sender, Last: number, Arrival: now.UnixMilli(), Outcome: outcome})
+
+	entry.Arrival = min(max(now.UnixMilli(), post.Time), now.Add(maxClockLead).UnixMilli())
+	l.list = append(l.list, entry)
 	l.forget(maxSenders, now)
 }
 

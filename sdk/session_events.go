@@ -49,7 +49,15 @@ func (s *Session) handleOpen(e *event) {
 	// Run Join even if the session has moved to another channel, because the inbox may still have messages from the old
 	// channel.
 	if !joined {
+		if r.isNew() {
+			defer s.storeNewRoom()
+		}
+		mayEnter := r.takeName(s.roomName())
 		s.acceptUpgrade()
+		if !mayEnter {
+			s.refuseUnclaimed(e.att)
+			return
+		}
 		r.trace.begin(wire.HandlerJoin, s.client, 0)
 		mayJoin := s.awaitTurn(e.att) // the upgrade may have waited for the tunnel
 		if !mayJoin {
@@ -88,6 +96,39 @@ func (s *Session) handleOpen(e *event) {
 	if aborted { // the session or the tunnel closed during Join, so a returning client must join again
 		r.setJoining(nil)
 		s.callLeave()
+	}
+}
+
+// roomName returns the name by which the client has asked for the room, or "".
+func (s *Session) roomName() string {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	var body wire.JoinBody
+	_ = body.Decode(s.joinBody) // already validated by the tunnel
+	return nameOf(s.room.id, string(body.Room))
+}
+
+func (s *Session) refuseUnclaimed(att *attachment) {
+	if s.room.isActiveOn(att) {
+		s.reject(errUnclaimed)
+	}
+}
+
+// storeNewRoom follows a join of a room that has accepted no one. It starts the first commit if the room has accepted this client, or
+// if a client with a token has changed it, as a count of wrong passwords does.
+func (s *Session) storeNewRoom() {
+	r := s.room
+	before := r.worker.beforeJoin
+	r.worker.beforeJoin = nil
+
+	if r.isNew() && s.client.User != "" && r.worker.awaitLease() == phaseActive {
+		unchanged := r.stored.IsUnchangedSince(before)
+		if !unchanged {
+			r.expiry.markWanted()
+		}
+	}
+	if !r.isNew() {
+		r.commits.Hurry()
 	}
 }
 

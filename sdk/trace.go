@@ -60,7 +60,7 @@ func (t *roomTrace) receive(f tunnel.Trace) {
 		t.on.Store(true)
 	case wire.TraceAlarmFailed:
 		t.failedAlarm = int64(f.Index)
-		t.alarmCrashes = uint8(min(f.Code, maxAlarmRetries+1))
+		t.alarmCrashes = uint8(min(f.Code, maxCrashRetries+1))
 	case wire.TraceSkip:
 		if m := (skippedMessage{clientKey{User: f.User, ID: f.Client}, f.Index}); !slices.Contains(t.skipped, m) {
 			t.skipped = append(t.skipped, m)

@@ -158,7 +158,7 @@ func (u *unsavableSearch) skip(e *event) {
 	case evPost:
 		batch := e.request.batch
 		log.Error("skipping a post after which its room cannot be saved", "from", batch.Name)
-		batch.recordFailure(u.stored, &batch.Posts[e.seq])
+		e.request.room.postReceiver.recordFailure(batch, &batch.Posts[e.seq])
 	case evOpen:
 		log.Error("closing a session after whose join its room cannot be saved", "user", e.session.User())
 		_ = e.session.Close(wire.CodeInternal, "") // fails only if the session has ended or lost its tunnel

@@ -5,12 +5,14 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // dispatcher is what a worker needs of its room.
 type dispatcher interface {
 	dispatch(e *event, payload []byte)
+	isNew() bool
 }
 
 // worker runs a room's events one at a time, and acknowledges the messages among them. It decides when an event may start and when
@@ -25,6 +27,7 @@ type worker struct {
 	// Owned by the goroutine. The tunnel's reader sets the first one before the first event.
 	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID; nil after that, or without one
 	pendingAcks      []pendingAck    // one for each session whose unacked is set
+	beforeJoin       *store.State    // a new room before the running Join; nil if that is unknown
 }
 
 // post queues an event and starts a worker if the room is idle. It returns false if the room has stopped.
@@ -96,13 +99,16 @@ func (w *worker) handleBatch(b batch) {
 	w.commits.Advance()
 }
 
-// prepare takes a checkpoint if the next event follows a keyed request, which no failed handler may undo, or is one.
+// prepare takes a checkpoint if the next event follows a keyed request, which no failed handler may undo, or is one. It also
+// takes one before each caller of a room that has accepted no one, to tell whether a refusal has changed anything.
 func (w *worker) prepare(next *event) {
 	switch {
 	case w.stored == nil:
 		return
-	case next.kind == evRequest && next.request.hasKey():
+	case next.kind == evRequest && (next.request.hasKey() || w.room.isNew()):
 		next.request.before = w.stored.TryCheckpoint()
+	case next.kind == evOpen && w.room.isNew():
+		w.beforeJoin = w.stored.TryCheckpoint()
 	case w.stored.CheckpointDue():
 		w.stored.TryCheckpoint()
 	default:

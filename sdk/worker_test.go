@@ -20,6 +20,7 @@ type recordingRoom struct {
 }
 
 func (r *recordingRoom) Uncommitted() bool { return true }
+func (r *recordingRoom) isNew() bool       { return false }
 func (r *recordingRoom) Advance()          { r.calls = append(r.calls, "advance") }
 
 func (r *recordingRoom) After(func(bool)) {

@@ -88,7 +88,8 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 // MaxMessage or MaxAssembly.
 func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
-	if size > m.cfg.MaxMessage {
+	mayBeBatch := m.isBackend && size <= wire.MaxPostPayload // wire.MoreRetries exempts it from the limit
+	if size > m.cfg.MaxMessage && !mayBeBatch {
 		return newError(ReasonFrame, fmt.Errorf("reassemble message: size of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
 	}
 	if m.partialBytes+size > m.cfg.MaxAssembly {

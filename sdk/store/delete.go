@@ -18,12 +18,14 @@ type Remains struct {
 	Requests []Request
 	Outbox   Outbox
 	Senders  Senders
+	// Kind is that of the room which has made the posts in Outbox. It is empty without any.
+	Kind string
 }
 
-func (s *State) remains() Remains { return Remains{s.Requests, s.Outbox, s.Senders} }
+func (s *State) remains() Remains { return Remains{s.Requests, s.Outbox, s.Senders, s.Kind} }
 
 func (r Remains) with(content []byte) State {
-	return State{Content: content, Requests: r.Requests, Outbox: r.Outbox, Senders: r.Senders}
+	return State{Content: content, Requests: r.Requests, Outbox: r.Outbox, Senders: r.Senders, Kind: r.Kind}
 }
 
 // deletion is the progress of [Writer.Delete].

@@ -39,12 +39,15 @@ func readName(ctx context.Context, bucket Bucket, folder, file string) (string, 
 	return string(data), err
 }
 
+// createName keeps a room's first name. A name that is only the room's ID gives way to another, whose file sorts later.
 func (w *Writer) createName(ctx context.Context, name string) error {
-	if w.nameFile != "" || name == "" {
+	isNamed := w.name != "" && folderPrefix+w.name != w.folder
+	if isNamed || name == w.name || name == "" {
 		return nil
 	} else if !isRoomName(name) {
 		return wire.ErrRoomName
 	}
+
 	file := firstNameFile
 	if w.sealName != recordName(1) {
 		file += "-" + w.sealName
@@ -52,6 +55,6 @@ func (w *Writer) createName(ctx context.Context, name string) error {
 	if err := w.bucket.Create(ctx, w.folder, file, []byte(name)); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	w.nameFile = file
+	w.name = name
 	return nil
 }

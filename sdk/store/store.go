@@ -63,6 +63,7 @@ type Writer struct {
 	previous uint64 // number of the state before current, or 0
 	pending  []byte // the record that a failed Create may have written as next
 	nameFile string // the file with the room's name, or empty
+	name     string // its content, or empty
 	deletion deletion
 
 	inherited Remains // of a deleted room; they pass from seal to seal until the next commit
@@ -137,9 +138,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		}
 	}
 	loaded.state.Name, err = readName(ctx, w.bucket, w.folder, w.nameFile)
-	if loaded.state.Name == "" {
-		w.nameFile = ""
-	}
+	w.name = loaded.state.Name
 	return loaded.state, err
 }
 

@@ -511,10 +511,14 @@ func (c *Committer) SaveWithRetries() {
 // delete removes the room from the store, and fences its earlier backends. No commit may be in flight.
 func (c *Committer) delete(outbox store.Outbox, senders store.Senders) error {
 	if !c.deleted || !outbox.Equal(c.committed.Outbox) {
-		if err := c.writeTombstone(store.Remains{Requests: c.keyed.recent(), Outbox: outbox, Senders: senders}); err != nil {
+		remains := store.Remains{Requests: c.keyed.recent(), Outbox: outbox, Senders: senders}
+		if len(outbox.Posts) > 0 {
+			remains.Kind = cmp.Or(c.content.Kind(), c.committed.Kind)
+		}
+		if err := c.writeTombstone(remains); err != nil {
 			return err
 		}
-		c.committed = store.State{Outbox: outbox, Senders: senders}
+		c.committed = store.State{Outbox: outbox, Senders: senders, Kind: remains.Kind}
 	}
 	c.succeed(&commit{change: c.changes})
 	if !c.deleted {
@@ -550,6 +554,9 @@ func (c *Committer) RewriteTombstone() {
 
 // IsDeleted reports whether the store has carried out the room's deletion.
 func (c *Committer) IsDeleted() bool { return c.deleted }
+
+// HasFolder reports whether any backend has stored the room, even if it was deleted since. No commit may be in flight.
+func (c *Committer) HasFolder() bool { return c.writer.opened() }
 
 // KnowsAlarm reports whether the store certainly has the alarm of the last commit. Without a folder, an earlier backend is not
 // fenced, and may still commit one.

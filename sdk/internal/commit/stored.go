@@ -196,8 +196,8 @@ func (st *storedRoom) RecordFailure(client ClientKey, seq uint64) {
 	if seq == 0 {
 		return
 	}
-	failed := st.latest.state.Failed
-	st.amend().Failed = append(slices.Clone(failed[max(0, len(failed)+1-MaxFailedMessages):]), client.message(seq))
+	failed := slices.DeleteFunc(slices.Clone(st.latest.state.Failed), func(m store.Message) bool { return m == client.message(seq) })
+	st.amend().Failed = append(failed[max(0, len(failed)+1-MaxFailedMessages):], client.message(seq))
 }
 
 // RecordAlarmFailure leaves the next try of a failed alarm to the next backend of an abandoned room.

@@ -1,4 +1,5 @@
 import { MAX_ALARM_TIME } from "./record.js";
+import { FIRST_RETRY_MS, RETRY_TIME_MS } from "./retries.js";
 import { sameAlarm } from "./stored.js";
 /** @import { Alarm } from "./record.js" */
 /** @import { RoomState } from "./room.js" */
@@ -9,7 +10,10 @@ import { sameAlarm } from "./stored.js";
 const MIN_TIME = 1e11;
 /** Timers follow a clock that ignores suspensions and steps of the wall clock, so no timer is longer than this. */
 const MAX_SLEEP_MS = 1000;
-const FIRST_RETRY_MS = 2000, MAX_RETRIES = 6;
+/** After this many failed runs, one that crashes its backend drops the alarm. */
+const MAX_CRASH_RETRIES = 6;
+/** The store has one byte for the count. */
+const MAX_COUNT = 255;
 /** A room stays loaded if its alarm is due within this time. It exceeds the time by which a node wakes a room early. */
 const NEAR_MS = 3000;
 
@@ -44,8 +48,23 @@ export class RoomAlarm {
     return this.#left < NEAR_MS;
   }
 
+  /** Whether the alarm would run now in a room that is active. */
+  get due() {
+    return this.#left <= 0 && Boolean(this.#room.handlers.alarm);
+  }
+
   get #left() {
-    return (this.current?.time ?? Infinity) - Date.now();
+    return this.dueAt(this.current) - Date.now();
+  }
+
+  get #retryKey() {
+    return `${this.#room.id} alarm`;
+  }
+
+  /** Returns when this process may run an alarm, or Infinity for none. @param {Alarm | undefined} alarm */
+  dueAt(alarm) {
+    if (!alarm?.retries) return alarm?.time ?? Infinity;
+    return Math.max(alarm.time, this.#router.retries.dueAt(this.#retryKey));
   }
 
   /**
@@ -92,7 +111,7 @@ export class RoomAlarm {
     const crashes = alarm && sameAlarm(alarm, stored?.committed.alarm) ? trace.crashesOf(alarm.time) : 0;
     if (alarm && stored && crashes) {
       this.#router.log.warn(`trunkline: the alarm of room ${api.id} has crashed or blocked its backend, which counts as a failed run`);
-      this.current = this.#putOff(alarm, crashes);
+      this.current = this.#afterCrashes(alarm, crashes);
       stored.changed();
       await this.#room.commits?.saveWithRetries();
     }
@@ -136,15 +155,30 @@ export class RoomAlarm {
       if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects make a failed run too
     } catch (error) {
       room.failures.giveUp("alarm", error);
-      stored.amend({ alarm: this.#putOff(alarm, 1) });
+      stored.amend({ alarm: this.#afterException(alarm) });
     }
   }
 
-  /** Returns the alarm that follows some more failed runs, if any. @param {Alarm} alarm @param {number} runs */
-  #putOff(alarm, runs) {
-    const retries = alarm.retries + runs;
-    if (retries <= MAX_RETRIES) return { time: Date.now() + FIRST_RETRY_MS * 2 ** (retries - 1), retries };
-    this.#router.log.error(`trunkline: dropping the alarm of room ${this.#room.api.id}, because its handler has failed ${retries} times`);
-    return undefined;
+  /** Returns the next try, if any. Each crash brings a new process, so the store keeps this pause. @param {Alarm} alarm @param {number} crashes */
+  #afterCrashes(alarm, crashes) {
+    const retries = alarm.retries + crashes;
+    if (retries > MAX_CRASH_RETRIES) return this.#drop(retries);
+    return { time: Date.now() + FIRST_RETRY_MS * 2 ** (retries - 1), retries };
+  }
+
+  /** Returns the next try, if any. Its time is that of the first failure, so any other process finds it due. @param {Alarm} alarm */
+  #afterException(alarm) {
+    const { retries } = this.#router, runs = alarm.retries + 1, time = alarm.retries ? alarm.time : Date.now();
+    if (!alarm.retries) retries.forget(this.#retryKey);
+    retries.fail(this.#retryKey);
+
+    // The count protects an alarm that has spent its day without a backend.
+    if (Date.now() - time >= RETRY_TIME_MS && runs > MAX_CRASH_RETRIES) return this.#drop(runs);
+    return { time, retries: Math.min(runs, MAX_COUNT) };
+  }
+
+  /** @param {number} runs @returns {undefined} */
+  #drop(runs) {
+    this.#router.log.error(`trunkline: dropping the alarm of room ${this.#room.api.id}, because its handler has failed ${runs} times`);
   }
 }

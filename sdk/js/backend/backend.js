@@ -52,7 +52,7 @@ export { issueToken } from "./token.js";
  * @typedef {"continue" | "reload" | void} Recovery
  */
 /** @typedef {{ retries: number }} AlarmInfo `retries` counts the failed runs of the handler for this alarm */
-/** @typedef {{ from: string }} PostInfo `from` is the sender's name, or its ID if it has none */
+/** @typedef {{ from: string, kind?: string }} PostInfo `from` is the sender's name, or its ID if it has none. `kind` is its `room.kind` */
 /** @typedef {import("./post-failures.js").PostFailure} PostFailure */
 
 /**
@@ -82,6 +82,8 @@ export { issueToken } from "./token.js";
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
  * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
+ * @property {boolean} [retryPosts] whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
+ *   that handler learns of the failure at once
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default
  */
 
@@ -104,10 +106,12 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>, request: Request, caller: Caller) => Response | Promise<Response>} [request] answers an HTTP request. The
  *   response leaves after the commit, and a streamed body is read while the room continues
  * @property {(room: Room<R, S>, info: AlarmInfo) => unknown} [alarm] runs when the time of `room.setAlarm` has come. Its changes are
- *   committed once. If it throws, they are dropped, and it runs again up to six times
+ *   committed once. If it throws, they are dropped, and it runs again for a day
  * @property {(room: Room<R, S>, data: Buffer, info: PostInfo) => unknown} [post] handles what another room has passed to `room.post`. Its changes
- *   are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later
- * @property {(room: Room<R, S>, failure: PostFailure) => unknown} [postFailed] runs once for each post of this room that is given up
+ *   are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later. After any other
+ *   exception it runs again for a day, unless the sender has `postFailed`
+ * @property {(room: Room<R, S>, failure: PostFailure) => unknown} [postFailed] runs once for each post of this room that is given up. If it throws,
+ *   it runs again for a day
  * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
  *   move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
@@ -119,7 +123,7 @@ export { issueToken } from "./token.js";
 
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "stayAtNode", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login",
-  "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
+  "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "retryPosts", "log",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
@@ -233,6 +237,7 @@ export class Backend {
       saveEvery: checkStoreTime(options, "saveEvery", 0),
       pauseAfter: checkStoreTime(options, "pauseAfter", 1),
       releaseAfter: checkStoreTime(options, "releaseAfter", 1),
+      retryPosts: Boolean(options.retryPosts),
     }, options.store);
     const running = this.#run(targets, options.store).finally(() => {
       this.#nodes.stop();

@@ -9,6 +9,8 @@ import { ResponseWindow } from "./window.js";
 
 /** The codes that end a request. After UNHANDLED the node repeats any request, and after UNDELIVERED only one that is safe to repeat. */
 export const UNHANDLED = 998, UNDELIVERED = 4409;
+/** A batch of posts is exempt from the option `maxMessage`. This exceeds the largest. */
+const MAX_BATCH_BODY = 2 * FRAGMENT;
 const COMPLETE = 1000, BROKEN = 1011, TRY_LATER = 1013;
 
 /**
@@ -61,6 +63,11 @@ export class Exchange {
     this.close(UNDELIVERED);
   }
 
+  /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
+  get body() {
+    return this.#body;
+  }
+
   /** Returns the request's body, and gives the node back its credit. */
   takeBody() {
     const body = this.#body;
@@ -111,7 +118,7 @@ export class Exchange {
 
   /** @param {Required<Frame>} frame */
   #receive(frame) {
-    const body = this.uplink.assemble(frame, this.#events.maxBody);
+    const body = this.uplink.assemble(frame, this.head.post ? MAX_BATCH_BODY : this.#events.maxBody);
     if (!body) return;
     if (this.ended || this.#arrived) return this.uplink.consume(body.length);
     this.#arrived = true;

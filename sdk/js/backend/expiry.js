@@ -5,12 +5,13 @@ const IDLE_MS = 60_000;
 const ALARM_CHECK_MS = 1000;
 
 /**
- * Releases an empty room: at once if it has only rejected anonymous callers, and otherwise only if it is stored. That happens after the
+ * Releases an empty room: at once if it is `unproven`, and otherwise only if it is stored. That happens after the
  * option `releaseAfter`, or else after an idle minute if the room has had only requests and wakes.
  */
 export class Expiry {
-  /** The most that the room has accepted. @type {"nobody" | "requests" | "sessions"} */
-  #accepted = "nobody";
+  /** The most that callers with a token have asked for, or that the room has accepted. @type {"nobody" | "requests" | "sessions"} */
+  #use = "nobody";
+  #hasAccepted = false;
   #room;
   #releaseAfter;
   #checkQueued = false;
@@ -24,18 +25,48 @@ export class Expiry {
     this.#releaseAfter = releaseAfter;
   }
 
-  /** Whether only anonymous callers have come, and the room has accepted none of them. */
+  /** Whether the store lacks the room, and gets it only once the room has accepted a caller. */
+  get isNew() {
+    return !this.#hasAccepted && Boolean(this.#room.stored) && !this.#room.wasStored;
+  }
+
+  /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
   get unproven() {
-    return this.#accepted === "nobody";
+    return this.#use === "nobody" || this.isNew;
+  }
+
+  /** Call it when a request with a token has come. */
+  expectRequest() {
+    if (this.#use === "nobody") this.#use = "requests";
+  }
+
+  /** Call it when a client with a token has come. It leaves the room's release to the application and to its option `releaseAfter`. */
+  expectSession() {
+    this.#use = "sessions";
   }
 
   acceptRequest() {
-    if (this.unproven) this.#accepted = "requests";
+    this.expectRequest();
+    this.#accept();
   }
 
-  /** Leaves the room's release to the application and to its option `releaseAfter`. */
-  cancel() {
-    this.#accepted = "sessions";
+  acceptSession() {
+    this.expectSession();
+    this.#accept();
+  }
+
+  #accept() {
+    const startsFirstCommit = this.isNew && this.#room.phase === "active";
+    this.#hasAccepted = true;
+    if (startsFirstCommit) this.#room.commits?.hurry();
+  }
+
+  /** Keeps a new room if the handler that has just refused a caller has changed it, as a count of wrong passwords does. */
+  async acceptIfChanged() {
+    const room = this.#room;
+    if (!this.isNew || await room.awaitLease() === "gone" || room.paused || room.stored?.abandoned) return;
+    const unchanged = await room.stored?.isUnchangedSince(room.before);
+    if (!unchanged) this.#accept();
   }
 
   /** Call it when the room has loaded, because nobody may ever join. */
@@ -54,7 +85,7 @@ export class Expiry {
   }
 
   get #idleMs() {
-    return this.#releaseAfter ?? (this.#accepted === "sessions" ? Infinity : IDLE_MS);
+    return this.#releaseAfter ?? (this.#use === "sessions" ? Infinity : IDLE_MS);
   }
 
   /** Call it when a request or a session has ended. A wake is no use of the room. */

@@ -48,6 +48,12 @@ export class Kinds {
     this.others = hasOthers ? handlers : undefined;
   }
 
+  /** Returns the declared kind that a room's name selects, or "". @param {string} roomName */
+  selectedBy(roomName) {
+    const { name } = cutKind(Buffer.from(roomName));
+    return this.declared.has(name) ? name : "";
+  }
+
   /** Whether every room can be saved. */
   get savesRooms() {
     return this.#sets.every((set) => set.save);
@@ -131,6 +137,8 @@ export class RoomKind {
 
   /** Selects the kind, and returns the call of its first handler. It throws a CloseError if the room must be refused. @param {Creation} [creation] */
   select(creation) {
+    if (!creation && !this.#room.name) this.#findName();
+
     const { api, stored } = this.#room, { name, rest } = cutKind(creation?.data ?? Buffer.from(this.#room.name || api.id));
     const isDeclared = this.#router.kinds.declared.has(name);
     if (creation && isDeclared && !stored) {
@@ -142,9 +150,23 @@ export class RoomKind {
     return () => handlers.create ? handlers.create(api, creation.user, isDeclared ? rest : creation.data) : handlers.load?.(api);
   }
 
+  /** Gives a loading room the name that a caller has brought, unless other handlers have written what the store has. */
+  #findName() {
+    const { api, naming, stored, wasStored } = this.#room, { offered } = naming, { kinds } = this.#router;
+    const storedKind = stored?.committed.kind, own = storedKind || kinds.selectedBy(api.id);
+    if (offered && (!naming.isStored || kinds.selectedBy(offered) === own)) return naming.take(offered);
+
+    const lacksHandlers = !own && !kinds.others;
+    if (offered && lacksHandlers) throw naming.refuse(offered);
+
+    // Other handlers must not inherit the unsent posts of a created room.
+    const isDeleted = stored?.writer.opened && !wasStored;
+    if (isDeleted && (lacksHandlers || storedKind)) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
+  }
+
   /** @param {string} offered it counts only if the store has no kind for the room @param {Creation | undefined} creation */
   #adopt(offered, creation) {
-    const { kinds, log } = this.#router, stored = this.#room.stored?.committed.kind, name = stored ?? offered;
+    const { kinds, log } = this.#router, stored = this.#room.stored?.committed.kind, name = stored || offered;
     const declared = kinds.declared.get(name), handlers = declared ?? kinds.others;
     if (stored && !declared) { // another backend may have it
       log.error(`trunkline: cannot load room ${this.#room.api.id}, which is stored with the kind ${stored}; add that to kinds`);

@@ -11,8 +11,6 @@ export class Outbox {
   #bytes;
   /** The counter of the room's newest post, even if that was sent. */
   #lastCounter;
-  /** The name that was stored with the posts. */
-  #name;
   /** It is undefined after a change, and in a room that has never posted. @type {StoredOutbox | undefined} */
   #snapshot;
 
@@ -21,7 +19,6 @@ export class Outbox {
     this.#posts = new Set(stored?.posts);
     this.#bytes = stored?.posts.reduce((sum, post) => sum + post.data.length, 0) ?? 0;
     this.#lastCounter = stored?.lastCounter ?? 0;
-    this.#name = stored?.name ?? "";
     this.#snapshot = stored;
   }
 
@@ -56,7 +53,7 @@ export class Outbox {
   /** Returns the section for a checkpoint, which stays the same object until the posts change. @param {string} name the room's, or "" */
   snapshot(name) {
     if (!this.#lastCounter) return undefined;
-    this.#snapshot ??= { lastCounter: this.#lastCounter, name: this.#posts.size ? name || this.#name : "", posts: [...this.#posts] };
+    this.#snapshot ??= { lastCounter: this.#lastCounter, name: this.#posts.size ? name : "", posts: [...this.#posts] };
     return this.#snapshot;
   }
 }

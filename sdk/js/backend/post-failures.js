@@ -1,3 +1,4 @@
+import { RETRY_TIME_MS } from "./retries.js";
 /** @import { Post } from "./posts.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
@@ -12,7 +13,16 @@
  *   handler has thrown or crashed. After "unreachable", the post may have been handled
  * @property {string} detail explains the reason to a developer
  */
-/** @typedef {{ post: Post, reason: PostFailure["reason"], detail: string }} FailedPost */
+/**
+ * @typedef {object} FailedPost
+ * @property {Post} post
+ * @property {PostFailure["reason"]} reason
+ * @property {string} detail
+ * @property {boolean} [mayRetry] whether the target's handler has failed in a try that has not asked for retries
+ * @property {string} [targetID]
+ * @property {boolean} [isGivenUp] whether an operator has given it up
+ */
+/** @typedef {(areRemoved: boolean) => void} Done */
 
 /** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
 export class PostFailures {
@@ -27,25 +37,31 @@ export class PostFailures {
     this.#router = router;
   }
 
+  /** @param {string} [targetID] */
+  retryKey(targetID) {
+    return `${this.#room.id} postFailed ${targetID}`;
+  }
+
   /**
    * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
-   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done @returns {void}
+   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
    */
   report(failures, stored, done) {
     const room = this.#room;
     if (room.posts.outlivesRoom) {
+      if (failures[0]?.mayRetry) return done(false); // the room was deleted since that try, so nobody is left to tell
       for (const failure of failures) this.#log(failure, stored);
-      return done();
+      return done(true);
     }
     if (room.phase === "releasing") return void this.#late.push(...failures);
     if (failures.length) return room.enqueue(() => this.#reportFirst(failures, stored, done));
     room.commits?.hurry();
-    room.commits?.after((saved) => saved && done());
+    room.commits?.after((saved) => saved && done(true));
   }
 
   /**
    * Each failure is a task, so that ticks come between them.
-   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done @returns {Promise<void>}
+   * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {Promise<void>}
    */
   async #reportFirst(failures, stored, done) {
     const room = this.#room, hasHandler = room.kind.has("postFailed");
@@ -74,8 +90,8 @@ export class PostFailures {
   }
 
   /** @param {FailedPost} failure @param {StoredRoom} stored */
-  async #run({ post, reason, detail }, stored) {
-    const room = this.#room, { failures, handlers } = room;
+  async #run({ post, reason, detail, targetID, isGivenUp }, stored) {
+    const room = this.#room, { failures, handlers } = room, { retries } = this.#router;
     stored.outbox.remove(post);
     stored.changed();
     try {
@@ -86,10 +102,12 @@ export class PostFailures {
         if (!goesOn) throw error;
       }
       room.trace.end();
-      if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects would repeat forever too
-    } catch (error) {
+      if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects make the handler fail too
+      retries.forget(this.retryKey(targetID));
+    } catch (error) { // the reloaded room still has the post, and learns of its failure again
       failures.giveUp("postFailed", error);
-      stored.dropPost(post);
+      const { since } = retries.fail(this.retryKey(targetID));
+      if (isGivenUp || Date.now() - since >= RETRY_TIME_MS) stored.dropPost(post);
     }
   }
 

@@ -1,13 +1,15 @@
 import { batchHeadSize, batchedSize } from "./posts.js";
+import { MAX_RETRY_MS } from "./retries.js";
 /** @import { Post } from "./posts.js" */
 
-const MIN_PAUSE_MS = 250, MAX_PAUSE_MS = 30_000;
+const MIN_PAUSE_MS = 250;
+export const MAX_PAUSE_MS = 30_000;
 const MAX_BATCH = 32 << 10;
 /** An idle room stays loaded for a try that is due within this time. It exceeds the time by which a node wakes a room early. */
 const NEAR_MS = 3000;
 
-/** The longest that a room rests while it has unsent posts. */
-export const MAX_REST_MS = MAX_PAUSE_MS;
+/** The age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results. */
+export const SLOW_TRY_MS = 1000;
 
 /** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. sdk/post_queue.go is its twin. */
 export class PostQueue {
@@ -15,8 +17,8 @@ export class PostQueue {
   posts = [];
   /** When the next try is due. It is undefined unless the last try has failed. @type {number | undefined} */
   retryAt;
-  /** Whether the target has found a batch too large, so that each has one post. */
-  singly = false;
+  /** Why the last try has failed. It is "" unless it has. */
+  problem = "";
   /** The milliseconds between the last try and the next. It is 0 unless the last has failed. */
   pause = 0;
   /** The counter of the last post that was in a try without a response. */
@@ -27,13 +29,12 @@ export class PostQueue {
     this.id = id;
   }
 
-  /** Returns the posts of the next try. @param {string} name the sender's @param {number} maxMessage */
-  nextBatch(name, maxMessage) {
-    const limit = this.singly ? 0 : Math.min(MAX_BATCH, maxMessage);
+  /** Returns the posts of the next try. @param {string} name the sender's */
+  nextBatch(name) {
     let size = batchHeadSize(name), count = 0;
     for (const post of this.posts) {
       size += batchedSize(post);
-      if (count > 0 && size > limit) break;
+      if (count > 0 && size > MAX_BATCH) break;
       count++;
     }
     return this.posts.slice(0, count);
@@ -52,9 +53,18 @@ export class PostQueue {
   succeeded() {
     this.pause = 0;
     this.retryAt = undefined;
+    this.problem = "";
   }
 
-  failed() {
+  /** Delays the first try of a new queue. @param {number} until @param {string} problem */
+  wait(until, problem) {
+    this.failed(problem);
+    this.retryAt = until;
+  }
+
+  /** @param {string} problem */
+  failed(problem) {
+    this.problem = problem;
     this.pause = Math.min(2 * this.pause || MIN_PAUSE_MS, MAX_PAUSE_MS);
     this.retryAt = Date.now() + this.pause;
   }
@@ -68,6 +78,6 @@ export class PostQueue {
   get wakeTime() {
     const now = Date.now();
     if (this.retryAt === undefined || !this.posts.length) return now;
-    return Math.max(this.retryAt, now + Math.min(Math.floor((now - this.posts[0].time) / 2), MAX_REST_MS));
+    return Math.max(this.retryAt, now + Math.min(Math.floor((now - this.posts[0].time) / 2), MAX_RETRY_MS));
   }
 }

@@ -1,13 +1,14 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FEATURE_POSTS, POST } from "./bodies.js";
+import { FEATURE_POSTS, MORE_RETRIES, POST } from "./bodies.js";
 import { checkMessage, checkText } from "./checks.js";
 import { mustLeave } from "./deletion.js";
 import { isId } from "./inspect.js";
 import { UNKNOWN_KIND_REASON } from "./kinds.js";
 import { PostFailures } from "./post-failures.js";
-import { MAX_REST_MS, PostQueue } from "./post-queue.js";
-import { HANDLED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRequest } from "./posts.js";
+import { MAX_PAUSE_MS, PostQueue, SLOW_TRY_MS } from "./post-queue.js";
+import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRequest, isFinal } from "./posts.js";
+import { RETRY_TIME_MS } from "./retries.js";
 /** @import { Room } from "./api.js" */
 /** @import { Data } from "./checks.js" */
 /** @import { Frame } from "./codec.js" */
@@ -17,17 +18,15 @@ import { HANDLED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRe
 /** @import { Router } from "./router.js" */
 /** @import { StoredRoom } from "./stored.js" */
 
-/** @typedef {{ queue: PostQueue, batch: Post[], timeout: NodeJS.Timeout }} Try one batch in flight */
+/** @typedef {{ queue: PostQueue, batch: Post[], retries: boolean, began: number, timeout: NodeJS.Timeout }} Try one batch in flight */
 
 const MAX_TRIES = 64;
 /** It exceeds the time after which the node gives up. */
 const TIMEOUT_MS = 35_000;
-const GIVE_UP_MS = 24 * 3_600_000;
-/** The age up to which a post waits for a backend that declares its target's kind. */
+/** The age up to which a post waits for a backend that declares its target's kind, unless its sender retries. */
 const ROLLOUT_MS = 600_000;
 /** How long a room that leaves waits for its tries, and how often it looks. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
-const TOO_BIG = 1009;
 const OLD_NODE = "the node does not support posts; upgrade it";
 /** The reason for each outcome but the first. @type {FailedPost["reason"][]} */
 const REASONS = ["refused", "failed", "unreachable"];
@@ -38,12 +37,12 @@ export const postSenders = new WeakMap();
 /** The ID of the last try. Backends can share it, because it only needs to be unique on a tunnel. */
 let lastTry = 0;
 
-/** Reports whether a close code means that another try would end in the same way. @param {number} code */
-const isFinal = (code) => code === 1008 || code === TOO_BIG || code >= 3500 && code <= 4000 || code >= 4600;
+/** @param {Result} result @param {Try} attempt */
+const awaitsRollout = ({ status, body }, { batch, retries }) =>
+  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && (retries || Date.now() - batch[0].time < ROLLOUT_MS);
 
-/** @param {Result} result @param {Post[]} batch */
-const awaitsRollout = ({ status, body }, batch) =>
-  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && Date.now() - batch[0].time < ROLLOUT_MS;
+/** @param {Try} attempt */
+const isSlow = ({ began }) => performance.now() - began >= SLOW_TRY_MS;
 
 /** Returns the ID of a room, as a node computes it. @param {Buffer} app @param {string} name */
 const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
@@ -69,8 +68,10 @@ export class PostSender {
   #ready = new Set();
   /** By their ID. @type {Map<number, Try>} */
   #tries = new Map();
-  /** The timers of the queues that pause. @type {Set<NodeJS.Timeout>} */
-  #pauses = new Set();
+  /** The timers of the queues that pause. @type {Map<PostQueue, NodeJS.Timeout>} */
+  #pauses = new Map();
+  /** The counter up to which an operator has given up the posts, by the target's ID. @type {Map<string, number>} */
+  #givenUp = new Map();
   /** The posts up to this counter have entered their queues. */
   #lastQueued = 0;
   #awaitsLease = false;
@@ -113,11 +114,50 @@ export class PostSender {
     return awaitsCommit || [...this.#queues.values()].some((queue) => !queue.allowsRest);
   }
 
-  /** When a room that rests now must be loaded again. It is Infinity if the store has no unsent posts. */
-  get wakeTime() {
-    if (!this.hasCommitted) return Infinity;
-    if (!this.#router.app) return Date.now() + MAX_REST_MS;
-    return this.#queues.size ? Math.min(...[...this.#queues.values()].map((queue) => queue.wakeTime)) : Date.now();
+  /** The kind that the targets learn. A deleted room has only the stored one. */
+  get senderKind() {
+    return this.#room.kind.name || (this.#room.stored?.committed.kind ?? "");
+  }
+
+  /** When a room that rests now must be loaded again, for posts that have not failed and for those that have. Infinity stands for never. */
+  get rest() {
+    const now = Date.now(), queues = [...this.#queues.values()];
+    if (!this.hasCommitted) return { due: Infinity, retry: Infinity };
+    if (!this.#router.app) return { due: Infinity, retry: now + MAX_PAUSE_MS };
+    if (!queues.length || queues.some((queue) => !queue.problem || !queue.posts.length)) return { due: now, retry: Infinity };
+    return { due: Infinity, retry: Math.min(...queues.map((queue) => queue.wakeTime)) };
+  }
+
+  /** Whether a target's first result may be about to arrive. */
+  get hasYoungTry() {
+    return [...this.#tries.values()].some((attempt) => !attempt.queue.problem && !isSlow(attempt));
+  }
+
+  /** Returns what an operator learns of each target whose posts are stuck. */
+  describeStuck() {
+    const slow = new Set([...this.#tries.values()].filter(isSlow).map(({ queue }) => queue));
+    const stuck = [...this.#queues.values()].filter((queue) => queue.posts.length && (queue.problem || slow.has(queue)));
+    return stuck.map(({ posts, problem }) => ({
+      target: posts[0].target, count: posts.length, first: posts[0].counter, last: posts[posts.length - 1].counter, since: posts[0].time,
+      cause: problem || "the target has not answered yet",
+    }));
+  }
+
+  /** Ends a target's pause, and makes its next failed try give up the posts up to a counter. @param {string} target @param {number} upTo */
+  giveUp(target, upTo) {
+    const { app } = this.#router, id = app && roomOf(app, target);
+    if (!id || !(upTo > (this.#givenUp.get(id) ?? 0))) return;
+    this.#givenUp.set(id, upTo);
+
+    const queue = this.#queues.get(id);
+    if (queue) queue.pause = 0;
+    if (queue && this.#pauses.has(queue)) this.#endPause(queue);
+  }
+
+  /** Reports whether the store has a post that an operator has given up. @param {string} target @param {number} upTo */
+  stillHas(target, upTo) {
+    const { app } = this.#router, posts = this.#room.stored?.committed.outbox?.posts ?? [];
+    return posts.some((post) => post.counter <= upTo && app && roomOf(app, post.target) === roomOf(app, target));
   }
 
   /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
@@ -169,7 +209,15 @@ export class PostSender {
     if (known) return known;
     const queue = new PostQueue(id);
     this.#queues.set(id, queue);
-    this.#ready.add(queue);
+
+    // The pause after an exception in `postFailed` outlasts the reload that the exception has caused.
+    const dueAt = this.#router.retries.dueAt(this.#failures.retryKey(id)), left = dueAt - Date.now();
+    if (left > 0 && !this.#givenUp.has(id)) {
+      queue.wait(dueAt, "the room's own handler for failed posts has failed; see its backend's log");
+      this.#pause(queue, left);
+    } else {
+      this.#ready.add(queue);
+    }
     return queue;
   }
 
@@ -185,23 +233,26 @@ export class PostSender {
     if (!attempt) return;
     const answer = result.status === 200 ? decodeAnswer(result.body) : undefined;
     if (answer && answer.finished <= attempt.batch.length) this.#answered(attempt, answer);
-    else if (awaitsRollout(result, attempt.batch)) this.#retry(attempt, explain(result), true);
+    else if (result.status === HANDLER_FAILED) this.#handlerFailed(attempt, result);
+    else if (awaitsRollout(result, attempt)) this.#retry(attempt, explain(result), true);
     else if (!result.status && isFinal(result.code)) this.#refused(attempt, result);
     else this.#retry(attempt, explain(result), result.status !== 0);
     this.#sendReady();
   }
 
   /**
-   * Lets a released room learn the results of its open tries before its last commit, unless anybody waits for it. Otherwise a room that
+   * Lets a released room try its posts and learn the results before its last commit, unless anybody waits for it. Otherwise a room that
    * releases itself soon after each load would be woken for the same posts forever. Only a task of the room may call it.
    */
   async finishTries() {
     const room = this.#room, router = this.#router;
-    const mayStay = () => !room.deletion && !room.stored?.abandoned && router.lease.held && !mustLeave(room, router);
-    if (!this.hasCommitted || !mayStay()) return;
+    const mayStay = () => !room.deletion && !room.stored?.abandoned && router.lease.held && !mustLeave(room, router) && !room.alarm.due;
+    if (!this.hasCommitted && !room.stored?.outbox.size || room.deletion) return;
     await room.commits?.saveWithRetries(); // the room's changes must not wait for the targets
+
     const deadline = performance.now() + DRAIN_MS;
-    this.#awaitsAnswers = true;
+    this.#awaitsAnswers = mayStay();
+    this.#sendReady();
     while (this.#tries.size && mayStay() && performance.now() < deadline) await sleep(CHECK_MS);
     this.#awaitsAnswers = false;
     if (performance.now() >= deadline) this.#abortAll(`no answer within ${DRAIN_MS / 1000} s`);
@@ -225,12 +276,12 @@ export class PostSender {
   stop() {
     this.#state = "stopped";
     for (const id of this.#tries.keys()) this.#takeTry(id);
-    for (const timer of this.#pauses) clearTimeout(timer);
+    for (const timer of this.#pauses.values()) clearTimeout(timer);
   }
 
   #sendReady() {
     const { phase, stored, uplink } = this.#room, { lease, stopping } = this.#router;
-    const isRunning = this.#state !== "stopped" && (phase === "active" || this.draining);
+    const isRunning = this.#state !== "stopped" && (phase === "active" || this.lingers);
     if (!this.#ready.size || !isRunning || stored?.abandoned || uplink.ended || stopping) return;
     if (!lease.held) return void this.#sendUnderLease();
     for (const queue of this.#ready) {
@@ -250,16 +301,18 @@ export class PostSender {
 
   /** @param {PostQueue} queue */
   #send(queue) {
-    const { id: sender, epoch, uplink, stored, api } = this.#room, name = this.#room.name || stored?.committed.outbox?.name || api.id;
-    const batch = queue.nextBatch(name, this.#router.limits.maxMessage);
+    const { id: sender, epoch, uplink, api, kind } = this.#room, name = this.#room.name || api.id, batch = queue.nextBatch(name);
     if (!(uplink.tunnel.features & FEATURE_POSTS)) return this.#retry({ queue, batch }, OLD_NODE, true);
+
+    const retries = Boolean(this.#router.limits.retryPosts) || this.outlivesRoom || !kind.has("postFailed");
+    const info = uplink.tunnel.moreFeatures & MORE_RETRIES ? { kind: this.senderKind, retries } : undefined;
     lastTry++;
     const id = lastTry, timeout = setTimeout(() => {
       this.#abort(id, `no answer within ${TIMEOUT_MS / 1000} s`);
       this.#sendReady();
     }, TIMEOUT_MS).unref();
-    this.#tries.set(id, { queue, batch, timeout });
-    uplink.send({ type: POST, seq: id, room: sender, epoch, payload: encodePostRequest(batch[0].target, { sender, name, posts: batch }) });
+    this.#tries.set(id, { queue, batch, retries, began: performance.now(), timeout });
+    uplink.send({ type: POST, seq: id, room: sender, epoch, payload: encodePostRequest(batch[0].target, { sender, name, posts: batch }, info) });
   }
 
   /** @param {number} id */
@@ -282,12 +335,12 @@ export class PostSender {
   }
 
   /** @param {Try} attempt @param {Answer} answer */
-  #answered({ queue, batch }, { finished, outcome, detail }) {
+  #answered({ queue, batch, retries }, { finished, outcome, detail }) {
     const { stored } = this.#room, handled = queue.posts.splice(0, outcome === HANDLED ? finished : finished - 1);
     for (const post of handled) stored?.outbox.remove(post);
     if (handled.length && (!stored?.closed || this.outlivesRoom)) stored?.changed();
     if (finished) queue.succeeded();
-    if (outcome !== HANDLED) this.#giveUp(queue, [{ post: queue.posts[0], reason: REASONS[outcome - 1], detail }]);
+    if (outcome !== HANDLED) this.#reportFailures(queue, [{ post: queue.posts[0], reason: REASONS[outcome - 1], detail, mayRetry: outcome === FAILED && !retries }]);
     else if (finished < batch.length) this.#retry({ queue, batch: batch.slice(finished) }, detail || "the target asks for a later try", true);
     else this.#continue(queue);
   }
@@ -295,43 +348,61 @@ export class PostSender {
   /** Handles a batch that the target's load or a node has refused for good. @param {Try} attempt @param {Result} result */
   #refused({ queue, batch }, result) {
     queue.succeeded();
-    if (result.code === TOO_BIG && batch.length > 1) {
-      queue.singly = true;
-      return this.#continue(queue);
-    }
     const detail = String(result.body) || explain(result);
-    this.#giveUp(queue, batch.map((post) => ({ post, reason: queue.mayBeHandled(post, this.#room.epoch) ? "unreachable" : "refused", detail })));
+    this.#reportFailures(queue, batch.map((post) => ({ post, reason: queue.mayBeHandled(post, this.#room.epoch) ? "unreachable" : "refused", detail })));
   }
 
-  /** Pauses a queue after a failed try, or gives up its old posts. @param {Omit<Try, "timeout">} attempt @param {string} cause @param {boolean} hadResponse */
-  #retry({ queue, batch }, cause, hadResponse) {
+  /** No post of the batch has had an effect, and only the first was tried. @param {Try} attempt @param {Result} result */
+  #handlerFailed({ queue, batch }, { body }) {
+    this.#retry({ queue, batch: batch.slice(0, 1) }, String(body).trim(), true, "failed");
+  }
+
+  /**
+   * Pauses a queue after a failed try. It gives up those of the tried posts that are too old, and all that an operator has given up.
+   * @param {Pick<Try, "queue" | "batch">} attempt @param {string} cause @param {boolean} hadResponse @param {FailedPost["reason"]} reason
+   */
+  #retry({ queue, batch }, cause, hadResponse, reason = "unreachable") {
     if (!hadResponse) queue.noteUnanswered(batch);
-    const firstYoung = batch.findIndex((post) => Date.now() - post.time <= GIVE_UP_MS), old = firstYoung < 0 ? batch : batch.slice(0, firstYoung);
-    queue.failed();
-    if (old.length) return this.#giveUp(queue, old.map((post) => ({ post, reason: "unreachable", detail: cause })));
+    queue.failed(cause);
+
+    const givenUpTo = this.#givenUp.get(queue.id) ?? 0;
+    const firstKept = queue.posts.findIndex((post, i) => post.counter > givenUpTo && (i >= batch.length || Date.now() - post.time <= RETRY_TIME_MS));
+    const dropped = firstKept < 0 ? queue.posts : queue.posts.slice(0, firstKept);
+    if (dropped.length) return this.#reportFailures(queue, dropped.map((post) => ({ post, reason, detail: cause })));
+
     this.#warn(batch[0], cause);
     this.#continue(queue);
   }
 
   /** The target remembers only its last outcome, so the next batch waits for the commit. @param {PostQueue} queue @param {FailedPost[]} failures its first posts */
-  #giveUp(queue, failures) {
-    const { stored } = this.#room;
+  #reportFailures(queue, failures) {
+    const { stored } = this.#room, givenUpTo = this.#givenUp.get(queue.id) ?? 0;
     if (!stored) return;
-    this.#failures.report(failures, stored, () => {
-      queue.posts.splice(0, failures.length);
+
+    const described = failures.map((failure) => ({ ...failure, targetID: queue.id, isGivenUp: failure.post.counter <= givenUpTo }));
+    this.#failures.report(described, stored, (areRemoved) => {
+      if (areRemoved) queue.posts.splice(0, failures.length);
       this.#continue(queue);
     });
   }
 
-  /** Lets a queue go on, after a pause if its last try has failed. A deleted room makes no retries. @param {PostQueue} queue */
+  /** Lets a queue go on, after a pause if its last try has failed. @param {PostQueue} queue */
   #continue(queue) {
-    if (!queue.posts.length) return void this.#queues.delete(queue.id);
-    if (!queue.pause) return this.#makeReady(queue);
-    const timer = setTimeout(() => {
-      this.#pauses.delete(timer);
-      if (!this.draining) this.#makeReady(queue);
-    }, queue.pause).unref();
-    this.#pauses.add(timer);
+    if (!queue.posts.length) this.#queues.delete(queue.id);
+    else if (queue.pause) this.#pause(queue, queue.pause);
+    else this.#makeReady(queue);
+  }
+
+  /** A deleted room makes no retries. @param {PostQueue} queue @param {number} ms */
+  #pause(queue, ms) {
+    this.#pauses.set(queue, setTimeout(() => this.draining || this.#endPause(queue), ms).unref());
+  }
+
+  /** @param {PostQueue} queue */
+  #endPause(queue) {
+    clearTimeout(this.#pauses.get(queue));
+    this.#pauses.delete(queue);
+    this.#makeReady(queue);
   }
 
   /** @param {PostQueue} queue */

@@ -7,6 +7,7 @@ import { encodeReason } from "./checks.js";
 /** @typedef {PostNumber & { time: number, data: Buffer }} BatchedPost `time` is when the room has made it, in Unix milliseconds */
 /** @typedef {BatchedPost & { target: string }} Post a post that its target has yet to confirm */
 /** @typedef {{ sender: bigint, name: string, posts: BatchedPost[] }} Batch the body of the request that carries posts to their target */
+/** @typedef {{ kind: string, retries: boolean }} SenderInfo `retries` asks for another try of a post whose handler has thrown, and not for FAILED */
 /** @typedef {{ finished: number, outcome: number, detail: string }} Answer `outcome` is that of the last of the batch's `finished` first posts */
 /** @typedef {{ status: number, code: number, body: Buffer }} Result what a node reports of a try. Without a response, `status` is 0 */
 /** @typedef {{ lastCounter: number, name: string, posts: Post[] }} StoredOutbox `name` is the room's, which a deletion removes everywhere else */
@@ -20,6 +21,11 @@ export const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
 /** The last millisecond of the year 9999. */
 const MAX_TIME = 253_402_300_799_999;
 const MAX_DETAIL = 123;
+/** The status with which a target says that its handler has thrown for the first post of a batch. */
+export const HANDLER_FAILED = 500;
+
+/** Reports whether a close code can only come from a decision of the target, which a later try would not change. @param {number} code */
+export const isFinal = (code) => code === 1008 || code >= 3500 && code <= 4000 || code >= 4600;
 
 /** @param {PostNumber} a @param {PostNumber} b */
 export const isAfter = (a, b) => a.epoch > b.epoch || a.epoch === b.epoch && a.counter > b.counter;
@@ -130,9 +136,16 @@ function unpack(bytes, read) {
 /** @param {PostNumber[]} posts */
 const haveRisingNumbers = (posts) => posts.every((post, i) => post.counter > 0 && (i === 0 || isAfter(post, posts[i - 1])));
 
-/** Returns the payload of a Post frame. @param {string} target @param {Batch} batch */
-export function encodePostRequest(target, { sender, name, posts }) {
-  const out = new Packer(posts.reduce((size, post) => size + batchedSize(post), 1 + Buffer.byteLength(target) + batchHeadSize(name)));
+/** Returns the payload of a Post frame. @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES */
+export function encodePostRequest(target, { sender, name, posts }, info) {
+  const headSize = (info ? 3 + info.kind.length : 0) + 1 + Buffer.byteLength(target) + batchHeadSize(name);
+  const out = new Packer(posts.reduce((size, post) => size + batchedSize(post), headSize));
+  if (info) {
+    out.u8(0); // no target's name has this length
+    out.u8(Number(info.retries));
+    out.name(info.kind);
+  }
+
   out.name(target);
   out.u64(sender);
   out.name(name);

@@ -1,10 +1,10 @@
-import { ALARM } from "./bodies.js";
+import { ALARM, MORE_RETRIES } from "./bodies.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Log } from "./backend.js" */
 /** @import { RoomState } from "./room.js" */
 
 /** The kinds of Alarm frames. */
-export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
+export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
 /** The pauses before the backend repeats a pin that has no answer, and one that the node has refused. */
 const REPEAT_MS = 2000, REFUSED_MS = 30_000;
 /** The shortest time between two reports. */
@@ -91,9 +91,17 @@ export class Reminder {
 
   /** Sets the reminder to the committed alarm and posts. The release must follow directly, and the result of every commit must be known. */
   rest() {
-    const { uplink, posts } = this.#room, time = Math.min(this.#time || Infinity, posts.wakeTime);
+    const { uplink, posts, alarm, stored } = this.#room, { tunnel } = uplink;
     this.stop();
-    if (this.exists && uplink.tunnel.alarms) uplink.send(this.#frame(REST, time === Infinity ? 0 : time));
+    if (!this.exists || !tunnel.alarms) return;
+
+    // The cluster may be late for a retry, and is early after a deploy.
+    const alarmAt = alarm.dueAt(stored?.committed.alarm), hasAlarmFailed = alarmAt > this.#time;
+    const retry = Math.min(posts.rest.retry, hasAlarmFailed ? alarmAt : Infinity);
+    let due = Math.min(posts.rest.due, hasAlarmFailed ? Infinity : alarmAt);
+    if (retry < Infinity && tunnel.moreFeatures & MORE_RETRIES) uplink.send(this.#frame(RETRY, retry));
+    else due = Math.min(due, retry);
+    uplink.send(this.#frame(REST, due === Infinity ? 0 : due));
   }
 
   stop() {

@@ -1,6 +1,7 @@
 import { CloseError } from "./checks.js";
 import { Exchange, UNDELIVERED, UNHANDLED } from "./exchange.js";
 import { isParseError } from "./heads.js";
+import { isInquiry } from "./inquiries.js";
 import { hasKey, identify } from "./keyed.js";
 import { waitAtMost } from "./nodes.js";
 import { PostReceiver } from "./post-receiver.js";
@@ -11,7 +12,6 @@ import { Reply } from "./reply.js";
 /** @import { RequestHead } from "./heads.js" */
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "./router.js" */
-/** @import { State } from "./store.js" */
 
 /**
  * The sender of an HTTP request.
@@ -33,8 +33,6 @@ const failedReply = () => Reply.text(500, "the room's handler has failed; see th
 
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
 export class RoomRequests {
-  /** The room before the handler of a keyed request, unless that is unknown. @type {State | undefined} */
-  before;
   #room;
   #router;
   /** The requests that no handler has seen. @type {Map<Exchange, Task>} */
@@ -50,13 +48,13 @@ export class RoomRequests {
   #watchers = new Set();
   /** @type {ExchangeEvents} */
   #events;
-  #posts;
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
     this.#room = room;
     this.#router = router;
-    this.#posts = new PostReceiver(room, router);
+    /** @type {PostReceiver} */
+    this.posts = new PostReceiver(room, router);
     this.#events = {
       maxBody: router.limits.maxMessage,
       arrived: (exchange) => room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange))),
@@ -75,15 +73,21 @@ export class RoomRequests {
     return this.#begun.size > 0 || [...this.#waiting.keys()].some(({ head }) => !head.wake);
   }
 
+  /** The requests with posts that no handler has seen. */
+  get waitingPosts() {
+    return [...this.#waiting.keys()].filter(({ head }) => head.post);
+  }
+
   /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
   open(frame, { roomName, userName, info }, head) {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
     this.#room.uplink.tunnel.sawRequests = true;
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
-    if (!head.anonymous && !head.post || head.wake) this.#room.expiry.acceptRequest();
+    if (!head.anonymous && !head.post || head.wake) this.#room.expiry.expectRequest();
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
     if (head.wake) return this.#wake(exchange);
-    const task = head.post ? this.#postTask(exchange, Buffer.from(frame.client)) : () => this.#runWatched(exchange, caller);
+    const run = head.post ? this.#postTask(exchange, Buffer.from(frame.client)) : () => this.#runWatched(exchange, caller);
+    const task = () => this.#runUnderName(exchange, roomName, run);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
     if (this.#waiting.size + this.#uncommitted < MAX_WAITING) return void this.#waiting.set(exchange, task);
     exchange.prepare(Reply.tryLater("too many requests wait for this room; try later", ["retry-after", "1"])).send();
@@ -124,13 +128,19 @@ export class RoomRequests {
   #wake(exchange) {
     this.#room.reminder.woken = true;
     this.#waiting.set(exchange, () => {});
-    if (this.#room.phase === "active") this.answerWakes();
+    if (this.#isInquiry(exchange)) this.#room.inquiries.add(exchange);
+    else if (this.#room.phase === "active") this.answerWakes();
+  }
+
+  /** @param {Exchange} exchange a wake */
+  #isInquiry(exchange) {
+    return Boolean(this.#room.stored) && isInquiry(exchange);
   }
 
   /** Tells the node that the room has loaded. */
   answerWakes() {
     const reply = new Reply(204);
-    for (const exchange of this.#waiting.keys()) if (exchange.head.wake) exchange.prepare(reply).send();
+    for (const exchange of this.#waiting.keys()) if (exchange.head.wake && !this.#isInquiry(exchange)) exchange.prepare(reply).send();
   }
 
   /** Lets the node repeat the requests that no handler has seen. */
@@ -164,6 +174,20 @@ export class RoomRequests {
     this.#room.expiry.check(!exchange.head.wake);
   }
 
+  /** @param {Exchange} exchange @param {string} name by which the caller has asked for the room, or "" @param {Task} run */
+  #runUnderName(exchange, name, run) {
+    const { naming } = this.#room;
+    if (naming.conflicts(name)) return this.#refuseName(exchange, name);
+    naming.take(name);
+    return run();
+  }
+
+  /** @param {Exchange} exchange @param {string} name */
+  async #refuseName(exchange, name) {
+    const refusal = await this.#room.naming.resolveConflict(name);
+    if (this.#mayBegin(exchange)) exchange.prepare(Reply.text(409, refusal.message)).send();
+  }
+
   /** A request that makes `save` fail gets 500, so that the node does not repeat it. @param {Exchange} exchange @param {Caller} caller */
   #runWatched(exchange, caller) {
     const { unsavable } = this.#room, run = () => this.#run(exchange, caller);
@@ -193,7 +217,7 @@ export class RoomRequests {
     return async () => {
       if (!this.#mayBegin(exchange)) return;
       this.#begin(exchange);
-      await this.#posts.receive(exchange, client, (reply) => this.#sendAfterCommit(exchange.prepare(reply)));
+      await this.posts.receive(exchange, client, (reply) => this.#sendAfterCommit(exchange.prepare(reply)));
     };
   }
 
@@ -252,7 +276,9 @@ export class RoomRequests {
       if (identity) stored.addKeyed(identity, failedReply()); // the room keeps the changes, so it must keep the key
       return failedReply();
     }
-    if (head.anonymous && reply.status >= 400) return reply;
+    const isRefused = reply.status >= 400;
+    if (isRefused && !head.anonymous && expiry.isNew) await expiry.acceptIfChanged();
+    if (isRefused && (head.anonymous || expiry.isNew)) return reply;
     expiry.acceptRequest();
     if (identity && !replayed) await this.#remember(identity, reply);
     else if (!replayed && !head.onlyReads && reply.status < 400) stored?.requireWrite(); // only a write shows that no later backend has changed the room
@@ -262,7 +288,7 @@ export class RoomRequests {
   /** Adds a keyed request to the next commit, unless its response asks for a retry that can do no harm. @param {Buffer} identity @param {Reply} reply */
   async #remember(identity, reply) {
     const { stored } = this.#room;
-    if (TRY_LATER.includes(reply.status) && await stored?.isUnchangedSince(this.before)) return;
+    if (TRY_LATER.includes(reply.status) && await stored?.isUnchangedSince(this.#room.before)) return;
     stored?.addKeyed(identity, reply);
   }
 

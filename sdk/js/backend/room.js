@@ -9,6 +9,7 @@ import { Deletion } from "./deletion.js";
 import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
+import { Inquiries } from "./inquiries.js";
 import { RoomKind } from "./kinds.js";
 import { PostSender } from "./post-sender.js";
 import { Queue } from "./queue.js";
@@ -16,6 +17,7 @@ import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { LAST_WAIT_MS, RoomRequests } from "./requests.js";
+import { RoomNaming } from "./room-name.js";
 import { RoomSessions } from "./sessions.js";
 import { CAUSES } from "./stalls.js";
 import { StoredRoom } from "./stored.js";
@@ -28,7 +30,7 @@ import { Uplink } from "./uplink.js";
 /** @import { Tunnel } from "./tunnel.js" */
 
 /** @typedef {() => unknown} Task */
-/** @typedef {{ creation?: import("./kinds.js").Creation, wake?: boolean }} Start why a room starts. It has neither field for a caller or a move */
+/** @typedef {{ creation?: import("./kinds.js").Creation, wake?: boolean, post?: boolean }} Start why a room starts. It has no field for a client or a move */
 
 /** The time after which a busy room yields to other rooms and to the tunnel. */
 const TIME_SLICE_MS = 2;
@@ -50,6 +52,8 @@ export class RoomState {
   acceptedAt = 0;
   /** Whether the store had the room when this backend loaded it. */
   wasStored = false;
+  /** The room before the running task, if that is a keyed request or the room is new. @type {import("./store.js").State | undefined} */
+  before;
 
   #router;
   /** @type {Queue<Task>} */
@@ -72,6 +76,8 @@ export class RoomState {
     this.api = new Room(this);
     /** @type {RoomKind} */
     this.kind = new RoomKind(this, router);
+    /** @type {RoomNaming} */
+    this.naming = new RoomNaming(this, router);
     /** @type {StoredRoom | undefined} */
     this.stored = router.store && new StoredRoom(this, router, router.store);
     /** @type {Committer | undefined} */
@@ -94,6 +100,8 @@ export class RoomState {
     this.reminder = new Reminder(this, router.log);
     /** @type {PostSender} */
     this.posts = new PostSender(this, router);
+    /** @type {Inquiries} */
+    this.inquiries = new Inquiries(this);
   }
 
   get handlers() {
@@ -149,7 +157,7 @@ export class RoomState {
     for (let task = this.#inbox.shift(); task; task = this.#inbox.shift()) {
       if (this.uplink.congested) await this.#router.stalls.during(this, CAUSES.congestion, this.uplink.drained());
       if (this.commits?.behind) await this.commits.catchUp();
-      if (this.stored?.checkpointDue || this.requests.isKeyed(task)) this.requests.before = await this.stored?.tryCheckpoint();
+      if (this.stored?.checkpointDue || this.requests.isKeyed(task) || this.expiry.isNew) this.before = await this.stored?.tryCheckpoint();
       while (this.paused) await this.awaitLease();
       await task();
       this.trace.end();
@@ -210,10 +218,15 @@ export class RoomState {
   }
 
   /** Opens the room in the store, and runs its first handler. @param {"create" | "load"} handler @param {Start} start */
-  async #load(handler, { creation, wake }) {
+  async #load(handler, { creation, wake, post }) {
     if (this.stored) this.api.saved = await this.stored.open(!creation && !wake);
     this.wasStored = Boolean(this.api.saved);
     if (wake && !this.wasStored) return this.#releaseUnloaded();
+    if (post && !this.wasStored && this.stored?.committed.senders) { // a duplicate must not revive a deleted room
+      await this.requests.posts.answerUnloaded();
+      if (!this.requests.hasCaller && !this.sessions.byKey.size) return this.#releaseUnloaded();
+    }
+
     if (!creation && this.kind.lacksName) await this.kind.awaitCaller();
     if (this.phase !== "loading") return;
     if (!creation && this.kind.lacksName) return this.#releaseUnloaded();
@@ -232,8 +245,11 @@ export class RoomState {
   }
 
   /** @param {"create" | "load"} handler @param {unknown} error */
-  #failLoad(handler, error) {
-    if (error instanceof CloseError) return this.#refuse(error);
+  async #failLoad(handler, error) {
+    if (error instanceof CloseError) {
+      await this.requests.posts.answerUnloaded(error);
+      return this.#refuse(error);
+    }
     if (handler === "load" && !this.#initialized && this.stored?.needsHigherEpoch(error)) { // the node places the room again
       return this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
     }
@@ -318,6 +334,7 @@ export class RoomState {
   }
 
   #sendRelease() {
+    this.inquiries.answer(true);
     this.requests.end(); // the node repeats each request that is still open at the release
     for (const session of this.sessions.byKey.values()) session.channels.forEach((channel) => channel.acknowledge());
     if (this.deletion && !this.stored?.abandoned) this.reminder.reportDeletion();

@@ -6,6 +6,8 @@ import { logGraceChange } from "./grace.js";
 import { Lease } from "./lease.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
+import { Retries } from "./retries.js";
+import { nameOf } from "./room-name.js";
 import { RoomState } from "./room.js";
 import { CAUSES, Stalls } from "./stalls.js";
 import { logPostponement } from "./trace.js";
@@ -16,7 +18,7 @@ import { Uplink } from "./uplink.js";
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
-/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, finishWithin: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number }} Limits */
+/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, finishWithin: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number, retryPosts?: boolean }} Limits */
 
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;
@@ -35,6 +37,7 @@ export class Router {
   app;
   /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
   unsavableRooms = new Map();
+  retries = new Retries();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
   /** The Trace frames of rooms that are about to be loaded. @type {Map<bigint, Required<Frame>[]>} */
@@ -174,17 +177,18 @@ export class Router {
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
   #open(tunnel, frame) {
-    const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame, join.head?.wake);
-    if (join.roomName && !room.name) room.setName(join.roomName);
+    const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame, { wake: join.head?.wake, post: join.head?.post });
+    join.roomName = nameOf(room.api.id, join.roomName);
+    room.naming.offered ||= join.roomName;
     if (!join.head?.wake) room.kind.noteCaller();
     if (join.head && join.info.transport === "http") room.requests.open(frame, join, join.head);
     else room.sessions.open(frame, join);
   }
 
-  /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
-  #findOrLoad(tunnel, frame, wake = false) {
+  /** @param {Tunnel} tunnel @param {Required<Frame>} frame @param {import("./room.js").Start} start */
+  #findOrLoad(tunnel, frame, start = {}) {
     const existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
-    if (!existing) room.initialize({ wake });
+    if (!existing) room.initialize(start);
     return room;
   }
 
@@ -204,7 +208,7 @@ export class Router {
   #create(tunnel, frame) {
     const room = this.#find(frame) ?? this.#add(tunnel, frame);
     const data = room.uplink.assemble(frame, this.limits.maxMessage), user = String(frame.user);
-    room.expiry.cancel();
+    room.expiry.acceptSession();
     if (!data) return;
     room.uplink.consume(data.length);
     room.initialize({ creation: { user, data } });

@@ -10,7 +10,7 @@ const CLOCK_SKEW_MS = 60_000;
 export class SenderList {
   /** By room ID, with the oldest arrival first. An entry never changes. @type {Map<bigint, Sender>} */
   #byRoom;
-  /** The latest arrival among the forgotten senders, or 0. */
+  /** No forgotten sender's post was made or has arrived later. It is 0 if none is forgotten. */
   #horizon;
   /** It is undefined after a change, and in a room that has received no post. @type {StoredSenders | undefined} */
   #snapshot;
@@ -25,15 +25,29 @@ export class SenderList {
   /** Returns the outcome of a post that must not reach the handler, or undefined for a new one. @param {bigint} room @param {BatchedPost} post */
   earlierOutcome(room, post) {
     const last = this.#byRoom.get(room);
-    if (!last) return this.#horizon && post.time <= this.#horizon + CLOCK_SKEW_MS ? TOO_OLD : undefined;
+    if (!last) return this.#horizon && post.time <= this.#horizon ? TOO_OLD : undefined;
     if (isAfter(post, last)) return undefined;
     return isAfter(last, post) ? HANDLED : last.outcome; // a sender goes on only after it has committed a post's failure
   }
 
   /** @param {bigint} room @param {BatchedPost} post @param {number} outcome */
-  record(room, { epoch, counter }, outcome) {
-    this.#byRoom.delete(room);
-    this.#byRoom.set(room, { room, epoch, counter, arrival: Date.now(), outcome });
+  record(room, post, outcome) {
+    this.#renew({ room, epoch: post.epoch, counter: post.counter, outcome }, post);
+  }
+
+  /** Keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile. @param {bigint} room @param {BatchedPost} post */
+  expect(room, post) {
+    this.#renew(this.#byRoom.get(room) ?? { room, epoch: post.epoch, counter: post.counter - 1, outcome: HANDLED }, post);
+  }
+
+  /**
+   * Makes a sender the newest. If its clock is ahead, the post's own time counts as the arrival, so that the horizon will cover it.
+   * @param {Omit<Sender, "arrival">} sender @param {BatchedPost} post
+   */
+  #renew(sender, { time }) {
+    const now = Date.now(), arrival = Math.min(Math.max(now, time), now + CLOCK_SKEW_MS);
+    this.#byRoom.delete(sender.room);
+    this.#byRoom.set(sender.room, { ...sender, arrival });
     this.#snapshot = undefined;
     this.forgetOld(MAX_SENDERS);
   }

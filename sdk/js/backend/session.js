@@ -33,6 +33,8 @@ export class SessionState {
   hasMessages = false;
   /** Whether the client was in the room before this session began, for example on a backend that has failed. */
   resumed = false;
+  /** The name by which the client has asked for the room, or "" for its ID. */
+  roomName = "";
   /** Whether the client may have had a gap that the handler `reconnect` has not been told of. */
   gap = false;
   joined = false;

@@ -65,6 +65,7 @@ export class RoomSessions {
     if (!session || session.closed) {
       session = new SessionState(this.#room, key, user, info);
       this.byKey.set(key, session);
+      session.roomName = roomName;
       session.api.joinedByID = !roomName;
       session.api.request = head?.toRequest();
       session.resumed = resumed;
@@ -72,7 +73,7 @@ export class RoomSessions {
       else session.upgrade = head?.acceptUpgrade();
     }
     Object.assign(session.api, { name: userName, info });
-    if (!head?.anonymous) this.#room.expiry.cancel();
+    if (!head?.anonymous) this.#room.expiry.expectSession();
 
     const channel = new Channel(this.#room.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);
     session.addChannel(channel);
@@ -111,7 +112,8 @@ export class RoomSessions {
 
   /** A join that makes `save` fail ends like one that throws. @param {Channel} channel @param {boolean} resumed */
   #joinWatched(channel, resumed) {
-    const { unsavable } = this.#room, { session } = channel, join = () => this.#join(channel, resumed);
+    const { unsavable, expiry } = this.#room, { session } = channel, mayKeepRoom = expiry.isNew && session.api.user;
+    const join = () => mayKeepRoom ? this.#join(channel, resumed).then(() => expiry.acceptIfChanged()) : this.#join(channel, resumed);
     channel.joinTask = undefined;
     if (!unsavable.on) return join();
     const skip = () => this.closeSession(session, new CloseError(1011));
@@ -120,7 +122,8 @@ export class RoomSessions {
 
   /** @param {Channel} channel @param {boolean} resumed */
   async #join(channel, resumed) {
-    const { session } = channel, previous = this.#ended.get(session.key);
+    const { session } = channel, previous = this.#ended.get(session.key), { naming } = this.#room;
+    const refusal = naming.conflicts(session.roomName) ? await naming.resolveConflict(session.roomName) : undefined;
     if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", { sender: session.key });
     if (!this.#isCurrent(channel) || session.joined) return;
     session.lastHandled = previous?.lastHandled ?? 0;
@@ -132,6 +135,9 @@ export class RoomSessions {
     this.#room.stored?.changed();
     if (session.upgrade) session.send(session.upgrade, false);
     session.upgrade = undefined;
+    if (refusal) return this.closeSession(session, refusal);
+
+    naming.take(session.roomName);
     this.#joining = session;
     this.present.set(session.api, session);
     session.connected = true;
@@ -147,7 +153,7 @@ export class RoomSessions {
       this.#joining = undefined;
       this.#room.rejoins.joined(session);
     }
-    if (!session.closed) this.#room.expiry.cancel();
+    if (!session.closed) this.#room.expiry.acceptSession();
     if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
     session.joined = true;
     for (const each of session.channels) each.accept();
@@ -398,7 +404,7 @@ export class RoomSessions {
 
   /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
   recordHandled(frame) {
-    this.#room.expiry.cancel();
+    this.#room.expiry.expectSession();
     remember(this.#ended, sessionKey(frame), { connection: "", lastHandled: frame.index });
   }
 

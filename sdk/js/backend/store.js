@@ -39,7 +39,7 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 
-/** @typedef {Pick<State, "requests" | "outbox" | "senders">} Remains the parts of a state that outlive its deletion */
+/** @typedef {Pick<State, "requests" | "outbox" | "senders" | "kind">} Remains the parts of a state that outlive its deletion. `kind` stays only with unsent posts */
 
 const MAX_OPEN_ATTEMPTS = 32;
 /**
@@ -135,7 +135,7 @@ export async function checkStore(bucket) {
 }
 
 /** @param {State} state @returns {Remains} */
-const remainsOf = ({ requests, outbox, senders }) => ({ ...requests && { requests }, ...outbox && { outbox }, ...senders && { senders } });
+const remainsOf = ({ requests, outbox, senders, kind }) => ({ ...requests && { requests }, ...outbox && { outbox }, ...senders && { senders }, ...kind && { kind } });
 
 /** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
 export const isStored = async (bucket, room) => recordNumbers(await bucket.list(folderName(room))).length > 0;
@@ -174,7 +174,7 @@ export async function openStore(bucket, room, epoch) {
     for (const number of older) if (number !== current) await bucket.delete(folder, recordName(number));
     const name = current ? await readName(bucket, folder, files) : undefined; // without a state, the file may belong to a deleted room
     const state = name ? { ...loaded.state, name } : loaded.state;
-    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, Boolean(name)), state };
+    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, name), state };
   }
   throw new Error(`open ${folder}: a record is missing, or another backend keeps writing the room; try again`);
 }
@@ -186,7 +186,7 @@ export class Writer {
   #epoch;
   #seal;
   #numbers;
-  #named;
+  #name;
   #busy = false;
   /** The record that a failed `create` may have written. @type {Buffer | undefined} */
   #pending;
@@ -200,15 +200,15 @@ export class Writer {
    * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
    * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
    * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
-   * @param {boolean} named whether the folder has the room's name
+   * @param {string} [name] what the folder has as the room's name
    */
-  constructor(bucket, folder, epoch, seal, numbers, named) {
+  constructor(bucket, folder, epoch, seal, numbers, name) {
     this.#bucket = bucket;
     this.#folder = folder;
     this.#epoch = epoch;
     this.#seal = seal;
     this.#numbers = numbers;
-    this.#named = named;
+    this.#name = name;
   }
 
   /** How often the room was opened since its last commit, including this writer's open. */
@@ -225,7 +225,7 @@ export class Writer {
   commit(state) {
     return this.#exclusively("commit", async () => {
       if (this.#deleting) throw new Error(`commit ${this.#folder}: the room was deleted; open it again`);
-      if (state.name && !this.#named) await this.#createName(state.name); // first, so that a crash never leaves the content without it
+      if (state.name && this.#takesName(state.name)) await this.#createName(state.name); // first, so that a crash never leaves the content without it
       await this.#finishPending();
       this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state);
       await this.#create(this.#pending);
@@ -277,11 +277,16 @@ export class Writer {
     return [...records.map(recordName), ...files.filter((file) => isNameFile(file) || file.startsWith(TEMP_PREFIX))];
   }
 
+  /** A room keeps its first name. One that is only the room's ID gives way to another, whose file sorts later. @param {string} name */
+  #takesName(name) {
+    return !this.#name || name !== this.#name && `room-${this.#name}` === this.#folder;
+  }
+
   /** @param {string} name */
   async #createName(name) {
     const file = this.#seal.name === recordName(1) ? NAME_FILE : `${NAME_FILE}-${this.#seal.name}`;
     await this.#bucket.create(this.#folder, file, checkText("name", name, 1, MAX_NAME));
-    this.#named = true;
+    this.#name = name;
   }
 
   /** @param {Buffer} record */

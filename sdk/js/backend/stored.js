@@ -1,6 +1,7 @@
 import { checkMessage } from "./checks.js";
 import { KeyedRequests } from "./keyed.js";
 import { Outbox } from "./outbox.js";
+import { nameOf } from "./room-name.js";
 import { RoomWriter } from "./room-writer.js";
 import { SenderList } from "./senders.js";
 import { CAUSES } from "./stalls.js";
@@ -95,7 +96,7 @@ export class StoredRoom {
     this.senders = new SenderList(state.senders);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
-    if (state.name) room.setName(state.name);
+    room.naming.take(nameOf(room.api.id, state.name) || nameOf(room.api.id, state.outbox?.name));
     room.alarm.current = state.alarm;
     room.reminder.stored(state.alarm?.time);
     if (state.outbox?.posts.length) room.reminder.require();
@@ -180,7 +181,8 @@ export class StoredRoom {
 
   /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {{ key: string }} session @param {number} seq */
   recordFailure(session, seq) {
-    this.amend({ failed: [...this.#latest.state.failed ?? [], { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES) });
+    const others = this.#latest.state.failed?.filter((message) => message.seq !== seq || message.client !== session.key) ?? [];
+    this.amend({ failed: [...others, { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES) });
   }
 
   /** Removes a post from the state that an abandoned room leaves to its next backend. @param {Post} post */

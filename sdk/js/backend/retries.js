@@ -1,0 +1,58 @@
+// The one rule for the handlers alarm, post and postFailed, which run again after an exception. Only the process in which one has thrown
+// keeps the pause, so a new release tries at once. sdk/retries.go is this file's twin.
+
+/** The pause doubles between these limits. */
+export const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300_000;
+/** How long a failing handler is tried. */
+export const RETRY_TIME_MS = 86_400_000;
+/** How long after the end of its pause a failure is forgotten. */
+const MEMORY_MS = 3_600_000;
+
+/**
+ * The failures of some work in this process. Its times are Unix milliseconds.
+ * @typedef {object} Retry
+ * @property {number} pause the milliseconds after the last failure
+ * @property {number} since the first failure
+ * @property {number} due the end of the pause
+ */
+
+/** A backend's failed work. Each key names the work of one handler in one room. */
+export class Retries {
+  /** @type {Map<string, Retry>} */
+  #byKey = new Map();
+  #sweptAt = 0;
+
+  /** @param {string} key */
+  hasFailed(key) {
+    return this.#byKey.has(key);
+  }
+
+  /** Returns the end of the pause, or 0 if the work has not failed. @param {string} key */
+  dueAt(key) {
+    return this.#byKey.get(key)?.due ?? 0;
+  }
+
+  /** Records a failure, and starts a pause that doubles up to a limit. @param {string} key */
+  fail(key, limit = MAX_RETRY_MS) {
+    const now = Date.now();
+    this.#sweep(now);
+
+    const last = this.#byKey.get(key);
+    const pause = last ? Math.min(2 * last.pause, limit) : FIRST_RETRY_MS;
+    const retry = { pause, since: last?.since ?? now, due: now + pause };
+    this.#byKey.set(key, retry);
+    return retry;
+  }
+
+  /** @param {string} key */
+  forget(key) {
+    this.#byKey.delete(key);
+  }
+
+  /** Forgets the work that has not come back, because it was given up or has gone to another backend. @param {number} now */
+  #sweep(now) {
+    if (now - this.#sweptAt <= MEMORY_MS) return;
+    this.#sweptAt = now;
+    for (const [key, { due }] of this.#byKey) if (now - due > MEMORY_MS) this.#byKey.delete(key);
+  }
+}

@@ -1,0 +1,119 @@
+package sdk
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the part of a postSender that answers `trunkline rooms why` and `trunkline rooms give-up`.
+// sdk/js/backend/inquiries.js is its twin.
+
+// slowTry is the age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results.
+const slowTry = time.Second
+
+// inquiry is an operator's wake. It never changes.
+type inquiry struct {
+	giveUp wire.GiveUp // zero for a mere question
+	asked  time.Time
+}
+
+// parseInquiry returns nil for an ordinary wake.
+func parseInquiry(head *wire.RequestHead) *inquiry {
+	giveUp, ok := wire.ParseWaitingHead(head)
+	if !ok {
+		return nil
+	}
+	return &inquiry{giveUp, time.Now()}
+}
+
+// addInquiry runs on the tunnel's reader, with s.mu held.
+func (s *postSender) addInquiry(q *request) {
+	s.inquiries = append(s.inquiries, q)
+	s.scheduleUpdate()
+}
+
+func (s *postSender) openInquiries() []*request {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inquiries = slices.DeleteFunc(s.inquiries, func(q *request) bool { return q.state == exchangeEnded })
+	return slices.Clone(s.inquiries)
+}
+
+func (s *postSender) applyGiveUps(app wire.AppID) {
+	for _, q := range s.openInquiries() {
+		target, err := wire.RoomOf(app, q.inquiry.giveUp.Target)
+		if queue := s.queues[target]; err == nil && queue != nil {
+			queue.giveUp(q.inquiry.giveUp.UpTo)
+		}
+	}
+}
+
+// answerInquiries answers those whose result is known. A room that leaves knows no more, but the node repeats an unfinished give-up.
+func (s *postSender) answerInquiries(isLeaving bool) {
+	for _, q := range s.openInquiries() {
+		mayLearnMore := !isLeaving && s.hasYoungTry() && time.Since(q.inquiry.asked) < 2*slowTry
+		if mayLearnMore || s.stillHas(q.inquiry.giveUp) {
+			continue
+		}
+
+		body, _ := json.Marshal(s.waiting()) // it has only numbers and strings
+		s.withUplink(q.att, func(tunnel.Uplink) {
+			if q.state != exchangeEnded {
+				q.answerAtOnce(http.StatusOK, "Content-Type: application/json\r\n", string(body))
+			}
+		})
+	}
+}
+
+func (try openTry) isSlow() bool { return time.Until(try.deadline) <= tryTimeout-slowTry }
+
+// hasYoungTry reports whether a target's first result may be about to arrive.
+func (s *postSender) hasYoungTry() bool {
+	for _, try := range s.tries {
+		if try.queue.pause == 0 && !try.isSlow() {
+			return true
+		}
+	}
+	return false
+}
+
+// stillHas reports whether the store has a post that an operator has given up.
+func (s *postSender) stillHas(g wire.GiveUp) bool {
+	app := s.lastTunnel().tun.App()
+	target, err := wire.RoomOf(app, g.Target)
+	return err == nil && slices.ContainsFunc(s.committed.Posts, func(p store.Post) bool {
+		id, _ := wire.RoomOf(app, p.Target) // Room.Post or the store has checked the name
+		return id == target && p.Number.Counter <= g.UpTo
+	})
+}
+
+func (s *postSender) waiting() wire.Waiting {
+	causes := make(map[*postQueue]string)
+	for _, try := range s.tries {
+		if try.isSlow() {
+			causes[try.queue] = "the target has not answered yet"
+		}
+	}
+	for _, q := range s.queues {
+		if q.isFailing() {
+			causes[q] = q.problem
+		}
+	}
+
+	posts := []wire.WaitingPosts{}
+	for q, cause := range causes {
+		first, last := q.posts[0], q.posts[len(q.posts)-1]
+		posts = append(posts, wire.WaitingPosts{
+			Target: first.Target, Count: len(q.posts), First: first.Number.Counter, Last: last.Number.Counter, Since: first.Time, Cause: cause,
+		})
+	}
+	slices.SortFunc(posts, func(a, b wire.WaitingPosts) int { return cmp.Compare(a.First, b.First) })
+	return wire.Waiting{Posts: posts[:min(len(posts), wire.MaxWaitingTargets)], Alarm: s.room.failedAlarm()}
+}

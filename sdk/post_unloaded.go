@@ -1,0 +1,77 @@
+package sdk
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the part of a postReceiver that answers for a room which does not load. Only the target knows which posts it has handled,
+// so a bare refusal would leave their sender in doubt.
+
+// bodyWait is how long such a room waits for the batches whose requests are open.
+const bodyWait = time.Second
+
+// answerUnloaded answers the waiting batches from what the store has. refusal is nil for a room that may still load, whose new posts
+// go on waiting.
+func (p *postReceiver) answerUnloaded(att *attachment, refusal *CloseError) {
+	isFinal := refusal != nil && refusesForGood(refusal.Code) && !strings.HasPrefix(refusal.Reason, wire.ReasonUnknownKind)
+	if p.stored == nil || refusal != nil && !isFinal {
+		return
+	}
+	for deadline := time.Now().Add(bodyWait); p.awaitsBody() && time.Now().Before(deadline); {
+		time.Sleep(finishPoll)
+	}
+
+	p.withUplink(att, func(tunnel.Uplink) {
+		for _, q := range p.requests.open {
+			if q.kind == tunnel.Post && q.state == exchangeWaiting {
+				p.answerFromStore(q, refusal)
+			}
+		}
+	})
+}
+
+func (p *postReceiver) awaitsBody() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, q := range p.requests.open {
+		if q.kind == tunnel.Post && q.state == exchangeOpened {
+			return true
+		}
+	}
+	return false
+}
+
+// answerFromStore confirms the duplicates with which a batch begins, and refuses its first new post. The caller holds p.mu.
+func (p *postReceiver) answerFromStore(q *request, refusal *CloseError) {
+	if refusal == errUnclaimed { // the post waits for the operator
+		q.answerAtOnce(http.StatusConflict, "", refusal.Reason)
+		return
+	}
+	var batch wire.PostBatch
+	if err := batch.Decode(q.body); err != nil {
+		return
+	}
+
+	var answer wire.PostAnswer
+	for i := 0; i < len(batch.Posts) && answer.Outcome == wire.PostHandled; i++ {
+		isNew, outcome := p.senders.check(batch.Sender, &batch.Posts[i])
+		if isNew && refusal == nil {
+			break
+		}
+		answer.Finished++
+		answer.Outcome = outcome
+		if isNew {
+			answer.Outcome = wire.PostRefused
+			answer.Detail = cmp.Or(refusal.Reason, refusal.Code.Reason())
+		}
+	}
+	if answer.Finished > 0 {
+		q.answerAtOnce(http.StatusOK, "", string(answer.Append(nil)))
+	}
+}

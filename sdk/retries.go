@@ -1,0 +1,86 @@
+package sdk
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the one rule for the handlers Alarm, Post and PostFailed, which run again after a failure. Only the process in which
+// one has failed keeps the pause, so a new release tries at once. sdk/js/backend/retries.js is its twin.
+
+const (
+	// The pause doubles between these limits.
+	firstRetryPause, maxRetryPause = 2 * time.Second, 5 * time.Minute
+	// retryTime is how long a failing handler is tried.
+	retryTime = 24 * time.Hour
+	// retryMemory is how long after the end of its pause a failure is forgotten.
+	retryMemory = time.Hour
+)
+
+// retryKey names the work of one handler in one room.
+type retryKey struct {
+	room    wire.RoomID
+	handler wire.Handler
+	peer    wire.RoomID     // the other end of a post
+	post    wire.PostNumber // of a post that has arrived
+}
+
+// retry describes the failures of some work in this process. It is zero if there were none.
+type retry struct {
+	pause time.Duration // after the last one
+	since time.Time     // the first one
+	due   time.Time     // the end of the pause
+}
+
+func (r retry) hasFailed() bool { return r.pause > 0 }
+func (r retry) isDue() bool     { return !time.Now().Before(r.due) }
+
+// retries has a backend's failed work. It is safe for concurrent use, and takes no other lock.
+type retries struct {
+	mu      sync.Mutex
+	byKey   map[retryKey]retry // nil until the first failure
+	sweptAt time.Time
+}
+
+func (rs *retries) find(key retryKey) retry {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return rs.byKey[key]
+}
+
+// fail records a failure, and starts a pause that doubles up to limit.
+func (rs *retries) fail(key retryKey, limit time.Duration) retry {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	now := time.Now()
+	rs.sweep(now)
+
+	r := rs.byKey[key]
+	if !r.hasFailed() {
+		r.since = now
+	}
+	r.pause = min(max(2*r.pause, firstRetryPause), limit)
+	r.due = now.Add(r.pause)
+	rs.byKey[key] = r
+	return r
+}
+
+func (rs *retries) forget(key retryKey) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	delete(rs.byKey, key)
+}
+
+// sweep forgets the work that has not come back, because it was given up or has gone to another backend.
+func (rs *retries) sweep(now time.Time) {
+	if rs.byKey == nil {
+		rs.byKey = make(map[retryKey]retry)
+	}
+	if now.Sub(rs.sweptAt) > retryMemory {
+		rs.sweptAt = now
+		maps.DeleteFunc(rs.byKey, func(_ retryKey, r retry) bool { return now.Sub(r.due) > retryMemory })
+	}
+}
