@@ -119,6 +119,9 @@ func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag !=
 // run calls the handler, unless the backend must answer by itself. The response leaves after the room's next commit.
 func (q *request) run() {
 	r := q.room
+	if q.inquiry != nil { // the postSender answers it
+		return
+	}
 	mayEnter := r.takeName(q.roomName())
 	if !mayEnter {
 		q.refuseUnclaimed()
@@ -175,7 +178,9 @@ func (q *request) handleOnce() bool {
 	entry, keyed := q.keyEntry()
 	if keyed {
 		if earlier := r.stored.FindKey(entry.Key); earlier != nil {
-			r.expiry.markWanted()
+			if !r.isNew() { // a duplicate must not revive a deleted room
+				r.expiry.markWanted()
+			}
 			w.replay(earlier, entry.Fingerprint)
 			return true
 		}

@@ -84,11 +84,14 @@ func (r *Room) initialize(e *event, data []byte) {
 // refuse ends a room whose start has returned an error. Only a CloseError refuses its posts too.
 func (r *Room) refuse(att *attachment, err error) {
 	code, reason := closeStatus(err, wire.CodeRoomNotFound, "")
-	if refusal, isDecision := errors.AsType[*CloseError](err); isDecision {
+	refusal, isDecision := errors.AsType[*CloseError](err)
+	if isDecision {
 		r.postReceiver.answerUnloaded(att, refusal)
 	} else if r.life.loader == byPost { // an older node would pass the code on to the sender
-		r.b.warnings.Warn("cannot take a post, because the room has failed to load", "room", r.id, "name", r.Name(), "err", err)
 		code = wire.CodeInternal
+	}
+	if !isDecision && !errors.Is(err, errPanic) { // any client can make up a room
+		r.b.warnings.Warn("a room has failed to start", "room", r.id, "name", r.Name(), "err", err)
 	}
 
 	r.b.rejectRoom(r, func() { r.withUplink(att, func(up tunnel.Uplink) { up.Refuse(code, reason) }) })

@@ -54,7 +54,7 @@ func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown,
 	cfg := sdk.BackendConfig{
 		Addrs: []string{node}, Secret: "s", Plain: true, Log: slog.New(slog.NewTextHandler(ask, nil)),
 		SaveEvery: milliseconds(with.SaveEvery), PauseAfter: milliseconds(with.PauseAfter), RejoinWait: milliseconds(with.RejoinWait),
-		Keep: with.Keep,
+		Keep: with.Keep, RetryPosts: slices.Contains(with.Handlers, "retryPosts"),
 		// On a busy machine, the fake node seems far away, and it would mistake the backend's probe for the next tunnel.
 		StayAtNode: true,
 	}
@@ -169,7 +169,7 @@ func (ask asker) handlers() sdk.Handlers {
 			return err
 		},
 		Post: func(r *sdk.Room, post sdk.Post) error {
-			_, err := ask.obey(r, fmt.Sprintf("post %s %s", post.From, post.Data))
+			_, err := ask.obey(r, strings.TrimSpace(fmt.Sprintf("post %s %s %s", post.From, post.Data, post.Kind)))
 			return err
 		},
 		Save: func(r *sdk.Room) ([]byte, error) {

@@ -33,7 +33,7 @@ func (s *scenario) runNode(words []string) {
 		s.sendToRoom(f)
 	case "handled":
 		s.sendToRoom(wire.Frame{Type: wire.Handled, User: []byte(name), Index: number})
-	case "skip", "deliver", "answer":
+	case "skip", "deliver", "answer", "inquire":
 		s.runPostStep(verb, name, words[2:])
 	case "cancel", "released", "evict":
 		n.update(func() { clear(n.channels) })
@@ -80,7 +80,7 @@ func (s *scenario) runNode(words []string) {
 		}
 	case "drop":
 		n.close()
-		s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, s.leaseTime, n.noLease, s.oldNode)
+		s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, s.leaseTime, n.noLease, s.offered)
 	default:
 		s.fail("unknown step; see README.md")
 	}

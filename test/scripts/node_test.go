@@ -29,6 +29,7 @@ type channel struct {
 	name      string
 	isRequest bool
 	hasPosts  bool
+	isInquiry bool
 	response  []byte
 	acked     uint64
 	closed    bool // by the node
@@ -60,7 +61,7 @@ func accept(t *testing.T, ln net.Listener) net.Conn {
 	return conn
 }
 
-func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, leaseTime time.Duration, noLease, isOld bool) *fakeTunnel {
+func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, leaseTime time.Duration, noLease bool, offered wire.Features) *fakeTunnel {
 	n := &fakeTunnel{
 		conn: accept(t, ln), events: e, headers: headers, done: make(chan struct{}), channels: map[uint32]*channel{}, noLease: noLease,
 		tries: map[string]wire.Frame{}, details: map[string]string{}, leaseTime: leaseTime,
@@ -70,15 +71,15 @@ func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, l
 	testenv.Check(t, err)
 	hello, _, err := wire.ParseHello(offer)
 	testenv.Check(t, err)
-	hello.Features &= features
-	if isOld {
-		hello.Features &^= wire.FeaturePosts
-	}
+	hello.Features &= cmp.Or(offered, features)
 	_, err = n.conn.Write(wire.AppendHello(nil, hello))
 	testenv.Check(t, err)
 	body := wire.RegisteredBody{Backend: 7, Gen: 1, HeartbeatMs: 5000, Credit: 64 << 20, LeaseMs: uint32(leaseTime.Milliseconds())}
 	if hello.Features&wire.FeaturePosts != 0 {
 		body.App = appID
+	}
+	if hello.Features&wire.FeatureMore != 0 {
+		n.send(wire.Frame{Type: wire.Offer, Payload: wire.MoreRetries.Append(nil)})
 	}
 	n.send(wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	go n.read()
@@ -204,6 +205,8 @@ func (n *fakeTunnel) handleAlarm(f *wire.Frame) {
 		n.events.add("reminder", "pin") // it may overtake the room's other frames
 	case kind == wire.AlarmDeleted:
 		n.events.add("room", "deleted")
+	case kind == wire.AlarmRetry:
+		n.events.add("room", fmt.Sprint("retry in ", max(time.Until(time.UnixMilli(int64(f.Index))), 0).Round(time.Minute)))
 	case kind == wire.AlarmRest && f.Index == 0:
 		n.events.add("room", "rest without alarm")
 	case kind == wire.AlarmRest:
@@ -243,6 +246,9 @@ func (n *fakeTunnel) ending(c *channel, closing *wire.Frame) string {
 	body, err := head.Cut(c.response)
 	if !c.isRequest || closing.Code != wire.CodeNormal || err != nil {
 		return fmt.Sprintf("close %d", closing.Code)
+	}
+	if c.isInquiry && head.Status == http.StatusOK {
+		return n.describeWaiting(c.name, body)
 	}
 	if c.hasPosts && head.Status == http.StatusOK {
 		return n.describeAnswer(c.name, body)

@@ -2,6 +2,7 @@ package scripts
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -49,7 +50,15 @@ func (n *fakeTunnel) handlePost(f *wire.Frame) {
 		return
 	}
 	n.tries[q.Target] = wire.Frame{Type: wire.Post, Room: f.Room, Epoch: f.Epoch, Seq: f.Seq}
-	n.events.add("to:"+q.Target, batch.Name+" "+describePosts(batch.Posts))
+
+	text := batch.Name + " " + describePosts(batch.Posts)
+	if q.Sender != nil && q.Sender.Kind != "" {
+		text += " kind=" + q.Sender.Kind
+	}
+	if q.Sender != nil && q.Sender.Retries {
+		text += " retries"
+	}
+	n.events.add("to:"+q.Target, text)
 }
 
 func describePosts(posts []wire.BatchedPost) string {
@@ -73,6 +82,8 @@ func (s *scenario) runPostStep(verb, name string, rest []string) {
 	case "skip":
 		counter, _ := strconv.ParseUint(name, 10, 64)
 		s.sendToRoom(wire.Frame{Type: wire.Trace, Size: uint32(wire.TraceSkip), Client: clientOf("sender"), Index: counter})
+	case "inquire":
+		s.inquire(name, options(rest))
 	case "deliver":
 		s.deliver(name, rest)
 	default:
@@ -118,12 +129,49 @@ func (s *scenario) deliver(name string, words []string) {
 			batch.Posts = append(batch.Posts, post)
 		}
 	}
-	head := wire.RequestHead{Flags: wire.RequestWake | wire.RequestServer, Method: []byte(http.MethodPost)}
+
+	var request wire.PostRequest
+	if kind, retries := opts["kind"], slices.Contains(words, "retries"); kind != "" || retries {
+		request.Sender = &wire.PostSender{Kind: kind, Retries: retries}
+	}
+	head := request.Head()
 	id := s.tunnel.addChannel(&channel{name: name, isRequest: true, hasPosts: true})
 	open := s.open(id, "", 1, wire.JoinBody{Room: []byte(opts["room"]), Transport: []byte(wire.HTTPTransport), Request: head.Append(nil)})
 	open.Client = clientOf(from)
 	s.tunnel.send(open, wire.Frame{Type: wire.Data, Channel: id, Seq: 1, Payload: batch.Append(nil)})
 	s.roundTrip()
+}
+
+// inquire sends the room an operator's wake.
+func (s *scenario) inquire(name string, opts map[string]string) {
+	head := wire.WaitingHead()
+	if target := opts["giveUp"]; target != "" {
+		upTo, _ := strconv.ParseUint(opts["upTo"], 10, 64)
+		head = wire.GiveUpHead(wire.GiveUp{Target: target, UpTo: upTo})
+	}
+
+	id := s.tunnel.addChannel(&channel{name: name, isRequest: true, isInquiry: true})
+	open := s.open(id, "", 1, wire.JoinBody{Transport: []byte(wire.HTTPTransport), Request: head.Append(nil)})
+	s.tunnel.send(open, wire.Frame{Type: wire.Data, Channel: id, Seq: 1})
+	s.roundTrip()
+}
+
+// describeWaiting takes the body of a response to an operator's wake.
+func (n *fakeTunnel) describeWaiting(name string, body []byte) string {
+	var waiting wire.Waiting
+	if err := json.Unmarshal(body, &waiting); err != nil {
+		return err.Error()
+	}
+
+	var parts []string
+	for _, p := range waiting.Posts {
+		parts = append(parts, fmt.Sprintf("%s %d..%d", p.Target, p.First, p.Last))
+		n.details[name] = p.Cause
+	}
+	if waiting.Alarm != nil {
+		parts = append(parts, fmt.Sprint("alarm ", waiting.Alarm.Failures))
+	}
+	return "waiting " + cmp.Or(strings.Join(parts, ", "), "nothing")
 }
 
 // describeAnswer takes the body of a response to a batch.
@@ -144,6 +192,11 @@ func (s *scenario) seed(words []string) {
 	switch words[0] {
 	case "kind":
 		state.Kind = words[1]
+	case "name":
+		state.Name = words[1]
+	case "alarm":
+		failures, _ := strconv.Atoi(words[1])
+		state.Alarm = store.Alarm{Time: at, Retries: uint8(failures)}
 	case "post":
 		state.Outbox.LastCounter++
 		post := wire.BatchedPost{Number: wire.PostNumber{Epoch: s.epoch, Counter: state.Outbox.LastCounter}, Time: at, Data: []byte(words[2])}
@@ -158,7 +211,7 @@ func (s *scenario) seed(words []string) {
 		s.fail("unknown step; see README.md")
 	}
 	if slices.Contains(words, "deleted") {
-		err = w.DeleteLeaving(s.t.Context(), store.Remains{Outbox: state.Outbox, Senders: state.Senders})
+		err = w.DeleteLeaving(s.t.Context(), store.Remains{Outbox: state.Outbox, Senders: state.Senders, Kind: state.Kind})
 	} else {
 		err = w.Commit(s.t.Context(), state)
 	}

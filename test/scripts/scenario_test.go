@@ -39,9 +39,9 @@ type scenario struct {
 	crash     func()
 	shutDown  func()
 	storeless bool
-	oldNode   bool     // the tunnels lack wire.FeaturePosts
-	lastFrame int      // the number of the event that the last step "frame" or "then" has taken
-	headers   sync.Map // of the last complete response to each request, by its name
+	offered   wire.Features // by the fake node
+	lastFrame int           // the number of the event that the last step "frame" or "then" has taken
+	headers   sync.Map      // of the last complete response to each request, by its name
 
 	actions      chan string // for the handler that has started
 	watchesSave  atomic.Bool
@@ -103,7 +103,7 @@ func (s *scenario) replaceBackend(with setup) {
 		}
 		stop()
 	}
-	s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, s.leaseTime, false, s.oldNode)
+	s.tunnel = acceptTunnel(s.t, s.listener, s.events, &s.headers, s.leaseTime, false, s.offered)
 }
 
 // answer runs on the backend's goroutines.
@@ -199,7 +199,14 @@ func (s *scenario) runBackend(words []string) {
 	if slices.Contains(words, "other") {
 		s.launchers[0], s.launchers[1] = s.launchers[1], s.launchers[0]
 	}
-	s.oldNode = slices.Contains(words, "oldNode")
+	switch {
+	case slices.Contains(words, "oldNode"):
+		s.offered = features &^ wire.FeaturePosts
+	case slices.Contains(words, "newNode"):
+		s.offered = features | wire.FeatureMore
+	default:
+		s.offered = features
+	}
 	number := func(option string) int {
 		n, _ := strconv.Atoi(options(words)[option])
 		return n

@@ -197,6 +197,7 @@ export class PostSender {
   advance() {
     const { app } = this.#router, outbox = this.#room.stored?.committed.outbox;
     if (!outbox?.posts.length) return;
+    this.#room.reminder.require(); // the cluster may be new, and lack the reminder
     if (!app) return this.#warn(outbox.posts[0], OLD_NODE); // only a node says which names mean the same room
     for (const post of outbox.posts) if (post.counter > this.#lastQueued) this.#queueOf(roomOf(app, post.target)).posts.push(post);
     this.#lastQueued = outbox.lastCounter;

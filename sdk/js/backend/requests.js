@@ -276,6 +276,8 @@ export class RoomRequests {
       if (identity) stored.addKeyed(identity, failedReply()); // the room keeps the changes, so it must keep the key
       return failedReply();
     }
+    if (replayed && expiry.isNew) return reply; // a duplicate must not revive a deleted room
+
     const isRefused = reply.status >= 400;
     if (isRefused && !head.anonymous && expiry.isNew) await expiry.acceptIfChanged();
     if (isRefused && (head.anonymous || expiry.isNew)) return reply;

@@ -99,7 +99,6 @@ export class StoredRoom {
     room.naming.take(nameOf(room.api.id, state.name) || nameOf(room.api.id, state.outbox?.name));
     room.alarm.current = state.alarm;
     room.reminder.stored(state.alarm?.time);
-    if (state.outbox?.posts.length) room.reminder.require();
     room.unsavable.start();
     this.changed();
     if (state.content) return Buffer.from(state.content);

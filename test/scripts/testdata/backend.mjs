@@ -102,7 +102,7 @@ function handlersOf(ask, optional, prefix) {
       },
     },
     ...optional.includes("postFailed") && { postFailed: (room, { target, data, reason }) => obey(room, `postFailed ${target} ${data} ${reason}`) },
-    ...!optional.includes("postless") && { post: (room, data, { from }) => obey(room, `post ${from} ${data}`) },
+    ...!optional.includes("postless") && { post: (room, data, { from, kind }) => obey(room, `post ${from} ${data} ${kind}`.trim()) },
     ...!optional.includes("requestless") && { request },
   };
 }
@@ -128,7 +128,7 @@ function startBackend({ Control, Node, Setup }) {
   const times = { saveEvery: Setup.SaveEvery || undefined, pauseAfter: Setup.PauseAfter || undefined, rejoinWait: Setup.RejoinWait || undefined };
   const store = Setup.Storeless ? undefined : bucketOf(ask);
   const options = { nodes: Node, secret: "s", plain: true, stayAtNode: true, log, store, keep: Setup.Keep || undefined, ...times };
-  const backend = serve(options, kindsOf(ask, Setup.Handlers ?? []));
+  const backend = serve({ ...options, retryPosts: Setup.Handlers?.includes("retryPosts") }, kindsOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);
   socket.on("close", () => backend.close().catch(() => {}));
 }
