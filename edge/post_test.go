@@ -58,7 +58,7 @@ func TestPostReachesItsTargetAndIsNoRequest(t *testing.T) {
 		m.postFromRoom8("7", 1)
 		m.expect(0, postToRoom7)
 		var join wire.JoinBody
-		if err := join.Decode(m.backends[0].lastJoinBody); err != nil || tunnel.KindOf(&join) != tunnel.Post || string(join.Room) != "7" {
+		if err := join.Decode(m.backends[0].lastJoinBody); err != nil || tunnel.KindOf(&join) != tunnel.Post || len(join.Room) != 0 {
 			t.Errorf("got the join %+v and %v", join, err)
 		}
 		m.respondToPost("done")

@@ -204,10 +204,10 @@ func (hs *handshake) admit(claims entrance.Claims, loginErr error) (_ entrance.A
 
 // requestRoom records the join request, or closes the client if its token is for another room. The transport must then stop reading
 // until the client has joined.
-func (hs *handshake) requestRoom(admitted entrance.Admission, room wire.RoomID, revision string) {
+func (hs *handshake) requestRoom(admitted entrance.Admission, room entrance.Room, revision string) {
 	c := hs.c
 	if c.room == "" { // a native client has already named its room
-		c.room = room.String()
+		c.room = room.ID().String()
 	}
 	join, refusal := admitted.Join(room, hs.addr, c.transportName)
 	if refusal != nil {
@@ -216,9 +216,6 @@ func (hs *handshake) requestRoom(admitted entrance.Admission, room wire.RoomID, 
 	}
 	join.Out = c
 	join.RTT = hs.pc.RTT()
-	if c.room != room.String() {
-		join.RoomName = c.room
-	}
 	hs.revision = revision
 	hs.request = join
 }
@@ -250,7 +247,7 @@ func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance
 	c.app = join.App
 	c.user = join.User
 	c.name = join.Name
-	c.room = join.RoomName
+	c.room = join.RoomText()
 	c.maxMessage = int32(admitted.MaxMessage)
 	if admitted.Login != nil {
 		c.expiry = &tokenExpiry{login: admitted.Login}

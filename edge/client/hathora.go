@@ -23,7 +23,7 @@ type joiner interface {
 	// createRoom creates a room. data is valid during the call only.
 	createRoom(ctx context.Context, admitted entrance.Admission, data []byte) (_ wire.RoomID, ok bool)
 	// requestRoom records that the client wants to join room.
-	requestRoom(admitted entrance.Admission, room wire.RoomID, revision string)
+	requestRoom(admitted entrance.Admission, room entrance.Room, revision string)
 	// refuse closes the client.
 	refuse(why *entrance.Refusal)
 }
@@ -96,7 +96,7 @@ func (j *hathoraJoin) handleFirst(text bool, payload []byte) (needsMore bool) {
 	case first.Create:
 		j.joinNewRoom(admitted, nil, "b")
 	default:
-		j.joiner.requestRoom(admitted, first.State, strings.ToLower(string(first.Revision)))
+		j.joiner.requestRoom(admitted, entrance.RoomByID(first.State), strings.ToLower(string(first.Revision)))
 	}
 	return false
 }
@@ -118,7 +118,7 @@ func (j *hathoraJoin) joinNewRoom(admitted entrance.Admission, data []byte, revi
 		return
 	}
 	j.transport.joinAck = appendMessage(nil, ws.OpText, room.String())
-	j.joiner.requestRoom(admitted, room, revision)
+	j.joiner.requestRoom(admitted, entrance.RoomByID(room), revision)
 }
 
 // requestRoomByID is like joiner.requestRoom, but first parses the room ID and closes the client if the ID is invalid.
@@ -128,5 +128,5 @@ func requestRoomByID(to joiner, admitted entrance.Admission, id, revision string
 		to.refuse(&entrance.Refusal{Code: wire.CodeBadRoomID})
 		return
 	}
-	to.requestRoom(admitted, room, revision)
+	to.requestRoom(admitted, entrance.RoomByID(room), revision)
 }

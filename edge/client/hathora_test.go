@@ -23,8 +23,8 @@ func (j *scriptedJoiner) createRoom(_ context.Context, _ entrance.Admission, dat
 	return 9, string(data) != "refused"
 }
 
-func (j *scriptedJoiner) requestRoom(admitted entrance.Admission, room wire.RoomID, revision string) {
-	j.calls = append(j.calls, fmt.Sprintf("%s joins %v as %s", admitted.User, room, revision))
+func (j *scriptedJoiner) requestRoom(admitted entrance.Admission, room entrance.Room, revision string) {
+	j.calls = append(j.calls, fmt.Sprintf("%s joins %v as %s", admitted.User, room.ID(), revision))
 }
 
 func (j *scriptedJoiner) refuse(why *entrance.Refusal) {

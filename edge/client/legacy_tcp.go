@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
@@ -84,7 +85,7 @@ func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 	}
 	admitted, ok := t.c.hs.authenticate(h.Token)
 	if ok {
-		t.c.hs.requestRoom(admitted, h.State, "tcp")
+		t.c.hs.requestRoom(admitted, entrance.RoomByID(h.State), "tcp")
 	}
 	return n, 0, false
 }

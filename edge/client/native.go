@@ -118,7 +118,7 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 		n.sent = body.Seen
 	}
 	room, _ := admitted.FindRoom(c.room) // Decode has validated the name
-	c.expiry = newTokenExpiry(admitted.Expires, room)
+	c.expiry = newTokenExpiry(admitted.Expires, room.ID())
 	hs.requestRoom(admitted, room, "native")
 	r := &hs.request
 	r.Native = true

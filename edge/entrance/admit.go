@@ -262,11 +262,11 @@ func (a *Admitter) lacksRoom(claims *Claims) bool {
 	return !claims.isForOneRoom() && a.routesFor(claims).NeedsRoomTokens
 }
 
-// FindRoom returns the ID of the app's room with the given name or ID.
-func (a *Admission) FindRoom(name string) (wire.RoomID, *Refusal) {
-	room, err := wire.RoomOf(a.App, name)
+// FindRoom returns the app's room with the given name or ID.
+func (a *Admission) FindRoom(text string) (Room, *Refusal) {
+	room, err := ParseRoom(a.App, text)
 	if err != nil {
-		return 0, &Refusal{Code: wire.CodeBadRoomID, Reason: err.Error()}
+		return Room{}, &Refusal{Code: wire.CodeBadRoomID, Reason: err.Error()}
 	}
 	return room, nil
 }
@@ -280,11 +280,14 @@ func (a *Admission) CheckCreate() *Refusal {
 }
 
 // Join returns the request to enter a room, unless the token is for another one. The entrance adds what it knows of the connection.
-func (a *Admission) Join(room wire.RoomID, from netip.Addr, transport string) (JoinRequest, *Refusal) {
-	if !a.allowsRoom(room) {
+func (a *Admission) Join(room Room, from netip.Addr, transport string) (JoinRequest, *Refusal) {
+	if !a.allowsRoom(room.id) {
 		return JoinRequest{}, &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}
 	}
-	join := JoinRequest{App: a.App, Room: room, User: a.User, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1}
+	join := JoinRequest{
+		App: a.App, Room: room.id, RoomName: room.name,
+		User: a.User, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1,
+	}
 	if a.isForOneRoom() {
 		join.RoomRules = a.admitter.routesFor(&a.Claims).RoomRules
 	}

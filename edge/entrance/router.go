@@ -45,7 +45,7 @@ type JoinRequest struct {
 
 	// The fields below are passed to native backends.
 
-	RoomName  string // empty if the client used the room's ID
+	RoomName  string // from Room.Name, and so empty exactly if the client used the room's ID
 	Name      string // the user's display name, from the token
 	Data      []byte // application data from the token
 	Transport string // "websocket", "tcp" or the name of another transport

@@ -141,12 +141,11 @@ func (c *call) enterRoom(claims entrance.Claims) *gateway.Problem {
 		return problemOfAdmission(refusal)
 	}
 	if len(c.BackendVersion) > wire.MaxVersionText {
-		if uses := c.srv.deps.UsesVersions; uses != nil && uses(claims.App, room) {
+		if uses := c.srv.deps.UsesVersions; uses != nil && uses(claims.App, room.ID()) {
 			return gateway.LongVersion
 		}
 		c.BackendVersion = "" // the parameter is the app's own
 	}
-	join.RoomName = c.Room
 	join.Fate = &c.fate
 	join.BackendVersion = c.BackendVersion
 	join.VersionInQuery = c.VersionInQuery

@@ -78,9 +78,9 @@ func TestLinkLogsABrowserInToOneRoom(t *testing.T) {
 		cookie := cookieOf(link.Cookies()[0].Value)
 		expect := w.visit("a", "/lab?x=1", "own=1; "+cookie)
 		s := w.AwaitRequest()
-		if headers := string(s.Head().Headers); s.Join.User != "ann" || s.Join.RoomName != "a" || !strings.Contains(headers, "Cookie: own=1\r\n") ||
+		if headers := string(s.Head().Headers); s.Join.User != "ann" || s.Join.RoomText() != "a" || !strings.Contains(headers, "Cookie: own=1\r\n") ||
 			strings.Contains(headers, "__Host") {
-			t.Errorf("the room %q got %q from %q", s.Join.RoomName, headers, s.Join.User)
+			t.Errorf("the room %q got %q from %q", s.Join.RoomText(), headers, s.Join.User)
 		}
 		s.Answer(200, "", "")
 		w.text(expect(200))

@@ -33,7 +33,7 @@ func TestRequestReachesItsRoom(t *testing.T) {
 		conn := w.SendRaw("PUT " + c.request + "Content-Length: 2\r\n\r\nhi")
 		s := w.awaitSession()
 		head, id := s.Head(), s.Join.Room
-		if want, _ := wire.RoomOf(testApp, c.room); id != want || s.Join.RoomName != c.room || s.Join.User != c.user || s.Join.Transport != wire.HTTPTransport {
+		if want, _ := wire.RoomOf(testApp, c.room); id != want || s.Join.RoomText() != c.room || s.Join.User != c.user || s.Join.Transport != wire.HTTPTransport {
 			t.Errorf("%.30s: joined as %+v", c.request, s.Join)
 		}
 		if body := s.NextMessage(t); body != "hi" || string(head.Target) != c.target || head.Flags != c.flags|wire.RequestExtended || string(head.Headers.Get("Content-Length")) != "2" {

@@ -34,14 +34,14 @@ type Post struct {
 
 // NewPost copies what a backend's frame asks for.
 func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
-	target, err := wire.RoomOf(sender.App, q.Target)
+	target, err := entrance.ParseRoom(sender.App, q.Target)
 	if err != nil {
 		return nil, err
 	}
 	// Each sender is one client, so that the search for crashes treats its posts like messages.
 	client := wire.ClientID(binary.BigEndian.AppendUint64([]byte("posts of"), uint64(sender.ID)))
 	return &Post{batch: bytes.Clone(q.Batch), join: entrance.JoinRequest{
-		App: sender.App, Room: target, RoomName: q.Target, Client: client,
+		App: sender.App, Room: target.ID(), RoomName: target.Name(), Client: client,
 		Transport: wire.HTTPTransport, Request: postHead, Fate: new(delivery.Request),
 	}}, nil
 }
