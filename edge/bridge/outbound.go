@@ -567,7 +567,7 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		s, isSession := c.client.(*room.Session)
 		knowsRoom := out.protocol.Traits().Acks && isSession && s.EverAccepted() // the row's confirmation may still be on its way
 		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(p.room.Key), p.row).Tentative {
-			rooms.Deny(p.room.Key, reasonForOthers(c.info, reason))
+			rooms.Deny(p.room.Key, room.Denial{Reason: reasonForOthers(c.info, reason), OnlyByID: !room.IsByName(c.info)})
 		}
 		c.sendClose(code)
 		c.Discard() // the owner node notifies the backend

@@ -204,26 +204,16 @@ func (h *HostedRoom) RemoveRoom() {
 	if h.ended.Load() || r.Frozen() {
 		return
 	}
-	o.rooms.Deny(r.Key, "")
+	o.rooms.Deny(r.Key, room.Denial{})
 	for _, s := range h.sessions {
 		s.Discard()
 		s.Kick(refusal.Code, refusal.Reason)
 	}
-	o.rowKeeper.freezeWhile(r, refusal, func(ctx context.Context) {
+	o.rowKeeper.freezeWhile(r, &room.Denial{}, func(ctx context.Context) {
 		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {
 			o.env.LogFailedProposal("release", r.App, r.ID, err)
 		}
 	})
-}
-
-// refuse closes the sessions of a room that its backend has not loaded.
-func (h *HostedRoom) refuse(why *refusal) {
-	t := h.tunnel
-	h.KickAll(why.code, why.reason)
-	h.leaveTunnel() // later sessions get a new downlink
-	if why.unproven && t != nil {
-		h.owner.rowKeeper.freezeWhile(h.room, nil, func(ctx context.Context) { t.releaser.commit(ctx, h.room.ID, h.epoch) })
-	}
 }
 
 // findSessions returns the sessions that match, in any order. It locks the room.

@@ -183,6 +183,9 @@ func (s *HostedSession) sendOpen() {
 	h.owner.players.noteSession(s)
 	h.owner.mover.sendHandover(h)
 	h.driver.Sending()
+	if h.backend.Epochs { // any other backend learns no names, and answers no load
+		h.tunnel.loads.opened(h.room.ID, h.epoch, s.info)
+	}
 	h.downlink.Open(s.info)
 	h.downlink.RoundTrip(s.info, s.roundTrip.Load())
 	if s.bodyPending {

@@ -110,7 +110,9 @@ func (t *Tunnel) ToSession(channel uint32, _ uint64, payload []byte, unreliable 
 		t.env.Stats.DroppedNoSession.Add(1)
 		return
 	}
-	s.hosted.confirmRow()
+	if t.provesRoom(s) {
+		s.hosted.confirmRow()
+	}
 	if s.info.Kind.IsRequest() && !unreliable {
 		s.response.observe(payload)
 	}

@@ -50,6 +50,8 @@ type refusal struct {
 	code     wire.Code
 	reason   string // never empty for a code that has a text
 	unproven bool   // no backend has ever loaded the room, so its row must go
+	failed   bool   // the load's handler has failed, so the refusal is no answer to posts
+	onlyByID bool   // no name has started the load, so the refusal is no answer to callers by name
 }
 
 // reasonIfNotFound returns "" for any other code than wire.CodeRoomNotFound.

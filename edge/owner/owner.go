@@ -199,6 +199,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	c := &t.backendConn
 	t.reminders = reminders{conn: c}
 	t.postRelay.init(c, o.rooms, &o.Deps)
+	t.loads = roomLoads{conn: c}
 	t.stalls = stallReports{conn: c}
 	t.activity = activityQuestions{conn: c, open: map[assignment]*activityQuestion{}}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}

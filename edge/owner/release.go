@@ -30,6 +30,12 @@ type releaser struct {
 // RoomReleased removes the row of a room that the backend has unloaded. If the room still has sessions, it is placed again.
 // During a move, the mover reassigns the row instead, and the room's reminder stays as it is.
 func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
+	load := t.loads.end(id, epoch)
+	if load.failed {
+		t.handlerFailed(failure{id, epoch, wire.HandlerLoad})
+	}
+	t.loads.forget(id, epoch)
+
 	rest := t.reminders.takeRest(id, epoch)
 	row := t.row(id)
 	if row.Backend != t.Backend || epoch < row.Epoch {

@@ -46,7 +46,16 @@ func (s *HostedSession) mayOpenExchange() bool {
 	if !s.info.Kind.IsRequest() {
 		return true
 	}
-	return !h.backend.shuttingDown.Load() && !h.tunnel.stopper.pausesRequests() && h.requestPauses.Load() == 0
+	return !h.backend.shuttingDown.Load() && !h.tunnel.stopper.pausesRequests() && h.requestPauses.Load() == 0 && !s.awaitsLoadByID()
+}
+
+// openWaitingRequests opens the requests that mayOpenExchange has kept back, unless they must still wait.
+func (h *HostedRoom) openWaitingRequests() {
+	for _, s := range h.Sessions() {
+		if h.tunnel != nil && h.move == nil && s.info.Kind.IsRequest() && s.state == sessionWaiting {
+			s.Open(true)
+		}
+	}
 }
 
 // AwaitBody reports whether s is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of

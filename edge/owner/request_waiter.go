@@ -32,13 +32,7 @@ func (w requestWaiter) pause() { w.pauses.Add(1) }
 func (w requestWaiter) resume() {
 	w.pauses.Add(-1)
 	for _, h := range w.rooms() {
-		h.room.Update(func() {
-			for _, s := range h.Sessions() {
-				if h.tunnel != nil && h.move == nil && s.info.Kind.IsRequest() && s.state == sessionWaiting {
-					s.Open(true)
-				}
-			}
-		})
+		h.room.Update(h.openWaitingRequests)
 	}
 }
 

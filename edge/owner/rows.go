@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -61,19 +60,19 @@ func (k *rowKeeper) ConfirmRow(key room.Key, epoch wire.Epoch) {
 }
 
 // freezeWhile pauses the room's sessions and joins while commit runs in the background. Afterwards, it rejects the waiting
-// joins if refusal is not nil. The caller must hold r's lock.
-func (k *rowKeeper) freezeWhile(r *room.Room, refusal *entrance.Refusal, commit func(ctx context.Context)) {
+// joins that denial concerns, unless that is nil. The caller must hold r's lock.
+func (k *rowKeeper) freezeWhile(r *room.Room, denial *room.Denial, commit func(ctx context.Context)) {
 	r.Freeze()
 	r.AfterUnlock(func() {
 		k.env.Go(func(ctx context.Context) {
-			defer r.Update(func() { r.Unfreeze(refusal) })
+			defer r.Update(func() { r.Unfreeze(denial) })
 			commit(ctx)
 		})
 	})
 }
 
-func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, refusal *entrance.Refusal) {
-	k.freezeWhile(r, refusal, func(ctx context.Context) {
+func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, denial *room.Denial) {
+	k.freezeWhile(r, denial, func(ctx context.Context) {
 		if err := k.env.Placer.Remove(ctx, r.App, r.ID, epoch); err != nil {
 			k.env.LogFailedProposal("remove", r.App, r.ID, err)
 			return
@@ -83,14 +82,14 @@ func (k *rowKeeper) removeRow(r *room.Room, epoch wire.Epoch, refusal *entrance.
 }
 
 // removeUnknownRoom removes the tentative row of a room that its backend did not find, unless the room still has sessions. The
-// clients who come next get the reason, which may be empty.
-func (k *rowKeeper) removeUnknownRoom(key room.Key, epoch wire.Epoch, reason string) {
+// clients who come next get the denial.
+func (k *rowKeeper) removeUnknownRoom(key room.Key, epoch wire.Epoch, denial room.Denial) {
 	k.rooms.Update(key, func(r *room.Room) {
 		if h := hostedRoomOf(r); r.Frozen() || k.rooms.Row(key).Epoch != epoch || h != nil && len(h.sessions) > 0 {
 			return
 		}
-		k.rooms.Deny(key, reason)
-		k.removeRow(r, epoch, room.NotFound(reason))
+		k.rooms.Deny(key, denial)
+		k.removeRow(r, epoch, &denial)
 	})
 }
 

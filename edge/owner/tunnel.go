@@ -23,6 +23,7 @@ type Tunnel struct {
 	postRelay   // passes the rooms' posts to their targets
 
 	failures failureReports    // commits the failures of handlers
+	loads    roomLoads         // knows whom a refusal of a room concerns
 	starts   startReports      // moves the rooms whose processes fail to start
 	stalls   stallReports      // has the rooms that stand still
 	activity activityQuestions // asks for the ticks and errors of rooms
@@ -79,6 +80,7 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 		if !KeepsRoom(placement.Row(t.row(k.Room)), b.id, k.Epoch) {
 			t.Conn.Downlink(k.Room, k.Epoch).NotOwner()
 		}
+		t.loads.accepted(k.Room, k.Epoch)
 	}
 	t.driver.Confirmed()
 	attached := b.attach(ctx, t)
@@ -231,33 +233,7 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 		}
 	})
 	if notFound {
-		t.owner.rowKeeper.removeUnknownRoom(h.room.Key, h.epoch, "")
-	}
-}
-
-// RoomRefused fails the room's pending Create call. If no call is pending, the backend could not load an existing room, so
-// RoomRefused moves the room, or closes its sessions.
-func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
-	wasCreating := t.creates.Refuse(id, epoch, replyOf(code, reason))
-	if wasCreating {
-		return
-	}
-	o := t.owner
-	why := o.mover.noteRefused(t, id, epoch, code, reason)
-	notFound := false
-	o.rooms.Update(t.key(id), func(r *room.Room) {
-		if h := hostedRoomOf(r); h != nil && h.tunnel == t && h.epoch == epoch {
-			isLeaving := o.mover.loadFailed(h, why)
-			if !isLeaving {
-				isFinal := code.Reconnect() == wire.ReconnectNever // a code that allows reconnecting indicates a temporary failure
-				notFound = isFinal && h.tentative.Load()
-				h.refuse(why)
-			}
-		}
-		t.Conn.Downlink(id, epoch).End() // frees the queued messages
-	})
-	if notFound {
-		o.rowKeeper.removeUnknownRoom(t.key(id), epoch, why.reasonIfNotFound())
+		t.owner.rowKeeper.removeUnknownRoom(h.room.Key, h.epoch, room.Denial{})
 	}
 }
 
@@ -330,6 +306,7 @@ func (t *Tunnel) CurrentGrace() time.Duration { return time.Duration(t.grace.Loa
 func (t *Tunnel) sweep() {
 	t.reminders.sweep()
 	t.releaser.sweep()
+	t.loads.sweep()
 	t.byTrace.sweep()
 	t.owner.rowKeeper.fillStore(&t.backendConn)
 }
@@ -341,7 +318,11 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	}
 	switch f.Kind {
 	case wire.TraceFailed:
-		t.handlerFailed(failure{f.Room, f.Epoch, wire.Handler(f.Code)})
+		if handler := wire.Handler(f.Code); handler == wire.HandlerLoad {
+			t.loads.handlerFailed(f.Room, f.Epoch) // the refusal that follows shows what that means
+		} else {
+			t.handlerFailed(failure{f.Room, f.Epoch, handler})
+		}
 	case wire.TraceNote, wire.TraceUnstarted, wire.TraceStarted:
 		t.starts.traced(f)
 	case wire.TraceStart:

@@ -75,17 +75,8 @@ func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to e
 	return q, nil
 }
 
-// NotFound returns the refusal for a room that its backend has not found. The reason may be empty.
-func NotFound(reason string) *entrance.Refusal {
-	return &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: cmp.Or(reason, wire.CodeRoomNotFound.Reason())}
-}
-
-// checkJoin returns a refusal if the room is known not to exist, or if the cluster is too old for q.
+// checkJoin returns a refusal if the cluster is too old for q.
 func (g *Registry) checkJoin(q *entrance.JoinRequest) *entrance.Refusal {
-	reason, denied := g.denied.Get(Key{q.App, q.Room})
-	if denied {
-		return NotFound(reason)
-	}
 	if q.BackendVersion != "" && g.env.Table.Level() < placement.VersionsLevel {
 		return &entrance.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}
 	}
@@ -123,9 +114,13 @@ func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	}
 }
 
-// joinRoom adds a caller to its room, and waits until it has a channel.
+// joinRoom adds a caller to its room, unless that is known not to exist, and waits until it has a channel.
 func (g *Registry) joinRoom(ctx context.Context, c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
-	g.Update(Key{q.App, q.Room}, func(r *Room) {
+	key := Key{q.App, q.Room}
+	if refusal := g.checkDenial(key, &c.Info); refusal != nil {
+		return refusal
+	}
+	g.Update(key, func(r *Room) {
 		c.room = r
 		c.closeReason = r.enqueue(c, q)
 	})
@@ -228,6 +223,20 @@ func (r *Room) rejectJoins(why *entrance.Refusal) {
 		chans.Wake(c.wake)
 	}
 	r.joining = nil
+}
+
+// denyJoins rejects the waiting joins that a denial concerns.
+func (r *Room) denyJoins(d Denial) {
+	var others []newcomer
+	for _, c := range r.joining {
+		c.closeReason = d.refuse(&c.Info)
+		if c.closeReason == nil {
+			others = append(others, c)
+		} else {
+			chans.Wake(c.wake)
+		}
+	}
+	r.joining = others
 }
 
 // serveNextNewcomer gives the oldest newcomer a channel, or rejects it if the backend cannot serve it.

@@ -39,7 +39,7 @@ type Registry struct {
 	backends Backends
 	shards   [1 << shardBits]shard // each room that is not removed is in the shard of its ID
 
-	denied     env.Expiring[Key, string] // rooms whose backend has recently said that they do not exist, and its reason
+	denied     env.Expiring[Key, Denial] // rooms whose backend has recently said that they do not exist
 	newRooms   newRoomLimits
 	agentModes agentModes
 	lingering  lingeringRooms
@@ -135,9 +135,6 @@ func (g *Registry) remove(r *Room, row Row) {
 	defer sh.mu.Unlock()
 	delete(sh.rooms, r.Key)
 }
-
-// Deny makes Join reject the room's clients with wire.CodeRoomNotFound until Config.DeniedTTL has passed. The reason may be empty.
-func (g *Registry) Deny(key Key, reason string) { g.denied.Add(key, reason, g.env.Config.DeniedTTL) }
 
 // Sweep deletes the expired entries of the registry's tables. It also applies changes of the node's lease.
 func (g *Registry) Sweep() {

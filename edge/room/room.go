@@ -12,6 +12,7 @@
 // These files follow a client from its join to a failover:
 //
 //   - join.go: a session or request waits for a ready path, and gets its channel. caller.go has what both share.
+//   - denial.go: who is turned away at once, because a backend has just not found the room.
 //   - session.go and request.go: their life in the room. wake.go has the request that loads a room for its alarm, and post.go
 //     the one that carries another room's posts.
 //   - message.go: a message in either direction. A [Batch], in batch.go, flushes those to the clients.
@@ -274,11 +275,11 @@ func (r *Room) Freeze() { r.frozen = true }
 // Frozen reports whether the room's row is being removed.
 func (r *Room) Frozen() bool { return r.frozen }
 
-// Unfreeze resumes the sessions and joins that Freeze paused. A non-nil refusal rejects the waiting joins instead.
-func (r *Room) Unfreeze(refusal *entrance.Refusal) {
+// Unfreeze resumes the sessions and joins that Freeze paused. A non-nil denial rejects the waiting joins that it concerns.
+func (r *Room) Unfreeze(denial *Denial) {
 	r.frozen = false
-	if refusal != nil {
-		r.rejectJoins(refusal)
+	if denial != nil {
+		r.denyJoins(*denial)
 	}
 }
 

@@ -1,0 +1,173 @@
+package owner
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file decides whom a backend's refusal of a room concerns. The first Open of a room starts its load, and other callers may
+// follow before the answer:
+//
+//   - A load that no name has started decides nothing for callers by name. The room is placed again for them, and the new epoch
+//     sets their load apart from any that an Open under way has started.
+//   - A load whose handler has failed decides nothing for posts, whose senders must try again.
+
+// reasonLoadFailed is what the sender of a post learns instead of the refusal that clients get.
+const reasonLoadFailed = "The room's load handler has failed; see the backend's log"
+
+// loadState is what the node knows about the load of a room on one tunnel, in one epoch. The lock of its roomStates guards it.
+type loadState struct {
+	phase loadPhase
+	// wasByID means that a caller by ID has started a load. It outlasts the refusal, because the Open of a second such caller may
+	// have crossed that refusal, and have started another load.
+	wasByID bool
+	failed  bool // the backend has announced that the load's handler has failed, and has yet to refuse the room
+}
+
+type loadPhase uint8
+
+const (
+	notLoaded loadPhase = iota
+	loadingByID
+	loadingByName
+	loaded
+)
+
+// roomLoads follows the loads of one native tunnel's rooms. It is safe for concurrent use, also under a room's lock.
+type roomLoads struct {
+	conn  *backendConn // constant
+	rooms roomStates[loadState]
+}
+
+// opened records the Open of a caller.
+func (l *roomLoads) opened(id wire.RoomID, epoch wire.Epoch, caller *tunnel.Session) {
+	l.rooms.update(id, epoch, func(s *loadState) {
+		switch {
+		case s.phase != notLoaded:
+		case room.IsByName(caller):
+			s.phase = loadingByName
+		default:
+			s.phase = loadingByID
+			s.wasByID = true
+		}
+	})
+}
+
+// accepted records that the backend has the room. It reports whether requests may have waited for that.
+func (l *roomLoads) accepted(id wire.RoomID, epoch wire.Epoch) (wasLoadingByID bool) {
+	if !l.conn.isAssigned(id, epoch) {
+		return false
+	}
+	l.rooms.update(id, epoch, func(s *loadState) {
+		wasLoadingByID = s.phase == loadingByID
+		*s = loadState{phase: loaded}
+	})
+	return wasLoadingByID
+}
+
+func (l *roomLoads) handlerFailed(id wire.RoomID, epoch wire.Epoch) {
+	if l.conn.isAssigned(id, epoch) {
+		l.rooms.update(id, epoch, func(s *loadState) { s.failed = true })
+	}
+}
+
+// end records that the backend has refused or released the room, and returns the state before that.
+func (l *roomLoads) end(id wire.RoomID, epoch wire.Epoch) (before loadState) {
+	l.rooms.ifKnown(id, epoch, func(s *loadState) {
+		before = *s
+		*s = loadState{wasByID: s.wasByID}
+	})
+	return before
+}
+
+func (l *roomLoads) phase(id wire.RoomID, epoch wire.Epoch) (phase loadPhase) {
+	l.rooms.ifKnown(id, epoch, func(s *loadState) { phase = s.phase })
+	return phase
+}
+
+func (l *roomLoads) forget(id wire.RoomID, epoch wire.Epoch) { l.rooms.forget(id, epoch) }
+
+func (l *roomLoads) sweep() { l.rooms.sweep(l.conn.isAssigned) }
+
+// RoomRefused fails the room's pending Create call. If no call is pending, the backend could not load an existing room, so
+// RoomRefused moves the room, or closes its sessions.
+func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
+	load := t.loads.end(id, epoch)
+	if load.failed && code != wire.CodeRoomNotFound { // any error is how a Go backend says that a room does not exist
+		t.handlerFailed(failure{id, epoch, wire.HandlerLoad})
+	}
+
+	wasCreating := t.creates.Refuse(id, epoch, replyOf(code, reason))
+	if wasCreating {
+		return
+	}
+
+	o := t.owner
+	why := o.mover.noteRefused(t, id, epoch, code, reason)
+	why.failed = load.failed
+	why.onlyByID = load.wasByID && code != wire.CodeInternal // that code is no decision, and every caller may try again
+
+	notFound := false
+	o.rooms.Update(t.key(id), func(r *room.Room) {
+		if h := hostedRoomOf(r); h != nil && h.tunnel == t && h.epoch == epoch {
+			isLeaving := o.mover.loadFailed(h, why)
+			if !isLeaving {
+				isFinal := code.Reconnect() == wire.ReconnectNever // a code that allows reconnecting indicates a temporary failure
+				notFound = isFinal && h.tentative.Load()
+				h.refuse(why)
+			}
+		}
+		t.Conn.Downlink(id, epoch).End() // frees the queued messages
+	})
+	if notFound {
+		o.rowKeeper.removeUnknownRoom(t.key(id), epoch, room.Denial{Reason: why.reasonIfNotFound(), OnlyByID: why.onlyByID})
+	}
+}
+
+// refuse closes the sessions that a backend's refusal concerns. If others are left, the room is placed again for them.
+func (h *HostedRoom) refuse(why *refusal) {
+	t := h.tunnel
+	for _, s := range h.Sessions() {
+		switch {
+		case why.onlyByID && room.IsByName(s.info):
+		case why.failed && s.info.Kind == tunnel.Post && why.code != wire.CodeInternal:
+			s.Kick(wire.CodeInternal, reasonLoadFailed)
+		default:
+			s.Kick(why.code, why.reason)
+		}
+	}
+	hasCallersByName := len(h.sessions) > 0
+	h.leaveTunnel() // later sessions get a new downlink
+
+	if t != nil && (why.unproven || hasCallersByName) {
+		t.loads.forget(h.room.ID, h.epoch) // if the release fails, the next refusal is for all
+		h.owner.rowKeeper.freezeWhile(h.room, nil, func(ctx context.Context) { t.releaser.commit(ctx, h.room.ID, h.epoch) })
+	}
+}
+
+// awaitsLoadByID reports whether a request by name must wait for the answer to a load that no name has started. After a refusal, the
+// node could not tell whether a handler has seen an open request, and so could not repeat it.
+//
+// Only a tentative row proves that the room is not running, and only a backend that can be woken has to answer each load.
+func (s *HostedSession) awaitsLoadByID() bool {
+	h := s.hosted
+	return h.tentative.Load() && tunnel.SupportsAlarms(h.tunnel.Conn) &&
+		h.tunnel.loads.phase(h.room.ID, h.epoch) == loadingByID && room.IsByName(s.info)
+}
+
+// noteLoaded opens the requests that have waited for a room's load.
+func (t *Tunnel) noteLoaded(id wire.RoomID, epoch wire.Epoch) {
+	wasLoadingByID := t.loads.accepted(id, epoch)
+	if h := t.backend.hostedRoom(id); h != nil && wasLoadingByID {
+		h.room.Update(h.openWaitingRequests)
+	}
+}
+
+// provesRoom reports whether a message to s shows that the backend has the room. A backend may answer a post and then refuse the room.
+// It does not require the room's lock.
+func (t *Tunnel) provesRoom(s *HostedSession) bool {
+	return s.info.Kind != tunnel.Post || t.loads.phase(s.hosted.room.ID, s.hosted.epoch) == loaded
+}

@@ -1,0 +1,53 @@
+package room
+
+import (
+	"cmp"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A Denial is a backend's answer that a room does not exist. The node repeats it to the clients who come next, so that made-up rooms
+// cost the backend little.
+type Denial struct {
+	Reason string // may be empty
+	// OnlyByID means that the backend has not known the room's name. It may well load the room for a caller by name.
+	OnlyByID bool
+}
+
+// refuse returns nil for a caller who must reach the backend. That includes each post and wake: its sender has its own pauses, and
+// would give a post up for a load that has only failed.
+func (d Denial) refuse(caller *tunnel.Session) *entrance.Refusal {
+	if caller.Kind.IsFromNode() || d.OnlyByID && IsByName(caller) {
+		return nil
+	}
+	return &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: cmp.Or(d.Reason, wire.CodeRoomNotFound.Reason())}
+}
+
+// IsByName reports whether a caller has asked for its room by a name.
+func IsByName(caller *tunnel.Session) bool {
+	var body wire.JoinBody
+	err := body.Decode(caller.Join)
+	return err == nil && len(body.Room) > 0
+}
+
+// Deny repeats a denial to the room's clients until Config.DeniedTTL has passed.
+func (g *Registry) Deny(key Key, d Denial) {
+	if known, ok := g.denied.Get(key); ok && known.OnlyByID && !d.OnlyByID {
+		g.denied.Take(key)
+	}
+	g.denied.Add(key, d, g.env.Config.DeniedTTL)
+}
+
+// checkDenial returns a refusal if the caller's room is known not to exist.
+func (g *Registry) checkDenial(key Key, caller *tunnel.Session) *entrance.Refusal {
+	d, denied := g.denied.Get(key)
+	if !denied {
+		return nil
+	}
+	if row := g.Row(key); d.OnlyByID && row.Placed() && !row.Tentative { // a caller by name has loaded the room since
+		return nil
+	}
+	return d.refuse(caller)
+}
