@@ -68,10 +68,10 @@ func (p *Proposer) PinReminder(ctx context.Context, app wire.AppID, room wire.Ro
 	return wrapf(err, "hold the reminder of room %s", room)
 }
 
-// Rest is like ReleaseAttached, and also sets the room's reminder to a time in Unix milliseconds. The time 0 removes the reminder.
-func (p *Proposer) Rest(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen, at int64) error {
+// Rest is like ReleaseAttached, and also sets the room's reminder, or removes it if times is zero.
+func (p *Proposer) Rest(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen, times placement.RestTimes) error {
 	release := placement.ReleaseAttached{Release: placement.Release{App: app, Room: room, Epoch: epoch}, Gen: gen}
-	err := outcomeError(p.commit(ctx, &placement.Rest{ReleaseAttached: release, At: at, Seen: p.table.Index()}))
+	err := outcomeError(p.commit(ctx, placement.NewRest(p.table.Level(), release, times, p.table.Index())))
 	return wrapf(err, "release room %s", room)
 }
 

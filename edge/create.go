@@ -250,7 +250,7 @@ func (c *roomCreator) confirmPending(ctx context.Context, n newRoom, version str
 func (c *roomCreator) removePending(ctx context.Context, n newRoom) error {
 	_, reminded := c.env.Table.Reminder(n.app, n.Room)
 	if b, known := c.env.Table.Backend(n.Backend); known && reminded {
-		if err := c.env.Placer.Rest(ctx, n.app, n.Room, n.Epoch, b.Gen, 0); !errors.Is(err, placement.ErrStale) {
+		if err := c.env.Placer.Rest(ctx, n.app, n.Room, n.Epoch, b.Gen, placement.RestTimes{}); !errors.Is(err, placement.ErrStale) {
 			return err
 		}
 	}

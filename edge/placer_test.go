@@ -269,11 +269,12 @@ func (p *fakePlacer) PinReminder(ctx context.Context, app wire.AppID, id wire.Ro
 	return p.resultError(p.apply(&placement.HoldReminder{App: app, Room: id, Epoch: epoch}))
 }
 
-func (p *fakePlacer) Rest(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen, at int64) error {
+func (p *fakePlacer) Rest(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen, times placement.RestTimes) error {
 	release := placement.ReleaseAttached{Release: placement.Release{App: app, Room: id, Epoch: epoch}, Gen: gen}
-	rest := &placement.Rest{ReleaseAttached: release, At: at, Seen: p.table.Index()}
+	rest := placement.NewRest(p.table.Level(), release, times, p.table.Index())
 	if p.leaderless.Load() {
-		p.lateRest.Store(rest)
+		late, _ := rest.(*placement.Rest)
+		p.lateRest.Store(late)
 		return placement.ErrUnknown
 	}
 	return p.resultError(p.apply(rest))

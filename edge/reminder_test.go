@@ -166,3 +166,20 @@ func TestReminderIsRefusedBelowItsFeatureLevel(t *testing.T) {
 		m.expectReminder("none")
 	})
 }
+
+func TestRestKeepsTheTimeOfARetryFromItsLevel(t *testing.T) {
+	for level, want := range map[uint16]placement.RestTimes{
+		placement.RetriesLevel - 1: {Alarm: 3000},
+		placement.RetriesLevel:     {Alarm: 5000, Retry: 3000},
+	} {
+		withReminders(t, func(t *testing.T, m reminderFixture) {
+			m.placer.apply(&placement.RaiseLevel{Level: level})
+			m.pin()
+			m.send(func(s *owner.Tunnel) { s.AlarmRetry(7, m.epoch, 3000) })
+			m.rest(5000)
+			if got, _ := m.placer.table.Reminder(room7.App, 7); got.RestTimes != want {
+				t.Errorf("at level %d: got %+v, want %+v", level, got.RestTimes, want)
+			}
+		})
+	}
+}

@@ -79,6 +79,11 @@ func (c *tableState) checkInvariants() error {
 				resting++
 			}
 		}
+		for room, times := range e.retries {
+			if times.Retry <= 0 || e.reminders[room] != times.Earliest() {
+				return fmt.Errorf("app %s: room %s has the times %+v and the reminder %d", e.id, room, times, e.reminders[room])
+			}
+		}
 		if resting != e.resting || e.deleting && len(e.reminders) > 0 {
 			return fmt.Errorf("app %s: %d of %d reminders have no row, counted %d", e.id, resting, len(e.reminders), e.resting)
 		}

@@ -79,8 +79,9 @@ const (
 	KindPutRoute    Kind = 96
 	KindDeleteRoute Kind = 97
 
-	KindHoldReminder Kind = 112
-	KindRest         Kind = 113
+	KindHoldReminder  Kind = 112
+	KindRest          Kind = 113
+	KindRestWithRetry Kind = 115
 )
 
 // Outcome is the status of an applied command.

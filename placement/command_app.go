@@ -66,7 +66,7 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	c.listed.remove(e)
 	e.indexed.Store(false)
 	e.deleting, e.listed, e.secrets, e.settings = true, false, nil, AppSettings{}
-	e.reminders, e.resting, e.memos, e.homes = nil, 0, nil, nil
+	e.reminders, e.retries, e.resting, e.memos, e.homes = nil, nil, 0, nil, nil
 	if c.bans.appCounts[d.App] > 0 {
 		c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })
 	}

@@ -232,6 +232,7 @@ type appData struct {
 	lastLogin []byte
 	idleSince uint64 // log index at which the app became idle, or 0
 	reminders reminderSet
+	retries   retrySet
 
 	store               wire.StoreID
 	memos               map[wire.RoomID]memo

@@ -86,6 +86,7 @@ func sampleCommands() []Command {
 		&DeleteRoute{App: app, Host: "docs.example.com"},
 		&HoldReminder{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Rest{ReleaseAttached{Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, 7}, 1_700_000_000_000, 24},
+		&RestWithRetry{Rest{ReleaseAttached{Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, 7}, 1_700_000_000_000, 24}, 1_600_000_000_000},
 	}
 }
 

@@ -11,11 +11,21 @@ import (
 // RemindersLevel is the feature level that adds reminders.
 const RemindersLevel = 3
 
-// Reminder says that a room must be loaded from a certain time on, because its store has an alarm. It outlives the room's row.
+// Reminder says that a room must be loaded from a certain time on, because its store has an alarm or posts. It outlives the
+// room's row.
 type Reminder struct {
-	App  wire.AppID
-	Room wire.RoomID
-	At   int64 // Unix milliseconds, or 0 if the reminder is held
+	App       wire.AppID
+	Room      wire.RoomID
+	At        int64 // the earliest of the RestTimes, or 0 if the reminder is held
+	RestTimes       // zero if the reminder is held
+}
+
+func newReminder(app wire.AppID, room wire.RoomID, value int64, retries retrySet) Reminder {
+	r := Reminder{App: app, Room: room, At: max(value, 0), RestTimes: retries[room]}
+	if r.Retry == 0 {
+		r.Alarm = r.At
+	}
+	return r
 }
 
 // Held reports whether the reminder is due at once, because only the room's store knows the alarm's time.
@@ -34,7 +44,7 @@ func (t *Table) Reminder(app wire.AppID, room wire.RoomID) (Reminder, bool) {
 		return Reminder{}, false
 	}
 	value, ok := e.reminders[room]
-	return Reminder{app, room, max(value, 0)}, ok
+	return newReminder(app, room, value, e.retries), ok
 }
 
 // Reminders yields a copy of an app's reminders, in unspecified order. To keep up with them afterwards, follow Table.Changes
@@ -42,13 +52,15 @@ func (t *Table) Reminder(app wire.AppID, room wire.RoomID) (Reminder, bool) {
 func (t *Table) Reminders(app wire.AppID) iter.Seq[Reminder] {
 	return func(yield func(Reminder) bool) {
 		var set reminderSet
+		var retries retrySet
 		c, done := t.readLock()
 		if e := c.appIndex.find(app); e != nil {
 			set = maps.Clone(e.reminders)
+			retries = maps.Clone(e.retries)
 		}
 		done()
 		for room, value := range set {
-			if !yield(Reminder{app, room, max(value, 0)}) {
+			if !yield(newReminder(app, room, value, retries)) {
 				return
 			}
 		}
@@ -78,6 +90,7 @@ func (c *tableState) putReminder(e *appEntry, room wire.RoomID, value int64) {
 		e.reminders = reminderSet{}
 	}
 	e.reminders[room] = value
+	e.removeRetry(room)
 	c.recordChange(Change{Kind: ReminderChanged, App: e.id, Room: room})
 }
 
@@ -88,6 +101,7 @@ func (c *tableState) removeReminder(e *appEntry, room wire.RoomID) {
 	if delete(e.reminders, room); len(e.reminders) == 0 {
 		e.reminders = nil // a map never shrinks
 	}
+	e.removeRetry(room)
 	c.recordChange(Change{Kind: ReminderChanged, App: e.id, Room: room})
 }
 
@@ -135,7 +149,10 @@ func (r *Rest) layout(c *codec) {
 	c.i64(&r.At).u64(&r.Seen)
 }
 
-func (r *Rest) apply(c *tableState, index uint64) Result {
+func (r *Rest) apply(c *tableState, index uint64) Result { return r.applyWithRetry(c, index, 0) }
+
+// applyWithRetry takes 0 for no retry.
+func (r *Rest) applyWithRetry(c *tableState, index uint64, retry int64) Result {
 	if c.level < RemindersLevel || r.At < 0 {
 		return Result{Outcome: Refused}
 	}
@@ -146,6 +163,10 @@ func (r *Rest) apply(c *tableState, index uint64) Result {
 	switch {
 	case !removesRow || e.deleting:
 	case e.reminders[r.Room] < 0 && uint64(-e.reminders[r.Room]) > r.Seen:
+	case retry != 0:
+		times := RestTimes{Alarm: r.At, Retry: retry}
+		c.putReminder(e, r.Room, times.Earliest())
+		e.putRetry(r.Room, times)
 	case r.At == 0:
 		c.removeReminder(e, r.Room)
 	default:

@@ -87,6 +87,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 	case r.IntN(12) != 0:
 		return pick(&Remove{app, room, row.Epoch}, &Release{app, room, row.Epoch}, &ReleaseAttached{Release{app, room, row.Epoch}, row.Gen},
 			&Rest{ReleaseAttached{Release{app, room, row.Epoch}, row.Gen}, int64(r.IntN(2)), uint64(r.IntN(int(2 * index)))},
+			&RestWithRetry{Rest{ReleaseAttached{Release{app, room, row.Epoch}, row.Gen}, int64(r.IntN(4)), uint64(index)}, 2},
 			&Untaint{app, room, name}, &Claim{app, room, wire.MakeEpoch(1, 1), b.ID}, &RequireVersion{app, room, row.Epoch},
 			&Drain{b.ID, r.IntN(2) == 0}, &set, &SetFollowingApp{set}, open, open, &EndLease{lease, 5}, &PutKey{ID: name, Lease: lease},
 			&RemoveKey{name}, &RaiseLevel{uint16(2 + r.IntN(MaxLevel-1))}, &PutRecord{Name: name + "/" + node, Data: []byte(node)}, &DeleteRecords{name},

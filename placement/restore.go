@@ -134,6 +134,9 @@ func (s *restorer) readSection(tag byte, in *codec) error {
 	if tag == sectionHomes && s.lastTag == sectionRecords {
 		return s.readHomes(in)
 	}
+	if tag == sectionRetries && s.lastTag == sectionRecords {
+		return s.readRetries(in)
+	}
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.lastTag || tag == s.lastTag && !list || tag > sectionEnd || s.lastTag == 0 && tag != sectionHead {
 		return snapshotError("unexpected section %d after section %d", tag, s.lastTag)

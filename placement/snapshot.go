@@ -45,6 +45,7 @@ const (
 	sectionReminders // any number of these precede sectionEnd
 	sectionMemos     // likewise
 	sectionHomes     // likewise
+	sectionRetries   // likewise, after those of sectionReminders
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -92,6 +93,7 @@ func (t *Table) Snapshot() *Snapshot {
 		if e != nil {
 			f = snapshotApp{appData: e.appData, id: e.id, ok: true}
 			f.reminders, f.memos, f.homes = maps.Clone(e.reminders), maps.Clone(e.memos), maps.Clone(e.homes)
+			f.retries = maps.Clone(e.retries)
 		}
 		s.apps = append(s.apps, f)
 	}
@@ -126,6 +128,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.writeReminders(o, apps)
 	s.writeMemos(o, apps)
 	s.writeHomes(o, apps)
+	s.writeRetries(o, apps)
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
 	o.writeSection(sectionEnd, end)
 	if o.err != nil {

@@ -310,6 +310,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindDeleteRoute:       func() Command { return new(DeleteRoute) },
 	KindHoldReminder:      func() Command { return new(HoldReminder) },
 	KindRest:              func() Command { return new(Rest) },
+	KindRestWithRetry:     func() Command { return new(RestWithRetry) },
 }
 
 // AppendEntry appends an encoded entry to dst. It does not check sizes, so the caller must enforce MaxEntry and the field

@@ -49,6 +49,12 @@ func alarmFrame(room wire.RoomID, epoch wire.Epoch, kind wire.AlarmKind, at int6
 	return &wire.Frame{Type: wire.Alarm, Room: room, Epoch: epoch, Size: uint32(kind), Index: uint64(at)}
 }
 
+// RetrySink is an AlarmSink that also takes the frames of wire.MoreRetries.
+type RetrySink interface {
+	// AlarmRetry is called before AlarmRest, with the time at which the room must be loaded to retry posts or an alarm.
+	AlarmRetry(room wire.RoomID, epoch wire.Epoch, at int64)
+}
+
 func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
 	at := int64(min(f.Index, latestAlarm))
 	switch wire.AlarmKind(f.Size) {
@@ -58,6 +64,10 @@ func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
 		sink.AlarmReport(f.Room, f.Epoch, at)
 	case wire.AlarmRest:
 		sink.AlarmRest(f.Room, f.Epoch, at)
+	case wire.AlarmRetry:
+		if retries, ok := sink.(RetrySink); ok {
+			retries.AlarmRetry(f.Room, f.Epoch, at)
+		}
 	case wire.AlarmDeleted:
 		sink.RoomDeleted(f.Room, f.Epoch)
 	}

@@ -59,7 +59,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 }
 
 // startOnceConfirmed calls start when the creation of a room has a result. An earlier release would make that creation fail.
-func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *int64) {
+func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	c := rl.conn
 	rl.rows.proposeOnce(proposal{command: "release", key: c.key(id), epoch: epoch}, func(ctx context.Context) error {
 		for {
@@ -83,9 +83,9 @@ func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *i
 	})
 }
 
-// start freezes the room, and commits its release in the background. rest is the time of the AlarmRest before the release, or nil.
+// start freezes the room, and commits its release in the background. rest has the times that have preceded the release, or is nil.
 // The caller must not hold the room's lock.
-func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *int64) {
+func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	rl.rooms.Update(rl.conn.key(id), func(r *room.Room) {
 		hasSessions := false
 		if h := hostedRoomOf(r); h != nil && h.epoch == epoch {
@@ -124,10 +124,10 @@ func (rl *releaser) commit(ctx context.Context, id wire.RoomID, epoch wire.Epoch
 	rl.answer(id, epoch, err)
 }
 
-// commitWithReminder is like commit, but also sets the reminder's time.
-func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoch wire.Epoch, at int64) {
+// commitWithReminder is like commit, but also sets the reminder's times.
+func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoch wire.Epoch, times placement.RestTimes) {
 	c := rl.conn
-	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.Rest(ctx, c.process.App, id, epoch, c.Gen, at) })
+	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.Rest(ctx, c.process.App, id, epoch, c.Gen, times) })
 	rl.reminders.endRest(id, epoch)
 	rl.answer(id, epoch, err)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -19,10 +20,13 @@ type reminders struct {
 	alarms roomStates[alarmState] // has the rooms for which the backend has sent a frame about an alarm
 }
 
+var _ tunnel.RetrySink = (*Tunnel)(nil)
+
 // alarmState is what one tunnel has said about the alarm of a room in one epoch. The lock of its roomStates guards the fields.
 type alarmState struct {
-	reported *int64 // the time of the last AlarmReport, or nil
-	rest     *int64 // the time of an AlarmRest that waits for its release, or nil
+	reported *int64               // the time of the last AlarmReport, or nil
+	retry    int64                // the time of an AlarmRetry that waits for its AlarmRest, or 0
+	rest     *placement.RestTimes // those of an AlarmRest that waits for its release, or nil
 
 	pinning chan struct{} // nil unless a pin is being committed; closed when that has ended
 	resting bool          // a release with a time is being committed
@@ -114,10 +118,20 @@ func (r *reminders) AlarmReport(id wire.RoomID, epoch wire.Epoch, at int64) {
 	}
 }
 
-// AlarmRest remembers the time for the release that follows.
+// AlarmRetry remembers the time for the AlarmRest that follows.
+func (r *reminders) AlarmRetry(id wire.RoomID, epoch wire.Epoch, at int64) {
+	if r.conn.isAssigned(id, epoch) {
+		r.alarms.update(id, epoch, func(a *alarmState) { a.retry = at })
+	}
+}
+
+// AlarmRest remembers the times for the release that follows.
 func (r *reminders) AlarmRest(id wire.RoomID, epoch wire.Epoch, at int64) {
 	if r.conn.isAssigned(id, epoch) {
-		r.alarms.update(id, epoch, func(a *alarmState) { a.rest = &at })
+		r.alarms.update(id, epoch, func(a *alarmState) {
+			a.rest = &placement.RestTimes{Alarm: at, Retry: a.retry}
+			a.retry = 0
+		})
 	}
 }
 
@@ -127,16 +141,16 @@ func (r *reminders) reportedAlarm(id wire.RoomID, epoch wire.Epoch) (at *int64) 
 	return at
 }
 
-// takeRest returns the time of the AlarmRest before a release, or nil. No later release can use that time.
-func (r *reminders) takeRest(id wire.RoomID, epoch wire.Epoch) (at *int64) {
+// takeRest returns the times of the AlarmRest before a release, or nil. No later release can use them.
+func (r *reminders) takeRest(id wire.RoomID, epoch wire.Epoch) (times *placement.RestTimes) {
 	r.alarms.ifKnown(id, epoch, func(a *alarmState) {
-		at = a.rest
+		times = a.rest
 		a.rest = nil
 	})
 	if r.conn.env.Table.Level() < placement.RemindersLevel {
 		return nil
 	}
-	return at
+	return times
 }
 
 // beginRest stops the room's pins until endRest, while a release with a time is committed. If a pin is under way, it returns a

@@ -29,7 +29,7 @@ func causeOf(e *placement.Event) admin.Cause {
 		return admin.CauseMoved
 	case *placement.Remove, *placement.Abandon:
 		return admin.CauseNotAccepted
-	case *placement.Release, *placement.ReleaseAttached, *placement.Rest:
+	case *placement.Release, *placement.ReleaseAttached, *placement.Rest, *placement.RestWithRetry:
 		if e.Pending {
 			return admin.CauseNotAccepted
 		}

@@ -41,8 +41,8 @@ type Placer interface {
 	ReportFailure(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, handler wire.Handler) error
 	// PinReminder makes the room's reminder due at once, if the row has the given epoch. It always commits.
 	PinReminder(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
-	// Rest is like ReleaseAttached, and also sets the room's reminder to a time in Unix milliseconds. The time 0 removes it.
-	Rest(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, at int64) error
+	// Rest is like ReleaseAttached, and also sets the room's reminder, or removes it if times is zero.
+	Rest(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, times placement.RestTimes) error
 	// Transfer assigns a room to another backend, after its live backend has released the room in generation gen.
 	Transfer(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error
 	// Untaint records that a backend has dropped its stale copy of a room.
