@@ -3,6 +3,8 @@
 // Only the leader works, and only from the table, so a new leader takes over nothing. It wakes a room whose reminder is due in each
 // new epoch, on each new tunnel, and otherwise once a minute. It never changes a reminder. A needless wake costs one request.
 //
+// A wake for an alarm goes before any wake for a retry, of which an app may have thousands after a bad deploy.
+//
 // [Waker.Run] owns one goroutine for each wake under way. Each app has its own queue and limits.
 package alarms
 
@@ -164,7 +166,7 @@ func (w *Waker) AddDemand(all map[wire.AppID]edge.Demand) map[wire.AppID]edge.De
 	return all
 }
 
-// Overdue is a room that is due, and that has failed to load.
+// Overdue is a room whose alarm is due, and that has failed to load.
 type Overdue struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -173,6 +175,7 @@ type Overdue struct {
 
 // Overdue lists the rooms of one app, or of all for the zero ID. Only the leader knows any.
 func (w *Waker) Overdue(app wire.AppID) (list []Overdue) {
+	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, q := range w.apps {
@@ -180,7 +183,7 @@ func (w *Waker) Overdue(app wire.AppID) (list []Overdue) {
 			continue
 		}
 		for _, r := range q.rooms {
-			if r.isParked || r.failure != 0 {
+			if r.isOverdue(now) {
 				list = append(list, Overdue{id, r.id, r.reason})
 			}
 		}
@@ -188,13 +191,28 @@ func (w *Waker) Overdue(app wire.AppID) (list []Overdue) {
 	return list
 }
 
+func (q *queue) countOverdue(waiting *metrics.WaitingWakes) {
+	if q.parked+q.failed == 0 {
+		return
+	}
+	now := time.Now()
+	for _, r := range q.rooms {
+		switch {
+		case !r.isOverdue(now):
+		case r.isParked:
+			waiting.NoBackend++
+		default:
+			waiting.Failed++
+		}
+	}
+}
+
 // Collect emits the metrics of wakes.
 func (w *Waker) Collect(emit metrics.Emit) {
 	var waiting metrics.WaitingWakes
 	w.mu.Lock()
 	for _, q := range w.apps {
-		waiting.NoBackend += q.parked
-		waiting.Failed += q.failed
+		q.countOverdue(&waiting)
 	}
 	w.mu.Unlock()
 	metrics.Collect(emit, &w.stats)

@@ -1,7 +1,6 @@
 package alarms
 
 import (
-	"container/heap"
 	"context"
 	"log/slog"
 	"slices"
@@ -19,6 +18,8 @@ const (
 	headStart = time.Second
 	// maxWakes is the number of an app's concurrent wakes. It leaves half of the router's concurrent placements to players.
 	maxWakes = 32
+	// maxWakesForRetry is the number of running wakes from which none starts for a retry, so that an alarm always finds a place.
+	maxWakesForRetry = maxWakes / 2
 	// slowWake is how long a wake counts against maxWakes, so that rooms that hang in loading do not hold up the others.
 	slowWake    = time.Second
 	wakeTimeout = time.Minute
@@ -35,8 +36,10 @@ type queue struct {
 	app   wire.AppID
 
 	rooms      map[wire.RoomID]*room
-	schedule   schedule
-	timer      *time.Timer // calls advance when the first room of the schedule is due
+	alarms     schedule // the wakes that go first
+	retries    schedule // those for failed posts and alarms, and those of rooms that fail to load
+	rounds     rounds
+	timer      *time.Timer // calls advance when the next wake or round is due
 	hasBackend bool        // a backend takes new rooms
 	running    int         // wakes that count against maxWakes
 	parked     int         // rooms with isParked
@@ -46,7 +49,7 @@ type queue struct {
 func newQueue(ctx context.Context, w *Waker, app wire.AppID) *queue {
 	q := &queue{waker: w, ctx: ctx, app: app, rooms: map[wire.RoomID]*room{}}
 	q.timer = time.AfterFunc(maxSleep, func() { q.update(func() {}) })
-	q.backendsChanged()
+	q.findBackend()
 	return q
 }
 
@@ -70,12 +73,10 @@ func (q *queue) refresh(id wire.RoomID) {
 	case r == nil && !exists, r != nil && r.isWaking:
 		return
 	case r == nil:
-		r = &room{id: id, index: unscheduled}
+		r = newRoom(id)
 		q.rooms[id] = r
 	}
-	if r.index != unscheduled {
-		heap.Remove(&q.schedule, r.index)
-	}
+	q.schedule(r, never, never)
 	if r.isParked {
 		r.isParked = false
 		q.parked--
@@ -86,13 +87,21 @@ func (q *queue) refresh(id wire.RoomID) {
 		return
 	}
 	now := time.Now()
-	r.held = reminder.Held()
-	if !r.held && (reminder.At != r.at || r.at > now.Add(headStart).UnixMilli()) { // the room has come to rest since its last wake
-		r.at, r.attempts, r.notBefore = reminder.At, 0, 0
+	if r.hasRested(reminder, now) {
+		r.times, r.attempts, r.notBefore = reminder.RestTimes, 0, 0
 		q.setFailure(r, 0)
 	}
-	r.plan(row, now)
-	heap.Push(&q.schedule, r)
+	r.held = reminder.Held()
+	if !isPlaced(row) || row.Epoch != r.epoch || row.Gen != r.gen {
+		r.epoch = 0
+	}
+	alarmAt, retryAt := r.plan(row, now)
+	q.schedule(r, alarmAt, retryAt)
+}
+
+func (q *queue) schedule(r *room, alarmAt, retryAt int64) {
+	q.alarms.put(&r.forAlarm, alarmAt)
+	q.retries.put(&r.forRetry, retryAt)
 }
 
 func (q *queue) refreshAll() {
@@ -102,15 +111,33 @@ func (q *queue) refreshAll() {
 	}
 }
 
-// backendsChanged refreshes the rooms that are due. A new backend may load those that have failed, so they wait no longer, unless
-// their wake may have crashed its backend.
-func (q *queue) backendsChanged() {
+func (q *queue) findBackend() {
 	q.hasBackend = slices.ContainsFunc(q.waker.cfg.Table.Candidates(q.app, nil), func(c placement.Candidate) bool { return !c.Draining })
+}
+
+// backendsChanged refreshes the rooms that are due, and asks for a round.
+func (q *queue) backendsChanged() {
+	q.findBackend()
+	q.rounds.backendsChanged(time.Now())
+
 	for id, r := range q.rooms {
-		if r.failure != 0 && r.failure != wire.CodeUndelivered {
-			r.notBefore = 0
+		if !r.failsToLoad && r.isAlarmDue(time.Now()) {
+			r.endPause()
 		}
 		if r.attempts > 0 || r.isParked || r.failure != 0 {
+			q.refresh(id)
+		}
+	}
+}
+
+// beginRound makes all retries due, because a deploy may have mended what they wait for. A room that is loaded now may still fail on
+// the old code, so it is woken once more if it then rests with a retry.
+func (q *queue) beginRound(now time.Time) {
+	q.rounds.begin(now)
+	for id, r := range q.rooms {
+		r.isEarly = r.held || r.isWaking || r.times.Retry != 0
+		r.endPause()
+		if r.forRetry.isScheduled {
 			q.refresh(id)
 		}
 	}
@@ -120,7 +147,10 @@ func (q *queue) setFailure(r *room, code wire.Code) {
 	if r.failure != 0 {
 		q.failed--
 	}
-	if r.failure = code; code != 0 {
+	r.failure = code
+	if code == 0 {
+		r.failsToLoad = false
+	} else {
 		q.failed++
 	}
 }
@@ -128,50 +158,96 @@ func (q *queue) setFailure(r *room, code wire.Code) {
 // advance starts the wakes that are due, and sets the timer for the next. It drops an empty queue.
 func (q *queue) advance() {
 	q.timer.Stop()
-	for len(q.schedule) > 0 && q.running < maxWakes {
-		if wait := q.schedule[0].wakeAt - time.Now().UnixMilli(); wait > 0 {
-			q.timer.Reset(time.Duration(min(wait, maxSleep.Milliseconds())) * time.Millisecond)
-			return
-		}
-		r := heap.Pop(&q.schedule).(*room)
-		row, _ := q.waker.cfg.Table.Lookup(q.app, r.id)
-		if !isPlaced(row) && q.setAside(r) {
-			continue
-		}
-		r.isWaking = true
-		q.running++
-		q.waker.wakes.Go(func() { q.wake(r, row) })
+	now := time.Now()
+	if q.hasBackend && q.rounds.isDue(now) {
+		q.beginRound(now)
 	}
+
+	for r := q.nextToWake(now); r != nil; r = q.nextToWake(now) {
+		q.start(r, now)
+	}
+
 	if len(q.rooms) == 0 {
 		delete(q.waker.apps, q.app)
+		return
 	}
+	q.timer.Reset(q.sleepTime(now))
+}
+
+// nextToWake returns nil if no wake may start now.
+func (q *queue) nextToWake(now time.Time) *room {
+	if r := q.alarms.firstDue(now.UnixMilli()); r != nil && q.running < maxWakes {
+		return r
+	}
+	if q.running < maxWakesForRetry {
+		return q.retries.firstDue(now.UnixMilli())
+	}
+	return nil
+}
+
+// sleepTime ignores the wakes that are due, because they wait for the end of another.
+func (q *queue) sleepTime(now time.Time) time.Duration {
+	ms := now.UnixMilli()
+	next := q.retries.next(ms, q.alarms.next(ms, ms+maxSleep.Milliseconds()))
+	sleep := time.Duration(next-ms) * time.Millisecond
+	if q.hasBackend && q.rounds.isWanted {
+		return min(sleep, q.rounds.notBefore.Sub(now))
+	}
+	return sleep
+}
+
+// start wakes a room that is due, or sets it aside.
+func (q *queue) start(r *room, now time.Time) {
+	q.schedule(r, never, never)
+	row, _ := q.waker.cfg.Table.Lookup(q.app, r.id)
+	if !isPlaced(row) {
+		isAside := q.setAside(r, row, now)
+		if isAside {
+			return
+		}
+	}
+
+	wasEarly := r.isEarly
+	r.isEarly = false
+	r.isWaking = true
+	q.running++
+	q.waker.wakes.Go(func() { q.wake(r, row, wasEarly) })
 }
 
 // setAside reports whether no backend may take a room now. Its wake would only wait, and hold up the rooms behind it.
-func (q *queue) setAside(r *room) bool {
+func (q *queue) setAside(r *room, row placement.Row, now time.Time) bool {
 	cfg := &q.waker.cfg
 	switch kept := cfg.KeptVersion(q.app, r.id); {
 	case !q.hasBackend:
-		q.park(r, wire.CodeNoBackend.Reason())
+		q.park(r, wire.CodeNoBackend.Reason(), now)
 	case !kept.Lapses.IsZero():
 		q.setFailure(r, wire.CodeNoBackend)
-		r.reason, r.wakeAt = kept.Reason(), kept.Lapses.UnixMilli()+1
-		heap.Push(&q.schedule, r)
+		r.reason = kept.Reason()
+		lapsesAt := max(kept.Lapses.UnixMilli(), now.UnixMilli()) + 1
+		alarmAt, retryAt := r.plan(row, now)
+		q.schedule(r, postpone(alarmAt, lapsesAt), postpone(retryAt, lapsesAt))
 	case cfg.Table.AwaitsStore(q.app, r.id):
-		q.park(r, edge.ReasonOtherStore)
+		q.park(r, edge.ReasonOtherStore, now)
 	default:
 		return false
 	}
 	return true
 }
 
-func (q *queue) park(r *room, reason string) {
+// park makes a room wait for a backend, which asks an autoscaler for one. A retry that only a round has made due returns to its own
+// time instead, or an app could never scale to zero.
+func (q *queue) park(r *room, reason string, now time.Time) {
+	if !r.isDue(now) {
+		r.isEarly = false
+		q.refresh(r.id)
+		return
+	}
 	r.isParked, r.reason = true, reason
 	q.parked++
 }
 
 // wake runs without Waker.mu.
-func (q *queue) wake(r *room, before placement.Row) {
+func (q *queue) wake(r *room, before placement.Row, wasEarly bool) {
 	ctx, cancel := context.WithTimeout(q.ctx, wakeTimeout)
 	defer cancel()
 	free := sync.OnceFunc(func() { q.running-- })
@@ -184,6 +260,7 @@ func (q *queue) wake(r *room, before placement.Row) {
 		if why == nil {
 			q.succeed(r, epoch, before)
 		} else {
+			r.isEarly = r.isEarly || wasEarly
 			q.fail(r, why)
 		}
 		q.refresh(r.id)
@@ -191,8 +268,9 @@ func (q *queue) wake(r *room, before placement.Row) {
 }
 
 func (q *queue) succeed(r *room, epoch wire.Epoch, row placement.Row) {
-	if q.waker.stats.Loaded.Add(1); !r.held && r.epoch == 0 {
-		q.waker.stats.Lateness.Observe(max(r.wokenAt.Sub(time.UnixMilli(r.at)), 0))
+	q.waker.stats.Loaded.Add(1)
+	if !r.held && r.epoch == 0 && r.isAlarmDue(r.wokenAt) {
+		q.waker.stats.Lateness.Observe(max(r.wokenAt.Sub(time.UnixMilli(r.times.Alarm)), 0))
 	}
 	if row.Epoch != epoch { // the wake has placed the room
 		row, _ = q.waker.cfg.Table.Lookup(q.app, r.id)
@@ -204,12 +282,14 @@ func (q *queue) succeed(r *room, epoch wire.Epoch, row placement.Row) {
 func (q *queue) fail(r *room, why *entrance.Refusal) {
 	r.epoch = 0
 	q.setFailure(r, why.Code)
+	isRefused := why.ByBackend && why.Code != wire.CodeUnhandled && why.Code != wire.CodeUndelivered
+	r.failsToLoad = r.isAlarmDue(r.wokenAt) && (isRefused || r.attempts > quietAttempts)
 	q.waker.stats.Failed.Add(1)
 	r.reason = why.Reason
 	if r.reason == "" || why.ByBackend && why.Code != wire.CodeNoRequests { // a game's own text stays out of the log
 		r.reason = why.Code.Reason()
 	}
-	if r.attempts <= quietAttempts {
+	if r.attempts <= quietAttempts || !r.isOverdue(r.wokenAt) {
 		return
 	}
 	app := q.app.String()

@@ -15,52 +15,117 @@ const (
 	// table.
 	recheckAfter  = time.Minute
 	recheckSpread = 10 * time.Second
-
-	unscheduled = -1
 )
 
 // room is a room with a reminder. It is scheduled, waking or parked. Its numeric times are Unix milliseconds.
 type room struct {
-	id   wire.RoomID
-	held bool  // the reminder is due at once
-	at   int64 // the time of the last reminder that was not held
+	id    wire.RoomID
+	held  bool                // the reminder is due at once
+	times placement.RestTimes // those of the last reminder that was not held
 
-	index    int // position in the schedule, or unscheduled
-	wakeAt   int64
+	// A scheduled room has one of these entries or both. The first that is served wakes it.
+	forAlarm, forRetry entry
+
 	isWaking bool
 	isParked bool // the room is due, and waits for a backend with its store
+	isEarly  bool // a round has made its retry due, and no wake has begun since, or that wake has failed
 
-	attempts  int
-	wokenAt   time.Time // the end of the last wake
-	notBefore int64     // the end of the pause after it
-	failure   wire.Code // why that wake has failed, or 0
-	reason    string    // explains failure or isParked
+	attempts    int
+	wokenAt     time.Time // the end of the last wake
+	notBefore   int64     // the end of the pause after it
+	failure     wire.Code // why that wake has failed, or 0
+	reason      string    // explains failure or isParked
+	failsToLoad bool      // the room has failed to load since its alarm was due, so its further wakes count as retries
 
 	// The room counts as loaded while its row has this epoch and generation. Otherwise epoch is 0.
 	epoch wire.Epoch
 	gen   wire.Gen
 }
 
+func newRoom(id wire.RoomID) *room {
+	r := &room{id: id}
+	r.forAlarm.room = r
+	r.forRetry.room = r
+	return r
+}
+
 func isPlaced(row placement.Row) bool { return row.Backend != 0 && !row.Free }
 
-// plan sets wakeAt.
-func (r *room) plan(row placement.Row, now time.Time) {
-	if !isPlaced(row) || row.Epoch != r.epoch || row.Gen != r.gen {
-		r.epoch = 0
+// isAlarmDue includes the head start. A held reminder may stand for an alarm.
+func (r *room) isAlarmDue(now time.Time) bool {
+	return r.held || r.times.Alarm != 0 && r.times.Alarm <= now.Add(headStart).UnixMilli()
+}
+
+// isDue reports whether the room's own times ask for a wake, whatever a round says.
+func (r *room) isDue(now time.Time) bool {
+	return r.isAlarmDue(now) || r.times.Retry != 0 && r.times.Retry <= now.UnixMilli()
+}
+
+// isOverdue is false for a room that only waits for a retry.
+func (r *room) isOverdue(now time.Time) bool {
+	return (r.isParked || r.failure != 0) && r.isAlarmDue(now)
+}
+
+// hasRested reports whether a reminder shows that the room has come to rest since its last wake.
+func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
+	switch {
+	case reminder.Held():
+		return false
+	case reminder.RestTimes != r.times:
+		return true
 	}
-	due := r.at - headStart.Milliseconds()
+	hasFailedEarly := !r.held && r.failure != 0
+	return reminder.At > now.Add(headStart).UnixMilli() && !hasFailedEarly
+}
+
+// plan returns the times of the room's next wakes, each of which may be never.
+func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
+	alarmAt, retryAt = r.dueTimes(row, now)
+	if r.epoch != 0 {
+		spread := int64(uint64(r.id) % uint64(recheckSpread.Milliseconds()))
+		recheckAt := r.wokenAt.Add(recheckAfter).UnixMilli() + spread
+		return postpone(alarmAt, recheckAt), postpone(retryAt, recheckAt)
+	}
+
+	if r.failsToLoad && r.isAlarmDue(now) {
+		return never, postpone(alarmAt, r.notBefore)
+	}
+	if r.isAlarmDue(r.wokenAt) { // the pause after a wake for a retry does not delay the alarm
+		alarmAt = postpone(alarmAt, r.notBefore)
+	}
+	return alarmAt, postpone(retryAt, r.notBefore)
+}
+
+// dueTimes is like plan, but ignores the room's earlier wakes.
+func (r *room) dueTimes(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	switch {
 	case row.Pending && isPlaced(row): // if the creation fails, a waiting wake would load what the backend is about to delete
-		due = now.Add(recheckAfter).UnixMilli()
+		return now.Add(recheckAfter).UnixMilli(), never
 	case r.held && isPlaced(row): // the room is probably loaded, so it queues behind those that are overdue
-		due = now.UnixMilli()
+		return now.UnixMilli(), never
 	case r.held:
-		due = 0
+		return 0, never
 	}
-	if r.wakeAt = max(due, r.notBefore); r.epoch != 0 {
-		spread := int64(uint64(r.id) % uint64(recheckSpread.Milliseconds()))
-		r.wakeAt = max(due, r.wokenAt.Add(recheckAfter).UnixMilli()+spread)
+
+	alarmAt, retryAt = never, never
+	if r.times.Alarm != 0 {
+		alarmAt = max(r.times.Alarm-headStart.Milliseconds(), 0)
 	}
+	if r.times.Retry != 0 {
+		retryAt = r.times.Retry
+	}
+	if r.isEarly {
+		retryAt = min(retryAt, now.UnixMilli())
+	}
+	return alarmAt, retryAt
+}
+
+// postpone leaves never as it is.
+func postpone(at, notBefore int64) int64 {
+	if at == never {
+		return never
+	}
+	return max(at, notBefore)
 }
 
 func (r *room) endWake(now time.Time) {
@@ -72,26 +137,9 @@ func (r *room) endWake(now time.Time) {
 	r.attempts++
 }
 
-// schedule is a heap of rooms, ordered by wakeAt.
-type schedule []*room
-
-func (s schedule) Len() int           { return len(s) }
-func (s schedule) Less(i, j int) bool { return s[i].wakeAt < s[j].wakeAt }
-
-func (s schedule) Swap(i, j int) {
-	s[i], s[j] = s[j], s[i]
-	s[i].index, s[j].index = i, j
-}
-
-func (s *schedule) Push(x any) {
-	r := x.(*room)
-	r.index, *s = len(*s), append(*s, r)
-}
-
-func (s *schedule) Pop() any {
-	last := len(*s) - 1
-	r := (*s)[last]
-	(*s)[last], r.index = nil, unscheduled
-	*s = (*s)[:last]
-	return r
+// endPause lets a new backend try a room that has failed, unless the room's wake may have crashed its backend.
+func (r *room) endPause() {
+	if r.failure != 0 && r.failure != wire.CodeUndelivered {
+		r.notBefore = 0
+	}
 }
