@@ -60,6 +60,7 @@ type fakeTunnel struct {
 	onData           func(s *tunnel.Session, seq uint64, p []byte)
 
 	features     wire.Features
+	more         wire.MoreFeatures
 	version      string
 	store        wire.StoreID
 	grace        time.Duration
@@ -69,6 +70,7 @@ type fakeTunnel struct {
 	mu          sync.Mutex
 	frames      []string
 	downlinks   map[wire.RoomID]*atomic.Bool // whether each native downlink has ended
+	epochs      map[wire.RoomID]wire.Epoch   // the latest of each downlink
 	full        chan struct{}                // if set, senders block until this channel is closed
 	blockedRoom wire.RoomID                  // if set, only this room's senders block
 	allowance   int                          // number of messages to allow while the tunnel is blocked
@@ -111,7 +113,12 @@ func (f *fakeTunnel) Downlink(id wire.RoomID, epoch wire.Epoch) tunnel.Downlink 
 	defer f.mu.Unlock()
 	if f.downlinks == nil {
 		f.downlinks = make(map[wire.RoomID]*atomic.Bool)
+		f.epochs = make(map[wire.RoomID]wire.Epoch)
 	}
+	if epoch < f.epochs[id] { // a real tunnel also keeps a stale epoch apart
+		return &fakeDownlink{f, id, epoch, new(atomic.Bool)}
+	}
+	f.epochs[id] = epoch
 	if over := f.downlinks[id]; over == nil || over.Load() {
 		f.downlinks[id] = new(atomic.Bool)
 	}
@@ -124,6 +131,8 @@ func (f *fakeTunnel) Flush() {
 		flushed()
 	}
 }
+func (f *fakeTunnel) Supports(feature wire.MoreFeatures) bool { return f.more&feature != 0 }
+
 func (f *fakeTunnel) Queued() int        { return 0 }
 func (f *fakeTunnel) RTT() time.Duration { return 0 }
 func (f *fakeTunnel) GoAway()            { f.record("goaway") }

@@ -123,7 +123,7 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 		return false
 	}
 	downlink := s.hosted.Downlink()
-	maySend := r.CheckSend(downlink, payload, a)
+	maySend := r.CheckSend(downlink, s.info.Kind, payload, a)
 	if !maySend {
 		return false
 	}

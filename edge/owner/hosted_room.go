@@ -102,7 +102,9 @@ func (h *HostedRoom) SwitchTunnel() {
 		return
 	}
 	h.tunnel = t
-	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Acks}
+	h.downlink = &room.Downlink{
+		Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, Tunnel: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Acks,
+	}
 	if t.debug != nil {
 		h.downlink.InDebugger = t.debug.isStopped
 	}

@@ -36,6 +36,9 @@ func TestRequestReachesItsRoom(t *testing.T) {
 		if want, _ := wire.RoomOf(testApp, c.room); id != want || s.Join.RoomText() != c.room || s.Join.User != c.user || s.Join.Transport != wire.HTTPTransport {
 			t.Errorf("%.30s: joined as %+v", c.request, s.Join)
 		}
+		if isByID := c.room == id.String(); isByID != (s.Join.RoomName == "") {
+			t.Errorf("%.30s: the backend gets the name %q", c.request, s.Join.RoomName)
+		}
 		if body := s.NextMessage(t); body != "hi" || string(head.Target) != c.target || head.Flags != c.flags|wire.RequestExtended || string(head.Headers.Get("Content-Length")) != "2" {
 			t.Errorf("%.30s: got %q with %q", c.request, body, head)
 		}

@@ -66,6 +66,26 @@ type Downlink struct {
 	NoAcks     bool // set on the tunnel of a backend that acknowledges nothing; the node then does so itself
 	// InDebugger, if set, reports whether the backend is stopped in a debugger. Messages then wait beyond Config.Hold.
 	InDebugger func() bool
+	// Tunnel is nil on a flow.
+	Tunnel tunnel.Tunnel
+}
+
+// checkSize refuses a message above the backend's limit. A batch of posts has a limit of its own, unless its backend is too old.
+func (l *Downlink) checkSize(kind tunnel.SessionKind, payload []byte) *entrance.Refusal {
+	if !l.tooBig(payload) {
+		return nil
+	}
+
+	if kind == tunnel.Post && l.Tunnel != nil {
+		if l.Tunnel.Supports(wire.MoreRetries) {
+			return nil
+		}
+		if l.Tunnel.Features()&wire.FeatureMore != 0 { // the offer of a backend that has just attached may be on its way
+			return &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The room's backend has not offered to take posts above its MaxMessage"}
+		}
+	}
+	reason := fmt.Sprintf("Message or body exceeds the backend's limit of %d bytes; raise its option MaxMessage", l.MaxMessage)
+	return &entrance.Refusal{Code: wire.CodeTooBig, Reason: reason}
 }
 
 func (l *Downlink) tooBig(payload []byte) bool {
@@ -160,7 +180,7 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 		a.timeout = r.env.Config.Hold
 		return false
 	}
-	maySend := r.CheckSend(downlink, payload, a)
+	maySend := r.CheckSend(downlink, s.Info.Kind, payload, a)
 	if !maySend {
 		return false
 	}
@@ -174,7 +194,7 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *SendState) bool {
 
 // CheckSend reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
 // a.Refusal is set, and otherwise wait and retry.
-func (r *Room) CheckSend(downlink *Downlink, payload []byte, a *SendState) bool {
+func (r *Room) CheckSend(downlink *Downlink, kind tunnel.SessionKind, payload []byte, a *SendState) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
 		stats.WaitsForBackend.Add(1)
@@ -182,9 +202,8 @@ func (r *Room) CheckSend(downlink *Downlink, payload []byte, a *SendState) bool 
 		a.Space = nil
 		return false
 	}
-	if downlink.tooBig(payload) {
-		reason := fmt.Sprintf("Message or body exceeds the backend's limit of %d bytes; raise its option MaxMessage", downlink.MaxMessage)
-		a.Refusal = &entrance.Refusal{Code: wire.CodeTooBig, Reason: reason}
+	if refusal := downlink.checkSize(kind, payload); refusal != nil {
+		a.Refusal = refusal
 		return false
 	}
 	a.Space = downlink.CheckSpace(len(payload))

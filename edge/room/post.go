@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"net/http"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
@@ -20,11 +19,7 @@ const NoPostsReason = "The room's backend is too old for posts; upgrade its SDK"
 // The pause doubles between the attempts of a post that no handler has seen.
 const minPostPause, maxPostPause = 10 * time.Millisecond, 500 * time.Millisecond
 
-var (
-	// postHead has the flag of a wake, for which a backend that knows no posts runs no handler.
-	postHead           = (&wire.RequestHead{Flags: wire.RequestWake | wire.RequestServer, Method: []byte(http.MethodPost)}).Append(nil)
-	refusalPostTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The room has not answered in time"}
-)
+var refusalPostTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The room has not answered in time"}
 
 // A Post is the request that carries one batch of posts to a room. The node keeps nothing of it, because the sender repeats it.
 type Post struct {
@@ -40,9 +35,10 @@ func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
 	}
 	// Each sender is one client, so that the search for crashes treats its posts like messages.
 	client := wire.ClientID(binary.BigEndian.AppendUint64([]byte("posts of"), uint64(sender.ID)))
+	head := q.Head()
 	return &Post{batch: bytes.Clone(q.Batch), join: entrance.JoinRequest{
 		App: sender.App, Room: target.ID(), RoomName: target.Name(), Client: client,
-		Transport: wire.HTTPTransport, Request: postHead, Fate: new(delivery.Request),
+		Transport: wire.HTTPTransport, Request: head.Append(nil), Fate: new(delivery.Request),
 	}}, nil
 }
 

@@ -93,7 +93,7 @@ func (q *Request) trySend(message []byte, a *SendState) bool {
 	a.Space = r.permit.Expired()
 	maySend := false
 	if a.Space == nil {
-		maySend = r.CheckSend(downlink, message, a)
+		maySend = r.CheckSend(downlink, q.Info.Kind, message, a)
 	}
 	if !maySend {
 		q.prepareWait(a)
