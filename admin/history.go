@@ -15,6 +15,7 @@ type RoomExplanation struct {
 	Waiting       *RoomWait     `json:"waiting,omitempty"`           // nil unless the room stands still
 	Place         *RoomPlace    `json:"place,omitempty"`             // nil in a cluster with one region, unless the room is away from its home
 	Activity      *RoomActivity `json:"activity,omitempty"`          // nil unless an SDK backend has the room and has answered in time
+	Retries       *RoomRetries  `json:"retries,omitempty"`           // nil unless they were asked for, and the room may have some
 	Processes     []RoomProcess `json:"processes,omitempty"`         // the last ones that agents have started for the room, oldest first
 	AgentFull     *AgentRefusal `json:"agentFull,omitempty"`         // nil if the room has had a process since
 	Sessions      []SessionPath `json:"sessions"`                    // oldest first

@@ -209,6 +209,8 @@ type Room struct {
 type RoomAlarm struct {
 	// Time is zero if only the room's store has it. Of a loaded room, only a RoomExplanation has the time.
 	Time time.Time `json:"time,omitzero"`
+	// Retry is when a resting room tries a failed post or alarm again, or zero. Time is then zero if the room has no other alarm.
+	Retry time.Time `json:"retry,omitzero"`
 	// Reminder reports whether the cluster will load the room for its alarm. That needs feature level 3.
 	Reminder bool `json:"reminder"`
 	// Failure is why the room does not load for its alarm. Only a RoomExplanation has it.

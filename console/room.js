@@ -71,7 +71,7 @@ export function view(parameters, { why, list }) {
         exists ? roomStatus({ ...why.room, waiting: why.waiting }) : status === "resting" ? "This room is resting" : "This room does not exist now",
         nodeId && [" on backend ", backendLink(app, backendName), ` at ${nodeId}`],
         app && state.viewer.apps.length > 1 && ` · App ${appName(app)}`,
-        alarm && [" · ", alarm.time ? ["Next alarm: ", timestamp(alarm.time)] : "It may have an alarm in its store"],
+        alarm && [" · ", alarm.time ? ["Next alarm: ", timestamp(alarm.time)] : "It may have an alarm or unsent posts in its store"],
         !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
         " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
       status === "free" && backendGoneNotice(app, backendName),

@@ -78,6 +78,11 @@ func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire
 	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
 }
 
+// Ask sends a room an operator's question, and loads the room for it if it has a reminder.
+func (r *Router) Ask(ctx context.Context, app wire.AppID, id wire.RoomID, head wire.RequestHead) (room.Answer, *entrance.Refusal) {
+	return r.rooms.Ask(ctx, room.Key{App: app, ID: id}, head)
+}
+
 // ReportedAlarm returns the alarm that a room has reported to this node, or nil. It is in Unix milliseconds, or 0 for no alarm.
 func (r *Router) ReportedAlarm(app wire.AppID, id wire.RoomID) *int64 {
 	return r.owner.ReportedAlarm(room.Key{App: app, ID: id})

@@ -33,6 +33,7 @@ type roomsCommand struct {
 
 	Overdue        roomOverdueCommand    `cmd:"" help:"List the rooms that fail to load for their alarm, with the reason."`
 	CancelReminder cancelReminderCommand `cmd:"" help:"Stop loading a room for its alarm."`
+	GiveUp         giveUpCommand         `cmd:"" help:"Give up a room's stuck post to another room."`
 }
 
 type discardFlag struct {

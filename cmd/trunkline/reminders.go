@@ -38,6 +38,6 @@ func (c *cancelReminderCommand) Run(ctx context.Context, w *cli, client *admin.C
 	}
 	room, err := client.CancelReminder(ctx, app, c.Room)
 	return c.printResult(w, room, err, func(t io.Writer) {
-		writeRow(t, "Room "+c.Room+" is no longer woken. Its alarm fires when a client or a request loads it.")
+		writeRow(t, "Room "+c.Room+" is no longer woken. Its alarm and its unsent posts wait until a client or a request loads it.")
 	})
 }

@@ -21,7 +21,7 @@ func (c *roomWhyCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 	if err := cmp.Or(checkRoom(c.Room), checkLimit(c.Limit)); err != nil {
 		return err
 	}
-	e, err := client.ExplainRoom(ctx, admin.Filter{App: app, Room: c.Room, User: c.User, Limit: c.Limit})
+	e, err := client.ExplainRoomWithRetries(ctx, admin.Filter{App: app, Room: c.Room, User: c.User, Limit: c.Limit})
 	if err != nil {
 		return err
 	}
@@ -57,9 +57,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	if e.Room.Suspect != nil {
 		writeRow(t, describeSuspect(*e.Room.Suspect))
 	}
-	if e.Room.Alarm != nil {
-		writeRow(t, describeAlarm(*e.Room.Alarm, now))
-	}
+	writeReminder(t, name, e, now)
 	switch i := e.Incomplete; {
 	case i != nil && i.Reason == admin.IncompleteLimit:
 		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because it has reached its size limit.")
@@ -113,7 +111,7 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 	}
 	switch {
 	case e.Room.Status == "resting":
-		return fmt.Sprintf("Room %s has been resting %s. A client, a request or its alarm loads it.", name, formatSince(last.End, now))
+		return fmt.Sprintf("Room %s has been resting %s. A client, a request, a post or its alarm loads it.", name, formatSince(last.End, now))
 	case last.Cause != "" && e.Room.Status == "removed":
 		return fmt.Sprintf("Room %s has had no backend %s, and has left the table.", name, formatSince(last.End, now))
 	case last.Cause != "":
@@ -146,10 +144,15 @@ func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {
 	at, wait := formatAlarm(&alarm), alarm.Time.Sub(now).Round(time.Second)
 	text := fmt.Sprintf("Its next alarm is at %s (in %v).", at, wait)
 	switch {
+	case alarm.Time.IsZero() && !alarm.Retry.IsZero():
+		text = ""
 	case alarm.Time.IsZero():
-		text = "It may have an alarm, whose time only its store knows."
+		text = "It may have an alarm or unsent posts, which only its store knows."
 	case wait < 0:
 		text = fmt.Sprintf("Its alarm was due at %s (%v ago). See 'trunkline backends' and the backends' logs.", at, -wait)
+	}
+	if !alarm.Retry.IsZero() {
+		text = strings.TrimSpace(text + " " + describeRetryTime(alarm.Retry, now))
 	}
 	if alarm.Failure != "" {
 		text += fmt.Sprintf(" It fails to load: %q. 'trunkline rooms cancel-reminder' ends the attempts.", alarm.Failure)
@@ -162,6 +165,9 @@ func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {
 
 // formatAlarm includes the year, because an alarm may be far away.
 func formatAlarm(alarm *admin.RoomAlarm) string {
+	if alarm != nil && alarm.Time.IsZero() && !alarm.Retry.IsZero() {
+		return "retry at " + alarm.Retry.Local().Format(time.DateTime)
+	}
 	if alarm == nil || alarm.Time.IsZero() {
 		return "-"
 	}

@@ -99,7 +99,7 @@ func (r postResponder) Deliver(message []byte) {
 	var head wire.ResponseHead
 	body, err := head.Cut(message)
 	if err != nil {
-		r.End(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is invalid"})
+		r.End(refusalBadAnswer)
 		return
 	}
 	body = bytes.Clone(body[:min(len(body), wire.MaxPostAnswer)])

@@ -14,7 +14,7 @@
 //   - join.go: a session or request waits for a ready path, and gets its channel. caller.go has what both share.
 //   - denial.go: who is turned away at once, because a backend has just not found the room.
 //   - session.go and request.go: their life in the room. wake.go has the request that loads a room for its alarm, and post.go
-//     the one that carries another room's posts.
+//     the one that carries another room's posts. question.go has the one that asks a room for an operator.
 //   - message.go: a message in either direction. A [Batch], in batch.go, flushes those to the clients.
 //   - reconcile.go: the room drops its path, is placed again and opens a new one.
 //   - delivery.go: a session moves to the new path, and carries out what package delivery decides.

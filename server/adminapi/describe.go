@@ -73,14 +73,11 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 }
 
 func (h *describer) describeAlarm(app wire.AppID, id wire.RoomID) *admin.RoomAlarm {
-	switch reminder, ok := h.cluster.Table().Reminder(app, id); {
-	case !ok:
+	reminder, ok := h.cluster.Table().Reminder(app, id)
+	if !ok {
 		return nil
-	case reminder.Held():
-		return &admin.RoomAlarm{Reminder: true}
-	default:
-		return &admin.RoomAlarm{Time: time.UnixMilli(reminder.At).UTC(), Reminder: true}
 	}
+	return describeReminder(reminder)
 }
 
 // describeWait returns nil unless this node knows that the room stands still.

@@ -51,6 +51,7 @@ func (a *API) routes() []route {
 		{"DELETE /v1/rooms/{room}/sessions/{id}", ownApp, afterJoin, withRoom(a.rooms.disconnect)},
 		{"DELETE /v1/rooms/{room}", ownApp, afterJoin, withRoom(a.rooms.closeRoom)},
 		{"POST /v1/rooms/{room}/retry", ownApp, afterJoin, withRoom(a.rooms.retryRoom)},
+		{"POST /v1/rooms/{room}/give-up", operator, afterJoin, a.rooms.giveUpPosts},
 		{"DELETE /v1/rooms/{room}/reminder", operator, afterJoin, a.rooms.cancelReminder},
 		{"GET /v1/overdue", operator, afterJoin, a.rooms.listOverdue},
 		{"GET /v1/disconnects", ownApp, afterJoin, a.rooms.listDisconnects},

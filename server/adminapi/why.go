@@ -103,6 +103,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	out.Room.Sessions, out.TotalSessions = total, total
 	out.Place = h.explainPlace(placement.Room{App: f.App, Room: id, Row: row}, &out, byNode)
 	out.Unresponsive = slices.Compact(slices.Sorted(slices.Values(append(withoutSessions, withoutReport...))))
+	out.Retries = h.explainRetries(r, f.App, id)
 	return out, nil
 }
 

@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// RoomRetries is what a room says about its failed posts and its failed alarm.
+type RoomRetries struct {
+	Posts []StuckPosts `json:"posts"`           // at most 20 targets
+	Alarm *FailedAlarm `json:"alarm,omitempty"` // nil unless the handler of the room's alarm has failed
+	// Error is why the room has not answered. The other fields are then empty.
+	Error string `json:"error,omitempty"`
+}
+
+// StuckPosts describes a room's unsent posts to a target that has not taken the first of them.
+type StuckPosts struct {
+	Target string    `json:"target"` // a name or an ID
+	Count  int       `json:"count"`
+	Since  time.Time `json:"since"` // when the room has made the first one
+	Cause  string    `json:"cause"` // of the last failed try; it may be the game's own text
+}
+
+// FailedAlarm describes an alarm that is tried again.
+type FailedAlarm struct {
+	Failures int       `json:"failures"`
+	Since    time.Time `json:"since"` // the first failure
+}
+
+// GiveUpRequest is the body of POST /v1/rooms/{room}/give-up.
+type GiveUpRequest struct {
+	Target string `json:"target"`        // a name or an ID
+	All    bool   `json:"all,omitempty"` // all posts to the target, instead of the first
+}
+
+// GivenUp is the response to POST /v1/rooms/{room}/give-up.
+type GivenUp struct {
+	Count   int         `json:"count"`   // the posts that wait no longer. One whose try was under way may still have arrived
+	Retries RoomRetries `json:"retries"` // what still waits
+}
+
+// ExplainRoomWithRetries is like ExplainRoom, and also fills in RoomExplanation.Retries. That loads a room that rests with a retry, and
+// may take some seconds.
+func (c *Client) ExplainRoomWithRetries(ctx context.Context, filter Filter) (e RoomExplanation, err error) {
+	query := filter.query()
+	query.Set("retries", "true")
+	return e, c.do(ctx, http.MethodGet, roomPath(filter.Room)+"/why", query, nil, &e)
+}
+
+// GiveUpPosts makes a room stop trying its stuck posts to one target. It may take 45 seconds.
+func (c *Client) GiveUpPosts(ctx context.Context, app, room string, req GiveUpRequest) (g GivenUp, err error) {
+	return g, c.do(ctx, http.MethodPost, roomPath(room)+"/give-up", appFilter(app), req, &g)
+}

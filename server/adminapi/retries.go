@@ -1,0 +1,148 @@
+package adminapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file shows and gives up a room's stuck posts. Only the room knows them, so each request asks it.
+
+const (
+	// retriesTimeout leaves time for a load, after which a room may wait two seconds for the first try of its posts.
+	retriesTimeout = 4 * time.Second
+	// giveUpTimeout exceeds the time of an open try, which the room lets end first.
+	giveUpTimeout = 45 * time.Second
+)
+
+var errOldSDK = errors.New("its backend's SDK is too old to tell; upgrade it")
+
+// describeReminder returns the times of a room's reminder.
+func describeReminder(reminder placement.Reminder) *admin.RoomAlarm {
+	return &admin.RoomAlarm{Time: timeOrZero(reminder.Alarm), Retry: timeOrZero(reminder.Retry), Reminder: true}
+}
+
+func timeOrZero(unixMillis int64) time.Time {
+	if unixMillis == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMillis).UTC()
+}
+
+// explainRetries returns nil unless the caller has asked for them, and the room may have some. It loads no room that only has an alarm.
+func (h *roomHandler) explainRetries(r *http.Request, app wire.AppID, id wire.RoomID) *admin.RoomRetries {
+	if r.URL.Query().Get("retries") != "true" || admin.CallerOf(r).ReadOnly { // a share link loads no room, and shows no game data
+		return nil
+	}
+	row, hasRow := h.cluster.Table().Lookup(app, id)
+	reminder, hasReminder := h.cluster.Table().Reminder(app, id)
+	if runs := hasRow && !row.Free && !row.Pending; !hasReminder || !runs && reminder.Retry == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(r.Context(), retriesTimeout)
+	defer cancel()
+	waiting, err := h.askRoom(ctx, app, id, wire.WaitingHead())
+	retries := describeWaiting(waiting)
+	if err != nil {
+		retries.Error = err.Error()
+	}
+	return &retries
+}
+
+// giveUpPosts first asks for the numbers of the posts, so that a repeated request to the room gives up no further one.
+func (h *roomHandler) giveUpPosts(r *http.Request) (any, error) {
+	f, err := h.findRoomWithHistory(r)
+	if err != nil {
+		return nil, err
+	}
+	var req admin.GiveUpRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	if _, err := wire.RoomOf(f.App, req.Target); err != nil {
+		return nil, admin.BadRequest.Errorf("parse target: %v", err)
+	}
+	id := roomID(f.App, f.Room)
+	if _, hasReminder := h.cluster.Table().Reminder(f.App, id); !hasReminder {
+		return nil, admin.NotFound.Errorf("room %.64q has no reminder, so the cluster knows of no post that waits there", f.Room)
+	}
+
+	ctx, cancel := context.WithTimeout(r.Context(), giveUpTimeout)
+	defer cancel()
+	before, err := h.askRoom(ctx, f.App, id, wire.WaitingHead())
+	if err != nil {
+		return nil, admin.Unavailable.Errorf("ask room %.64q for its posts: %v", f.Room, err)
+	}
+	stuck, found := postsTo(before, f.App, req.Target)
+	if !found {
+		return nil, admin.NotFound.Errorf("room %.64q has no stuck post to %.64q; see 'trunkline rooms why'", f.Room, req.Target)
+	}
+
+	upTo, count := stuck.First, 1
+	if req.All {
+		upTo, count = stuck.Last, stuck.Count
+	}
+	after, err := h.askRoom(ctx, f.App, id, wire.GiveUpHead(wire.GiveUp{Target: stuck.Target, UpTo: upTo}))
+	if err != nil {
+		return nil, admin.Unavailable.Errorf("give up posts of room %.64q: %v; see 'trunkline rooms why' before you try again", f.Room, err)
+	}
+	if left, _ := postsTo(after, f.App, req.Target); left.First == stuck.First && left.Since == stuck.Since {
+		return nil, admin.Unavailable.Errorf("room %.64q has kept its post to %.64q; see its backend's log", f.Room, req.Target)
+	}
+
+	h.log.Info("an operator gave up a room's posts", "app", f.App.String(), "room", id.String(),
+		"target", roomID(f.App, req.Target).String(), "posts", count)
+	return admin.GivenUp{Count: count, Retries: describeWaiting(after)}, nil
+}
+
+// postsTo finds a target by its name or its ID, whichever the room has used.
+func postsTo(waiting wire.Waiting, app wire.AppID, target string) (_ wire.WaitingPosts, found bool) {
+	i := slices.IndexFunc(waiting.Posts, func(p wire.WaitingPosts) bool { return roomID(app, p.Target) == roomID(app, target) })
+	if i < 0 {
+		return wire.WaitingPosts{}, false
+	}
+	return waiting.Posts[i], true
+}
+
+func (h *roomHandler) askRoom(ctx context.Context, app wire.AppID, id wire.RoomID, head wire.RequestHead) (wire.Waiting, error) {
+	answer, why := h.router.Ask(ctx, app, id, head)
+	switch {
+	case why != nil:
+		return wire.Waiting{}, fmt.Errorf("no answer (code %d, %q)", why.Code, why.Reason)
+	case answer.Status == http.StatusNoContent:
+		return wire.Waiting{}, errOldSDK
+	case answer.Status != http.StatusOK:
+		return wire.Waiting{}, fmt.Errorf("its backend has answered with status %d", answer.Status)
+	}
+
+	var waiting wire.Waiting
+	if err := json.Unmarshal(answer.Body, &waiting); err != nil {
+		return wire.Waiting{}, errors.New("its backend's answer is invalid")
+	}
+	return waiting, nil
+}
+
+func describeWaiting(waiting wire.Waiting) admin.RoomRetries {
+	out := admin.RoomRetries{Posts: []admin.StuckPosts{}}
+	for _, p := range waiting.Posts {
+		out.Posts = append(out.Posts, admin.StuckPosts{Target: p.Target, Count: p.Count, Since: pastTime(p.Since), Cause: p.Cause})
+	}
+	if a := waiting.Alarm; a != nil {
+		out.Alarm = &admin.FailedAlarm{Failures: a.Failures, Since: pastTime(a.Since)}
+	}
+	return out
+}
+
+// pastTime limits a time from a backend, because JSON cannot show every year.
+func pastTime(unixMillis int64) time.Time {
+	return timeOrZero(min(max(unixMillis, 0), time.Now().UnixMilli()))
+}
