@@ -71,7 +71,7 @@ func (m walletFixture) expectWallet(frames string) {
 
 const postToWallet = `open W ; data W  1 "batch"`
 
-// Rule 5.7: The refusal of a load that no name has started does not concern callers by name.
+// The refusal of a load that no name has started does not concern callers by name.
 func TestRefusalOfAnIDIsNotRememberedForTheName(t *testing.T) {
 	withWallet(t, func(t *testing.T, m walletFixture) {
 		eve := m.call(sdkJoin, "eve", "")
@@ -105,7 +105,6 @@ func TestRoomThatANameHasLoadedOpensByIDAtOnce(t *testing.T) {
 	})
 }
 
-// Proves rule 5.7.
 func TestCallerByNameLoadsARoomAgainThatWasRefusedForItsID(t *testing.T) {
 	for name, join := range map[string]joinFunc{"SDK": sdkJoin, "plain": plainJoin, "request": httpRequest} {
 		t.Run(name, func(t *testing.T) {
@@ -164,7 +163,7 @@ func TestPostIsNotAnsweredFromMemory(t *testing.T) {
 	})
 }
 
-// Rule 46.7: A load that has failed refuses clients, but no post.
+// A load that has failed refuses clients, but no post.
 func TestFailedLoadRefusesNoPost(t *testing.T) {
 	withWallet(t, func(t *testing.T, m walletFixture) {
 		ann := m.call(sdkJoin, "ann", walletName)

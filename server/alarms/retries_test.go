@@ -59,7 +59,9 @@ func TestRetryGetsNoHeadStart(t *testing.T) {
 	})
 }
 
-// Rule 35.8: Thousands of retries, or of rooms that fail to load, delay no alarm.
+// Thousands of retries, or of rooms that fail to load, delay no alarm.
+//
+// Proves rule 35.8.
 func TestRetriesDelayNoAlarm(t *testing.T) {
 	for name, waiting := range map[string]func() placement.RestTimes{
 		"retries":      func() placement.RestTimes { return placement.RestTimes{Retry: in(0)} },
@@ -114,7 +116,9 @@ func TestFailedRetryIsNotOverdueAndDoesNotDelayItsRoomsAlarm(t *testing.T) {
 	})
 }
 
-// Rule 35.8: A change of an app's backends makes its retries due, but none of its alarms.
+// A change of an app's backends makes its retries due, but none of its alarms.
+//
+// Proves rule 35.8.
 func TestChangeOfBackendsMakesRetriesDue(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
 		"attaches": func(f *fixture) { f.attach(chess, 3) },
