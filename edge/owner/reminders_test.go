@@ -2,6 +2,8 @@ package owner
 
 import (
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
 func TestStepsOfAPin(t *testing.T) {
@@ -16,7 +18,7 @@ func TestStepsOfAPin(t *testing.T) {
 		"a release is under way":       {alarmState{resting: true}, true, pinIgnore},
 		"a release may remove the pin": {alarmState{restMayCommit: true}, true, pinPropose},
 	} {
-		c.state.rest = new(int64(5000))
+		c.state.rest = &placement.RestTimes{Alarm: 5000}
 		if got := c.state.beginPin(c.isPinned); got != c.want || c.state.rest != nil {
 			t.Errorf("%s: step %d and rest %v, want %d and none", name, got, c.state.rest, c.want)
 		}

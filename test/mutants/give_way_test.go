@@ -5,7 +5,7 @@ var giveWayMutants = []mutant{
 	{"a request that a late load has seen is not repeated", "edge/owner/move.go", " && !m.loaded", "", "edge", "ALateLoad"},
 	{"a room tries each backend once", "edge/owner/move_failure.go", "handover.Tried = mv.tried.of(key)", "", "edge", "TriesEachBackendOnce"},
 	{"a deliberate refusal stays", "edge/owner/move_failure.go", "why.code != wire.CodeInternal", "false", "edge", "DeliberateRefusal"},
-	{"a made-up room leaves no row", "edge/owner/hosted_room.go", "why.unproven && t != nil", "false", "edge", "MadeUpRoom"},
+	{"a made-up room leaves no row", "edge/owner/loads.go", "why.unproven || hasCallersByName", "hasCallersByName", "edge", "MadeUpRoom"},
 	{"a panic ends a move", "edge/owner/owner.go", "err = errPanicked })", "err = nil })", "edge", "PanicInAHandover"},
 	{"only loaded rooms widen an evacuation", "server/moves/evacuation.go", "case o.err == nil:", "case o.hasMoved:", "server/moves", "TargetIsNoBetter"},
 	{"a room that throws everywhere rests", "edge/owner/move_failure.go", "series.movedTo != 0", "false", "edge", "FailsEverywhere"},
