@@ -30,6 +30,12 @@ type releaser struct {
 // RoomReleased removes the row of a room that the backend has unloaded. If the room still has sessions, it is placed again.
 // During a move, the mover reassigns the row instead, and the room's reminder stays as it is.
 func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
+	load := t.loads.end(id, epoch)
+	if load.failed {
+		t.handlerFailed(failure{id, epoch, wire.HandlerLoad})
+	}
+	t.loads.forget(id, epoch)
+
 	rest := t.reminders.takeRest(id, epoch)
 	row := t.row(id)
 	if row.Backend != t.Backend || epoch < row.Epoch {
@@ -53,7 +59,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 }
 
 // startOnceConfirmed calls start when the creation of a room has a result. An earlier release would make that creation fail.
-func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *int64) {
+func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	c := rl.conn
 	rl.rows.proposeOnce(proposal{command: "release", key: c.key(id), epoch: epoch}, func(ctx context.Context) error {
 		for {
@@ -77,9 +83,9 @@ func (rl *releaser) startOnceConfirmed(id wire.RoomID, epoch wire.Epoch, rest *i
 	})
 }
 
-// start freezes the room, and commits its release in the background. rest is the time of the AlarmRest before the release, or nil.
+// start freezes the room, and commits its release in the background. rest has the times that have preceded the release, or is nil.
 // The caller must not hold the room's lock.
-func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *int64) {
+func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.RestTimes) {
 	rl.rooms.Update(rl.conn.key(id), func(r *room.Room) {
 		hasSessions := false
 		if h := hostedRoomOf(r); h != nil && h.epoch == epoch {
@@ -118,10 +124,10 @@ func (rl *releaser) commit(ctx context.Context, id wire.RoomID, epoch wire.Epoch
 	rl.answer(id, epoch, err)
 }
 
-// commitWithReminder is like commit, but also sets the reminder's time.
-func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoch wire.Epoch, at int64) {
+// commitWithReminder is like commit, but also sets the reminder's times.
+func (rl *releaser) commitWithReminder(ctx context.Context, id wire.RoomID, epoch wire.Epoch, times placement.RestTimes) {
 	c := rl.conn
-	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.Rest(ctx, c.process.App, id, epoch, c.Gen, at) })
+	err := rl.settle(ctx, id, epoch, func() error { return c.env.Placer.Rest(ctx, c.process.App, id, epoch, c.Gen, times) })
 	rl.reminders.endRest(id, epoch)
 	rl.answer(id, epoch, err)
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"net/http"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
@@ -20,11 +19,7 @@ const NoPostsReason = "The room's backend is too old for posts; upgrade its SDK"
 // The pause doubles between the attempts of a post that no handler has seen.
 const minPostPause, maxPostPause = 10 * time.Millisecond, 500 * time.Millisecond
 
-var (
-	// postHead has the flag of a wake, for which a backend that knows no posts runs no handler.
-	postHead           = (&wire.RequestHead{Flags: wire.RequestWake | wire.RequestServer, Method: []byte(http.MethodPost)}).Append(nil)
-	refusalPostTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The room has not answered in time"}
-)
+var refusalPostTimeout = &entrance.Refusal{Code: wire.CodeTryLater, Reason: "The room has not answered in time"}
 
 // A Post is the request that carries one batch of posts to a room. The node keeps nothing of it, because the sender repeats it.
 type Post struct {
@@ -34,15 +29,16 @@ type Post struct {
 
 // NewPost copies what a backend's frame asks for.
 func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
-	target, err := wire.RoomOf(sender.App, q.Target)
+	target, err := entrance.ParseRoom(sender.App, q.Target)
 	if err != nil {
 		return nil, err
 	}
 	// Each sender is one client, so that the search for crashes treats its posts like messages.
 	client := wire.ClientID(binary.BigEndian.AppendUint64([]byte("posts of"), uint64(sender.ID)))
+	head := q.Head()
 	return &Post{batch: bytes.Clone(q.Batch), join: entrance.JoinRequest{
-		App: sender.App, Room: target, RoomName: q.Target, Client: client,
-		Transport: wire.HTTPTransport, Request: postHead, Fate: new(delivery.Request),
+		App: sender.App, Room: target.ID(), RoomName: target.Name(), Client: client,
+		Transport: wire.HTTPTransport, Request: head.Append(nil), Fate: new(delivery.Request),
 	}}, nil
 }
 
@@ -103,7 +99,7 @@ func (r postResponder) Deliver(message []byte) {
 	var head wire.ResponseHead
 	body, err := head.Cut(message)
 	if err != nil {
-		r.End(&entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is invalid"})
+		r.End(refusalBadAnswer)
 		return
 	}
 	body = bytes.Clone(body[:min(len(body), wire.MaxPostAnswer)])
