@@ -238,6 +238,10 @@ func (s *alarmSink) AlarmRest(_ wire.RoomID, _ wire.Epoch, at int64) {
 	s.record("rest %s", s.f.since(at))
 }
 
+func (s *alarmSink) AlarmRetry(_ wire.RoomID, _ wire.Epoch, at int64) {
+	s.record("retry %s", s.f.since(at))
+}
+
 func (s *alarmSink) AlarmReport(_ wire.RoomID, _ wire.Epoch, at int64) {
 	s.record("report %s", s.f.since(at))
 }

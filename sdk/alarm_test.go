@@ -68,7 +68,7 @@ func TestRefusedPinIsLoggedAndKeepsTheRoomLoaded(t *testing.T) {
 	alarmTest(t, BackendConfig{ReleaseAfter: sec}, func(f *alarmFixture) {
 		f.silent.Store(true)
 		resp := f.send(post("/", "1h"))
-		f.until(sec, `load ""`, `commit "" none`, "pin")
+		f.until(sec, `load ""`, "pin")
 		f.answerPin("too many rooms")
 		resp.expect("200")
 		f.until(30*sec, `commit "" 1h0m0s`)
@@ -131,10 +131,10 @@ func TestAlarmCanBeSetInLoadAndInSave(t *testing.T) {
 	})
 }
 
-// Rule 35.2: A failing handler runs seven times, and changes nothing.
-func TestFailingAlarmRunsSevenTimesWithoutAChange(t *testing.T) {
+// Rule 35.2: A failing handler runs for a day with growing pauses, and changes nothing.
+func TestFailingAlarmRunsForADayWithoutAChange(t *testing.T) {
 	for _, how := range []string{"error", "panic", "panic in Save"} {
-		alarmTest(t, BackendConfig{ReleaseAfter: 5 * time.Minute}, func(f *alarmFixture) {
+		alarmTest(t, BackendConfig{ReleaseAfter: 10 * time.Minute}, func(f *alarmFixture) {
 			f.onSave = func(r *Room) {
 				if r.Data != "" && r.Data != "a" {
 					panic(how)
@@ -149,17 +149,22 @@ func TestFailingAlarmRunsSevenTimesWithoutAChange(t *testing.T) {
 			}
 			f.started("a 10s")
 			at, loaded := 10*sec, []string{}
-			for retries := range 7 {
-				next := at + 2*sec<<retries
-				commit := fmt.Sprintf(`commit "a" %v`, next)
-				if retries == 6 {
-					commit = `commit "a" none`
+			for retries := 0; ; retries++ {
+				want := append(loaded, fmt.Sprintf("alarm at %v, retries %d, unset true", at, min(retries, 255)))
+				isLast := at >= 10*sec+24*time.Hour
+				if isLast {
+					want = append(want, `commit "a" none`)
 				}
-				f.until(at+sec, append(loaded, fmt.Sprintf("alarm at %v, retries %d, unset true", at, retries), commit, "released")...)
+				f.until(at+sec, append(want, "released")...)
 				f.wake().expect("204")
-				at, loaded = next, []string{`load "a"`, "pin"}
+				if isLast {
+					break
+				}
+
+				at += min(2*sec<<min(retries, 10), 5*time.Minute)
+				loaded = []string{`load "a"`, "pin"}
 			}
-			f.until(time.Hour, `load "a"`, "rest none", "released")
+			f.until(at+time.Hour, `load "a"`, "rest none", "released")
 			if f.logged(`level=ERROR msg="dropping an alarm`) != 1 {
 				t.Errorf("%s: the log does not say that the alarm was dropped", how)
 			}

@@ -16,7 +16,7 @@ func TestResponseLeavesAfterTheDeletion(t *testing.T) {
 	for _, path := range []string{"/", "/detach"} {
 		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 			f.send(post("/", "a")).expect("200")
-			f.until(sec, `load ""`, `commit "" none`, `commit "a" none`)
+			f.until(sec, `load ""`, `commit "a" none`)
 			f.failing.Store(true)
 			resp := f.send(post(path, "delete"))
 			if f.until(2500 * msec); len(resp.messages) > 0 {

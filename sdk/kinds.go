@@ -159,8 +159,8 @@ func (r *Room) checkNameless(k *kind, stored string) error {
 		r.name.settle(offered)
 	case offered != "" && k == nil && stored == "":
 		r.logUnclaimed(offered)
-		return errUnclaimed
-	case isDeleted && (k == nil || stored != ""): // other handlers must not inherit the unsent posts of a created room
+		return &CloseError{Code: wire.CodeRoomNotFound, Reason: errUnclaimed.Reason} // the node repeats the reason of this code only
+	case isDeleted && (k == nil || k != r.b.kinds.forName(r.id.String())): // other handlers must not inherit the unsent posts of a created room
 		return errDeleted
 	}
 	return nil

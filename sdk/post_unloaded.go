@@ -49,7 +49,7 @@ func (p *postReceiver) awaitsBody() bool {
 
 // answerFromStore confirms the duplicates with which a batch begins, and refuses its first new post. The caller holds p.mu.
 func (p *postReceiver) answerFromStore(q *request, refusal *CloseError) {
-	if refusal == errUnclaimed { // the post waits for the operator
+	if refusal != nil && refusal.Reason == errUnclaimed.Reason { // the post waits for the operator
 		q.answerAtOnce(http.StatusConflict, "", refusal.Reason)
 		return
 	}

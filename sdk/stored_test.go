@@ -54,7 +54,7 @@ func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 	f := openStored(t, dir, epoch, func(*storedFixture) error { return nil })
 	f.expect(t, fmt.Sprint("accepted 2 ", uint64(epoch)), "joined 1")
 	r, firstCommit := f.room.Load(), make(chan error, 1)
-	r.worker.post(event{kind: evTask, do: func() { firstCommit <- r.stored.AwaitFlight() }})
+	r.worker.post(event{kind: evTask, do: func() { firstCommit <- r.stored.Save() }})
 	testenv.Check(t, testenv.Receive(t, firstCommit, "the first commit has not ended"))
 	return f
 }
@@ -157,7 +157,7 @@ func TestMoveWaitsForTheCommit(t *testing.T) {
 
 func TestRoomIsReleasedIfSavePanicsDuringAMove(t *testing.T) {
 	f := startStored(t, t.TempDir(), 1)
-	f.savePanics.Store(true)
+	_ = f.room.Load().Do(func() { f.savePanics.Store(true) })
 	f.tun.Downlink(2, 1).SaveRoom()
 	f.tun.Flush()
 	f.expect(t, "not saved 2", "released 2 1")
@@ -280,11 +280,11 @@ func TestGameLoopCommitsOnceASecond(t *testing.T) {
 	t.Parallel()
 	start := time.Now()
 	f := startStored(t, t.TempDir(), 1)
-	for f.saves.Load() < 3 && time.Since(start) < testTimeout {
+	for f.saves.Load() < 4 && time.Since(start) < testTimeout {
 		_ = f.room.Load().Do(func() {})
 		time.Sleep(time.Second / 60)
 	}
-	if saves := f.saves.Load(); saves < 3 || time.Since(start) < 2*commit.SaveInterval { // the first commit creates the room
+	if saves := f.saves.Load(); saves < 4 || time.Since(start) < 2*commit.SaveInterval { // two calls precede the first commit
 		t.Errorf("%d commits in %v", saves, time.Since(start))
 	}
 }

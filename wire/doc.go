@@ -217,7 +217,8 @@
 // The part in brackets needs MoreRetries, and reaches the target as two headers. If the handler has thrown for the first post of a batch
 // whose sender retries, the target answers with status 500. A target that refuses its load may first answer the batches that wait.
 //
-// A GET request with RequestWake and the target /waiting asks a room for its [Waiting], or makes it give up posts.
+// A GET request with RequestWake and the target /waiting asks a room for its [Waiting]. With /waiting/COUNTER/NAME, it makes the room
+// give up its posts up to that counter, to the room with that name in hexadecimal digits.
 //
 // # Traces
 //

@@ -1,8 +1,9 @@
 package wire
 
 import (
-	"net/url"
+	"encoding/hex"
 	"strconv"
+	"strings"
 )
 
 // This file has the requests with which an operator looks at a room's retries. They are wakes, so an SDK of 0.5.0 answers 204.
@@ -51,20 +52,20 @@ type GiveUp struct {
 // The answer follows the commit, and has what still waits.
 func GiveUpHead(g GiveUp) RequestHead {
 	head := WaitingHead()
-	query := url.Values{"giveUp": {g.Target}, "upTo": {strconv.FormatUint(g.UpTo, 10)}}
-	head.Target = append(head.Target, "?"+query.Encode()...)
+	head.Target = []byte(waitingPath + "/" + strconv.FormatUint(g.UpTo, 10) + "/" + hex.EncodeToString([]byte(g.Target)))
 	return head
 }
 
 // ParseWaitingHead reports whether the head of a wake comes from WaitingHead or GiveUpHead. g is zero for the former.
 func ParseWaitingHead(head *RequestHead) (g GiveUp, ok bool) {
-	target, err := url.Parse(string(head.Target))
-	if err != nil || target.Path != waitingPath {
-		return g, false
+	rest, ok := strings.CutPrefix(string(head.Target), waitingPath)
+	if !ok || rest == "" {
+		return g, ok
 	}
 
-	query := target.Query()
-	g.Target = query.Get("giveUp")
-	g.UpTo, _ = strconv.ParseUint(query.Get("upTo"), 10, 64) // 0 gives up nothing
+	upTo, encoded, _ := strings.Cut(rest[1:], "/")
+	target, _ := hex.DecodeString(encoded)
+	g.Target = string(target)
+	g.UpTo, _ = strconv.ParseUint(upTo, 10, 64) // 0 gives up nothing
 	return g, true
 }

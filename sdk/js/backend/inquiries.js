@@ -12,7 +12,7 @@ import { Reply } from "./reply.js";
 const CHECK_MS = 50, MAX_TARGETS = 20;
 
 /** Reports whether a wake comes from an operator. @param {Exchange} exchange */
-export const isInquiry = ({ head }) => /^\/waiting(\?|$)/.test(head.target.toString("latin1"));
+export const isInquiry = ({ head }) => String(head.target).startsWith("/waiting");
 
 /** The open inquiries of one stored room. */
 export class Inquiries {
@@ -29,8 +29,8 @@ export class Inquiries {
 
   /** @param {Exchange} exchange */
   add(exchange) {
-    const query = new URLSearchParams(exchange.head.target.toString("latin1").split("?")[1]);
-    const target = query.get("giveUp") ?? "", upTo = Number(query.get("upTo"));
+    const [, , counter = "0", name = ""] = String(exchange.head.target).split("/");
+    const target = String(Buffer.from(name, "hex")), upTo = Number(counter);
     if (target) this.#room.posts.giveUp(target, upTo);
 
     this.#open.set(exchange, { target, upTo, asked: performance.now() });

@@ -157,11 +157,11 @@ export class RoomKind {
     if (offered && (!naming.isStored || kinds.selectedBy(offered) === own)) return naming.take(offered);
 
     const lacksHandlers = !own && !kinds.others;
-    if (offered && lacksHandlers) throw naming.refuse(offered);
+    if (offered && lacksHandlers) throw naming.refuse(offered, ROOM_NOT_FOUND); // the node repeats the reason of this code only
 
     // Other handlers must not inherit the unsent posts of a created room.
     const isDeleted = stored?.writer.opened && !wasStored;
-    if (isDeleted && (lacksHandlers || storedKind)) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
+    if (isDeleted && (lacksHandlers || own !== kinds.selectedBy(api.id))) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
   }
 
   /** @param {string} offered it counts only if the store has no kind for the room @param {Creation | undefined} creation */

@@ -9,8 +9,8 @@ const POLICY = 1008, TRY_LATER = 1013;
 
 /** Refuses a caller whose name selects a kind, while other handlers have written the room's content. */
 export class UnclaimedError extends CloseError {
-  constructor() {
-    super(POLICY, "the room was stored without this name; see its backend's log, and run 'trunkline store claim'");
+  constructor(code = POLICY) {
+    super(code, "the room was stored without this name; see its backend's log, and run 'trunkline store claim'");
   }
 }
 
@@ -67,13 +67,13 @@ export class RoomNaming {
     return room.runsHandlers ? this.refuse(name) : new UnclaimedError();
   }
 
-  /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name */
-  refuse(name) {
+  /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name @param {number} [code] */
+  refuse(name, code) {
     const { app, log, postWarnings } = this.#router, { id } = this.#room.api;
     const problem = `refusing a caller of ${JSON.stringify(name)}, which selects a kind, because room ${id} was stored without that name`;
     const command = `trunkline store claim NAME --app ${app?.toString("hex") ?? "ID"}`;
     postWarnings.write(() => log.warn(`trunkline: ${problem}; run '${command}' with --keep or --discard`), problem);
-    return new UnclaimedError();
+    return new UnclaimedError(code);
   }
 
   /** Releases a room of which the store has nothing, so that it loads again under its name. Its clients return a little later. */

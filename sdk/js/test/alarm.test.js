@@ -69,7 +69,7 @@ test("after a refused pin, the room commits, stays loaded and asks again", async
   assert.match(world.log, /fires only while the room is loaded: the level is too low/);
   world.echoes = true;
   await world.pass(29_000);
-  assert.deepEqual(world.take(), ["commit 0", "pin", "commit 0 @900000"]);
+  assert.deepEqual(world.take(), ["pin", "commit 0 @900000"]);
   await world.pass(2000);
   assert.deepEqual(world.take(), ["pin", "rest 900000", "release"]);
 });
@@ -184,7 +184,7 @@ test("an overdue alarm runs between load and join", async (t) => {
   assert.deepEqual(order, ["load", "alarm", "join"]);
 });
 
-test("a failing alarm runs seven times, and none of its changes is stored", async (t) => {
+test("a failing alarm runs at once in each new process for a day, and none of its changes is stored", async (t) => {
   const world = new World(t), runs = [];
   await world.rest(0);
   const handlers = {
@@ -196,18 +196,17 @@ test("a failing alarm runs seven times, and none of its changes is stored", asyn
     },
     save: (room) => room.data.toFixed(),
   };
-  for (const [retries, pause] of [0, 2000, 4000, 8000, 16_000, 32_000, 64_000].entries()) {
-    await world.pass(pause - 1000);
+  for (let retries = 0; retries <= 8; retries++) {
     await world.backend(handlers).wake();
-    await world.pass(Math.min(pause, 1000));
-    const next = retries < 6 ? ` @${2 ** (retries + 2) * 1000 - 2000}${"!".repeat(retries + 1)}` : "";
-    assert.deepEqual(world.take(), ["pin", `commit 0${next}`, "release"]);
+    await world.pass(0);
+    assert.deepEqual(world.take(), ["pin", `commit 0${retries < 8 ? ` @0${"!".repeat(retries + 1)}` : ""}`, "release"]);
+    t.mock.timers.setTime(START + (retries + 1) * 3 * 3_600_000);
   }
   await world.backend(handlers).wake();
   await world.pass(60_000);
   assert.deepEqual(world.take(), ["rest none", "release"]);
-  assert.deepEqual(runs, [[0, 0], [1, 2000], [2, 6000], [3, 14_000], [4, 30_000], [5, 62_000], [6, 126_000]]);
-  assert.match(world.log, /dropping the alarm of room 2, because its handler has failed 7 times/);
+  assert.deepEqual(runs, Array.from({ length: 9 }, (_, i) => [i, i * 3 * 3_600_000]));
+  assert.match(world.log, /dropping the alarm of room 2, because its handler has failed 9 times/);
 });
 
 test("a backend without the handler alarm keeps the room and its alarm", async (t) => {
@@ -225,7 +224,7 @@ test("a failing alarm keeps the changes before it", async (t) => {
   const { world, room } = await joined(t, { alarm: () => assert.fail() });
   await room.do(() => (room.data = 7, setTo(10)(room)));
   await world.pass(10);
-  assert.deepEqual(world.take(), ["pin", "commit 7 @10", "commit 7 @2010!", "release"]);
+  assert.deepEqual(world.take(), ["pin", "commit 7 @10", "commit 7 @10!", "release"]);
 });
 
 test("releaseAfter counts from the last session or request, despite wakes and room.do", async (t) => {

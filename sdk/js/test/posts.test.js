@@ -173,7 +173,16 @@ test("a room forgets only old senders beyond 4,096, and handles none of their po
   senders.record(1n, post(2), REFUSED);
   assert.deepEqual([senders.snapshot().list.length, senders.snapshot().horizon], [4096, START]);
   assert.deepEqual([1, 2, 3].map((counter) => senders.earlierOutcome(1n, post(counter))), [HANDLED, REFUSED, undefined]);
-  assert.deepEqual([START, START + MINUTE, START + MINUTE + 1].map((time) => senders.earlierOutcome(2n, post(1, time))), [TOO_OLD, TOO_OLD, undefined]);
+  assert.deepEqual([START, START + 1].map((time) => senders.earlierOutcome(2n, post(1, time))), [TOO_OLD, undefined]);
+});
+
+test("the horizon covers the post of a forgotten sender whose clock is ahead", (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: START });
+  const senders = new SenderList(), post = { epoch: 1n, counter: 1, time: START + MINUTE };
+  senders.record(1n, post, HANDLED);
+  t.mock.timers.tick(12 * MINUTE);
+  senders.forgetOld();
+  assert.deepEqual([senders.snapshot().list, senders.earlierOutcome(1n, post)], [[], TOO_OLD]);
 });
 
 test("a program that is older than kinds may keep its own value in room.kind, which is not stored", async (t) => {

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { serve } from "../backend/backend.js";
+import { readRoom, serve } from "../backend/backend.js";
 import { STATE, decodeRecord, encodeRecord } from "../backend/record.js";
 import { CommitSchedule } from "../backend/schedule.js";
 import { START, World } from "./alarms.js";
@@ -97,14 +97,15 @@ test("a record with connected players has the golden bytes, and a copy of their 
 });
 
 test("a client that closes does not wait for saveEvery, and loses nothing", async (t) => {
-  const app = new App(t, await startNode()), lost = [];
+  const app = new App(t, await startNode()), lost = [], store = memoryBucket();
   let saved;
   await app.serve({
     load: (room) => room.data = 0,
     message: (room, session) => session.send(String(++room.data)),
     save: (room) => saved = String(room.data),
-  }, { store: memoryBucket(), saveEvery: 3_600_000 }).ready;
+  }, { store, saveEvery: 3_600_000 }).ready;
   const client = app.connect("lobby");
+  await until(async () => (await readRoom(store, "lobby"))?.content); // the first commit follows the first join
   client.on("lost", (range) => lost.push(range));
   for (let i = 0; i < 3; i++) client.send("fire");
   await until(() => client.received.includes("3"));

@@ -167,8 +167,8 @@ test("a game loop commits once a second, and release and close save the room", a
   app.connect("5");
   await until(() => backend.rooms.length);
   const [first] = backend.rooms;
-  while (saves < 3 && performance.now() - start < 60_000) await first.do(() => sleep(16));
-  assert(saves === 3 && performance.now() - start > 1900); // the first commit creates the room
+  while (saves < 4 && performance.now() - start < 60_000) await first.do(() => sleep(16));
+  assert(saves === 4 && performance.now() - start > 1900); // two calls precede the first commit
   await first.do(() => (first.data = "released", first.release()));
   await until(() => backend.rooms.length);
   const [second] = backend.rooms;
