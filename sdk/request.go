@@ -107,6 +107,9 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	return q
 }
 
+// roomName returns the name by which the caller has asked for the room, or "".
+func (q *request) roomName() string { return nameOf(q.room.id, string(q.join.Room)) }
+
 func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag != 0 }
 
 // run calls the handler, unless the backend must answer by itself. The response leaves after the room's next commit.
@@ -212,7 +215,7 @@ func (q *request) callHandler() error {
 		req.ContentLength = int64(len(q.body))
 	}
 	q.room.handlers().Request(q.room, &q.response, req, Caller{
-		User: q.user, Server: q.has(wire.RequestServer), Anonymous: q.has(wire.RequestAnonymous), ByID: len(q.join.Room) == 0,
+		User: q.user, Server: q.has(wire.RequestServer), Anonymous: q.has(wire.RequestAnonymous), ByID: q.roomName() == "",
 		Info: infoOf(&q.join),
 	})
 	return nil

@@ -41,9 +41,7 @@ func (q *request) register() {
 	r := q.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.name == "" {
-		r.name = string(q.join.Room)
-	}
+	r.name.offer(q.roomName())
 	r.requests.add(q)
 	switch {
 	case r.life.phase == phaseGone: // the node closes the room's channels

@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"time"
 
@@ -20,7 +21,6 @@ type Room struct {
 	roomEnv
 
 	// Guarded by mu.
-	name     string // empty if only the ID is known
 	sessions roomSessions
 	outbox   roomOutbox
 
@@ -54,7 +54,7 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	env := &r.roomEnv
 	r.life.begin()
 	r.lateStart.begin(r, att.notes.take(id))
-	r.name = string(r.lateStart.note.Name)
+	r.name.offer(nameOf(id, string(r.lateStart.note.Name)))
 	r.kind.Store(b.kinds.initial())
 	r.useTunnel(att)
 	r.trace.env = env
@@ -82,18 +82,7 @@ func (r *Room) ID() wire.RoomID { return r.id }
 
 // Name returns the name that clients use for the room, such as "Café №7". A stored room keeps its name. If no client has
 // used a name, Name returns the ID as a string. Code that admits users by the name must also check [Session.JoinedByID].
-func (r *Room) Name() string {
-	if name := r.givenName(); name != "" {
-		return name
-	}
-	return r.id.String()
-}
-
-func (r *Room) givenName() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.name
-}
+func (r *Room) Name() string { return cmp.Or(r.name.get(), r.id.String()) }
 
 // Epoch returns the number of this assignment of the room. A later backend of the room has a higher epoch, so a database can use
 // the epoch as a fencing token.

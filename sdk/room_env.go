@@ -22,6 +22,7 @@ type roomEnv struct {
 	trace   *roomTrace        // never nil
 
 	life lifecycle            // says what guards its fields
+	name roomName             // the same
 	kind atomic.Pointer[kind] // nil until it is selected, which precedes the first handler
 
 	// mu guards this group, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of

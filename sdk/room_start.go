@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
@@ -208,7 +207,9 @@ func (r *Room) restore(loading bool) (state store.State, err error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.name = cmp.Or(state.Name, r.name)
+	if name := nameOf(r.id, state.Name); name != "" {
+		r.name.settle(name)
+	}
 	r.alarm.restore(state.Alarm)
 	r.postSender.restore(state.Outbox)
 	return state, err

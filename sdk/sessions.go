@@ -131,19 +131,18 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	defer r.mu.Unlock()
 	var body wire.JoinBody
 	_ = body.Decode(o.Join) // already validated by the tunnel
+	name := nameOf(r.id, string(body.Room))
 	client := clientKey{User: o.User, ID: o.Client}
 	s = r.sessions.open[client]
 	if s == nil || s.kicked {
-		s = &Session{room: r, client: client, byID: len(body.Room) == 0, resumed: o.Resumed}
+		s = &Session{room: r, client: client, byID: name == "", resumed: o.Resumed}
 		if o.Resumed {
 			s.sent.renumber()
 		}
 		r.sessions.add(s)
 	}
 	s.joinBody = o.Join
-	if r.name == "" {
-		r.name = string(body.Room)
-	}
+	r.name.offer(name)
 	if s.att != att {
 		s.channels = nil
 	}

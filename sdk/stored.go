@@ -63,7 +63,7 @@ type roomContent struct{ room *Room }
 
 func (c roomContent) DeferAcks()            { c.room.worker.sendAcks() }
 func (c roomContent) Save() ([]byte, error) { return c.room.callSave() }
-func (c roomContent) Name() string          { return c.room.givenName() }
+func (c roomContent) Name() string          { return c.room.name.get() }
 func (c roomContent) Alarm() store.Alarm    { return c.room.alarm.get() }
 
 func (c roomContent) Kind() string { return c.room.Kind() }
@@ -72,7 +72,7 @@ func (c roomContent) Outbox() store.Outbox {
 	r := c.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.outbox.state(r.name)
+	return r.outbox.state(r.name.get())
 }
 
 func (c roomContent) Senders(deleted bool) store.Senders {

@@ -198,7 +198,7 @@ func (s *lateStart) move(data []byte, hasFailed bool) (hasLeft bool) {
 	}
 	tried := note.Tried
 	note.visit(att.tun.Backend(), hasFailed)
-	note.Name = []byte(r.givenName())
+	note.Name = []byte(r.name.get())
 	note.data = data
 	stays := s.stays.Next()
 	if err := att.notes.ask(ctx, att, r, note, tried); err == nil {
