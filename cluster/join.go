@@ -348,8 +348,14 @@ func (j *joiner) logFailure(results []joinResult) {
 		return
 	}
 	j.firstFailure = cmp.Or(j.firstFailure, time.Now())
-	if onlyLeaderMissing && !n.state.get().Joined && time.Since(j.firstFailure) < electionGrace { // a new cluster is briefly without a leader
+	isNew := onlyLeaderMissing && !n.state.get().Joined
+	electsItself := len(reasons) == 0 && n.WaitingFor() == ""
+	if (isNew || electsItself) && time.Since(j.firstFailure) < electionGrace { // both are briefly without a leader
 		return
+	}
+
+	if len(reasons) == 0 { // no call has failed, as when there is nobody to call
+		reasons = append(reasons, ErrNoLeader.Error())
 	}
 	n.limitedLog.Warn(cmp.Or(n.WaitingFor(), "this node has not joined the cluster yet")+"; retrying", "err", strings.Join(reasons, "; "))
 }
