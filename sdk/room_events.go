@@ -3,6 +3,7 @@ package sdk
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -162,6 +163,10 @@ func (r *Room) callSave() (content []byte, err error) {
 	}
 	if err != nil {
 		r.unsavable.saveFailed()
+	}
+	if err != nil && r.inPhase(phaseLoading) { // a new room is refused if its first commit fails
+		r.trace.reportFailure(wire.HandlerSave)
+		return nil, fmt.Errorf("the handler Save has failed: %w", err)
 	}
 	return content, err
 }

@@ -241,9 +241,10 @@ export class RoomState {
       this.#refuse(new CloseError(1011, "the backend cannot use its store; try again"));
       return this.#router.log.error(`trunkline: cannot start the stored room ${this.api.id}:`, error);
     }
-    this.trace.reportFailure(handler); // the refusal may end the room's epoch
+    const failed = this.unsavable.hasFailed ? "save" : handler; // a new room's start ends with its first commit
+    this.trace.reportFailure(failed); // the refusal may end the room's epoch
     this.#refuse(new CloseError(1011));
-    this.failures.giveUp(handler, error);
+    this.failures.giveUp(failed, error);
   }
 
   /** @param {"active" | "releasing"} phase */

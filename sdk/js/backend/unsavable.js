@@ -38,6 +38,11 @@ export class UnsavableSearch {
     return this.#candidates !== undefined && !this.#cause && performance.now() - this.#room.acceptedAt < SEARCH_MS;
   }
 
+  /** Whether the last call of `save` has thrown, or has returned something that no store takes. */
+  get hasFailed() {
+    return this.#next !== undefined;
+  }
+
   /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
   watches(client, seq) {
     return this.on && seq <= (this.#candidates?.get(client) ?? 0);

@@ -95,10 +95,10 @@ test("a writer commits other content after a lost response", async () => {
 
 test("the error for an invalid result of save names the handler", async (t) => {
   const errors = [], { router, receive } = startRouter({ save: () => ({}) }, memoryBucket());
-  t.mock.method(router.log, "error", (_, error) => errors.push(error));
+  t.mock.method(router.log, "error", (line, error) => errors.push(`${line} ${error}`));
   receive(open);
   await until(() => errors.length);
-  assert.match(String(errors[0]), /the result of save must be a string or bytes/);
+  assert.match(errors[0], /exception in save of room .* the result of save must be a string or bytes/);
 });
 
 test("only one seal and two states remain", async () => {
