@@ -72,8 +72,8 @@ namespace Trunkline
             catch (Exception error) // the types differ by runtime
             {
                 socket.Dispose();
-                var cause = error is OperationCanceledException ? "it does not answer" : error.GetBaseException().Message;
-                return Fail(new CloseReason(CloseReason.Broken, $"{node} cannot be reached: {cause}"));
+                var text = error is OperationCanceledException ? $"{node} cannot be reached: it does not answer" : Login.Explain(node, error);
+                return Fail(new CloseReason(CloseReason.Broken, text));
             }
             Connection connection;
             lock (session.Lock) connection = session.Join(socket, node, token);

@@ -95,8 +95,19 @@ namespace Trunkline
             }
             catch (Exception error) when (error is not LoginException && !cancel.IsCancellationRequested) // the types differ by runtime
             {
-                throw new LoginException($"{node} cannot be reached: {error.GetBaseException().Message}");
+                throw new LoginException(Explain(node, error));
             }
+        }
+
+        /// <summary>Describes a failed connection, and tells a node that is down from one whose certificate is not trusted.</summary>
+        internal static string Explain(object node, Exception error)
+        {
+            var text = error.GetBaseException().Message;
+            for (var cause = error; cause != null; cause = cause.InnerException)
+            {
+                if (cause is System.Security.Authentication.AuthenticationException) return $"TLS with {node} has failed; check its certificate: {text}";
+            }
+            return $"{node} cannot be reached: {text}";
         }
 
         private static bool IsHttpUrl(string node) => Uri.TryCreate(node, UriKind.Absolute, out var url) && url.Scheme is "http" or "https";

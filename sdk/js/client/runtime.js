@@ -33,3 +33,11 @@ export function quotaError(message) {
   const name = "QuotaExceededError";
   return globalThis.DOMException ? new DOMException(message, name) : Object.assign(new Error(message), { name });
 }
+
+/**
+ * Describes a failed connection. A browser hides the cause, so an untrusted certificate looks like a node that is down.
+ * @param {string} node @param {string} [cause] the runtime's text. Node's names a timeout, or a code such as ECONNREFUSED
+ */
+export const explain = (node, cause = "") => /certificate/.test(cause)
+  ? `${node}: ${cause}`
+  : node + " cannot be reached" + (/^https/.test(node) && !/E[A-Z]{3}|time/.test(cause) ? ", or its certificate is not trusted" : "");

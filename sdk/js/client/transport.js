@@ -1,7 +1,7 @@
 // The WebSocket and WebTransport transports.
 
 import { GO_AWAY, encode } from "./codec.js";
-import { timeoutSignal } from "./runtime.js";
+import { explain, timeoutSignal } from "./runtime.js";
 
 /**
  * An open connection: a stream of bytes and, on WebTransport, datagrams.
@@ -62,7 +62,7 @@ export async function openWebSocket(node, app, Socket, signal) {
     // An error ends the connection too, because the WebSocket of Node 22 emits no close event after it.
     ws.onerror = ws.onclose = (/** @type {any} */ { code = 1006, reason, message }) => {
       cause ||= message || reason;
-      queueMicrotask(() => reject(new Error(cause ? `${node}: ${cause}` : node + " cannot be reached")));
+      queueMicrotask(() => reject(new Error(cause ? `${node}: ${cause}` : explain(node))));
       pipe.onend(code, reason);
     };
   }), ws, signal);

@@ -53,6 +53,18 @@ test("an unreachable node's error has its cause", async (t) => {
   await assert.rejects(login(where), { message: "http://127.0.0.1:1 cannot be reached", cause });
 });
 
+const failedFetches = {
+  "an untrusted certificate": [new TypeError("fetch failed", { cause: new Error("self-signed certificate") }), ": self-signed certificate"],
+  "a refused connection": [new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED 127.0.0.1:1") }), " cannot be reached"],
+  "a cause that the browser hides": [new TypeError("Failed to fetch"), " cannot be reached, or its certificate is not trusted"],
+};
+for (const [name, [cause, text]] of Object.entries(failedFetches)) {
+  test(`the error for ${name} says no more and no less than the runtime knows`, async (t) => {
+    t.mock.method(globalThis, "fetch", () => Promise.reject(cause));
+    await assert.rejects(login({ ...where, nodes: "https://one" }), { message: "https://one" + text, cause });
+  });
+}
+
 test("an invalid URL does not hide the next node", async (t) => {
   t.mock.method(globalThis, "fetch", async () => Response.json({ token: "t" }));
   assert.equal(await login({ ...where, nodes: ["http://127.0.0.1:99999", "http://two"] }), "t");
