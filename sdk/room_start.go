@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"

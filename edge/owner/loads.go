@@ -106,6 +106,9 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	}
 
 	o := t.owner
+	if t.isAssigned(id, epoch) {
+		o.Faults.refused(t.key(id), epoch, code)
+	}
 	why := o.mover.noteRefused(t, id, epoch, code, reason)
 	why.failed = load.failed
 	why.onlyByID = load.wasByID && code != wire.CodeInternal // that code is no decision, and every caller may try again

@@ -347,6 +347,14 @@ func (t *Tunnel) handlerFailed(failed failure) {
 	}
 }
 
+// commitsRejected handles the backend's report that its store keeps rejecting the commits of one room.
+func (t *Tunnel) commitsRejected(id wire.RoomID, epoch wire.Epoch) {
+	if t.isAssigned(id, epoch) {
+		t.owner.Faults.commitsRejected(t.key(id), epoch)
+	}
+	t.owner.mover.commitsFailed(t, id, epoch)
+}
+
 // watchSilence decides when the tunnel of a silent backend stays open. It must precede Conn.Run.
 func (t *Tunnel) watchSilence() {
 	if t.Conn.Kind() != tunnel.Native {
