@@ -7,6 +7,3 @@
 export * from "../../sdk/js/client/client.js";
 export * from "../../sdk/js/client/auto.js";
 export * from "../../sdk/js/client/react.js";
-
-// The signatures name this type, but the package does not export it.
-/** @typedef {import("../../sdk/js/client/remember.js").Guest} Guest */

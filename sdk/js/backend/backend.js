@@ -42,7 +42,16 @@ export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
+/** @typedef {import("./checks.js").Data} Data */
+/** @typedef {import("./fetch.js").AppAccess} AppAccess */
+/** @typedef {import("./token.js").UserToken} UserToken */
+/** @typedef {import("./postgres.js").PostgresOptions} PostgresOptions */
+/** @typedef {import("./postgres.js").PostgresPool} PostgresPool */
+/** @typedef {import("./s3.js").S3Options} S3Options */
 /** @typedef {import("./store.js").Bucket} Bucket */
+/** @typedef {import("./store.js").ReadOnlyBucket} ReadOnlyBucket */
+/** @typedef {import("./store.js").State} State */
+/** @typedef {import("./store.js").Writer} Writer */
 /** @typedef {import("./inspect.js").RoomSnapshot} RoomSnapshot */
 /** @typedef {import("./requests.js").Caller} Caller */
 /** @template [SessionData=any] @typedef {import("./failures.js").Failure<SessionData>} Failure */

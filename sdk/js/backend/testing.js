@@ -9,6 +9,11 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 export { startApp } from "./kit-app.js";
 
 /** @template [RoomData=any] @typedef {import("./kit-app.js").TestApp<RoomData>} TestApp */
+/** @typedef {import("./kit-app.js").Access} Access */
+/** @typedef {import("./kit-app.js").KitOptions} KitOptions */
+/** @typedef {import("./kit-app.js").TestContext} TestContext */
+/** @typedef {import("./kit-app.js").TestOptions} TestOptions */
+/** @typedef {import("./kit-app.js").User} User */
 /** @typedef {import("./kit-player.js").Player} Player */
 /** @typedef {import("./store.js").Bucket} Bucket */
 
