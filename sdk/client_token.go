@@ -57,6 +57,10 @@ func (k *tokenKeeper) current() string {
 // mayReplace reports whether a rejected token deserves a try with a new one. There is one such try in a row.
 func (k *tokenKeeper) mayReplace() bool { return k.source != nil && !k.rejected }
 
+// UserOf returns the user ID in a token from [API.Login] or [IssueToken], or "" if the token is malformed. A backend sees the same ID
+// in [Session.User]. UserOf needs no connection and does not verify the token, so a server must not trust the result.
+func UserOf(token string) string { return tokenUserID(cleanText(token)) }
+
 // tokenUserID returns the user ID in a token, or "" if there is none. It does not verify the token.
 func tokenUserID(token string) string {
 	parts := strings.Split(token, ".")

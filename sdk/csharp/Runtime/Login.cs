@@ -54,6 +54,20 @@ namespace Trunkline
         /// <summary>Exchanges a guest's renewable token, until 30 days after its expiry, for a new one of the same user.</summary>
         public Task<string> RenewAsync(string token, CancellationToken cancel = default) => PostAsync("renew", "{}", token, cancel);
 
+        /// <summary>Returns the user ID in a token of a node or of your server, or "" if it is malformed. It does not verify the token.</summary>
+        public static string UserOf(string token)
+        {
+            var parts = token.Split('.');
+            if (parts.Length != 3) return "";
+
+            var text = parts[1].Replace('-', '+').Replace('_', '/').PadRight((parts[1].Length + 3) / 4 * 4, '=');
+            var bytes = new byte[text.Length];
+            if (!Convert.TryFromBase64String(text, bytes, out var size)) return "";
+
+            var claims = WithoutNestedValues(Encoding.UTF8.GetString(bytes, 0, size)); // the claim "data" may have an "id" too
+            return JsonField(claims, "sub") ?? JsonField(claims, "id") ?? "";
+        }
+
         private async Task<string> PostAsync(string path, string body, string? token, CancellationToken cancel)
         {
             LoginException? failure = null;
@@ -104,6 +118,19 @@ namespace Trunkline
         // .NET Standard has no JSON library, and these objects are flat.
         private static string JsonPair(string name, string value) =>
             $"\"{name}\":\"{Regex.Replace(value, @"[""\\\x00-\x1f]", match => $"\\u{(int)match.Value[0]:x4}")}\"";
+
+        private static string WithoutNestedValues(string json)
+        {
+            var flat = new StringBuilder();
+            var depth = 0;
+            foreach (Match part in Regex.Matches(json, @"""(?:[^""\\]|\\.)*""|[^""]"))
+            {
+                if (part.Value is "{" or "[") depth++;
+                if (depth == 1) flat.Append(part.Value);
+                if (part.Value is "}" or "]") depth--;
+            }
+            return flat.ToString();
+        }
 
         private static string? JsonField(string json, string name)
         {

@@ -82,9 +82,10 @@ export async function post({ nodes, app }, path, time, body, headers) {
  */
 export async function createRoom({ token, data = "", backendVersion = "", region, ...app }) {
   warnUnknown("createRoom", app, "nodes, app, token, data, backendVersion, region");
-  const key = uniqueID().join(""); // keeps a retry on another node from creating a second room
   return (await post(app, "create?backendVersion=" + encodeURIComponent(backendVersion), 30_000, data, {
-    Authorization: token, "Idempotency-Key": key, ...region && { "Trunkline-Region": encodeURIComponent(region) },
+    Authorization: token,
+    "Idempotency-Key": uniqueID().join(""), // keeps a retry on another node from creating a second room
+    ...region && { "Trunkline-Region": encodeURIComponent(region) },
     "Content-Type": "application/octet-stream", // React Native on Android sends no body without a type
   })).stateId;
 }

@@ -14,9 +14,10 @@ import { openWebSocket, openWebTransport } from "./transport.js";
 /** @typedef {import("./events.js").Status} Status */
 /** @typedef {import("./events.js").WaitReason} WaitReason */
 /** @typedef {import("./events.js").Why} Why */
+/** @typedef {import("./remember.js").Guest} Guest */
 /** @typedef {import("./transport.js").Pipe} Pipe */
 
-export { createRoom, login, logout, Message, RoomError };
+export { createRoom, login, logout, Message, RoomError, userOf };
 
 /**
  * @typedef {object} RoomOptions

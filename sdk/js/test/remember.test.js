@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import WebSocket from "ws";
-import { login, logout } from "../client/client.js";
+import { issueToken } from "../backend/backend.js";
+import { connect, login, logout, userOf } from "../client/client.js";
 import { DATA, TOKEN } from "../codec.js";
 import { APP, join, text } from "./fake.js";
 import { App, startNode, until } from "./node.js";
@@ -197,4 +198,19 @@ test("at a real node, a guest outlasts the token, but neither a ban nor a deleti
   await admin("POST", "bans", JSON.stringify({ user: next, durationSeconds: 60 }));
   await assert.rejects(userIn(await newPage(), here), { code: "banned" });
   await assert.rejects(app.connect("lobby", {}, { ...guest, nickname: "Eve" }).ready, { code: 4403 });
+});
+
+test("userOf knows before a connection which user the backend will see", async (t) => {
+  emptyStorage();
+  const node = await startNode(), app = new App(t, node), real = { nodes: `http://${node.client}`, app: app.id };
+  await app.serve({ join: (_, session) => void session.send(session.user) });
+
+  const issued = issueToken(app.secret, { user: "Änn ?>", data: { id: "other" } });
+  for (const options of [{ token: await login(real) }, { token: issued }, { remember: true }]) {
+    const user = userOf(options.token ?? await login({ ...real, ...options }));
+    const room = connect({ ...real, ...options, room: "lobby", WebSocket });
+    t.after(() => room.close());
+    assert.equal(user, String(await new Promise((resolve) => room.on("message", resolve))));
+  }
+  assert.deepEqual(["", "a.b.c", "token"].map(userOf), ["", "", ""]);
 });

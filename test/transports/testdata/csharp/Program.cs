@@ -22,6 +22,7 @@ namespace Trunkline.Tests
             }
             CodecTests.Run(args[0]);
             SessionTests.Run();
+            LoginTests.Run();
         }
 
         private static void HostPlayers()
