@@ -145,6 +145,8 @@
 //	41 Offer          │ payload
 //	                  With FeatureMore, the sender's MoreFeatures, with the lowest bits first. O sends it directly after its hello,
 //	                  and B as its first frame after Registered. Unknown bits are ignored.
+//	42 Fetch          │ seq │ index │ size │ payload
+//	                  With MoreFetch, a part of a request from B to O, or of its response. See "Fetches".
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //
@@ -218,6 +220,19 @@
 // whose sender retries, the target answers with status 500. A target that refuses its load may first answer the batches that wait.
 //
 // A GET request with RequestWake and the target /waiting asks a room for its [Waiting], or makes it give up posts.
+//
+// # Fetches
+//
+// With MoreFetch, a room asks another room of its app through its own tunnel. B sends one message, a FetchRequest. O makes an ordinary
+// request of it, with RequestServer and the user "server", and repeats that like a client's. O answers with one message: a ResponseHead
+// and the whole body. Its own refusals, such as status 503, have the same form. Each body has at most MaxFetchBody bytes.
+//
+//	FetchRequest │ room's name, with a u8 length │ method │ target │ headers │ body │
+//
+// The seq of a Fetch frame identifies the fetch on this tunnel. The index FetchBegin starts a message and states its size, and
+// FetchMore continues it. These frames need no credit, and keep no order with a room's frames, because the room may be waiting.
+// B cancels a fetch with FetchAbort, which gets no answer. O sends FetchAbort with a reason if it can give no response. Each end
+// ignores the frames of a fetch that has ended there, and all fetches end with their tunnel.
 //
 // # Traces
 //

@@ -92,7 +92,7 @@ const (
 	// MoreRetries allows PostRequest.Sender and the kind AlarmRetry, and states that the backend takes a batch of posts above its
 	// RegisterBody.MaxMessage.
 	MoreRetries MoreFeatures = 1 << 0
-	// MoreFetch allows a room to send a request to another room through its tunnel.
+	// MoreFetch allows the frame Fetch, with which a room sends a request to another room through its tunnel.
 	MoreFetch MoreFeatures = 1 << 1
 )
 

@@ -321,6 +321,7 @@ var layouts = [typeEnd]layout{
 	Grace:        {"grace", fSize, 0},
 	Post:         {"post", fSeq | fRoom | fEpoch | fPayload, 0},
 	Offer:        {"offer", fPayload, 0},
+	Fetch:        {"fetch", fSeq | fIndex | fSize | fPayload, 0},
 }
 
 func (t Type) maxPayload() int {

@@ -119,6 +119,11 @@ var goldenFrames = []struct {
 		"00000004 29 00 0102",
 	},
 	{
+		"fetch",
+		Frame{Type: Fetch, Seq: 9, Index: FetchBegin, Size: 40000, Payload: []byte("hi")},
+		"00000018 2a 00 0000000000000009 0000000000000000 00009c40 6869",
+	},
+	{
 		"post",
 		Frame{Type: Post, Seq: 9, Room: 2, Epoch: 3, Payload: []byte("hi")},
 		"0000001c 28 00 0000000000000009 0000000000000002 0000000000000003 6869",

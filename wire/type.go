@@ -48,6 +48,7 @@ const (
 	Grace
 	Post
 	Offer
+	Fetch
 	typeEnd
 )
 

@@ -56,7 +56,7 @@ const fields = {
 };
 
 // The fields of each frame type, starting with type 1.
-const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtvp rxd cqi zp cqi c re resiu cqi p reizp reskizu cz cq iz rezp z qrep p".split(" ");
+const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtvp rxd cqi zp cqi c re resiu cqi p reizp reskizu cz cq iz rezp z qrep p qizp".split(" ");
 
 /** @param {number} type @param {number} flags */
 function layout(type, flags) {
