@@ -317,6 +317,7 @@ func (s *sink) AlarmReport(wire.RoomID, wire.Epoch, int64) {}
 func (s *sink) AlarmRest(wire.RoomID, wire.Epoch, int64)   {}
 func (s *sink) RoomDeleted(wire.RoomID, wire.Epoch)        {}
 func (s *sink) GraceAsked(time.Duration)                   {}
+func (s *sink) Fetch(tunnel.FetchPart)                     {}
 func (s *sink) Post(tunnel.PostTry, wire.PostRequest)      {}
 func (s *sink) Traced(tunnel.Trace)                        {}
 func (s *sink) Lost(uint32, uint64)                        {}

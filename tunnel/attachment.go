@@ -28,6 +28,7 @@ type Attachment struct {
 
 	renewer   leaseRenewer // keeps the backend's lease, and chooses its grace period
 	requests  requestWait  // receives the answers to PrepareStop and PauseRequests
+	fetches   openFetches  // receives the responses to Fetch
 	leastRTT  atomic.Int64 // the shortest round trip of a heartbeat, or 0; only the reader writes it
 	mustProbe atomic.Bool  // the node's last GoAway came from AskToLeave
 }
@@ -89,6 +90,8 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 		handleNodeAlarm(f, h)
 	case wire.Post:
 		return handleNodePost(f, h)
+	case wire.Fetch:
+		return handleFetch(f, a.fetches.receive)
 	case wire.Trace:
 		h.Traced(traceOf(f))
 	case wire.RoomRefuse:

@@ -30,6 +30,10 @@ type mux struct {
 	queued     int                      // bytes in the queues of all rooms
 	waiting    []*muxRoom               // rooms with a sender blocked by CheckSpace
 
+	// fetchQueue has the frames of all fetches. It takes turns with the rooms, but belongs to none, because a room that waits for a
+	// response returns no credit. The pointer is constant.
+	fetchQueue *muxRoom
+
 	lateReplies []byte // encoded Close frames that end requests, and wait for the next Open or control frame
 
 	unfinishedBytes int        // total size of the messages that are partly sent
@@ -61,6 +65,7 @@ type transport interface {
 
 func newMux(c *core, b transport, peerWindow int) *mux {
 	m := &mux{core: c, transport: b, rooms: make(map[wire.RoomID]*muxRoom), peerWindow: peerWindow, growsLarge: true}
+	m.fetchQueue = &muxRoom{m: m, credit: window}
 	m.chans.byID = make(map[uint32]*channel)
 	return m
 }
@@ -113,6 +118,7 @@ func (m *mux) endRooms() {
 		r.wait = nil
 	}
 	m.waiting = nil
+	m.fetchQueue.shutdown()
 	for _, r := range m.rooms {
 		r.shutdown()
 	}

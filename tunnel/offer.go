@@ -8,8 +8,8 @@ import (
 
 // The features that each end offers.
 const (
-	nodeOffer    = wire.MoreRetries
-	backendOffer = wire.MoreRetries
+	nodeOffer    = wire.MoreRetries | wire.MoreFetch
+	backendOffer = wire.MoreRetries | wire.MoreFetch
 )
 
 func offerFrame(features wire.MoreFeatures) *wire.Frame {

@@ -107,6 +107,8 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 		handleBackendAlarm(f, sink)
 	case wire.Post:
 		return handleBackendPost(f, sink)
+	case wire.Fetch:
+		return handleFetch(f, sink.Fetch)
 	case wire.Trace:
 		sink.Traced(traceOf(f))
 	case wire.Stall:

@@ -31,6 +31,8 @@ type Sink interface {
 	Stalled(room wire.RoomID, epoch wire.Epoch, reason wire.WaitReason, detail string)
 	// Post is called when a room sends a batch of posts. Reply with Tunnel.AnswerPost.
 	Post(try PostTry, q wire.PostRequest)
+	// Fetch is called for each frame of a request from one room to another. Reply with Tunnel.AnswerFetch or Tunnel.AbortFetch.
+	Fetch(part FetchPart)
 	// Traced is called for each Trace frame.
 	Traced(t Trace)
 	// Leaving is called when a native backend announces its shutdown.

@@ -131,6 +131,10 @@ type nativeCalls interface {
 	AnswerPin(room wire.RoomID, epoch wire.Epoch, refusal string)
 	// AnswerPost queues the result of a try.
 	AnswerPost(try PostTry, result wire.PostResult)
+	// AnswerFetch writes an encoded response. It waits for space in the tunnel, until ctx ends.
+	AnswerFetch(ctx context.Context, id uint64, response []byte)
+	// AbortFetch queues the reason why a fetch gets no response.
+	AbortFetch(id uint64, reason string)
 	// CancelCreate tells the backend, if it understands that, to delete what it has stored of a new room.
 	CancelCreate(room wire.RoomID, epoch wire.Epoch)
 	// SendTrace queues a Trace frame. It requires wire.FeatureTrace.

@@ -21,6 +21,7 @@
 // Each tunnel has one of each of these, which know it only as a backendConn (backend_conn.go):
 //   - reminders (reminders.go) keeps the table's reminders in step with the rooms' alarms.
 //   - postRelay (posts.go) passes the rooms' posts to their targets.
+//   - fetchRelay (fetches.go) passes the rooms' HTTP requests to other rooms.
 //   - releaser (release.go) removes the rows of unloaded rooms.
 //   - failureReports (failures.go) commits the failures of handlers.
 //   - stopper (stopper.go) prepares a planned end. Like a move, it waits for requests with a requestWaiter (request_waiter.go), by
@@ -118,7 +119,7 @@ type Deps struct {
 	Targets Targets
 	// StartTargets, if set together with Targets, does the same for a room whose process fails to start.
 	StartTargets StartTargets
-	// Apps counts each open post as a request of its app. It is required.
+	// Apps counts each open post and fetch as a request of its app. It is required.
 	Apps *entrance.AppLimits
 }
 
@@ -199,6 +200,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	c := &t.backendConn
 	t.reminders = reminders{conn: c}
 	t.postRelay.init(c, o.rooms, &o.Deps)
+	t.fetchRelay = fetchRelay{conn: c, rooms: o.rooms, deps: &o.Deps, open: map[uint64]*relayedFetch{}}
 	t.stalls = stallReports{conn: c}
 	t.activity = activityQuestions{conn: c, open: map[assignment]*activityQuestion{}}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}

@@ -21,6 +21,7 @@ type Tunnel struct {
 	releaser    // removes the rows of unloaded rooms
 	stopper     // lets requests finish before a planned end
 	postRelay   // passes the rooms' posts to their targets
+	fetchRelay  // passes the rooms' HTTP requests to other rooms
 
 	failures failureReports    // commits the failures of handlers
 	starts   startReports      // moves the rooms whose processes fail to start
@@ -69,6 +70,7 @@ func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.CurrentGrace())
 	defer func() { b.detach(ctx, t, reason) }()
 	defer t.postRelay.cancel()
+	defer t.fetchRelay.cancelAll()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
 	if t.owner.OnAttached != nil {
 		t.owner.OnAttached(b.id)

@@ -1,0 +1,162 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// fetchTimeout is above the longest time that the SDKs wait, so that their own error, which names both rooms, comes first.
+	fetchTimeout = 65 * time.Second
+	// maxOpenFetches limits the cost of one tunnel's fetches. Each costs its request, its response, and fetchCost for its goroutine.
+	maxOpenFetches = 64 << 20
+	fetchCost      = 8 << 10
+
+	reasonTooManyFetches = "too many requests of this backend wait for their rooms; make fewer at a time"
+)
+
+var errFetchTimeout = errors.New("the room has not answered in time")
+
+// fetchRelay passes the HTTP requests of one tunnel's rooms to other rooms of its app. It does not ask which room sends a request, because
+// the backend has the app's secret. It is safe for concurrent use.
+type fetchRelay struct {
+	// These fields are constant.
+	conn  *backendConn
+	rooms *room.Registry
+	deps  *Deps
+
+	mu   sync.Mutex
+	open map[uint64]*relayedFetch // by ID, from the first frame until the answer has left
+	cost int                      // the sum over open
+}
+
+type relayedFetch struct {
+	request tunnel.FetchMessage // owned by the tunnel's reader
+	cancel  context.CancelFunc  // nil until the request is complete; owned by the tunnel's reader
+	cost    int                 // guarded by fetchRelay.mu
+}
+
+// Fetch handles one frame. It ignores the rest of a fetch that it has refused or answered.
+func (r *fetchRelay) Fetch(part tunnel.FetchPart) {
+	if part.Kind == wire.FetchBegin {
+		r.begin(part)
+	}
+
+	fetch := r.find(part.ID)
+	switch {
+	case fetch == nil:
+	case part.Kind == wire.FetchAbort && fetch.cancel == nil:
+		r.remove(part.ID)
+	case part.Kind == wire.FetchAbort:
+		fetch.cancel()
+	case fetch.cancel == nil:
+		request, complete := fetch.request.Add(part)
+		if complete {
+			r.start(part.ID, fetch, request)
+		}
+	}
+}
+
+func (r *fetchRelay) begin(part tunnel.FetchPart) {
+	if r.find(part.ID) != nil {
+		r.conn.Conn.Close(tunnel.ReasonFrame)
+		return
+	}
+	fetch := new(relayedFetch)
+	reserved := r.reserve(fetch, fetchCost+part.Size)
+	if !reserved {
+		r.conn.Conn.AbortFetch(part.ID, reasonTooManyFetches)
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open[part.ID] = fetch
+}
+
+// start answers a complete request on another goroutine.
+func (r *fetchRelay) start(id uint64, fetch *relayedFetch, request []byte) {
+	ctx, cancel := context.WithCancel(context.Background())
+	fetch.cancel = cancel
+
+	r.conn.env.Go(func(context.Context) {
+		defer r.remove(id)
+		defer cancel()
+		response, err := r.respond(ctx, fetch, request)
+		switch {
+		case ctx.Err() != nil: // the backend waits no more
+		case err != nil:
+			r.conn.Conn.AbortFetch(id, err.Error())
+			r.conn.Conn.Flush()
+		default:
+			r.conn.Conn.AnswerFetch(ctx, id, response)
+		}
+	})
+}
+
+// respond counts a fetch as a request of its app, until it has a response.
+func (r *fetchRelay) respond(ctx context.Context, fetch *relayedFetch, request []byte) (response []byte, err error) {
+	var q wire.FetchRequest
+	if err := q.Decode(request); err != nil {
+		return nil, err
+	}
+	app := r.conn.process.App
+	prepared, problem := room.NewFetch(app, &q)
+	if problem != nil {
+		return problem.ResponseToFetch(), nil
+	}
+
+	apps := r.deps.Apps
+	places, refusal := apps.Acquire(app, apps.ConsumerOf(prepared.Join()))
+	if refusal != "" {
+		return gateway.Unavailable("busy", refusal).ResponseToFetch(), nil
+	}
+	defer apps.Release(app, places)
+
+	ctx, cancel := context.WithTimeoutCause(ctx, fetchTimeout, errFetchTimeout)
+	defer cancel()
+	return r.rooms.Fetch(ctx, prepared, func(size int) bool { return r.reserve(fetch, size) })
+}
+
+func (r *fetchRelay) find(id uint64) *relayedFetch {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.open[id]
+}
+
+// reserve adds to the cost of a fetch, unless the tunnel would exceed its limit.
+func (r *fetchRelay) reserve(fetch *relayedFetch, size int) (reserved bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cost+size > maxOpenFetches {
+		return false
+	}
+	r.cost += size
+	fetch.cost += size
+	return true
+}
+
+func (r *fetchRelay) remove(id uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cost -= r.open[id].cost
+	delete(r.open, id)
+}
+
+// cancelAll ends the fetches of a tunnel whose reader has returned.
+func (r *fetchRelay) cancelAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, fetch := range r.open {
+		if fetch.cancel != nil {
+			fetch.cancel()
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package room
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// The backend that has asked shows these errors to the developer.
+var (
+	errFetchTooBig   = errors.New("the response's body exceeds the limit of 1 MiB; ask for less at a time")
+	errFetchNoMemory = errors.New("the node has no memory left for the responses to this backend; make fewer large requests at a time")
+)
+
+// A Fetch is an HTTP request that a room sends through its tunnel. One goroutine owns it.
+type Fetch struct {
+	join entrance.JoinRequest // each attempt fills in the head
+	head wire.RequestHead
+	body []byte
+}
+
+// NewFetch prepares a valid request to a room of app. The result aliases q.
+func NewFetch(app wire.AppID, q *wire.FetchRequest) (*Fetch, *gateway.Problem) {
+	head, problem := gateway.HeadOfFetch(q)
+	if problem != nil {
+		return nil, problem
+	}
+	target, err := entrance.ParseRoom(app, q.Room)
+	if err != nil {
+		return nil, gateway.BadRequest(err.Error())
+	}
+
+	join := entrance.JoinRequest{
+		App: app, Room: target.ID(), RoomName: target.Name(), User: "server",
+		Transport: wire.HTTPTransport, Fate: &delivery.Request{Idempotence: idempotenceOf(&head)},
+	}
+	return &Fetch{join: join, head: head, body: q.Body}, nil
+}
+
+func idempotenceOf(head *wire.RequestHead) delivery.Idempotence {
+	switch method := string(head.Method); {
+	case method == http.MethodGet, method == http.MethodHead:
+		return delivery.Safe
+	case len(head.Headers.Get("Idempotency-Key")) > 0:
+		return delivery.Keyed
+	}
+	return delivery.Unsafe
+}
+
+// Join describes the fetch for the limits of its app. The caller must not change the result.
+func (f *Fetch) Join() *entrance.JoinRequest { return &f.join }
+
+// Fetch passes a request to its room, as often as its state machine says. It returns the room's response or the node's own, encoded for
+// the backend that has asked. reserve must allow each part of a response before it is kept; any goroutine may call it until Fetch returns.
+func (g *Registry) Fetch(ctx context.Context, f *Fetch, reserve func(size int) bool) (response []byte, err error) {
+	for pause := time.Duration(0); ; pause = min(max(2*pause, minPostPause), maxPostPause) {
+		end := g.attemptFetch(ctx, f, reserve)
+		if end.why == nil {
+			return end.response, end.err
+		}
+		if end.verdict != delivery.Repeat {
+			return end.problem().ResponseToFetch(), nil
+		}
+
+		slept := chans.Sleep(ctx, pause)
+		if !slept {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// fetchEnd is the end of one attempt. It has a response, an error, or a refusal with its verdict.
+type fetchEnd struct {
+	response []byte
+	err      error
+	why      *entrance.Refusal
+	verdict  delivery.Verdict
+}
+
+func (e fetchEnd) problem() *gateway.Problem {
+	problem := gateway.ProblemOf(e.why.Code, e.why.Reason)
+	if e.why.RateLimited {
+		problem = gateway.TooMany(e.why.Reason)
+	}
+	if e.verdict == delivery.Fail {
+		return problem.AfterHandler()
+	}
+	return problem
+}
+
+func (g *Registry) attemptFetch(ctx context.Context, f *Fetch, reserve func(int) bool) fetchEnd {
+	fate := f.join.Fate
+	if fate.MayBeDuplicate() {
+		f.head.Flags |= wire.RequestRepeated
+	}
+	f.join.Request = f.head.Append(nil)
+
+	responder := &fetchResponder{reserve: reserve, changed: make(chan struct{}, 1)}
+	q, why := g.Request(ctx, &f.join, responder)
+	if why != nil {
+		return fetchEnd{why: why, verdict: fate.NoChannel(why.Code)}
+	}
+	q.Send(ctx, f.body) // the cause of a failure reaches responder or ctx
+	q.Flush()
+	end := responder.await(ctx, q)
+	q.Cancel(wire.CodeGoingAway, "")
+	if end.why == nil {
+		return end
+	}
+
+	verdict, code := fate.Ended(end.why.Code, end.why.ByBackend)
+	return fetchEnd{why: &entrance.Refusal{Code: code, Reason: end.why.Reason}, verdict: verdict}
+}
+
+// fetchResponder is the entrance.Responder of one attempt. It collects the whole response.
+type fetchResponder struct {
+	reserve func(size int) bool
+	changed chan struct{} // wakes await
+
+	mu       sync.Mutex        // guards the fields below
+	head     wire.ResponseHead // from the first message
+	body     []byte            // at most wire.MaxFetchBody bytes
+	messages uint64            // the number of those that have arrived
+	end      *fetchEnd         // the first cause of the end, after which nothing changes; nil before
+}
+
+// await acknowledges the response's messages until the attempt ends.
+func (r *fetchResponder) await(ctx context.Context, q *Request) fetchEnd {
+	for {
+		woken := chans.Wait(ctx, r.changed)
+
+		r.mu.Lock()
+		if !woken && r.end == nil {
+			r.end = &fetchEnd{err: context.Cause(ctx)}
+		}
+		end, messages := r.end, r.messages
+		r.mu.Unlock()
+
+		if end != nil {
+			return *end
+		}
+		q.Received(messages)
+	}
+}
+
+func (r *fetchResponder) Deliver(message []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.end == nil {
+		r.end = r.add(message)
+	}
+}
+
+// add keeps a message, and returns the attempt's end if the message causes it.
+func (r *fetchResponder) add(message []byte) *fetchEnd {
+	reserved := r.reserve(min(len(message), wire.MaxFetchMessage))
+	if !reserved {
+		return &fetchEnd{err: errFetchNoMemory}
+	}
+
+	r.messages++
+	if r.messages == 1 {
+		body, err := r.head.Cut(message)
+		if err != nil || r.head.Status < http.StatusOK {
+			return &fetchEnd{why: &entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is malformed", ByBackend: true}}
+		}
+		r.head.Headers = append(wire.Headers(nil), r.head.Headers...)
+		message = body
+	}
+
+	if len(r.body)+len(message) > wire.MaxFetchBody {
+		return &fetchEnd{err: errFetchTooBig}
+	}
+	r.body = append(r.body, message...)
+	if r.head.Flags&wire.ResponseWhole != 0 {
+		return r.complete()
+	}
+	return nil
+}
+
+func (r *fetchResponder) complete() *fetchEnd {
+	return &fetchEnd{response: gateway.ResponseToFetch(&r.head, r.body)}
+}
+
+func (r *fetchResponder) End(why *entrance.Refusal) {
+	defer r.Flush()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.end != nil:
+	case r.messages > 0 && why.Code == wire.CodeNormal:
+		r.end = r.complete()
+	default:
+		r.end = &fetchEnd{why: why}
+	}
+}
+
+func (r *fetchResponder) Flush() { chans.Wake(r.changed) }
+
+func (*fetchResponder) Acked(uint64) {}
