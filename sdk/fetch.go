@@ -33,11 +33,11 @@ type FetchConfig struct {
 	HTTPClient *http.Client
 }
 
-// FetchRoom sends a request from a server or another room to a room, whose handler sees Caller.Server. Only the path and the
+// FetchRoom sends a request from a server to a room, whose handler sees Caller.Server. Only the path and the
 // query of req.URL count, as in http.NewRequest("POST", "/announce", body). The results are those of http.Client.Do, but
 // FetchRoom follows no redirect.
 //
-// A handler that calls FetchRoom blocks its room until the response arrives. If the other room may call back, use a goroutine.
+// A room asks another with [Room.Fetch], which needs no FetchConfig.
 func FetchRoom(cfg FetchConfig, room string, req *http.Request) (*http.Response, error) {
 	out, err := cfg.address(room, req)
 	if err != nil {

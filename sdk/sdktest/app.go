@@ -30,7 +30,7 @@ const defaultTimeout = 3 * time.Second
 // Config describes a test's backend for [StartWith].
 type Config struct {
 	// Handlers returns the handlers of each backend, and is called again after each crash. Its argument leads [sdk.FetchRoom] to the
-	// test's other rooms.
+	// test's other rooms. [sdk.Room.Fetch] does not need it.
 	Handlers func(access sdk.FetchConfig) sdk.Handlers
 	// Backend has options such as SaveEvery. The test replaces those that lead to a node. If the handlers have Save, the default Store
 	// is in memory.

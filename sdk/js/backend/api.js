@@ -1,9 +1,11 @@
 // The objects that handlers receive.
 
 import { CloseError, warnUnknownKeys } from "./checks.js";
+import { fetchFromRoom } from "./room-fetch.js";
 import { Ticker } from "./ticker.js";
 /** @import { Info } from "./bodies.js" */
 /** @import { Data } from "./checks.js" */
+/** @import { FetchOptions } from "./room-fetch.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { SessionState } from "./session.js" */
 
@@ -69,6 +71,21 @@ export class Room {
    */
   post(target, data) {
     this.#state.posts.post(target, data);
+  }
+
+  /**
+   * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
+   * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
+   *
+   * A handler that awaits the result blocks its room, so two rooms that ask each other wait until one gets a `TimeoutError`. The promise
+   * also rejects if the tunnel breaks or this room leaves meanwhile. The request may then have taken effect.
+   * @param {string} target the name or ID of a room of the same app, which is loaded if necessary
+   * @param {string} [path] the path within the room, with an optional query
+   * @param {FetchOptions} [options]
+   * @returns {Promise<Response>}
+   */
+  fetch(target, path = "", options = {}) {
+    return fetchFromRoom(this.#state, target, path, options);
   }
 
   /**

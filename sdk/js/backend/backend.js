@@ -44,6 +44,7 @@ export { issueToken } from "./token.js";
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
 /** @typedef {import("./checks.js").Data} Data */
 /** @typedef {import("./fetch.js").AppAccess} AppAccess */
+/** @typedef {import("./room-fetch.js").FetchOptions} FetchOptions */
 /** @typedef {import("./token.js").UserToken} UserToken */
 /** @typedef {import("./postgres.js").PostgresOptions} PostgresOptions */
 /** @typedef {import("./postgres.js").PostgresPool} PostgresPool */

@@ -57,8 +57,11 @@ const FEATURE_MORE = 2 ** 31;
 /** The further feature that lets a post describe its sender, and a resting room name the time of its next retry. */
 export const MORE_RETRIES = 1;
 
+/** The frame that carries a request to another room and its response, and the further feature that allows the frame. */
+export const FETCH = 42, MORE_FETCH = 2;
+
 /** The further features that the backend offers. They all fit into the first byte of an Offer. */
-export const MORE_FEATURES = MORE_RETRIES;
+export const MORE_FEATURES = MORE_RETRIES | MORE_FETCH;
 
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;

@@ -18,7 +18,7 @@ import { Reply } from "./reply.js";
  * @typedef {object} Caller
  * @property {string} user the user's ID from the token. It is "" on a route with `--login server`, where the node checks no token
  * @property {string} name the user's display name from the token
- * @property {boolean} server whether the caller has the app's secret, as with `fetchRoom`. A user named "server" does not
+ * @property {boolean} server whether the caller has the app's secret, as with `room.fetch` and `fetchRoom`. A user named "server" does not
  * @property {boolean} joinedByID whether the caller asked for the room by its ID instead of a name, as in `Session.joinedByID`
  * @property {Info} info
  */

@@ -50,6 +50,8 @@ export class RoomState {
   acceptedAt = 0;
   /** Whether the store had the room when this backend loaded it. */
   wasStored = false;
+  /** Whether the room has left, and its last handler has returned. */
+  finished = false;
 
   #router;
   /** @type {Queue<Task>} */
@@ -396,6 +398,7 @@ export class RoomState {
     this.rejoins.stop();
     for (const ticker of this.tickers) ticker.stop();
     this.enqueue(() => this.#finish());
+    this.enqueue(() => this.finished = true);
     this.#router.remove(this);
     this.lifetime.abort();
   }

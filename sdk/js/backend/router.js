@@ -1,11 +1,12 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
 import { ASK_ACTIVITY, reportActivity } from "./activity.js";
-import { ACK_NOW, ALARM, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
+import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
 import { logGraceChange } from "./grace.js";
 import { Lease } from "./lease.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
+import { TunnelFetches } from "./room-fetch.js";
 import { RoomState } from "./room.js";
 import { CAUSES, Stalls } from "./stalls.js";
 import { logPostponement } from "./trace.js";
@@ -91,6 +92,8 @@ export class Router {
         return this.#find(frame)?.reminder.receive(frame);
       case POST:
         return this.#find(frame)?.posts.receive(frame);
+      case FETCH:
+        return TunnelFetches.of(tunnel).receive(frame);
       case TRACE:
         return frame.size === ASK_ACTIVITY ? reportActivity(tunnel, frame, this.#find(frame)) : this.#trace(frame);
       case ROUND_TRIP:

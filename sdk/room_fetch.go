@@ -1,0 +1,155 @@
+package sdk
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/rawurl"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// The time for which Room.Fetch waits without a deadline, and at most.
+const (
+	fetchTimeout    = 10 * time.Second
+	maxFetchTimeout = 60 * time.Second
+)
+
+var errNodeLacksFetch = errors.New("the node is too old for Room.Fetch; upgrade it to 0.6.0, or use FetchRoom")
+
+// Fetch sends an HTTP request to another room of the app, whose handler sees Caller.Server. The request travels through the backend's
+// tunnel, so it needs neither a URL nor a secret. target is the room's name or ID. Only the path and the query of req.URL count, as in
+// http.NewRequest("GET", "/items", nil). Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
+//
+// A handler that calls Fetch blocks its room, so two rooms that ask each other wait until one times out. Fetch waits until the deadline
+// of req's context, for at most a minute, or for 10 seconds if it has none. The error then wraps [context.DeadlineExceeded]. It wraps
+// [ErrDetached] if the tunnel is down or breaks, and [ErrGone] if this room leaves meanwhile. After an error, the request may have taken
+// effect. The node's own refusals are responses, as for [FetchRoom].
+func (r *Room) Fetch(target string, req *http.Request) (*http.Response, error) {
+	resp, err := r.fetch(target, req)
+	if err != nil {
+		return nil, fmt.Errorf("fetch from room %q to room %q: %w", r.Name(), target, err)
+	}
+	return resp, nil
+}
+
+func (r *Room) fetch(target string, req *http.Request) (*http.Response, error) {
+	q, err := newFetchRequest(target, req)
+	if err != nil {
+		return nil, err
+	}
+
+	att := r.lastTunnel()
+	switch {
+	case chans.IsClosed(r.life.finished):
+		return nil, ErrGone
+	case chans.IsClosed(att.ended):
+		return nil, ErrDetached
+	case !att.tun.Supports(wire.MoreFetch):
+		return nil, errNodeLacksFetch
+	}
+
+	ctx, stop := r.fetchContext(req.Context())
+	defer stop()
+	response, err := att.tun.Fetch(ctx, q)
+	switch {
+	case errors.Is(err, tunnel.ErrFetchLost):
+		return nil, fmt.Errorf("the request may have taken effect: %w", ErrDetached)
+	case errors.Is(err, context.DeadlineExceeded):
+		return nil, fmt.Errorf("no answer in time; if the rooms wait for each other, let one of them post instead: %w", err)
+	case err != nil:
+		return nil, err
+	}
+	return newFetchResponse(req, response)
+}
+
+// fetchContext returns a context that also ends at the time limit, and when the room begins to leave. The last handlers of a room that
+// leaves already may still fetch.
+func (r *Room) fetchContext(parent context.Context) (_ context.Context, stop func()) {
+	timeout := fetchTimeout
+	if _, hasDeadline := parent.Deadline(); hasDeadline {
+		timeout = maxFetchTimeout
+	}
+	timed, stopTimer := context.WithTimeout(parent, timeout)
+	if r.life.ctx.Err() != nil {
+		return timed, stopTimer
+	}
+
+	ctx, cancel := context.WithCancelCause(timed)
+	stopWatching := context.AfterFunc(r.life.ctx, func() { cancel(ErrGone) })
+	return ctx, func() {
+		stopWatching()
+		stopTimer()
+	}
+}
+
+// newFetchRequest reads and closes the body of req.
+func newFetchRequest(target string, req *http.Request) (*wire.FetchRequest, error) {
+	body, err := readFetchBody(req)
+	if err != nil {
+		return nil, err
+	}
+
+	path := "/" + strings.TrimPrefix(rawurl.EscapedPath(req.URL), "/")
+	if req.URL.RawQuery != "" {
+		path += "?" + req.URL.RawQuery
+	}
+	q := &wire.FetchRequest{Room: target, Method: []byte(cmp.Or(req.Method, http.MethodGet)), Target: []byte(path), Body: body}
+	for name, values := range req.Header {
+		for _, value := range values {
+			if !wire.IsHTTPToken([]byte(name)) || strings.ContainsAny(value, "\r\n") { // Check would see two valid lines
+				return nil, fmt.Errorf("the header %q has an invalid character", name)
+			}
+			q.Headers = wire.AppendHeader(q.Headers, name, value)
+		}
+	}
+
+	switch err := q.Check(); {
+	case errors.Is(err, wire.ErrTooBig):
+		return nil, errors.New("the path and the headers exceed the limit of 16 KiB")
+	case errors.Is(err, wire.ErrField):
+		return nil, errors.New("the method, the query or a header has an invalid character; escape it")
+	default:
+		return q, err
+	}
+}
+
+func readFetchBody(req *http.Request) ([]byte, error) {
+	if req.Body == nil {
+		return nil, nil
+	}
+	defer req.Body.Close()
+
+	body, err := io.ReadAll(io.LimitReader(req.Body, wire.MaxFetchBody+1))
+	if len(body) > wire.MaxFetchBody {
+		return nil, fmt.Errorf("the request's body exceeds the limit of 1 MiB: %w", ErrTooBig)
+	}
+	return body, err
+}
+
+func newFetchResponse(req *http.Request, response []byte) (*http.Response, error) {
+	var head wire.ResponseHead
+	body, err := head.Cut(response)
+	if err != nil {
+		return nil, fmt.Errorf("read the node's response: %w", err)
+	}
+
+	status := int(head.Status)
+	if req.Method == http.MethodHead || status == http.StatusNoContent || status == http.StatusNotModified {
+		body = nil
+	}
+
+	header, _ := parseHeaders(head.Headers)
+	return &http.Response{
+		Status: fmt.Sprintf("%d %s", status, http.StatusText(status)), StatusCode: status, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: header, Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body)), Request: req,
+	}, nil
+}

@@ -1,0 +1,40 @@
+package sdk
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestFetchWaitsUntilItsDeadlineOrTheDefault(t *testing.T) {
+	for deadline, want := range map[time.Duration]time.Duration{0: 10 * time.Second, 30 * time.Second: 30 * time.Second, time.Hour: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			var r Room
+			r.life.begin()
+			parent, start := t.Context(), time.Now()
+			if deadline > 0 {
+				var cancel context.CancelFunc
+				parent, cancel = context.WithTimeout(parent, deadline)
+				defer cancel()
+			}
+
+			ctx, stop := r.fetchContext(parent)
+			defer stop()
+			<-ctx.Done()
+			if got := time.Since(start); got != want {
+				t.Errorf("with the deadline %v, it has waited for %v", deadline, got)
+			}
+		})
+	}
+}
+
+func TestFetchRejectsAHeaderThatWouldBecomeTwo(t *testing.T) {
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
+	req.Header.Set("X-Name", "ann\r\nIdempotency-Key: 1")
+	if _, err := newFetchRequest("bag", req); err == nil || !strings.Contains(err.Error(), "X-Name") {
+		t.Errorf("got %v", err)
+	}
+}
