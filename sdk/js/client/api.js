@@ -51,7 +51,7 @@ export async function post({ nodes, app }, path, time, body, headers) {
     untried.delete(node);
     new Request(url, request); // throws for an invalid URL or header, which `fetch` would report like a failure of the network
     const answer = await fetch(url, request).catch((cause) => {
-      throw new Error(node + " cannot be reached", { cause });
+      throw new Error(`${node} cannot be reached`, { cause });
     });
     const json = await answer.json().catch(() => {});
     if (answer.ok && json) return json;
