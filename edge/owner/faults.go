@@ -43,9 +43,9 @@ func (f *Faults) Of(key room.Key) (Fault, bool) {
 	return f.rooms.Get(key)
 }
 
-// refused takes a backend's refusal to load a room. With any other code than wire.CodeInternal, the game has decided so.
-func (f *Faults) refused(key room.Key, epoch wire.Epoch, code wire.Code) {
-	if code != wire.CodeInternal {
+// refused takes a backend's refusal to load a room. Unless the load has failed, the game has decided so.
+func (f *Faults) refused(key room.Key, epoch wire.Epoch, hasFailed bool) {
+	if !hasFailed {
 		f.end(key, epoch)
 		return
 	}

@@ -55,6 +55,8 @@ export class RoomState {
   wasStored = false;
   /** The room before the running task, if that is a keyed request or the room is new. @type {import("./store.js").State | undefined} */
   before;
+  /** Whether the room has left, and its last handler has returned. */
+  finished = false;
 
   #router;
   /** @type {Queue<Task>} */
@@ -420,6 +422,7 @@ export class RoomState {
     this.rejoins.stop();
     for (const ticker of this.tickers) ticker.stop();
     this.enqueue(() => this.#finish());
+    this.enqueue(() => this.finished = true);
     this.#router.remove(this);
     this.lifetime.abort();
   }

@@ -34,7 +34,8 @@ function claimsOf(token) {
 }
 
 /**
- * Returns the user ID in a token of an app's server or of a node, or "".
+ * Returns the user ID in a token from `login` or from your own server, or "" if the token is malformed. It needs no connection and does
+ * not verify the token, so a server must not trust the result.
  * @param {string} token
  * @returns {string}
  */
@@ -80,7 +81,7 @@ function inTurn(task) {
 
 /** @param {App & Guest} options @returns {Promise<string>} */
 const newUser = async ({ nickname, remember, ...app }) =>
-  (await post(app, "login/" + (nickname ? "nickname" : "anonymous"), 5000,
+  (await post(app, nickname ? "login/nickname" : "login/anonymous", 5000,
     JSON.stringify({ nickname, renewable: remember ? true : undefined }))).token;
 
 /**
