@@ -150,7 +150,7 @@ func (a *roomAlarm) start(hasHandler bool) {
 		return
 	}
 	if !hasHandler {
-		a.b.cfg.Log.Error("a room's alarm cannot run on this backend; set Handlers.Alarm", "room", a.id)
+		a.logger().Error("a room's alarm cannot run on this backend; set Handlers.Alarm")
 	}
 	if crashes := a.trace.crashesOf(stored); crashes > 0 {
 		a.countCrashes(crashes)
@@ -206,9 +206,9 @@ func (a *roomAlarm) recordFailure(failed store.Alarm, cause error) {
 
 func (a *roomAlarm) logFailure(next store.Alarm, runs int, pause time.Duration, cause error) {
 	if next.Time == 0 {
-		a.b.cfg.Log.Error("dropping an alarm whose handler keeps failing", "room", a.id, "runs", runs, "err", cause)
+		a.logger().Error("dropping an alarm whose handler keeps failing", "runs", runs, "err", cause)
 	} else {
-		a.b.cfg.Log.Warn("an alarm's handler has failed, retrying", "room", a.id, "in", pause, "err", cause)
+		a.logger().Warn("an alarm's handler has failed, retrying", "in", pause, "err", cause)
 	}
 }
 

@@ -170,7 +170,7 @@ func (r *Room) findStoredKind(name string) (*kind, error) {
 	if k := r.b.kinds.declared[name]; k != nil {
 		return k, nil
 	}
-	r.b.cfg.Log.Error("cannot load a room, which is stored with the kind "+name+"; add that to Handlers.Kinds", "room", r.id)
+	r.logger().Error("cannot load a room, which is stored with the kind " + name + "; add that to Handlers.Kinds")
 	reason := fmt.Sprintf("the backend lacks the room's kind %q", name)
 	return nil, &CloseError{Code: wire.CodeInternal, Reason: reason} // another backend may have it
 }

@@ -92,5 +92,5 @@ func (s *postSender) logFailure(q *postQueue, message string) {
 }
 
 func (s *postSender) log(message string, f PostFailure, more ...any) {
-	s.b.cfg.Log.Error(message, append([]any{"room", s.id, "target", f.Target, "reason", f.Reason, "detail", f.Detail}, more...)...)
+	s.logger().Error(message, append([]any{"target", f.Target, "reason", f.Reason, "detail", f.Detail}, more...)...)
 }

@@ -80,7 +80,7 @@ func (p *postReceiver) senderOf(q *request) wire.PostSender {
 
 // refuseForNow lets the sender try again, because a deploy may bring what is missing.
 func (p *postReceiver) refuseForNow(q *request, reason string) {
-	p.b.warnings.Warn("cannot take a post: "+reason, "room", p.id, "from", q.batch.Name)
+	p.b.warnings.Warn("cannot take a post: "+reason, p.logArgs("from", q.batch.Name)...)
 	q.response.fail(http.StatusNotImplemented, reason)
 }
 
@@ -139,7 +139,7 @@ func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finishe
 
 	counter := post.Number.Counter
 	if p.trace.skips(b.client, counter) {
-		p.b.cfg.Log.Error("skipping a post that has crashed backends", "room", p.id, "from", b.Name, "number", counter)
+		p.logger().Error("skipping a post that has crashed backends", "from", b.Name, "number", counter)
 		p.record(b, post, wire.PostFailed, "the room's handler has crashed its backends")
 		return true
 	}

@@ -181,7 +181,7 @@ func (s *postSender) endTry(id uint64, result wire.PostResult) {
 	confirmed, problem := q.endTry(result, time.Now())
 	s.remove(confirmed...)
 	if problem != "" && len(q.failures) < len(q.posts) {
-		s.b.warnings.Warn("cannot deliver a post, retrying", "room", s.id, "target", target, "cause", problem)
+		s.b.warnings.Warn("cannot deliver a post, retrying", s.logArgs("target", target, "cause", problem)...)
 	}
 }
 
@@ -202,7 +202,7 @@ func (s *postSender) startTries(isCommitted func(change uint64) bool) {
 	}
 	if !att.tun.SupportsPosts() {
 		if len(s.committed.Posts) > 0 {
-			s.b.warnings.Warn("cannot deliver a post, because the node does not support posts; upgrade it", "room", s.id)
+			s.b.warnings.Warn("cannot deliver a post, because the node does not support posts; upgrade it", s.logArgs()...)
 		}
 		return
 	}

@@ -102,7 +102,7 @@ func (r *Room) callPost(post Post) error {
 	if goesOn {
 		return errContinued
 	}
-	r.b.cfg.Log.Error("a post's handler has failed, so its room is reloaded", "room", r.id, "from", post.From, "err", err)
+	r.logger().Error("a post's handler has failed, so its room is reloaded", "from", post.From, "err", err)
 	r.commits.Abandon()
 	return err
 }

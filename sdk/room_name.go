@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -96,5 +97,5 @@ func (r *Room) giveWay() {
 func (r *Room) logUnclaimed(name string) {
 	command := fmt.Sprintf("trunkline store claim NAME --app %v", r.lastTunnel().tun.App())
 	r.b.warnings.Warn("refusing a caller whose name selects a kind, because the room was stored without that name; run '"+command+
-		"' with --keep or --discard", "room", r.id, "name", name)
+		"' with --keep or --discard", roomnames.LogArgs(r.id, name)...)
 }

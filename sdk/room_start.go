@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
@@ -90,7 +91,7 @@ func (r *Room) refuse(att *attachment, err error) {
 		code = wire.CodeInternal
 	}
 	if !isDecision && !errors.Is(err, errPanic) { // any client can make up a room
-		r.b.warnings.Warn("a room has failed to start", "room", r.id, "name", r.Name(), "err", err)
+		r.b.warnings.Warn("a room has failed to start", r.logArgs("err", err)...)
 	}
 
 	r.b.rejectRoom(r, func() { r.withUplink(att, func(up tunnel.Uplink) { up.Refuse(code, reason) }) })
@@ -225,7 +226,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 // restore opens the room in the store, if the backend has one.
 func (r *Room) restore(loading bool) (state store.State, err error) {
 	if r.stored == nil && r.life.loader == byWake { // the reminder must stay for a backend that has the store
-		r.b.cfg.Log.Error("cannot load a room for its alarm; set BackendConfig.Store", "room", r.id)
+		r.logger().Error("cannot load a room for its alarm; set BackendConfig.Store")
 		return state, &CloseError{Code: wire.CodeInternal, Reason: "the backend has no store"}
 	}
 	if r.stored == nil {
@@ -266,6 +267,6 @@ func (r *Room) commitFirst(loading bool) error {
 
 // failStart logs an error of the store, and returns the error for the room's clients.
 func (r *Room) failStart(err error) error {
-	r.b.cfg.Log.Error("cannot start a stored room", "room", r.id, "err", err)
+	r.logger().Error("cannot start a stored room", "err", err)
 	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
 }

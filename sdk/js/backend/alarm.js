@@ -78,13 +78,13 @@ export class RoomAlarm {
 
   /** @param {number | Date | null} when */
   set(when) {
-    const { stored, uplink, api } = this.#room, time = when === null ? undefined : checkTime(when);
+    const { stored, uplink } = this.#room, time = when === null ? undefined : checkTime(when);
     if (time === this.current?.time && !this.current?.retries) return;
     if (!stored) throw new Error("set alarm: the backend has no store; set the option store");
     if (time && !this.#room.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
     if (time && !uplink.tunnel.alarms) throw new Error("set alarm: the node does not support alarms; upgrade it");
     // An exception would end the process if it came from a timer that has lost a race with the release.
-    if (stored.closed) return this.#router.log.warn(`trunkline: room ${api.id} has left, so setAlarm has no effect; call it in a handler or in room.do`);
+    if (stored.closed) return this.#router.log.warn(`trunkline: room ${this.#room.label} has left, so setAlarm has no effect; call it in a handler or in room.do`);
     this.current = time ? { time, retries: 0 } : undefined;
     stored.changed();
     if (time && !this.#room.reminder.asked) this.#room.commits?.hurry(); // only that commit makes the cluster load the room after a crash
@@ -107,10 +107,10 @@ export class RoomAlarm {
 
   /** Takes over the stored alarm. Its runs that have crashed backends count as failed. Only a task of the room may call it. */
   async start() {
-    const { stored, trace, api } = this.#room, alarm = this.current;
+    const { stored, trace } = this.#room, alarm = this.current;
     const crashes = alarm && sameAlarm(alarm, stored?.committed.alarm) ? trace.crashesOf(alarm.time) : 0;
     if (alarm && stored && crashes) {
-      this.#router.log.warn(`trunkline: the alarm of room ${api.id} has crashed or blocked its backend, which counts as a failed run`);
+      this.#router.log.warn(`trunkline: the alarm of room ${this.#room.label} has crashed or blocked its backend, which counts as a failed run`);
       this.current = this.#afterCrashes(alarm, crashes);
       stored.changed();
       await this.#room.commits?.saveWithRetries();
@@ -122,7 +122,7 @@ export class RoomAlarm {
   async fire() {
     const room = this.#room, { stored } = room;
     if (!this.#room.handlers.alarm) { // the alarm stays for a backend that has the handler
-      if (this.current) this.#router.log.error(`trunkline: room ${room.api.id} has an alarm, but the backend has no handler alarm; add it`);
+      if (this.current) this.#router.log.error(`trunkline: room ${room.label} has an alarm, but the backend has no handler alarm; add it`);
       return;
     }
     if (!stored || this.#left > 0) return this.schedule();
@@ -179,6 +179,6 @@ export class RoomAlarm {
 
   /** @param {number} runs @returns {undefined} */
   #drop(runs) {
-    this.#router.log.error(`trunkline: dropping the alarm of room ${this.#room.api.id}, because its handler has failed ${runs} times`);
+    this.#router.log.error(`trunkline: dropping the alarm of room ${this.#room.label}, because its handler has failed ${runs} times`);
   }
 }

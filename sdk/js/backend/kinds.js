@@ -169,7 +169,7 @@ export class RoomKind {
     const { kinds, log } = this.#router, stored = this.#room.stored?.committed.kind, name = stored || offered;
     const declared = kinds.declared.get(name), handlers = declared ?? kinds.others;
     if (stored && !declared) { // another backend may have it
-      log.error(`trunkline: cannot load room ${this.#room.api.id}, which is stored with the kind ${stored}; add that to kinds`);
+      log.error(`trunkline: cannot load room ${this.#room.label}, which is stored with the kind ${stored}; add that to kinds`);
       throw new CloseError(TRY_ELSEWHERE, `the backend lacks the room's kind ${quote(stored)}`);
     }
     if (!handlers) throw refusal(`${UNKNOWN_KIND_REASON} ${quote(name)}; begin with a kind that the backend declares`, creation);

@@ -113,8 +113,8 @@ export class PostFailures {
 
   /** @param {FailedPost} failure @param {StoredRoom} stored */
   #log({ post, reason, detail }, stored) {
-    const { api, posts } = this.#room, advice = posts.outlivesRoom ? "the room is deleted" : "add the handler postFailed to react";
-    this.#router.log.error(`trunkline: giving up a post of room ${api.id} to ${JSON.stringify(post.target)} (${reason}): ${JSON.stringify(detail)}; ${advice}`);
+    const { posts } = this.#room, advice = posts.outlivesRoom ? "the room is deleted" : "add the handler postFailed to react";
+    this.#router.log.error(`trunkline: giving up a post of room ${this.#room.label} to ${JSON.stringify(post.target)} (${reason}): ${JSON.stringify(detail)}; ${advice}`);
     stored.outbox.remove(post);
     stored.changed();
   }

@@ -89,7 +89,7 @@ export class PostReceiver {
 
   /** The sender tries again, because a rollout may bring what is missing. @param {Exchange} exchange @param {Batch} batch @param {string} problem */
   #reject(exchange, { name }, problem) {
-    const { postWarnings, log } = this.#router, line = `trunkline: room ${this.#room.api.id} cannot take the posts of ${JSON.stringify(name)}: ${problem}`;
+    const { postWarnings, log } = this.#router, line = `trunkline: room ${this.#room.label} cannot take the posts of ${JSON.stringify(name)}: ${problem}`;
     postWarnings.write(() => log.warn(line), problem);
     exchange.prepare(Reply.text(501, problem)).send();
   }
@@ -142,7 +142,7 @@ export class PostReceiver {
 
     if (trace.on && !hasCrashed) await trace.begin("post", { sender: key, index: post.counter }, true);
     if (!room.runsHandlers) return {};
-    if (hasCrashed) log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.api.id}`);
+    if (hasCrashed) log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.label}`);
     stored.changed();
     stored.checkpointDue ||= hasCrashed; // as for a message
     room.expiry.acceptRequest();

@@ -415,7 +415,7 @@ export class PostSender {
   /** @param {Post} post @param {string} cause */
   #warn({ target }, cause) {
     const { postWarnings, log } = this.#router;
-    const line = `trunkline: room ${this.#room.api.id} cannot post to ${JSON.stringify(target)}, retrying: ${JSON.stringify(cause)}`;
+    const line = `trunkline: room ${this.#room.label} cannot post to ${JSON.stringify(target)}, retrying: ${JSON.stringify(cause)}`;
     postWarnings.write((skipped) => log.warn(skipped ? `${line} (and ${skipped} similar warnings)` : line), `${target} ${cause}`);
   }
 }

@@ -2,6 +2,7 @@
 // that name selects the handlers that the room already has. sdk/room_name.go is this file's twin.
 
 import { CloseError } from "./checks.js";
+import { labelOf } from "./label.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
 
@@ -70,7 +71,7 @@ export class RoomNaming {
   /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name @param {number} [code] */
   refuse(name, code) {
     const { app, log, postWarnings } = this.#router, { id } = this.#room.api;
-    const problem = `refusing a caller of ${JSON.stringify(name)}, which selects a kind, because room ${id} was stored without that name`;
+    const problem = `refusing a caller of room ${labelOf(id, name)}, whose name selects a kind, because the room was stored without that name`;
     const command = `trunkline store claim NAME --app ${app?.toString("hex") ?? "ID"}`;
     postWarnings.write(() => log.warn(`trunkline: ${problem}; run '${command}' with --keep or --discard`), problem);
     return new UnclaimedError(code);

@@ -113,7 +113,7 @@ export class RoomState {
 
   /** How the log calls the room: its quoted name, if it has one, and its ID. */
   get label() {
-    return labelOf(this.api.id, this.name);
+    return labelOf(this.api.id, this.name || (this.phase === "loading" ? this.naming.offered : ""));
   }
 
   get empty() {
