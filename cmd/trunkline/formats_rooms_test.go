@@ -79,7 +79,7 @@ func TestStoredRoomsOfEveryReleaseContinue(t *testing.T) {
 					start(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: formats.Secret(app), Store: f.Path("stores", app)})
 				}
 				for _, app := range storedApps {
-					n.checkStoredApp(t, release, app)
+					n.checkStoredApp(t, release, app, f.Path("stores", app))
 				}
 			})
 		}
@@ -97,7 +97,7 @@ func startJSBackend(t *testing.T, b formats.Backend) {
 	})
 }
 
-func (n releasedNode) checkStoredApp(t *testing.T, release formats.Release, app string) {
+func (n releasedNode) checkStoredApp(t *testing.T, release formats.Release, app, storeName string) {
 	t.Helper()
 	secret := formats.Secret(app)
 	token, err := sdk.IssueToken(sdk.Secret(secret), sdk.UserToken{User: "ann", App: wire.AppIDOf(secret).String()})
@@ -106,6 +106,11 @@ func (n releasedNode) checkStoredApp(t *testing.T, release formats.Release, app 
 	n.checkStoredRooms(t, app, token)
 	if release.Level >= 4 {
 		n.checkStoredPlayer(t, app, token)
+	}
+	if release.Level >= 5 {
+		b := formats.Backend{Secret: secret, Store: storeName}
+		n.checkStoredHome(t, b)
+		n.checkStoredPosts(t, app, token, b)
 	}
 }
 

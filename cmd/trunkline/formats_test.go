@@ -112,6 +112,9 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 	if release.Level >= 4 {
 		wantApps, wantRooms = 8, 17
 	}
+	if release.Level >= 5 {
+		wantRooms = 37
+	}
 	if err != nil || len(apps) != wantApps || string(gotText) != string(wantText) {
 		t.Errorf("apps: %v\n got %s\nwant %s", err, gotText, wantText)
 	}

@@ -52,9 +52,16 @@ func TestStoreShowsTheRoomsOfEveryReleaseAndChangesNothing(t *testing.T) {
 		expectMatch(t, runStore(t, exitFailed, root, "show", "held"), `contains the stores \["go" "js"\]`)
 		for _, app := range storedApps {
 			list := runStore(t, exitOK, root, "list", "--prefix", app)
-			expectMatch(t, list, `\nresting +\S+ +saved +\d+ +2128-\S+ \S+ +22 +message;order;release;\n`)
-			expectMatch(t, list, `\nfailed .* \(retry 1\) +6 +order;\n`)
-			expectMatch(t, list, `\ndeleted +- +deleted +\d+ +- +0 +-\n`)
+			noKind, noPosts := "", "" // the table has these columns only if a room needs them
+			if release.Level >= 5 {
+				noKind, noPosts = " +-", " +0"
+				expectMatch(t, list, `\n\w+ +shop:till +shop +saved `)
+				expectMatch(t, list, `\nowing +owing +- +saved +\d+ +- +1 +11 +first;late;\n`)
+				expectMatch(t, list, `\n\w+ +\S+ +\S+ +deleted +\d+ +- +1 +0 +-\n`)
+			}
+			expectMatch(t, list, `\nresting +\S+`+noKind+` +saved +\d+ +2128-\S+ \S+`+noPosts+` +22 +message;order;release;\n`)
+			expectMatch(t, list, `\nfailed .* \(retry 1\)`+noPosts+` +6 +order;\n`)
+			expectMatch(t, list, `\ndeleted +-`+noKind+` +deleted +\d+ +-`+noPosts+` +0 +-\n`)
 			expectMatch(t, runStore(t, exitOK, root, "show", "held", "--prefix", app), `epoch +\d+\nalarm +2128-.*\nbytes +6\n\norder;\n$`)
 			expectMatch(t, runStore(t, exitOK, root, "show", "held", "--prefix", app, "--json"), `"time": "2128-06-11T08:53:20Z"`)
 			expectMatch(t, runStore(t, exitFailed, root, "show", "deleted", "--prefix", app, "--raw"), "is deleted, and has no content")

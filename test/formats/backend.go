@@ -18,29 +18,50 @@ import (
 // Backend stores in each room a list of what the room has handled. generate.sh compiles this file with the SDK of a release, and
 // tests run it with the current one. testdata/backend.mjs is its JavaScript twin.
 //
-// A POST appends its body, and obeys the parameters alarm (Unix milliseconds), release and delete. Each response has the
-// list as its body, and the room's alarm in the header Alarm. A loaded room sends "rejoined" when its stored players have returned.
+// A POST appends its body, posts it to the room in the parameter post, and obeys the parameters alarm (Unix milliseconds), release and
+// delete. Each response has the list as its body, and the room's alarm and kind in the headers Alarm and Kind. A loaded room sends
+// "rejoined" when its stored players have returned. The kind "shop" has the same handlers as all other rooms.
 type Backend struct {
 	Tunnel, Secret string
 	Store          string // a directory, or the URL of a PostgreSQL database, for which the caller imports pgx
-	FailAlarms     bool
+	Failing        bool   // alarms fail, and the post "late" must wait
 }
 
 // Run serves until ctx is done.
 func (b Backend) Run(ctx context.Context) error {
-	var bucket store.Bucket = store.Dir(b.Store)
-	if strings.HasPrefix(b.Store, "postgres:") {
-		db, err := sql.Open("pgx", b.Store)
-		if err != nil {
-			return err
-		}
-		defer db.Close()
-		bucket = store.Postgres{DB: db, Prefix: b.Secret}
+	bucket, closeBucket, err := b.OpenBucket()
+	if err != nil {
+		return err
 	}
+	defer closeBucket()
+
+	handlers := b.handlers()
+	handlers.Kinds = map[string]sdk.Handlers{"shop": b.handlers()}
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), Store: bucket, BackendName: "stored",
 		Version: "v1", RejoinWait: time.Hour,
-	}, sdk.Handlers{
+	}, handlers)
+	if err != nil {
+		return err
+	}
+	return backend.Run(ctx)
+}
+
+// OpenBucket returns the backend's store, and a function that closes it.
+func (b Backend) OpenBucket() (store.Bucket, func(), error) {
+	if !strings.HasPrefix(b.Store, "postgres:") {
+		return store.Dir(b.Store), func() {}, nil
+	}
+
+	db, err := sql.Open("pgx", b.Store)
+	if err != nil {
+		return nil, nil, err
+	}
+	return store.Postgres{DB: db, Prefix: b.Secret}, func() { db.Close() }, nil
+}
+
+func (b Backend) handlers() sdk.Handlers {
+	return sdk.Handlers{
 		Load: func(r *sdk.Room) error {
 			r.Data = string(r.Saved())
 			return nil
@@ -52,18 +73,21 @@ func (b Backend) Run(ctx context.Context) error {
 		Rejoined: func(r *sdk.Room) { r.Broadcast([]byte("rejoined")) },
 		Request:  handleRequest,
 		Alarm: func(r *sdk.Room, info sdk.AlarmInfo) error {
-			if b.FailAlarms {
+			if b.Failing {
 				return errors.New("the alarm fails on purpose")
 			}
 			appendItem(r, fmt.Sprint("retry ", info.Retries))
 			return nil
 		},
+		Post: func(r *sdk.Room, post sdk.Post) error {
+			if b.Failing && string(post.Data) == "late" {
+				return &sdk.CloseError{Code: 4100, Reason: "the post waits on purpose"}
+			}
+			appendItem(r, fmt.Sprintf("%s from %s", post.Data, post.From))
+			return nil
+		},
 		Save: func(r *sdk.Room) ([]byte, error) { return []byte(r.Data.(string)), nil },
-	})
-	if err != nil {
-		return err
 	}
-	return backend.Run(ctx)
 }
 
 func appendItem(r *sdk.Room, item string) { r.Data = r.Data.(string) + item + ";" }
@@ -78,6 +102,7 @@ func handleRequest(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.
 	if at := r.Alarm(); !at.IsZero() {
 		w.Header().Set("Alarm", fmt.Sprint(at.UnixMilli()))
 	}
+	w.Header().Set("Kind", r.Kind())
 	fmt.Fprint(w, r.Data)
 }
 
@@ -87,7 +112,14 @@ func change(r *sdk.Room, req *http.Request) error {
 		return err
 	}
 	appendItem(r, string(body))
+
 	query := req.URL.Query()
+	if query.Has("post") {
+		if err := r.Post(query.Get("post"), body); err != nil {
+			return err
+		}
+	}
+
 	switch {
 	case query.Has("release"):
 		r.Release()

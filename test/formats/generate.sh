@@ -55,26 +55,38 @@ login() { post "$1" "login/$2" -H 'Content-Type: application/json' -d "$3" | jq 
 create() { post "$1" create -H "Authorization: $(login "$1" anonymous {})" -H 'Content-Type: application/octet-stream' -d x | jq -er .stateId; }
 get() { curl -sSf "$TRUNKLINE_ADMIN/v1/$1"; }
 
-# visit APP TARGET [OPTION...] sends a request through the app's route. Its response follows the room's commit.
-visit() {
-  curl -sSf "http://$(port client)/rooms/$2" -H "Host: $1.example.com" -H "Authorization: Bearer $("$T" token --app "$1" --user ann)" \
-    "${@:3}" >/dev/null
+# show APP TARGET [OPTION...] sends a request through the app's route. Its response follows the room's commit.
+show() {
+  curl -sSf "http://$(port client)/rooms/$2" -H "Host: $1.example.com" -H "Authorization: Bearer $("$T" token --app "$1" --user ann)" "${@:3}"
 }
-# request APP ROOM QUERY BODY sends a keyed request.
-request() { visit "$1" "$2?$3" -d "$4" -H "Idempotency-Key: key-$4"; }
+visit() { show "$@" >/dev/null; }
+# request APP ROOM QUERY BODY [OPTION...] sends a keyed request.
+request() { visit "$1" "$2?$3" -d "$4" -H "Idempotency-Key: key-$4" "${@:5}"; }
 has_resting() { get "rooms?app=$(app "$1")&status=resting" | jq -e "[.rooms[] | select(.alarm.time)] | length == $2"; }
+has_item() { show "$1" "$2" | grep "$3;"; }
+# store_posts APP leaves two senders with a post each that their targets have put off. One of them is deleted.
+store_posts() {
+  request "$1" paid post=shop:till early
+  retry has_item "$1" shop:till 'early from paid'
+  request "$1" paid post=shop:closed gift
+  retry has_item "$1" shop:closed 'gift from paid'
+  request "$1" owing post=shop:till first
+  retry has_item "$1" shop:till 'first from owing'
+  request "$1" owing post=shop:till late
+  request "$1" shop:closed 'post=heir&delete' late
+}
 has_no_backend() { ! has_backend "$1"; }
 # store_rooms APP STORE COMMAND... lets the backend that COMMAND starts write the rooms that README.md lists, and kills it.
 store_rooms() {
   with_secret "$1" apps create --name "$1"
   "$T" apps route set "$1" "$1.example.com" --room 'path:/rooms/{room}' --room query:room --default-room lobby >/dev/null
-  "${@:3}" "$(port tunnel)" "$(secret "$1")" "$2" fail-alarms &>"$work/backend.log" &
+  "${@:3}" "$(port tunnel)" "$(secret "$1")" "$2" failing &>"$work/backend.log" &
   backend=$!
   retry has_backend stored
   echo message | "$T" connect resting --app "$1" --user ann --url "ws://$(port client)" &>/dev/null
   request "$1" resting alarm=5000000000000 order
   request "$1" resting 'release&backendVersion=v1' release
-  request "$1" due "alarm=$(($(date +%s) + 60))000" order
+  request "$1" due "alarm=$(($(date +%s) + 60))000" order -H 'Trunkline-Region: syd'
   request "$1" due release release
   retry has_resting "$1" 2
   request "$1" deleted alarm=5000000000000 order
@@ -84,8 +96,9 @@ store_rooms() {
   player=$!
   retry grep -x message "$work/player.log"
   request "$1" playing '' order
+  store_posts "$1"
   request "$1" failed "alarm=$(date +%s)000" order
-  retry grep "on purpose" "$work/backend.log"
+  retry grep "fails on purpose" "$work/backend.log"
   visit "$1" failed
   kill -KILL $backend $player
   wait $backend $player 2>/dev/null || true
@@ -148,6 +161,7 @@ store_rooms go-postgres "$database" "$work/backend"
 "$T" apps route set quiet gone.example.com --default-room lobby >/dev/null
 "$T" apps route delete quiet gone.example.com >/dev/null
 "$T" apps route set quiet quiet.example.com --room header:X-Room --login server --exclusive >/dev/null
+"$T" apps route set quiet '*.quiet.example.com' >/dev/null
 "$T" apps set quiet --rooms-end-with-backend --without-quorum serve >/dev/null
 register game game-new
 register late late-new

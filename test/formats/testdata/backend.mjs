@@ -1,11 +1,11 @@
 // The JavaScript twin of Backend in ../backend.go.
 //
-//   node backend.mjs TUNNEL SECRET STORE [fail-alarms]
+//   node backend.mjs TUNNEL SECRET STORE [failing]
 
 import { createRequire } from "node:module";
-import { directoryBucket, postgresBucket, serve } from "../../../sdk/js/backend/backend.js";
+import { CloseError, directoryBucket, postgresBucket, serve } from "../../../sdk/js/backend/backend.js";
 
-const [nodes, secret, store, failAlarms] = process.argv.slice(2);
+const [nodes, secret, store, failing] = process.argv.slice(2);
 
 function openBucket() {
   if (!store.startsWith("postgres:")) return directoryBucket(store);
@@ -14,7 +14,7 @@ function openBucket() {
   return postgresBucket(pool, { prefix: secret });
 }
 
-serve({ nodes, secret, plain: true, store: openBucket(), name: "stored", version: "v1", rejoinWait: 3_600_000 }, {
+const handlers = {
   load(room) {
     room.data = String(room.saved ?? "");
   },
@@ -25,17 +25,26 @@ serve({ nodes, secret, plain: true, store: openBucket(), name: "stored", version
   rejoined: (room) => room.broadcast("rejoined"),
   async request(room, request) {
     if (request.method === "POST") {
-      room.data += `${await request.text()};`;
+      const body = await request.text();
+      room.data += `${body};`;
       const query = new URL(request.url).searchParams;
+      if (query.has("post")) room.post(query.get("post"), body);
       if (query.has("release")) room.release();
       else if (query.has("delete")) room.delete();
       else if (query.has("alarm")) room.setAlarm(Number(query.get("alarm")));
     }
-    return new Response(room.data, { headers: room.alarm ? { Alarm: String(Number(room.alarm)) } : {} });
+    return new Response(room.data, { headers: { Kind: room.kind ?? "", ...room.alarm && { Alarm: String(Number(room.alarm)) } } });
   },
   alarm(room, { retries }) {
-    if (failAlarms) throw new Error("the alarm fails on purpose");
+    if (failing) throw new Error("the alarm fails on purpose");
     room.data += `retry ${retries};`;
   },
+  post(room, data, { from }) {
+    if (failing && String(data) === "late") throw new CloseError(4100, "the post waits on purpose");
+    room.data += `${data} from ${from};`;
+  },
   save: (room) => room.data,
-});
+};
+
+const options = { nodes, secret, plain: true, store: openBucket(), name: "stored", version: "v1", rejoinWait: 3_600_000 };
+serve(options, { ...handlers, kinds: { shop: handlers } });

@@ -1,4 +1,4 @@
-// Command backend runs a formats.Backend whose alarms fail. It is built with the SDK of a release.
+// Command backend runs a formats.Backend that is Failing. It is built with the SDK of a release.
 //
 //	backend TUNNEL SECRET STORE
 package main
@@ -14,5 +14,5 @@ import (
 )
 
 func main() {
-	log.Fatal(formats.Backend{Tunnel: os.Args[1], Secret: os.Args[2], Store: os.Args[3], FailAlarms: true}.Run(context.Background()))
+	log.Fatal(formats.Backend{Tunnel: os.Args[1], Secret: os.Args[2], Store: os.Args[3], Failing: true}.Run(context.Background()))
 }
