@@ -117,7 +117,7 @@ func loadsIn(d time.Duration) func(context.Context, wire.RoomID, wire.BackendID)
 	}
 }
 
-// Rule 38.5: Rooms leave in steps, only while the target loads them, and do not return at once.
+// Rule 38.5: Rooms leave in steps, only while the target loads them, and do not return at once unless their backend has no store.
 func TestFailedBackendLosesItsRoomsQuickly(t *testing.T) {
 	for _, c := range []struct {
 		rooms        int
@@ -245,6 +245,21 @@ func TestTargetThatDeclinesIsPassedOver(t *testing.T) {
 		s.loadRoom, s.declines = loadsIn(0), 1
 		s.evacuateFor(t, 0)
 		s.expect(t, 0, map[wire.BackendID]int{2: 50}, "moved=50")
+	})
+}
+
+// Proves rule 38.5.
+func TestRoomReturnsAtOnceFromABackendWithoutAStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := localNode{stays: new(stays)}
+		key := room.Key{ID: 7}
+		node.stays.begin(key, node.stays.next(key, 1))
+
+		for hasStore, want := range map[bool][]wire.BackendID{true: {1}, false: nil} {
+			if got := (failedBackend{localNode: node, id: 2, hasStore: hasStore}).barred(key.ID); !slices.Equal(got, want) {
+				t.Errorf("with hasStore %v, the room avoids %v, want %v", hasStore, got, want)
+			}
+		}
 	})
 }
 

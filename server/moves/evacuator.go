@@ -118,7 +118,16 @@ func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
 }
 
 func (b failedBackend) target(id wire.RoomID, except []wire.BackendID) wire.BackendID {
-	return b.targets.HealthyTarget(b.key(id), slices.Concat(except, b.stays.barred(b.key(id))))
+	return b.targets.HealthyTarget(b.key(id), slices.Concat(except, b.barred(id)))
+}
+
+// barred returns the backends that a room's stay excludes. A backend without a store, such as an agent, has not failed from a slow
+// store. It is down, so any healthy backend is better.
+func (b failedBackend) barred(id wire.RoomID) []wire.BackendID {
+	if !b.hasStore {
+		return nil
+	}
+	return b.stays.barred(b.key(id))
 }
 
 func (b failedBackend) move(ctx context.Context, id wire.RoomID, to wire.BackendID) (awaitLoad func() error, err error) {

@@ -18,9 +18,9 @@ const (
 	stayPerLoad = 10
 )
 
-// A stay keeps an evacuated room from returning. A backend that was only overloaded looks healthy as soon as its rooms have left.
+// A stay keeps an evacuated room from returning. A backend whose store was only overloaded looks healthy as soon as its rooms have left.
 type stay struct {
-	Left   []wire.BackendID // the backends to which no evacuation takes the room
+	Left   []wire.BackendID // the backends to which no evacuation of a backend with a store takes the room
 	Length time.Duration    // from minStay to maxStay
 }
 

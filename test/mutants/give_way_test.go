@@ -8,6 +8,7 @@ var giveWayMutants = []mutant{
 	{"a made-up room leaves no row", "edge/owner/hosted_room.go", "why.unproven && t != nil", "false", "edge", "MadeUpRoom"},
 	{"a panic ends a move", "edge/owner/owner.go", "err = errPanicked })", "err = nil })", "edge", "PanicInAHandover"},
 	{"only loaded rooms widen an evacuation", "server/moves/evacuation.go", "case o.err == nil:", "case o.hasMoved:", "server/moves", "TargetIsNoBetter"},
+	{"a stay keeps no room with a dead server", "server/moves/evacuator.go", "if !b.hasStore {\n\t\treturn nil\n", "if false {\n\t\treturn nil\n", "server/moves", "ReturnsAtOnce"},
 	{"a room that throws everywhere rests", "edge/owner/move_failure.go", "series.movedTo != 0", "false", "edge", "FailsEverywhere"},
 	{"a later request excuses no hang", "agent/hang_limit.go", "began.Sub(silentSince) <= probeAfter", "began != nil", "agent", "UntilItsRequestTimesOut"},
 	{"a lost mount loads no room", "sdk/internal/commit/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
