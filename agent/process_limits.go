@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"sync"
@@ -14,12 +15,24 @@ const (
 	// refusalMemory is how long a refusal counts as load. It outlasts the polling interval of an autoscaler.
 	refusalMemory = 2 * time.Minute
 	maxRefusals   = 10_000
+
+	defaultStartsPerMinute = 30
 )
 
 // starter is the caller for whom a process starts. The zero value has the app's secret, and no limits of its own.
 type starter struct {
 	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
 	addr netip.Addr // invalid for loopback, and for a create that has passed an older node
+
+	isCreator bool // the address may be that of a matchmaker, which creates the rooms of all users
+}
+
+// countedAddr returns the address against which a limit counts the start, if there is one. Only a limit that is set counts creates.
+func (s starter) countedAddr(isSet bool) netip.Addr {
+	if s.isCreator && !isSet {
+		return netip.Addr{}
+	}
+	return s.addr
 }
 
 func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
@@ -38,15 +51,18 @@ func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
 }
 
 func creatorOf(by wire.Creator) starter {
-	var flags wire.RequestFlags
 	if by.Server {
-		flags = wire.RequestServer
+		return starter{}
 	}
+
 	addr := netip.AddrFrom16(by.Addr).Unmap()
 	if addr.IsUnspecified() {
-		return starterOf(by.User, "", flags)
+		return starterOf(by.User, "", 0)
 	}
-	return starterOf(by.User, addr.String(), flags)
+
+	s := starterOf(by.User, addr.String(), 0)
+	s.isCreator = true
+	return s
 }
 
 // roomLimits decides who may start a room. It is safe for concurrent use.
@@ -57,15 +73,21 @@ type roomLimits struct {
 	userRooms  ratelimit.Quota[string]    // the places that are taken, by starter.user
 	addrRooms  ratelimit.AddrQuota        // the same by address
 
+	isAddrRoomsSet, isStartsSet bool // MaxRoomsPerAddress and StartsPerMinute are not the defaults; constant
+
 	mu       sync.Mutex           // guards the fields below, and makes each decision over all limits atomic
 	rooms    int                  // that have a process
 	refusals map[string]time.Time // by user, so that no single one can order many machines; by room for callers with the secret
 }
 
 func newRoomLimits(cfg ProcessConfig) *roomLimits {
+	isAddrRoomsSet, isStartsSet := cfg.MaxRoomsPerAddress != 0, cfg.StartsPerMinute != 0
+	cfg.MaxRoomsPerAddress = cmp.Or(cfg.MaxRoomsPerAddress, max(cfg.MaxRooms*3/4, cfg.MaxRoomsPerUser))
+	cfg.StartsPerMinute = cmp.Or(cfg.StartsPerMinute, defaultStartsPerMinute)
+
 	perSecond := float64(cfg.StartsPerMinute) / 60
 	return &roomLimits{
-		cfg: cfg, refusals: map[string]time.Time{},
+		cfg: cfg, isAddrRoomsSet: isAddrRoomsSet, isStartsSet: isStartsSet, refusals: map[string]time.Time{},
 		userStarts: ratelimit.NewBuckets[string](perSecond, cfg.StartsPerMinute),
 		addrStarts: ratelimit.NewAddrBuckets(perSecond, cfg.StartsPerMinute),
 	}
@@ -78,12 +100,13 @@ func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser {
 		return errUserRooms
 	}
-	withinLimit := !s.addr.IsValid() || l.addrRooms.Acquire(s.addr, l.cfg.MaxRoomsPerAddress)
+	addr := s.countedAddr(l.isAddrRoomsSet)
+	withinLimit := !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress)
 	if !withinLimit {
 		return errAddressRooms
 	}
 	if err := l.checkStart(room, s); err != nil {
-		l.releaseAddress(s.addr)
+		l.releaseAddress(addr)
 		return err
 	}
 	if s.user != "" {
@@ -110,7 +133,8 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	if !userMay {
 		return rateError{errUserStarts, l.startInterval()}
 	}
-	addrMay := !s.addr.IsValid() || l.addrStarts.Allow(s.addr, now)
+	addr := s.countedAddr(l.isStartsSet)
+	addrMay := !addr.IsValid() || l.addrStarts.Allow(addr, now)
 	if !addrMay {
 		return rateError{errAddressStarts, l.startInterval()}
 	}
@@ -132,7 +156,7 @@ func (l *roomLimits) release(s starter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rooms--
-	l.releaseAddress(s.addr)
+	l.releaseAddress(s.countedAddr(l.isAddrRoomsSet))
 	if s.user != "" {
 		l.userRooms.Release(s.user)
 	}

@@ -23,9 +23,9 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 	}{
 		"user":    {func(i int) starter { return starterOf("ann", fmt.Sprint("192.0.2.", i), 0) }, [2]int{1, 3}},
 		"creator": {func(int) starter { return creatorOf(wire.Creator{User: "ann"}) }, [2]int{1, 3}},
-		"creators at one address": {func(i int) starter {
+		"matchmaker": {func(i int) starter {
 			return creatorOf(wire.Creator{User: fmt.Sprint(i), Addr: netip.MustParseAddr(fmt.Sprint("2001:db8::", i)).As16()})
-		}, [2]int{1, 15}},
+		}, [2]int{2, 20}},
 		"creator with the secret": {func(int) starter {
 			return creatorOf(wire.Creator{User: "server", Addr: netip.MustParseAddr("192.0.2.1").As16(), Server: true})
 		}, [2]int{2, 20}},
@@ -53,6 +53,7 @@ func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 	for _, caller := range []func(i int) starter{
 		func(int) starter { return creatorOf(wire.Creator{User: "ann"}) },
 		func(i int) starter { return starterOf(fmt.Sprint(i), "192.0.2.1", 0) },
+		matchmakerFor,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			limits := newRoomLimits(ProcessConfig{MaxRooms: 2, StartsPerMinute: 6}.withDefaults())
@@ -73,11 +74,25 @@ func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 	}
 }
 
+func matchmakerFor(user int) starter {
+	return creatorOf(wire.Creator{User: fmt.Sprint(user), Addr: netip.MustParseAddr("192.0.2.1").As16()})
+}
+
+func TestDefaultRateOfStartsHoldsUpNoMatchmaker(t *testing.T) {
+	limits := newRoomLimits(ProcessConfig{MaxRooms: 2}.withDefaults())
+	for user := range 10 * defaultStartsPerMinute {
+		if err := limits.takePlace(1, matchmakerFor(user)); err != nil {
+			t.Fatalf("create %d: %v", user, err)
+		}
+		limits.release(matchmakerFor(user))
+	}
+}
+
 // Proves rule processes.2.
 func TestGuestsAtOneAddressFillNoAgentWithCreatesAndJoins(t *testing.T) {
 	addr := netip.MustParseAddr("192.0.2.1")
 	for maxRooms := 2; maxRooms <= 30; maxRooms++ {
-		limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms}.withDefaults())
+		limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms, MaxRoomsPerAddress: maxRooms * 3 / 4}.withDefaults())
 		for i := range 100 {
 			guest := fmt.Sprint(i / 4)
 			_ = limits.takePlace(1, []starter{creatorOf(wire.Creator{User: guest, Addr: addr.As16()}), starterOf(guest, addr.String(), 0)}[i%2])

@@ -43,7 +43,8 @@ func TestFiftyJoinsOfOneRoomStartOneProcess(t *testing.T) {
 	}
 }
 
-// Rule processes.2: An agent never exceeds `--max-rooms`, and no single user or address fills it.
+// Rule processes.2: An agent never exceeds `--max-rooms`, and no single user or address fills it. Creates count by address
+// only if the limit is set.
 func TestFiftyRoomsNeverExceedMaxRooms(t *testing.T) {
 	app := newProcessApp(t)
 	agents := []testAgent{app.startAgent(ProcessConfig{MaxRooms: 2}), app.startAgent(ProcessConfig{MaxRooms: 3})}
