@@ -11,6 +11,7 @@ import (
 	"net"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -188,13 +189,21 @@ type databaseError interface {
 	SQLState() string
 }
 
+// passingSQLStates are the starts of the states that do not depend on a statement: a lost connection, a rolled back transaction, a lack of
+// resources, an operator's intervention, an error of the server's system, a former primary, and a timeout for a lock.
+var passingSQLStates = []string{"08", "40", "53", "57", "58", "25006", "55P03"}
+
+func isPassingSQLState(state string) bool {
+	return slices.ContainsFunc(passingSQLStates, func(start string) bool { return strings.HasPrefix(state, start) })
+}
+
 // mayPass reports whether a handler's error comes from a failure, such as a database that is down, and not from a decision of
 // the application. Its client must then be able to try again.
 func mayPass(err error) bool {
 	if slices.ContainsFunc(passingErrors, func(passing error) bool { return errors.Is(err, passing) }) {
 		return true
 	}
-	if _, isDatabase := errors.AsType[databaseError](err); isDatabase {
+	if database, isDatabase := errors.AsType[databaseError](err); isDatabase && isPassingSQLState(database.SQLState()) {
 		return true
 	}
 	if _, isSystemCall := errors.AsType[syscall.Errno](err); isSystemCall {

@@ -36,6 +36,25 @@ func TestClientsRetryAfterADatabaseError(t *testing.T) {
 	}
 }
 
+type sqlError string
+
+func (e sqlError) Error() string    { return "SQLSTATE " + string(e) }
+func (e sqlError) SQLState() string { return string(e) }
+
+// Proves rule 38.4.
+func TestOnlyADatabaseThatIsInTroubleMakesClientsRetry(t *testing.T) {
+	for want, states := range map[wire.Code][]sqlError{
+		wire.CodeInternal: {"08006", "40001", "40P01", "53300", "57014", "58030", "25006", "55P03"},
+		wire.CodePolicy:   {"23505", "23503", "22P02", "42501", "P0001", ""},
+	} {
+		for _, state := range states {
+			if got, _ := closeStatus(fmt.Errorf("join: %w", state), wire.CodePolicy, ""); got != want {
+				t.Errorf("%v closes with %d, want %d", state, got, want)
+			}
+		}
+	}
+}
+
 // Rule 38.4: A failure that may pass gives no final close code.
 func TestOnlyFailuresMayPass(t *testing.T) {
 	_, missing := os.ReadFile("no such room")

@@ -15,7 +15,7 @@ type Handlers struct {
 	NewRoom func(r *Room, user string, data []byte) error
 	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
 	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by
-	// default with code 4000. After a panic, a timeout, an error of the network or the system, or one with a method SQLState, another
+	// default with code 4000. After a panic, a timeout, an error of the network or the system, or an SQL database's outage, another
 	// backend tries the room first, and the code is 1011. Return a *CloseError with that code for any other failure that may pass.
 	// If Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
