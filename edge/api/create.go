@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,6 +64,19 @@ func (a *API) roomDataLimit(app wire.AppID) bodyLimit {
 	return bodyLimit{bytes: maxMessage, setting: "--max-message"}
 }
 
+// homeOf returns the region that a create names. It ignores an invalid parameter, which a client of version 0.4.0 may use for something else.
+func homeOf(r *http.Request) (string, error) {
+	if header := r.Header.Get(gateway.RegionHeader); header != "" {
+		return gateway.ParseRegion(header)
+	}
+
+	region, err := gateway.ParseRegion(r.URL.Query().Get("region"))
+	if err != nil {
+		return "", nil
+	}
+	return region, nil
+}
+
 // createOnce creates at most one room per Idempotency-Key. If the request has a key, creation continues after the client
 // disconnects, because a retry may be waiting for the result. Any creation ends if its memory is evicted.
 func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
@@ -76,7 +88,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 	if len(q.BackendVersion) > wire.MaxVersionText {
 		return createResult{}, problemVersionLength
 	}
-	home, err := gateway.ParseRegion(cmp.Or(r.Header.Get(gateway.RegionHeader), r.URL.Query().Get("region")))
+	home, err := homeOf(r)
 	if err != nil {
 		return createResult{}, problemRegion
 	}

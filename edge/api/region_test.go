@@ -1,6 +1,9 @@
 package api
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestCreateNamesARegion(t *testing.T) {
 	r := newTestAPI(t, nil)
@@ -12,5 +15,16 @@ func TestCreateNamesARegion(t *testing.T) {
 	}
 	reused := r.do("POST", path+"?region=fra", "", "Authorization", token, "Idempotency-Key", "k")
 	checkResponse(t, "same key with another region", reused, 422, "idempotency_key_reused")
-	checkResponse(t, "line break", r.do("POST", path+"?region=a%0Ab", "", "Authorization", token), 400, "bad_region")
+	checkResponse(t, "line break", r.do("POST", path, "", "Authorization", token, "Trunkline-Region", "a%0Ab"), 400, "bad_region")
+}
+
+func TestCreateIgnoresAnInvalidRegionInItsQuery(t *testing.T) {
+	r := newTestAPI(t, nil)
+	path, token := "/"+testApp.String()+"/create", r.token(testApp, "ann")
+	for i, region := range []string{"a%0Ab", "%FF", strings.Repeat("r", 65)} {
+		checkResponse(t, region, r.do("POST", path+"?region="+region, "", "Authorization", token), 200, "")
+		if home := r.rooms.requests()[i].Home; home != "" {
+			t.Errorf("%s gives the home %q", region, home)
+		}
+	}
 }

@@ -86,14 +86,15 @@ var problemMisdirected = &gateway.Problem{
 
 // isMisdirected reports whether a browser has reused the connection for another server, which has the node's address and certificate
 // (RFC 9113 §9.1.1). Status 421 makes it open a new connection, which a load balancer can route by its name. An HTTP proxy sends
-// all hosts over one connection on purpose, and would pass that status on.
+// all hosts over one connection on purpose, and would pass that status on. Other clients name another host on purpose too.
 func (c *Conn) isMisdirected(r *http.Request) bool {
 	mayBeOtherSite := c.srv.deps.MayBeOtherSite
 	if c.http2 == nil || mayBeOtherSite == nil || c.tlsState.ServerName == "" {
 		return false
 	}
 	isForwarded := r.Header["X-Forwarded-For"] != nil || r.Header["Forwarded"] != nil
-	return !isForwarded && hostroute.HostOf(r.Host) != hostroute.HostOf(c.tlsState.ServerName) && mayBeOtherSite(r.Host)
+	isFromBrowser := r.Header["Sec-Fetch-Site"] != nil
+	return isFromBrowser && !isForwarded && hostroute.HostOf(r.Host) != hostroute.HostOf(c.tlsState.ServerName) && mayBeOtherSite(r.Host)
 }
 
 // HasHTTP2Holes reports whether a build with this runtime.Version serves HTTP/2 with code that lets a client crash the node or exhaust it

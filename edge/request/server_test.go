@@ -77,19 +77,22 @@ func TestBrowsersRequestForAnotherSiteIsMisdirected(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, w *webClient) {
 		w.transport.TLSClientConfig.ServerName, w.transport.TLSClientConfig.InsecureSkipVerify = "play.game.test", true
 		for _, test := range []struct {
-			host, header string
-			misdirected  bool
+			host, headers string
+			misdirected   bool
 		}{
-			{"api.game.test", "Accept", true},
-			{"Play.game.test:443", "Accept", false},
-			{"own.example", "Accept", false},
-			{"api.game.test", "X-Forwarded-For", false},
-			{"api.game.test", "Forwarded", false},
+			{"api.game.test", "Sec-Fetch-Site", true},
+			{"api.game.test", "Accept", false},
+			{"Play.game.test:443", "Sec-Fetch-Site", false},
+			{"own.example", "Sec-Fetch-Site", false},
+			{"api.game.test", "Sec-Fetch-Site X-Forwarded-For", false},
+			{"api.game.test", "Sec-Fetch-Site Forwarded", false},
 		} {
 			for _, path := range []string{"/status", "/room/abc"} {
 				r := w.newRequest("GET", nil)
 				r.Host, r.URL.Path = test.host, path
-				r.Header.Set(test.header, "x")
+				for name := range strings.FieldsSeq(test.headers) {
+					r.Header.Set(name, "x")
+				}
 				want := http.StatusOK
 				if test.misdirected && w.version == 2 {
 					want = http.StatusMisdirectedRequest
