@@ -30,7 +30,7 @@ type Session struct {
 	JoinedAt  time.Time `json:"joinedAt,omitzero"`   // zero if the join was rejected
 }
 
-// ClosedSessions is the response to DELETE /v1/rooms/{room} and DELETE /v1/rooms/{room}/sessions/{id}.
+// ClosedSessions is the response to a DELETE of /v1/rooms/{room}, /v1/rooms/{room}/sessions or /v1/rooms/{room}/sessions/{id}.
 type ClosedSessions struct {
 	Closed       int      `json:"closedSessions"`
 	Unresponsive []string `json:"unresponsiveNodes,omitempty"` // nodes whose clients may still be connected
@@ -84,6 +84,11 @@ func (c *Client) Sessions(ctx context.Context, filter Filter) (l SessionList, er
 // DisconnectSession closes one session of a room with code 4404. The app is required only if several apps have the room.
 func (c *Client) DisconnectSession(ctx context.Context, app, room, sessionID string) (s ClosedSessions, err error) {
 	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions/"+url.PathEscape(sessionID), appFilter(app), nil, &s)
+}
+
+// DisconnectAll is like [Client.CloseRoom], but the room's process keeps running.
+func (c *Client) DisconnectAll(ctx context.Context, app, room string) (s ClosedSessions, err error) {
+	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions", appFilter(app), nil, &s)
 }
 
 // CloseRoom closes all sessions of a room with code 4405, and stops its process if an agent runs one for it. The app is required only

@@ -27,6 +27,7 @@ var appRoutes = []string{
 	"GET /v1/rooms/{room}/why",
 	"POST /v1/rooms/{room}/retry",
 	"GET /v1/rooms/{room}/sessions",
+	"DELETE /v1/rooms/{room}/sessions",
 	"DELETE /v1/rooms/{room}/sessions/{id}",
 	"GET /v1/disconnects",
 	"GET /v1/usage",

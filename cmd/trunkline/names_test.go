@@ -80,6 +80,10 @@ func TestRoomNamesThatLookLikePaths(t *testing.T) {
 		if room != "-" && !strings.Contains(a.mustRun(t, "", "close-room", "--", room), "sessions: 1") {
 			t.Errorf("close-room %q closed no session", room)
 		}
+		if room != "-" {
+			a.stayIn(t, room, user, "Ann")
+			expectMatch(t, a.mustRun(t, "", "close-room", "--keep-process", "--", room), "sessions: 1")
+		}
 	}
 	if _, body := fetch(t, httpClient, a.adminURL()+"/v1/rooms/-/sessions?room=.."); strings.Contains(body, "user-0") || !strings.Contains(body, "sessions") {
 		t.Errorf("the parameter does not select the room: %s", body)

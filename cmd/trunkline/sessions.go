@@ -109,13 +109,21 @@ func (c *disconnectCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	return c.printResult(w, result, err, func(t io.Writer) { writeRow(t, "disconnected session "+c.Session) })
 }
 
-type closeRoomCommand struct{ roomFlags }
+type closeRoomCommand struct {
+	roomFlags
+	KeepProcess bool `help:"Whether the room's process keeps running, with all that it has in memory."`
+}
 
 func (c *closeRoomCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	if err := checkRoom(c.Room); err != nil {
 		return err
 	}
-	result, err := client.CloseRoom(ctx, app, c.Room)
+
+	closeRoom := client.CloseRoom
+	if c.KeepProcess {
+		closeRoom = client.DisconnectAll
+	}
+	result, err := closeRoom(ctx, app, c.Room)
 	if err != nil {
 		return err
 	}

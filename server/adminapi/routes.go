@@ -49,6 +49,7 @@ func (a *API) routes() []route {
 		{"GET /v1/rooms/{room}/why", ownApp, afterJoin, a.rooms.explain},
 		{"GET /v1/rooms/{room}/sessions", ownApp, afterJoin, withRoom(a.rooms.listSessions)},
 		{"DELETE /v1/rooms/{room}/sessions/{id}", ownApp, afterJoin, withRoom(a.rooms.disconnect)},
+		{"DELETE /v1/rooms/{room}/sessions", ownApp, afterJoin, withRoom(a.rooms.disconnectAll)},
 		{"DELETE /v1/rooms/{room}", ownApp, afterJoin, withRoom(a.rooms.closeRoom)},
 		{"POST /v1/rooms/{room}/retry", ownApp, afterJoin, withRoom(a.rooms.retryRoom)},
 		{"DELETE /v1/rooms/{room}/reminder", operator, afterJoin, a.rooms.cancelReminder},

@@ -101,6 +101,11 @@ func (h *roomHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
 	return result, nil
 }
 
+// disconnectAll has a route of its own, because a node of version 0.5.0 would ignore a parameter of closeRoom, and stop the process.
+func (h *roomHandler) disconnectAll(r *http.Request, f sessionFilter) (any, error) {
+	return h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}), nil
+}
+
 // stopProcess follows the close of a room's sessions on all nodes. Otherwise a client could see the process end, and start the next.
 func (h *roomHandler) stopProcess(ctx context.Context, q closeRequest) {
 	row, ok := h.cluster.Table().Lookup(q.App, q.Room)

@@ -90,6 +90,14 @@ func TestProcessOutlivesARefusalButNotCloseRoom(t *testing.T) {
 		t.Errorf("the process was stopped after it had refused a request:\n%s", log)
 	}
 
+	_, err = f.clientNode.AdminAPI().DisconnectAll(harness.Context(t), f.app.ID, "red")
+	harness.Check(t, err)
+	ann.expectClose(4405, "")
+	ann, kept := f.joinMatch("red", "Ann")
+	if kept != first {
+		t.Errorf("the process %d has replaced the process %d, which should be kept", kept, first)
+	}
+
 	_, err = f.clientNode.AdminAPI().CloseRoom(harness.Context(t), f.app.ID, "red")
 	harness.Check(t, err)
 	ann.expectClose(4405, "")
