@@ -7,7 +7,6 @@
 /// <reference types="node" preserve="true" />
 
 import { randomBytes, randomInt } from "node:crypto";
-import { setMaxListeners } from "node:events";
 import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,7 +27,7 @@ import { LAST_WAIT_MS } from "./requests.js";
 import { Router } from "./router.js";
 import { warnIfVersioned } from "./s3.js";
 import { SecretSearch, trim } from "./secret.js";
-import { Seeker } from "./seeker.js";
+import { Seeker, allowManyListeners } from "./seeker.js";
 import { checkStore } from "./store.js";
 import { PROBE_MS, Tunnel } from "./tunnel.js";
 
@@ -96,8 +95,8 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an accepted session ends
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection and may still resume, or has
  *   not answered its node for a few seconds
- * @property {(room: Room<R, S>, session: Session<S>, info: { gap: boolean }) => unknown} [reconnect] runs when the client is back after `disconnect`.
- *   If `gap` is true, it may have missed messages for good, and needs the room's state as in `join`
+ * @property {(room: Room<R, S>, session: Session<S>, ...info: { gap: boolean }[]) => unknown} [reconnect] runs when the client is back after
+ *   `disconnect`, always with one `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
  * @property {(room: Room<R, S>) => unknown} [rejoined] runs once after `load`, when all users who were connected at the room's last commit have
  *   joined again, and at the latest after `rejoinWait`
  * @property {(room: Room<R, S>, session: Session<S>, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
@@ -364,7 +363,7 @@ export class Backend {
     }, current);
     for (;;) {
       const disturbed = new AbortController(), goAway = current.tunnel.nextGoAway().finally(() => disturbed.abort());
-      setMaxListeners(0, disturbed.signal); // each probe listens
+      allowManyListeners(disturbed.signal); // each probe listens
       const nearer = await this.#moveNearer(current.tunnel, seeker, disturbed.signal);
       if (nearer) return nearer;
       if (!await goAway) return undefined;

@@ -1,5 +1,6 @@
 // Finds the nearest node for a backend. sdk/seeker.go has the same rules.
 
+import { setMaxListeners } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { encodeProbe } from "./bodies.js";
 import { HEARTBEAT_ACK, HELLO } from "./codec.js";
@@ -175,6 +176,15 @@ export class Seeker {
       this.#postponedWarning.write(() => this.#context.log.warn(line));
     }
     return Boolean(paused);
+  }
+}
+
+/** Keeps Node from warning of a signal's listeners. @param {AbortSignal} signal */
+export function allowManyListeners(signal) {
+  try {
+    setMaxListeners(0, signal);
+  } catch {
+    // The signal is not Node's own, as under jsdom, and then has no limit.
   }
 }
 

@@ -45,6 +45,16 @@ for (const [runner, args] of Object.entries(RUNNERS)) {
   });
 }
 
+test("the manual's example passes where AbortSignal is not Node's own, as under jsdom", async (t) => {
+  const foreign = `globalThis.AbortController = class extends AbortController {
+    constructor() { super(); Object.defineProperty(this.signal, "constructor", { value: class AbortSignal {} }); }
+  };`;
+  const project = new Project(t, { "table.js": mended, "table.test.js": example, "foreign.js": foreign });
+  const { status, output } = await project.run(["--import", "./foreign.js", "table.test.js"]);
+  assert.equal(status, 0, output);
+  assert.match(output, /pass 1/);
+});
+
 const START = `
   import { startApp } from "@trunkline/backend/testing";
   let close;

@@ -62,6 +62,17 @@ class Forum {
 }
 serve(options, new Forum());
 
+// A program may forward `reconnect` with or without its third argument.
+const resuming: Handlers = {
+  reconnect(room, session, { gap }) {
+    // @ts-expect-error gap is a boolean
+    void gap.length;
+  },
+};
+serve(options, { reconnect: (room, session) => resuming.reconnect?.(room, session) });
+serve(options, { reconnect: (room, session, info) => resuming.reconnect?.(room, session, info) });
+serve(options, { reconnect: (room: Room, session: Session, info: { gap: boolean }) => info.gap });
+
 // Without type arguments, the data have the type any.
 interface GameRoom extends Room { data: Game }
 const plain: Handlers = { message: (room: Room, session: Session) => room.data.a + session.data.b };
