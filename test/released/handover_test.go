@@ -85,7 +85,9 @@ func buildOldRelease(t *testing.T, commit string) oldRelease {
 	testenv.NeedTools(t, "node")
 	old, isRealTime := testenv.CheckOut(t, commit), commit != "d778872b"
 	harness.Check(t, os.CopyFS(filepath.Join(old, "counter"), os.DirFS("testdata/counter")))
-	harness.Check(t, os.Remove(filepath.Join(old, "counter/posts.go")))
+	if commit == "d778872b" || commit == "40b94997" {
+		harness.Check(t, os.Remove(filepath.Join(old, "counter/posts.go")))
+	}
 	if !isRealTime {
 		harness.Check(t, os.Remove(filepath.Join(old, "counter/realtime.go")))
 	}
@@ -104,20 +106,23 @@ func newCounters(t *testing.T) (inGo, inJS counterProgram) {
 		counterProgram{"new-js", true, []string{"node", "testdata/counter.mjs", root}}
 }
 
-// Rule 29.4: A stored room passes between the SDKs of d778872b or 40b94997 and today's, by a crash or a move, with its
-// messages, keys, failed messages and alarm. New backends also work at an old node.
+// Rule 29.4: A stored room passes between the SDKs of d778872b, 40b94997 or ece932e9 and today's, by a crash or a move, with its
+// messages, keys, failed messages and alarm. New backends also work at an old node. Posts pass between ece932e9 and today's SDKs.
 //
 // Rule 46.6: A backend of 40b94997 gets no post as a request. It refuses a room or a tombstone with unsent posts and logs why, and
 // a new backend then delivers them.
 func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{"d778872b", "40b94997"} {
+	for _, commit := range []string{"d778872b", "40b94997", "ece932e9"} {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			old := buildOldRelease(t, commit)
 			passStoredRoom(t, old)
-			if commit == "40b94997" {
+			switch commit {
+			case "40b94997":
 				keepPosts(t, old)
+			case "ece932e9":
+				exchangePosts(t, old)
 			}
 		})
 	}

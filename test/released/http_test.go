@@ -34,7 +34,15 @@ const oldBodyLimit = 1 << 20
 // backend that have only parts of that release show what the mixed ones must keep.
 func TestHTTPPassesBetweenOldAndNewParts(t *testing.T) {
 	t.Parallel()
-	old := buildOldRelease(t, "d778872b")
+	for commit, expectBodies := range map[string]func(*way){"d778872b": (*way).expectBodyLimit, "ece932e9": (*way).expectLargeBodies} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			passHTTP(t, buildOldRelease(t, commit), expectBodies)
+		})
+	}
+}
+
+func passHTTP(t *testing.T, old oldRelease, expectBodies func(*way)) {
 	newGo, newJS := newCounters(t)
 	binaries := map[string]string{"old": old.trunkline, "new": harness.Binary(t)}
 	mixed := harness.NewCluster(t, 2, harness.NewServe)
@@ -61,7 +69,7 @@ func TestHTTPPassesBetweenOldAndNewParts(t *testing.T) {
 			t.Run(c.name+"/"+age+" agent", func(t *testing.T) {
 				w := newWay(t, c.entry, caFile)
 				w.attach(binaries[age], "agent", "--app-secret-file", w.file(w.app.Secret), "--ca", caFile, "--node", "wss://"+c.owner.Client, server.URL)
-				w.expectBodyLimit()
+				expectBodies(w)
 				w.expectHintsAndTrailersToDoNoHarm()
 				w.expectEchoWithCompressionOffered()
 				w.expectEchoForSDKClient(old.trunkline)
@@ -71,7 +79,7 @@ func TestHTTPPassesBetweenOldAndNewParts(t *testing.T) {
 			t.Run(c.name+"/"+program.name, func(t *testing.T) {
 				w := newWay(t, c.entry, caFile)
 				w.attach(program.commandLine(program.name, c.owner, t.TempDir(), shortRejoinWait)...)
-				w.expectBodyLimit()
+				expectBodies(w)
 			})
 		}
 	}
@@ -216,8 +224,14 @@ func (w *way) expectBodyLimit() {
 		if status != http.StatusRequestEntityTooLarge || !strings.Contains(text, "--max-message") {
 			w.Errorf("too large a body with %s gets %d %.300q, want 413 and the limit", framing, status, text)
 		}
-		for _, body := range []string{"hello", largest} {
-			status, text = w.post("/", body, trailer)
+	}
+	w.expectLargeBodies()
+}
+
+func (w *way) expectLargeBodies() {
+	for framing, trailer := range map[string]http.Header{"a length": nil, "chunks": {}, "a trailer": {"X-Sum": {"1"}}} {
+		for _, body := range []string{"hello", strings.Repeat("a", oldBodyLimit)} {
+			status, text := w.post("/", body, trailer)
 			if status != http.StatusOK || !strings.Contains(text, body) {
 				w.Errorf("a body of %d bytes with %s gets %d %.300q, want 200 and the body", len(body), framing, status, text)
 			}

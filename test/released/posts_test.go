@@ -31,28 +31,65 @@ func keepPosts(t *testing.T, old oldRelease) {
 			r.expectSendersRefused(oldBackend)
 			last := r.start(programs[2], shortRejoinWait)
 			oldBackend.Stop()
-			want := map[string]int{"post from living": 1, "post from deleted": 1}
-			for sender := range senders {
-				harness.WaitFor(r, "the post of the room "+sender, func() bool { return r.unsentPosts(sender) == 0 })
-			}
-			if view := r.view(); view.Backend != last.name || !maps.Equal(view.Counts, want) {
-				t.Errorf("the target is %+v, want %v on %s", view, want, last.name)
-			}
+			r.expectPostsOn(last)
 		})
 	}
 }
 
-// postToOldBackend leaves the senders on a new backend, and their target on an old one.
-func (r *travelingRoom) postToOldBackend(newProgram, oldProgram counterProgram) (newBackend, oldBackend *counterBackend) {
-	newBackend = r.start(newProgram, shortRejoinWait)
+// exchangePosts posts from each SDK of a release to the other language's current one and back, at nodes of both ages.
+func exchangePosts(t *testing.T, old oldRelease) {
+	newGo, newJS := newCounters(t)
+	for _, c := range []struct {
+		sender, target counterProgram
+		node           string
+	}{
+		{old.goCounter, newJS, old.trunkline},
+		{old.jsCounter, newGo, harness.Binary(t)},
+		{newGo, old.jsCounter, old.trunkline},
+		{newJS, old.goCounter, harness.Binary(t)},
+	} {
+		t.Run("posts from "+c.sender.name+" to "+c.target.name, func(t *testing.T) {
+			t.Parallel()
+			r := newTravelingRoom(t, c.node)
+			_, target := r.separateSenders(c.sender, c.target)
+			for sender, method := range senders {
+				r.expectStatus(method, sender+"?"+counterRoom, http.StatusOK)
+			}
+			r.expectPostsOn(target)
+		})
+	}
+}
+
+// expectPostsOn waits until both senders have sent their post.
+func (r *travelingRoom) expectPostsOn(b *counterBackend) {
+	for sender := range senders {
+		harness.WaitFor(r, "the post of the room "+sender, func() bool { return r.unsentPosts(sender) == 0 })
+	}
+
+	want := map[string]int{"post from living": 1, "post from deleted": 1}
+	if view := r.view(); view.Backend != b.name || !maps.Equal(view.Counts, want) {
+		r.Errorf("the target is %+v, want %v on %s", view, want, b.name)
+	}
+}
+
+// separateSenders loads the senders on one backend, and their target on another.
+func (r *travelingRoom) separateSenders(sending, receiving counterProgram) (from, to *counterBackend) {
+	from = r.start(sending, shortRejoinWait)
 	r.token = r.app.IssueToken(r.T, r.node, "ann")
 	r.view()
 	for sender := range senders {
 		r.expectStatus(http.MethodGet, sender, http.StatusOK)
 	}
-	oldBackend = r.start(oldProgram, shortRejoinWait)
-	_, err := r.node.AdminAPI().MoveRoom(harness.Context(r), r.app.ID, counterRoom, admin.MoveRequest{To: oldBackend.name})
+
+	to = r.start(receiving, shortRejoinWait)
+	_, err := r.node.AdminAPI().MoveRoom(harness.Context(r), r.app.ID, counterRoom, admin.MoveRequest{To: to.name})
 	harness.Check(r, err)
+	return from, to
+}
+
+// postToOldBackend leaves the senders on a new backend, and their target on an old one.
+func (r *travelingRoom) postToOldBackend(newProgram, oldProgram counterProgram) (newBackend, oldBackend *counterBackend) {
+	newBackend, oldBackend = r.separateSenders(newProgram, oldProgram)
 	r.expectStatus(http.MethodPut, "living?"+counterRoom, http.StatusOK)
 	harness.WaitFor(r, "the sender's warning", func() bool { return strings.Contains(newBackend.Log(), "too old for posts") })
 	r.expectStatus(http.MethodDelete, "deleted?"+counterRoom, http.StatusOK)
