@@ -1,12 +1,14 @@
 package owner
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -29,7 +31,7 @@ type byTrace struct {
 
 	mu      sync.Mutex
 	trace   crashes.Trace // the traced rooms and their running calls; guarded by mu
-	heardAt time.Time     // the backend's last heartbeat or Trace frame, or zero before the first; guarded by mu
+	heardAt time.Time     // the backend's last heartbeat, answer to a probe or Trace frame, or zero before the first; guarded by mu
 }
 
 // hasFeature reports whether the backend knows Trace frames.
@@ -148,9 +150,26 @@ func (x *byTrace) answerAsk(f tunnel.Trace) {
 func (x *byTrace) started(f tunnel.Trace) {
 	call := x.callIn(f)
 	x.mu.Lock()
-	defer x.mu.Unlock()
 	x.heardAt = time.Now()
-	x.trace.Start(f.Room, call, x.heardAt)
+	maybeSuspect := x.trace.Start(f.Room, call, x.heardAt)
+	x.mu.Unlock()
+	if !maybeSuspect {
+		return
+	}
+
+	if record := x.lookup(f.Room).Record; record.IsTry(call) {
+		x.conn.env.Go(x.probeAfterStart)
+	}
+}
+
+// probeAfterStart learns whether the backend has survived the start of a try. Its own heartbeats are too rare to show that.
+func (x *byTrace) probeAfterStart(ctx context.Context) {
+	if !chans.Sleep(ctx, crashes.Sudden) {
+		return
+	}
+	if err := x.conn.Conn.Probe(ctx); err == nil {
+		x.heard()
+	}
 }
 
 // ended tells all nodes if the call was a suspect.

@@ -12,11 +12,18 @@ import (
 // This file draws the conclusions from a crash.
 //
 // A backend may be killed at any moment, so a call that runs in a crash is only a suspect. It is fatal if it also crashes the backend
-// of its try, while no other suspect runs.
+// of its try, while no other suspect runs. Kills and pauses also hit a slow call by chance, so the time of that crash must fit too.
 
 const (
-	// sudden is the time after a call's start in which a crash is probably its doing.
-	sudden = 100 * time.Millisecond
+	// Sudden is the time after a call's start in which a crash is probably its doing.
+	Sudden = 100 * time.Millisecond
+	// promptly is the same for a try, whose backend has just been up for much longer. It includes the time that a process takes to exit.
+	promptly = 700 * time.Millisecond
+	// The run times of a call count in runTimeUnit. Those of a fatal call differ by less than one part in sameRunTime.
+	runTimeUnit = 10 * time.Millisecond
+	sameRunTime = 5
+	// maxChanceHits is the number of crashes in a row during one suspect that chance may explain. The calm before each try doubles.
+	maxChanceHits = 4
 	// backlogTime is how long a room takes for the calls that have waited for its try.
 	backlogTime = 250 * time.Millisecond
 	// tryWindow is the time after a try and the room's load in which the calls that have waited for them start.
@@ -62,7 +69,7 @@ func (t *Trace) Crash(end End, lookup func(wire.RoomID) Case) (records []Record)
 	}
 
 	causes, others := splitPossibleCauses(rooms, end)
-	isProven := len(causes) == 1 && causes[0].isInTry(end) && !causes[0].mayBeBadDeploy(end)
+	isProven := len(causes) == 1 && causes[0].isInTry(end) && !causes[0].mayBeBadDeploy(end) && !causes[0].mayBeChance(end)
 	if isProven {
 		causes[0].failTry(end)
 	} else if len(causes) > 0 {
@@ -147,6 +154,28 @@ func (r *roomAtCrash) mayBeBadDeploy(end End) bool {
 	return r.Uptime != 0 && difference.Abs() < sameUptime && !r.looksFatal(end.At)
 }
 
+// mayBeChance reports whether the backend has ended at a moment of the try that does not point to it. A fatal call ends its backends at
+// its start, or after the same time in each run. A backend that falls silent later may only have paused.
+func (r *roomAtCrash) mayBeChance(end End) bool {
+	if r.Crashes >= maxChanceHits || slices.ContainsFunc(r.Fatal[:], r.call.repeats) {
+		return false
+	}
+	if end.Blocked {
+		return !r.hasBlocked(end)
+	}
+
+	ranFor, earlier := end.At.Sub(r.began), time.Duration(r.RunTime)*runTimeUnit
+	return ranFor >= promptly && (ranFor-earlier).Abs() >= ranFor/sameRunTime
+}
+
+// suspect records that the room's call was running in a crash.
+func (r *roomAtCrash) suspect(rank int, end End, blocked bool) {
+	r.setSuspect(r.call, rank, end, blocked)
+	if ranFor := end.At.Sub(r.began); ranFor >= promptly/2 { // see Record.RunTime
+		r.RunTime = uint16(min(ranFor/runTimeUnit, math.MaxUint16))
+	}
+}
+
 // isDoubtful reports whether earlier crashes speak against the room's call, or it has waited behind a suspect and is as untried.
 func (r *roomAtCrash) isDoubtful(now time.Time) bool {
 	hasJustWaited := r.hadSuspect && now.Sub(r.since) < backlogTime
@@ -160,7 +189,7 @@ func (r *roomAtCrash) failTry(end End) {
 	if !r.suspects(fatal) && fatal.hasSource() {
 		fatal = Call{Handler: fatal.Handler}
 	}
-	r.setSuspect(r.call, 0, end, r.hasBlocked(end))
+	r.suspect(0, end, r.hasBlocked(end))
 	r.blame()
 	r.markFatal(fatal, end)
 }
@@ -171,7 +200,7 @@ func suspectAll(rooms []*roomAtCrash, end End) {
 		if r.displacesSuspect() {
 			rank := i * lastRank / max(len(rooms)-1, 1)
 			blocked := i == 0 && r.hasBlocked(end)
-			r.setSuspect(r.call, rank, end, blocked)
+			r.suspect(rank, end, blocked)
 		}
 	}
 }
@@ -197,11 +226,11 @@ func (r *roomAtCrash) blame() {
 
 // looksFatal reports whether a crash at the given time is probably the doing of the room's call.
 func (r *room) looksFatal(now time.Time) bool {
-	return r.isRunning() && now.Sub(r.began) < sudden && r.runsRarely(now)
+	return r.isRunning() && now.Sub(r.began) < Sudden && r.runsRarely(now)
 }
 
 // hasBlocked reports whether the backend fell silent just after the start of the room's call.
-func (r *room) hasBlocked(end End) bool { return end.Blocked && end.At.Sub(r.began) < sudden }
+func (r *room) hasBlocked(end End) bool { return end.Blocked && end.At.Sub(r.began) < Sudden }
 
 // runsRarely reports whether a backend that is killed at a random moment is unlikely to be running the handler of the room's call.
 func (r *room) runsRarely(now time.Time) bool {

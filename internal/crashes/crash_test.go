@@ -32,12 +32,48 @@ func TestFindingNeedsATryBesideNoOtherSuspect(t *testing.T) {
 		trace.Add(records[2], 1, start)
 		trace.Start(2, load, start.Add(c.startsAfter))
 		trace.Start(1, c.otherCall, start.Add(c.startsAfter+ms))
-		end := End{At: start.Add(time.Minute), UpSince: start, OnlySuspects: c.onlySuspects}
+		end := End{At: start.Add(probation + 500*ms), UpSince: start, OnlySuspects: c.onlySuspects}
 		for _, got := range trace.Crash(end, func(id wire.RoomID) Case { return Case{Record: records[id]} }) {
 			records[got.Room] = got
 		}
 		if got := records[2]; got.HasFatalCall() != c.isFatal || !got.HasSuspect() || records[1].Fatal != c.other.Fatal {
 			t.Errorf("%s: got the records %+v", name, records)
+		}
+	}
+}
+
+// Proves rule 16.5.
+func TestTryProvesNothingIfChanceExplainsItsEnd(t *testing.T) {
+	message := Call{Handler: wire.HandlerMessage, Source: [16]byte{1}, Index: 1}
+	for name, c := range map[string]struct {
+		ends     []time.Duration // after the call's start, on one backend after another
+		isSilent bool
+		isFatal  bool
+	}{
+		"prompt crashes":               {ends: []time.Duration{0, 600 * ms}, isFatal: true},
+		"crashes after the same time":  {ends: []time.Duration{2000 * ms, 2300 * ms}, isFatal: true},
+		"kills at any time":            {ends: []time.Duration{300 * ms, 2500 * ms, 900 * ms, 1800 * ms}},
+		"too many crashes for chance":  {ends: []time.Duration{300 * ms, 2500 * ms, 900 * ms, 1800 * ms, 2900 * ms}, isFatal: true},
+		"silence at the start":         {ends: []time.Duration{0, 0}, isSilent: true, isFatal: true},
+		"pauses":                       {ends: []time.Duration{300 * ms, 300 * ms, 300 * ms, 300 * ms}, isSilent: true},
+		"an endless loop after a wait": {ends: []time.Duration{300 * ms, 300 * ms, 300 * ms, 300 * ms, 300 * ms}, isSilent: true, isFatal: true},
+	} {
+		known := Case{Record: Record{Room: 1}}
+		for _, after := range c.ends {
+			if known.HasFatalCall() {
+				t.Errorf("%s: the call is fatal too early", name)
+			}
+
+			var trace Trace
+			began := known.TryAt(start).Add(time.Duration(known.Crashes) * time.Minute) // unlike after a bad deploy
+			trace.Add(known.Record, 1, start)
+			trace.Start(1, message, began)
+			records := trace.Crash(End{At: began.Add(after), Blocked: c.isSilent, UpSince: start}, func(wire.RoomID) Case { return known })
+			report, _ := Decode(Report{Records: records}.Encode(nil, 1024)[0])
+			known.Record = report.Records[0]
+		}
+		if known.HasFatalCall() != c.isFatal {
+			t.Errorf("%s: got the record %+v", name, known.Record)
 		}
 	}
 }

@@ -30,11 +30,12 @@ func Decode(part []byte) (r Report, ok bool) {
 	_, _ = binary.Decode(part, binary.BigEndian, &r.Header) // the size is checked
 	_, _ = binary.Decode(part[headerSize:], binary.BigEndian, r.Records)
 	for i := range r.Records {
-		if record := &r.Records[i]; record.Unused != [4]byte{} { // version 0.4.0 has a hash in place of these fields
+		if record := &r.Records[i]; record.Unused != [2]byte{} { // version 0.4.0 has a hash in place of these fields
 			record.Findings = 0
 			record.Blocked = false
 			record.Uptime = 0
-			record.Unused = [4]byte{}
+			record.RunTime = 0
+			record.Unused = [2]byte{}
 		}
 	}
 	return r, true

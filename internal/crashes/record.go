@@ -66,14 +66,17 @@ const (
 type Record struct {
 	Room wire.RoomID
 
-	Suspect  Call    // was running in a crash, and has not ended since
-	Crashes  uint8   // the crashes in a row during the room's suspects; 0 without a suspect, and 1 after a finding
-	Rank     uint16  // from 0 for the suspect of a crash that had started last, evenly up to lastRank for the first
-	Blames   uint8   // crashes in a row that have pointed to a call of the room
-	Findings uint8   // how often in a row a call of the room was found to be fatal
-	Blocked  bool    // the backend fell silent at the start of Suspect
-	Uptime   uint16  // how long that backend had been up, in uptimeUnit; 0 if unknown
-	Unused   [4]byte // zero; only version 0.4.0 sends something here, which Decode drops
+	Suspect  Call   // was running in a crash, and has not ended since
+	Crashes  uint8  // the crashes in a row during the room's suspects; 0 without a suspect, and 1 after a finding
+	Rank     uint16 // from 0 for the suspect of a crash that had started last, evenly up to lastRank for the first
+	Blames   uint8  // crashes in a row that have pointed to a call of the room
+	Findings uint8  // how often in a row a call of the room was found to be fatal
+	Blocked  bool   // the backend fell silent at the start of Suspect
+	Uptime   uint16 // how long that backend had been up, in uptimeUnit; 0 if unknown
+	// RunTime is how long Suspect had been running, in runTimeUnit, or 0 if that was short. A node of version 0.5.0 takes any other value
+	// for a record of version 0.4.0.
+	RunTime uint16
+	Unused  [2]byte // zero; only version 0.4.0 sends something here, which Decode drops
 
 	Fatal        [3]Call        // the calls that have crashed backends, the newest first
 	AlarmCrashes uint8          // the failed runs that the newest alarm in Fatal must be told of
@@ -96,6 +99,9 @@ func (r *Record) HasSuspect() bool { return r.Crashes > 0 }
 func (r *Record) HasBlocked() bool {
 	return r.Blocked && (r.Suspect.Handler != wire.HandlerLoad || r.HasFatalCall())
 }
+
+// IsTry reports whether c is another run of the room's suspect.
+func (r *Record) IsTry(c Call) bool { return r.suspects(c) }
 
 func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Suspect) }
 
@@ -147,6 +153,7 @@ func (r *Record) setSuspect(c Call, rank int, end End, blocked bool) {
 	r.Rank = uint16(rank)
 	r.Blocked = blocked
 	r.Uptime = end.uptime()
+	r.RunTime = 0
 }
 
 func (r *Record) clearSuspect() {
@@ -155,6 +162,7 @@ func (r *Record) clearSuspect() {
 	r.Rank = 0
 	r.Blocked = false
 	r.Uptime = 0
+	r.RunTime = 0
 }
 
 // CallEnded clears the suspect if c is its run, and reports whether it was.

@@ -59,16 +59,17 @@ func (t *Trace) findOrAdd(id wire.RoomID) *room {
 	return t.rooms[id]
 }
 
-// Start records that a call has started. It ignores a room that is not traced.
-func (t *Trace) Start(id wire.RoomID, c Call, now time.Time) {
+// Start records that a call has started, and reports whether it may be a suspect. It ignores a room that is not traced.
+func (t *Trace) Start(id wire.RoomID, c Call, now time.Time) (maybeSuspect bool) {
 	r := t.rooms[id]
 	if r == nil {
-		return
+		return false
 	}
 	t.starts++
 	r.call = c
 	r.order = t.starts
 	r.began = now
+	return r.hadSuspect
 }
 
 // End records that the room's call has ended. If that may have been a suspect, the caller must pass it to Record.CallEnded.
