@@ -46,9 +46,13 @@ for (const [runner, args] of Object.entries(RUNNERS)) {
 }
 
 test("the manual's example passes where AbortSignal is not Node's own, as under jsdom", async (t) => {
-  const foreign = `globalThis.AbortController = class extends AbortController {
-    constructor() { super(); Object.defineProperty(this.signal, "constructor", { value: class AbortSignal {} }); }
-  };`;
+  const foreign = `const NodesController = AbortController;
+    globalThis.AbortController = function () {
+      const controller = new NodesController(), own = controller.signal;
+      const signal = { get aborted() { return own.aborted; }, get reason() { return own.reason; } };
+      for (const name of ["addEventListener", "removeEventListener", "throwIfAborted"]) signal[name] = own[name].bind(own);
+      return { signal, abort: (reason) => controller.abort(reason) };
+    };`;
   const project = new Project(t, { "table.js": mended, "table.test.js": example, "foreign.js": foreign });
   const { status, output } = await project.run(["--import", "./foreign.js", "table.test.js"]);
   assert.equal(status, 0, output);
