@@ -12,8 +12,9 @@ import (
 )
 
 type storeCommand struct {
-	List storeListCommand `cmd:"" help:"List the saved rooms, with the start of their content."`
-	Show storeShowCommand `cmd:"" help:"Print a saved room's content, kind, alarm and epoch."`
+	List  storeListCommand  `cmd:"" help:"List the saved rooms, with the start of their content."`
+	Show  storeShowCommand  `cmd:"" help:"Print a saved room's content, kind, alarm and epoch."`
+	Claim storeClaimCommand `cmd:"" help:"Give a room that was saved without a name its name, or delete it."`
 }
 
 type storeListCommand struct {
@@ -126,16 +127,28 @@ func (c *storeShowCommand) read(ctx context.Context) (store.Room, error) {
 
 // resolveRoom returns the room's ID if the app is known, and otherwise the argument.
 func (c *storeShowCommand) resolveRoom() (string, error) {
-	if postgresURL.MatchString(c.Room) {
-		return "", errMisplacedURL
+	if c.App == "" {
+		return c.Room, checkStoredRoom(c.Room)
 	}
-	if err := checkRoom(c.Room); err != nil || c.App == "" {
-		return c.Room, err
-	}
-	app, err := wire.ParseAppID(c.App)
-	if err != nil {
-		return "", usageErrorf("invalid --app: %w; see 'trunkline apps list --json'", err)
-	}
-	id, err := wire.RoomOf(app, c.Room)
+	id, err := roomOfApp(c.App, c.Room)
 	return id.String(), err
+}
+
+func checkStoredRoom(nameOrID string) error {
+	if postgresURL.MatchString(nameOrID) {
+		return errMisplacedURL
+	}
+	return checkRoom(nameOrID)
+}
+
+// roomOfApp returns the ID of a room, given the value of --app.
+func roomOfApp(appFlag, nameOrID string) (wire.RoomID, error) {
+	if err := checkStoredRoom(nameOrID); err != nil {
+		return 0, err
+	}
+	app, err := wire.ParseAppID(appFlag)
+	if err != nil {
+		return 0, usageErrorf("invalid --app: %w; see 'trunkline apps list --json'", err)
+	}
+	return wire.RoomOf(app, nameOrID)
 }

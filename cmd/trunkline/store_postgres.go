@@ -32,7 +32,7 @@ var (
 	postgresAddress = regexp.MustCompile(`^postgres(ql)?://|(^|\s)(host|hostaddr|dbname|user|password|service)\s*=`)
 	postgresURL     = regexp.MustCompile(`postgres(ql)?://`)
 	// errMisplacedURL replaces an error that would repeat the URL with its password.
-	errMisplacedURL = usageErrorf("unexpected URL of a database; pass it as --store to 'trunkline store list' or 'trunkline store show'")
+	errMisplacedURL = usageErrorf("unexpected URL of a database; pass it as --store to a command of 'trunkline store'")
 
 	// nodeSSLMode is a spelling of the JavaScript driver pg.
 	nodeSSLMode = regexp.MustCompile(`([?&]sslmode=)no-verify\b`)

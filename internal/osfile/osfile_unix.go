@@ -51,3 +51,12 @@ func IsMountedSecret(info fs.FileInfo) bool {
 func isMountedSecret(mode fs.FileMode, owner, group, processUser, processGroup int) bool {
 	return owner == 0 && processUser != 0 && (group == processGroup || group == 0) && mode.Perm()&0o237 == 0
 }
+
+// Owner returns the IDs of a file's user and group.
+func Owner(info fs.FileInfo) (user, group int, ok bool) {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
+		return 0, 0, false
+	}
+	return int(stat.Uid), int(stat.Gid), true
+}

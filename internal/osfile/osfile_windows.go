@@ -35,3 +35,6 @@ func SyncDir(string) error { return nil }
 
 // IsMountedSecret always returns false, because Windows has no permission bits.
 func IsMountedSecret(fs.FileInfo) bool { return false }
+
+// Owner always returns false, because Windows has no numeric IDs of users.
+func Owner(fs.FileInfo) (user, group int, ok bool) { return 0, 0, false }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Proves rule developers.1.
@@ -58,6 +59,18 @@ func TestStoreCommandsReadPostgres(t *testing.T) {
 	expect(`permission denied.*has SELECT.*status 1`, as("reader:canary@1"), "list --prefix chess --table saves")
 	expect(`password authentication failed.*PGPASSWORD.*status 1`, as("reader:canary@2"), "list")
 	expect(`lower-case letters.*status 1`, server.URL, "list --table Saves;")
+
+	app := wire.AppIDOf("chess")
+	nameless, err := wire.RoomOf(app, "bag:ann")
+	harness.Check(t, err)
+	writer, _, err := store.Open(t.Context(), store.Postgres{DB: openDB(t, server.URL), Prefix: "chess"}, nameless, 7)
+	harness.Check(t, err)
+	harness.Check(t, writer.Commit(t.Context(), store.State{Content: []byte("gold")}))
+	claim := "claim bag:ann --keep --prefix chess --app " + app.String()
+	expect(`claim room "bag:ann".*status 1`, as("reader:canary@1"), claim)
+	expect(`now has the name "bag:ann".*status 0`, server.URL, claim)
+	expect("^goldexit status 0", server.URL, "show bag:ann --raw --prefix chess")
+
 	server.Crash()
 	expect(`connection refused.*check that PostgreSQL runs.*status 1`, server.URL, "list")
 }
