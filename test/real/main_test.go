@@ -9,5 +9,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	harness.Main(m, new(counterBackend), new(alarmBackend), new(crashingBackend), new(graceBackend), new(harmlessBackend), new(stopsBackend), new(postBackend))
+	harness.Main(m, new(counterBackend), new(alarmBackend), new(crashingBackend), new(graceBackend), new(harmlessBackend),
+		new(stopsBackend), new(postBackend), new(namesBackend))
 }
