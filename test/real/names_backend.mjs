@@ -64,6 +64,6 @@ const courier = {
 const handlers = { ...HasOuter && recorder("outer"), kinds: { wallet: recorder("wallet"), bank, courier } };
 for (const name of ["a", "b"]) {
   const store = Dir ? directoryBucket(Dir) : undefined;
-  await serve({ nodes: Tunnel, secret: Secret, plain: true, name, store, grace: 300 }, handlers).ready;
+  await serve({ nodes: Tunnel, secret: Secret, plain: true, name, store }, handlers).ready;
   emit({ Op: "attached" });
 }

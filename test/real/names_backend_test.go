@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -55,7 +54,7 @@ func (b *namesBackend) Run() error {
 	var running errgroup.Group
 	for _, name := range []string{"a", "b"} {
 		cfg := sdk.BackendConfig{
-			Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: name, Grace: 300 * time.Millisecond,
+			Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: name,
 			OnAttached: func(string) { harness.Emit(harness.Event{Op: "attached"}) },
 		}
 		if b.Dir != "" {

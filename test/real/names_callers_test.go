@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/gobwas/ws/wsutil"
 
@@ -120,6 +121,16 @@ func (c *roomCallers) call(ctx context.Context, call roomCall, room, body string
 	return answer
 }
 
+// create tries again if a busy backend has not answered in time.
+func (c *roomCallers) create(ctx context.Context, call roomCall, data string) (room string, err error) {
+	harness.Poll(harness.Timeout, func() bool {
+		room, err = c.node.API(c.app).Create(ctx, c.token(call), []byte(data))
+		refusal, isRefused := errors.AsType[*sdk.APIError](err)
+		return !isRefused || refusal.Status != http.StatusServiceUnavailable
+	})
+	return room, err
+}
+
 func (c *roomCallers) request(call roomCall, room, body string) roomAnswer {
 	header := http.Header{"Authorization": {"Bearer " + c.token(call)}}
 	status, text := c.node.Do(http.MethodPost, "http://"+c.node.Client+"/room/"+url.PathEscape(room), header, body)
@@ -149,6 +160,8 @@ func (c *roomCallers) join(ctx context.Context, call roomCall, room string) room
 		}
 		answer(end)
 	})
+	defer time.AfterFunc(harness.Timeout, leave).Stop()
+
 	result := <-first
 	if call.action != "stay" {
 		leave()

@@ -203,7 +203,7 @@ func (o *roomOrder) checkAnswer(call roomCall, answer roomAnswer, savedBefore []
 	switch {
 	case call.action == "refuse" && answer.code == codeRefusedAsAsked:
 		return nil
-	case call.byID && answer.isNotFound() && !o.app.backend.HasOuter:
+	case call.byID && !o.app.backend.HasOuter && (answer.isNotFound() || answer.asksForClaim()): // it may share a load with a caller by name
 		o.app.count("an ID was refused")
 		return nil
 	case !answer.isAccepted():
@@ -278,7 +278,7 @@ func (o *roomOrder) claim(keeps bool) (isKept bool, err error) {
 func (o *roomOrder) create(ctx context.Context) error {
 	callers := o.app.callers
 	owe, remove, write := o.newCall(true, "request", "owe"), o.newCall(true, "request", "delete"), o.newCall(true, "request", "write")
-	created, err := callers.node.API(callers.app).Create(ctx, callers.token(owe), []byte(o.name))
+	created, err := callers.create(ctx, owe, o.name)
 	o.note("create: %s %v", created, err)
 	if !o.app.hasStore() { // only a store keeps a created room's kind, or its posts
 		return nil

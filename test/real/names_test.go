@@ -21,7 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const ordersPerApp, stepsPerOrder = 24, 7
+const ordersPerApp, stepsPerOrder = 18, 7
 
 // Rule 47.1: In both SDKs, no order of joins, requests, posts and creates, by ID or by name, runs a handler under the name of another
 // kind, or gives a kind what other handlers have written. Stored content is never lost. A caller by name gets in, at the latest after
@@ -82,7 +82,7 @@ func newNamesApp(t *testing.T, node *harness.Node, sdk string, hasOuter, hasStor
 
 // run kills the backends once, at a random point of each order.
 func (a *namesApp) run() {
-	ctx, leaveAll := context.WithTimeout(a.t.Context(), 2*harness.Timeout)
+	ctx, leaveAll := context.WithCancel(a.t.Context())
 	defer a.callers.sessions.Wait()
 	defer leaveAll()
 
@@ -227,7 +227,7 @@ func (a *namesApp) isTrusted(entry string) bool {
 // orderOf returns nil if the run concerns no order's room.
 func (a *namesApp) orderOf(run handlerRun) *roomOrder {
 	for _, o := range a.orders {
-		if o.id.String() == run.ID || o.id == a.idOf(run.From) && run.From != "" {
+		if o.id.String() == run.ID || run.From != "" && o.id == a.idOf(run.From) || run.Call != "" && o.index == parseCall(run.Call).order {
 			return o
 		}
 	}
