@@ -10,6 +10,10 @@ export declare class RoomAlarm {
     constructor(room: RoomState, router: Router);
     /** Whether the alarm is due too soon for the room to rest. */
     get near(): boolean;
+    /** Whether the alarm would run now in a room that is active. */
+    get due(): boolean;
+    /** Returns when this process may run an alarm, or Infinity for none. @param {Alarm | undefined} alarm */
+    dueAt(alarm: Alarm | undefined): number;
     /** @param {number | Date | null} when */
     set(when: number | Date | null): void;
     /** Restarts the timer. It ends by itself when the room leaves. */

@@ -1,5 +1,6 @@
 import type { Info } from "./bodies.js";
 import type { Data } from "./checks.js";
+import type { FetchOptions } from "./room-fetch.js";
 import type { RoomState } from "./room.js";
 import type { SessionState } from "./session.js";
 /**
@@ -45,6 +46,18 @@ export declare class Room<RoomData = any, SessionData = any> {
      * @param {Data} data
      */
     post(target: string, data: Data): void;
+    /**
+     * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
+     * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
+     *
+     * A handler that awaits the result blocks its room, so two rooms that ask each other wait until one gets a `TimeoutError`. The promise
+     * also rejects if the tunnel breaks or this room leaves meanwhile. The request may then have taken effect.
+     * @param {string} target the name or ID of a room of the same app, which is loaded if necessary
+     * @param {string} [path] the path within the room, with an optional query
+     * @param {FetchOptions} [options]
+     * @returns {Promise<Response>}
+     */
+    fetch(target: string, path?: string, options?: FetchOptions): Promise<Response>;
     /**
      * Sends a copy of `data` to every session. The result and the errors are the same as for `Session.send`.
      * @param {Data} data

@@ -10,7 +10,17 @@ export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 export type Log = Pick<Console, "info" | "warn" | "error">;
+export type Data = import("./checks.js").Data;
+export type AppAccess = import("./fetch.js").AppAccess;
+export type FetchOptions = import("./room-fetch.js").FetchOptions;
+export type UserToken = import("./token.js").UserToken;
+export type PostgresOptions = import("./postgres.js").PostgresOptions;
+export type PostgresPool = import("./postgres.js").PostgresPool;
+export type S3Options = import("./s3.js").S3Options;
 export type Bucket = import("./store.js").Bucket;
+export type ReadOnlyBucket = import("./store.js").ReadOnlyBucket;
+export type State = import("./store.js").State;
+export type Writer = import("./store.js").Writer;
 export type RoomSnapshot = import("./inspect.js").RoomSnapshot;
 export type Caller = import("./requests.js").Caller;
 export type Failure<SessionData = any> = import("./failures.js").Failure<SessionData>;
@@ -20,6 +30,7 @@ export type AlarmInfo = {
 };
 export type PostInfo = {
     from: string;
+    kind?: string;
 };
 export type PostFailure = import("./post-failures.js").PostFailure;
 export type Options = {
@@ -112,6 +123,11 @@ export type Options = {
      */
     releaseAfter?: number;
     /**
+     * whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
+     * that handler learns of the failure at once
+     */
+    retryPosts?: boolean;
+    /**
      * the logger for connection events and exceptions, `console` by default
      */
     log?: Log;
@@ -139,12 +155,12 @@ export type Handlers<R = any, S = any> = {
      */
     disconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
-     * runs when the client is back after `disconnect`.
-     * If `gap` is true, it may have missed messages for good, and needs the room's state as in `join`
+     * runs when the client is back after
+     * `disconnect`, always with one `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
      */
-    reconnect?: (room: Room<R, S>, session: Session<S>, info: {
+    reconnect?: (room: Room<R, S>, session: Session<S>, ...info: {
         gap: boolean;
-    }) => unknown;
+    }[]) => unknown;
     /**
      * runs once after `load`, when all users who were connected at the room's last commit have
      * joined again, and at the latest after `rejoinWait`
@@ -161,16 +177,18 @@ export type Handlers<R = any, S = any> = {
     request?: (room: Room<R, S>, request: Request, caller: Caller) => Response | Promise<Response>;
     /**
      * runs when the time of `room.setAlarm` has come. Its changes are
-     * committed once. If it throws, they are dropped, and it runs again up to six times
+     * committed once. If it throws, they are dropped, and it runs again for a day
      */
     alarm?: (room: Room<R, S>, info: AlarmInfo) => unknown;
     /**
      * handles what another room has passed to `room.post`. Its changes
-     * are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later
+     * are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later. After any other
+     * exception it runs again for a day, unless the sender has `postFailed`
      */
     post?: (room: Room<R, S>, data: Buffer, info: PostInfo) => unknown;
     /**
-     * runs once for each post of this room that is given up
+     * runs once for each post of this room that is given up. If it throws,
+     * it runs again for a day
      */
     postFailed?: (room: Room<R, S>, failure: PostFailure) => unknown;
     /**

@@ -29,6 +29,14 @@ export declare const GRACE = 39, FEATURE_GRACE_CHANGES: number;
 export declare const POST = 40, FEATURE_POSTS: number;
 /** The feature that lets the window of a response grow, and the later fragments of a message overdraw their room's credit. */
 export declare const FEATURE_WINDOWS: number;
+/** The frame in which each end offers the features for which its hello has no space, and the feature that allows the frame. */
+export declare const OFFER = 41;
+/** The further feature that lets a post describe its sender, and a resting room name the time of its next retry. */
+export declare const MORE_RETRIES = 1;
+/** The frame that carries a request to another room and its response, and the further feature that allows the frame. */
+export declare const FETCH = 42, MORE_FETCH = 2;
+/** The further features that the backend offers. They all fit into the first byte of an Offer. */
+export declare const MORE_FEATURES: number;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

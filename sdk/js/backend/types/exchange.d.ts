@@ -47,6 +47,8 @@ export declare class Exchange {
     get signal(): AbortSignal;
     /** Handles a frame of the channel. The channel outlives its room, until the node has closed it too. @param {Required<Frame>} frame */
     handle(frame: Required<Frame>): void;
+    /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
+    get body(): Buffer | undefined;
     /** Returns the request's body, and gives the node back its credit. */
     takeBody(): Buffer;
     /** Keeps the response that `send` will send. @param {Reply} reply */

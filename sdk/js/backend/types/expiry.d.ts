@@ -1,18 +1,25 @@
 /** @import { RoomState } from "./room.js" */
 import type { RoomState } from "./room.js";
 /**
- * Releases an empty room: at once if it has only rejected anonymous callers, and otherwise only if it is stored. That happens after the
+ * Releases an empty room: at once if it is `unproven`, and otherwise only if it is stored. That happens after the
  * option `releaseAfter`, or else after an idle minute if the room has had only requests and wakes.
  */
 export declare class Expiry {
     #private;
     /** @param {RoomState} room @param {number} [releaseAfter] */
     constructor(room: RoomState, releaseAfter?: number);
-    /** Whether only anonymous callers have come, and the room has accepted none of them. */
+    /** Whether the store lacks the room, and gets it only once the room has accepted a caller. */
+    get isNew(): boolean;
+    /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
     get unproven(): boolean;
+    /** Call it when a request with a token has come. */
+    expectRequest(): void;
+    /** Call it when a client with a token has come. It leaves the room's release to the application and to its option `releaseAfter`. */
+    expectSession(): void;
     acceptRequest(): void;
-    /** Leaves the room's release to the application and to its option `releaseAfter`. */
-    cancel(): void;
+    acceptSession(): void;
+    /** Keeps a new room if the handler that has just refused a caller has changed it, as a count of wrong passwords does. */
+    acceptIfChanged(): Promise<void>;
     /** Call it when the room has loaded, because nobody may ever join. */
     start(): void;
     stop(): void;

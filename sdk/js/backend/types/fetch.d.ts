@@ -41,7 +41,7 @@ export type AppAccess = {
  */
 /**
  * Sends an HTTP request to a room, whose handler sees `caller.server`. Call it only on a server, because the secret must stay hidden from
- * users. A handler that awaits a request to its own room blocks that room until the node's timeout.
+ * users. A room asks another with `room.fetch` instead.
  * @param {AppAccess} access
  * @param {string} room the room's name or ID
  * @param {string} [path] the path within the room, with an optional query

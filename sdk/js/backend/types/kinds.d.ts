@@ -16,6 +16,8 @@ export declare class Kinds {
     others: Handlers | undefined;
     /** Throws for an invalid declaration. @param {Handlers} handlers the argument of `serve` */
     constructor(handlers: Handlers);
+    /** Returns the declared kind that a room's name selects, or "". @param {string} roomName */
+    selectedBy(roomName: string): string;
     /** Whether every room can be saved. */
     get savesRooms(): boolean;
     /** Whether any room takes requests, or the posts that travel in them. */

@@ -1,7 +1,3 @@
-/** @import { Post } from "./posts.js" */
-/** @import { RoomState } from "./room.js" */
-/** @import { Router } from "./router.js" */
-/** @import { StoredRoom } from "./stored.js" */
 import type { Post } from "./posts.js";
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
@@ -26,7 +22,21 @@ export type FailedPost = {
     post: Post;
     reason: PostFailure["reason"];
     detail: string;
+    /**
+     * whether the target's handler has failed in a try that has not asked for retries
+     */
+    mayRetry?: boolean;
+    targetID?: string;
+    /**
+     * whether an operator has given it up
+     */
+    isGivenUp?: boolean;
 };
+export type Done = (areRemoved: boolean) => void;
+/** @import { Post } from "./posts.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "./router.js" */
+/** @import { StoredRoom } from "./stored.js" */
 /**
  * A post that the room has given up, for the handler `postFailed`.
  * @typedef {object} PostFailure
@@ -36,17 +46,28 @@ export type FailedPost = {
  *   handler has thrown or crashed. After "unreachable", the post may have been handled
  * @property {string} detail explains the reason to a developer
  */
-/** @typedef {{ post: Post, reason: PostFailure["reason"], detail: string }} FailedPost */
+/**
+ * @typedef {object} FailedPost
+ * @property {Post} post
+ * @property {PostFailure["reason"]} reason
+ * @property {string} detail
+ * @property {boolean} [mayRetry] whether the target's handler has failed in a try that has not asked for retries
+ * @property {string} [targetID]
+ * @property {boolean} [isGivenUp] whether an operator has given it up
+ */
+/** @typedef {(areRemoved: boolean) => void} Done */
 /** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
 export declare class PostFailures {
     #private;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
+    /** @param {string} [targetID] */
+    retryKey(targetID?: string): string;
     /**
      * Removes posts from the outbox. It calls `done` once that is committed, and never if the room leaves first.
-     * @param {FailedPost[]} failures @param {StoredRoom} stored @param {() => void} done @returns {void}
+     * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
      */
-    report(failures: FailedPost[], stored: StoredRoom, done: () => void): void;
+    report(failures: FailedPost[], stored: StoredRoom, done: Done): void;
     /** Reports failures to a released room, whose last commit follows. The next backend finds the rest again. @param {() => boolean} mayStay */
     reportLate(mayStay: () => boolean): Promise<void>;
 }

@@ -8,6 +8,8 @@ import type { Router } from "./router.js";
 export type Try = {
     queue: PostQueue;
     batch: Post[];
+    retries: boolean;
+    began: number;
     timeout: NodeJS.Timeout;
 };
 /** Each room's sender, for the test kit. @type {WeakMap<Room, PostSender>} */
@@ -29,8 +31,28 @@ export declare class PostSender {
     get lingers(): boolean;
     /** Whether an idle room must stay loaded. */
     get keepsRoom(): boolean;
-    /** When a room that rests now must be loaded again. It is Infinity if the store has no unsent posts. */
-    get wakeTime(): number;
+    /** The kind that the targets learn. A deleted room has only the stored one. */
+    get senderKind(): string;
+    /** When a room that rests now must be loaded again, for posts that have not failed and for those that have. Infinity stands for never. */
+    get rest(): {
+        due: number;
+        retry: number;
+    };
+    /** Whether a target's first result may be about to arrive. */
+    get hasYoungTry(): boolean;
+    /** Returns what an operator learns of each target whose posts are stuck. */
+    describeStuck(): {
+        target: string;
+        count: number;
+        first: number;
+        last: number;
+        since: number;
+        cause: string;
+    }[];
+    /** Ends a target's pause, and makes its next failed try give up the posts up to a counter. @param {string} target @param {number} upTo */
+    giveUp(target: string, upTo: number): void;
+    /** Reports whether the store has a post that an operator has given up. @param {string} target @param {number} upTo */
+    stillHas(target: string, upTo: number): boolean;
     /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
     post(target: string, data: Data): void;
     /** Commits the room at once if it has posts, and reports whether it has. */
@@ -42,7 +64,7 @@ export declare class PostSender {
     /** Handles the node's report of a try. @param {Required<Frame>} frame */
     receive({ seq, payload }: Required<Frame>): void;
     /**
-     * Lets a released room learn the results of its open tries before its last commit, unless anybody waits for it. Otherwise a room that
+     * Lets a released room try its posts and learn the results before its last commit, unless anybody waits for it. Otherwise a room that
      * releases itself soon after each load would be woken for the same posts forever. Only a task of the room may call it.
      */
     finishTries(): Promise<void>;

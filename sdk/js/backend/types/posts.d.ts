@@ -14,6 +14,10 @@ export type Batch = {
     name: string;
     posts: BatchedPost[];
 };
+export type SenderInfo = {
+    kind: string;
+    retries: boolean;
+};
 export type Answer = {
     finished: number;
     outcome: number;
@@ -42,6 +46,7 @@ export type StoredSenders = {
 /** @typedef {PostNumber & { time: number, data: Buffer }} BatchedPost `time` is when the room has made it, in Unix milliseconds */
 /** @typedef {BatchedPost & { target: string }} Post a post that its target has yet to confirm */
 /** @typedef {{ sender: bigint, name: string, posts: BatchedPost[] }} Batch the body of the request that carries posts to their target */
+/** @typedef {{ kind: string, retries: boolean }} SenderInfo `retries` asks for another try of a post whose handler has thrown, and not for FAILED */
 /** @typedef {{ finished: number, outcome: number, detail: string }} Answer `outcome` is that of the last of the batch's `finished` first posts */
 /** @typedef {{ status: number, code: number, body: Buffer }} Result what a node reports of a try. Without a response, `status` is 0 */
 /** @typedef {{ lastCounter: number, name: string, posts: Post[] }} StoredOutbox `name` is the room's, which a deletion removes everywhere else */
@@ -51,14 +56,18 @@ export type StoredSenders = {
 export declare const MAX_POST: number, MAX_TARGET = 64;
 /** What has become of a post at its target. After TOO_OLD it may have been handled, but the target has forgotten its sender since. */
 export declare const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
+/** The status with which a target says that its handler has thrown for the first post of a batch. */
+export declare const HANDLER_FAILED = 500;
+/** Reports whether a close code can only come from a decision of the target, which a later try would not change. @param {number} code */
+export declare const isFinal: (code: number) => boolean;
 /** @param {PostNumber} a @param {PostNumber} b */
 export declare const isAfter: (a: PostNumber, b: PostNumber) => boolean;
 /** Returns the size of a post within a batch. @param {BatchedPost} post */
 export declare const batchedSize: (post: BatchedPost) => number;
 /** Returns the size of a batch without its posts. @param {string} name */
 export declare const batchHeadSize: (name: string) => number;
-/** Returns the payload of a Post frame. @param {string} target @param {Batch} batch */
-export declare function encodePostRequest(target: string, { sender, name, posts }: Batch): Buffer;
+/** Returns the payload of a Post frame. @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES */
+export declare function encodePostRequest(target: string, { sender, name, posts }: Batch, info?: SenderInfo): Buffer;
 /** @param {Buffer} bytes @returns {Batch | undefined} */
 export declare const decodeBatch: (bytes: Buffer) => Batch | undefined;
 /** @param {Answer} answer */

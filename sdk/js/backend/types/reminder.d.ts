@@ -5,7 +5,7 @@ import type { RoomState } from "./room.js";
 /** @import { Log } from "./backend.js" */
 /** @import { RoomState } from "./room.js" */
 /** The kinds of Alarm frames. */
-export declare const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5;
+export declare const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
 /**
  * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store
  * has either, the cluster must have a reminder that is not later. A pinned reminder is due at once, so it covers all of a loaded room.

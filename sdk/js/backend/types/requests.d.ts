@@ -1,9 +1,10 @@
+import { Exchange } from "./exchange.js";
+import { PostReceiver } from "./post-receiver.js";
 import type { Frame } from "./codec.js";
 import type { Info, Join } from "./bodies.js";
 import type { RequestHead } from "./heads.js";
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "./router.js";
-import type { State } from "./store.js";
 export type Caller = {
     /**
      * the user's ID from the token. It is "" on a route with `--login server`, where the node checks no token
@@ -14,7 +15,7 @@ export type Caller = {
      */
     name: string;
     /**
-     * whether the caller has the app's secret, as with `fetchRoom`. A user named "server" does not
+     * whether the caller has the app's secret, as with `room.fetch` and `fetchRoom`. A user named "server" does not
      */
     server: boolean;
     /**
@@ -28,14 +29,16 @@ export declare const LAST_WAIT_MS = 3000;
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
 export declare class RoomRequests {
     #private;
-    /** The room before the handler of a keyed request, unless that is unknown. @type {State | undefined} */
-    before: State | undefined;
+    /** @type {PostReceiver} */
+    posts: PostReceiver;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /** The number of open requests. */
     get size(): number;
     /** Whether any open request is more than a wake. */
     get hasCaller(): boolean;
+    /** The requests with posts that no handler has seen. */
+    get waitingPosts(): Exchange[];
     /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
     open(frame: Required<Frame>, { roomName, userName, info }: Join, head: RequestHead): void;
     /** Reports whether a task is a request with an Idempotency-Key. @param {Task} task */

@@ -4,11 +4,13 @@ import { Committer } from "./commits.js";
 import { Deletion } from "./deletion.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
+import { Inquiries } from "./inquiries.js";
 import { RoomKind } from "./kinds.js";
 import { PostSender } from "./post-sender.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
+import { RoomNaming } from "./room-name.js";
 import { RoomSessions } from "./sessions.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
@@ -22,6 +24,7 @@ export type Task = () => unknown;
 export type Start = {
     creation?: import("./kinds.js").Creation;
     wake?: boolean;
+    post?: boolean;
 };
 /** One room in one epoch. It runs the tasks of its parts one at a time. */
 export declare class RoomState {
@@ -33,6 +36,8 @@ export declare class RoomState {
     api: Room;
     /** @type {RoomKind} */
     kind: RoomKind;
+    /** @type {RoomNaming} */
+    naming: RoomNaming;
     /** @type {StoredRoom | undefined} */
     stored: StoredRoom | undefined;
     /** @type {Committer | undefined} */
@@ -55,6 +60,8 @@ export declare class RoomState {
     reminder: Reminder;
     /** @type {PostSender} */
     posts: PostSender;
+    /** @type {Inquiries} */
+    inquiries: Inquiries;
     /** @type {"loading" | "active" | "releasing" | "gone"} */
     phase: "loading" | "active" | "releasing" | "gone";
     lifetime: AbortController;
@@ -69,9 +76,15 @@ export declare class RoomState {
     acceptedAt: number;
     /** Whether the store had the room when this backend loaded it. */
     wasStored: boolean;
+    /** The room before the running task, if that is a keyed request or the room is new. @type {import("./store.js").State | undefined} */
+    before: import("./store.js").State | undefined;
+    /** Whether the room has left, and its last handler has returned. */
+    finished: boolean;
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
     get handlers(): import("./backend.js").Handlers;
+    /** How the log calls the room: its quoted name, if it has one, and its ID. */
+    get label(): string;
     get empty(): boolean;
     get canSend(): boolean;
     get runsHandlers(): boolean;

@@ -1,6 +1,7 @@
 import { Lease } from "./lease.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { StoreMonitor } from "./monitor.js";
+import { Retries } from "./retries.js";
 import { RoomState } from "./room.js";
 import { Stalls } from "./stalls.js";
 import type { Frame } from "./codec.js";
@@ -17,6 +18,7 @@ export type Limits = {
     releaseAfter?: number;
     saveEvery?: number;
     pauseAfter?: number;
+    retryPosts?: boolean;
 };
 /** Has the backend's rooms, and passes each frame to its room. */
 export declare class Router {
@@ -42,6 +44,7 @@ export declare class Router {
     app: Buffer | undefined;
     /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./unsavable.js").Candidates>} */
     unsavableRooms: Map<string, import("./unsavable.js").Candidates>;
+    retries: Retries;
     /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */
     constructor(kinds: Kinds, log: Log, limits: Limits, store?: Bucket);
     get sessionCount(): number;

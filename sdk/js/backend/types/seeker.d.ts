@@ -38,3 +38,5 @@ export declare class Seeker {
     /** Records that the node from `find` has not taken the backend. @param {string} address @param {Error} error */
     failed(address: string, error: Error): void;
 }
+/** Keeps Node from warning of a signal's listeners. @param {AbortSignal} signal */
+export declare function allowManyListeners(signal: AbortSignal): void;

@@ -7,7 +7,9 @@ export declare class SenderList {
     /** Returns the outcome of a post that must not reach the handler, or undefined for a new one. @param {bigint} room @param {BatchedPost} post */
     earlierOutcome(room: bigint, post: BatchedPost): number | undefined;
     /** @param {bigint} room @param {BatchedPost} post @param {number} outcome */
-    record(room: bigint, { epoch, counter }: BatchedPost, outcome: number): void;
+    record(room: bigint, post: BatchedPost, outcome: number): void;
+    /** Keeps the sender of a post that must come again. Otherwise the horizon could pass that post meanwhile. @param {bigint} room @param {BatchedPost} post */
+    expect(room: bigint, post: BatchedPost): void;
     /** Forgets the oldest senders that are not recent, until the given number is left. */
     forgetOld(keep?: number): void;
     /** Returns the section for a checkpoint, which stays the same object until the list changes. */

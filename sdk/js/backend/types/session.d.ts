@@ -29,6 +29,8 @@ export declare class SessionState {
     hasMessages: boolean;
     /** Whether the client was in the room before this session began, for example on a backend that has failed. */
     resumed: boolean;
+    /** The name by which the client has asked for the room, or "" for its ID. */
+    roomName: string;
     /** Whether the client may have had a gap that the handler `reconnect` has not been told of. */
     gap: boolean;
     joined: boolean;

@@ -77,7 +77,7 @@ export type State = {
      */
     name?: string;
 };
-export type Remains = Pick<State, "requests" | "outbox" | "senders">;
+export type Remains = Pick<State, "requests" | "outbox" | "senders" | "kind">;
 export declare const MAX_NAME = 64;
 /** The content that distinguishes a deleted room from one without a commit. */
 export declare const TOMBSTONE = "deleted";
@@ -148,7 +148,7 @@ export declare class Writer {
      * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
      * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
      * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
-     * @param {boolean} named whether the folder has the room's name
+     * @param {string} [name] what the folder has as the room's name
      */
     constructor(bucket: Bucket, folder: string, epoch: bigint, seal: {
         name: string;
@@ -157,7 +157,7 @@ export declare class Writer {
         next: number;
         current: number;
         previous: number;
-    }, named: boolean);
+    }, name?: string);
     /** How often the room was opened since its last commit, including this writer's open. */
     get opensSinceCommit(): number;
     /** What the writer's tombstone has, once that is stored. */

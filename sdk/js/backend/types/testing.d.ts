@@ -1,6 +1,11 @@
 /// <reference types="node" preserve="true" />
 export { startApp } from "./kit-app.js";
 export type TestApp<RoomData = any> = import("./kit-app.js").TestApp<RoomData>;
+export type Access = import("./kit-app.js").Access;
+export type KitOptions = import("./kit-app.js").KitOptions;
+export type TestContext = import("./kit-app.js").TestContext;
+export type TestOptions = import("./kit-app.js").TestOptions;
+export type User = import("./kit-app.js").User;
 export type Player = import("./kit-player.js").Player;
 export type Bucket = import("./store.js").Bucket;
 /**

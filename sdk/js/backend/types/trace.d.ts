@@ -7,8 +7,11 @@ export type Call = {
     sender?: string;
     index?: number;
 };
-/** Logs a frame that concerns no loaded room's trace, and reports whether it was one. @param {Required<Frame>} frame @param {Log} log */
-export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log): boolean;
+/**
+ * Logs a frame that concerns no loaded room's trace, and reports whether it was one.
+ * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
+ */
+export declare function logPostponement({ size: kind, room, code, index }: Required<Frame>, log: Log, label?: string): boolean;
 /** The trace of one room. */
 export declare class RoomTrace {
     #private;

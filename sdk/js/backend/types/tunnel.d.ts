@@ -96,6 +96,8 @@ export declare class Tunnel {
     app: Buffer | undefined;
     /** The bits of the node's hello. */
     features: number;
+    /** The further features that both ends have offered. */
+    moreFeatures: number;
     /** Whether the tunnel has ended because the node was silent. */
     silent: boolean;
     /** Whether the node's grants no longer extend the lease. */

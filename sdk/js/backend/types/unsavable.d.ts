@@ -16,6 +16,8 @@ export declare class UnsavableSearch {
     constructor(room: RoomState, router: Router);
     /** Whether the room must pass its joins and requests to `watch`. */
     get on(): boolean;
+    /** Whether the last call of `save` has thrown, or has returned something that no store takes. */
+    get hasFailed(): boolean;
     /** Whether the room must pass a reliable message to `watch`. @param {string} client @param {number} seq */
     watches(client: string, seq: number): boolean;
     /** Begins the search if this backend has failed to save the room. Another backend's failure may be that of a bad deploy. */

@@ -1,6 +1,6 @@
 import { createRoom } from "./api.js";
 import { Message, RoomError } from "./events.js";
-import { login, logout } from "./remember.js";
+import { login, logout, userOf } from "./remember.js";
 export type App = import("./api.js").App;
 export type Frame = import("./codec.js").Frame;
 export type Events = import("./events.js").Events;
@@ -8,6 +8,7 @@ export type Reconnect = import("./events.js").Reconnect;
 export type Status = import("./events.js").Status;
 export type WaitReason = import("./events.js").WaitReason;
 export type Why = import("./events.js").Why;
+export type Guest = import("./remember.js").Guest;
 export type Pipe = import("./transport.js").Pipe;
 /** @typedef {import("./api.js").App} App */
 /** @typedef {import("./codec.js").Frame} Frame */
@@ -16,8 +17,9 @@ export type Pipe = import("./transport.js").Pipe;
 /** @typedef {import("./events.js").Status} Status */
 /** @typedef {import("./events.js").WaitReason} WaitReason */
 /** @typedef {import("./events.js").Why} Why */
+/** @typedef {import("./remember.js").Guest} Guest */
 /** @typedef {import("./transport.js").Pipe} Pipe */
-export { createRoom, login, logout, Message, RoomError };
+export { createRoom, login, logout, Message, RoomError, userOf };
 export type RoomOptions = {
     /**
      * the name or the id of the room, 1 to 64 bytes

@@ -14,7 +14,8 @@ export type Saved = {
     at: number;
 };
 /**
- * Returns the user ID in a token of an app's server or of a node, or "".
+ * Returns the user ID in a token from `login` or from your own server, or "" if the token is malformed. It needs no connection and does
+ * not verify the token, so a server must not trust the result.
  * @param {string} token
  * @returns {string}
  */

@@ -1,0 +1,41 @@
+/** The pause doubles between these limits. */
+export declare const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300000;
+/** How long a failing handler is tried. */
+export declare const RETRY_TIME_MS = 86400000;
+export type Retry = {
+    /**
+     * the milliseconds after the last failure
+     */
+    pause: number;
+    /**
+     * the first failure
+     */
+    since: number;
+    /**
+     * the end of the pause
+     */
+    due: number;
+};
+/**
+ * The failures of some work in this process. Its times are Unix milliseconds.
+ * @typedef {object} Retry
+ * @property {number} pause the milliseconds after the last failure
+ * @property {number} since the first failure
+ * @property {number} due the end of the pause
+ */
+/** A backend's failed work. Each key names the work of one handler in one room. */
+export declare class Retries {
+    #private;
+    /** @param {string} key */
+    hasFailed(key: string): boolean;
+    /** Returns the end of the pause, or 0 if the work has not failed. @param {string} key */
+    dueAt(key: string): number;
+    /** Records a failure, and starts a pause that doubles up to a limit. @param {string} key */
+    fail(key: string, limit?: number): {
+        pause: number;
+        since: number;
+        due: number;
+    };
+    /** @param {string} key */
+    forget(key: string): void;
+}
