@@ -49,10 +49,6 @@ func (p *postReceiver) awaitsBody() bool {
 
 // answerFromStore confirms the duplicates with which a batch begins, and refuses its first new post. The caller holds p.mu.
 func (p *postReceiver) answerFromStore(q *request, refusal *CloseError) {
-	if refusal != nil && refusal.Reason == errUnclaimed.Reason { // the post waits for the operator
-		q.answerAtOnce(http.StatusConflict, "", refusal.Reason)
-		return
-	}
 	var batch wire.PostBatch
 	if err := batch.Decode(q.body); err != nil {
 		return

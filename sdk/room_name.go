@@ -13,8 +13,12 @@ import (
 // This file decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's
 // name only if that name selects the handlers that the room already has. sdk/js/backend/room-name.js is its twin.
 
-// errUnclaimed refuses a caller whose name selects a kind, while other handlers have written the room's content.
-var errUnclaimed = &CloseError{Code: wire.CodePolicy, Reason: "the room was stored without this name; see its backend's log, and run 'trunkline store claim'"}
+// errUnclaimed refuses a caller whose name selects a kind, while other handlers have written the room's content. The start of its
+// reason makes the sender of a post wait.
+var errUnclaimed = &CloseError{
+	Code:   wire.CodePolicy,
+	Reason: wire.ReasonUnknownKind + ", because it was stored without this name; see the backend's log, and run 'trunkline store claim'",
+}
 
 // roomName has the name under which a room runs. It is safe for concurrent use, and takes no other lock.
 type roomName struct {

@@ -210,6 +210,7 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 	room := Room{Epoch: r.epoch}
 	if r.kind == kindSeal && r.base == 0 {
 		room.Deleted = string(r.state.Content) == tombstoneContent
+		room.Name, room.Kind = r.state.Outbox.Name, r.state.Kind // a deleted room has them only with unsent posts
 		room.UnsentPosts = len(r.state.Outbox.Posts)
 		return room, nil
 	}

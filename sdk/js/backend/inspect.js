@@ -102,7 +102,11 @@ async function readRoomAt(bucket, id, number) {
   const newest = await readRecord(bucket, folderName(id), number);
   if (!newest) return undefined;
   const { kind, epoch, base } = newest;
-  if (kind === SEAL && !base) return { id, epoch, deleted: String(newest.state.content) === TOMBSTONE, ...countPosts(newest.state) };
+  if (kind === SEAL && !base) {
+    const { content, outbox, kind: roomKind } = newest.state; // a deleted room has a name and a kind only with unsent posts
+    const identity = { ...outbox?.name && { name: outbox.name }, ...roomKind && { kind: roomKind } };
+    return { id, epoch, deleted: String(content) === TOMBSTONE, ...identity, ...countPosts(newest.state) };
+  }
   const record = kind === SEAL ? await readRecord(bucket, folderName(id), base) : newest;
   if (record?.kind !== STATE) return undefined;
   const { content, alarm, kind: roomKind } = record.state;

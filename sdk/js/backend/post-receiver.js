@@ -5,7 +5,6 @@ import { UNKNOWN_KIND_REASON } from "./kinds.js";
 import { FAILED, HANDLED, HANDLER_FAILED, REFUSED, decodeBatch, encodeAnswer, isFinal } from "./posts.js";
 import { Reply } from "./reply.js";
 import { FIRST_RETRY_MS } from "./retries.js";
-import { UnclaimedError } from "./room-name.js";
 /** @import { Exchange } from "./exchange.js" */
 /** @import { Batch, BatchedPost, SenderInfo } from "./posts.js" */
 /** @import { RoomState } from "./room.js" */
@@ -212,8 +211,6 @@ export class PostReceiver {
  * @param {Batch} batch @param {StoredRoom} stored @param {CloseError} [refusal]
  */
 function answerFromStore({ sender, posts }, { senders }, refusal) {
-  if (refusal instanceof UnclaimedError) return Reply.text(409, refusal.message); // the post waits for the operator
-
   const answer = { finished: 0, outcome: HANDLED, detail: "" };
   for (const post of posts) {
     const earlier = senders.earlierOutcome(sender, post);

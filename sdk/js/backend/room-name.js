@@ -2,16 +2,17 @@
 // that name selects the handlers that the room already has. sdk/room_name.go is this file's twin.
 
 import { CloseError } from "./checks.js";
+import { UNKNOWN_KIND_REASON } from "./kinds.js";
 import { labelOf } from "./label.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
 
 const POLICY = 1008, TRY_LATER = 1013;
 
-/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. */
-export class UnclaimedError extends CloseError {
+/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. Its reason makes a post wait. */
+class UnclaimedError extends CloseError {
   constructor(code = POLICY) {
-    super(code, "the room was stored without this name; see its backend's log, and run 'trunkline store claim'");
+    super(code, `${UNKNOWN_KIND_REASON}, because it was stored without this name; see the backend's log, and run 'trunkline store claim'`);
   }
 }
 
