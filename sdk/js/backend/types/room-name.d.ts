@@ -1,8 +1,8 @@
 import { CloseError } from "./checks.js";
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
-/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. */
-export declare class UnclaimedError extends CloseError {
+/** Refuses a caller whose name selects a kind, while other handlers have written the room's content. Its reason makes a post wait. */
+declare class UnclaimedError extends CloseError {
     constructor(code?: number);
 }
 /**
@@ -32,3 +32,4 @@ export declare class RoomNaming {
     /** Logs how to resolve a conflict, and returns the caller's error. @param {string} name @param {number} [code] */
     refuse(name: string, code?: number): UnclaimedError;
 }
+export {};
