@@ -232,6 +232,8 @@
 // With or without a trace, B sends TraceFailed before the RoomRelease or RoomRefuse of a room that it gives up because a handler has
 // failed. The frame names only the Handler, because the error's text may hold game data.
 //
+// During a rollout, O sends TraceAskCheck, and B answers each one with TraceChecked. Check describes that exchange.
+//
 // With FeatureProcesses, a room that B has accepted but cannot start tries another backend. TraceNote describes that exchange.
 //
 // With FeatureActivity, O sends TraceAskActivity when an operator looks at a room. B answers each one at once with TraceActivity,

@@ -1,0 +1,75 @@
+package wire
+
+import "encoding/binary"
+
+// With these kinds of Trace frames, an operator has a backend check its rooms during a rollout. They need no feature of their own: B
+// answers CheckPing before it reads the next frame, so a heartbeat shows whether it knows them.
+const (
+	TraceAskCheck TraceKind = 32 // code is a Check, and index a number that the answer repeats
+	TraceChecked  TraceKind = 33 // code is a CheckOutcome
+)
+
+// Check is what a TraceAskCheck asks for.
+type Check uint16
+
+// A backend ignores any other check.
+const (
+	// CheckPing is answered with CheckedNothing.
+	CheckPing Check = 1 + iota
+	// CheckSample asks for up to MaxSample stored rooms, some of each kind. The user of CheckedStored has each ID as a u64.
+	CheckSample
+	// CheckRoom makes a backend that has the frame's room save and commit it, after the room's queued events. Any other backend rehearses
+	// the room: it runs load, some ticks and save on a copy of the last commit, with the epoch 0, and nothing leaves that copy. The user
+	// of the answer is a CheckedRoom.
+	CheckRoom
+)
+
+// MaxSample limits the answer to CheckSample.
+const MaxSample = 64
+
+// CheckOutcome says what a backend has checked.
+type CheckOutcome uint16
+
+// The outcomes of checks.
+const (
+	CheckedNothing    CheckOutcome = iota // the backend has no store, or that lacks the room
+	CheckedRunning                        // the room runs on the backend
+	CheckedStored                         // the backend has read the store
+	CheckedLeaving                        // the backend had the room, which has left or is about to
+	CheckedUnreadable                     // the backend has failed to read the store
+)
+
+// CheckedRoom is the result of CheckRoom: the handler as a u16, and then the name.
+type CheckedRoom struct {
+	Failed Handler // the first one that has failed, or 0
+	Name   string  // empty if unknown
+}
+
+// Append appends the encoded result to dst.
+func (c CheckedRoom) Append(dst []byte) []byte {
+	return append(binary.BigEndian.AppendUint16(dst, uint16(c.Failed)), c.Name...)
+}
+
+// DecodeCheckedRoom returns the zero value if b is too short.
+func DecodeCheckedRoom(b []byte) CheckedRoom {
+	if len(b) < 2 {
+		return CheckedRoom{}
+	}
+	return CheckedRoom{Failed: Handler(binary.BigEndian.Uint16(b)), Name: string(b[2:])}
+}
+
+// AppendSample appends the answer to CheckSample to dst.
+func AppendSample(dst []byte, rooms []RoomID) []byte {
+	for _, id := range rooms {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(id))
+	}
+	return dst
+}
+
+// DecodeSample ignores an incomplete ID at the end.
+func DecodeSample(b []byte) (rooms []RoomID) {
+	for ; len(b) >= 8; b = b[8:] {
+		rooms = append(rooms, RoomID(binary.BigEndian.Uint64(b)))
+	}
+	return rooms
+}
