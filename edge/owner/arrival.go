@@ -172,6 +172,7 @@ type arrival struct {
 	outcome  context.Context         // ends with the response, whose cause is errArrived or the target's refusal
 	decide   context.CancelCauseFunc // ends outcome; only the first call counts
 	unproven bool                    // the row was confirmed only for the transfer
+	returnTo wire.BackendID          // the source of a trial, or 0
 }
 
 func newArrivals() *arrivals {
@@ -181,10 +182,10 @@ func newArrivals() *arrivals {
 }
 
 // expect must precede the transfer, because the target may load the room before AwaitArrival is called.
-func (s *arrivals) expect(key arrivalKey, unproven bool) {
+func (s *arrivals) expect(key arrivalKey, unproven bool, returnTo wire.BackendID) {
 	outcome, decide := context.WithCancelCause(context.Background())
 	s.expected.Take(key)
-	s.expected.Add(key, arrival{outcome, decide, unproven}, arrivalTTL)
+	s.expected.Add(key, arrival{outcome, decide, unproven, returnTo}, arrivalTTL)
 }
 
 func (s *arrivals) outcome(key arrivalKey) (_ context.Context, expected bool) {

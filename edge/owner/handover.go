@@ -43,6 +43,8 @@ type Handover struct {
 	Tried []wire.BackendID `json:",omitempty"`
 	// Unproven means that the row was confirmed only for the transfer. Any client can make up a room, so a refusal removes it.
 	Unproven bool `json:",omitempty"`
+	// ReturnTo is the backend that gets the room back if To refuses it, or 0.
+	ReturnTo wire.BackendID `json:",omitempty"`
 }
 
 // handledList keeps the newest entries that fit in maxHandledBytes.
@@ -76,7 +78,7 @@ func (mv *mover) AcceptHandover(q Handover) error {
 	if !remembered { // the room could circle
 		return errTooManyTried
 	}
-	mv.arrivals.expect(arrivalKey{q.Key, q.To}, q.Unproven && !q.Probe)
+	mv.arrivals.expect(arrivalKey{q.Key, q.To}, q.Unproven && !q.Probe, q.ReturnTo)
 	if len(q.Handled) > 0 {
 		mv.handovers.put(q)
 	}

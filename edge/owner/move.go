@@ -60,6 +60,8 @@ type MoveRequest struct {
 	Force bool
 	// CutsNothing gives up the move with ErrRequestsOpen if a request or a stream outlasts the stop time.
 	CutsNothing bool `json:",omitempty"`
+	// Trial brings the room back if the target refuses it.
+	Trial bool `json:",omitempty"`
 }
 
 // handOverFunc calls AcceptHandover on the owner node of a move's target.
@@ -94,6 +96,7 @@ type move struct {
 	tunnel     *Tunnel           // of the backend that the room leaves; never nil
 	forced     bool              // the room moves even if its backend fails to save it
 	unstarted  bool              // the room's process has failed to start, so it has seen no open request or upgrade
+	endsTrial  bool              // the room returns from a backend that has refused it
 	audiences  []Audience        // the peers that pause their clients' messages until the end; none after a failure
 	drained    []<-chan struct{} // one for each audience, closed when its last message has been forwarded
 	decided    chan struct{}     // closed when the state is decided
@@ -170,6 +173,9 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 		defer cancel()
 		if err := mv.save(ctx, h, m); err != nil {
 			return err
+		}
+		if q.Trial {
+			handover.ReturnTo = h.backend.id
 		}
 		return mv.reassign(ctx, h, m, handover, handOver)
 	})

@@ -63,7 +63,11 @@ func (r *refusal) reasonIfNotFound() string {
 // loadFailed reports whether a room that its backend has refused leaves for another one, so that its clients need not learn of
 // the refusal. The caller must hold the room's lock.
 func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
-	if why.code != wire.CodeInternal { // the backend's code has chosen any other
+	returns := h.move == nil && mv.isOnTrial(h)
+	if returns {
+		mv.returnFromTrial(h)
+	}
+	if why.code != wire.CodeInternal && (h.move == nil || !h.move.endsTrial) { // the backend's code has chosen any other
 		return false
 	}
 	if h.move == nil {

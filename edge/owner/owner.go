@@ -201,6 +201,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	t.postRelay.init(c, o.rooms, &o.Deps)
 	t.stalls = stallReports{conn: c}
 	t.activity = activityQuestions{conn: c, open: map[assignment]*activityQuestion{}}
+	t.checks = newCheckRelay(c)
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
 	t.starts = startReports{tunnel: t, mover: o.unstartedMover}
 	t.starts.isProven.Store(len(reg.KeptRooms) > 0)

@@ -26,6 +26,7 @@ type Tunnel struct {
 	starts   startReports      // moves the rooms whose processes fail to start
 	stalls   stallReports      // has the rooms that stand still
 	activity activityQuestions // asks for the ticks and errors of rooms
+	checks   *checkRelay       // passes on the checks of a rollout
 	byTrace  byTrace           // finds a room that crashes its backends
 	byAcks   byAcks            // finds a message that crashes backends which cannot be traced
 
@@ -352,6 +353,8 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 		t.byTrace.answerAsk(f)
 	case wire.TraceActivity:
 		t.activity.answered(f)
+	case wire.TraceChecked:
+		t.checks.answered(f)
 	case wire.TraceProcess:
 		t.confirmIfReady(f)
 		t.passProcessReport(f, t.owner.OnProcess)

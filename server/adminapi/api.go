@@ -168,6 +168,8 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodDisconnects.Answer(a.rooms.listLocalDisconnects),
 		methodForgetUser.Answer(a.users.forget),
 		methodRoomReport.Answer(a.rooms.reportRoom),
+		methodAbilities.Handler(a.rooms.localAbilities),
+		methodCheck.Handler(a.rooms.checkLocal),
 		methodOverdue.Answer(a.rooms.listLocalOverdue),
 		methodWebhookCounts.Answer(a.apps.countDeliveries),
 		methodLive.Answer(a.overview.reportLive),

@@ -39,11 +39,11 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	case req.From != 0 && req.From != uint64(from.ID):
 		return nil, admin.Refused.Errorf("move room %q: the room is on backend %d, not %d; see 'trunkline where'", f.Room, from.ID, req.From)
 	}
-	to, err := h.findTarget(from, id, row, req.To)
+	to, err := h.findTarget(from, id, row, req.To, req.Trial)
 	if err != nil {
 		return nil, admin.Refused.Errorf("move room %q: %v", f.Room, err)
 	}
-	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
+	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState, Trial: req.Trial}
 	q.App, q.ID = f.App, id
 	err = h.moves.Move(r.Context(), from.ID, q)
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
@@ -80,7 +80,7 @@ func (h *roomHandler) checkLevel(subject string, level uint16) error {
 }
 
 // findTarget checks the backend that the operator has named. Without a name, it chooses a backend.
-func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row placement.Row, name string) (to placement.Backend, err error) {
+func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row placement.Row, name string, isTrial bool) (to placement.Backend, err error) {
 	if name == "" {
 		return h.moves.ChooseTarget(from, id, row)
 	}
@@ -88,7 +88,7 @@ func (h *roomHandler) findTarget(from placement.Backend, id wire.RoomID, row pla
 	case err != nil:
 	case to.ID == from.ID:
 		err = fmt.Errorf("the room is already on backend %q; choose another backend", name)
-	case to.Draining:
+	case to.Draining && !isTrial:
 		err = fmt.Errorf("backend %q is draining; choose another backend, or use 'trunkline drain --cancel'", name)
 	case row.VersionRequired && to.Version != row.Version:
 		err = fmt.Errorf("the room's clients require version %q, but backend %q has %q; choose another backend", row.Version, name, to.Version)

@@ -58,6 +58,8 @@ func (a *API) routes() []route {
 		{"GET /v1/events", ownApp, afterJoin, a.rooms.withRange(a.rooms.listEvents)},
 		{"POST /v1/rooms/{room}/move", operator, afterJoin, withRoom(a.rooms.moveRoom)},
 		{"POST /v1/drain", operator, afterJoin, a.rooms.drainBackend},
+		{"GET /v1/backends/{backend}/abilities", operator, afterJoin, a.rooms.getAbilities},
+		{"POST /v1/backends/{backend}/check", operator, afterJoin, a.rooms.checkBackend},
 		{"POST /v1/adopt-store", operator, afterJoin, a.rooms.adoptStore},
 
 		{"GET /v1/apps", operator, afterJoin, withOldFields(a.apps.list)},

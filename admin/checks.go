@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+)
+
+// BackendAbilities is the response to GET /v1/backends/{backend}/abilities.
+type BackendAbilities struct {
+	Saves  bool   `json:"saves"`           // whether the backend's rooms move with their state
+	Checks bool   `json:"checks"`          // whether its SDK answers a CheckRequest
+	Store  string `json:"store,omitempty"` // the ID of its store, if it has one
+}
+
+// CheckRequest is the body of POST /v1/backends/{backend}/check.
+type CheckRequest struct {
+	// Room is the name or ID of a room. If the backend has the room, it saves and commits it. Otherwise it runs load, some ticks and
+	// save on a copy of the stored room, and commits nothing. Without Room, the backend lists some stored rooms of each kind.
+	Room string `json:"room,omitempty"`
+	// ID is any number. After CheckPending, an equal request waits for the same check.
+	ID uint64 `json:"id,omitempty"`
+}
+
+// CheckResult is the result of a CheckRequest.
+type CheckResult struct {
+	Outcome       string   `json:"outcome"`
+	FailedHandler string   `json:"failedHandler,omitempty"` // like Assignment.FailedHandler
+	Name          string   `json:"name,omitempty"`          // of the room, if the backend knows it
+	Rooms         []string `json:"rooms,omitempty"`         // the IDs of the listed rooms
+}
+
+// These are the values of CheckResult.Outcome.
+const (
+	CheckPending    = "pending"    // the backend has not answered within a few seconds
+	CheckRunning    = "running"    // the room runs on the backend
+	CheckStored     = "stored"     // the backend has read the store
+	CheckLeaving    = "leaving"    // the backend had the room, which has left or is about to
+	CheckUnreadable = "unreadable" // the backend has failed to read the store
+	CheckNothing    = "nothing"    // the backend has no store, or that lacks the room
+)
+
+// BackendAbilities returns what a backend can do in a rollout.
+func (c *Client) BackendAbilities(ctx context.Context, backend uint64) (a BackendAbilities, err error) {
+	return a, c.do(ctx, http.MethodGet, fmt.Sprintf("/v1/backends/%d/abilities", backend), nil, nil, &a)
+}
+
+// CheckBackend makes a backend check a room, or list stored rooms.
+func (c *Client) CheckBackend(ctx context.Context, backend uint64, req CheckRequest) (result CheckResult, err error) {
+	return result, c.do(ctx, http.MethodPost, fmt.Sprintf("/v1/backends/%d/check", backend), nil, req, &result)
+}

@@ -1,0 +1,141 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// checkTTL is how long a node keeps a check whose answer nobody fetches.
+const checkTTL = 15 * time.Minute
+
+var errNoTunnel = errors.New("the backend has no tunnel; check 'trunkline backends' and retry")
+
+// A CheckQuestion is one check that an operator asks of a backend. An equal question waits for the same answer.
+type CheckQuestion struct {
+	Check wire.Check
+	Room  wire.RoomID
+	ID    uint64 // the operator's choice, which keeps it from getting the answer to an earlier question
+}
+
+// A CheckAnswer has the code and the user of a TraceChecked frame.
+type CheckAnswer struct {
+	Outcome wire.CheckOutcome
+	Body    []byte
+}
+
+// Abilities says what a backend can do in a rollout.
+type Abilities struct {
+	Saves  bool // its rooms move with their state
+	Checks bool // it answers a CheckQuestion
+}
+
+// checkRelay passes checks to one tunnel's backend, and keeps the answers until they are fetched, because a check takes as long as a
+// room's load. It is safe for concurrent use.
+type checkRelay struct {
+	conn *backendConn // constant
+
+	mu         sync.Mutex
+	lastIndex  uint64                       // guarded by mu, like the maps
+	open       map[CheckQuestion]*openCheck // until the answer is fetched
+	unanswered map[uint64]*openCheck        // by the index of the frame
+}
+
+type openCheck struct {
+	index    uint64
+	expiry   *time.Timer
+	answered chan struct{}
+	answer   CheckAnswer // set before answered is closed
+}
+
+func newCheckRelay(conn *backendConn) *checkRelay {
+	return &checkRelay{conn: conn, open: map[CheckQuestion]*openCheck{}, unanswered: map[uint64]*openCheck{}}
+}
+
+// Abilities fails unless the backend is attached to this node, and responds.
+func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, error) {
+	t := o.Tunnel(id)
+	if t == nil {
+		return Abilities{}, errNoTunnel
+	}
+	can := Abilities{Saves: tunnel.SupportsMoves(t.Conn) && tunnel.SavesRooms(t.Conn)}
+	if !can.Saves || !t.byTrace.hasFeature() {
+		return can, nil
+	}
+
+	q := CheckQuestion{Check: wire.CheckPing}
+	ping := t.checks.ask(q)
+	defer t.checks.forget(q, ping)
+	if err := t.Conn.Probe(ctx); err != nil {
+		return Abilities{}, errors.New("the backend does not respond; see its log")
+	}
+	can.Checks = chans.IsClosed(ping.answered)
+	return can, nil
+}
+
+// Check asks a backend of this node, unless the same question is open. It returns nil if ctx ends before the answer has come.
+func (o *Owner) Check(ctx context.Context, id wire.BackendID, q CheckQuestion) (*CheckAnswer, error) {
+	t := o.Tunnel(id)
+	if t == nil {
+		return nil, errNoTunnel
+	}
+	if !t.byTrace.hasFeature() {
+		return nil, errors.New("the backend is too old for checks; upgrade its SDK")
+	}
+
+	check := t.checks.ask(q)
+	t.Conn.Flush()
+	select {
+	case <-check.answered:
+		t.checks.forget(q, check)
+		return &check.answer, nil
+	case <-t.ended:
+		return nil, errNoTunnel
+	case <-ctx.Done():
+		return nil, nil
+	}
+}
+
+func (r *checkRelay) ask(q CheckQuestion) *openCheck {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if check := r.open[q]; check != nil {
+		return check
+	}
+
+	r.lastIndex++
+	check := &openCheck{index: r.lastIndex, answered: make(chan struct{})}
+	check.expiry = time.AfterFunc(checkTTL, func() { r.forget(q, check) })
+	r.open[q] = check
+	r.unanswered[check.index] = check
+	r.conn.Conn.SendTrace(tunnel.Trace{Kind: wire.TraceAskCheck, Code: uint16(q.Check), Room: q.Room, Index: check.index})
+	return check
+}
+
+// answered handles a TraceChecked frame.
+func (r *checkRelay) answered(f tunnel.Trace) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	check := r.unanswered[f.Index]
+	if check == nil {
+		return
+	}
+	delete(r.unanswered, f.Index)
+	check.answer = CheckAnswer{Outcome: wire.CheckOutcome(f.Code), Body: []byte(f.User)}
+	close(check.answered)
+}
+
+func (r *checkRelay) forget(q CheckQuestion, check *openCheck) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	check.expiry.Stop()
+	delete(r.unanswered, check.index)
+	if r.open[q] == check {
+		delete(r.open, q)
+	}
+}

@@ -1,0 +1,46 @@
+package owner
+
+import (
+	"context"
+	"errors"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the second half of a move with MoveRequest.Trial. The room ran on the backend that it has left, so a target that
+// refuses it for any reason is at fault, and the room's clients must not learn of that.
+
+// isOnTrial reports whether a room that its backend has refused can return to the one before.
+func (mv *mover) isOnTrial(h *HostedRoom) bool {
+	_, isLive := mv.env.LiveBackend(mv.arrivals.sourceOfTrial(arrivalKey{h.room.Key, h.backend.id}))
+	return isLive
+}
+
+// returnFromTrial begins to move a refused room back. The room must be locked, and have a tunnel and no move.
+func (mv *mover) returnFromTrial(h *HostedRoom) {
+	key := arrivalKey{h.room.Key, h.backend.id}
+	source := mv.arrivals.expected.Take(key).returnTo // a room returns once
+
+	m := h.beginMove(moveSaving, true)
+	m.endsTrial = true
+	handover := Handover{Key: h.room.Key, To: source, Store: h.tunnel.store}
+	h.room.AfterUnlock(func() {
+		mv.env.Go(func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(ctx, failureMoveTimeout)
+			defer cancel()
+			m.tunnel.failures.await(ctx, key.ID)
+			err := mv.run(h, m, func() error { return mv.moveTo(ctx, h, m, handover, mv.forceRelease) })
+			mv.count("failed", err)
+			mv.logMoveAfterFailure(h, "a backend cannot load a room during a rollout", err)
+		})
+	})
+}
+
+// sourceOfTrial returns the backend to which a room returns, or 0 if it is on no trial or has been loaded.
+func (s *arrivals) sourceOfTrial(key arrivalKey) wire.BackendID {
+	a, ok := s.expected.Get(key)
+	if !ok || errors.Is(context.Cause(a.outcome), errArrived) {
+		return 0
+	}
+	return a.returnTo
+}

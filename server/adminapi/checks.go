@@ -1,0 +1,117 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// checkWait is how long one request waits for a backend's answer. It is below callTimeout.
+const checkWait = 3 * time.Second
+
+var (
+	methodAbilities = rpc.Method[wire.BackendID, owner.Abilities]{Name: "abilities", Bulk: true}
+	methodCheck     = rpc.Method[checkCall, *owner.CheckAnswer]{Name: "check", Bulk: true}
+)
+
+type checkCall struct {
+	Backend  wire.BackendID
+	Question owner.CheckQuestion
+}
+
+var checkOutcomes = map[wire.CheckOutcome]string{
+	wire.CheckedRunning: admin.CheckRunning, wire.CheckedStored: admin.CheckStored,
+	wire.CheckedLeaving: admin.CheckLeaving, wire.CheckedUnreadable: admin.CheckUnreadable,
+}
+
+func (h *roomHandler) getAbilities(r *http.Request) (any, error) {
+	backend, err := h.selectBackend(r, r.PathValue("backend"))
+	if err != nil {
+		return nil, err
+	}
+	can, err := askOwner(r.Context(), h.cluster.Nodes(), backend, methodAbilities, backend.ID)
+	out := admin.BackendAbilities{Saves: can.Saves, Checks: can.Checks}
+	if backend.Store != 0 {
+		out.Store = fmt.Sprintf("%08x", uint32(backend.Store))
+	}
+	return out, err
+}
+
+func (h *roomHandler) checkBackend(r *http.Request) (any, error) {
+	var req admin.CheckRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	backend, err := h.selectBackend(r, r.PathValue("backend"))
+	if err != nil {
+		return nil, err
+	}
+	q := owner.CheckQuestion{Check: wire.CheckSample, ID: req.ID}
+	if req.Room != "" {
+		q.Check = wire.CheckRoom
+		q.Room, err = wire.RoomOf(backend.App, req.Room)
+	}
+	if err != nil {
+		return nil, admin.BadRequest.Errorf("invalid room %.64q: %v", req.Room, err)
+	}
+
+	answer, err := askOwner(r.Context(), h.cluster.Nodes(), backend, methodCheck, checkCall{backend.ID, q})
+	return describeCheck(q.Check, answer), err
+}
+
+func describeCheck(check wire.Check, answer *owner.CheckAnswer) admin.CheckResult {
+	if answer == nil {
+		return admin.CheckResult{Outcome: admin.CheckPending}
+	}
+	out := admin.CheckResult{Outcome: cmp.Or(checkOutcomes[answer.Outcome], admin.CheckNothing)}
+	if check == wire.CheckSample {
+		for _, id := range wire.DecodeSample(answer.Body) {
+			out.Rooms = append(out.Rooms, id.String())
+		}
+		return out
+	}
+
+	room := wire.DecodeCheckedRoom(answer.Body)
+	out.Name = room.Name
+	if room.Failed != 0 {
+		out.FailedHandler = room.Failed.String()
+	}
+	return out
+}
+
+// askOwner calls a backend's owner node, and words the error for an operator.
+func askOwner[Req, Resp any](ctx context.Context, nodes *peers.Set, b placement.Backend, m rpc.Method[Req, Resp], req Req) (Resp, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	response, err := peers.Call(ctx, nodes, b.Node, m, req)
+	switch {
+	case errors.Is(err, rpc.ErrUnknownMethod):
+		err = admin.NotYet.Errorf("check backend %q: its node is too old for rollouts; upgrade all nodes", b.BackendName)
+	case err != nil:
+		err = admin.Unavailable.Errorf("check backend %q: %v", b.BackendName, err)
+	}
+	return response, err
+}
+
+func (h *roomHandler) localAbilities(ctx context.Context, _ nodeport.Peer, id wire.BackendID) (owner.Abilities, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkWait)
+	defer cancel()
+	return h.router.Owner().Abilities(ctx, id)
+}
+
+func (h *roomHandler) checkLocal(ctx context.Context, _ nodeport.Peer, call checkCall) (*owner.CheckAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkWait)
+	defer cancel()
+	return h.router.Owner().Check(ctx, call.Backend, call.Question)
+}
