@@ -415,6 +415,8 @@ func (att *attachment) Traced(f tunnel.Trace) {
 	}
 	if f.Kind == wire.TraceAskActivity {
 		att.reportActivity(f.Room, f.Epoch)
+	} else if f.Kind == wire.TraceAskCheck {
+		att.answerCheck(f)
 	} else if f.Kind == wire.TraceStopProcess {
 		att.stopProcess(f.Room, f.Epoch)
 	} else if f.Kind == wire.TracePostponed {

@@ -179,7 +179,7 @@ export class RoomState {
   }
 
   /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
-  async #save() {
+  async save() {
     if (this.commits) return this.commits.save();
     if (this.trace.on) await this.trace.begin("save");
     await this.failures.callWithoutRecovery("save", () => this.handlers.save?.(this.api));
@@ -345,7 +345,7 @@ export class RoomState {
     this.enqueue(async () => {
       if (!isActive()) return;
       try {
-        await this.#save();
+        await this.save();
       } catch (error) {
         this.#router.log.error(`trunkline: cannot save room ${this.api.id}, so the room does not move:`, error);
         uplink.send({ type: ROOM_STORE, room, epoch });

@@ -6,6 +6,7 @@ import { logGraceChange } from "./grace.js";
 import { Lease } from "./lease.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
+import { ASK_CHECK, answerCheck } from "./rollout.js";
 import { RoomState } from "./room.js";
 import { CAUSES, Stalls } from "./stalls.js";
 import { logPostponement } from "./trace.js";
@@ -44,6 +45,8 @@ export class Router {
   /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */
   constructor(kinds, log, limits, store) {
     this.store = store && new StoreMonitor(store, log);
+    /** The store without its monitor, for reads that say nothing about its health. */
+    this.bucket = store;
     this.kinds = kinds;
     this.log = log;
     this.limits = limits;
@@ -92,6 +95,7 @@ export class Router {
       case POST:
         return this.#find(frame)?.posts.receive(frame);
       case TRACE:
+        if (frame.size === ASK_CHECK) return answerCheck(this, tunnel, frame);
         return frame.size === ASK_ACTIVITY ? reportActivity(tunnel, frame, this.#find(frame)) : this.#trace(frame);
       case ROUND_TRIP:
         return channel?.session.room.sessions.roundTrip(channel, frame.size);
@@ -141,10 +145,25 @@ export class Router {
   remove(room) {
     this.rooms.delete(room.id);
     this.#onRemove();
-    const finished = room.idle().then(() => {
-      if (this.#finishing.get(room.id) === finished) this.#finishing.delete(room.id);
+    this.delayLoad(room.id, room.idle());
+  }
+
+  /** Makes a room's next load wait for handlers that still run under its ID. @param {bigint} id @param {Promise<unknown>} handlers */
+  delayLoad(id, handlers) {
+    const finished = handlers.then(() => {
+      if (this.#finishing.get(id) === finished) this.#finishing.delete(id);
     });
-    this.#finishing.set(room.id, finished);
+    this.#finishing.set(id, finished);
+  }
+
+  /** Reports whether handlers may run under a room's ID. @param {bigint} id */
+  hasHandlersOf(id) {
+    return this.rooms.has(id) || this.#finishing.has(id);
+  }
+
+  /** Returns a router with the same handlers and options, for a copy of a room. */
+  withoutRooms() {
+    return new Router(this.kinds, this.log, this.limits, this.bucket);
   }
 
   /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */

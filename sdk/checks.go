@@ -1,0 +1,166 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file answers the checks of 'trunkline rollout', which wire.Check describes. sdk/js/backend/rollout.js is its twin.
+
+const (
+	samplesPerKind = 8
+	// The search for a sample ends after maxSampleReads rooms, or after maxSampleTime.
+	maxSampleReads = 500
+	maxSampleTime  = 5 * time.Second
+)
+
+// checkResult is the code and the user of a TraceChecked frame.
+type checkResult struct {
+	outcome wire.CheckOutcome
+	body    []byte
+}
+
+// answerCheck handles a TraceAskCheck on the tunnel's reader.
+func (att *attachment) answerCheck(f tunnel.Trace) {
+	answer := func(result checkResult) {
+		att.tun.SendTrace(tunnel.Trace{Kind: wire.TraceChecked, Room: f.Room, Index: f.Index, Code: uint16(result.outcome), User: string(result.body)})
+		att.scheduleFlush()
+	}
+	inBackground := func(check func(context.Context) checkResult) {
+		ctx, cancel := context.WithCancel(context.Background())
+		att.b.workers.Go(func() {
+			defer cancel()
+			answer(check(ctx))
+		})
+		att.b.workers.Go(func() {
+			defer cancel()
+			select {
+			case <-att.ended:
+			case <-ctx.Done():
+			}
+		})
+	}
+
+	switch wire.Check(f.Code) {
+	case wire.CheckPing:
+		answer(checkResult{})
+	case wire.CheckSample:
+		inBackground(att.b.sampleStore)
+	case wire.CheckRoom:
+		if r := att.b.newestRoom(f.Room); r != nil {
+			r.checkRunning(answer)
+		} else {
+			inBackground(func(ctx context.Context) checkResult { return att.rehearse(ctx, f.Room) })
+		}
+	}
+}
+
+// newestRoom returns the room with the given ID in any epoch, or nil.
+func (t *roomTable) newestRoom(id wire.RoomID) *Room {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.rooms[id]
+}
+
+// checkRunning saves and commits the room after its queued events, which include its load.
+func (r *Room) checkRunning(answer func(checkResult)) {
+	queued := r.worker.post(event{kind: evTask, do: func() { answer(r.saveForCheck()) }})
+	if !queued {
+		answer(checkResult{outcome: wire.CheckedLeaving})
+	}
+}
+
+func (r *Room) saveForCheck() checkResult {
+	if !r.inPhase(phaseActive) {
+		return checkResult{outcome: wire.CheckedLeaving}
+	}
+	result := wire.CheckedRoom{Name: r.name.get()}
+	r.commits.Changed(commit.MustWrite)
+	if err := r.saveForMove(); err != nil {
+		r.b.cfg.Log.Error("cannot save room "+r.id.String()+" for a rollout's check", "err", err)
+		result.Failed = wire.HandlerSave
+	}
+	if r.commits.Abandoned() { // the room could never commit again
+		r.releaseOrEvict()
+	}
+	return checkResult{wire.CheckedRunning, result.Append(nil)}
+}
+
+// sampleStore chooses stored rooms at random, and some of each kind. It only reads.
+func (b *Backend) sampleStore(ctx context.Context) checkResult {
+	if b.cfg.Store == nil {
+		return checkResult{}
+	}
+	ids, err := store.ListRooms(ctx, b.cfg.Store)
+	if err != nil {
+		b.cfg.Log.Warn("cannot list the stored rooms for a rollout's check", "err", err)
+		return checkResult{outcome: wire.CheckedUnreadable}
+	}
+	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+
+	var sample []wire.RoomID
+	perKind := map[string]int{}
+	deadline := time.Now().Add(maxSampleTime)
+	for _, id := range ids[:min(len(ids), maxSampleReads)] {
+		if len(sample) == wire.MaxSample || time.Now().After(deadline) {
+			break
+		}
+		room, err := store.ReadRoom(ctx, b.cfg.Store, id.String())
+		if err == nil && room.Content != nil && perKind[room.Kind] < samplesPerKind {
+			perKind[room.Kind]++
+			sample = append(sample, id)
+		}
+	}
+	return checkResult{wire.CheckedStored, wire.AppendSample(nil, sample)}
+}
+
+// rehearse runs a copy of a stored room.
+func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult {
+	b := att.b
+	if b.cfg.Store == nil {
+		return checkResult{}
+	}
+	stored, err := store.ReadRoom(ctx, b.cfg.Store, id.String())
+	switch {
+	case errors.Is(err, store.ErrNoRoom), err == nil && stored.Content == nil:
+		return checkResult{}
+	case err != nil:
+		b.cfg.Log.Warn("cannot read a stored room for a rollout's check", "room", id, "err", err)
+		return checkResult{outcome: wire.CheckedUnreadable}
+	}
+
+	end, isFree := b.reserveRoom(id)
+	if !isFree {
+		return checkResult{outcome: wire.CheckedLeaving}
+	}
+	defer end()
+	result := wire.CheckedRoom{Failed: newRehearsal(att, stored).run(), Name: stored.Name}
+	return checkResult{wire.CheckedStored, result.Append(nil)}
+}
+
+// reserveRoom makes a room's next load wait until end is called, because an application may keep its rooms by their IDs. It fails while
+// handlers of that room may run.
+func (t *roomTable) reserveRoom(id wire.RoomID) (end func(), isFree bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.rooms[id] != nil || t.closingRooms[id] != nil {
+		return nil, false
+	}
+	ended := make(chan struct{})
+	t.closingRooms[id] = ended
+	return func() {
+		close(ended)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.closingRooms[id] == ended {
+			delete(t.closingRooms, id)
+		}
+	}, true
+}

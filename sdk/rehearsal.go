@@ -1,0 +1,181 @@
+package sdk
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/stepping"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// Each game loop of a rehearsal runs the ticks of rehearsedTime without a pause, but at least one and at most maxRehearsedTicks.
+	rehearsedTime     = time.Second
+	maxRehearsedTicks = 60
+	// rehearsalLease outlasts any rehearsal. A copy needs no lease, because it has no effect.
+	rehearsalLease = 24 * time.Hour
+)
+
+// A rehearsal runs Load, some ticks, Save and Gone on a copy of a stored room. The copy has the epoch 0 and a Backend of its own, and
+// is like a room whose tunnel is down. It commits nothing, and its alarm, posts and messages stay in memory.
+// sdk/js/backend/rehearsal.js is its twin.
+type rehearsal struct {
+	// These never change.
+	room   *Room
+	stored store.Room
+
+	loaded bool // Load has succeeded; owned by the room's worker
+
+	mu     sync.Mutex
+	loops  []stepping.Loop // guarded by mu
+	failed wire.Handler    // the first one, or 0; guarded by mu
+}
+
+func newRehearsal(att *attachment, stored store.Room) *rehearsal {
+	x := &rehearsal{stored: stored}
+	b := &Backend{cfg: att.b.cfg, kinds: att.b.kinds, store: att.b.store, warnings: att.b.warnings, stepper: x.addLoop}
+	b.cfg.Log = b.cfg.Log.With("rehearsal", true)
+	b.cfg.ReleaseAfter = 0
+	b.workers.stopped = make(chan struct{})
+	b.stalls = stalls{workers: &b.workers, attached: &b.attached, logger: b.cfg.Log}
+	b.lease.Extend(lease.Now(), rehearsalLease)
+
+	r := newRoom(&attachment{b: b, tun: att.tun}, stored.ID, 0)
+	r.up.End()
+	r.att = nil
+	r.trace.failed.Store(true) // the node must hear of no failure
+	r.commits = commit.NoStore{}
+	r.worker.room = x
+	r.stored.Rehearse(stored.Content)
+	r.deletion.wasStored = true
+	r.name.settle(nameOf(r.id, stored.Name))
+	r.alarm.current = stored.Alarm
+	x.room = r
+	return x
+}
+
+// run returns the first handler that has failed, or 0.
+func (x *rehearsal) run() wire.Handler {
+	x.await(x.load)
+	for _, loop := range x.copyLoops() {
+		for range min(max(rehearsedTime/loop.Interval, 1), maxRehearsedTicks) {
+			loop.Step()
+		}
+	}
+	x.await(x.save)
+	x.room.evict()
+	x.await(x.end)
+	close(x.room.b.workers.stopped)
+
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.failed
+}
+
+// dispatch implements dispatcher. It drops the events for alarms, posts and commits.
+func (x *rehearsal) dispatch(e *event, payload []byte) {
+	if e.kind == evTask || e.kind == evDo {
+		x.room.handleEvent(e, payload)
+	}
+}
+
+// await runs a step on the room's worker.
+func (x *rehearsal) await(step func()) {
+	done := make(chan struct{})
+	x.room.worker.post(event{kind: evTask, do: func() {
+		defer close(done)
+		step()
+	}})
+	<-done
+}
+
+func (x *rehearsal) load() {
+	r := x.room
+	if _, err := r.selectKind(true, x.stored.Kind, nil); err != nil {
+		x.fail(wire.HandlerLoad, err)
+		return
+	}
+	watched := *r.kind.Load()
+	watched.Error = x.noteFailure
+	r.kind.Store(&watched)
+
+	err := r.failures.call("Load", nil, func() error {
+		switch {
+		case watched.Load != nil:
+			return watched.Load(r)
+		case watched.NewRoom != nil:
+			return watched.NewRoom(r, "", nil)
+		}
+		return nil
+	})
+	if errors.Is(err, ErrDetached) { // Load has called Delete, which works only in the room itself
+		return
+	}
+	if err != nil {
+		x.fail(wire.HandlerLoad, err)
+		return
+	}
+
+	x.loaded = true
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.life.phase = phaseActive
+}
+
+func (x *rehearsal) save() {
+	r := x.room
+	if !r.inPhase(phaseActive) {
+		return
+	}
+	err := r.failures.call(handlerSave, nil, func() error {
+		content, err := r.handlers().Save(r)
+		if err != nil {
+			return err
+		}
+		return r.unsavable.checkContent(content)
+	})
+	if err != nil {
+		x.fail(wire.HandlerSave, err)
+	}
+}
+
+func (x *rehearsal) end() {
+	if x.loaded {
+		x.room.callGone()
+	}
+}
+
+// noteFailure replaces Handlers.Error, so that no failure is hidden.
+func (x *rehearsal) noteFailure(_ *Room, f Failure) Recovery {
+	x.fail(handlerNumber(f.Handler), errPanic)
+	return Reload
+}
+
+func (x *rehearsal) fail(handler wire.Handler, err error) {
+	if !errors.Is(err, errPanic) { // a panic is logged with its stack
+		x.room.b.cfg.Log.Error("the handler "+handler.String()+" has failed in a copy of a stored room", "room", x.room.id, "err", err)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.failed == 0 {
+		x.failed = handler
+	}
+}
+
+// addLoop is a stepping.Driver.
+func (x *rehearsal) addLoop(_ any, loop stepping.Loop) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.loops = append(x.loops, loop)
+}
+
+func (x *rehearsal) copyLoops() []stepping.Loop {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.Clone(x.loops)
+}
