@@ -31,6 +31,7 @@ type commands struct {
 	Events eventsCommand `cmd:"" help:"List or follow the events of sessions, rooms and backends." group:"Usage and events:"`
 
 	Drain     drainCommand     `cmd:"" help:"Move all rooms off a backend, or all clients and tunnels off a node." group:"Moves:"`
+	Rollout   rolloutCommand   `cmd:"" help:"Hand an app's rooms to new backends, and bring them back if they fail there." group:"Moves:"`
 	Rebalance rebalanceCommand `cmd:"" help:"Bring rooms back to their home regions, and even out the backends of each region and version." group:"Moves:"`
 
 	Raft        raftCommand        `cmd:"" help:"Inspect the Raft configuration." group:"A cluster:"`

@@ -66,8 +66,8 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
 		signal.Notify(hangups, syscall.SIGHUP)
-	case "demo", "drill":
-		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the command before it has deleted its files
+	case "demo", "drill", "rollout":
+		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the command before it has cleaned up
 		fallthrough
 	case "dev", "connect", "agent":
 		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
+)
+
+type rolloutCommand struct {
+	adminFlags
+	outputFlags
+	appFilter
+	ToVersion string        `help:"Version of the new backends, instead of their names." placeholder:"VERSION"`
+	Watch     time.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"DURATION" default:"10s"`
+	Timeout   time.Duration `help:"Maximum time that a room may take to load and save." placeholder:"DURATION" default:"2m"`
+	Tolerate  int           `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
+	Rate      int           `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
+	Backends  []string      `arg:"" optional:"" name:"backend" sep:"none" help:"IDs or names of the new backends. The app's other backends are the old ones."`
+}
+
+func (c *rolloutCommand) check() error {
+	switch {
+	case (len(c.Backends) == 0) == (c.ToVersion == ""):
+		return usageErrorf("name the new backends, or else select them with --to-version")
+	case c.Watch <= 0 || c.Timeout <= 0:
+		return usageErrorf("--watch and --timeout must be positive, such as 10s")
+	case c.Tolerate < 0:
+		return usageErrorf("invalid --tolerate %d: must not be negative", c.Tolerate)
+	}
+	return (&planFlags{Rate: c.Rate}).checkRate()
+}
+
+// Run writes its progress to stderr, so that stdout holds only the report.
+func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	ctx, cancel := w.signalContext(ctx)
+	defer cancel()
+
+	var mu sync.Mutex
+	report, err := rollout.Run(ctx, client, rollout.Config{
+		App: app, Backends: c.Backends, Version: c.ToVersion, Watch: c.Watch, Timeout: c.Timeout, Rate: c.Rate, Tolerate: c.Tolerate,
+		Progress: func(line string) {
+			mu.Lock()
+			defer mu.Unlock()
+			writeRow(w.stderr, line)
+		},
+	})
+
+	// The status tells a script which backends to stop, so it must not depend on an output that has closed.
+	_ = c.print(w, report, func(t io.Writer) { writeRollout(t, report, err == nil) })
+	if err != nil {
+		return fmt.Errorf("rollout: %w", err)
+	}
+	return nil
+}
+
+func writeRollout(t io.Writer, report rollout.Report, hasSucceeded bool) {
+	for _, room := range report.Left {
+		writeRow(t, room)
+	}
+	if !hasSucceeded {
+		return
+	}
+	writeRow(t, fmt.Sprintf("stored rooms checked: %d, rooms moved: %d, left: %d", report.Checked, report.Moved, len(report.Left)))
+	for _, b := range report.Old {
+		if b.Needed {
+			writeRow(t, fmt.Sprintf("backend %q is still needed for its version, and takes rooms", b.BackendName))
+		} else {
+			writeRow(t, fmt.Sprintf("backend %q is drained, and may stop", b.BackendName))
+		}
+	}
+}

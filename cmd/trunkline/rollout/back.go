@@ -1,0 +1,104 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// stuckTime is how long the way back goes on while no room leaves the new backends.
+const stuckTime = 30 * time.Second
+
+// bringBack opens the old backends, drains the new ones, and moves their rooms back. It returns those that remain.
+func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
+	left = []LeftRoom{}
+	for fewest, deadline := 0, (time.Time{}); ; chans.Sleep(ctx, retryPause) {
+		targets, err := r.reopenOldBackends(ctx)
+		if err != nil {
+			return left, err
+		}
+		rooms, err := r.cluster.rooms(ctx)
+		if err != nil {
+			return left, err
+		}
+		rooms = slices.DeleteFunc(rooms, func(room admin.Room) bool { return !r.fleet.isNew(room.Backend, room.BackendName) })
+		if len(rooms) == 0 {
+			return []LeftRoom{}, nil
+		}
+		if deadline.IsZero() || len(rooms) < fewest {
+			fewest = len(rooms)
+			deadline = time.Now().Add(stuckTime)
+		}
+
+		left = r.moveBack(ctx, rooms, targets)
+		mayHelp := slices.ContainsFunc(rooms, func(room admin.Room) bool { return len(withVersionFor(room, targets)) > 0 })
+		if len(left) > 0 && (!mayHelp || time.Now().After(deadline)) {
+			return left, fmt.Errorf("%v. The new backends are drained, and stopping them frees their rooms (%d)", left[0], len(left))
+		}
+	}
+}
+
+// reopenOldBackends gives the new rooms to the old backends, and returns those. It also drains a new backend that has restarted.
+func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error) {
+	live, err := r.cluster.backends(ctx)
+	if err != nil {
+		return nil, err
+	}
+	serving := r.fleet.serving()
+	targets := slices.DeleteFunc(r.fleet.oldAmong(live), func(b admin.Backend) bool { return !hasName(serving, b.BackendName) })
+	if len(targets) == 0 {
+		err := r.cluster.setDraining(ctx, r.fleet.newAmong(live), false)
+		return nil, cmp.Or(err, errors.New("no old backend is left, so the new ones take all rooms"))
+	}
+
+	closed := slices.DeleteFunc(slices.Clone(targets), func(b admin.Backend) bool { return !b.Draining })
+	if err := r.cluster.setDraining(ctx, closed, false); err != nil {
+		return nil, err
+	}
+	open := slices.DeleteFunc(r.fleet.newAmong(live), func(b admin.Backend) bool { return b.Draining })
+	return targets, r.cluster.setDraining(ctx, open, true)
+}
+
+// moveBack tries each room once, and returns those whose move has failed.
+func (r *rollout) moveBack(ctx context.Context, rooms []admin.Room, targets []admin.Backend) []LeftRoom {
+	errs := make([]error, len(rooms))
+	var moves errgroup.Group
+	moves.SetLimit(maxConcurrentMoves)
+	for i, room := range rooms {
+		moves.Go(func() error {
+			errs[i] = r.moveRoomBack(ctx, room, targets)
+			return nil
+		})
+	}
+	_ = moves.Wait() // errs has the errors
+
+	left := []LeftRoom{}
+	for i, room := range rooms {
+		if errs[i] != nil {
+			left = append(left, LeftRoom{Room: room.Room, Name: room.Name, BackendName: room.BackendName, Reason: errs[i].Error()})
+		}
+	}
+	return left
+}
+
+func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []admin.Backend) error {
+	origin := r.trials.origin(room.Room)
+	if hasID(targets, origin) {
+		targets = slices.DeleteFunc(slices.Clone(targets), func(b admin.Backend) bool { return b.ID != origin })
+	}
+	to, found := r.fleet.choose(room, targets)
+	if !found {
+		return fmt.Errorf("its clients require version %q", room.RequiredVersion)
+	}
+
+	// The new code may be unable to save the room. It then continues from its last commit, and its clients resend the rest, as after a crash.
+	return r.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), DiscardState: true})
+}

@@ -1,0 +1,150 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+const (
+	// retryPause precedes the next try of a call, and the next look at a room that is between two states.
+	retryPause = 250 * time.Millisecond
+	// retryTime outlasts an election, and a backend's change of its tunnel.
+	retryTime = 10 * time.Second
+	// callTimeout exceeds the node's own timeouts for any call but a move.
+	callTimeout = 20 * time.Second
+)
+
+// hangs takes the place of a handler's name if a check has not ended within Config.Timeout.
+const hangs = "hangs"
+
+// API is what a rollout uses of an [admin.Client].
+type API interface {
+	Backends(ctx context.Context, app string) ([]admin.Backend, error)
+	Rooms(ctx context.Context, app, after string, limit int) (admin.RoomList, error)
+	ExplainRoom(context.Context, admin.Filter) (admin.RoomExplanation, error)
+	MoveRoom(ctx context.Context, app, room string, req admin.MoveRequest) (admin.Move, error)
+	Drain(ctx context.Context, app string, req admin.DrainRequest) (admin.Backend, error)
+	BackendAbilities(ctx context.Context, backend uint64) (admin.BackendAbilities, error)
+	CheckBackend(ctx context.Context, backend uint64, req admin.CheckRequest) (admin.CheckResult, error)
+}
+
+// cluster makes the calls for one app, and repeats those that are safe to repeat. It is constant once findFleet has returned.
+type cluster struct {
+	api     API
+	app     string
+	timeout time.Duration // of a check
+}
+
+// retry repeats a call while the cluster is unavailable.
+func retry[T any](ctx context.Context, call func(context.Context) (T, error)) (T, error) {
+	deadline := time.Now().Add(retryTime)
+	for {
+		callCtx, cancel := context.WithTimeout(ctx, callTimeout)
+		result, err := call(callCtx)
+		cancel()
+		failure, answered := errors.AsType[*admin.Failure](err)
+		if err == nil || answered && failure.Status < http.StatusInternalServerError || time.Now().After(deadline) {
+			return result, err
+		}
+		slept := chans.Sleep(ctx, retryPause)
+		if !slept {
+			return result, ctx.Err()
+		}
+	}
+}
+
+func isNotFound(err error) bool {
+	failure, answered := errors.AsType[*admin.Failure](err)
+	return answered && failure.Status == http.StatusNotFound
+}
+
+func (c *cluster) backends(ctx context.Context) ([]admin.Backend, error) {
+	return retry(ctx, func(ctx context.Context) ([]admin.Backend, error) { return c.api.Backends(ctx, c.app) })
+}
+
+// rooms returns the rooms that have a live backend.
+func (c *cluster) rooms(ctx context.Context) (rooms []admin.Room, err error) {
+	for after := ""; ; {
+		page, err := retry(ctx, func(ctx context.Context) (admin.RoomList, error) {
+			return c.api.Rooms(ctx, c.app, after, admin.MaxPage)
+		})
+		if err != nil {
+			return nil, err
+		}
+		rooms = append(rooms, slices.DeleteFunc(page.Rooms, func(room admin.Room) bool { return !isPlaced(room) })...)
+		after = page.Next
+		if after == "" {
+			return rooms, nil
+		}
+	}
+}
+
+func isPlaced(room admin.Room) bool { return room.Backend != 0 && room.Status != "free" }
+
+// explain returns an empty history for a room of which the cluster knows nothing.
+func (c *cluster) explain(ctx context.Context, room string) (admin.RoomExplanation, error) {
+	why, err := retry(ctx, func(ctx context.Context) (admin.RoomExplanation, error) {
+		return c.api.ExplainRoom(ctx, admin.Filter{App: c.app, Room: room, Limit: 1})
+	})
+	if isNotFound(err) {
+		return admin.RoomExplanation{Room: admin.Room{Room: room}}, nil
+	}
+	return why, err
+}
+
+// move waits for the result even if ctx ends, because the node would complete the move behind the back of the rollout.
+func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveRequest) error {
+	req.From = room.Backend
+	req.Cause = "drain" // unlike "move", it keeps the room's home
+	_, err := c.api.MoveRoom(context.WithoutCancel(ctx), c.app, room.Room, req)
+	return err
+}
+
+// setDraining skips the backends that have ended. Like move, it completes a call that has begun.
+func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, draining bool) error {
+	for _, b := range backends {
+		_, err := retry(ctx, func(context.Context) (admin.Backend, error) {
+			if ctx.Err() != nil {
+				return admin.Backend{}, ctx.Err()
+			}
+			callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+			defer cancel()
+			return c.api.Drain(callCtx, c.app, admin.DrainRequest{Backend: fmt.Sprint(b.ID), Cancel: !draining})
+		})
+		if err != nil && !isNotFound(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// check waits for a backend's check of a room, or for its sample if room is empty.
+func (c *cluster) check(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
+	req := admin.CheckRequest{Room: room, ID: rand.Uint64()}
+	for deadline := time.Now().Add(c.timeout); time.Now().Before(deadline); {
+		result, err := retry(ctx, func(ctx context.Context) (admin.CheckResult, error) { return c.api.CheckBackend(ctx, b.ID, req) })
+		if err != nil || result.Outcome != admin.CheckPending {
+			return result, err
+		}
+	}
+	return admin.CheckResult{Outcome: admin.CheckPending, FailedHandler: hangs}, nil
+}
+
+// checkSettled is like check, but waits for a room that is just leaving the backend.
+func (c *cluster) checkSettled(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
+	for deadline := time.Now().Add(retryTime); ; {
+		result, err := c.check(ctx, b, room)
+		if err != nil || result.Outcome != admin.CheckLeaving || time.Now().After(deadline) {
+			return result, err
+		}
+		chans.Sleep(ctx, retryPause)
+	}
+}

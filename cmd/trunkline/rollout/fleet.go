@@ -1,0 +1,196 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// defaultCapacity is the number of rooms that placement assumes for a backend without a capacity.
+const defaultCapacity = 1000
+
+// fleet has the backends of one rollout. It is safe for concurrent use.
+type fleet struct {
+	// These are constant, and describe the start of the rollout.
+	old, new []admin.Backend // new is not empty
+	checks   map[uint64]bool // the backends whose SDK answers checks
+
+	switched atomic.Bool // the new backends take rooms
+
+	mu     sync.Mutex
+	chosen map[uint64]int // how often each backend has been chosen; guarded by mu
+}
+
+// findFleet selects the backends and their app, and fails unless rooms can move among them with their state.
+func findFleet(ctx context.Context, c *cluster, cfg Config) (*fleet, error) {
+	all, err := c.api.Backends(ctx, c.app)
+	if err != nil {
+		return nil, err
+	}
+	f := &fleet{checks: map[uint64]bool{}, chosen: map[uint64]int{}}
+	f.new, err = selectNew(all, cfg)
+	if err != nil {
+		return nil, err
+	}
+	c.app = f.new[0].App
+	f.old = slices.DeleteFunc(all, func(b admin.Backend) bool { return b.App != c.app || hasID(f.new, b.ID) })
+	if len(f.old) == 0 {
+		return f, nil
+	}
+
+	if err := f.askAbilities(ctx, c); err != nil {
+		return nil, err
+	}
+	f.warn(cfg.Progress)
+	return f, nil
+}
+
+func selectNew(all []admin.Backend, cfg Config) (selected []admin.Backend, err error) {
+	for _, text := range cfg.Backends {
+		if !slices.ContainsFunc(all, func(b admin.Backend) bool { return isCalled(b, text) }) {
+			return nil, fmt.Errorf("backend %.64q not found; see 'trunkline backends'", text)
+		}
+	}
+	for _, b := range all {
+		isNamed := slices.ContainsFunc(cfg.Backends, func(text string) bool { return isCalled(b, text) })
+		if isNamed || len(cfg.Backends) == 0 && b.Version == cfg.Version {
+			selected = append(selected, b)
+		}
+	}
+
+	if len(selected) == 0 {
+		return nil, fmt.Errorf("no backend has version %.64q; see 'trunkline backends'", cfg.Version)
+	}
+	if slices.ContainsFunc(selected, func(b admin.Backend) bool { return b.App != selected[0].App }) {
+		return nil, errors.New("the new backends belong to several apps; select one with --app")
+	}
+	return selected, nil
+}
+
+func isCalled(b admin.Backend, text string) bool {
+	return b.BackendName == text || fmt.Sprint(b.ID) == text
+}
+
+func hasID(backends []admin.Backend, id uint64) bool {
+	return slices.ContainsFunc(backends, func(b admin.Backend) bool { return b.ID == id })
+}
+
+func hasName(backends []admin.Backend, name string) bool {
+	return slices.ContainsFunc(backends, func(b admin.Backend) bool { return b.BackendName == name })
+}
+
+// askAbilities checks the new backends too, because rooms must be able to come back.
+func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
+	var store string
+	for i, b := range slices.Concat(f.old, f.new) {
+		can, err := retry(ctx, func(ctx context.Context) (admin.BackendAbilities, error) { return c.api.BackendAbilities(ctx, b.ID) })
+		if isNotFound(err) {
+			return fmt.Errorf("check backend %q: it has just ended, or the node is too old for rollouts; retry, or upgrade all nodes", b.BackendName)
+		}
+		if err != nil {
+			return err
+		}
+		if i == 0 {
+			store = can.Store
+		}
+
+		switch {
+		case !can.Saves:
+			return fmt.Errorf("backend %q cannot save its rooms, so they would lose their state; a rollout needs an SDK backend with a save handler",
+				b.BackendName)
+		case can.Store != store:
+			return fmt.Errorf("the backends %q and %q do not share a store, so the rooms would lose their state; give both the same store",
+				f.old[0].BackendName, b.BackendName)
+		}
+		f.checks[b.ID] = can.Checks
+	}
+	return nil
+}
+
+func (f *fleet) warn(progress func(string)) {
+	for _, b := range f.new {
+		if !f.checks[b.ID] {
+			progress(fmt.Sprintf("warning: the SDK of backend %q is too old to check stored rooms or to save on request, "+
+				"so only the failures that it reports are noticed; upgrade its SDK", b.BackendName))
+		}
+	}
+	for _, b := range f.old {
+		if !slices.ContainsFunc(f.new, func(n admin.Backend) bool { return n.Region == b.Region }) {
+			progress(fmt.Sprintf("warning: no new backend is in the region of backend %q, so its rooms go to another region", b.BackendName))
+		}
+	}
+}
+
+// serving returns the old backends that take rooms during the rollout, and after its failure.
+func (f *fleet) serving() []admin.Backend {
+	open := slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return b.Draining })
+	if len(open) == 0 {
+		return f.old
+	}
+	return open
+}
+
+// isOld is also true for an old backend that has restarted under its name.
+func (f *fleet) isOld(id uint64, name string) bool { return !hasID(f.new, id) && hasName(f.old, name) }
+
+// isNew is also true for a new backend that has restarted under its name.
+func (f *fleet) isNew(id uint64, name string) bool { return !f.isOld(id, name) && hasName(f.new, name) }
+
+func (f *fleet) hasOnOld(room admin.Room) bool {
+	return isPlaced(room) && f.isOld(room.Backend, room.BackendName)
+}
+
+func (f *fleet) hasOnNew(room admin.Room) bool { return isPlaced(room) && hasID(f.new, room.Backend) }
+
+func (f *fleet) oldAmong(backends []admin.Backend) []admin.Backend {
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.isOld(b.ID, b.BackendName) })
+}
+
+func (f *fleet) newAmong(backends []admin.Backend) []admin.Backend {
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.isNew(b.ID, b.BackendName) })
+}
+
+// checkers returns those of the backends that answer checks.
+func (f *fleet) checkers(backends []admin.Backend) []admin.Backend {
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.checks[b.ID] })
+}
+
+func (f *fleet) needsOldVersion(room admin.Room) bool { return len(withVersionFor(room, f.new)) == 0 }
+
+func (f *fleet) mayMove(room admin.Room) bool { return f.hasOnOld(room) && !f.needsOldVersion(room) }
+
+func withVersionFor(room admin.Room, backends []admin.Backend) []admin.Backend {
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool {
+		return room.RequiredVersion != "" && b.Version != room.RequiredVersion
+	})
+}
+
+// choose returns the emptiest of the backends that have the room's version. It prefers the room's home, and then its present region.
+func (f *fleet) choose(room admin.Room, backends []admin.Backend) (to admin.Backend, found bool) {
+	backends = withVersionFor(room, backends)
+	if len(backends) == 0 {
+		return to, false
+	}
+	for _, region := range []string{room.Home.Region, room.Region} {
+		near := slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return b.Region != region })
+		if len(near) > 0 {
+			backends = near
+			break
+		}
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fullness := func(b admin.Backend) float64 {
+		return float64(b.Rooms+f.chosen[b.ID]+1) / float64(cmp.Or(b.Capacity, defaultCapacity))
+	}
+	to = slices.MinFunc(backends, func(a, b admin.Backend) int { return cmp.Compare(fullness(a), fullness(b)) })
+	f.chosen[to.ID]++
+	return to, true
+}

@@ -1,0 +1,197 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// recentTime is how long before the rollout a failure on an old backend shows that a room is failing.
+const recentTime = time.Minute
+
+// Failure is what has ended a rollout. It has a Handler or a Reason.
+type Failure struct {
+	Room        string `json:"room,omitempty"` // empty if a whole backend has failed
+	Name        string `json:"name,omitempty"`
+	BackendName string `json:"backendName"`
+	Handler     string `json:"handler,omitempty"` // like admin.Assignment.FailedHandler
+	Reason      string `json:"reason,omitempty"`
+}
+
+func (f *Failure) Error() string {
+	room := label(f.Room, f.Name)
+	switch {
+	case f.Room == "":
+		return fmt.Sprintf("backend %q has failed: %s", f.BackendName, f.Reason)
+	case f.Handler == "":
+		return fmt.Sprintf("room %s has failed on backend %q: %s", room, f.BackendName, f.Reason)
+	case f.Handler == "every":
+		return fmt.Sprintf(`the tick (handler "every") of room %s has failed on backend %q, whose log has the error`, room, f.BackendName)
+	}
+	return fmt.Sprintf("the handler %q of room %s has failed on backend %q, whose log has the error", f.Handler, room, f.BackendName)
+}
+
+func label(id, name string) string {
+	if name == "" || name == id {
+		return id
+	}
+	return fmt.Sprintf("%q (%s)", name, id)
+}
+
+// A judge decides whether a room's failure on a new backend ends the rollout. It is safe for concurrent use.
+type judge struct {
+	// These are constant.
+	cluster *cluster
+	fleet   *fleet
+	cfg     Config
+	since   time.Time // earlier failures are not recent
+
+	mu        sync.Mutex
+	survived  map[string]string // the handler whose recent errors a room has survived on an old backend; guarded by mu, like the other maps
+	excused   map[string]bool   // the rooms that were already failing
+	tolerated map[string]bool   // the other rooms that have failed; at most Config.Tolerate
+}
+
+func newJudge(c *cluster, f *fleet, cfg Config) *judge {
+	return &judge{
+		cluster: c, fleet: f, cfg: cfg, since: time.Now().Add(-recentTime),
+		survived: map[string]string{}, excused: map[string]bool{}, tolerated: map[string]bool{},
+	}
+}
+
+// isFailing reports whether the rollout has given up on a room, or the room crashes backends.
+func (j *judge) isFailing(room admin.Room) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.excused[room.Room] || j.tolerated[room.Room] || room.Crash != nil && room.Crash.Action == "quarantined"
+}
+
+// noteSurvivedErrors keeps what an old backend forgets when the room leaves.
+func (j *judge) noteSurvivedErrors(why admin.RoomExplanation) {
+	if why.Activity == nil || !j.fleet.hasOnOld(why.Room) || !j.isRecent(why.Activity.LastHandler, why.Activity.LastErrorAt) {
+		return
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.survived[why.Room.Room] = why.Activity.LastHandler
+}
+
+// isRecent is true for any failure of an alarm or a post, because their retries may be hours apart.
+func (j *judge) isRecent(handler string, at time.Time) bool {
+	return handler == "alarm" || handler == "post" || handler != "" && at.After(j.since)
+}
+
+// weigh returns the failure if it ends the rollout. movedIn is the epoch in which the rollout has moved the room to the new backend, or 0.
+func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) error {
+	if j.isFailing(admin.Room{Room: failure.Room}) {
+		return nil
+	}
+	if failure.Handler == "load" { // the new backend has saved nothing, so the old ones can still be asked
+		movedIn = 0
+	}
+	handlers, err := j.failuresOnOld(ctx, failure.Room, failure.Handler, movedIn)
+	if err != nil {
+		return cmp.Or(ctx.Err(), error(failure))
+	}
+	if explains(handlers, failure.Handler) {
+		j.excuse(failure.Room, failure.Name)
+		return nil
+	}
+
+	if movedIn == 0 && len(j.fleet.checkers(j.fleet.old)) == 0 {
+		j.cfg.Progress(fmt.Sprintf("warning: the SDK of the old backends is too old to tell whether room %s was already failing; "+
+			"if it was, use --tolerate", label(failure.Room, failure.Name)))
+	}
+	if failure.Handler == hangs {
+		failure.Handler = ""
+		failure.Reason = fmt.Sprintf("it has not loaded and saved within %v; look for a handler that hangs, or raise --timeout", j.cfg.Timeout)
+	}
+	return j.count(failure)
+}
+
+// explains reports whether a room in which the given handlers fail was bound to fail in one more.
+func explains(handlers []string, handler string) bool {
+	return slices.Contains(handlers, handler) || slices.Contains(handlers, "load")
+}
+
+// failuresOnOld returns the handlers of a room that fail on the old backends. Unless it knows of the given one, it has the room checked
+// there. After movedIn, the new code may have saved what the old cannot run, so nothing later counts.
+func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn uint64) ([]string, error) {
+	why, err := j.cluster.explain(ctx, room)
+	if err != nil {
+		return nil, err
+	}
+	handlers := j.knownFailures(why, movedIn)
+	checkers := j.fleet.checkers(j.fleet.old)
+	if explains(handlers, handler) || movedIn != 0 || len(checkers) == 0 {
+		return handlers, nil
+	}
+
+	own := slices.IndexFunc(checkers, func(b admin.Backend) bool { return b.ID == why.Room.Backend })
+	result, err := j.cluster.checkSettled(ctx, checkers[max(own, 0)], room)
+	if err != nil {
+		return nil, err
+	}
+	if result.FailedHandler != "" {
+		return append(handlers, result.FailedHandler), nil
+	}
+	why, err = j.cluster.explain(ctx, room)
+	return j.knownFailures(why, 0), err
+}
+
+// knownFailures returns the handlers that have recently failed on old backends, before the epoch movedIn unless that is 0.
+func (j *judge) knownFailures(why admin.RoomExplanation, movedIn uint64) (handlers []string) {
+	if movedIn == 0 {
+		j.noteSurvivedErrors(why)
+	}
+	for _, a := range why.Assignments {
+		if j.fleet.isOld(a.Backend, a.BackendName) && (movedIn == 0 || a.Epoch < movedIn) && j.isRecent(a.FailedHandler, a.FailedAt) {
+			handlers = append(handlers, a.FailedHandler)
+		}
+	}
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if handler := j.survived[why.Room.Room]; handler != "" {
+		handlers = append(handlers, handler)
+	}
+	return handlers
+}
+
+// examineUnmoved excuses a room whose move has not begun, if it fails on its old backend.
+func (j *judge) examineUnmoved(ctx context.Context, why admin.RoomExplanation) error {
+	handlers, err := j.failuresOnOld(ctx, why.Room.Room, "save", 0)
+	if len(handlers) > 0 {
+		j.excuse(why.Room.Room, why.Room.Name)
+	}
+	return err
+}
+
+func (j *judge) excuse(room, name string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.excused[room] {
+		j.cfg.Progress(fmt.Sprintf("room %s was already failing on the old backends, so it does not count", label(room, name)))
+	}
+	j.excused[room] = true
+}
+
+// count returns a failure that has no excuse, unless Config.Tolerate covers it.
+func (j *judge) count(failure *Failure) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.tolerated[failure.Room] {
+		return nil
+	}
+	if len(j.tolerated) >= j.cfg.Tolerate {
+		return failure
+	}
+	j.tolerated[failure.Room] = true
+	j.cfg.Progress(fmt.Sprintf("tolerated: %v", failure))
+	return nil
+}

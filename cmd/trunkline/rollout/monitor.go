@@ -1,0 +1,125 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+const monitorInterval = 500 * time.Millisecond
+
+// A monitor finds the failures that no trial sees: those of whole backends, of rooms that have passed, and of rooms that the cluster has
+// placed on a new backend. One goroutine owns it.
+type monitor struct {
+	cluster *cluster
+	fleet   *fleet
+	judge   *judge
+	trials  *trials
+
+	seen map[string]admin.Room // the rooms that were on new backends at the last look
+}
+
+// run returns the first failure that counts. After stepsEnded is closed, it takes one last look.
+func (m *monitor) run(ctx context.Context, stepsEnded <-chan struct{}) error {
+	for tick := time.Tick(monitorInterval); ; {
+		select {
+		case <-tick:
+		case <-stepsEnded:
+			return m.look(ctx)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if err := m.look(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func (m *monitor) look(ctx context.Context) error {
+	if err := m.lookAtBackends(ctx); err != nil || len(m.fleet.old) == 0 {
+		return err
+	}
+	rooms, err := m.cluster.rooms(ctx)
+	if err != nil {
+		return err
+	}
+
+	before := m.seen
+	m.seen = map[string]admin.Room{}
+	for _, room := range rooms {
+		if m.fleet.hasOnNew(room) {
+			m.seen[room.Room] = room
+		}
+	}
+	for id, room := range before {
+		if m.seen[id].Epoch == room.Epoch {
+			continue
+		}
+		if err := m.explainDeparture(ctx, room); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *monitor) lookAtBackends(ctx context.Context) error {
+	live, err := m.cluster.backends(ctx)
+	if err != nil {
+		return err
+	}
+	for _, b := range m.fleet.new {
+		i := slices.IndexFunc(live, func(other admin.Backend) bool { return other.ID == b.ID })
+		if i < 0 {
+			return m.describeEnd(b)
+		}
+		if live[i].Health == "failed" {
+			return &Failure{BackendName: b.BackendName, Reason: "it reports that it has failed"}
+		}
+	}
+	if len(m.fleet.old) > 0 && !m.fleet.switched.Load() && len(m.fleet.oldAmong(live)) == 0 {
+		return errors.New("the old backends have ended")
+	}
+	return nil
+}
+
+// describeEnd names the room too, if the backend had only one.
+func (m *monitor) describeEnd(b admin.Backend) *Failure {
+	failure := &Failure{BackendName: b.BackendName, Reason: "the backend has crashed, stopped or lost its connection"}
+	var rooms []admin.Room
+	for _, room := range m.seen {
+		if room.Backend == b.ID {
+			rooms = append(rooms, room)
+		}
+	}
+	if len(rooms) == 1 {
+		failure.Room, failure.Name = rooms[0].Room, rooms[0].Name
+	} else if len(rooms) > 1 {
+		failure.Reason += fmt.Sprintf(" with %d rooms", len(rooms))
+	}
+	return failure
+}
+
+// explainDeparture weighs the failures of a room that has left a new backend.
+func (m *monitor) explainDeparture(ctx context.Context, room admin.Room) error {
+	why, err := m.cluster.explain(ctx, room.Room)
+	if err != nil {
+		return err
+	}
+	var movedIn uint64
+	if m.trials.origin(room.Room) != 0 {
+		movedIn = room.Epoch
+	}
+	for _, a := range why.Assignments {
+		if a.Epoch < room.Epoch || a.FailedHandler == "" || !hasID(m.fleet.new, a.Backend) {
+			continue
+		}
+		failure := &Failure{Room: room.Room, Name: cmp.Or(room.Name, why.Room.Name), BackendName: a.BackendName, Handler: a.FailedHandler}
+		return m.judge.weigh(ctx, failure, movedIn)
+	}
+	return nil
+}

@@ -1,0 +1,291 @@
+// Package rollout hands an app's rooms from its old backends to new ones, and brings them back if the new ones fail. It uses only the
+// admin API.
+//
+// The new backends are drained until they have proved themselves. So they get only the rooms that the rollout gives them, and a room that
+// fails there returns to an old backend by the cluster's own rules, even if the rollout is killed.
+//
+//	rollout.go   the steps, in order
+//	fleet.go     which backends are old and new, whether rooms can move between them, and where each room goes
+//	cluster.go   the calls to the admin API
+//	stored.go    the check of stored rooms, before any room moves
+//	trial.go     one room's move, and the checks that follow it
+//	monitor.go   what else happens to the new backends meanwhile
+//	judge.go     whether a room's failure counts against the new backends
+//	back.go      the way back
+//
+// [Run] waits for all goroutines of the package.
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+const (
+	// firstRooms is how many rooms move before all others.
+	firstRooms = 3
+	// lastPasses is how often the rollout looks for remaining rooms, once the old backends get no new ones.
+	lastPasses = 3
+	// leastWatch is how long the new backends must stay up even without any room, unless Config.Watch is shorter.
+	leastWatch = 2 * time.Second
+)
+
+// Config describes one rollout.
+type Config struct {
+	App      string   // may be empty if only one app has such backends
+	Backends []string // the names or IDs of the new backends
+	Version  string   // selects the new backends if Backends is empty
+
+	Watch    time.Duration // how long each room must run on its new backend
+	Timeout  time.Duration // how long a room may take to load and save
+	Rate     int           // moves per second; positive
+	Tolerate int           // how many rooms may fail without ending the rollout
+
+	// Progress gets one line of text at a time, from any goroutine. A line may contain the names of rooms and backends.
+	Progress func(line string)
+}
+
+// Report is the result of a rollout.
+type Report struct {
+	Checked int          `json:"checked"` // the stored rooms that new backends have loaded without committing
+	Moved   int          `json:"moved"`   // the rooms that have passed on a new backend
+	Left    []LeftRoom   `json:"left"`    // the rooms that are not where they should be after the rollout, or after its way back
+	Old     []OldBackend `json:"old"`     // empty after a failure
+	Failure *Failure     `json:"failure,omitempty"`
+}
+
+// LeftRoom is a room that has not moved.
+type LeftRoom struct {
+	Room        string `json:"room"`
+	Name        string `json:"name,omitempty"`
+	BackendName string `json:"backendName"`
+	Reason      string `json:"reason"`
+}
+
+func (l LeftRoom) String() string {
+	return fmt.Sprintf("room %s stays on backend %q: %s", label(l.Room, l.Name), l.BackendName, l.Reason)
+}
+
+// OldBackend is an old backend after a successful rollout.
+type OldBackend struct {
+	BackendName string `json:"backendName"`
+	// Needed means that rooms require the backend's version, so it is not drained. Any other old backend is drained, and may stop.
+	Needed bool `json:"needed"`
+}
+
+var errInterrupted = errors.New("interrupted")
+
+// rollout is one call of Run. Its fields are constant, and safe for concurrent use.
+type rollout struct {
+	Config
+	cluster *cluster
+	fleet   *fleet
+	judge   *judge
+	trials  *trials
+}
+
+// Run carries out a rollout. If that fails or ctx ends, Run brings the rooms back before it returns the error.
+func Run(ctx context.Context, api API, cfg Config) (Report, error) {
+	report := Report{Left: []LeftRoom{}, Old: []OldBackend{}}
+	c := &cluster{api: api, app: cfg.App, timeout: cfg.Timeout}
+	f, err := findFleet(ctx, c, cfg)
+	if err != nil {
+		return report, fmt.Errorf("%w. Nothing has changed", err)
+	}
+	j := newJudge(c, f, cfg)
+	r := &rollout{Config: cfg, cluster: c, fleet: f, judge: j, trials: newTrials(c, f, j, cfg)}
+
+	err = r.runMonitored(ctx, &report)
+	report.Moved = r.trials.countPassed()
+	if err == nil {
+		return report, nil
+	}
+	if ctx.Err() != nil {
+		err = errInterrupted
+	}
+	report.Failure, _ = errors.AsType[*Failure](err)
+	report.Old = []OldBackend{}
+	if len(f.old) == 0 {
+		return report, err
+	}
+
+	cfg.Progress(fmt.Sprintf("%v; bringing the rooms back", err))
+	left, backErr := r.bringBack(context.WithoutCancel(ctx))
+	report.Left = left
+	if backErr != nil {
+		return report, fmt.Errorf("%w. The way back has failed too: %w", err, backErr)
+	}
+	return report, fmt.Errorf("%w. The old backends serve all rooms, and the new ones are drained", err)
+}
+
+// runMonitored runs the steps, and ends them at the first failure that they or the monitor find.
+func (r *rollout) runMonitored(ctx context.Context, report *Report) error {
+	m := &monitor{cluster: r.cluster, fleet: r.fleet, judge: r.judge, trials: r.trials}
+	stepsEnded := make(chan struct{})
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return m.run(ctx, stepsEnded) })
+	group.Go(func() error {
+		err := r.runSteps(ctx, report)
+		if err == nil {
+			close(stepsEnded)
+		}
+		return err
+	})
+	return group.Wait()
+}
+
+func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
+	hasStayedUp := time.After(min(r.Watch, leastWatch))
+	if len(r.fleet.old) == 0 {
+		r.Progress("the app has no other backend, so there is nothing to hand over")
+		chans.Wait(ctx, hasStayedUp)
+		return cmp.Or(ctx.Err(), r.cluster.setDraining(ctx, r.fleet.new, false))
+	}
+
+	if err := r.closeNewBackends(ctx); err != nil {
+		return err
+	}
+	report.Checked, err = r.checkStoredRooms(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.moveRunningRooms(ctx); err != nil {
+		return err
+	}
+	chans.Wait(ctx, hasStayedUp)
+
+	report.Old, err = r.switchBackends(ctx)
+	if err != nil {
+		return err
+	}
+	report.Left, err = r.moveLastRooms(ctx, report.Old)
+	return err
+}
+
+// closeNewBackends makes the old backends get all new rooms.
+func (r *rollout) closeNewBackends(ctx context.Context) error {
+	if err := r.cluster.setDraining(ctx, r.fleet.serving(), false); err != nil {
+		return err
+	}
+	return r.cluster.setDraining(ctx, r.fleet.new, true)
+}
+
+// moveRunningRooms moves a few rooms at a time until one has passed, and then the others. It also watches the rooms that the new
+// backends have got before the rollout.
+func (r *rollout) moveRunningRooms(ctx context.Context) error {
+	rooms, err := r.cluster.rooms(ctx)
+	if err != nil {
+		return err
+	}
+	early := slices.DeleteFunc(slices.Clone(rooms), func(room admin.Room) bool { return !r.fleet.hasOnNew(room) })
+	waiting := slices.DeleteFunc(rooms, func(room admin.Room) bool { return !r.fleet.mayMove(room) || r.judge.isFailing(room) })
+	slices.SortStableFunc(waiting, byRisk)
+
+	for hasPassed := false; !hasPassed && len(early)+len(waiting) > 0; {
+		count := min(firstRooms, len(waiting))
+		before := r.trials.countPassed()
+		r.Progress(fmt.Sprintf("trying the first rooms (%d) for %v", count+len(early), r.Watch))
+		if err := r.trials.run(ctx, slices.Concat(early, waiting[:count])); err != nil {
+			return err
+		}
+		hasPassed = r.trials.countPassed() > before
+		early, waiting = nil, waiting[count:]
+	}
+	if len(waiting) > 0 {
+		r.Progress(fmt.Sprintf("moving the other rooms (%d)", len(waiting)))
+	}
+	return r.trials.run(ctx, waiting)
+}
+
+// byRisk puts first the rooms with the fewest players. Empty rooms come last, because they may run little of the game's code.
+func byRisk(a, b admin.Room) int {
+	if a.Sessions == 0 || b.Sessions == 0 {
+		return cmp.Compare(b.Sessions, a.Sessions)
+	}
+	return cmp.Compare(a.Sessions, b.Sessions)
+}
+
+// switchBackends makes the new backends get the new rooms. An old backend stays open if its version is required.
+func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
+	rooms, err := r.cluster.rooms(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.cluster.setDraining(ctx, r.fleet.new, false); err != nil {
+		return nil, err
+	}
+	r.fleet.switched.Store(true)
+
+	live, err := r.cluster.backends(ctx)
+	if err != nil {
+		return nil, err
+	}
+	result := []OldBackend{}
+	var needless []admin.Backend
+	for _, b := range r.fleet.oldAmong(live) {
+		needed := slices.ContainsFunc(rooms, func(room admin.Room) bool { return room.Backend == b.ID && r.fleet.needsOldVersion(room) })
+		result = append(result, OldBackend{BackendName: b.BackendName, Needed: needed})
+		if !needed {
+			needless = append(needless, b)
+		}
+	}
+	return result, r.cluster.setDraining(ctx, needless, true)
+}
+
+// moveLastRooms moves the rooms that have begun or returned meanwhile, and those that were already failing. It returns the rest.
+func (r *rollout) moveLastRooms(ctx context.Context, old []OldBackend) ([]LeftRoom, error) {
+	for pass := 0; ; pass++ {
+		rooms, err := r.cluster.rooms(ctx)
+		if err != nil {
+			return nil, err
+		}
+		movable := slices.DeleteFunc(slices.Clone(rooms), func(room admin.Room) bool {
+			return !r.fleet.mayMove(room) || pass > 0 && r.judge.isFailing(room)
+		})
+		if len(movable) == 0 || pass == lastPasses {
+			return r.explainLeftRooms(rooms, old)
+		}
+
+		r.Progress(fmt.Sprintf("moving the remaining rooms (%d)", len(movable)))
+		if err := r.trials.run(ctx, movable); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// explainLeftRooms fails if a healthy room is still on an old backend that is about to stop.
+func (r *rollout) explainLeftRooms(rooms []admin.Room, old []OldBackend) ([]LeftRoom, error) {
+	left := []LeftRoom{}
+	for _, room := range rooms {
+		if !r.fleet.hasOnOld(room) {
+			continue
+		}
+		var reason string
+		switch {
+		case r.fleet.needsOldVersion(room):
+			reason = fmt.Sprintf("its clients require version %q", room.RequiredVersion)
+		case r.judge.isFailing(room):
+			reason = "it is failing"
+		case room.Status != "firm":
+			reason = "the backend has not accepted it yet"
+		case slices.Contains(old, OldBackend{BackendName: room.BackendName, Needed: true}):
+			reason = "that backend still takes rooms"
+		default:
+			reason = r.trials.lastObstacle(room.Room)
+			if err := r.judge.count(&Failure{Room: room.Room, Name: room.Name, BackendName: room.BackendName, Reason: reason}); err != nil {
+				return nil, err
+			}
+		}
+		left = append(left, LeftRoom{Room: room.Room, Name: room.Name, BackendName: room.BackendName, Reason: reason})
+	}
+	return left, nil
+}

@@ -1,0 +1,71 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// maxConcurrentChecks limits the copies of stored rooms that run at once.
+const maxConcurrentChecks = 8
+
+// checkStoredRooms makes the new backends run copies of some stored rooms, and returns how many have passed.
+func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
+	backends := r.fleet.checkers(r.fleet.new)
+	if len(backends) == 0 {
+		return 0, nil
+	}
+	sample, err := r.cluster.check(ctx, backends[0], "")
+	if err != nil {
+		return 0, err
+	}
+	if sample.Outcome == admin.CheckUnreadable || sample.Outcome == admin.CheckPending {
+		r.Progress(fmt.Sprintf("warning: backend %q cannot list the stored rooms, so only running rooms are checked; see its log", backends[0].BackendName))
+	}
+	if len(sample.Rooms) == 0 {
+		return 0, nil
+	}
+
+	r.Progress("loading some stored rooms without committing")
+	var passed atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentChecks)
+	for i := range max(len(sample.Rooms), len(backends)) { // each backend gets at least one
+		group.Go(func() error {
+			hasPassed, err := r.checkStoredRoom(ctx, backends[i%len(backends)], sample.Rooms[i%len(sample.Rooms)])
+			if hasPassed && i < len(sample.Rooms) {
+				passed.Add(1)
+			}
+			return err
+		})
+	}
+	err = group.Wait()
+	return int(passed.Load()), err
+}
+
+// checkStoredRoom skips a room that runs, because its copy could disturb what the room holds outside the store, such as a lock.
+func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id string) (hasPassed bool, err error) {
+	why, err := r.cluster.explain(ctx, id)
+	if err != nil || isPlaced(why.Room) || r.fleet.needsOldVersion(why.Room) || r.judge.isFailing(why.Room) {
+		return false, err
+	}
+
+	result, err := r.cluster.checkSettled(ctx, b, id)
+	failure := &Failure{Room: id, Name: cmp.Or(result.Name, why.Room.Name), BackendName: b.BackendName, Handler: result.FailedHandler}
+	switch {
+	case err != nil:
+		failure.Reason = "the backend has ended or stopped responding while it ran a copy of the room: " + err.Error()
+		return false, failure
+	case result.Outcome == admin.CheckUnreadable:
+		failure.Reason = "the backend cannot read the room from the store"
+		return false, r.judge.count(failure)
+	case result.FailedHandler != "":
+		return false, r.judge.weigh(ctx, failure, 0)
+	}
+	return result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning, nil
+}

@@ -1,0 +1,229 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// maxConcurrentMoves limits the rooms that move or load at once.
+const maxConcurrentMoves = 16
+
+// trials moves rooms to the new backends, and watches each of them there. It is safe for concurrent use.
+type trials struct {
+	// These are constant.
+	cluster *cluster
+	fleet   *fleet
+	judge   *judge
+	cfg     Config
+
+	mu        sync.Mutex
+	passed    map[string]bool   // by the room's ID; guarded by mu, like the other maps
+	origins   map[string]uint64 // the old backend of each room that has moved
+	obstacles map[string]string // why a room's last move has not begun
+}
+
+// stay is one assignment of a room to a new backend. The goroutine of the room's trial owns it.
+type stay struct {
+	room, name string
+	backend    admin.Backend
+	epoch      uint64
+	moved      bool // the rollout has brought the room here
+	loaded     bool // the backend is known to have loaded the room
+}
+
+func newTrials(c *cluster, f *fleet, j *judge, cfg Config) *trials {
+	return &trials{
+		cluster: c, fleet: f, judge: j, cfg: cfg,
+		passed: map[string]bool{}, origins: map[string]uint64{}, obstacles: map[string]string{},
+	}
+}
+
+// run returns when the trials of all rooms have ended, or after the first failure that counts.
+func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
+	group, trialCtx := errgroup.WithContext(ctx)
+	places := make(chan struct{}, maxConcurrentMoves)
+	for i, room := range rooms {
+		if i > 0 {
+			chans.Sleep(trialCtx, time.Second/time.Duration(t.cfg.Rate))
+		}
+		if trialCtx.Err() != nil {
+			break
+		}
+		places <- struct{}{}
+		leavePlace := sync.OnceFunc(func() { <-places })
+		group.Go(func() error { return t.try(trialCtx, room, leavePlace) })
+	}
+	return cmp.Or(group.Wait(), ctx.Err())
+}
+
+// try moves a room, and inspects it after its load and again after Config.Watch. It calls leavePlace once the room is loaded.
+func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) error {
+	defer leavePlace()
+	s, err := t.begin(ctx, room.Room)
+	if s == nil || t.judge.isFailing(room) {
+		return err
+	}
+	s.name = cmp.Or(s.name, room.Name)
+
+	runs, err := t.inspect(ctx, s)
+	if !runs {
+		return err
+	}
+	leavePlace()
+
+	chans.Sleep(ctx, t.cfg.Watch)
+	runs, err = t.inspect(ctx, s)
+	if runs {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.passed[s.room] = true
+	}
+	return err
+}
+
+// begin moves a room, unless it is on a new backend already. It returns nil if the room has not got there.
+func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
+	before, err := t.cluster.explain(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	room := before.Room
+	if i := slices.IndexFunc(t.fleet.new, func(b admin.Backend) bool { return b.ID == room.Backend }); i >= 0 {
+		return &stay{room: id, name: room.Name, backend: t.fleet.new[i], epoch: room.Epoch, loaded: true}, nil
+	}
+	if !t.fleet.mayMove(room) {
+		return nil, nil
+	}
+
+	t.judge.noteSurvivedErrors(before)
+	to, _ := t.fleet.choose(room, t.fleet.new)
+	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true})
+	t.noteMove(room, moveErr)
+
+	// An error may only mean that the load is slow. And a room that has failed may be back by now, so only its history can tell.
+	after, err := t.cluster.explain(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range after.Assignments {
+		if a.Backend == to.ID && a.Epoch > room.Epoch {
+			return &stay{room: id, name: room.Name, backend: to, epoch: a.Epoch, moved: true, loaded: moveErr == nil}, nil
+		}
+	}
+	chans.Sleep(ctx, retryPause)
+	return nil, t.judge.examineUnmoved(ctx, after)
+}
+
+func (t *trials) noteMove(room admin.Room, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.origins[room.Room] = room.Backend
+	delete(t.obstacles, room.Room)
+	if err != nil {
+		t.obstacles[room.Room] = err.Error()
+	}
+}
+
+// inspect makes a room save and commit, and reports whether it still runs without a failure. The check waits for a slow load.
+func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
+	var result admin.CheckResult
+	for deadline := time.Now().Add(retryTime); ; {
+		why, err := t.cluster.explain(ctx, s.room)
+		if err != nil {
+			return false, err
+		}
+		hasLeft := why.Room.Epoch != s.epoch || !isPlaced(why.Room)
+		if handler := cmp.Or(s.failedHandler(why), result.FailedHandler); handler != "" {
+			return false, t.fail(ctx, s, handler)
+		}
+
+		switch {
+		case hasLeft:
+			return false, nil
+		case result.Outcome == admin.CheckRunning:
+			return true, nil
+		case result.Outcome != "" && result.Outcome != admin.CheckLeaving && !s.loaded:
+			return false, t.fail(ctx, s, "load")
+		case result.Outcome != "" && time.Now().After(deadline):
+			return false, nil
+		case result.Outcome != "": // the table has yet to show the room's release
+			chans.Sleep(ctx, retryPause)
+		}
+
+		result, err = t.check(ctx, s, why)
+		if err != nil {
+			return false, err
+		}
+		s.name = cmp.Or(result.Name, s.name)
+		s.loaded = s.loaded || result.Outcome == admin.CheckRunning
+	}
+}
+
+// check falls back on the room's activity if the backend's SDK answers no checks.
+func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) (admin.CheckResult, error) {
+	switch {
+	case !t.fleet.checks[s.backend.ID] && (s.loaded || why.Activity != nil):
+		return admin.CheckResult{Outcome: admin.CheckRunning}, nil
+	case !t.fleet.checks[s.backend.ID]:
+		return admin.CheckResult{Outcome: admin.CheckNothing}, nil
+	}
+	result, err := t.cluster.check(ctx, s.backend, s.room)
+	if err != nil {
+		reason := "the backend has ended or stopped responding: " + err.Error()
+		return result, &Failure{Room: s.room, Name: s.name, BackendName: s.backend.BackendName, Reason: reason}
+	}
+	return result, nil
+}
+
+// failedHandler returns the handler that has failed during the stay, as far as the cluster knows, or "".
+func (s *stay) failedHandler(why admin.RoomExplanation) string {
+	if why.Room.Epoch == s.epoch && why.Activity != nil && why.Activity.SurvivedErrors > 0 {
+		return why.Activity.LastHandler
+	}
+	i := slices.IndexFunc(why.Assignments, func(a admin.Assignment) bool { return a.Epoch == s.epoch })
+	if i < 0 {
+		return ""
+	}
+	a := why.Assignments[i]
+	if a.FailedHandler == "" && !s.loaded && a.Cause == admin.CauseMoved { // the backend has refused the room, and the node has taken it back
+		return "load"
+	}
+	return a.FailedHandler
+}
+
+func (t *trials) fail(ctx context.Context, s *stay, handler string) error {
+	failure := &Failure{Room: s.room, Name: s.name, BackendName: s.backend.BackendName, Handler: handler}
+	if s.moved {
+		return t.judge.weigh(ctx, failure, s.epoch)
+	}
+	return t.judge.weigh(ctx, failure, 0)
+}
+
+func (t *trials) countPassed() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.passed)
+}
+
+// origin returns the old backend that has had a room, or 0.
+func (t *trials) origin(room string) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.origins[room]
+}
+
+// lastObstacle says why a room is still on an old backend.
+func (t *trials) lastObstacle(room string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return cmp.Or(t.obstacles[room], "it does not stay on the new backends; see 'trunkline rooms why'")
+}

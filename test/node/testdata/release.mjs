@@ -1,0 +1,43 @@
+// One release of the game in rollout_game_test.go, which describes the settings and has the same game in Go.
+import { setTimeout as sleep } from "node:timers/promises";
+import { CloseError, directoryBucket, serve } from "../../../sdk/js/backend/backend.js";
+
+const { Node, Secret, Store, Name, Version, Fault, Room, LoadMillis } = JSON.parse(process.argv[2]);
+/** @param {{ name: string }} room @param {string} fault */
+const has = (room, fault) => Fault === fault && (!Room || Room === room.name);
+
+serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, store: directoryBucket(Store) }, {
+  async load(room) {
+    await sleep(LoadMillis);
+    if (has(room, "load")) throw new Error("cannot read the save");
+    if (has(room, "refuse")) throw new CloseError(4600, "go away");
+    if (has(room, "hang")) await new Promise(() => {});
+    room.data = Number(room.saved ?? 0);
+    if (room.epoch === 0n) {
+      room.data += 1000;
+      room.broadcast("from a copy");
+      room.post("witness", "from a copy");
+      room.setAlarm(Date.now());
+    }
+    room.every(20, () => {
+      if (has(room, "tick") || has(room, "survived")) throw new Error("cannot tick");
+      if (has(room, "crash")) process.exit(1);
+    });
+  },
+  message(room, session, message) {
+    if (String(message) === "fail") throw new Error("cannot handle the message");
+    session.send(`${Name} ${++room.data}`);
+  },
+  request(room) {
+    room.release();
+    return new Response();
+  },
+  alarm(room) {
+    room.delete();
+  },
+  save(room) {
+    if (has(room, "save")) throw new Error("cannot save");
+    return String(room.data);
+  },
+  error: (room) => has(room, "survived") ? "continue" : "reload",
+});
