@@ -1,56 +1,91 @@
 #!/bin/sh
-# Moves the build in dist to /opt/game, and makes it the game. Players stay connected, and a build that cannot start changes nothing.
+# Moves the build in dist to /opt/game, and makes it the game. Players stay connected, and a build that fails is removed again.
+#   sh deploy/release.sh [--back] [--force | flags of 'trunkline rollout']
+# --back returns to the previous release instead, and --force stops the old backend without trying the new one.
 set -eu
 fail() { echo "release.sh: $*" >&2; exit 1; }
 [ "$(id -u)" = 0 ] || fail "this needs root; run it with sudo"
 [ -e /etc/game.env ] || fail "this server is not prepared; run deploy/setup.sh first"
-cd "$(dirname "$0")/.."
-for file in dist/server/main.js dist/web/index.html; do
-  [ -e $file ] || fail "found no $file in $PWD; run 'npm run build', and copy dist here"
+back='' force=''
+for flag; do
+  shift
+  case $flag in
+  --back) back=yes ;;
+  --force) force=yes ;;
+  *) set -- "$@" "$flag" ;;
+  esac
 done
+[ "$force" ] || trunkline rollout --help >/dev/null 2>&1 || fail "this server's Trunkline is too old; run deploy/setup.sh with a newer package"
+cd "$(dirname "$0")/.."
 umask 022
 exec 9</opt/game
 flock --nonblock 9 || fail "another release is under way"
-
-new=$(date -u +%Y%m%d-%H%M%S)
-dir=/opt/game/releases/$new
-mkdir "$dir"
-trap 'systemctl disable --quiet --now "game@$new"; rm -r "$dir"' EXIT
+live=$(basename "$(dirname "$(readlink /opt/game/page)")")
 trap 'exit 1' HUP INT TERM PIPE
-cp -rL dist/server dist/web "$dir"
-rm -r dist # or the next upload would inherit its files
-echo '{ "type": "module" }' >"$dir/server/package.json"
-chmod -R a+rX "$dir"
-find "$dir/web" -type f -regex '.*\.\(html\|js\|css\|json\|svg\|wasm\)' -exec gzip --keep --force --no-name {} +
 
-# The page also has the assets of the earlier releases, for players who have an old page open.
-cd /opt/game/releases
-mkdir "$new/page"
+if [ "$back" ]; then
+  cd /opt/game/releases
+  new=$(printf '%s\n' * | grep -xF -B 1 "$live" | grep -vxF "$live") || fail "there is no earlier release"
+  trap 'systemctl disable --quiet --now "game@$new"' EXIT
+else
+  for file in dist/server/main.js dist/web/index.html; do
+    [ -e $file ] || fail "found no $file in $PWD; run 'npm run build', and copy dist here"
+  done
+  new=$(date -u +%Y%m%d-%H%M%S)
+  dir=/opt/game/releases/$new
+  mkdir "$dir"
+  trap 'systemctl disable --quiet --now "game@$new"; rm -r "$dir"' EXIT
+  cp -rL dist/server dist/web "$dir"
+  rm -r dist # or the next upload would inherit its files
+  echo '{ "type": "module" }' >"$dir/server/package.json"
+  chmod -R a+rX "$dir"
+  find "$dir/web" -type f -regex '.*\.\(html\|js\|css\|json\|svg\|wasm\)' -exec gzip --keep --force --no-name {} +
+  cd /opt/game/releases
+fi
+
+# The page also has the assets of the other releases, for players who have another page open.
+mkdir -p "$new/page"
 for assets in */web/assets; do
   [ ! -d "$assets" ] || cp -rlf "$assets" "$new/page"
 done
 cp -rlf "$new/web/." "$new/page"
 
+show_log() { journalctl --no-pager --lines 30 --unit "game@$new" >&2 || true; }
 is_attached() { trunkline backends --json | grep -q "\"$new\""; }
 has_run_steadily() { systemctl is-active --quiet "game@$new" && [ "$(systemctl show --value -p NRestarts "game@$new")" = 0 ]; }
 systemctl start "game@$new"
-for _ in $(seq 60); do
+for _ in $(seq 300); do
   if is_attached || ! has_run_steadily; then break; fi
-  sleep 0.5
+  sleep 0.1
 done
-sleep 2 # a backend may also fail just after it has attached
-if ! is_attached || ! has_run_steadily; then
-  journalctl --no-pager --lines 30 --unit "game@$new" >&2
+if ! is_attached; then
+  show_log
   fail "the new backend does not start, so the game stays as it was"
 fi
 
-systemctl enable --quiet "game@$new"
+# From here on, only the status of the rollout decides which backend stops. The rollout undoes itself if it is interrupted.
+trap : HUP INT TERM PIPE
+report=/opt/game/rollout.txt
+: >$report
+if [ "$force" ]; then
+  trunkline drain --cancel "$new" >/dev/null
+elif ! trunkline rollout "$new" "$@" >$report; then
+  trap '' HUP INT TERM PIPE
+  trunkline drain --cancel "$live" >/dev/null 2>&1 || true # in case the rollout was killed
+  show_log
+  fail "release $new has failed, so the game stays as it was"
+fi
+
 trap - EXIT
 trap '' HUP INT TERM PIPE # the rest must not stop halfway
+systemctl enable --quiet "game@$new"
 ln -sfn "releases/$new/page" ../page.new
 mv -T ../page.new ../page
 for old in *; do
-  [ "$old" = "$new" ] || systemctl disable --quiet --now "game@$old" # its rooms move to the new backend
+  [ "$old" = "$new" ] || grep -qF "\"$old\" is still needed" $report || systemctl disable --quiet --now "game@$old"
 done
-printf '%s\n' * | grep -vx "$new" | head -n -4 | xargs -r rm -r
-echo "Release $new is live."
+remove() { systemctl is-active --quiet "game@$1" || rm -r "$1"; }
+[ ! "$back" ] || remove "$live" # or a later --back could return to it
+for old in $(printf '%s\n' * | grep -vx "$new" | head -n -4); do remove "$old"; done
+cat $report || true
+echo "Release $new is live." || true

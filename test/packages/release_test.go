@@ -1,0 +1,93 @@
+//go:build e2e
+
+package packages
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// releases deploys variants of the shooter's first build, which is in the folder first, while a player is in a match.
+type releases struct {
+	game     project
+	host     *server
+	player   pilot
+	commands string // they upload and release dist
+}
+
+// withFlags adds flags to the last of some commands.
+func withFlags(commands, flags string) string { return strings.TrimSpace(commands) + " " + flags }
+
+// variant returns the commands that deploy the first build with another title, and with a statement in front of the match's game loop.
+func (r releases) variant(statement string) string {
+	r.game.t.Helper()
+	r.game.run("mv dist second; cp -r first dist; echo '<!-- a variant -->' >>dist/web/index.html")
+	code := r.game.read("dist/server/main.js")
+	loop := regexp.MustCompile(`room\.every\(\w+, \(elapsed\) => tick`).FindString(code)
+	if loop == "" {
+		r.game.t.Fatal("the build lacks the match's game loop")
+	}
+	code = strings.Replace(code, loop, statement+";\n"+loop, 1)
+	code = regexp.MustCompile(`load\(room\) \{(\s*if \(regionOf)`).ReplaceAllString(code, "async load(room) {$1")
+	r.game.write("dist/server/main.js", code)
+	return fmt.Sprintf("trap 'rm -r dist; mv second dist' EXIT\n%s", withFlags(r.commands, "--watch 1s"))
+}
+
+func (r releases) showsVariant() bool {
+	_, page := r.host.get(gameURL)
+	return strings.Contains(page, "a variant")
+}
+
+// deployBad expects status 1, the handler's name and its error, and a game that goes on as it was.
+func (r releases) deployBad(statement, handler string) {
+	t := r.game.t
+	t.Helper()
+	service, kept := r.host.backendService(), r.host.run("ls /opt/game/releases")
+	out, err := r.game.command("sh", "-eu", "-c", r.variant(statement)).CombinedOutput()
+	named := regexp.MustCompile(`handler "` + handler + `"\)? of room "match:`)
+	if fmt.Sprint(err) != "exit status 1" || !named.Match(out) || !strings.Contains(string(out), "Error: a bad release") {
+		t.Errorf("got %v, want status 1 with the handler %s, its room and its error:\n%s", err, handler, out)
+	}
+	if r.showsVariant() || r.host.backendService() != service || r.host.run("ls /opt/game/releases") != kept {
+		t.Error("a bad release has replaced the page or the backend, or was kept")
+	}
+	r.player.awaitTicks()
+}
+
+// deploySlowAndGoBack deploys a good release whose loads are slow, although no release can load one of the stored rooms.
+func (r releases) deploySlowAndGoBack() {
+	t := r.game.t
+	service := r.host.backendService()
+	r.storeBrokenRoom()
+	out := r.game.run(r.variant("await new Promise((resolve) => setTimeout(resolve, 2000))"))
+	if !strings.Contains(out, "was already failing") || !r.showsVariant() || r.host.backendService() == service {
+		t.Errorf("the broken room was not checked, or the page or the backend is still the old one:\n%s", out)
+	}
+	r.player.awaitTicks()
+
+	back := withFlags(blockOf(t, deployPage, "--back"), "--watch 1s")
+	r.game.run(back)
+	if r.showsVariant() || r.host.backendService() != service {
+		t.Error("the page or the backend has not gone back")
+	}
+	r.player.awaitTicks()
+	r.game.fails(back, "there is no earlier release")
+}
+
+func (r releases) storeBrokenRoom() {
+	t := r.game.t
+	const name = "match:broken"
+	id, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), name)
+	harness.Check(t, err)
+	dir := t.TempDir()
+	w, _, err := store.Open(t.Context(), store.Dir(dir), id, 1)
+	harness.Check(t, err)
+	harness.Check(t, w.Commit(t.Context(), store.State{Content: []byte("no JSON"), Name: name, Kind: "match"}))
+	r.game.run(fmt.Sprintf("scp -r %q/room-%v root@%s:", dir, id, serverName))
+	r.host.run("chown -R --reference /var/lib/private/game /root/room-*; mv /root/room-* /var/lib/private/game")
+}
