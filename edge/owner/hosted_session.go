@@ -60,6 +60,7 @@ type HostedSession struct {
 
 	state       sessionState       // sessionLoading and sessionOpen imply that the room has a tunnel
 	announced   bool               // the session was open on this or an earlier tunnel; never cleared
+	accepted    bool               // the backend has accepted the session; never cleared
 	bodyPending bool               // the request's empty body has arrived before Open, which sends it
 	roundTrip   atomic.Uint32      // the client's last round trip in microseconds, or 0; needs no lock
 	response    responseProgress   // zero unless the session is a request; needs no lock

@@ -96,7 +96,7 @@ type move struct {
 	tunnel     *Tunnel           // of the backend that the room leaves; never nil
 	forced     bool              // the room moves even if its backend fails to save it
 	unstarted  bool              // the room's process has failed to start, so it has seen no open request or upgrade
-	endsTrial  bool              // the room returns from a backend that has refused it
+	endsTrial  bool              // the room returns from a backend on which it has failed its trial
 	audiences  []Audience        // the peers that pause their clients' messages until the end; none after a failure
 	drained    []<-chan struct{} // one for each audience, closed when its last message has been forwarded
 	decided    chan struct{}     // closed when the state is decided

@@ -8,7 +8,7 @@ import (
 )
 
 // This file has the second half of a move with MoveRequest.Trial. The room ran on the backend that it has left, so a target that
-// refuses it for any reason is at fault, and the room's clients must not learn of that.
+// refuses it for any reason is at fault, and the room's clients must not learn of that. So is one that fails while they join again.
 
 // isOnTrial reports whether a room that its backend has refused can return to the one before.
 func (mv *mover) isOnTrial(h *HostedRoom) bool {
@@ -16,7 +16,26 @@ func (mv *mover) isOnTrial(h *HostedRoom) bool {
 	return isLive
 }
 
-// returnFromTrial begins to move a refused room back. The room must be locked, and have a tunnel and no move.
+// joinFailed reports whether a session that its backend closes stays open, because its room returns. The room must be locked.
+func (mv *mover) joinFailed(s *HostedSession, code wire.Code) (isLeaving bool) {
+	h := s.hosted
+	if code != wire.CodeInternal || s.accepted || !s.Returns() || s.info.Kind.IsRequest() {
+		return false
+	}
+	if h.move != nil {
+		return h.move.endsTrial
+	}
+	arrival, _ := mv.arrivals.expected.Get(arrivalKey{h.room.Key, h.backend.id})
+	if _, isLive := mv.env.LiveBackend(arrival.returnTo); !isLive {
+		return false
+	}
+
+	h.tunnel.failures.propose(failure{h.room.ID, h.epoch, wire.HandlerJoin}) // the backend's own report may come too late
+	mv.returnFromTrial(h)
+	return true
+}
+
+// returnFromTrial begins to move a room back. The room must be locked, and have a tunnel and no move.
 func (mv *mover) returnFromTrial(h *HostedRoom) {
 	key := arrivalKey{h.room.Key, h.backend.id}
 	source := mv.arrivals.expected.Take(key).returnTo // a room returns once
@@ -31,7 +50,7 @@ func (mv *mover) returnFromTrial(h *HostedRoom) {
 			m.tunnel.failures.await(ctx, key.ID)
 			err := mv.run(h, m, func() error { return mv.moveTo(ctx, h, m, handover, mv.forceRelease) })
 			mv.count("failed", err)
-			mv.logMoveAfterFailure(h, "a backend cannot load a room during a rollout", err)
+			mv.logMoveAfterFailure(h, "a backend has failed to take over a room in a rollout", err)
 		})
 	})
 }

@@ -168,6 +168,7 @@ func (t *Tunnel) inFlight() (open []room.InFlight) {
 // SessionAccepted subscribes a session to the room's broadcasts.
 func (t *Tunnel) SessionAccepted(channel uint32) {
 	t.updateSession(channel, func(s *HostedSession) {
+		s.accepted = true
 		s.hosted.confirmRow()
 		s.client.Accepted(&t.batch)
 	})
@@ -200,6 +201,10 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 // CloseSession disconnects one client at the backend's request.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateSession(channel, func(s *HostedSession) {
+		isLeaving := t.owner.mover.joinFailed(s, code)
+		if isLeaving {
+			return
+		}
 		if !s.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			t.env.Stats.Kicks.Add(1)
 		}

@@ -31,7 +31,7 @@ import (
 type release struct {
 	Node, Secret, Store string
 	Name, Version       string
-	// Fault is "load", "refuse", "hang", "tick", "survived" for a tick whose room goes on, "save" or "crash".
+	// Fault is "load", "refuse", "hang", "join", "tick", "survived" for a tick whose room goes on, "save" or "crash".
 	Fault      string
 	Room       string // the only one with the fault, or empty
 	LoadMillis int
@@ -74,6 +74,12 @@ func (rel release) startInGo(t *testing.T) {
 		Store: store.Dir(rel.Store), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	}, sdk.Handlers{
 		Load: func(r *sdk.Room) error { return rel.load(ctx, r, crash) },
+		Join: func(r *sdk.Room, _ *sdk.Session) error {
+			if rel.has(r, "join") {
+				panic("cannot join")
+			}
+			return nil
+		},
 		Message: func(r *sdk.Room, s *sdk.Session, data []byte) {
 			if string(data) == "fail" {
 				panic("cannot handle the message")

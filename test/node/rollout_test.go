@@ -19,7 +19,7 @@ import (
 )
 
 // failingHandlers has the handler that a rollout names for each fault.
-var failingHandlers = map[string]string{"load": "load", "refuse": "load", "tick": "every", "survived": "every", "save": "save"}
+var failingHandlers = map[string]string{"load": "load", "join": "join", "refuse": "load", "tick": "every", "survived": "every", "save": "save"}
 
 func startRolloutCluster(t *testing.T) harness.Cluster {
 	t.Parallel()
@@ -109,6 +109,7 @@ func TestARolloutChecksStoredRoomsWithoutChangingThem(t *testing.T) {
 	nodes := startRolloutCluster(t)
 	faults := maps.Clone(failingHandlers)
 	faults["no fault"] = ""
+	delete(faults, "join")
 	for fault, handler := range faults {
 		forEachSDK(t, nodes, fault, func(g *game) {
 			g.attach(release{Name: "old"})

@@ -24,6 +24,9 @@ serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, 
       if (has(room, "crash")) process.exit(1);
     });
   },
+  join(room) {
+    if (has(room, "join")) throw new Error("cannot join");
+  },
   message(room, session, message) {
     if (String(message) === "fail") throw new Error("cannot handle the message");
     session.send(`${Name} ${++room.data}`);
