@@ -26,7 +26,7 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	host.checkExposure()
 	game.checkImage()
 	again := strings.SplitAfterN(blockOf(t, deployPage, "deploy root@"), "\n", 2)
-	game.run("cp -r dist first")
+	game.run("cp -r dist ../first")
 	changeShooter(game)
 	game.run(again[0]) // before the match, whose two windows would slow the build
 
@@ -42,7 +42,7 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 
 	deployBroken(game, host, again[1])
 	ann.awaitTicks()
-	variants := releases{game, host, ann, again[1]}
+	variants := releases{game, host, ann.awaitTicks, again[1]}
 	variants.deployBad(`if (saved) throw new Error("a bad release")`, "load")
 	variants.deployBad(`room.every(50, () => { if (room.sessions.length) throw new Error("a bad release"); })`, "every")
 	variants.deploySlowAndGoBack()

@@ -12,12 +12,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// releases deploys variants of the shooter's first build, which is in the folder first, while a player is in a match.
+// releases deploys variants of the shooter's first build, which is in ../first, while a player is in a match.
 type releases struct {
-	game     project
-	host     *server
-	player   pilot
-	commands string // they upload and release dist
+	game       project
+	host       *server
+	awaitTicks func() // of that player
+	commands   string // they upload and release dist
 }
 
 // withFlags adds flags to the last of some commands.
@@ -26,7 +26,7 @@ func withFlags(commands, flags string) string { return strings.TrimSpace(command
 // variant returns the commands that deploy the first build with another title, and with a statement in front of the match's game loop.
 func (r releases) variant(statement string) string {
 	r.game.t.Helper()
-	r.game.run("mv dist second; cp -r first dist; echo '<!-- a variant -->' >>dist/web/index.html")
+	r.game.run("mv dist ../second; cp -r ../first dist; echo '<!-- a variant -->' >>dist/web/index.html")
 	code := r.game.read("dist/server/main.js")
 	loop := regexp.MustCompile(`room\.every\(\w+, \(elapsed\) => tick`).FindString(code)
 	if loop == "" {
@@ -35,7 +35,7 @@ func (r releases) variant(statement string) string {
 	code = strings.Replace(code, loop, statement+";\n"+loop, 1)
 	code = regexp.MustCompile(`load\(room\) \{(\s*if \(regionOf)`).ReplaceAllString(code, "async load(room) {$1")
 	r.game.write("dist/server/main.js", code)
-	return fmt.Sprintf("trap 'rm -r dist; mv second dist' EXIT\n%s", withFlags(r.commands, "--watch 1s"))
+	return fmt.Sprintf("trap 'rm -r dist; mv ../second dist' EXIT\n%s", withFlags(r.commands, "--watch 1s"))
 }
 
 func (r releases) showsVariant() bool {
@@ -56,7 +56,7 @@ func (r releases) deployBad(statement, handler string) {
 	if r.showsVariant() || r.host.backendService() != service || r.host.run("ls /opt/game/releases") != kept {
 		t.Error("a bad release has replaced the page or the backend, or was kept")
 	}
-	r.player.awaitTicks()
+	r.awaitTicks()
 }
 
 // deploySlowAndGoBack deploys a good release whose loads are slow, although no release can load one of the stored rooms.
@@ -68,20 +68,20 @@ func (r releases) deploySlowAndGoBack() {
 	if !strings.Contains(out, "was already failing") || !r.showsVariant() || r.host.backendService() == service {
 		t.Errorf("the broken room was not checked, or the page or the backend is still the old one:\n%s", out)
 	}
-	r.player.awaitTicks()
+	r.awaitTicks()
 
 	back := withFlags(blockOf(t, deployPage, "--back"), "--watch 1s")
 	r.game.run(back)
 	if r.showsVariant() || r.host.backendService() != service {
 		t.Error("the page or the backend has not gone back")
 	}
-	r.player.awaitTicks()
+	r.awaitTicks()
 	r.game.fails(back, "there is no earlier release")
 }
 
 func (r releases) storeBrokenRoom() {
 	t := r.game.t
-	const name = "match:broken"
+	const name = "match:0000000000-"
 	id, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), name)
 	harness.Check(t, err)
 	dir := t.TempDir()

@@ -15,7 +15,7 @@ for flag; do
   *) set -- "$@" "$flag" ;;
   esac
 done
-[ "$force" ] || trunkline rollout --help >/dev/null 2>&1 || fail "this server's Trunkline is too old; run deploy/setup.sh with a newer package"
+[ "$force" ] || trunkline rollout --help >/dev/null 2>&1 || fail "Trunkline is too old; run deploy/setup.sh with a newer package"
 cd "$(dirname "$0")/.."
 umask 022
 exec 9</opt/game
