@@ -28,6 +28,7 @@ type Tunnel struct {
 	starts   startReports      // moves the rooms whose processes fail to start
 	stalls   stallReports      // has the rooms that stand still
 	activity activityQuestions // asks for the ticks and errors of rooms
+	checks   *checkRelay       // passes on the checks of a rollout
 	byTrace  byTrace           // finds a room that crashes its backends
 	byAcks   byAcks            // finds a message that crashes backends which cannot be traced
 
@@ -171,6 +172,7 @@ func (t *Tunnel) inFlight() (open []room.InFlight) {
 // SessionAccepted subscribes a session to the room's broadcasts.
 func (t *Tunnel) SessionAccepted(channel uint32) {
 	t.updateSession(channel, func(s *HostedSession) {
+		s.accepted = true
 		s.hosted.confirmRow()
 		s.client.Accepted(&t.batch)
 	})
@@ -203,6 +205,10 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 // CloseSession disconnects one client at the backend's request.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateSession(channel, func(s *HostedSession) {
+		isLeaving := t.owner.mover.joinFailed(s, code)
+		if isLeaving {
+			return
+		}
 		if !s.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			t.env.Stats.Kicks.Add(1)
 		}
@@ -335,6 +341,8 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 		t.byTrace.answerAsk(f)
 	case wire.TraceActivity:
 		t.activity.answered(f)
+	case wire.TraceChecked:
+		t.checks.answered(f)
 	case wire.TraceProcess:
 		t.confirmIfReady(f)
 		t.passProcessReport(f, t.owner.OnProcess)
