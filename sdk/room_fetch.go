@@ -55,6 +55,8 @@ func (r *Room) fetch(target string, req *http.Request) (*http.Response, error) {
 		return nil, ErrDetached
 	case !att.tun.Supports(wire.MoreFetch):
 		return nil, errNodeLacksFetch
+	case r.epoch == 0 && string(q.Method) != http.MethodGet && string(q.Method) != http.MethodHead:
+		return nil, errCopyOnlyReads
 	}
 
 	ctx, stop := r.fetchContext(req.Context())

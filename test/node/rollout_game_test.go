@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,7 +32,8 @@ import (
 type release struct {
 	Node, Secret, Store string
 	Name, Version       string
-	// Fault is "load", "refuse", "hang", "join", "tick", "survived" for a tick whose room goes on, "save" or "crash".
+	// Fault is "load", "refuse", "hang", "join", "tick", "survived" for a tick whose room goes on, "save" or "crash". With "fetch", a load
+	// fails unless it can read another room, and cannot change it.
 	Fault      string
 	Room       string // the only one with the fault, or empty
 	LoadMillis int
@@ -50,6 +52,13 @@ func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
 		return errors.New("go away")
 	case rel.has(r, "hang"):
 		<-ctx.Done()
+	case rel.has(r, "fetch"):
+		if _, err := r.Fetch("other", httptest.NewRequest(http.MethodGet, "/", nil)); err != nil {
+			return err
+		}
+		if _, err := r.Fetch("other", httptest.NewRequest(http.MethodPost, "/", nil)); err == nil {
+			return errors.New("a copy has changed another room")
+		}
 	}
 	r.Data, _ = strconv.Atoi(string(r.Saved()))
 	r.Every(20*time.Millisecond, func(time.Duration) {

@@ -130,6 +130,15 @@ func TestARolloutChecksStoredRoomsWithoutChangingThem(t *testing.T) {
 		})
 	}
 
+	forEachSDK(t, nodes, "a copy only reads other rooms", func(g *game) {
+		g.attach(release{Name: "old"})
+		g.rest("room 1")
+		g.attach(release{Name: "new", Fault: "fetch", Room: "room 1"})
+		if report, err := g.rollOut(g.t.Context(), nil); err != nil || report.Checked != 1 {
+			g.t.Errorf("checked %d rooms, want 1: %v", report.Checked, err)
+		}
+	})
+
 	inGo(t, nodes, "hang", func(g *game) {
 		g.attach(release{Name: "old"})
 		g.rest("room 1")

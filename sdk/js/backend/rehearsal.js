@@ -46,7 +46,7 @@ function deadEnd({ features, alarms, window }) {
 
 /**
  * Runs `load`, some ticks, `save` and `release` on a copy of a stored room. The copy has the epoch 0 and a router of its own, and is
- * like a room whose tunnel is down. It commits nothing, and its alarm, posts and messages stay in memory.
+ * like a room whose tunnel is down. It commits nothing, and its alarm, posts and messages stay in memory. It may read other rooms.
  */
 export class Rehearsal {
   #room;
@@ -63,6 +63,7 @@ export class Rehearsal {
 
     const room = new RoomState(router, deadEnd(tunnel), id, 0n);
     room.uplink.end();
+    room.copiedOn = tunnel;
     room.commits = undefined;
     room.failures = new RehearsedFailures(room, router, (handler, error) => this.#fail(handler, error));
     steppedRooms.set(room.api, () => {});

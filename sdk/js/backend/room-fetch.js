@@ -40,11 +40,14 @@ export async function fetchFromRoom(room, target, path, { timeout = TIMEOUT_MS, 
   checkInteger("timeout", timeout, 1, MAX_TIMEOUT_MS);
   const request = new Request(urlOf(path), init);
 
-  const fetches = TunnelFetches.of(room.uplink.tunnel);
+  const fetches = TunnelFetches.of(room.copiedOn ?? room.uplink.tunnel);
   const limit = limitFetch(room, timeout, signal);
   try {
     const message = encodeRequest(target, request, await readBody(request, limit.signal));
     if (room.finished) throw new FetchFailure("the asking room has left this backend");
+    if (room.copiedOn && !["GET", "HEAD"].includes(request.method)) {
+      throw new FetchFailure("a copy of a room in a rollout may only GET or HEAD; skip other requests if room.epoch is 0n");
+    }
     return decodeResponse(await fetches.exchange(message, limit.signal), request.method);
   } catch (error) {
     if (!(error instanceof FetchFailure)) throw error;

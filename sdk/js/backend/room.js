@@ -57,6 +57,8 @@ export class RoomState {
   before;
   /** Whether the room has left, and its last handler has returned. */
   finished = false;
+  /** The tunnel through which a rollout's copy of a room reads other rooms. A real room has none. @type {Tunnel | undefined} */
+  copiedOn;
 
   #router;
   /** @type {Queue<Task>} */

@@ -12,6 +12,10 @@ serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, 
     if (has(room, "load")) throw new Error("cannot read the save");
     if (has(room, "refuse")) throw new CloseError(4600, "go away");
     if (has(room, "hang")) await new Promise(() => {});
+    if (has(room, "fetch")) {
+      await room.fetch("other");
+      if (await room.fetch("other", "/", { method: "POST" }).catch(() => false)) throw new Error("a copy has changed another room");
+    }
     room.data = Number(room.saved ?? 0);
     if (room.epoch === 0n) {
       room.data += 1000;
