@@ -80,6 +80,8 @@ export declare class RoomState {
     before: import("./store.js").State | undefined;
     /** Whether the room has left, and its last handler has returned. */
     finished: boolean;
+    /** The tunnel through which a rollout's copy of a room reads other rooms. A real room has none. @type {Tunnel | undefined} */
+    copiedOn: Tunnel | undefined;
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
     get handlers(): import("./backend.js").Handlers;
@@ -106,6 +108,8 @@ export declare class RoomState {
     awaitLease(): Promise<"active" | "gone" | "loading" | "releasing">;
     /** Logs a warning once if a handler outlasts several heartbeats. */
     warnIfStuck(): void;
+    /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
+    save(): Promise<void>;
     /** Queues `create` or `load`, and reports the result to the node. @param {Start} start */
     initialize(start: Start): void;
     /** @param {string} name */

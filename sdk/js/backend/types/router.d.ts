@@ -24,6 +24,8 @@ export type Limits = {
 export declare class Router {
     #private;
     store: StoreMonitor | undefined;
+    /** The store without its monitor, for reads that say nothing about its health. */
+    bucket: Bucket | undefined;
     kinds: Kinds;
     log: Log;
     limits: Limits;
@@ -61,6 +63,12 @@ export declare class Router {
     settleRequests(ms: number): Promise<void>;
     /** @param {RoomState} room */
     remove(room: RoomState): void;
+    /** Makes a room's next load wait for handlers that still run under its ID. @param {bigint} id @param {Promise<unknown>} handlers */
+    delayLoad(id: bigint, handlers: Promise<unknown>): void;
+    /** Reports whether handlers may run under a room's ID. @param {bigint} id */
+    hasHandlersOf(id: bigint): boolean;
+    /** Returns a router with the same handlers and options, for a copy of a room. */
+    withoutRooms(): Router;
     /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
     flush(): Promise<void>;
     /** Commits the changes of all stored rooms, after the tasks queued so far. Call it when the backend has stopped its rooms. */
