@@ -60,7 +60,7 @@ type Event struct {
 	Transport string `json:"transport,omitempty"`
 
 	Room     string `json:"room,omitempty"`
-	RoomName string `json:"roomName,omitempty"`        // set only for a session that has named its room
+	RoomName string `json:"roomName,omitempty"`        // empty unless a node has seen a caller use it
 	Epoch    uint64 `json:"epoch,omitempty,string"`    // a string, because JavaScript would round the number
 	Backend  string `json:"backend,omitempty"`         // the backend's name; for EventMoved, the new backend
 	Previous string `json:"previousBackend,omitempty"` // for EventMoved and EventUnserved, the backend before the hold

@@ -18,6 +18,7 @@ type MoveRequest struct {
 type Move struct {
 	App      string  `json:"appId"`
 	Room     string  `json:"room"`
+	RoomName string  `json:"roomName,omitempty"` // like Room.Name
 	From     uint64  `json:"from"`
 	FromName string  `json:"fromName"`
 	To       uint64  `json:"to"`

@@ -56,6 +56,7 @@ type ProcessProblem struct {
 	// These describe the latest case.
 	Time        time.Time `json:"time"`
 	Room        string    `json:"room"`
+	RoomName    string    `json:"roomName,omitempty"` // like Room.Name
 	BackendName string    `json:"backendName"`
 }
 

@@ -9,6 +9,7 @@ import (
 type OverdueRoom struct {
 	App    string `json:"appId"`
 	Room   string `json:"room"`
+	Name   string `json:"name,omitempty"` // like Room.Name
 	Reason string `json:"reason"`
 }
 

@@ -183,7 +183,7 @@ type RoomList struct {
 type Room struct {
 	App         string `json:"appId"`
 	Room        string `json:"room"`
-	Name        string `json:"name,omitempty"` // set only if the responding node has sessions in the room
+	Name        string `json:"name,omitempty"` // empty unless a node has lately seen a caller use it
 	Status      string `json:"status"`         // "firm", "pending", "tentative", "free" if its backend is gone, or "resting" while it only waits for its alarm
 	Backend     uint64 `json:"backend"`
 	BackendName string `json:"backendName,omitempty"`
@@ -193,11 +193,16 @@ type Room struct {
 	Tainted     string `json:"taintedBackendName,omitempty"` // name of the previous backend, which may have a stale copy of the room
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
 
+	// Failing is nil unless the room cannot load, or keeps failing without a client's doing. Status does not show that.
+	Failing *RoomFailure `json:"failing,omitempty"`
+	// Cause says how the backend of a "free" room has ended. With CauseShutdown, nothing has failed.
+	Cause Cause `json:"cause,omitempty"`
+
 	Alarm *RoomAlarm `json:"alarm,omitempty"` // nil if the cluster knows of no alarm
 	Crash *RoomCrash `json:"crash,omitempty"` // nil unless the room has crashed a backend in the last ten minutes
 
 	Suspect *RoomSuspect `json:"suspect,omitempty"` // nil unless a call of the room was running in a crash and has no verdict
-	Waiting *RoomWait    `json:"waiting,omitempty"` // set only in Live, while a room with sessions stands still
+	Waiting *RoomWait    `json:"waiting,omitempty"` // set in lists and in Live, while the room stands still
 
 	RequiredVersion string `json:"requiredVersion,omitempty"` // the backend version that the room keeps
 	AwaitsStore     bool   `json:"awaitsStore,omitempty"`     // the app has backends, but none with the room's store

@@ -36,6 +36,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/overload"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -50,6 +51,8 @@ type Deps struct {
 	// Lease is the end of this node's lease. The router passes frames only before it, except for apps that serve
 	// without a quorum. A nil Lease never expires.
 	Lease *lease.Deadline
+	// Names, if set, learns the name of each room that this node's clients or backends use.
+	Names *roomnames.Directory
 	// Gate, if set, can turn new clients and tunnels away.
 	Gate Gate
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
@@ -114,6 +117,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
 	e.Tunnel.Traces = true
 	e.Slots = deps.Slots
+	e.Names = cmp.Or(deps.Names, new(roomnames.Directory))
 	e.Gate = cmp.Or(deps.Gate, e.Gate)
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)

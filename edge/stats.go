@@ -44,8 +44,7 @@ func (r *Router) SessionsIn(app wire.AppID, id wire.RoomID) int {
 
 // RoomName returns the name that clients use for a room, or "" if the name is unknown on this node.
 func (r *Router) RoomName(app wire.AppID, id wire.RoomID) string {
-	name, _ := r.rooms.Find(room.Key{App: app, ID: id}).NameAndSessions()
-	return name
+	return r.env.Names.Name(app, id)
 }
 
 // OccupiedRoom describes a room and counts its sessions. Nodes exchange it as JSON.

@@ -146,6 +146,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
 	deps.OnProcess = n.processes.Receive
+	deps.Names = &n.names
 	p.moves = moves.NewDispatcher(n.cluster, n.log)
 	deps.Follow, deps.Gate, deps.Probe = p.moves.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
 	deps.Targets, deps.Slots = p.moves, p.slots

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
@@ -48,6 +49,7 @@ type node struct {
 	tls       *tls.Config // nil with --tls off
 	cluster   *cluster.Node
 	history   *history.History
+	names     roomnames.Directory
 	processes *processes.Registry
 	hosts     *hosts.Directory
 	events    *events.Source

@@ -9,7 +9,7 @@ import (
 func (n *node) newProcessRegistry() *processes.Registry {
 	table := n.cluster.Table()
 	registry := processes.New(processes.Config{
-		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Publish: n.events.Stream.Publish,
+		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Publish: n.events.Publish,
 		LookUpApp: func(id wire.AppID) (exists, isListed bool) {
 			_, exists = table.App(id)
 			return exists, table.IsListed(id)

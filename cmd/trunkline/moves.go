@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 )
 
 const (
@@ -54,13 +56,14 @@ func (c *roomMoveCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 }
 
 func describeMove(m admin.Move) string {
-	return fmt.Sprintf("moved room %s from %s to %s in %.0f ms", m.Room, m.FromName, m.ToName, m.Millis)
+	return fmt.Sprintf("moved room %s from %s to %s in %.0f ms", roomnames.Label(m.RoomName, m.Room), m.FromName, m.ToName, m.Millis)
 }
 
 // plannedMove is one step of a drain or rebalance. If To is 0, the node chooses the target.
 type plannedMove struct {
 	App      string `json:"appId"`
 	Room     string `json:"room"`
+	RoomName string `json:"roomName,omitempty"`
 	From     uint64 `json:"from"`
 	FromName string `json:"fromName"`
 	To       uint64 `json:"to,omitempty"`
@@ -74,7 +77,14 @@ type plannedMove struct {
 }
 
 func planMove(room admin.Room, to admin.Backend) plannedMove {
-	return plannedMove{App: room.App, Room: room.Room, From: room.Backend, FromName: room.BackendName, To: to.ID, ToName: to.BackendName}
+	return plannedMove{
+		App: room.App, Room: room.Room, RoomName: room.Name, From: room.Backend, FromName: room.BackendName, To: to.ID, ToName: to.BackendName,
+	}
+}
+
+// describeError puts the room's name into the node's error, which repeats the ID from the request.
+func (p plannedMove) describeError(err error) string {
+	return strings.Replace(err.Error(), strconv.Quote(p.Room), strconv.Quote(cmp.Or(p.RoomName, p.Room)), 1)
 }
 
 // moveReport is the result of a drain or rebalance.
@@ -103,9 +113,10 @@ func (f *planFlags) checkRate() error {
 func (f *planFlags) printPlan(w *cli, plan []plannedMove, names appNames) error {
 	return f.print(w, map[string]any{"planned": append([]plannedMove{}, plan...)}, func(t io.Writer) {
 		hasHomes := slices.ContainsFunc(plan, func(p plannedMove) bool { return p.Home.Region != "" })
-		writeRowAndMore(t, hasHomes, "ROOM", "APP", "FROM", "TO", "WHY")
+		table := newRoomTable(plan, func(p plannedMove) string { return p.RoomName })
+		writeRowAndMore(t, hasHomes, table.row("ROOM", "NAME", "APP", "FROM", "TO", "WHY")...)
 		for _, p := range plan {
-			writeRowAndMore(t, hasHomes, p.Room, names(p.App), p.FromName, cmp.Or(p.ToName, "(any)"), describeReason(p))
+			writeRowAndMore(t, hasHomes, table.row(p.Room, p.RoomName, names(p.App), p.FromName, cmp.Or(p.ToName, "(any)"), describeReason(p))...)
 		}
 	})
 }
@@ -127,9 +138,10 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, c
 			defer mu.Unlock()
 			if err != nil {
 				failure, answered := errors.AsType[*admin.Failure](err)
-				p.Error, p.attempted = err.Error(), !answered || failure.Status == http.StatusServiceUnavailable
+				p.Error, p.attempted = p.describeError(err), !answered || failure.Status == http.StatusServiceUnavailable
 				report.Left = append(report.Left, p)
 			} else {
+				move.RoomName = cmp.Or(move.RoomName, p.RoomName)
 				report.Moved = append(report.Moved, move)
 			}
 			writeRow(w.stderr, fmt.Sprintf("[%d/%d] %s", len(report.Moved)+len(report.Left), len(plan), cmp.Or(p.Error, describeMove(move))))
@@ -234,7 +246,7 @@ func leftByDrain(drained uint64, rooms map[uint64][]admin.Room, failed []planned
 				left = append(left, failure)
 			} else if backend == drained {
 				p := planMove(room, admin.Backend{})
-				p.Error = cmp.Or(failure.Error, "room "+p.Room+" arrived during the drain; repeat the command")
+				p.Error = cmp.Or(failure.Error, "room "+roomnames.Label(p.RoomName, p.Room)+" arrived during the drain; repeat the command")
 				left = append(left, p)
 			}
 		}

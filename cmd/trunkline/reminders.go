@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 )
 
 type roomOverdueCommand struct {
@@ -23,9 +24,10 @@ func (c *roomOverdueCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	}
 	defer warnIfIncomplete(w, len(list.Rooms), list.Total, list.Unresponsive)
 	return c.print(w, list, func(t io.Writer) {
-		writeRow(t, "ROOM", "APP", "REASON")
+		table := newRoomTable(list.Rooms, func(r admin.OverdueRoom) string { return r.Name })
+		writeRow(t, table.row("ROOM", "NAME", "APP", "REASON")...)
 		for _, r := range list.Rooms {
-			writeRow(t, r.Room, names(r.App), r.Reason)
+			writeRow(t, table.row(r.Room, r.Name, names(r.App), r.Reason)...)
 		}
 	})
 }
@@ -38,6 +40,6 @@ func (c *cancelReminderCommand) Run(ctx context.Context, w *cli, client *admin.C
 	}
 	room, err := client.CancelReminder(ctx, app, c.Room)
 	return c.printResult(w, room, err, func(t io.Writer) {
-		writeRow(t, "Room "+c.Room+" is no longer woken. Its alarm fires when a client or a request loads it.")
+		writeRow(t, "Room "+roomnames.Label(room.Name, c.Room)+" is no longer woken. Its alarm fires when a client or a request loads it.")
 	})
 }

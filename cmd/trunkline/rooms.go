@@ -73,6 +73,11 @@ func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 
 // roomStatus translates the status of a room's row in the table, which JSON output keeps.
 func roomStatus(room admin.Room) string {
+	hasBackend := room.Status != "free" && room.Status != "resting"
+	if hasBackend && room.Failing != nil {
+		return "failing"
+	}
+
 	switch room.Status {
 	case "firm":
 		return "running"
@@ -88,18 +93,29 @@ func roomProblem(room admin.Room) string {
 	switch {
 	case room.Crash != nil && room.Crash.Action == "quarantined":
 		return "quarantined"
-	case room.Status == "free":
+	case room.Failing != nil:
+		return room.Failing.Step + "-fails"
+	case hasLostBackend(room):
 		return "backend-gone"
+	case room.Waiting != nil:
+		return room.Waiting.Reason
 	}
 	return "-"
+}
+
+// hasLostBackend reports whether a room's backend has failed, or has shut down while players still need the room.
+func hasLostBackend(room admin.Room) bool {
+	return room.Status == "free" && (room.Cause != admin.CauseShutdown || room.Sessions > 0)
 }
 
 func (c *roomListCommand) listResting(ctx context.Context, w *cli, client *admin.Client, app appID, names appNames) error {
 	list, err := client.RestingRooms(ctx, app, c.After, c.Limit)
 	return c.printResult(w, list, err, func(t io.Writer) {
-		writeRow(t, "ROOM", "APP", "ALARM")
+		table := newRoomTable(list.Rooms, func(s admin.Room) string { return s.Name })
+		hasProblems := slices.ContainsFunc(list.Rooms, func(s admin.Room) bool { return roomProblem(s) != "-" })
+		writeRowAndMore(t, hasProblems, table.row("ROOM", "NAME", "APP", "ALARM", "PROBLEM")...)
 		for _, s := range list.Rooms {
-			writeRow(t, s.Room, names(s.App), formatAlarm(s.Alarm))
+			writeRowAndMore(t, hasProblems, table.row(s.Room, s.Name, names(s.App), formatAlarm(s.Alarm), roomProblem(s))...)
 		}
 		writeNextPage(t, list)
 	})
@@ -142,7 +158,9 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 		}
 		askOwnerNodes(ctx, client, app, backends)
 		hasHomes := slices.ContainsFunc(list, func(s admin.RoomLocation) bool { return s.Home.Region != "" })
-		writeRowAndMore(t, hasHomes, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH", "HOME")
+		table := newRoomTable(list, func(s admin.RoomLocation) string { return s.Name })
+		writeRowAndMore(t, hasHomes,
+			table.row("ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH", "HOME")...)
 		for _, s := range list {
 			tunnel := "gone"
 			if s.Owner != nil {
@@ -150,10 +168,24 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 			} else if s.Status == "resting" {
 				tunnel = "-"
 			}
-			writeRowAndMore(t, hasHomes, s.Room.Room, names(s.App), roomStatus(s.Room), orDash(s.BackendName), s.Backend, tunnel,
-				orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch, formatHome(s.Home))
+			writeRowAndMore(t, hasHomes, table.row(s.Room.Room, s.Name, names(s.App), roomStatus(s.Room), orDash(s.BackendName), s.Backend, tunnel,
+				orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch, formatHome(s.Home))...)
 		}
 	})
+}
+
+// roomTable has a column for the names of its rooms, unless none has one.
+type roomTable struct{ hasNames bool }
+
+func newRoomTable[T any](rooms []T, nameOf func(T) string) roomTable {
+	return roomTable{hasNames: slices.ContainsFunc(rooms, func(room T) bool { return nameOf(room) != "" })}
+}
+
+func (t roomTable) row(id, name string, others ...any) []any {
+	if !t.hasNames {
+		return append([]any{id}, others...)
+	}
+	return append([]any{id, orDash(name)}, others...)
 }
 
 // writeRowAndMore is writeRow for a table whose last column is optional.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 )
 
 type roomWhyCommand struct {
@@ -30,10 +31,8 @@ func (c *roomWhyCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 }
 
 func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now time.Time) {
-	writeRow(t, describeLocation(name, e, now))
-	if e.Room.Status == "free" {
-		writeRow(t, "Its backend "+e.Room.BackendName+" is gone.")
-	}
+	writeRow(t, describeLocation(roomnames.Label(e.Room.Name, name), e, now))
+	writeHealth(t, e.Room)
 	if e.Place != nil {
 		writePlace(t, *e.Place)
 	}
@@ -87,6 +86,31 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 			writeRow(t, s.SessionID, cmp.Or(s.Name, s.User), s.Transport, formatPath(s), formatRoundTrip(s))
 		}
 	}
+}
+
+// writeHealth says why a room does not run, unless it only waits.
+func writeHealth(t io.Writer, room admin.Room) {
+	switch {
+	case room.Status != "free":
+	case room.Cause == admin.CauseShutdown:
+		writeRow(t, "Its backend "+room.BackendName+" has shut down in order.")
+	default:
+		writeRow(t, "Its backend "+room.BackendName+" is gone.")
+	}
+
+	if f := room.Failing; f != nil {
+		writeRow(t, fmt.Sprintf("It is failing: %s, last at %s. See the backend's log.", describeFailingStep(f.Step), formatTime(f.Time)))
+	}
+}
+
+func describeFailingStep(step string) string {
+	switch step {
+	case admin.StepLoad:
+		return "it cannot be loaded"
+	case admin.StepCommit:
+		return "its store rejects its commits"
+	}
+	return fmt.Sprintf("the handler %q fails after each load", step)
 }
 
 func writePlace(t io.Writer, place admin.RoomPlace) {

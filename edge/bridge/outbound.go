@@ -205,7 +205,7 @@ func (out *Outbound) backendGone() {
 		return
 	}
 	rooms := len(out.Rooms())
-	out.bridge.owner.LogGone(out.Process, out.Backend, rooms)
+	out.bridge.owner.LogGone(out.Process, out.Backend, rooms, out.shuttingDown.Load())
 	if rooms > 0 && out.protocol.Traits().Acks && out.bridge.IsPeer(out.node) {
 		out.env.Go(out.closeAfterLastFrames)
 	} else {

@@ -105,6 +105,7 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, by wire.Creator, data 
 // asked to drop the room.
 func (t *Tunnel) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
 	t.owner.mover.noteLoaded(t, id, epoch)
+	t.owner.Faults.end(t.key(id), epoch)
 	wasCreating := t.creates.Finish(id, epoch, 0)
 	if !wasCreating && !t.isAssigned(id, epoch) {
 		t.Disown(id, epoch)

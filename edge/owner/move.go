@@ -540,7 +540,7 @@ func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
 		}
 	})
 	if !asked {
-		t.owner.mover.commitsFailed(t, id, epoch)
+		t.commitsRejected(id, epoch)
 	}
 }
 

@@ -14,6 +14,7 @@
 //     (move_failure.go), and receives rooms (handover.go, arrival.go).
 //   - unstartedMover (move_unstarted.go) moves a room whose process has failed to start, at its agent's request (starts.go).
 //   - [Leaves] (leaves.go) notifies a backend of the sessions that ended while it was unreachable.
+//   - [Faults] (faults.go) knows the rooms that their backends cannot load or commit.
 //   - waitReporter (waits.go) says why rooms wait.
 //   - crashReports (crash_reports.go) tells all nodes which rooms crash their backends.
 //   - playerRegions (players_region.go) records the region of each room's players, and follower (follow.go) moves rooms there.
@@ -139,6 +140,7 @@ type Owner struct {
 
 	Leaves    Leaves    // the leave notifications that backends have yet to receive
 	Creations Creations // the new rooms that backends have yet to accept
+	Faults    Faults    // the rooms that backends cannot load or commit
 
 	replacements replacementSearch // finds a backend that can run the rooms of a silent one
 	follower     follower          // moves rooms to their players
@@ -173,6 +175,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	o.crashReports = crashReports{env: e, deps: deps, log: &rooms.Crashes}
 	o.Leaves = Leaves{env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, ledgers: make(map[Process]*ledger)}
 	o.Creations = Creations{env: e, rooms: rooms, rows: &o.rowKeeper, entries: make(map[assignment]*creation)}
+	o.Faults.init(e)
 	o.follower = follower{env: e, deps: deps, backends: backends}
 	o.players = playerRegions{env: e, backends: backends}
 	o.native = native{env: e, rooms: rooms, deps: deps, leaves: &o.Leaves}
@@ -226,6 +229,7 @@ func (o *Owner) Sweep() {
 	o.Creations.sweep()
 	o.Leaves.sweep()
 	o.mover.sweep()
+	o.Faults.sweep()
 	for _, b := range o.backendSet.all() {
 		b.departed.Sweep()
 		if t := b.tunnel.Load(); t != nil {
@@ -260,17 +264,22 @@ func (o *Owner) removeBackend(b *backend) {
 	if t := b.tunnel.Load(); t != nil {
 		t.Conn.Close(wire.CodeGoingAway.String())
 	}
-	o.LogGone(b.Process, b.id, len(b.allRooms()))
+	o.LogGone(b.Process, b.id, len(b.allRooms()), b.shuttingDown.Load())
 }
 
 // LogGone logs that a backend is gone, and whether its rooms can move. The rooms argument counts the backend's rooms in use
 // on this node.
-func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int) {
-	message := "backend is gone, its rooms move"
-	if len(o.env.Table.Backends(p.App)) == 0 {
-		message = "backend is gone, its rooms wait because the app has no other backend"
+func (o *Owner) LogGone(p Process, id wire.BackendID, rooms int, hasShutDown bool) {
+	end := "backend is gone"
+	if hasShutDown {
+		end = "backend has shut down"
 	}
-	o.env.Log.Info(message, "app", p.App.String(), "backend", uint64(id), "name", p.Name, "rooms", rooms)
+
+	result := "its rooms move"
+	if len(o.env.Table.Backends(p.App)) == 0 {
+		result = "its rooms wait because the app has no other backend"
+	}
+	o.env.Log.Info(end+", "+result, "app", p.App.String(), "backend", uint64(id), "name", p.Name, "rooms", rooms)
 }
 
 // ProtocolOf returns the protocol of a backend process.

@@ -243,6 +243,9 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 		return
 	}
 	o := t.owner
+	if t.isAssigned(id, epoch) {
+		o.Faults.refused(t.key(id), epoch, code)
+	}
 	why := o.mover.noteRefused(t, id, epoch, code, reason)
 	notFound := false
 	o.rooms.Update(t.key(id), func(r *room.Room) {
@@ -364,6 +367,14 @@ func (t *Tunnel) handlerFailed(failed failure) {
 	if isNews {
 		t.owner.mover.handlerFailed(t, failed)
 	}
+}
+
+// commitsRejected handles the backend's report that its store keeps rejecting the commits of one room.
+func (t *Tunnel) commitsRejected(id wire.RoomID, epoch wire.Epoch) {
+	if t.isAssigned(id, epoch) {
+		t.owner.Faults.commitsRejected(t.key(id), epoch)
+	}
+	t.owner.mover.commitsFailed(t, id, epoch)
 }
 
 // watchSilence decides when the tunnel of a silent backend stays open. It must precede Conn.Run.

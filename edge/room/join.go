@@ -147,6 +147,7 @@ func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 			return &entrance.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
 		}
 	}
+	r.setName(q.RoomName)
 	r.joining = append(r.joining, c)
 	r.placeTried = false // this client may need another version, or the leader no longer keeps free rooms after a recovery
 	return nil
@@ -247,7 +248,6 @@ func (r *Room) serveNextNewcomer(row Row) {
 		chans.Wake(c.wake)
 		return
 	}
-	r.SetNameFromJoin(c.Info.Join)
 	c.enter()
 }
 

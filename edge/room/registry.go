@@ -130,6 +130,7 @@ func (g *Registry) All() (all []*Room) {
 func (g *Registry) remove(r *Room, row Row) {
 	r.removed = true
 	g.backends.RoomRemoved(r.Key, row)
+	g.env.Names.Release(r.App, r.ID)
 	sh := g.shard(r.Key)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

@@ -44,6 +44,7 @@ package room
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -300,8 +301,18 @@ func (r *Room) endLinger() { r.Update(func() { r.lingers = false }) }
 func (r *Room) SetNameFromJoin(join []byte) {
 	var body wire.JoinBody
 	if r.name == "" && body.Decode(join) == nil {
-		r.name = string(body.Room)
+		r.setName(string(body.Room))
 	}
+}
+
+// setName keeps the first name. The room's ID is none.
+func (r *Room) setName(name string) {
+	if r.name != "" || name == "" || name == r.ID.String() {
+		return
+	}
+
+	r.name = strings.Clone(name) // it may be part of a whole request
+	r.env.Names.Hold(r.App, r.ID, r.name)
 }
 
 // NameAndSessions returns the room's name and the number of its sessions on this node, or zero values if r is nil. The

@@ -142,7 +142,7 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 // Join serves the calls between nodes that the handlers make, together with the given ones, and then opens the remaining routes.
 func (a *API) Join(s Services, calls ...rpc.Handler) {
 	id, c, policy, log := a.id, a.node.Cluster, a.node.Apps, a.log
-	describe := describer{node: id, cluster: c, router: s.Router}
+	describe := describer{node: id, cluster: c, router: s.Router, history: a.node.History}
 	a.cluster.dns = s.DNS
 	a.apps = appHandler{
 		node: id, cluster: c, policy: policy, providers: s.Providers, tokens: s.Tokens, webhooks: s.Webhooks, scaling: s.Scaling, usage: s.Usage,
@@ -153,8 +153,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		deletions: ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst), log: log,
 	}
 	a.rooms = roomHandler{
-		describer: describe, moves: s.Moves, waker: s.Waker, history: a.node.History, processes: s.Processes, disconnects: s.Disconnects,
-		usage: s.Usage, log: log,
+		describer: describe, moves: s.Moves, waker: s.Waker, processes: s.Processes, disconnects: s.Disconnects, usage: s.Usage, log: log,
 	}
 	a.overview = overview{describer: describe, processes: s.Processes, started: a.node.Started, locations: a.node.Locations, localNodes: 1}
 	if a.node.Dev != nil {
@@ -162,6 +161,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 	}
 	c.Nodes().Serve(append(calls,
 		methodCountSessions.Answer(a.rooms.countLocalSessions),
+		methodRoomNotes.Answer(a.rooms.localNotes),
 		methodListSessions.Answer(a.rooms.listLocalSessions),
 		methodCloseSessions.Answer(a.rooms.closeLocalSessions),
 		methodStopProcess.Answer(a.rooms.stopLocalProcess),

@@ -8,6 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -16,6 +17,7 @@ type describer struct {
 	node    string
 	cluster *cluster.Node
 	router  *edge.Router
+	history *history.History
 }
 
 func (h *describer) describeBackend(b placement.Backend) admin.Backend {
@@ -47,6 +49,11 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 	}
 	out.Home = h.describeHome(app, id, row)
 	out.Alarm = h.describeAlarm(app, id)
+	assignments := h.history.Room(app, id).Assignments
+	out.Failing = history.RepeatedFailure(assignments, time.Now())
+	if row.Free && len(assignments) > 0 {
+		out.Cause = assignments[len(assignments)-1].Cause
+	}
 	out.Crash, out.Suspect = describeCrashes(h.router.CrashCase(app, id))
 	out.AwaitsStore = h.cluster.Table().AwaitsStore(app, id)
 	if needs := h.cluster.Table().Needs(app, id); needs.Required {

@@ -29,6 +29,10 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 		return nil, admin.Unavailable.Errorf("move room %q: %v; check 'trunkline status'", f.Room, err)
 	}
 	table, id, start := h.cluster.Table(), roomID(f.App, f.Room), time.Now()
+	name := h.router.RoomName(f.App, id)
+	if f.Room != id.String() {
+		name = f.Room
+	}
 	row, _ := table.Lookup(f.App, id)
 	from, found := table.Backend(row.Backend)
 	switch {
@@ -67,7 +71,7 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	}
 	return admin.Move{
 		App: f.App.String(), Room: id.String(), From: uint64(from.ID), FromName: from.BackendName, To: uint64(to.ID), ToName: to.BackendName,
-		Millis: millis(took),
+		Millis: millis(took), RoomName: name,
 	}, nil
 }
 

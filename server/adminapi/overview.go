@@ -37,6 +37,7 @@ type overview struct {
 type liveRequest struct {
 	App        *wire.AppID      `json:"app"`      // nil for all apps
 	Backends   []wire.BackendID `json:"backends"` // the backends to report on
+	Rooms      []roomRef        `json:"rooms"`    // the rooms to report on, besides those with sessions
 	TotalsOnly bool             `json:"totalsOnly"`
 }
 
@@ -48,6 +49,7 @@ type liveReport struct {
 	Links           []admin.Link               `json:"links"`
 	Rooms           []edge.OccupiedRoom        `json:"rooms"` // the fullest rooms
 	Waits           []roomWait                 `json:"waits"` // those of Rooms that stand still
+	Notes           []roomNote                 `json:"notes"` // on the rooms of the request
 	BackendSessions map[wire.BackendID]int     `json:"backendSessions"`
 	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
 	GraceMillis     map[wire.BackendID]float64 `json:"graceMillis"`
@@ -60,7 +62,7 @@ type roomWait struct {
 	Wait *admin.RoomWait `json:"wait"`
 }
 
-func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
+func (h *overview) reportLive(ctx context.Context, req liveRequest) liveReport {
 	messages, joins := h.router.Traffic()
 	report := liveReport{Node: h.node, Sessions: h.router.Sessions()}
 	report.Counters = live.Counters{Uptime: time.Since(h.started), Messages: messages, Joins: joins, Leaves: joins - int64(report.Sessions)}
@@ -72,6 +74,14 @@ func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
 		return report
 	}
 	report.ProcessProblems = h.processes.Problems(req.App)
+	for i, problem := range report.ProcessProblems {
+		app, _ := wire.ParseAppID(problem.App) // the registry has written it
+		report.ProcessProblems[i].RoomName = h.router.RoomName(app, roomID(app, problem.Room))
+	}
+	report.Notes = h.localNotes(ctx, req.Rooms)
+	for i := range report.Notes {
+		report.Notes[i].Waiting = nil // Waits has those that matter
+	}
 	rooms := h.router.OccupiedRooms(req.App)
 	report.Sessions = 0
 	for _, room := range rooms {
@@ -114,6 +124,13 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 	for _, b := range backends {
 		req.Backends = append(req.Backends, b.ID)
 	}
+	var firstRooms []edge.OccupiedRoom
+	if watched {
+		firstRooms = h.firstRooms(req.App)
+	}
+	for _, room := range firstRooms {
+		req.Rooms = append(req.Rooms, roomRef{room.App.String(), room.ID.String()})
+	}
 	members := h.cluster.Members()
 	var reports map[string]liveReport
 	if watched || len(members) <= h.localNodes {
@@ -127,7 +144,7 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 	}
 	state.Nodes, state.Links = h.liveNodes(members, reports), liveLinks(reports)
 	if watched {
-		state.Backends, state.Rooms = h.liveBackends(backends, reports), h.liveRooms(req.App, reports)
+		state.Backends, state.Rooms = h.liveBackends(backends, reports), h.liveRooms(firstRooms, reports)
 		state.ProcessProblems = liveProcessProblems(reports)
 	}
 	return state
@@ -206,23 +223,35 @@ func (h *overview) liveBackends(backends []placement.Backend, reports map[string
 	return out
 }
 
+// firstRooms returns some of the table's rooms, which fill the list if few rooms have sessions.
+func (h *overview) firstRooms(app *wire.AppID) (rooms []edge.OccupiedRoom) {
+	scanned := 0
+	for row := range h.cluster.Table().All() {
+		if app == nil || row.App == *app {
+			rooms = append(rooms, edge.OccupiedRoom{App: row.App, ID: row.Room})
+		}
+		scanned++
+		if scanned == maxScannedRows || len(rooms) == admin.MaxLiveRooms {
+			break
+		}
+	}
+	return rooms
+}
+
 // liveRooms returns the fullest rooms. It sorts them by ID, so that a room keeps its place on the page.
-func (h *overview) liveRooms(app *wire.AppID, reports map[string]liveReport) []admin.Room {
+func (h *overview) liveRooms(firstRooms []edge.OccupiedRoom, reports map[string]liveReport) []admin.Room {
 	type roomKey struct {
 		app wire.AppID
 		id  wire.RoomID
 	}
-	table, merged, scanned := h.cluster.Table(), make(map[roomKey]edge.OccupiedRoom), 0
-	for row := range table.All() {
-		if app == nil || row.App == *app {
-			merged[roomKey{row.App, row.Room}] = edge.OccupiedRoom{App: row.App, ID: row.Room}
-		}
-		if scanned++; scanned == maxScannedRows || len(merged) == admin.MaxLiveRooms {
-			break
-		}
+	table, merged := h.cluster.Table(), make(map[roomKey]edge.OccupiedRoom)
+	for _, room := range firstRooms {
+		merged[roomKey{room.App, room.ID}] = room
 	}
+	notes := roomNotes{}
 	waits := map[roomKey]*admin.RoomWait{}
 	for _, report := range reports {
+		notes.add(report.Notes)
 		for _, room := range report.Waits {
 			key := roomKey{room.App, room.ID}
 			if waits[key] == nil || room.Wait.NodeID < waits[key].NodeID { // the same node each time, so that the text stays
@@ -239,8 +268,9 @@ func (h *overview) liveRooms(app *wire.AppID, reports map[string]liveReport) []a
 	for _, room := range fullestRooms(slices.Collect(maps.Values(merged))) {
 		if row, ok := table.Lookup(room.App, room.ID); ok {
 			described := h.describeRoom(room.App, room.ID, row)
-			described.Name, described.Sessions = room.Name, room.Sessions
+			described.Name, described.Sessions = cmp.Or(room.Name, described.Name), room.Sessions
 			described.Waiting = waits[roomKey{room.App, room.ID}]
+			notes.addTo(&described)
 			out = append(out, described)
 		}
 	}

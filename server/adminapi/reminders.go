@@ -24,6 +24,15 @@ func (h *roomHandler) listOverdue(r *http.Request) (any, error) {
 	}
 	lists, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodOverdue, f)
 	rooms, total := mergeLists(lists, f.Limit, compareOverdue)
+
+	var refs []roomRef
+	for _, room := range rooms {
+		refs = append(refs, roomRef{room.App, room.Room})
+	}
+	notes := h.askForNotes(r.Context(), refs)
+	for i, ref := range refs {
+		rooms[i].Name = notes.name(ref)
+	}
 	return admin.OverdueList{Rooms: rooms, Total: total, Unresponsive: unresponsive}, nil
 }
 

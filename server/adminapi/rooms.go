@@ -16,7 +16,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/server/alarms"
 	"github.com/trunkline-edge/trunkline/server/events"
-	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/processes"
 	"github.com/trunkline-edge/trunkline/server/usage"
@@ -30,7 +29,6 @@ type roomHandler struct {
 	describer
 	moves       *moves.Dispatcher
 	waker       *alarms.Waker
-	history     *history.History
 	processes   *processes.Registry
 	disconnects *events.Disconnects
 	usage       *usage.Recorder // nil with --usage off
@@ -119,7 +117,7 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 	for i := range out.Rooms {
 		counted = append(counted, &out.Rooms[i])
 	}
-	h.countSessions(r.Context(), counted, nil)
+	h.completeRooms(r.Context(), counted, nil)
 	return out, nil
 }
 
@@ -151,7 +149,7 @@ func (h *roomHandler) findRoom(r *http.Request) (any, error) {
 		out = append(out, found)
 		rooms = append(rooms, &out[len(out)-1].Room)
 	}
-	h.countSessions(r.Context(), rooms, backends)
+	h.completeRooms(r.Context(), rooms, backends)
 	return admin.RoomLocationList{Where: out}, nil
 }
 

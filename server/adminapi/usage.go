@@ -50,8 +50,14 @@ func (h *roomHandler) getUsage(r *http.Request, f sessionFilter, from, to time.T
 
 func (h *roomHandler) listEvents(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {
 	query := r.URL.Query()
-	return h.usage.Events(r.Context(), f.App, admin.EventQuery{
+	list, err := h.usage.Events(r.Context(), f.App, admin.EventQuery{
 		User: f.User, Room: f.Room, Backend: query.Get("backend"), Kinds: splitList(query.Get("kind")),
 		From: from, To: to, After: query.Get("after"), Limit: f.Limit,
 	})
+	if err != nil {
+		return nil, err
+	}
+
+	h.nameEvents(r.Context(), list.Events)
+	return list, nil
 }

@@ -31,6 +31,8 @@ type roomReport struct {
 	Alarm              *int64        // what the room has reported to this node, in Unix milliseconds, or 0 for no alarm
 	WakeFailure        string        // set only by the leader
 	Waiting            *admin.RoomWait
+	Name               string
+	Failing            *admin.RoomFailure  // set only by the last owner node
 	Activity           *admin.RoomActivity // set only by the owner node
 
 	Sessions      int
@@ -74,6 +76,10 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	if out.Assignments == nil { // a room can rest for longer than its history lasts
 		out.Assignments = []admin.Assignment{}
 	}
+	out.Room.Failing = history.RepeatedFailure(out.Assignments, time.Now())
+	for _, report := range reports {
+		roomNote{Name: report.Name, Failing: report.Failing}.addTo(&out.Room)
+	}
 	processes.Merge(&out, records)
 	if admin.CallerOf(r).ReadOnly { // a share link shows no game data
 		processes.RemoveOutput(&out)
@@ -113,6 +119,8 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 		report.WakeFailure = overdue[0].Reason
 	}
 	report.Waiting = h.describeWait(f.App, id)
+	report.Name = h.router.RoomName(f.App, id)
+	report.Failing = h.describeFault(f.App, id)
 	row, ok := h.cluster.Table().Lookup(f.App, id)
 	if !ok || row.Free {
 		return report

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -20,6 +21,7 @@ type Source struct {
 	Stream         *Stream
 	Table          *placement.Table
 	History        *history.History
+	Names          *roomnames.Directory
 	NodeID, Region string
 	IsLeader       func() bool
 }
@@ -55,6 +57,15 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 	if (ofRoom || change.Kind == placement.BackendEnded) && a.Cause != admin.CauseAppDeleted && s.IsLeader() {
 		e.Scope = Logged
 	}
+	s.Publish(e)
+}
+
+// Publish adds the room's name to an event if this node knows it, and passes the event to the stream.
+func (s *Source) Publish(e Event) {
+	if e.Room != "" && e.RoomName == "" {
+		id, _ := wire.ParseRoomID(e.Room) // every event has a valid one
+		e.RoomName = s.Names.Name(e.AppID, id)
+	}
 	s.Stream.Publish(e)
 }
 
@@ -69,7 +80,7 @@ func reasonOf(a admin.Assignment) string {
 // Attached reports that a backend has attached to this node.
 func (s *Source) Attached(id wire.BackendID) {
 	if b, ok := s.Table.Backend(id); ok {
-		s.Stream.Publish(Event{AppID: b.App, Event: admin.Event{
+		s.Publish(Event{AppID: b.App, Event: admin.Event{
 			Time: time.Now(), Kind: admin.EventBackendAttached, Backend: b.BackendName, NodeID: s.NodeID, Region: s.Region,
 		}})
 	}
@@ -104,7 +115,7 @@ func (s *Source) Held(h edge.Hold) {
 				e.Reason = reasonOf(before)
 			}
 		}
-		s.Stream.Publish(e)
+		s.Publish(e)
 	}
 }
 
@@ -115,17 +126,17 @@ func (s *Source) Joined(j client.Join) {
 	if e.JoinMillis = millis(e.Join.Total()); j.Resumed {
 		e.Kind = admin.EventResumed
 	}
-	s.Stream.Publish(e)
+	s.Publish(e)
 }
 
 // Measured implements [client.Recorder]. It runs for every session in each ping interval, so it sets only the fields that are
 // counted.
 func (s *Source) Measured(m client.Measurement) {
-	s.Stream.Publish(Event{AppID: m.App, Scope: Counted, Traffic: m.Traffic, Event: admin.Event{
+	s.Publish(Event{AppID: m.App, Scope: Counted, Traffic: m.Traffic, Event: admin.Event{
 		Kind: Measured, User: m.User, Transport: m.Transport, Backend: s.backendOf(m.SessionInfo),
 	}})
 	if m.RTTChanged {
-		s.Stream.Publish(s.sessionEvent(admin.EventRTTChanged, time.Now(), m.SessionInfo))
+		s.Publish(s.sessionEvent(admin.EventRTTChanged, time.Now(), m.SessionInfo))
 	}
 }
 
@@ -149,7 +160,7 @@ func (s *Source) Disconnected(d client.Disconnect) {
 	case d.MayResume:
 		e.Kind = admin.EventDisconnected
 	}
-	s.Stream.Publish(e)
+	s.Publish(e)
 }
 
 func (s *Source) sessionEvent(kind string, at time.Time, info entrance.SessionInfo) Event {

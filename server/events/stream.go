@@ -109,7 +109,8 @@ func (s *Stream) Publish(e Event) {
 	deliver(subscribers, e)
 	if excess == 1 {
 		deliver(subscribers, Event{AppID: e.AppID, Event: admin.Event{
-			Time: e.Time, Kind: admin.EventLimited, User: e.User, Name: e.Name, Room: e.Room, Backend: e.Backend, NodeID: e.NodeID, Region: e.Region,
+			Time: e.Time, Kind: admin.EventLimited, User: e.User, Name: e.Name, Room: e.Room, RoomName: e.RoomName,
+			Backend: e.Backend, NodeID: e.NodeID, Region: e.Region,
 		}})
 	}
 }

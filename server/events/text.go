@@ -9,11 +9,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 )
 
 // Describe returns the value of Event.Text.
 func Describe(e *admin.Event) string {
-	room, backend := cmp.Or(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
+	room, backend := roomnames.Label(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
 	reason, cause := capitalize(e.Reason), e.Cause.SentenceFor(e.Reason)
 	switch e.Kind {
 	case admin.EventJoined:
@@ -41,7 +42,11 @@ func Describe(e *admin.Event) string {
 		return fmt.Sprintf("Room %s was assigned to backend %s.", room, backend)
 	case admin.EventRoomUnassigned:
 		if since := time.Duration(e.WaitedMillis) * time.Millisecond; since >= time.Second {
-			return fmt.Sprintf("Room %s had lost backend %s %v earlier, because %s.", room, backend, since.Round(time.Second), cause)
+			verb := "lost"
+			if e.Cause == admin.CauseShutdown {
+				verb = "left"
+			}
+			return fmt.Sprintf("Room %s had %s backend %s %v earlier, because %s.", room, verb, backend, since.Round(time.Second), cause)
 		}
 		return fmt.Sprintf("Room %s left backend %s, because %s.", room, backend, cause)
 	case admin.EventBackendAttached:

@@ -73,7 +73,7 @@ func backendEvents(e *events.Event) (list eventList) {
 	case events.BackendDraining:
 		list.info(e.AppID.String(), "Backend %s is draining and accepts no new rooms.", e.Backend)
 	case admin.EventBackendEnded:
-		if e.Draining {
+		if e.Cause == admin.CauseShutdown || e.Draining {
 			list.info(e.AppID.String(), "Backend %s has stopped.", e.Backend)
 		} else {
 			list.warn(e.AppID.String(), "Backend %s is gone. It had %s.", e.Backend, countOf(e.Rooms, "room"))

@@ -17,7 +17,7 @@ func (l *recentFailures) add(failure admin.LiveFailure) {
 		return earlier.App == failure.App && earlier.Room == failure.Room
 	})
 	if i >= 0 {
-		failure.Name = (*l)[i].Name
+		failure.Name = cmp.Or(failure.Name, (*l)[i].Name)
 		*l = slices.Delete(*l, i, i+1)
 	}
 	*l = appendBounded(*l, failure, admin.MaxLiveFailures)

@@ -78,7 +78,7 @@ func (h *Hub) Add(e events.Event) {
 		h.changeFeeds(event.App, func(f *feed) { f.backlog.add(event) })
 	}
 	if e.Kind == events.HandlerFailed {
-		failure := admin.LiveFailure{Time: e.Time, App: e.AppID.String(), Room: e.Room, Handler: e.Reason}
+		failure := admin.LiveFailure{Time: e.Time, App: e.AppID.String(), Room: e.Room, Name: e.RoomName, Handler: e.Reason}
 		h.changeFeeds(failure.App, func(f *feed) { f.failures.add(failure) })
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 type roomKey struct{ app, room string }
 
-// roomNames has the names of the rooms of some observations. A node knows a name only while the room has sessions.
+// roomNames has the names of the rooms of some observations. A name must not vanish while its node is silent.
 type roomNames map[roomKey]string
 
 func namesOf(observations ...[]admin.Room) roomNames {

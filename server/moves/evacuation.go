@@ -233,10 +233,20 @@ func (e *evacuation) narrow(o outcome) {
 		return
 	}
 	length := min(max(firstPause, pauseFactor*e.pauses[o.to].length), maxPause)
-	cause := fmt.Errorf("%w, so backend %d gets no room for %v: room %v: %w", errNoBetter, o.to, length, o.room, o.err)
+	cause := fmt.Errorf("%w, so backend %d gets no room for %v: %w", errNoBetter, o.to, length, &roomError{o.room, o.err})
 	e.pauses[o.to] = pause{length: length, until: time.Now().Add(length), cause: cause}
 	e.window = 1 // for another target
 }
+
+// roomError is why one room has not moved.
+type roomError struct {
+	room wire.RoomID
+	err  error
+}
+
+func (e *roomError) Error() string { return fmt.Sprintf("room %v: %v", e.room, e.err) }
+
+func (e *roomError) Unwrap() error { return e.err }
 
 // stop logs why no room is on its way, unless that is no news, and lets the next moves begin with a small step.
 func (e *evacuation) stop() {
@@ -244,7 +254,11 @@ func (e *evacuation) stop() {
 	e.unfit = nil
 	reason := cmp.Or(e.obstacle, errEmptied)
 	if e.moved > 0 || reason.Error() != e.loggedReason {
-		e.log.Warn("no more rooms leave a backend that has failed", "moved", e.moved, "reason", reason)
+		log := e.log
+		if failed, ok := errors.AsType[*roomError](reason); ok {
+			log = log.With("room", failed.room.String())
+		}
+		log.Warn("no more rooms leave a backend that has failed", "moved", e.moved, "reason", reason)
 	}
 	e.moved = 0
 	e.loggedReason = reason.Error()

@@ -104,7 +104,14 @@ func TestEveryNodeNamesAFailedHandlerAndAGoneBackend(t *testing.T) {
 
 	id := createRooms(t, owner, app, 1)[0]
 	backend.Stop()
-	expectOutput(t, edge, `\nIts backend \S+ is gone\.\n`, "rooms", "why", id)
+	expectOutput(t, edge, `\nIts backend \S+ has shut down in order\.\n`, "rooms", "why", id)
+	expectOutput(t, edge, `\n`+id+` .* stopped .* -\n`, "rooms", "list")
+
+	other := harness.NewApp("why-killed")
+	killed := harness.Backend{App: other, Name: "killed"}.Attach(t, owner)
+	id = createRooms(t, owner, other, 1)[0]
+	killed.Kill()
+	expectOutput(t, edge, `\nIts backend killed is gone\.\n`, "rooms", "why", id)
 	expectOutput(t, edge, `\n`+id+` .* backend-gone\n`, "rooms", "list")
 }
 

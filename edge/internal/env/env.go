@@ -17,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -38,6 +39,7 @@ type Env struct {
 	Stats  metrics.Edge
 
 	VersionUse VersionUse
+	Names      *roomnames.Directory // nil remembers no name
 
 	// Draining is set while the node rejects new clients and tunnels.
 	Draining atomic.Bool

@@ -1,0 +1,75 @@
+package owner
+
+import (
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	maxFaults = 100_000
+	// loadFaultTTL only frees the memory of a room that nobody asks for any more. A good load ends the fault at once.
+	loadFaultTTL = 24 * time.Hour
+	// commitFaultTTL exceeds a backend's longest pause between two tries. It reports each rejection, but no success.
+	commitFaultTTL = 10 * time.Second
+)
+
+// A Fault says that a room's last attempt to load or to commit has failed on a backend of this node.
+type Fault struct {
+	IsLoaded bool // the room runs, but its store rejects its commits
+	Epoch    wire.Epoch
+	At       time.Time
+}
+
+// Faults has the Fault of each room, for operators. Unlike a handler's failure, the end of a fault changes nothing in the table, so only
+// this node learns of it. It is safe for concurrent use.
+type Faults struct {
+	mu    sync.Mutex // makes a change of rooms atomic
+	rooms env.Expiring[room.Key, Fault]
+}
+
+func (f *Faults) init(e *env.Env) {
+	f.rooms.Limit = maxFaults
+	f.rooms.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
+}
+
+// Of returns a room's fault, if it has one.
+func (f *Faults) Of(key room.Key) (Fault, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.rooms.Get(key)
+}
+
+// refused takes a backend's refusal to load a room. With any other code than wire.CodeInternal, the game has decided so.
+func (f *Faults) refused(key room.Key, epoch wire.Epoch, code wire.Code) {
+	if code != wire.CodeInternal {
+		f.end(key, epoch)
+		return
+	}
+	f.set(key, Fault{Epoch: epoch, At: time.Now()}, loadFaultTTL)
+}
+
+func (f *Faults) commitsRejected(key room.Key, epoch wire.Epoch) {
+	f.set(key, Fault{IsLoaded: true, Epoch: epoch, At: time.Now()}, commitFaultTTL)
+}
+
+func (f *Faults) set(key room.Key, fault Fault, ttl time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.rooms.Take(key)
+	f.rooms.Add(key, fault, ttl)
+}
+
+// end forgets a room's fault, unless it is of a later epoch.
+func (f *Faults) end(key room.Key, epoch wire.Epoch) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if fault, ok := f.rooms.Get(key); ok && fault.Epoch <= epoch {
+		f.rooms.Take(key)
+	}
+}
+
+func (f *Faults) sweep() { f.rooms.Sweep() }

@@ -1,0 +1,60 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// settleTime is how long a room that has failed must last on its next backend before it counts as working.
+	settleTime = 3 * time.Second
+	// maxTimeToFailure tells a failure that follows each load from one that happens now and then.
+	maxTimeToFailure = 2 * time.Minute
+)
+
+// unprompted has the handlers that run without a client's doing. Any other fails for one client's input, and the room then goes on.
+var unprompted = []string{
+	wire.HandlerEvery.String(), wire.HandlerDo.String(), wire.HandlerAlarm.String(), wire.HandlerSave.String(), wire.HandlerRejoined.String(),
+}
+
+// RepeatedFailure returns nil unless a handler has ended the room's last two loads. The room counts as working again once it has lasted
+// twice as long as it did the last time, plus settleTime. assignments are the room's, oldest first.
+func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomFailure {
+	hasFailed := func(a admin.Assignment) bool {
+		return slices.Contains(unprompted, a.FailedHandler) && !a.FailedAt.IsZero()
+	}
+
+	i := len(assignments) - 1
+	for i > 0 && !hasFailed(assignments[i]) {
+		i--
+	}
+	if i < 1 || !hasFailed(assignments[i-1]) {
+		return nil
+	}
+
+	last := assignments[i]
+	lasted := last.FailedAt.Sub(last.Start)
+	if lasted > maxTimeToFailure || hasLasted(assignments[i+1:], 2*lasted+settleTime, now) {
+		return nil
+	}
+	return &admin.RoomFailure{Step: last.FailedHandler, Time: last.FailedAt}
+}
+
+// IsSuperseded reports whether a room has gone on elsewhere since a failure in the given epoch.
+func IsSuperseded(assignments []admin.Assignment, epoch wire.Epoch, now time.Time) bool {
+	next, _ := findEpoch(assignments, uint64(epoch)+1)
+	return hasLasted(assignments[next:], settleTime, now)
+}
+
+// hasLasted reports whether the room has had the assignments for the given time, or has left one of them in order.
+func hasLasted(assignments []admin.Assignment, needed time.Duration, now time.Time) bool {
+	if len(assignments) == 0 {
+		return false
+	}
+
+	isReleased := func(a admin.Assignment) bool { return a.Cause == admin.CauseReleased && a.FailedHandler == "" }
+	return now.Sub(assignments[0].Start) >= needed || slices.ContainsFunc(assignments, isReleased)
+}
