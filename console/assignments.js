@@ -78,12 +78,13 @@ function lane(assignment) {
 function steps(app, assignment) {
   const { start, end, backendName, nodeId, cause, detail, failedHandler, pause, unserved } = assignment;
   const link = backendLink(app, backendName);
+  const warning = Boolean(failedHandler || unserved || pause && cause !== "backend-shutdown");
   const waited = unserved
     ? ` A connection ended after a wait of ${formatWait(unserved.to - unserved.from, cause)}.`
     : pause && ` The players waited ${formatPause(assignment)}.`;
   return [
     start && { time: start, text: ["Assigned to backend ", link, nodeId && ` at ${nodeId}`, "."] },
-    end && { time: end, text: ["Left backend ", link, `: ${detail ?? causeText(cause, failedHandler)}.`, waited], warning: Boolean(pause || failedHandler) },
+    end && { time: end, text: ["Left backend ", link, `: ${detail ?? causeText(cause, failedHandler)}.`, waited], warning },
   ].filter(Boolean);
 }
 

@@ -34,13 +34,25 @@ export async function load(parameters) {
   return { attached: backends.filter(({ backendName }) => backendName === backend), records };
 }
 
+const isShutdown = (event) => event?.kind === "backend-ended" && event.cause === "backend-shutdown";
+
+/** Turns the room in an event's sentence into a link. A name with control characters is quoted there, so the link then follows. */
+function withRoomLink(event) {
+  if (!event.room) return event.text;
+
+  const label = event.roomName || event.room, start = event.text.search(/(?<=[Rr]oom )/);
+  if (!event.text.startsWith(label, start)) return [event.text, " ", roomLink({ ...event, roomName: "" })];
+  return [event.text.slice(0, start), roomLink(event), event.text.slice(start + label.length)];
+}
+
+function absenceNotice(records) {
+  const last = records[1]?.events.findLast(({ kind }) => kind.startsWith("backend-"));
+  return isShutdown(last) ? h("p.dot", "This backend is not attached now. It has shut down in order.") : h("p.dot.bad", "This backend is not attached now.");
+}
+
 function history([charts, list]) {
-  const names = new Map(state.live.rooms.map(({ room, name }) => [room, name]));
-  const steps = list.events.toReversed().map((event) => {
-    const [before, after] = event.room ? event.text.split(event.room) : [event.text];
-    const link = after && roomLink({ ...event, roomName: names.get(event.room) });
-    return { time: event.time, text: [before, link, after], warning: WARNINGS.includes(event.kind) };
-  });
+  const steps = list.events.toReversed().map((event) =>
+    ({ time: event.time, text: withRoomLink(event), warning: WARNINGS.includes(event.kind) && !isShutdown(event) }));
   return [
     Object.values(charts).map((chart) => chartSection(chart, "third")),
     h("section",
@@ -53,7 +65,7 @@ function history([charts, list]) {
 export function view(parameters, { attached, records }) {
   return [
     toolbar(`Backend ${parameters.backend}`, rangeOf(parameters), parameters),
-    h("section", attached.length ? backendTable(attached) : h("p.dot.bad", "This backend is not attached now.")),
+    h("section", attached.length ? backendTable(attached) : absenceNotice(records)),
     errorSection(records) || history(records),
   ];
 }

@@ -1,7 +1,10 @@
 // Says that a room's code has failed or has crashed its backends, or that its backend is gone.
 
 import { h } from "./dom.js";
+import { failingText, hasLostBackend } from "./status.js";
 import { backendLink, timestamp } from "./widgets.js";
+
+/** @typedef {import("./status.js").Room} Room */
 
 /** @type {Record<string, string>} */
 const ACTIONS = {
@@ -25,18 +28,29 @@ export function suspectNotice({ handler, time }) {
     ". Outside 'trunkline dev', that call may wait until a backend has stayed up for some seconds.");
 }
 
+/** @param {{ step: string, time: string }} failing */
+export function failingNotice(failing) {
+  return h("p.bad", `This room is failing: ${failingText(failing)}, last at `, timestamp(failing.time), ". See the backend's log.");
+}
+
+/** While one of these handlers keeps failing, its room counts as failing. */
+const WATCHED_HANDLERS = ["load", "every", "do", "alarm", "save", "rejoined"];
+
 /**
  * Describes the last failure of a handler, if there is one.
- * @param {string} app @param {{ backendName: string, failedHandler?: string, failedAt?: string }[]} assignments
+ * @param {string} app @param {Room} room @param {{ backendName: string, failedHandler?: string, failedAt?: string }[]} assignments
  */
-export function failureNotice(app, assignments) {
+export function failureNotice(app, room, assignments) {
   const last = assignments.findLast(({ failedHandler }) => failedHandler);
-  return last && h("p.bad",
+  const isOver = !room.failing && WATCHED_HANDLERS.includes(last?.failedHandler ?? "");
+  return last && h(isOver ? "p.muted" : "p.bad",
     `The handler "${last.failedHandler}" of this room failed on backend `, backendLink(app, last.backendName),
     last.failedAt && [" at ", timestamp(last.failedAt)], ". Only the backend has the error, so see its log.");
 }
 
-/** @param {string} app @param {string} backendName */
-export function backendGoneNotice(app, backendName) {
-  return h("p.bad", "Its backend ", backendLink(app, backendName), " is gone. The room needs a client, and a backend that is not draining.");
+/** @param {string} app @param {Room & { backendName: string }} room */
+export function backendGoneNotice(app, room) {
+  const backend = backendLink(app, room.backendName);
+  if (!hasLostBackend(room)) return h("p.muted", "Its backend ", backend, " has shut down in order. The next client or request starts the room again.");
+  return h("p.bad", "Its backend ", backend, " is gone. The room needs a client, and a backend that is not draining.");
 }

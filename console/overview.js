@@ -8,7 +8,7 @@ import { problemSection } from "./problems.js";
 import { rangeOf } from "./range.js";
 import { chartSection, loadCharts } from "./records.js";
 import { request, runAction, state } from "./state.js";
-import { backendProblem, roomProblem } from "./status.js";
+import { backendProblem, hasLostBackend, roomProblem } from "./status.js";
 import { appName, backendLink, compareNames, count, formatNumber, formatRoundTrip, omissions, roomHref, sortRooms, timestamp } from "./widgets.js";
 
 export { SLOW_RELOAD as reloadInterval } from "./records.js";
@@ -97,10 +97,14 @@ function roomTile(room) {
 }
 
 function roomsWithoutBackend(rooms) {
-  const orphans = rooms.filter(({ status }) => status === "free");
-  return orphans.length > 0 && [
-    h("h2", "Rooms whose backend is gone"),
-    h("div.room-tiles", sortRooms(orphans.slice(0, MAX_TILES)).map(roomTile), orphans.length > MAX_TILES && h("a", { href: "#rooms" }, "more")),
+  const stopped = rooms.filter((room) => room.status === "free" && !hasLostBackend(room));
+  return [roomGroup("Rooms whose backend is gone", rooms.filter(hasLostBackend)), roomGroup("Stopped rooms, which start on their next use", stopped)];
+}
+
+function roomGroup(title, rooms) {
+  return rooms.length > 0 && [
+    h("h2", title),
+    h("div.room-tiles", sortRooms(rooms.slice(0, MAX_TILES)).map(roomTile), rooms.length > MAX_TILES && h("a", { href: "#rooms" }, "more")),
   ];
 }
 

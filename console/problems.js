@@ -3,12 +3,13 @@
 import { h } from "./dom.js";
 import { processProblems } from "./process.js";
 import { state } from "./state.js";
-import { backendProblem, roomProblem } from "./status.js";
+import { backendProblem, failingText, roomProblem } from "./status.js";
 import { backendLink, count, hasFailed, noBackendAdvice, roomHref, sortRooms, timestamp } from "./widgets.js";
 
 const MAX_NAMED = 5;
 
 /** @typedef {import("./status.js").Room} Room */
+/** @typedef {{ appId: string, room: string, name?: string, handler: string, time: string }} Failure admin.LiveFailure */
 
 /** @param {{ appId: string, room: string, name?: string }} room */
 const link = (room) => h("a", { href: roomHref(room) }, room.name || room.room);
@@ -32,14 +33,27 @@ function ofBackends(backends) {
   return backends.filter(backendProblem).map((backend) => ["Backend ", backendLink(backend.appId, backend.backendName), `: ${backendProblem(backend)}.`]);
 }
 
+/** @param {Room} room */
+function describe(room) {
+  const problem = roomProblem(room);
+  if (problem === "failing" && room.failing) return `failing, because ${failingText(room.failing)}`;
+  return problem === "waiting" ? `waiting, because ${room.waiting?.text}` : problem;
+}
+
 /** @param {Room[]} rooms */
 function ofRooms(rooms) {
-  const describe = (/** @type {Room} */ room) => roomProblem(room) === "waiting" ? `waiting, because ${room.waiting?.text}` : roomProblem(room);
-  const matters = (/** @type {Room} */ room) => roomProblem(room) && (room.sessions > 0 || room.crash); // an empty room loads on its next use
+  // Any other empty room loads on its next use.
+  const matters = (/** @type {Room} */ room) => roomProblem(room) && (room.sessions > 0 || room.crash || room.failing);
   return [...Map.groupBy(rooms.filter(matters), describe)].map(([problem, group]) => [nameRooms(group), `: ${problem}.`]);
 }
 
-/** @param {{ appId: string, room: string, name?: string, handler: string, time: string }[]} failures admin.LiveFailure, oldest first */
+/** @param {Failure} failure @param {Room[]} rooms */
+function hasLoadedSince({ appId, room, handler }, rooms) {
+  const now = rooms.find((other) => other.appId === appId && other.room === room);
+  return handler === "load" && (now?.status === "firm" || now?.status === "free") && !now.failing;
+}
+
+/** @param {Failure[]} failures oldest first */
 function ofHandlers(failures) {
   return [...Map.groupBy(failures, ({ handler }) => handler)].map(([handler, group]) =>
     [nameRooms(group), `: the handler "${handler}" failed, last at `, timestamp(group.at(-1)?.time), ". The backend's log has the error."]);
@@ -47,8 +61,9 @@ function ofHandlers(failures) {
 
 export function problemSection() {
   const live = /** @type {any} */ (state.live);
+  const failures = live.failures.filter((/** @type {Failure} */ failure) => !hasLoadedSince(failure, live.rooms));
   const problems = [
-    ...ofCluster(live), ...ofBackends(live.backends), ...ofRooms(live.rooms), ...ofHandlers(live.failures), ...processProblems(live.processProblems),
+    ...ofCluster(live), ...ofBackends(live.backends), ...ofRooms(live.rooms), ...ofHandlers(failures), ...processProblems(live.processProblems),
   ];
   if (!problems.length && live.backends.length) return h("section.problems", h("p.dot.good", "All backends are healthy, and no room with players has stopped."));
   if (!problems.length) return h("section.problems.advice", noBackendAdvice());

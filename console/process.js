@@ -8,7 +8,7 @@ import { backendLink, count, formatNumber, formatValue, roomHref, table, timesta
  * @typedef {{
  *   backendName: string, state: string, pid?: number, startedAt: string, memoryBytes?: number, restarts: number, end?: End,
  * }} Process admin.RoomProcess
- * @typedef {{ appId: string, kind: string, reason?: string, count: number, time: string, room: string, backendName: string }} Problem
+ * @typedef {{ appId: string, kind: string, reason?: string, count: number, time: string, room: string, roomName?: string, backendName: string }} Problem
  *   admin.ProcessProblem
  */
 
@@ -58,7 +58,7 @@ function headline({ kind, reason, count: n }) {
 /** Returns one line of the overview for each problem. @param {Problem[]} [problems] */
 export function processProblems(problems = []) {
   return problems.map((problem) => [
-    headline(problem), " in ten minutes, last at ", timestamp(problem.time), " in room ", h("a", { href: roomHref(problem) }, problem.room),
+    headline(problem), " in ten minutes, last at ", timestamp(problem.time), " in room ", h("a", { href: roomHref(problem) }, problem.roomName || problem.room),
     " on ", backendLink(problem.appId, problem.backendName), ".",
   ]);
 }

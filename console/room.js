@@ -2,7 +2,7 @@
 
 import { activityFigures, errorSection } from "./activity.js";
 import { assignmentsIn, assignmentTimeline } from "./assignments.js";
-import { backendGoneNotice, crashNotice, failureNotice, suspectNotice } from "./crash.js";
+import { backendGoneNotice, crashNotice, failingNotice, failureNotice, suspectNotice } from "./crash.js";
 import { h, isolatedText } from "./dom.js";
 import { agentFullNotice, processSection } from "./process.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
@@ -51,7 +51,7 @@ function placeNotice({ text, players }) {
 export function view(parameters, { why, list }) {
   const events = (list.events ?? []).filter(({ appId }) => appId === (why.room.appId ?? list.events[0].appId));
   const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room, status, backendName, nodeId, alarm } = why.room;
-  const name = [...why.sessions, ...events].find(({ roomName }) => roomName)?.roomName ?? parameters.room;
+  const name = why.room.name ?? [...why.sessions, ...events].find(({ roomName }) => roomName)?.roomName ?? parameters.room;
   const range = rangeFor(parameters);
   const assignments = assignmentsIn(range, why, events);
   const disconnectsHref = withQuery("#disconnects", { room: name, app });
@@ -74,10 +74,11 @@ export function view(parameters, { why, list }) {
         alarm && [" · ", alarm.time ? ["Next alarm: ", timestamp(alarm.time)] : "It may have an alarm in its store"],
         !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
         " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
-      status === "free" && backendGoneNotice(app, backendName),
+      status === "free" && backendGoneNotice(app, why.room),
       why.place && placeNotice(why.place),
       why.waiting && status !== "free" && h("p.bad", `This room is waiting: ${why.waiting.text}.`),
-      failureNotice(app, why.assignments),
+      why.room.failing && failingNotice(why.room.failing),
+      failureNotice(app, why.room, why.assignments),
       agentFullNotice(app, why),
       why.room.crash && crashNotice(why.room.crash),
       why.room.suspect && suspectNotice(why.room.suspect)),

@@ -5,20 +5,33 @@ import { h } from "./dom.js";
 /**
  * @typedef {{
  *   appId: string, room: string, name?: string, status: string, sessions: number, crash?: { action: string }, waiting?: { text: string },
+ *   failing?: { step: string, time: string }, cause?: string,
  * }} Room
  * @typedef {{ appId: string, backendName: string, nodeId: string, draining: boolean, health?: string, otherStore?: boolean }} Backend
  */
 
+/** Reports whether a room's backend has failed, or has shut down while players still need the room. @param {Room} room */
+export const hasLostBackend = ({ status, cause, sessions }) => status === "free" && (cause !== "backend-shutdown" || sessions > 0);
+
+/** Explains an admin.RoomFailure. @param {{ step: string }} failing */
+export function failingText({ step }) {
+  if (step === "load") return "it cannot be loaded";
+  return step === "commit" ? "its store rejects its commits" : `the handler "${step}" fails after each load`;
+}
+
 /** Names what keeps a room from running, if anything does. @param {Room} room */
-export function roomProblem({ status, crash, waiting }) {
+export function roomProblem(room) {
+  const { crash, failing, waiting } = room;
   if (crash?.action === "quarantined") return "quarantined";
-  if (status === "free") return "backend gone";
+  if (failing) return "failing";
+  if (hasLostBackend(room)) return "backend gone";
   return waiting ? "waiting" : "";
 }
 
 /** @param {Room} room */
 export function roomStatus(room) {
   if (roomProblem(room)) return h("span.dot.bad", roomProblem(room));
+  if (room.status === "free") return h("span.dot", "stopped");
   return room.status === "firm" ? h("span.dot.good", "running") : h("span.dot", "starting");
 }
 

@@ -33,6 +33,12 @@ export function connectionsOf({ events, silent }, until) {
   return connections;
 }
 
+/** Returns the events "held" of a connection after which it has gone on elsewhere, because its backend had shut down. */
+function orderlyHoldsOf({ events }) {
+  const changes = events.filter(({ kind }) => kind !== "rtt-changed");
+  return changes.filter(({ kind }, i) => kind === "held" && changes[i + 1]?.kind === "moved" && changes[i + 1].cause === "backend-shutdown");
+}
+
 function stepOf(event) {
   const { appId, time, kind, text, fault, joinMillis, rttMillis, lossPercent, room, backend } = event;
   const faulty = fault && fault !== "none";
@@ -52,6 +58,9 @@ function stepOf(event) {
 /** Returns the steps for `stepList`. A change of the node is one step, although each of the two nodes records an event. */
 export function stepsOf(events, connections) {
   const steps = new Map(events.map((event) => [event, stepOf(event)]));
+  for (const held of connections.flatMap(orderlyHoldsOf)) {
+    if (steps.has(held)) steps.get(held).warning = false;
+  }
   for (const { nodeId, end, next } of connections) {
     const step = steps.get(next?.events[0]);
     if (step?.kind !== "resumed" || next.nodeId === nodeId) continue;

@@ -44,6 +44,7 @@ func TestConsole(t *testing.T) {
 	t.Run("names with a direction or dots", func(t *testing.T) { testAwkwardNames(t, browser, node) })
 	t.Run("alarm", func(t *testing.T) { testAlarmOfARoom(t, browser) })
 	t.Run("failed handler and gone backend", func(t *testing.T) { testFailedHandlerAndGoneBackend(t, browser) })
+	t.Run("failing room and orderly stop", func(t *testing.T) { testFailingRoomAndOrderlyStop(t, browser) })
 	t.Run("ticks and errors", func(t *testing.T) { testTicksAndErrors(t, browser) })
 	t.Run("eight tabs", func(t *testing.T) { testEightTabs(t, browser, node) })
 	t.Run("overview and dev actions", func(t *testing.T) { testOverviewWithBots(t, browser) })
