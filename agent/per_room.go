@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -90,7 +91,7 @@ func (p *perRoom) findOrStart(room *sdk.Room, s starter, data []byte) (roomServe
 		if errors.Is(err, errAgentFull) {
 			p.reports.refusedAsFull(room)
 		}
-		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", "room", room.ID().String(), "reason", reasonOf(err))
+		p.refusals.Log(slog.LevelWarn, err.Error(), "refusing a room", roomnames.LogArgs(room.ID(), room.Name(), "reason", reasonOf(err))...)
 		return nil, err
 	}
 	m := newMatch(p.matchEnv, room, s, data)

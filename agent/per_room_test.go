@@ -31,7 +31,7 @@ func TestWhyARoomGetsNoMatch(t *testing.T) {
 	} {
 		p := newIdlePerRoom(0)
 		for range c.failures {
-			p.failures.addFailure(1)
+			p.failures.addFailure(1, "")
 		}
 		if c.full {
 			_ = p.takePlace(2, starter{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -101,11 +102,12 @@ func (m *match) startElsewhere(end wire.ProcessEnd, failure error) error {
 
 // startedElsewhere handles the proof that a room which has failed here was not at fault.
 func (p *perRoom) startedElsewhere(room wire.RoomID, took time.Duration) {
+	name := p.failures.nameOf(room)
 	p.failures.forgive(room)
 	pause := p.build.startedElsewhere(took)
 	if pause > 0 {
 		p.log.Error("a room that failed to start here has started on another agent, so this one takes no new rooms; check the command",
-			"room", room.String(), "for", pause)
+			roomnames.LogArgs(room, name, "for", pause)...)
 	}
 }
 

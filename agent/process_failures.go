@@ -17,22 +17,35 @@ const (
 
 // failureHistory remembers crashes and failed starts beyond their rooms' release. It is safe for concurrent use.
 type failureHistory struct {
-	mu     sync.Mutex                  // guards byRoom
-	byRoom map[wire.RoomID][]time.Time // the times of recent failures, oldest first; no list is empty
+	mu     sync.Mutex // guards byRoom
+	byRoom map[wire.RoomID]roomFailures
+}
+
+type roomFailures struct {
+	name  string      // for the log, once the room has left
+	times []time.Time // of recent failures, oldest first; never empty
 }
 
 // addFailure records a crash or a failed start.
-func (h *failureHistory) addFailure(room wire.RoomID) {
+func (h *failureHistory) addFailure(room wire.RoomID, name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.byRoom == nil {
-		h.byRoom = map[wire.RoomID][]time.Time{}
+		h.byRoom = map[wire.RoomID]roomFailures{}
 	}
-	maps.DeleteFunc(h.byRoom, func(_ wire.RoomID, times []time.Time) bool { return isOldFailure(times[len(times)-1]) })
-	h.byRoom[room] = append(slices.DeleteFunc(h.byRoom[room], isOldFailure), time.Now())
+	maps.DeleteFunc(h.byRoom, func(_ wire.RoomID, f roomFailures) bool { return isOldFailure(f.times[len(f.times)-1]) })
+	recent := slices.DeleteFunc(h.byRoom[room].times, isOldFailure)
+	h.byRoom[room] = roomFailures{name: name, times: append(recent, time.Now())}
 }
 
 func isOldFailure(at time.Time) bool { return time.Since(at) >= failureWindow }
+
+// nameOf returns "" unless the room has failed lately.
+func (h *failureHistory) nameOf(room wire.RoomID) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.byRoom[room].name
+}
 
 // forgive forgets the failures of a room that was not at fault.
 func (h *failureHistory) forgive(room wire.RoomID) {
@@ -44,6 +57,6 @@ func (h *failureHistory) forgive(room wire.RoomID) {
 func (h *failureHistory) isBanned(room wire.RoomID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	times := h.byRoom[room]
+	times := h.byRoom[room].times
 	return len(times) >= maxFailures && !isOldFailure(times[len(times)-1])
 }

@@ -95,7 +95,7 @@ func TestFailuresExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h failureHistory
 		for range maxFailures {
-			h.addFailure(1)
+			h.addFailure(1, "")
 		}
 		if !h.isBanned(1) || h.isBanned(2) {
 			t.Error("one room's failures must ban it, and nothing else")

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -88,7 +89,7 @@ type match struct {
 func newMatch(env *matchEnv, room *sdk.Room, p starter, data []byte) *match {
 	m := &match{
 		env: env, room: room, use: useOf(room), data: slices.Clone(data), place: p, isCounted: true,
-		log: env.log.With("room", room.ID().String()), done: make(chan struct{}),
+		log: env.log.With(roomnames.LogArgs(room.ID(), room.Name())...), done: make(chan struct{}),
 	}
 	m.report = &processReport{all: &env.reports, room: room.ID(), epoch: room.Epoch(), withOutput: env.cfg.ReportOutput}
 	m.ctx, m.cancel = context.WithCancelCause(room.Context())
@@ -192,7 +193,7 @@ func (m *match) handleExit(wasReady bool, err error, output string) error {
 		m.log.Info("a room's process has finished")
 		return errMatchOver
 	}
-	failures.addFailure(id)
+	failures.addFailure(id, m.room.Name())
 	if !wasReady {
 		m.log.Error("a room's process failed to start", "err", err, "output", output)
 		return m.startElsewhere(end, reasons.startFailed)
