@@ -419,7 +419,7 @@ func (att *attachment) Traced(f tunnel.Trace) {
 		att.stopProcess(f.Room, f.Epoch)
 	} else if f.Kind == wire.TracePostponed {
 		att.b.cfg.Log.Warn("a room's handler was running in a crash, so the node keeps that call back until this backend has stayed up",
-			"room", f.Room, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)
+			att.b.logArgs(f.Room, f.Epoch, "handler", wire.Handler(f.Code).String(), "for", time.Duration(f.Index)*time.Millisecond)...)
 	} else if r := att.b.findRoom(f.Room, f.Epoch); r != nil {
 		r.trace.receive(f)
 	} else {

@@ -156,7 +156,7 @@ func (fl *failures) report(f Failure) (goesOn bool) {
 	fl.activity.survived(f.Handler)
 	mayLog := fl.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) // any client may be able to cause the failure
 	if mayLog {
-		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.id, f.Handler, f.Err, f.Stack))
+		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.label(), f.Handler, f.Err, f.Stack))
 	}
 	return true
 }
@@ -175,7 +175,7 @@ func (p *caughtPanic) log(env *roomEnv, handler string) {
 		log = slog.Default() // report the panic even if the configured logger discards errors
 	}
 	// The default log handler preserves line breaks in the message, but escapes them in attributes.
-	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.id, p.value, p.stack))
+	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.label(), p.value, p.stack))
 }
 
 var passingErrors = []error{

@@ -104,7 +104,7 @@ func (m *reminder) refused(reason string) {
 	if m.state == reminderAsked {
 		m.state = reminderRefused
 		m.changed.Broadcast()
-		m.b.cfg.Log.Warn("the cluster cannot wake a room, so its alarm runs only while it is loaded", "room", m.id, "reason", reason)
+		m.logger().Warn("the cluster cannot wake a room, so its alarm runs only while it is loaded", "reason", reason)
 	}
 	if m.state == reminderRefused {
 		m.askAfter(pinRefusedPause)

@@ -137,7 +137,7 @@ func (q *request) refuseAsBusy() {
 // closedByNode cancels the request and replies to the node's Close.
 func (q *request) closedByNode(code wire.Code, reason []byte) {
 	if code == wire.CodeTooBig && len(reason) > 0 {
-		q.room.b.warnings.Warn("a node has refused a request's body", "room", q.room.id, "reason", string(reason))
+		q.room.b.warnings.Warn("a node has refused a request's body", q.room.logArgs("reason", string(reason))...)
 	}
 	q.room.mu.Lock()
 	if string(reason) == wire.ReasonRequestTimeout {

@@ -64,7 +64,7 @@ func (r *Room) handleMove(att *attachment) {
 	}
 	r.worker.sendAcks()
 	if err := r.saveForMove(); err != nil {
-		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
+		r.b.cfg.Log.Error("cannot save room "+r.label()+", so the room does not move", "err", err)
 		r.withUplink(att, tunnel.Uplink.SaveFailed)
 		if r.commits.Abandoned() { // the room could never commit again
 			r.releaseOrEvict()

@@ -153,7 +153,7 @@ func (s *stalls) report(r *roomEnv, st *stall) {
 	cause := st.cause()
 	att := s.attached.Load()
 	if cause != st.told {
-		s.log.add(cause, r.id)
+		s.log.add(cause, r.label())
 	}
 	if att != nil && (cause != st.told || att != st.toldOn) {
 		att.tun.ReportStall(r.id, r.epoch, cause.reason, cause.text)
@@ -184,7 +184,7 @@ type stallLine struct {
 	rooms []string
 }
 
-func (l *stallLog) add(cause *stallCause, id wire.RoomID) {
+func (l *stallLog) add(cause *stallCause, label string) {
 	if l.pending == nil {
 		l.pending = make(map[*stallCause]*stallLine)
 		l.quietUntil = make(map[*stallCause]time.Time)
@@ -196,7 +196,7 @@ func (l *stallLog) add(cause *stallCause, id wire.RoomID) {
 	}
 	line.count++
 	if len(line.rooms) < maxLoggedRooms {
-		line.rooms = append(line.rooms, id.String())
+		line.rooms = append(line.rooms, label)
 	}
 }
 

@@ -73,7 +73,7 @@ type unsavableSearch struct {
 func (u *unsavableSearch) start() {
 	u.candidates, u.searches = u.b.unsavable.find(u.id)
 	if u.searches {
-		u.b.cfg.Log.Warn("a room could not be saved, so Save runs around each message", "room", u.id, "for", unsavableSearchTime)
+		u.logger().Warn("a room could not be saved, so Save runs around each message", "for", unsavableSearchTime)
 	}
 }
 
@@ -150,7 +150,7 @@ func (u *unsavableSearch) gaveUp() {
 
 // skip keeps an event from the reloaded room, as after a panic of its handler.
 func (u *unsavableSearch) skip(e *event) {
-	log := u.b.cfg.Log.With("room", u.id)
+	log := u.logger()
 	switch e.kind {
 	case evData:
 		log.Error("skipping a message after which its room cannot be saved", "user", e.session.User(), "number", e.seq)

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -373,7 +374,7 @@ func (c *Committer) handleFailure(err error) {
 	}
 	switch {
 	case c.abandoned:
-		c.log.Warn("cannot save a room, releasing it", "room", c.id, "err", err)
+		c.log.Warn("cannot save a room, releasing it", c.logArgs(err)...)
 		c.room.GiveUp()
 		return
 	case rejected && c.monitor.Health() == Healthy:
@@ -385,7 +386,7 @@ func (c *Committer) handleFailure(err error) {
 	if rejected { // a store that fails does so for all rooms
 		warn = c.warnings.Warn
 	}
-	warn("cannot save a room, retrying", "room", c.id, "err", err)
+	warn("cannot save a room, retrying", c.logArgs(err)...)
 	if c.rejections >= maxRejections && !c.sharesFault() { // the checks miss this failure, so only this room gives way
 		c.room.Rejected()
 	}
@@ -403,7 +404,7 @@ func (c *Committer) commitLastCheckpoint() {
 	if !c.finished && c.writer.fenced == nil && c.checkpointUnsaved() {
 		c.launch()
 		if err := c.AwaitFlight(); err != nil {
-			c.log.Warn("cannot save a room as it was before its handler failed", "room", c.id, "err", err)
+			c.log.Warn("cannot save a room as it was before its handler failed", c.logArgs(err)...)
 		}
 	}
 	c.finished = true
@@ -544,7 +545,7 @@ func (c *Committer) RewriteTombstone() {
 	}
 	defer c.room.Stall(WaitSave)()
 	if err := c.delete(c.content.Outbox(), c.content.Senders(true)); err != nil {
-		c.log.Warn("cannot remove the sent posts of a deleted room", "room", c.id, "err", err)
+		c.log.Warn("cannot remove the sent posts of a deleted room", c.logArgs(err)...)
 	}
 }
 
@@ -575,7 +576,7 @@ func (c *Committer) Close(how Ending) {
 		c.discard()
 	case KeepChanges:
 		if err := c.Save(); err != nil && !errors.Is(err, ErrAbandoned) {
-			c.log.Warn("cannot save the last changes of a room", "room", c.id, "err", err)
+			c.log.Warn("cannot save the last changes of a room", c.logArgs(err)...)
 		}
 	}
 	_ = c.AwaitFlight() // of a room that was never accepted
@@ -598,6 +599,11 @@ func (c *Committer) discard() {
 		err = c.delete(store.Outbox{}, store.Senders{})
 	}
 	if err != nil {
-		c.log.Warn("cannot delete a room whose creation has failed", "room", c.id, "err", err)
+		c.log.Warn("cannot delete a room whose creation has failed", c.logArgs(err)...)
 	}
+}
+
+// logArgs returns the attributes of a line about the room's error.
+func (c *Committer) logArgs(err error) []any {
+	return roomnames.LogArgs(c.id, c.content.Name(), "err", err)
 }

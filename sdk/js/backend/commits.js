@@ -362,7 +362,7 @@ export class Committer {
   #warn(action, error) {
     const { store, rejectedCommits, log } = this.#router;
     const isRetry = store?.hasThrown(error) && !this.#stored.abandoned && this.#room.phase !== "gone";
-    const line = `trunkline: ${action} room ${this.#room.api.id}: ${error}`;
+    const line = `trunkline: ${action} room ${this.#room.label}: ${error}`;
     if (isRetry) rejectedCommits.write((skipped) => log.warn(skipped ? `${line} (and ${skipped} similar warnings)` : line));
     else log.warn(line);
   }

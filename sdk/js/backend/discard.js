@@ -11,7 +11,7 @@ const ATTEMPTS = 3, PAUSE_MS = 1000;
  * Deletes a room whose creation has failed. Even a commit that has thrown may have stored it.
  * @param {RoomState} room @param {Log} log
  */
-export async function discard({ stored, commits, api: { id } }, log) {
+export async function discard({ stored, commits, label }, log) {
   if (!stored || !commits) return;
   stored.closed = true;
   stored.outbox = new Outbox(); // the posts of a room that has never existed
@@ -19,7 +19,7 @@ export async function discard({ stored, commits, api: { id } }, log) {
     try {
       return await commits.delete();
     } catch (error) {
-      if (attempt === ATTEMPTS || error instanceof FencedError) return log.warn(`trunkline: cannot delete room ${id}, whose creation has failed: ${error}`);
+      if (attempt === ATTEMPTS || error instanceof FencedError) return log.warn(`trunkline: cannot delete room ${label}, whose creation has failed: ${error}`);
       await sleep(PAUSE_MS);
     }
   }

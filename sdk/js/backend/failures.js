@@ -54,7 +54,7 @@ export class Failures {
     const start = performance.now();
     return catchRejections((error) => {
       if (performance.now() - start < CERTAIN_MS) this.#rejected(handler, error, session);
-      else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameOf(handler)} of room ${this.#room.api.id} has started`, error);
+      else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameOf(handler)} of room ${this.#room.label} has started`, error);
     }, call);
   }
 
@@ -62,7 +62,7 @@ export class Failures {
   #rejected(handler, error, session) {
     const room = this.#room;
     if (error instanceof CloseError && session) return session.close(error.code, error.message);
-    this.#logLimited(`unhandled rejection in ${nameOf(handler)} of room ${room.api.id}`, error);
+    this.#logLimited(`unhandled rejection in ${nameOf(handler)} of room ${room.label}`, error);
     if (handler === "error" || handler === "release") return;
     if (handler === "join") session?.close(1011);
     room.enqueue(() => {
@@ -81,7 +81,7 @@ export class Failures {
     recentRejections.set(this.#router, recent);
     recent.add(key);
     if (repeats) return this.survived.add(handler);
-    this.#router.log.warn(`trunkline: releasing room ${room.api.id} after that rejection; await or catch each promise in ${nameOf(handler)}`);
+    this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameOf(handler)}`);
     this.#release(handler);
   }
 
@@ -133,7 +133,7 @@ export class Failures {
     const goesOn = await this.#ask(handler, error, session), hasEffect = handler !== "create" && handler !== "load" && handler !== "save";
     if (!goesOn || !hasEffect) return goesOn;
     this.survived.add(handler);
-    this.#logLimited(`room ${this.#room.api.id} goes on after an exception in ${nameOf(handler)}`, error);
+    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${nameOf(handler)}`, error);
     return true;
   }
 
@@ -167,7 +167,7 @@ export class Failures {
 
   /** @param {string} handler @param {unknown} error */
   log(handler, error) {
-    this.#router.log.error(`trunkline: exception in ${nameOf(handler)} of room ${this.#room.api.id}:`, error);
+    this.#router.log.error(`trunkline: exception in ${nameOf(handler)} of room ${this.#room.label}:`, error);
   }
 
   /** @param {string} event @param {unknown} error */

@@ -124,8 +124,8 @@ export class Reminder {
 
   /** @param {string} reason */
   #refused(reason) {
-    const { api, stored } = this.#room, effect = stored?.outbox.lastCounter ? "fires, and its posts leave," : "fires";
-    if (this.#state === "asked") this.#log.warn(`trunkline: the alarm of room ${api.id} ${effect} only while the room is loaded: ${reason}`);
+    const { stored } = this.#room, effect = stored?.outbox.lastCounter ? "fires, and its posts leave," : "fires";
+    if (this.#state === "asked") this.#log.warn(`trunkline: the alarm of room ${this.#room.label} ${effect} only while the room is loaded: ${reason}`);
     this.#state = "refused";
     this.#askAfter(REFUSED_MS);
     this.#onAnswer();

@@ -61,7 +61,7 @@ export class RoomRequests {
       maxBody: router.limits.maxMessage,
       arrived: (exchange) => room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange))),
       ended: (exchange) => this.#remove(exchange),
-      failed: (error) => router.log.error(`trunkline: exception in a response's body of room ${room.api.id}:`, error),
+      failed: (error) => router.log.error(`trunkline: exception in a response's body of room ${room.label}:`, error),
     };
   }
 

@@ -10,6 +10,7 @@ import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
 import { RoomKind } from "./kinds.js";
+import { labelOf } from "./label.js";
 import { PostSender } from "./post-sender.js";
 import { Queue } from "./queue.js";
 import { outsideHandlers } from "./rejections.js";
@@ -100,6 +101,11 @@ export class RoomState {
     return this.kind.handlers;
   }
 
+  /** How the log calls the room: its quoted name, if it has one, and its ID. */
+  get label() {
+    return labelOf(this.api.id, this.name);
+  }
+
   get empty() {
     return !this.sessions.byKey.size && !this.requests.size;
   }
@@ -175,7 +181,7 @@ export class RoomState {
     if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || this.posts.lingers) return;
     this.#heartbeatsInTask++;
     if (this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
-    this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
+    this.#router.log.warn(`trunkline: a handler blocks room ${this.label}; check for a pending promise, such as the result of room.do`);
   }
 
   /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
@@ -191,7 +197,7 @@ export class RoomState {
     this.enqueue(async () => {
       if (this.phase !== "loading") return;
       if (start.wake && !this.stored) { // the reminder must stay for a backend that has the store
-        this.#router.log.error(`trunkline: cannot load room ${this.api.id} for its alarm; set the option store`);
+        this.#router.log.error(`trunkline: cannot load room ${this.label} for its alarm; set the option store`);
         return this.#refuse(new CloseError(1011, "the backend has no store"));
       }
       try {
@@ -239,7 +245,7 @@ export class RoomState {
     }
     if (this.#router.store?.hasThrown(error)) {
       this.#refuse(new CloseError(1011, "the backend cannot use its store; try again"));
-      return this.#router.log.error(`trunkline: cannot start the stored room ${this.api.id}:`, error);
+      return this.#router.log.error(`trunkline: cannot start the stored room ${this.label}:`, error);
     }
     const failed = this.unsavable.hasFailed ? "save" : handler; // a new room's start ends with its first commit
     this.trace.reportFailure(failed); // the refusal may end the room's epoch
@@ -333,7 +339,7 @@ export class RoomState {
     if (this.phase === "loading") throw new Error("delete room: the room is still loading; call room.do(() => room.delete()) without awaiting it");
     if (this.deletion) return;
     if (this.phase === "gone" || this.stored?.closed) {
-      return this.#router.log.warn(`trunkline: room ${this.api.id} has left, so delete has no effect; call it in a handler or in room.do`);
+      return this.#router.log.warn(`trunkline: room ${this.label} has left, so delete has no effect; call it in a handler or in room.do`);
     }
     this.deletion = new Deletion(this, this.#router);
     this.stored?.changed();
@@ -348,7 +354,7 @@ export class RoomState {
       try {
         await this.#save();
       } catch (error) {
-        this.#router.log.error(`trunkline: cannot save room ${this.api.id}, so the room does not move:`, error);
+        this.#router.log.error(`trunkline: cannot save room ${this.label}, so the room does not move:`, error);
         uplink.send({ type: ROOM_STORE, room, epoch });
         return this.stored?.abandoned && this.release(); // the room could never commit again
       }

@@ -212,7 +212,7 @@ export class Router {
 
   /** @param {Required<Frame>} frame */
   #trace(frame) {
-    const logged = logPostponement(frame, this.log);
+    const logged = logPostponement(frame, this.log, this.rooms.get(frame.room)?.label);
     if (logged) return;
     const room = this.#find(frame);
     if (room) room.trace.receive(frame);

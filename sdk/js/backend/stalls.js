@@ -123,7 +123,7 @@ export class Stalls {
   /** Passes on a new cause, and repeats the current one on a new tunnel. @param {RoomState} room @param {Stall} stall */
   #report(room, stall) {
     const cause = causeOf(stall), { tunnel } = room.uplink;
-    if (cause !== stall.told) this.#log.add(cause, room.api.id);
+    if (cause !== stall.told) this.#log.add(cause, room.label);
     if (cause !== stall.told || tunnel !== stall.toldOn) tell(tunnel, room, cause);
     stall.told = cause;
     stall.toldOn = tunnel;

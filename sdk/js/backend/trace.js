@@ -37,10 +37,13 @@ const FIRST_MESSAGE_MS = 1875;
 /** @type {WeakMap<Tunnel, Announcer>} */
 const announcers = new WeakMap();
 
-/** Logs a frame that concerns no loaded room's trace, and reports whether it was one. @param {Required<Frame>} frame @param {Log} log */
-export function logPostponement({ size: kind, room, code, index }, log) {
+/**
+ * Logs a frame that concerns no loaded room's trace, and reports whether it was one.
+ * @param {Required<Frame>} frame @param {Log} log @param {string} [label] of the room, if this backend has it
+ */
+export function logPostponement({ size: kind, room, code, index }, log, label) {
   if (kind !== POSTPONED) return false;
-  log.warn(`trunkline: the handler ${HANDLERS[code - 1]} of room ${room.toString(36)} was running in a crash, ` +
+  log.warn(`trunkline: the handler ${HANDLERS[code - 1]} of room ${label ?? room.toString(36)} was running in a crash, ` +
     `so the node keeps that call back until this backend has stayed up for ${(index / 1000).toFixed(1)} s more`);
   return true;
 }

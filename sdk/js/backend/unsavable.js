@@ -52,7 +52,7 @@ export class UnsavableSearch {
   start() {
     const { unsavableRooms, log } = this.#router, { id } = this.#room.api;
     this.#candidates = unsavableRooms.get(id);
-    if (this.#candidates) log.warn(`trunkline: room ${id} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
+    if (this.#candidates) log.warn(`trunkline: room ${this.#room.label} could not be saved, so save runs around each message for ${SEARCH_MS / 1000} s`);
   }
 
   /** Runs a task between two checkpoints. Only a task of the room may call it. @param {Task} task @param {Input} input */
@@ -96,7 +96,7 @@ export class UnsavableSearch {
   gaveUp() {
     const { api } = this.#room, cause = this.#cause;
     this.#cause = undefined;
-    if (cause) this.#router.log.error(`trunkline: skipping ${cause.name} in room ${api.id}, because the room cannot be saved after it`);
+    if (cause) this.#router.log.error(`trunkline: skipping ${cause.name} in room ${this.#room.label}, because the room cannot be saved after it`);
     cause?.skip();
     const { unsavableRooms } = this.#router, { id } = api, candidates = this.saveFailed();
     unsavableRooms.set(id, candidates);

@@ -149,7 +149,7 @@ test("a thousand stalled rooms share one line", async (t) => {
   const lines = [], write = (line) => lines.push(line), stalls = new Stalls({ warn: write, info: write });
   const reported = until(() => lines.length);
   const start = performance.now(), clock = t.mock.method(performance, "now", () => start); // all stalls begin at the same time
-  const waits = Array.from({ length: 1000 }, (_, id) => stalls.during({ api: { id }, uplink: { tunnel: {} } }, CAUSES.save, reported));
+  const waits = Array.from({ length: 1000 }, (_, id) => stalls.during({ label: id, uplink: { tunnel: {} } }, CAUSES.save, reported));
   clock.mock.restore();
   await Promise.all(waits);
   await until(() => lines.some((line) => line.includes("no room is waiting any more")));

@@ -1,0 +1,36 @@
+package sdk
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file says how the log calls a room. A room's methods here may be called with any lock held.
+
+// logger returns the backend's log with the room's ID in the attribute "room", and its name, if it has one, in "roomName".
+func (env *roomEnv) logger() *slog.Logger { return env.b.cfg.Log.With(env.logArgs()...) }
+
+// logArgs returns the same attributes, followed by more, for a log that limits its lines.
+func (env *roomEnv) logArgs(more ...any) []any {
+	return roomnames.LogArgs(env.id, env.name.get(), more...)
+}
+
+// label describes the room inside a message, such as `"bag:ann" (2k47s1we1hbkl)`. Clients choose the name, so it is quoted.
+func (env *roomEnv) label() string {
+	name := env.name.get()
+	if name == "" {
+		return env.id.String()
+	}
+	return fmt.Sprintf("%q (%v)", name, env.id)
+}
+
+// logArgs is like that of a room, for one that the backend may not have.
+func (b *Backend) logArgs(id wire.RoomID, epoch wire.Epoch, more ...any) []any {
+	if r := b.findRoom(id, epoch); r != nil {
+		return r.logArgs(more...)
+	}
+	return roomnames.LogArgs(id, "", more...)
+}
