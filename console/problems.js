@@ -49,7 +49,8 @@ function ofRooms(rooms) {
 
 /** @param {Failure} failure @param {Room[]} rooms */
 function hasLoadedSince({ appId, room, handler }, rooms) {
-  return handler === "load" && rooms.some((other) => other.appId === appId && other.room === room && other.status === "firm" && !other.failing);
+  const now = rooms.find((other) => other.appId === appId && other.room === room);
+  return handler === "load" && (now?.status === "firm" || now?.status === "free") && !now.failing;
 }
 
 /** @param {Failure[]} failures oldest first */
