@@ -17,6 +17,8 @@ const (
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
 	// rolloutTime is the age up to which a post waits for a backend that declares its target's kind, unless its sender retries.
 	rolloutTime = 10 * time.Minute
+	// turnTime is how long posts that have grown old behind another are tried, once that is given up.
+	turnTime = 10 * time.Minute
 )
 
 // postQueue has a room's committed posts to one target, and decides what follows from the result of each try. It has no clock and no I/O.
@@ -35,6 +37,7 @@ type postQueue struct {
 	problem     string        // why the last try has failed; valid while pause is set
 	retries     bool          // the last try has asked for retries of a failed handler
 	givenUpTo   uint64        // an operator has given up the posts up to this counter
+	turnEnds    time.Time     // until then, no post is given up for its age
 }
 
 // isReady reports whether a try may start, once the change resumeAfter is committed.
@@ -91,7 +94,7 @@ func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []s
 	confirmed = q.take(finished)
 	if finished < sent {
 		problem = "the target asks for a later try: " + detail
-		q.retry(sent-finished, PostUnreachable, problem, now)
+		q.retry(1, PostUnreachable, problem, now)
 	}
 	return confirmed, problem
 }
@@ -151,12 +154,14 @@ func (q *postQueue) retry(tried int, reason PostReason, problem string, now time
 	q.notBefore = now.Add(q.pause)
 	q.problem = problem
 
+	hadTheirTurn := !now.Before(q.turnEnds)
 	for i, p := range q.posts {
-		isOld := i < tried && now.Sub(time.UnixMilli(p.Time)) >= retryTime
+		isOld := hadTheirTurn && i < tried && now.Sub(time.UnixMilli(p.Time)) >= retryTime
 		if !isOld && p.Number.Counter > q.givenUpTo {
 			return
 		}
 		q.fail(reason, problem)
+		q.turnEnds = now.Add(turnTime)
 	}
 }
 

@@ -1,5 +1,5 @@
 import { batchHeadSize, batchedSize } from "./posts.js";
-import { MAX_RETRY_MS } from "./retries.js";
+import { MAX_RETRY_MS, RETRY_TIME_MS } from "./retries.js";
 /** @import { Post } from "./posts.js" */
 
 const MIN_PAUSE_MS = 250;
@@ -7,6 +7,8 @@ export const MAX_PAUSE_MS = 30_000;
 const MAX_BATCH = 32 << 10;
 /** An idle room stays loaded for a try that is due within this time. It exceeds the time by which a node wakes a room early. */
 const NEAR_MS = 3000;
+/** How long posts that have grown old behind another are tried, once that is given up. */
+const TURN_MS = 600_000;
 
 /** The age from which an open try counts as stuck. A room that has just been loaded waits that long for its first results. */
 export const SLOW_TRY_MS = 1000;
@@ -23,6 +25,8 @@ export class PostQueue {
   pause = 0;
   /** The counter of the last post that was in a try without a response. */
   #lastUnanswered = 0;
+  /** Until then, no post is given up for its age. */
+  #turnEnds = 0;
 
   /** @param {string} id the target's */
   constructor(id) {
@@ -67,6 +71,18 @@ export class PostQueue {
     this.problem = problem;
     this.pause = Math.min(2 * this.pause || MIN_PAUSE_MS, MAX_PAUSE_MS);
     this.retryAt = Date.now() + this.pause;
+  }
+
+  /**
+   * Returns the first posts that are given up after a failed try. They stay in the queue until the room has been told.
+   * @param {number} tried the number of posts in that try @param {number} givenUpTo the counter up to which an operator has given them up
+   */
+  giveUp(tried, givenUpTo) {
+    const now = Date.now(), hadTheirTurn = now >= this.#turnEnds;
+    const isOld = (/** @type {Post} */ post, /** @type {number} */ i) => hadTheirTurn && i < tried && now - post.time > RETRY_TIME_MS;
+    const firstKept = this.posts.findIndex((post, i) => post.counter > givenUpTo && !isOld(post, i));
+    if (firstKept !== 0) this.#turnEnds = now + TURN_MS;
+    return firstKept < 0 ? this.posts : this.posts.slice(0, firstKept);
   }
 
   /** Whether the next try is far enough away for an idle room to rest. */

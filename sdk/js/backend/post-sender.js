@@ -8,7 +8,6 @@ import { UNKNOWN_KIND_REASON } from "./kinds.js";
 import { PostFailures } from "./post-failures.js";
 import { MAX_PAUSE_MS, PostQueue, SLOW_TRY_MS } from "./post-queue.js";
 import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRequest, isFinal } from "./posts.js";
-import { RETRY_TIME_MS } from "./retries.js";
 /** @import { Room } from "./api.js" */
 /** @import { Data } from "./checks.js" */
 /** @import { Frame } from "./codec.js" */
@@ -342,7 +341,7 @@ export class PostSender {
     if (handled.length && (!stored?.closed || this.outlivesRoom)) stored?.changed();
     if (finished) queue.succeeded();
     if (outcome !== HANDLED) this.#reportFailures(queue, [{ post: queue.posts[0], reason: REASONS[outcome - 1], detail, mayRetry: outcome === FAILED && !retries }]);
-    else if (finished < batch.length) this.#retry({ queue, batch: batch.slice(finished) }, detail || "the target asks for a later try", true);
+    else if (finished < batch.length) this.#retry({ queue, batch: [batch[finished]] }, detail || "the target asks for a later try", true);
     else this.#continue(queue);
   }
 
@@ -355,7 +354,7 @@ export class PostSender {
 
   /** No post of the batch has had an effect, and only the first was tried. @param {Try} attempt @param {Result} result */
   #handlerFailed({ queue, batch }, { body }) {
-    this.#retry({ queue, batch: batch.slice(0, 1) }, String(body).trim(), true, "failed");
+    this.#retry({ queue, batch: batch.slice(0, 1) }, String(body).trim() || "the handler post has failed", true, "failed");
   }
 
   /**
@@ -366,9 +365,7 @@ export class PostSender {
     if (!hadResponse) queue.noteUnanswered(batch);
     queue.failed(cause);
 
-    const givenUpTo = this.#givenUp.get(queue.id) ?? 0;
-    const firstKept = queue.posts.findIndex((post, i) => post.counter > givenUpTo && (i >= batch.length || Date.now() - post.time <= RETRY_TIME_MS));
-    const dropped = firstKept < 0 ? queue.posts : queue.posts.slice(0, firstKept);
+    const dropped = queue.giveUp(batch.length, this.#givenUp.get(queue.id) ?? 0);
     if (dropped.length) return this.#reportFailures(queue, dropped.map((post) => ({ post, reason, detail: cause })));
 
     this.#warn(batch[0], cause);

@@ -27,6 +27,11 @@ export declare class PostQueue {
     wait(until: number, problem: string): void;
     /** @param {string} problem */
     failed(problem: string): void;
+    /**
+     * Returns the first posts that are given up after a failed try. They stay in the queue until the room has been told.
+     * @param {number} tried the number of posts in that try @param {number} givenUpTo the counter up to which an operator has given them up
+     */
+    giveUp(tried: number, givenUpTo: number): Post[];
     /** Whether the next try is far enough away for an idle room to rest. */
     get allowsRest(): boolean;
     /** When a resting room must be loaded for this target. A rest forgets the pause, so the age of the oldest post stands in for it. */
