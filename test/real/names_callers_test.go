@@ -61,7 +61,7 @@ type roomAnswer struct {
 func (a roomAnswer) isAccepted() bool { return a.code == http.StatusOK }
 
 func (a roomAnswer) asksForClaim() bool {
-	isRefusal := a.code == int(wire.CodePolicy) || a.code == http.StatusConflict || a.code == http.StatusForbidden
+	isRefusal := a.code == int(wire.CodePolicy) || a.code == http.StatusConflict || a.isNotFound()
 	return isRefusal && strings.Contains(a.text, "trunkline store claim")
 }
 

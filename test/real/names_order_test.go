@@ -203,7 +203,7 @@ func (o *roomOrder) checkAnswer(call roomCall, answer roomAnswer, savedBefore []
 	switch {
 	case call.action == "refuse" && answer.code == codeRefusedAsAsked:
 		return nil
-	case call.byID && !o.app.backend.HasOuter && (answer.isNotFound() || answer.asksForClaim()): // it may share a load with a caller by name
+	case call.byID && !o.app.backend.HasOuter && answer.isNotFound():
 		o.app.count("an ID was refused")
 		return nil
 	case !answer.isAccepted():
@@ -240,7 +240,7 @@ func (o *roomOrder) claimAndRepeat(ctx context.Context, call roomCall, keeps boo
 		if err != nil {
 			return err
 		}
-		answer := o.call(ctx, call)
+		answer := o.callAfterClaim(ctx, call)
 		if !answer.asksForClaim() {
 			return o.checkAnswer(call, answer, o.saved)
 		}
@@ -249,6 +249,16 @@ func (o *roomOrder) claimAndRepeat(ctx context.Context, call roomCall, keeps boo
 		}
 	}
 	return fmt.Errorf("%v is still refused after the claim", call)
+}
+
+// callAfterClaim waits until the node has forgotten the refusal of a room that no handlers could load.
+func (o *roomOrder) callAfterClaim(ctx context.Context, call roomCall) (answer roomAnswer) {
+	o.app.poll(func() bool {
+		answer = o.app.callers.call(ctx, call, o.name, "")
+		return !answer.asksForClaim() || !answer.isNotFound()
+	})
+	o.note("%v: %d %s", call, answer.code, answer.text)
+	return answer
 }
 
 func (o *roomOrder) claim(keeps bool) (isKept bool, err error) {

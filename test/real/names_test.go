@@ -236,7 +236,7 @@ func (a *namesApp) orderOf(run handlerRun) *roomOrder {
 
 // checkEnd also covers a session that has stayed through releases, moves and the crash.
 func (a *namesApp) checkEnd(call roomCall, end roomAnswer) {
-	if !call.byID && end.isNotFound() && !end.invitesRetry() {
+	if !call.byID && end.isNotFound() && !end.invitesRetry() && !end.asksForClaim() {
 		a.t.Errorf("%v got the refusal of an ID, %q, in %v", call, end.text, a.orders[call.order])
 	}
 }
