@@ -92,8 +92,9 @@ func answerOfError(err error) roomAnswer {
 
 // roomCallers calls the rooms of one app.
 type roomCallers struct {
-	node *harness.Node
-	app  harness.App
+	node     *harness.Node
+	app      harness.App
+	hasOuter bool
 
 	sessions sync.WaitGroup
 	// onEnd learns why a session has ended that was accepted, and that its caller has not left.
@@ -116,7 +117,8 @@ func (c *roomCallers) call(ctx context.Context, call roomCall, room, body string
 		} else {
 			answer = c.join(ctx, call, room)
 		}
-		return !answer.invitesRetry() || ctx.Err() != nil
+		isStillDeleted := answer.isNotFound() && call.byID && !c.hasOuter // no handlers could start the room anew
+		return !answer.invitesRetry() || isStillDeleted || ctx.Err() != nil
 	})
 	return answer
 }

@@ -57,7 +57,7 @@ type namesApp struct {
 func newNamesApp(t *testing.T, node *harness.Node, sdk string, hasOuter, hasStore bool) *namesApp {
 	app := harness.NewApp("names")
 	a := &namesApp{t: t, sdk: sdk, admin: node.AdminAPI(), started: time.Now()}
-	a.callers = &roomCallers{node: node, app: app, onEnd: a.checkEnd}
+	a.callers = &roomCallers{node: node, app: app, hasOuter: hasOuter, onEnd: a.checkEnd}
 	a.backend = namesBackend{Tunnel: node.Tunnel, Secret: app.Secret, HasOuter: hasOuter}
 	if hasStore {
 		a.backend.Dir = t.TempDir()
