@@ -123,7 +123,9 @@ func TestChangeOfBackendsMakesRetriesDue(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
 		"attaches": func(f *fixture) { f.attach(chess, 3) },
 		"leaves":   func(f *fixture) { f.killBackend(chess) },
-		"drains":   func(f *fixture) { f.apply(&placement.Drain{Backend: f.table.Candidates(chess, nil)[0].ID, Draining: true}) },
+		"drains": func(f *fixture) {
+			f.apply(&placement.Drain{Backend: f.table.Candidates(chess, nil)[0].ID, Draining: true})
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRetries(t, func(f *fixture) {
