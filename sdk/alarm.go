@@ -51,6 +51,8 @@ func (r *Room) SetAlarm(at time.Time) error {
 		return errOldNode
 	case at.After(time.UnixMilli(store.MaxAlarmTime)):
 		return errors.New("sdk: the alarm's time is after the year 9999; check its unit")
+	case r.life.phase == phaseLoading && r.alarm.current.Retries > 0 && !at.After(time.Now()): // or each reload would end the pause
+		return nil
 	case at.Before(time.UnixMilli(1)):
 		next.Time = 1
 	default:
