@@ -91,6 +91,10 @@ func (s *postSender) logFailure(q *postQueue, message string) {
 	s.log(message, failure)
 }
 
+// maxLoggedPost is how many bytes of a lost post the log shows, so that an operator can make up for it.
+const maxLoggedPost = 256
+
 func (s *postSender) log(message string, f PostFailure, more ...any) {
-	s.logger().Error(message, append([]any{"target", f.Target, "reason", f.Reason, "detail", f.Detail}, more...)...)
+	data := string(f.Data[:min(len(f.Data), maxLoggedPost)])
+	s.logger().Error(message, append([]any{"target", f.Target, "reason", f.Reason, "detail", f.Detail, "size", len(f.Data), "data", data}, more...)...)
 }

@@ -24,6 +24,9 @@ import { RETRY_TIME_MS } from "./retries.js";
  */
 /** @typedef {(areRemoved: boolean) => void} Done */
 
+/** How many bytes of a lost post the log shows, so that an operator can make up for it. */
+const MAX_LOGGED = 256;
+
 /** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
 export class PostFailures {
   #room;
@@ -114,7 +117,8 @@ export class PostFailures {
   /** @param {FailedPost} failure @param {StoredRoom} stored */
   #log({ post, reason, detail }, stored) {
     const { posts } = this.#room, advice = posts.outlivesRoom ? "the room is deleted" : "add the handler postFailed to react";
-    this.#router.log.error(`trunkline: giving up a post of room ${this.#room.label} to ${JSON.stringify(post.target)} (${reason}): ${JSON.stringify(detail)}; ${advice}`);
+    const what = `a post of room ${this.#room.label} to ${JSON.stringify(post.target)}`, data = JSON.stringify(String(post.data.subarray(0, MAX_LOGGED)));
+    this.#router.log.error(`trunkline: giving up ${what} (${reason}): ${JSON.stringify(detail)}; ${advice}; its ${post.data.length} bytes begin with ${data}`);
     stored.outbox.remove(post);
     stored.changed();
   }
