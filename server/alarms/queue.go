@@ -124,7 +124,7 @@ func (q *queue) backendsChanged() {
 		if !r.failsToLoad && r.isAlarmDue(time.Now()) {
 			r.endPause()
 		}
-		if r.attempts > 0 || r.isParked || r.failure != 0 {
+		if r.attempts > 0 || r.epoch != 0 || r.isParked || r.failure != 0 {
 			q.refresh(id)
 		}
 	}
@@ -137,7 +137,16 @@ func (q *queue) beginRound(now time.Time) {
 	for id, r := range q.rooms {
 		r.isEarly = r.held || r.isWaking || r.times.Retry != 0
 		r.endPause()
-		if r.forRetry.isScheduled {
+
+		// A room without a row was released, so its wakes have crashed no backend.
+		row, _ := q.waker.cfg.Table.Lookup(q.app, id)
+		keepsLeaving := r.held && r.failure == 0 && r.attempts > 0 && row.Backend == 0
+		if keepsLeaving {
+			r.attempts = 0
+			r.notBefore = 0
+		}
+
+		if r.forRetry.isScheduled || keepsLeaving {
 			q.refresh(id)
 		}
 	}

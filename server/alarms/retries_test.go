@@ -100,6 +100,23 @@ func TestRetriesTakeHalfOfThePlaces(t *testing.T) {
 	})
 }
 
+// A backend releases a room whose handler has failed without its times, so the reminder stays held.
+func TestRoomsWhoseHandlerHasFailedWaitAsRetries(t *testing.T) {
+	withRetries(t, func(f *fixture) {
+		for id := range wire.RoomID(100) {
+			f.hold(chess, 100+id)
+		}
+		f.expectWakes(time.Second, 100, "for new reminders")
+
+		f.failWakes(time.Hour)
+		for id := range wire.RoomID(100) {
+			row, _ := f.table.Lookup(chess, 100+id)
+			f.apply(&placement.ReleaseAttached{Release: placement.Release{App: chess, Room: 100 + id, Epoch: row.Epoch}, Gen: row.Gen})
+		}
+		f.expectWakes(time.Second, maxWakes/2, "after the releases")
+	})
+}
+
 func TestFailedRetryIsNotOverdueAndDoesNotDelayItsRoomsAlarm(t *testing.T) {
 	withRetries(t, func(f *fixture) {
 		f.failWakes(0)

@@ -103,6 +103,8 @@ func (r *room) dueTimes(row placement.Row, now time.Time) (alarmAt, retryAt int6
 		return now.Add(recheckAfter).UnixMilli(), never
 	case r.held && isPlaced(row): // the room is probably loaded, so it queues behind those that are overdue
 		return now.UnixMilli(), never
+	case r.held && row.Backend == 0: // a backend releases a room without its times only after a handler has failed
+		return never, 0
 	case r.held:
 		return 0, never
 	}
