@@ -19,6 +19,7 @@ const (
 type expiry struct {
 	releaseAfter time.Duration // from BackendConfig, or 0; never changes
 	unwanted     atomic.Bool   // the room has accepted no one
+	stays        atomic.Bool   // even so, it gets its idle time, because a caller with a token has loaded it
 
 	// Guarded by Room.mu, which the methods that use them need.
 	timer    *time.Timer // for the next check; nil if the room's release is up to the application
@@ -48,6 +49,14 @@ func (e *expiry) stop() {
 
 func (e *expiry) limit() time.Duration { return cmp.Or(e.releaseAfter, idleRelease) }
 
+// markNew records that the store lacks the room.
+func (e *expiry) markNew() {
+	wasUnwanted := e.unwanted.Swap(true)
+	e.stays.Store(!wasUnwanted)
+}
+
+func (e *expiry) leavesAtOnce() bool { return e.unwanted.Load() && !e.stays.Load() }
+
 // markWanted records that the room has accepted a caller.
 func (e *expiry) markWanted() { e.unwanted.Store(false) }
 
@@ -65,12 +74,12 @@ func (e *expiry) lastRequestEnded() (mustCheck bool) {
 		return false
 	}
 	e.lastUsed = time.Now()
-	return e.unwanted.Load()
+	return e.leavesAtOnce()
 }
 
 // check reports whether the room must be released, and sets the time of the next check.
 func (e *expiry) check(use roomUse) (expired bool) {
-	unwanted := e.unwanted.Load()
+	unwanted := e.leavesAtOnce()
 	if e.timer == nil || !unwanted && !use.stored { // without a store, a release would lose the content
 		e.stop()
 		return false

@@ -17,6 +17,7 @@ const targetRest = 4 * time.Second
 
 // receivingRoom is what a postReceiver needs of its room.
 type receivingRoom interface {
+	mayBlockKind() bool
 	callPost(Post) error
 	releaseAfterPanic(wire.Handler)
 }
@@ -192,7 +193,9 @@ func (p *postReceiver) expect(b *incomingBatch, post *wire.BatchedPost) {
 }
 
 func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
-	p.requests.expiry.markWanted()
+	if !p.room.mayBlockKind() {
+		p.requests.expiry.markWanted()
+	}
 	err := p.room.callPost(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
 	refusal, isRefusal := errors.AsType[*CloseError](err)
 	switch {
@@ -218,7 +221,9 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
 	p.senders.record(b.Sender, post, outcome, time.Now())
 	p.b.retries.forget(p.retryKey(b, post))
-	p.requests.expiry.markWanted()
+	if outcome != wire.PostRefused {
+		p.requests.expiry.markWanted()
+	}
 	p.commits.Changed(commit.MustWrite)
 	b.answer.Outcome = outcome
 	b.answer.Detail = detail

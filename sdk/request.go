@@ -204,7 +204,7 @@ func (q *request) handleOnce() bool {
 	anonymous := q.has(wire.RequestAnonymous)
 	failed := err != nil // the room keeps the changes of such a request, so it must keep the key
 	switch {
-	case !failed && w.status >= http.StatusBadRequest && (anonymous || r.isNew() && r.stored.IsUnchangedSince(q.before)):
+	case !failed && w.status >= http.StatusBadRequest && (anonymous || r.mayBlockKind() || r.isNew() && r.stored.IsUnchangedSince(q.before)):
 		return true
 	case anonymous && !failed && w.status == 0: // a detached handler decides
 		q.mayAccept = true

@@ -42,6 +42,7 @@ func (r *Room) checkLoader() {
 	h := r.handlers()
 	if r.life.loader == byRequest && h.Request == nil || r.life.loader == byPost && (h.Post == nil || r.stored == nil) {
 		r.expiry.unwanted.Store(true)
+		r.expiry.stays.Store(false)
 		r.worker.post(event{kind: evUnused}) // the request may have ended by now
 	}
 }
@@ -49,6 +50,11 @@ func (r *Room) checkLoader() {
 // isNew reports whether the store lacks the room, and gets it only once the room has accepted a caller.
 func (r *Room) isNew() bool {
 	return r.stored != nil && r.expiry.unwanted.Load() && r.stored.Saved() == nil
+}
+
+// mayBlockKind reports whether the room is new, and its first commit would keep it from a kind that its unknown name may select.
+func (r *Room) mayBlockKind() bool {
+	return r.isNew() && r.name.get() == "" && r.Kind() == "" && len(r.b.kinds.declared) > 0
 }
 
 var (
@@ -156,7 +162,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		return err
 	}
 	if loading && r.stored != nil && state.Content == nil {
-		r.expiry.unwanted.Store(true)
+		r.expiry.markNew()
 		r.startExpiry()
 	}
 	if r.life.loader == byPost && state.Content == nil && !state.Senders.Equal(store.Senders{}) {

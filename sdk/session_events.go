@@ -121,7 +121,7 @@ func (s *Session) storeNewRoom() {
 	before := r.worker.beforeJoin
 	r.worker.beforeJoin = nil
 
-	if r.isNew() && s.client.User != "" && r.worker.awaitLease() == phaseActive {
+	if r.isNew() && !r.mayBlockKind() && s.client.User != "" && r.worker.awaitLease() == phaseActive {
 		unchanged := r.stored.IsUnchangedSince(before)
 		if !unchanged {
 			r.expiry.markWanted()

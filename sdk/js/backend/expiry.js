@@ -5,8 +5,8 @@ const IDLE_MS = 60_000;
 const ALARM_CHECK_MS = 1000;
 
 /**
- * Releases an empty room: at once if it is `unproven`, and otherwise only if it is stored. That happens after the
- * option `releaseAfter`, or else after an idle minute if the room has had only requests and wakes.
+ * Releases an empty room: at once if it has only refused anonymous callers, and otherwise only if the backend has a store. That happens
+ * after the option `releaseAfter`, or else after an idle minute if the room is new or has had only requests and wakes.
  */
 export class Expiry {
   /** The most that callers with a token have asked for, or that the room has accepted. @type {"nobody" | "requests" | "sessions"} */
@@ -33,6 +33,12 @@ export class Expiry {
   /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
   get unproven() {
     return this.#use === "nobody" || this.isNew;
+  }
+
+  /** Whether the room is new, and its first commit would keep it from a kind that its unknown name may select. */
+  get mayBlockKind() {
+    const { name, kind } = this.#room;
+    return this.isNew && !name && kind.isBesideKinds;
   }
 
   /** Call it when a request with a token has come. */
@@ -64,7 +70,7 @@ export class Expiry {
   /** Keeps a new room if the handler that has just refused a caller has changed it, as a count of wrong passwords does. */
   async acceptIfChanged() {
     const room = this.#room;
-    if (!this.isNew || await room.awaitLease() === "gone" || room.paused || room.stored?.abandoned) return;
+    if (!this.isNew || this.mayBlockKind || await room.awaitLease() === "gone" || room.paused || room.stored?.abandoned) return;
     const unchanged = await room.stored?.isUnchangedSince(room.before);
     if (!unchanged) this.#accept();
   }
@@ -85,13 +91,13 @@ export class Expiry {
   }
 
   get #idleMs() {
-    return this.#releaseAfter ?? (this.#use === "sessions" ? Infinity : IDLE_MS);
+    return this.#releaseAfter ?? (this.#use === "sessions" && !this.isNew ? Infinity : IDLE_MS);
   }
 
   /** Call it when a request or a session has ended. A wake is no use of the room. */
   check(used = true) {
     if (used) this.#lastUsed = Date.now();
-    if (this.unproven) this.#queueCheck();
+    if (this.#use === "nobody") this.#queueCheck();
     else this.#checkAfter(this.#idleMs);
   }
 
@@ -112,7 +118,7 @@ export class Expiry {
       const room = this.#room, left = Math.min(this.#lastUsed + this.#idleMs - Date.now(), this.#idleMs);
       this.#checkQueued = false;
       if (room.phase !== "active" || !room.empty) return;
-      if (!this.unproven && (!room.stored || left > 0)) this.#checkAfter(left);
+      if (this.#use !== "nobody" && (!room.stored || left > 0)) this.#checkAfter(left);
       else if (room.reminder.missing || room.alarm.near && room.reminder.exists || room.posts.keepsRoom) this.#checkAfter(ALARM_CHECK_MS);
       else room.release();
     });

@@ -120,6 +120,11 @@ export class RoomKind {
     return this.#router.kinds.has(this.handlers, handler);
   }
 
+  /** Whether the room runs with the handlers beside the declared kinds. */
+  get isBesideKinds() {
+    return !this.name && this.#router.kinds.declared.size > 0;
+  }
+
   noteCaller() {
     this.#hasCaller = true;
     this.#onCaller();

@@ -144,8 +144,9 @@ export class PostReceiver {
     if (hasCrashed) log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.label}`);
     stored.changed();
     stored.checkpointDue ||= hasCrashed; // as for a message
-    room.expiry.acceptRequest();
+    if (!room.expiry.mayBlockKind) room.expiry.acceptRequest();
     const verdict = hasCrashed ? { outcome: FAILED } : await this.#call(delivery, post, stored);
+    if (verdict.outcome === HANDLED || verdict.outcome === FAILED) room.expiry.acceptRequest();
 
     if (verdict.outcome === undefined) {
       stored.senders.expect(batch.sender, post);

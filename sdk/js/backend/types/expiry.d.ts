@@ -1,8 +1,8 @@
 /** @import { RoomState } from "./room.js" */
 import type { RoomState } from "./room.js";
 /**
- * Releases an empty room: at once if it is `unproven`, and otherwise only if it is stored. That happens after the
- * option `releaseAfter`, or else after an idle minute if the room has had only requests and wakes.
+ * Releases an empty room: at once if it has only refused anonymous callers, and otherwise only if the backend has a store. That happens
+ * after the option `releaseAfter`, or else after an idle minute if the room is new or has had only requests and wakes.
  */
 export declare class Expiry {
     #private;
@@ -12,6 +12,8 @@ export declare class Expiry {
     get isNew(): boolean;
     /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
     get unproven(): boolean;
+    /** Whether the room is new, and its first commit would keep it from a kind that its unknown name may select. */
+    get mayBlockKind(): boolean;
     /** Call it when a request with a token has come. */
     expectRequest(): void;
     /** Call it when a client with a token has come. It leaves the room's release to the application and to its option `releaseAfter`. */

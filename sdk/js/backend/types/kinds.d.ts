@@ -42,6 +42,8 @@ export declare class RoomKind {
     constructor(room: RoomState, router: Router);
     /** @param {"post" | "postFailed"} handler */
     has(handler: "post" | "postFailed"): boolean;
+    /** Whether the room runs with the handlers beside the declared kinds. */
+    get isBesideKinds(): boolean;
     noteCaller(): void;
     /** Whether `select` must wait for `awaitCaller`. A move loads a room by its ID, and only a store would have the name. */
     get lacksName(): boolean;

@@ -33,29 +33,6 @@ export type FailedPost = {
     isGivenUp?: boolean;
 };
 export type Done = (areRemoved: boolean) => void;
-/** @import { Post } from "./posts.js" */
-/** @import { RoomState } from "./room.js" */
-/** @import { Router } from "./router.js" */
-/** @import { StoredRoom } from "./stored.js" */
-/**
- * A post that the room has given up, for the handler `postFailed`.
- * @typedef {object} PostFailure
- * @property {string} target as passed to `room.post`
- * @property {Buffer} data
- * @property {"refused" | "failed" | "unreachable"} reason "refused" if the target has thrown a CloseError or does not exist, and "failed" if its
- *   handler has thrown or crashed. After "unreachable", the post may have been handled
- * @property {string} detail explains the reason to a developer
- */
-/**
- * @typedef {object} FailedPost
- * @property {Post} post
- * @property {PostFailure["reason"]} reason
- * @property {string} detail
- * @property {boolean} [mayRetry] whether the target's handler has failed in a try that has not asked for retries
- * @property {string} [targetID]
- * @property {boolean} [isGivenUp] whether an operator has given it up
- */
-/** @typedef {(areRemoved: boolean) => void} Done */
 /** Tells a room of the posts that it has given up. The handler's changes and the post's removal are one checkpoint. */
 export declare class PostFailures {
     #private;
