@@ -1,0 +1,41 @@
+// Package fakenet lets a test run a whole node and its backends on a network in memory, and therefore in fake time. The network passes
+// through the context of server.Serve or Backend.Run, so that no API shows it. The package has no goroutines.
+package fakenet
+
+import (
+	"context"
+	"net"
+)
+
+// Host opens the sockets of one machine. Package clustertest has an implementation.
+type Host interface {
+	Listen(addr string) (net.Listener, error)
+	ListenPacket(addr string) (net.PacketConn, error)
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+}
+
+type hostKey struct{}
+
+// WithHost returns a context for a node or a backend that runs on host.
+func WithHost(ctx context.Context, host Host) context.Context {
+	return context.WithValue(ctx, hostKey{}, host)
+}
+
+// HostOf returns the host in a context, or nil for the operating system.
+func HostOf(ctx context.Context) Host {
+	host, _ := ctx.Value(hostKey{}).(Host)
+	return host
+}
+
+// OS opens real sockets, with the defaults of package net.
+var OS Host = osHost{}
+
+type osHost struct{}
+
+func (osHost) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+
+func (osHost) ListenPacket(addr string) (net.PacketConn, error) { return net.ListenPacket("udp", addr) }
+
+func (osHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
