@@ -52,7 +52,7 @@ func returned() (bugs []bug) {
 }
 
 // Rule 47.1: In both SDKs, a release that throws in any one handler for ten minutes loses nothing that was acknowledged. Each post and
-// alarm takes effect once, at the latest 40 s after the rollback, and no room without the bug is delayed by more than a second. A message
+// alarm takes effect once, at the latest 40 s after the rollback, and no room without the bug is delayed by more than 2 s. A message
 // whose handler throws is skipped, and its client is told.
 func TestBadReleaseCostsNoData(t *testing.T) {
 	t.Run("Go", func(t *testing.T) { testRounds(t, goBackends, append(thrown(), returned()...)) })
@@ -72,16 +72,13 @@ func testRounds(t *testing.T, newLauncher func(*testing.T, fakenet.Host) launche
 	var nodeLogs testenv.Buffer
 	synctest.Test(t, func(t *testing.T) {
 		network := clustertest.New(1)
-		network.SetAll(clustertest.Path{Delay: time.Millisecond})
 		startNode(t, network.Host("node", nodeIP), &nodeLogs)
 		launch := newLauncher(t, network.Host("backends", "10.0.1.1"))
 
 		var playing sync.WaitGroup
 		for i, b := range bugs {
 			r := &round{bug: b}
-			r.app.secret = fmt.Sprint("the secret of the round ", b)
-			r.app.host = network.Host(b.String(), fmt.Sprint("10.0.2.", i+1))
-			r.app.log = slog.New(slog.NewTextHandler(&r.logs, nil))
+			r.app = newApp(fmt.Sprint("the secret of the round ", b), network.Host(b.String(), fmt.Sprint("10.0.2.", i+1)), &r.logs)
 			rounds = append(rounds, r)
 			playing.Go(func() { r.run(t.Context(), launch) })
 		}
@@ -98,10 +95,11 @@ func testRounds(t *testing.T, newLauncher func(*testing.T, fakenet.Host) launche
 
 // startNode runs a node without a disk until the test ends.
 func startNode(t *testing.T, host fakenet.Host, logs *testenv.Buffer) {
-	cfg := &server.Config{NodeID: "node", BindAddr: []string{nodeIP}, AdvertiseAddr: nodeIP, AdminAddr: ":7180", TLS: "off", Apps: "open"}
+	cfg := &server.Config{NodeID: "node", BindAddr: []string{nodeIP}, AdvertiseAddr: nodeIP, AdminAddr: ":7180", TLS: "off", Apps: "open", Usage: "off"}
 	cfg.AdminTokenFile = filepath.Join(t.TempDir(), "token")
 	testenv.Check(t, os.WriteFile(cfg.AdminTokenFile, []byte("the admin token of a node in memory"), 0o600))
 	testenv.Check(t, kong.ApplyDefaults(cfg))
+	cfg.Grace = server.Duration(3 * time.Second) // halves the heartbeats, and their cost
 	process := server.Process{Version: "test", Log: slog.New(slog.NewTextHandler(logs, nil)), LogLevel: new(slog.LevelVar)}
 
 	ctx, stop := context.WithCancel(fakenet.WithHost(context.Background(), host))

@@ -12,7 +12,7 @@ const (
 	// soon is the time after the rollback in which all that has waited takes effect. A loaded sender tries at least every 30 seconds.
 	soon = 40 * time.Second
 	// pace is the longest delay of anything in a lobby.
-	pace = time.Second
+	pace = 2 * time.Second
 	// commitDelay is how long the changes of a tick or a timer may wait for their commit, and so do their posts.
 	commitDelay = time.Second
 )

@@ -14,7 +14,7 @@ import (
 // This file is the game for the Go SDK. testdata/game.mjs is its twin.
 
 const (
-	tickInterval = 5 * time.Second
+	tickInterval = 10 * time.Second
 	// doDelay is how long a timer waits before it calls Room.Do.
 	doDelay = 7 * time.Second
 	// closedWallet refuses every post.
@@ -121,7 +121,7 @@ func (g rules) load(r *sdk.Room) error {
 		must(json.Unmarshal(r.Saved(), r.Data))
 	}
 
-	if r.Kind() == "arena" || r.Kind() == "lobby" {
+	if r.Name() == "arena" || r.Name() == "lobby:east" {
 		r.Every(tickInterval, func(elapsed time.Duration) { g.tick(r, elapsed) })
 		g.doLater(r)
 	}

@@ -26,7 +26,7 @@ func goBackends(t *testing.T, host fakenet.Host) launcher {
 		files, _ := stores.LoadOrStore(r.Secret, &bucket{folders: map[string]map[string][]byte{}})
 		backend, err := sdk.NewBackend(sdk.BackendConfig{
 			Addrs: []string{tunnelAddr}, Plain: true, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Store: files.(*bucket),
-			Log: slog.New(slog.NewTextHandler(r.log, nil)).With("backend", r.Name),
+			RetryPosts: r.RetryPosts, Log: slog.New(slog.NewTextHandler(r.log, nil)).With("backend", r.Name),
 		}, game(r.Bug, r.onHit))
 		must(err)
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -28,9 +29,16 @@ const (
 
 // app is how the players of one round reach their rooms.
 type app struct {
-	secret string
-	host   fakenet.Host
-	log    *slog.Logger
+	secret   string
+	host     fakenet.Host
+	log      *slog.Logger
+	webToken string // for all HTTP requests
+}
+
+func newApp(secret string, host fakenet.Host, logs io.Writer) app {
+	a := app{secret: secret, host: host, log: slog.New(slog.NewTextHandler(logs, nil))}
+	a.webToken = a.token("web")
+	return a
 }
 
 func (a app) id() string { return wire.AppIDOf(a.secret).String() }
@@ -48,9 +56,9 @@ func (a app) httpClient() *http.Client {
 
 // fetch sends a request to a room, and returns the room's content.
 func (a app) fetch(method, room string, body []byte) (c content, err error) {
-	req, err := http.NewRequest(method, "/", bytes.NewReader(body))
+	req, err := http.NewRequest(method, "http://"+clientAddr+"/room/"+room+"?token="+a.webToken, bytes.NewReader(body))
 	must(err)
-	resp, err := sdk.FetchRoom(sdk.FetchConfig{URL: "http://" + clientAddr, Secret: sdk.Secret(a.secret), HTTPClient: a.httpClient()}, room, req)
+	resp, err := a.httpClient().Do(req)
 	if err != nil {
 		return c, err
 	}
@@ -74,7 +82,7 @@ func (a app) request(_ context.Context, room string, m move) outcome {
 // create plays a move as the data of a new room of that kind.
 func (a app) create(ctx context.Context, kind string, m move) outcome {
 	api := sdk.API{URL: "http://" + clientAddr, App: a.id(), HTTPClient: a.httpClient()}
-	if _, err := api.Create(ctx, a.token("host"), append([]byte(kind+":"), encode(m)...)); err != nil {
+	if _, err := api.Create(ctx, a.webToken, append([]byte(kind+":"), encode(m)...)); err != nil {
 		return unconfirmed
 	}
 	return acknowledged

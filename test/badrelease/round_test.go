@@ -15,14 +15,14 @@ import (
 
 // The times of a round count from its start.
 const (
-	deployAt   = 90 * time.Second
+	deployAt   = 50 * time.Second
 	rollbackAt = deployAt + 10*time.Minute
-	endAt      = rollbackAt + 90*time.Second
+	endAt      = rollbackAt + soon + 5*time.Second
 
 	// Each actor makes a move in each turn. The last turn is before the rollback, so that no player wakes a room that the cluster forgets.
-	firstTurn, turnLength = 10 * time.Second, time.Minute
+	firstTurn, turnLength = 10 * time.Second, 130 * time.Second
 	// alarmDelay lets one release set alarms for the next.
-	alarmDelay = 70 * time.Second
+	alarmDelay = 100 * time.Second
 	// overlap is how long two releases run side by side.
 	overlap = time.Second
 	// patience is how long a guest or an HTTP client waits.
@@ -201,6 +201,7 @@ func (r *round) readRooms() {
 			if _, isRead := r.contents[room]; isRead {
 				continue
 			}
+			time.Sleep(100 * time.Millisecond) // the node limits the rate of requests
 			c, err := r.app.fetch(http.MethodGet, room, nil)
 			if err != nil {
 				r.readErrs = append(r.readErrs, err)

@@ -16,6 +16,8 @@ import { game } from "./game.mjs";
 
 const WRITE_MS = 20;
 
+Error.stackTraceLimit = 0; // thousands of traces would cost seconds
+
 /** What this turn has done. @type {TurnEvent[]} */
 const events = [];
 /** @type {Backend[]} */
@@ -76,7 +78,7 @@ function start(ID, { Name: name, Secret: secret, RetryPosts: retryPosts, Bug: bu
   const write = (/** @type {unknown[]} */ ...parts) => events.push({ Type: "log", ID, Text: format(...parts) });
   const log = { info: write, warn: write, error: write };
   const handlers = game(bug, () => events.push({ Type: "hit", ID }));
-  backends[ID] = serve({ nodes: "10.0.0.1:7147", plain: true, secret, name, store, log }, handlers); // RETRY
+  backends[ID] = serve({ nodes: "10.0.0.1:7147", plain: true, secret, name, store, retryPosts, log }, handlers);
 }
 
 /** @param {TurnEvent} event */

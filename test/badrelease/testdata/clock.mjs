@@ -5,11 +5,13 @@ import { syncBuiltinESMExports } from "node:module";
 import promises from "node:timers/promises";
 
 const realImmediate = globalThis.setImmediate;
+/** Timers fire at multiples of this time, so that those of all backends share few turns. */
+const GRAIN_MS = 250;
 const IDLE_MS = 60_000;
 
 let now = 0, origin = 0, immediates = 0;
-/** The timers that are set, in the order in which they fire. @type {Timer[]} */
-const queue = [];
+/** The timers that are set, by the time at which they fire. @type {Map<number, Set<Timer>>} */
+const timers = new Map();
 
 class Timer {
   /** @param {() => void} action @param {number} ms @param {boolean} repeats */
@@ -23,9 +25,17 @@ class Timer {
 
   refresh() {
     clear(this);
-    this.due = now + this.ms;
-    queue.splice(queue.findLastIndex((other) => other.due <= this.due) + 1, 0, this);
+    this.due = Math.ceil((now + this.ms) / GRAIN_MS) * GRAIN_MS;
+    timers.set(this.due, (timers.get(this.due) ?? new Set()).add(this));
     return this;
+  }
+
+  /** Does nothing if an earlier timer of the same instant has cleared or refreshed this one. */
+  fire() {
+    if (this.due > now || !timers.get(this.due)?.has(this)) return;
+    if (this.repeats) this.refresh();
+    else clear(this);
+    this.action();
   }
 
   ref() {
@@ -37,10 +47,12 @@ class Timer {
   }
 }
 
-/** @param {Timer} timer */
+/** @param {Timer | undefined} timer */
 function clear(timer) {
-  const index = queue.indexOf(timer);
-  if (index >= 0) queue.splice(index, 1);
+  if (!timer) return;
+  const others = timers.get(timer.due);
+  others?.delete(timer);
+  if (!others?.size) timers.delete(timer.due);
 }
 
 /** @param {() => void} action */
@@ -88,14 +100,11 @@ export async function advance(time) {
   origin ||= time;
   now = time;
 
-  while (queue[0]?.due <= now) {
-    const timer = queue[0];
-    if (timer.repeats) timer.refresh();
-    else clear(timer);
-    timer.action();
+  while (nextDue() <= now) {
+    for (const timer of timers.get(nextDue()) ?? []) immediate(() => timer.fire());
     await idle();
   }
 }
 
 /** Returns the time at which the process needs the next call of `advance`. */
-export const nextDue = () => queue[0]?.due ?? now + IDLE_MS;
+export const nextDue = () => Math.min(now + IDLE_MS, ...timers.keys());

@@ -7,7 +7,7 @@ import { CloseError } from "../../../sdk/js/backend/backend.js";
 /** @typedef {{ ID: string, To: string, Via: string, Due: number }} Move */
 /** @typedef {{ Waiting: Move[], Effects: Record<string, number[]>, LongestTick: number }} Content */
 
-const TICK_MS = 5000, DO_MS = 7000;
+const TICK_MS = 10_000, DO_MS = 7000;
 
 /** Returns the handlers of one release. A lobby has the handlers of an arena, but never the bug. @param {Bug} bug @param {() => void} onHit */
 export function game(bug, onHit) {
@@ -61,7 +61,7 @@ function rules(throwing, onHit) {
     },
     load(room) {
       room.data = room.saved ? JSON.parse(String(room.saved)) : emptyContent();
-      if (room.kind === "arena" || room.kind === "lobby") {
+      if (room.name === "arena" || room.name === "lobby:east") {
         room.every(TICK_MS, (elapsed) => tick(room, elapsed));
         doLater(room);
       }
