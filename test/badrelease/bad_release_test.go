@@ -51,8 +51,8 @@ func returned() (bugs []bug) {
 	return bugs
 }
 
-// Rule 47.1: In both SDKs, a release that throws in any one handler for ten minutes loses nothing that was acknowledged. Each post and
-// alarm takes effect once, at the latest 40 s after the rollback, and no room without the bug is delayed by more than 2 s. A message
+// Rule 48.1: In both SDKs, a release that throws in any one handler for ten minutes loses nothing that was acknowledged. Each post and
+// alarm takes effect once, within 40 s of the rollback, and no room without the bug is delayed by more than 2 s. A message
 // whose handler throws is skipped, and its client is told.
 func TestBadReleaseCostsNoData(t *testing.T) {
 	t.Run("Go", func(t *testing.T) { testRounds(t, goBackends, append(thrown(), returned()...)) })
