@@ -11,6 +11,7 @@ import (
 	"net"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -156,7 +157,7 @@ func (fl *failures) report(f Failure) (goesOn bool) {
 	fl.activity.survived(f.Handler)
 	mayLog := fl.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) // any client may be able to cause the failure
 	if mayLog {
-		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.id, f.Handler, f.Err, f.Stack))
+		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.label(), f.Handler, f.Err, f.Stack))
 	}
 	return true
 }
@@ -175,7 +176,7 @@ func (p *caughtPanic) log(env *roomEnv, handler string) {
 		log = slog.Default() // report the panic even if the configured logger discards errors
 	}
 	// The default log handler preserves line breaks in the message, but escapes them in attributes.
-	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.id, p.value, p.stack))
+	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.label(), p.value, p.stack))
 }
 
 var passingErrors = []error{
@@ -188,13 +189,21 @@ type databaseError interface {
 	SQLState() string
 }
 
+// passingSQLStates are the starts of the states that do not depend on a statement: a lost connection, a rolled back transaction, a lack of
+// resources, an operator's intervention, an error of the server's system, a former primary, and a timeout for a lock.
+var passingSQLStates = []string{"08", "40", "53", "57", "58", "25006", "55P03"}
+
+func isPassingSQLState(state string) bool {
+	return slices.ContainsFunc(passingSQLStates, func(start string) bool { return strings.HasPrefix(state, start) })
+}
+
 // mayPass reports whether a handler's error comes from a failure, such as a database that is down, and not from a decision of
 // the application. Its client must then be able to try again.
 func mayPass(err error) bool {
 	if slices.ContainsFunc(passingErrors, func(passing error) bool { return errors.Is(err, passing) }) {
 		return true
 	}
-	if _, isDatabase := errors.AsType[databaseError](err); isDatabase {
+	if database, isDatabase := errors.AsType[databaseError](err); isDatabase && isPassingSQLState(database.SQLState()) {
 		return true
 	}
 	if _, isSystemCall := errors.AsType[syscall.Errno](err); isSystemCall {

@@ -159,8 +159,8 @@ func (r *Room) checkNameless(k *kind, stored string) error {
 		r.name.settle(offered)
 	case offered != "" && k == nil && stored == "":
 		r.logUnclaimed(offered)
-		return errUnclaimed
-	case isDeleted && (k == nil || stored != ""): // other handlers must not inherit the unsent posts of a created room
+		return &CloseError{Code: wire.CodeRoomNotFound, Reason: errUnclaimed.Reason} // the node repeats the reason of this code only
+	case isDeleted && (k == nil || k != r.b.kinds.forName(r.id.String())): // other handlers must not inherit the unsent posts of a created room
 		return errDeleted
 	}
 	return nil
@@ -170,7 +170,7 @@ func (r *Room) findStoredKind(name string) (*kind, error) {
 	if k := r.b.kinds.declared[name]; k != nil {
 		return k, nil
 	}
-	r.b.cfg.Log.Error("cannot load a room, which is stored with the kind "+name+"; add that to Handlers.Kinds", "room", r.id)
+	r.logger().Error("cannot load a room, which is stored with the kind " + name + "; add that to Handlers.Kinds")
 	reason := fmt.Sprintf("the backend lacks the room's kind %q", name)
 	return nil, &CloseError{Code: wire.CodeInternal, Reason: reason} // another backend may have it
 }

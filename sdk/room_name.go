@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/roomnames"
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -12,8 +13,12 @@ import (
 // This file decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's
 // name only if that name selects the handlers that the room already has. sdk/js/backend/room-name.js is its twin.
 
-// errUnclaimed refuses a caller whose name selects a kind, while other handlers have written the room's content.
-var errUnclaimed = &CloseError{Code: wire.CodePolicy, Reason: "the room was stored without this name; see its backend's log, and run 'trunkline store claim'"}
+// errUnclaimed refuses a caller whose name selects a kind, while other handlers have written the room's content. The start of its
+// reason makes the sender of a post wait.
+var errUnclaimed = &CloseError{
+	Code:   wire.CodePolicy,
+	Reason: wire.ReasonUnknownKind + ", because it was stored without this name; see the backend's log, and run 'trunkline store claim'",
+}
 
 // roomName has the name under which a room runs. It is safe for concurrent use, and takes no other lock.
 type roomName struct {
@@ -96,5 +101,5 @@ func (r *Room) giveWay() {
 func (r *Room) logUnclaimed(name string) {
 	command := fmt.Sprintf("trunkline store claim NAME --app %v", r.lastTunnel().tun.App())
 	r.b.warnings.Warn("refusing a caller whose name selects a kind, because the room was stored without that name; run '"+command+
-		"' with --keep or --discard", "room", r.id, "name", name)
+		"' with --keep or --discard", roomnames.LogArgs(r.id, name)...)
 }

@@ -157,11 +157,11 @@ export class RoomKind {
     if (offered && (!naming.isStored || kinds.selectedBy(offered) === own)) return naming.take(offered);
 
     const lacksHandlers = !own && !kinds.others;
-    if (offered && lacksHandlers) throw naming.refuse(offered);
+    if (offered && lacksHandlers) throw naming.refuse(offered, ROOM_NOT_FOUND); // the node repeats the reason of this code only
 
     // Other handlers must not inherit the unsent posts of a created room.
     const isDeleted = stored?.writer.opened && !wasStored;
-    if (isDeleted && (lacksHandlers || storedKind)) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
+    if (isDeleted && (lacksHandlers || own !== kinds.selectedBy(api.id))) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
   }
 
   /** @param {string} offered it counts only if the store has no kind for the room @param {Creation | undefined} creation */
@@ -169,7 +169,7 @@ export class RoomKind {
     const { kinds, log } = this.#router, stored = this.#room.stored?.committed.kind, name = stored || offered;
     const declared = kinds.declared.get(name), handlers = declared ?? kinds.others;
     if (stored && !declared) { // another backend may have it
-      log.error(`trunkline: cannot load room ${this.#room.api.id}, which is stored with the kind ${stored}; add that to kinds`);
+      log.error(`trunkline: cannot load room ${this.#room.label}, which is stored with the kind ${stored}; add that to kinds`);
       throw new CloseError(TRY_ELSEWHERE, `the backend lacks the room's kind ${quote(stored)}`);
     }
     if (!handlers) throw refusal(`${UNKNOWN_KIND_REASON} ${quote(name)}; begin with a kind that the backend declares`, creation);

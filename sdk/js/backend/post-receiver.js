@@ -5,7 +5,6 @@ import { UNKNOWN_KIND_REASON } from "./kinds.js";
 import { FAILED, HANDLED, HANDLER_FAILED, REFUSED, decodeBatch, encodeAnswer, isFinal } from "./posts.js";
 import { Reply } from "./reply.js";
 import { FIRST_RETRY_MS } from "./retries.js";
-import { UnclaimedError } from "./room-name.js";
 /** @import { Exchange } from "./exchange.js" */
 /** @import { Batch, BatchedPost, SenderInfo } from "./posts.js" */
 /** @import { RoomState } from "./room.js" */
@@ -89,7 +88,7 @@ export class PostReceiver {
 
   /** The sender tries again, because a rollout may bring what is missing. @param {Exchange} exchange @param {Batch} batch @param {string} problem */
   #reject(exchange, { name }, problem) {
-    const { postWarnings, log } = this.#router, line = `trunkline: room ${this.#room.api.id} cannot take the posts of ${JSON.stringify(name)}: ${problem}`;
+    const { postWarnings, log } = this.#router, line = `trunkline: room ${this.#room.label} cannot take the posts of ${JSON.stringify(name)}: ${problem}`;
     postWarnings.write(() => log.warn(line), problem);
     exchange.prepare(Reply.text(501, problem)).send();
   }
@@ -142,7 +141,7 @@ export class PostReceiver {
 
     if (trace.on && !hasCrashed) await trace.begin("post", { sender: key, index: post.counter }, true);
     if (!room.runsHandlers) return {};
-    if (hasCrashed) log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.api.id}`);
+    if (hasCrashed) log.error(`trunkline: skipping a post that has crashed backends, from ${JSON.stringify(batch.name)} to room ${room.label}`);
     stored.changed();
     stored.checkpointDue ||= hasCrashed; // as for a message
     room.expiry.acceptRequest();
@@ -212,8 +211,6 @@ export class PostReceiver {
  * @param {Batch} batch @param {StoredRoom} stored @param {CloseError} [refusal]
  */
 function answerFromStore({ sender, posts }, { senders }, refusal) {
-  if (refusal instanceof UnclaimedError) return Reply.text(409, refusal.message); // the post waits for the operator
-
   const answer = { finished: 0, outcome: HANDLED, detail: "" };
   for (const post of posts) {
     const earlier = senders.earlierOutcome(sender, post);

@@ -11,6 +11,7 @@ import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
 import { Inquiries } from "./inquiries.js";
 import { RoomKind } from "./kinds.js";
+import { labelOf } from "./label.js";
 import { PostSender } from "./post-sender.js";
 import { Queue } from "./queue.js";
 import { outsideHandlers } from "./rejections.js";
@@ -54,6 +55,8 @@ export class RoomState {
   wasStored = false;
   /** The room before the running task, if that is a keyed request or the room is new. @type {import("./store.js").State | undefined} */
   before;
+  /** Whether the room has left, and its last handler has returned. */
+  finished = false;
 
   #router;
   /** @type {Queue<Task>} */
@@ -106,6 +109,11 @@ export class RoomState {
 
   get handlers() {
     return this.kind.handlers;
+  }
+
+  /** How the log calls the room: its quoted name, if it has one, and its ID. */
+  get label() {
+    return labelOf(this.api.id, this.name || (this.phase === "loading" ? this.naming.offered : ""));
   }
 
   get empty() {
@@ -183,7 +191,7 @@ export class RoomState {
     if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || this.posts.lingers) return;
     this.#heartbeatsInTask++;
     if (this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
-    this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
+    this.#router.log.warn(`trunkline: a handler blocks room ${this.label}; check for a pending promise, such as the result of room.do`);
   }
 
   /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
@@ -199,7 +207,7 @@ export class RoomState {
     this.enqueue(async () => {
       if (this.phase !== "loading") return;
       if (start.wake && !this.stored) { // the reminder must stay for a backend that has the store
-        this.#router.log.error(`trunkline: cannot load room ${this.api.id} for its alarm; set the option store`);
+        this.#router.log.error(`trunkline: cannot load room ${this.label} for its alarm; set the option store`);
         return this.#refuse(new CloseError(1011, "the backend has no store"));
       }
       try {
@@ -255,11 +263,12 @@ export class RoomState {
     }
     if (this.#router.store?.hasThrown(error)) {
       this.#refuse(new CloseError(1011, "the backend cannot use its store; try again"));
-      return this.#router.log.error(`trunkline: cannot start the stored room ${this.api.id}:`, error);
+      return this.#router.log.error(`trunkline: cannot start the stored room ${this.label}:`, error);
     }
-    this.trace.reportFailure(handler); // the refusal may end the room's epoch
+    const failed = this.unsavable.hasFailed ? "save" : handler; // a new room's start ends with its first commit
+    this.trace.reportFailure(failed); // the refusal may end the room's epoch
     this.#refuse(new CloseError(1011));
-    this.failures.giveUp(handler, error);
+    this.failures.giveUp(failed, error);
   }
 
   /** @param {"active" | "releasing"} phase */
@@ -349,7 +358,7 @@ export class RoomState {
     if (this.phase === "loading") throw new Error("delete room: the room is still loading; call room.do(() => room.delete()) without awaiting it");
     if (this.deletion) return;
     if (this.phase === "gone" || this.stored?.closed) {
-      return this.#router.log.warn(`trunkline: room ${this.api.id} has left, so delete has no effect; call it in a handler or in room.do`);
+      return this.#router.log.warn(`trunkline: room ${this.label} has left, so delete has no effect; call it in a handler or in room.do`);
     }
     this.deletion = new Deletion(this, this.#router);
     this.stored?.changed();
@@ -364,7 +373,7 @@ export class RoomState {
       try {
         await this.#save();
       } catch (error) {
-        this.#router.log.error(`trunkline: cannot save room ${this.api.id}, so the room does not move:`, error);
+        this.#router.log.error(`trunkline: cannot save room ${this.label}, so the room does not move:`, error);
         uplink.send({ type: ROOM_STORE, room, epoch });
         return this.stored?.abandoned && this.release(); // the room could never commit again
       }
@@ -413,6 +422,7 @@ export class RoomState {
     this.rejoins.stop();
     for (const ticker of this.tickers) ticker.stop();
     this.enqueue(() => this.#finish());
+    this.enqueue(() => this.finished = true);
     this.#router.remove(this);
     this.lifetime.abort();
   }

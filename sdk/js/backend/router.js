@@ -1,12 +1,13 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
 import { ASK_ACTIVITY, reportActivity } from "./activity.js";
-import { ACK_NOW, ALARM, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
+import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
 import { logGraceChange } from "./grace.js";
 import { Lease } from "./lease.js";
 import { LimitedWarning } from "./limited-warning.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
 import { Retries } from "./retries.js";
+import { TunnelFetches } from "./room-fetch.js";
 import { nameOf } from "./room-name.js";
 import { RoomState } from "./room.js";
 import { CAUSES, Stalls } from "./stalls.js";
@@ -94,6 +95,8 @@ export class Router {
         return this.#find(frame)?.reminder.receive(frame);
       case POST:
         return this.#find(frame)?.posts.receive(frame);
+      case FETCH:
+        return TunnelFetches.of(tunnel).receive(frame);
       case TRACE:
         return frame.size === ASK_ACTIVITY ? reportActivity(tunnel, frame, this.#find(frame)) : this.#trace(frame);
       case ROUND_TRIP:
@@ -216,7 +219,7 @@ export class Router {
 
   /** @param {Required<Frame>} frame */
   #trace(frame) {
-    const logged = logPostponement(frame, this.log);
+    const logged = logPostponement(frame, this.log, this.rooms.get(frame.room)?.label);
     if (logged) return;
     const room = this.#find(frame);
     if (room) room.trace.receive(frame);

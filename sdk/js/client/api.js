@@ -1,6 +1,6 @@
 // The HTTP API of a node: requests to it, and new rooms.
 
-import { timeoutSignal, uniqueID } from "./runtime.js";
+import { explain, timeoutSignal, uniqueID } from "./runtime.js";
 import { staggered } from "./stagger.js";
 
 /**
@@ -51,7 +51,7 @@ export async function post({ nodes, app }, path, time, body, headers) {
     untried.delete(node);
     new Request(url, request); // throws for an invalid URL or header, which `fetch` would report like a failure of the network
     const answer = await fetch(url, request).catch((cause) => {
-      throw new Error(node + " cannot be reached", { cause });
+      throw new Error(explain(node, cause.cause?.message ?? cause.message), { cause });
     });
     const json = await answer.json().catch(() => {});
     if (answer.ok && json) return json;
@@ -82,9 +82,10 @@ export async function post({ nodes, app }, path, time, body, headers) {
  */
 export async function createRoom({ token, data = "", backendVersion = "", region, ...app }) {
   warnUnknown("createRoom", app, "nodes, app, token, data, backendVersion, region");
-  const key = uniqueID().join(""); // keeps a retry on another node from creating a second room
   return (await post(app, "create?backendVersion=" + encodeURIComponent(backendVersion), 30_000, data, {
-    Authorization: token, "Idempotency-Key": key, ...region && { "Trunkline-Region": encodeURIComponent(region) },
+    Authorization: token,
+    "Idempotency-Key": uniqueID().join(""), // keeps a retry on another node from creating a second room
+    ...region && { "Trunkline-Region": encodeURIComponent(region) },
     "Content-Type": "application/octet-stream", // React Native on Android sends no body without a type
   })).stateId;
 }

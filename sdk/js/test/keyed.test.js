@@ -144,8 +144,9 @@ test("a stored room is released after an idle minute, unless it has had a sessio
   t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
   for (const [store, session] of [[memoryBucket()], [memoryBucket(), open], []]) {
     const { send, receive, router } = startRequests(counter, store);
-    send("POST", "/");
+    const response = send("POST", "/");
     if (session) receive(session);
+    while (!response.now.code) await new Promise(setImmediate);
     rooms.push(router.rooms.get(2n));
   }
   const phasesAfter = async (ms) => {

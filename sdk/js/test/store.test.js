@@ -95,10 +95,10 @@ test("a writer commits other content after a lost response", async () => {
 
 test("the error for an invalid result of save names the handler", async (t) => {
   const errors = [], { router, receive } = startRouter({ save: () => ({}) }, memoryBucket());
-  t.mock.method(router.log, "error", (_, error) => errors.push(error));
+  t.mock.method(router.log, "error", (line, error) => errors.push(`${line} ${error}`));
   receive(open);
   await until(() => errors.length);
-  assert.match(String(errors[0]), /the result of save must be a string or bytes/);
+  assert.match(errors[0], /exception in save of room .* the result of save must be a string or bytes/);
 });
 
 test("only one seal and two states remain", async () => {
@@ -167,8 +167,8 @@ test("a game loop commits once a second, and release and close save the room", a
   app.connect("5");
   await until(() => backend.rooms.length);
   const [first] = backend.rooms;
-  while (saves < 3 && performance.now() - start < 60_000) await first.do(() => sleep(16));
-  assert(saves === 3 && performance.now() - start > 1900); // the first commit creates the room
+  while (saves < 4 && performance.now() - start < 60_000) await first.do(() => sleep(16));
+  assert(saves === 4 && performance.now() - start > 1900); // two calls precede the first commit
   await first.do(() => (first.data = "released", first.release()));
   await until(() => backend.rooms.length);
   const [second] = backend.rooms;
