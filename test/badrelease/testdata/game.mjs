@@ -12,7 +12,8 @@ const TICK_MS = 10_000, DO_MS = 7000;
 /** Returns the handlers of one release. A lobby has the handlers of an arena, but never the bug. @param {Bug} bug @param {() => void} onHit */
 export function game(bug, onHit) {
   const { postFailed, ...faulty } = rules(bug.Handlers ?? [], onHit);
-  const { postFailed: _, ...sound } = rules([], onHit);
+  const sound = rules([], onHit);
+  delete sound.postFailed;
   return { kinds: { wallet: { ...faulty, postFailed }, arena: faulty, match: faulty, farm: faulty, scores: faulty, lobby: sound } };
 }
 
