@@ -15,8 +15,8 @@ import (
 const (
 	// The pause after a failed try doubles between these limits.
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
-	// rolloutTime is the age up to which a post waits for a backend that declares its target's kind, unless its sender retries.
-	rolloutTime = 10 * time.Minute
+	// unknownKindWait is the age up to which a post waits for a backend that declares its target's kind, unless its sender retries.
+	unknownKindWait = 10 * time.Minute
 	// turnTime is how long posts that have grown old behind another are tried, once that is given up.
 	turnTime = 10 * time.Minute
 )
@@ -115,9 +115,9 @@ func textOf(reason []byte) string { return strings.TrimSpace(strings.ToValidUTF8
 
 func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now time.Time) (problem string) {
 	detail := cmp.Or(textOf(result.Body), result.Code.Reason())
-	awaitsRollout := q.retries || now.Sub(time.UnixMilli(q.posts[0].Time)) < rolloutTime
+	awaitsKind := q.retries || now.Sub(time.UnixMilli(q.posts[0].Time)) < unknownKindWait
 	switch {
-	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && awaitsRollout:
+	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && awaitsKind:
 		q.retry(sent, PostUnreachable, detail, now)
 		return detail
 	case refusesForGood(result.Code):

@@ -157,7 +157,7 @@ func (u *unsavableSearch) skip(e *event) {
 		u.stored.RecordFailure(e.session.client, e.seq)
 	case evPost:
 		batch := e.request.batch
-		log.Error("skipping a post after which its room cannot be saved", "from", batch.Name)
+		log.Error("a post has failed, because its room cannot be saved after it", "from", batch.Name)
 		e.request.room.postReceiver.recordFailure(batch, &batch.Posts[e.seq])
 	case evOpen:
 		log.Error("closing a session after whose join its room cannot be saved", "user", e.session.User())

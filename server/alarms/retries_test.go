@@ -113,7 +113,7 @@ func TestRoomsWhoseHandlerHasFailedWaitAsRetries(t *testing.T) {
 			row, _ := f.table.Lookup(chess, 100+id)
 			f.apply(&placement.ReleaseAttached{Release: placement.Release{App: chess, Room: 100 + id, Epoch: row.Epoch}, Gen: row.Gen})
 		}
-		f.expectWakes(time.Second, maxWakes/2, "after the releases")
+		f.expectWakes(0, maxWakes/2, "after the releases")
 	})
 }
 

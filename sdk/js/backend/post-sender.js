@@ -23,7 +23,7 @@ const MAX_TRIES = 64;
 /** It exceeds the time after which the node gives up. */
 const TIMEOUT_MS = 35_000;
 /** The age up to which a post waits for a backend that declares its target's kind, unless its sender retries. */
-const ROLLOUT_MS = 600_000;
+const UNKNOWN_KIND_WAIT_MS = 600_000;
 /** How long a room that leaves waits for its tries, and how often it looks. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
 const OLD_NODE = "the node does not support posts; upgrade it";
@@ -37,8 +37,8 @@ export const postSenders = new WeakMap();
 let lastTry = 0;
 
 /** @param {Result} result @param {Try} attempt */
-const awaitsRollout = ({ status, body }, { batch, retries }) =>
-  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && (retries || Date.now() - batch[0].time < ROLLOUT_MS);
+const awaitsKind = ({ status, body }, { batch, retries }) =>
+  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && (retries || Date.now() - batch[0].time < UNKNOWN_KIND_WAIT_MS);
 
 /** @param {Try} attempt */
 const isSlow = ({ began }) => performance.now() - began >= SLOW_TRY_MS;
@@ -234,7 +234,7 @@ export class PostSender {
     const answer = result.status === 200 ? decodeAnswer(result.body) : undefined;
     if (answer && answer.finished <= attempt.batch.length) this.#answered(attempt, answer);
     else if (result.status === HANDLER_FAILED) this.#handlerFailed(attempt, result);
-    else if (awaitsRollout(result, attempt)) this.#retry(attempt, explain(result), true);
+    else if (awaitsKind(result, attempt)) this.#retry(attempt, explain(result), true);
     else if (!result.status && isFinal(result.code)) this.#refused(attempt, result);
     else this.#retry(attempt, explain(result), result.status !== 0);
     this.#sendReady();
