@@ -9,18 +9,19 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
+	"github.com/trunkline-edge/trunkline/server"
 )
 
 type rolloutCommand struct {
 	adminFlags
 	outputFlags
 	appFilter
-	ToVersion string        `help:"Version of the new backends, instead of their names." placeholder:"VERSION"`
-	Watch     time.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"DURATION" default:"10s"`
-	Timeout   time.Duration `help:"Maximum time that a room may take to load and save." placeholder:"DURATION" default:"2m"`
-	Tolerate  int           `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
-	Rate      int           `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
-	Backends  []string      `arg:"" optional:"" name:"backend" sep:"none" help:"IDs or names of the new backends. The app's other backends are the old ones."`
+	ToVersion string          `help:"Version of the new backends, instead of their names." placeholder:"VERSION"`
+	Watch     server.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"TIME" default:"10s" zero:"invalid"`
+	Timeout   server.Duration `help:"Maximum time that a room may take to load and save." placeholder:"TIME" default:"2m" zero:"invalid"`
+	Tolerate  int             `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
+	Rate      int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
+	Backends  []string        `arg:"" optional:"" name:"backend" help:"IDs or names of the new backends. The app's other backends are the old ones."`
 }
 
 func (c *rolloutCommand) check() error {
@@ -45,7 +46,8 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 
 	var mu sync.Mutex
 	report, err := rollout.Run(ctx, client, rollout.Config{
-		App: app, Backends: c.Backends, Version: c.ToVersion, Watch: c.Watch, Timeout: c.Timeout, Rate: c.Rate, Tolerate: c.Tolerate,
+		App: app, Backends: c.Backends, Version: c.ToVersion, Rate: c.Rate, Tolerate: c.Tolerate,
+		Watch: time.Duration(c.Watch), Timeout: time.Duration(c.Timeout),
 		Progress: func(line string) {
 			mu.Lock()
 			defer mu.Unlock()

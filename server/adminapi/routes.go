@@ -38,7 +38,7 @@ func (a *API) routes() []route {
 	if dev := a.node.Dev; dev.hasBots() {
 		faults, stopBackend, cutLink = afterJoin, dev.StopBackend, dev.CutLink
 	}
-	return []route{
+	return append(a.clusterRoutes(), []route{
 		{"GET /v1/status", operator, anytime, withOldFields(a.status)},
 		{"GET /v1/viewer", ownApp, afterJoin, a.apps.getViewer},
 		{"GET /v1/dns/{address}", operator, afterJoin, a.cluster.explainDNS},
@@ -88,6 +88,20 @@ func (a *API) routes() []route {
 		{"POST /v1/apps/{app}/routes", operator, afterJoin, withAppAndBody(a.hosts.set)},
 		{"DELETE /v1/apps/{app}/routes", operator, afterJoin, withApp(a.hosts.remove)},
 
+		{"GET /v1/dev/network", operator, anytime, a.node.Dev.getNetwork},
+		{"POST /v1/dev/network", operator, anytime, withBody(a.node.Dev.setNetwork)},
+		{"POST /v1/dev/backends/{id}/stop", operator, faults, stopBackend},
+		{"POST /v1/dev/links/{a}/{b}/cut", operator, faults, cutLink},
+
+		{"GET /v1/instances", operator, afterJoin, oldRoute(a.rooms.listBackends)},
+		{"GET /v1/states", operator, afterJoin, oldRoute(a.rooms.listRooms)},
+		{"GET /v1/states/{state}", operator, afterJoin, oldRoute(findState(a.rooms.findRoom))},
+	}...)
+}
+
+// clusterRoutes lists the routes for the cluster's members and keys.
+func (a *API) clusterRoutes() []route {
+	return []route{
 		{"GET /v1/cluster", operator, anytime, withOldFields(a.cluster.status)},
 		{"PUT /v1/cluster/profile", operator, afterJoin, withBody(a.cluster.setProfile)},
 		{"PUT /v1/cluster/leader-region", operator, afterJoin, withBody(a.cluster.preferLeaderRegion)},
@@ -103,15 +117,6 @@ func (a *API) routes() []route {
 		{"POST /v1/keys", operator, anytime, withBody(a.cluster.addKey)},
 		{"POST /v1/keys/{id}/use", operator, anytime, withKey(a.cluster.useKey)},
 		{"DELETE /v1/keys/{id}", operator, anytime, withKey(a.cluster.dropKey)},
-
-		{"GET /v1/dev/network", operator, anytime, a.node.Dev.getNetwork},
-		{"POST /v1/dev/network", operator, anytime, withBody(a.node.Dev.setNetwork)},
-		{"POST /v1/dev/backends/{id}/stop", operator, faults, stopBackend},
-		{"POST /v1/dev/links/{a}/{b}/cut", operator, faults, cutLink},
-
-		{"GET /v1/instances", operator, afterJoin, oldRoute(a.rooms.listBackends)},
-		{"GET /v1/states", operator, afterJoin, oldRoute(a.rooms.listRooms)},
-		{"GET /v1/states/{state}", operator, afterJoin, oldRoute(findState(a.rooms.findRoom))},
 	}
 }
 
