@@ -1,10 +1,10 @@
 // `room.fetch`: an HTTP request to another room, through the tunnel. wire/fetch.go has the layouts.
 
-import { setMaxListeners } from "node:events";
 import { FETCH, MORE_FETCH } from "./bodies.js";
 import { checkInteger, checkText } from "./checks.js";
 import { FRAGMENT } from "./codec.js";
 import { roomURL } from "./fetch.js";
+import { allowManyListeners } from "./seeker.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { RoomState } from "./room.js" */
@@ -80,7 +80,7 @@ function limitFetch(room, timeout, given) {
 
   const timer = setTimeout(() => controller.abort(new FetchFailure(late, "TimeoutError")), timeout);
   given?.addEventListener("abort", cancel);
-  setMaxListeners(0, lifetime); // a room may ask many others at once
+  allowManyListeners(lifetime); // a room may ask many others at once
   lifetime.addEventListener("abort", leave);
   return {
     signal: controller.signal,

@@ -45,19 +45,30 @@ for (const [runner, args] of Object.entries(RUNNERS)) {
   });
 }
 
-test("the manual's example passes where AbortSignal is not Node's own, as under jsdom", async (t) => {
-  const foreign = `const NodesController = AbortController;
-    globalThis.AbortController = function () {
-      const controller = new NodesController(), own = controller.signal;
-      const signal = { get aborted() { return own.aborted; }, get reason() { return own.reason; } };
-      for (const name of ["addEventListener", "removeEventListener", "throwIfAborted"]) signal[name] = own[name].bind(own);
-      return { signal, abort: (reason) => controller.abort(reason) };
-    };`;
-  const project = new Project(t, { "table.js": mended, "table.test.js": example, "foreign.js": foreign });
-  const { status, output } = await project.run(["--import", "./foreign.js", "table.test.js"]);
-  assert.equal(status, 0, output);
-  assert.match(output, /pass 1/);
-});
+const FOREIGN_SIGNALS = `const NodesController = AbortController;
+  globalThis.AbortController = function () {
+    const controller = new NodesController(), own = controller.signal;
+    const signal = { get aborted() { return own.aborted; }, get reason() { return own.reason; } };
+    for (const name of ["addEventListener", "removeEventListener", "throwIfAborted"]) signal[name] = own[name].bind(own);
+    return { signal, abort: (reason) => controller.abort(reason) };
+  };`;
+
+const FETCHING = `import assert from "node:assert/strict";
+  import { test } from "node:test";
+  import { startApp } from "@trunkline/backend/testing";
+  test("fetch", async (t) => {
+    const app = await startApp(t, { request: () => new Response("sword") }, { timeout: 60_000 });
+    assert.equal(await app.do("table", async (room) => (await room.fetch("bag", "/", { timeout: 60_000 })).text()), "sword");
+  });`;
+
+for (const [subject, text] of [["the manual's example", example], ["a test with room.fetch", FETCHING]]) {
+  test(`${subject} passes where AbortSignal is not Node's own, as under jsdom`, async (t) => {
+    const project = new Project(t, { "table.js": mended, "table.test.js": text, "foreign.js": FOREIGN_SIGNALS });
+    const { status, output } = await project.run(["--import", "./foreign.js", "table.test.js"]);
+    assert.equal(status, 0, output);
+    assert.match(output, /pass 1/);
+  });
+}
 
 const START = `
   import { startApp } from "@trunkline/backend/testing";
