@@ -381,6 +381,8 @@ func (a *roomAlarm) run() {
 		}
 	}
 	st.Abandon()
-	a.recordFailure(alarm, err)
+	if !a.excuse.granted {
+		a.recordFailure(alarm, err)
+	}
 	a.room.releaseAfterPanic(wire.HandlerAlarm)
 }

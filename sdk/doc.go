@@ -19,8 +19,8 @@
 // With BackendConfig.Store, a room is committed in the background while its handlers go on. Acknowledgements and
 // responses wait for the commit. The room pauses if a commit hangs or fails for BackendConfig.PauseAfter.
 //
-// A room also answers HTTP requests, with Handlers.Request. [Detach] streams a response, and [FetchRoom] sends a request from
-// a server or another room.
+// A room also answers HTTP requests, with Handlers.Request. [Detach] streams a response. [Room.Fetch] sends a request from
+// another room, and [FetchRoom] from a server.
 //
 // # Clients
 //

@@ -88,6 +88,7 @@ func (fl *failures) catch(name string, handler func()) (p *caughtPanic) {
 			fl.commits.Changed(commit.Use)
 		}
 	}()
+	fl.excuse.reset()
 	handler()
 	return nil
 }
@@ -107,7 +108,11 @@ func (fl *failures) handlePanic(name string, s *Session, p *caughtPanic) error {
 	if goesOn {
 		return errContinued
 	}
-	p.log(fl.roomEnv, name)
+	if fl.excuse.granted {
+		fl.logger().Warn("reloading a room whose handler was interrupted", "handler", name, "err", p.value)
+	} else {
+		p.log(fl.roomEnv, name)
+	}
 	fl.commits.Abandon()
 	return errPanic
 }
@@ -129,7 +134,10 @@ func (fl *failures) callWithoutRecovery(name string, handler func() error) (err 
 
 // ask calls Handlers.Error. It waits for the lease without worker.awaitLease, which could commit what the handler has left.
 func (fl *failures) ask(f Failure) Recovery {
-	if fl.handlers().Error == nil {
+	if fl.handlers().Error == nil || fl.stored != nil { // without a store, a reload loses the room's state, so Error still decides
+		fl.excuse.consider()
+	}
+	if fl.handlers().Error == nil || fl.excuse.granted {
 		return Reload
 	}
 	hasLease := fl.b.lease.Wait(fl.life.ctx.Done())

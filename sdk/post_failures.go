@@ -67,6 +67,10 @@ func (s *postSender) callHandler(q *postQueue) {
 
 	// The reloaded room still has the post, and learns of its failure again.
 	s.stored.Abandon()
+	if s.excuse.granted {
+		s.room.releaseAfterPanic(wire.HandlerPostFailed)
+		return
+	}
 	retry := s.b.retries.fail(s.retryKey(q), maxRetryPause)
 	if time.Since(retry.since) >= retryTime || post.Number.Counter <= q.givenUpTo {
 		s.stored.RecordDroppedPost(post.Number)

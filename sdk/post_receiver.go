@@ -207,7 +207,9 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 	case errors.Is(err, errContinued):
 		p.record(b, post, wire.PostFailed, handlerFailed)
 	default: // the reloaded room lacks the changes since its last checkpoint, so it handles the batch's earlier posts again
-		p.recordFailure(b, post)
+		if !p.excuse.granted {
+			p.recordFailure(b, post)
+		}
 		p.room.releaseAfterPanic(wire.HandlerPost)
 		return false
 	}

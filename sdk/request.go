@@ -18,7 +18,7 @@ import (
 type Caller struct {
 	// User is the user ID from the token. It is empty for an anonymous caller.
 	User string
-	// Server is true if the caller has the app's secret, as with [FetchRoom]. A user ID alone does not prove that.
+	// Server is true for another room's [Room.Fetch], and for a server with the app's secret. A user ID alone does not prove that.
 	Server bool
 	// Anonymous is true if the node has checked no token, because the app's route leaves the login to the backend.
 	Anonymous bool

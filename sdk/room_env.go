@@ -25,6 +25,8 @@ type roomEnv struct {
 	name roomName             // the same
 	kind atomic.Pointer[kind] // nil until it is selected, which precedes the first handler
 
+	excuse excuse // says what guards its fields
+
 	// mu guards this group, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of
 	// roomTable and stalls.
 	mu        sync.Mutex

@@ -33,12 +33,25 @@ var errNodeLacksFetch = errors.New("the node is too old for Room.Fetch; upgrade 
 // of req's context, for at most a minute, or for 10 seconds if it has none. The error then wraps [context.DeadlineExceeded]. It wraps
 // [ErrDetached] if the tunnel is down or breaks, and [ErrGone] if this room leaves meanwhile. After an error, the request may have taken
 // effect. The node's own refusals are responses, as for [FetchRoom].
+//
+// If the backend's stop or the loss of its tunnel ends the call, and the handler then panics, the room is reloaded and handles the same
+// message, post or alarm again. That does not count as a failure. Handlers.Post and Handlers.Alarm may return the error instead.
 func (r *Room) Fetch(target string, req *http.Request) (*http.Response, error) {
 	resp, err := r.fetch(target, req)
-	if err != nil {
-		return nil, fmt.Errorf("fetch from room %q to room %q: %w", r.Name(), target, err)
+	if err == nil {
+		return resp, nil
 	}
-	return resp, nil
+
+	if r.isInterruption(err) {
+		r.excuse.interrupted.Store(true)
+	}
+	return nil, fmt.Errorf("fetch from room %q to room %q: %w", r.Name(), target, err)
+}
+
+// isInterruption reports whether a failure is no fault of the application. A release that it has asked for is its fault, and would come
+// again.
+func (r *Room) isInterruption(err error) bool {
+	return errors.Is(err, ErrDetached) || r.inPhase(phaseGone) || !r.hasLease()
 }
 
 func (r *Room) fetch(target string, req *http.Request) (*http.Response, error) {

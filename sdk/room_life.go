@@ -133,7 +133,9 @@ func (r *Room) releaseInOrder() {
 
 // releaseAfterPanic tells the node which handler has failed, and releases the room, because its state may be inconsistent.
 func (r *Room) releaseAfterPanic(handler wire.Handler) {
-	r.trace.reportFailure(handler)
+	if !r.excuse.granted {
+		r.trace.reportFailure(handler)
+	}
 	r.releaseOrEvict()
 }
 

@@ -187,6 +187,10 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 		if shouldRun && !skipped {
 			err = s.callMessage(payload)
 		}
+		if err != nil && r.excuse.granted { // the reloaded room gets the message again
+			r.releaseOrEvict()
+			return
+		}
 		// Mark the message as handled even after a panic, because a resend would panic again.
 		s.lastHandled = max(s.lastHandled, e.seq)
 	}

@@ -1,6 +1,7 @@
 package scripts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -229,6 +230,8 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 			r.Data = r.Data.(string) + r.Kind()
 		case "post":
 			err = r.Post(argument, []byte(words[2]))
+		case "fetch":
+			err = fetch(r, milliseconds(cmp.Or(number, 60_000)))
 		case "fill":
 			r.Data = r.Data.(string) + strconv.Itoa(fill(r, argument, words[2], words[3]))
 		case "release":
@@ -260,6 +263,17 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		}
 	}
 	return o, nil
+}
+
+func fetch(r *sdk.Room, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+	resp, err := r.Fetch("bag", req)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
 }
 
 // fill posts until the room refuses, and returns how many posts it has accepted.

@@ -79,7 +79,7 @@ func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, l
 		body.App = appID
 	}
 	if hello.Features&wire.FeatureMore != 0 {
-		n.send(wire.Frame{Type: wire.Offer, Payload: wire.MoreRetries.Append(nil)})
+		n.send(wire.Frame{Type: wire.Offer, Payload: (wire.MoreRetries | wire.MoreFetch).Append(nil)})
 	}
 	n.send(wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	go n.read()
@@ -168,6 +168,10 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 		}
 		if wire.TraceKind(f.Size) == wire.TraceActivity {
 			n.events.add("activity", describeActivity(f.User))
+		}
+	case wire.Fetch:
+		if f.Index == wire.FetchBegin {
+			n.events.add("fetch", "begin")
 		}
 	case wire.Post:
 		n.handlePost(f)

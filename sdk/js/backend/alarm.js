@@ -155,7 +155,7 @@ export class RoomAlarm {
       if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects make a failed run too
     } catch (error) {
       room.failures.giveUp("alarm", error);
-      stored.amend({ alarm: this.#afterException(alarm) });
+      if (!room.failures.excused) stored.amend({ alarm: this.#afterException(alarm) });
     }
   }
 

@@ -24,6 +24,7 @@ import { NodeDialer, waitAtMost } from "./nodes.js";
 import { DialError } from "./outbound.js";
 import { BackendRegion } from "./region.js";
 import { LAST_WAIT_MS } from "./requests.js";
+import { TunnelFetches } from "./room-fetch.js";
 import { Router } from "./router.js";
 import { warnIfVersioned } from "./s3.js";
 import { SecretSearch, trim } from "./secret.js";
@@ -279,7 +280,11 @@ export class Backend {
   async #close() {
     const { finishWithin } = this.#router.limits, stopAt = performance.now() + finishWithin;
     this.#stop.abort();
-    if (this.#tunnel && this.#router.kinds.takesRequests) await waitAtMost(finishWithin, this.#tunnel.prepareStop());
+    if (this.#tunnel && this.#router.kinds.takesRequests) {
+      const fetches = TunnelFetches.of(this.#tunnel);
+      await waitAtMost(finishWithin, this.#tunnel.prepareStop());
+      fetches.stop();
+    }
     const flush = () => Promise.race([this.#router.flush(), this.#tunnel?.closed]); // without a tunnel, the rooms stay paused
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;

@@ -35,6 +35,10 @@ const nameOf = (handler) => handler === "do" || handler === "every" ? `room.${ha
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
 export class Failures {
   survived = new SurvivedErrors();
+  /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
+  excused = false;
+  /** Whether a fault or a stop has ended a fetch since the last handler began. Each excuse needs a new one, so no work repeats for ever. */
+  #interrupted = false;
   #room;
   #router;
   /** It is undefined until the room has a line to limit. @type {LimitedWarning | undefined} */
@@ -52,10 +56,17 @@ export class Failures {
    */
   call(handler, call, session) {
     const start = performance.now();
+    this.#interrupted = false;
+    this.excused = false;
     return catchRejections((error) => {
       if (performance.now() - start < CERTAIN_MS) this.#rejected(handler, error, session);
       else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameOf(handler)} of room ${this.#room.label} has started`, error);
     }, call);
+  }
+
+  /** Excuses an exception of the running handler. Without a store, a reload loses the room's state, so the handler `error` still decides. */
+  noteInterruption() {
+    this.#interrupted = Boolean(this.#room.stored) || !this.#room.handlers.error;
   }
 
   /** @param {Failure["handler"] | "error" | "release"} handler @param {unknown} error @param {Session} [session] */
@@ -140,6 +151,7 @@ export class Failures {
   /** @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session] */
   async #ask(handler, error, session) {
     const room = this.#room, { handlers } = room, { lease } = this.#router;
+    if (this.#interrupted) return false;
     if (!handlers.error || await room.awaitLease() === "gone" || !lease.held) return false;
     try {
       const answer = await this.call("error", () => handlers.error?.(room.api, error, { handler, session }));
@@ -153,14 +165,16 @@ export class Failures {
 
   /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
   giveUp(handler, error) {
-    this.log(handler, error);
+    this.excused = this.#interrupted;
+    if (this.excused) this.#router.log.warn(`trunkline: reloading room ${this.#room.label}, whose ${nameOf(handler)} was interrupted:`, error);
+    else this.log(handler, error);
     this.#release(handler);
   }
 
   /** @param {Failure["handler"]} handler */
   #release(handler) {
     this.#room.trace.end();
-    this.#room.trace.reportFailure(handler);
+    if (!this.#interrupted) this.#room.trace.reportFailure(handler);
     this.#room.stored?.abandon();
     this.#room.release();
   }

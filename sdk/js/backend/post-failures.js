@@ -106,6 +106,7 @@ export class PostFailures {
       retries.forget(this.retryKey(targetID));
     } catch (error) { // the reloaded room still has the post, and learns of its failure again
       failures.giveUp("postFailed", error);
+      if (failures.excused) return;
       const { since } = retries.fail(this.retryKey(targetID));
       if (isGivenUp || Date.now() - since >= RETRY_TIME_MS) stored.dropPost(post);
     }

@@ -182,6 +182,7 @@ export class PostReceiver {
       if (error instanceof CloseError) return { outcome: error.code >= 4100 && error.code < 4400 ? undefined : REFUSED, detail: error.message };
       const goesOn = await failures.recover("post", error);
       if (goesOn) return { outcome: FAILED };
+      if (failures.excused) return {};
       this.#recordFailure(batch, post, stored);
       return THROWN;
     }

@@ -30,6 +30,9 @@ class FetchFailure extends Error {
   }
 }
 
+/** A failure that the backend's stop or the loss of its tunnel has caused. */
+class Interruption extends FetchFailure {}
+
 /**
  * Sends a request of a room, and returns the whole response.
  * @param {RoomState} room @param {string} target @param {string} path @param {FetchOptions} options
@@ -51,11 +54,20 @@ export async function fetchFromRoom(room, target, path, { timeout = TIMEOUT_MS, 
     return decodeResponse(await fetches.exchange(message, limit.signal), request.method);
   } catch (error) {
     if (!(error instanceof FetchFailure)) throw error;
+    if (isInterruption(error, room)) room.failures.noteInterruption();
     const rooms = `from room ${JSON.stringify(room.name || room.api.id)} to room ${JSON.stringify(target)}`;
     throw Object.assign(new Error(`fetch ${rooms}: ${error.message}`), { name: error.name });
   } finally {
     limit.stop();
   }
+}
+
+/**
+ * Reports whether a failure is no fault of the application. A release that it has asked for is its fault, and would come again.
+ * @param {FetchFailure} error @param {RoomState} room
+ */
+function isInterruption(error, room) {
+  return error instanceof Interruption || room.phase === "gone" || room.paused;
 }
 
 /** Returns a URL with the path and the query that the target sees. @param {string} path */
@@ -152,6 +164,7 @@ export class TunnelFetches {
   /** @type {Map<number, OpenFetch>} */
   #open = new Map();
   #lastID = 0;
+  #stopping = false;
 
   /** @param {Tunnel} tunnel */
   static of(tunnel) {
@@ -173,7 +186,8 @@ export class TunnelFetches {
    */
   async exchange(request, signal) {
     signal.throwIfAborted();
-    if (this.#uplink.ended) throw new FetchFailure("the backend has no tunnel to a node; try again when it has reconnected");
+    if (this.#uplink.ended) throw new Interruption("the backend has no tunnel to a node; try again when it has reconnected");
+    if (this.#stopping) throw new Interruption("the backend stops");
     if (!(this.#uplink.tunnel.moreFeatures & MORE_FETCH)) {
       throw new FetchFailure("the node is too old for room.fetch; upgrade it to 0.6.0, or use fetchRoom");
     }
@@ -184,6 +198,12 @@ export class TunnelFetches {
     signal.addEventListener("abort", () => this.#cancel(id, signal.reason));
     void this.#send(id, request);
     return response;
+  }
+
+  /** Ends all fetches, and refuses later ones. The node keeps back each request to a backend that stops, even the backend's own. */
+  stop() {
+    this.#stopping = true;
+    for (const id of this.#open.keys()) this.#cancel(id, new Interruption("the backend stops, and the request may have taken effect"));
   }
 
   /** Handles a frame of the node. It ignores the rest of a fetch that has been cancelled. @param {Required<Frame>} frame */
@@ -216,7 +236,7 @@ export class TunnelFetches {
 
   #end() {
     this.#uplink.end();
-    const lost = new FetchFailure("the backend has lost its tunnel, and the request may have taken effect");
+    const lost = new Interruption("the backend has lost its tunnel, and the request may have taken effect");
     for (const id of this.#open.keys()) this.#take(id)?.reject(lost);
   }
 

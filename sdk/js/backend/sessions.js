@@ -200,6 +200,7 @@ export class RoomSessions {
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
     const running = isNew ? this.#callMessage(session, message, seq) : undefined;
     const closeError = running && await running;
+    if (running && this.#room.failures.excused) return; // the reloaded room gets the message again
     if (seq) this.#acknowledge(session, seq, message.length); // even after an exception, because a resend would throw again
     if (closeError) this.#refuse(session, closeError);
   }
@@ -230,7 +231,7 @@ export class RoomSessions {
     this.#failure = failure;
     const goesOn = await failures.recover("message", error, session.api);
     this.#failure = undefined;
-    if (seq && !goesOn) {
+    if (seq && !goesOn && !failures.excused) {
       session.reportLost(seq);
       stored?.recordFailure(session, seq);
     }

@@ -6,7 +6,7 @@ import { describe, test } from "node:test";
 import { CloseError } from "../backend/backend.js";
 import { encodeRequest } from "../backend/room-fetch.js";
 import { startApp } from "../backend/testing.js";
-import { App, BINARY, startNode, until } from "./node.js";
+import { App, BINARY, memoryBucket, startNode, until } from "./node.js";
 
 process.env.TRUNKLINE = BINARY;
 
@@ -150,6 +150,36 @@ describe("room.fetch", { concurrency: 4 }, () => {
     proxy.cut();
     await rejected;
     await assert.rejects(guild.fetch("bag"), /has no tunnel/);
+  });
+
+  test("costs no message if its backend stops", async (t) => {
+    const app = new App(t, node), folders = new Map(), errors = [];
+    const inFolder = (call) => (folder, ...rest) => (folders.get(folder) ?? folders.set(folder, memoryBucket()).get(folder))[call](folder, ...rest);
+    const store = Object.fromEntries(["create", "read", "list", "delete"].map((call) => [call, inFolder(call)]));
+    const deploy = (beforeFetch) => app.serve({
+      load: (room) => room.data = String(room.saved ?? ""),
+      save: (room) => room.data,
+      request: () => new Response(),
+      async message(room, session, data) {
+        await beforeFetch(String(data));
+        await room.fetch("bag", "/", PATIENT).catch((error) => Promise.reject(errors[errors.length] = error));
+        session.send(room.data += data);
+      },
+    }, { store });
+
+    let proceed;
+    const old = deploy((data) => data === "b" && new Promise((resolve) => proceed = resolve)), client = app.connect("shop");
+    client.send("a");
+    client.send("b");
+    await until(() => proceed);
+    await deploy(() => {}).ready;
+
+    const closed = old.close();
+    proceed();
+    await closed;
+    client.send("c");
+    assert.equal(await until(() => client.received.find((text) => text.endsWith("c"))), "abc");
+    assert.deepEqual(errors.filter(({ message }) => !message.includes("the backend stops")), []);
   });
 
   test("says that a node without the feature is too old", async (t) => {

@@ -59,6 +59,7 @@ function handlersOf(ask, optional, prefix) {
       else if (verb === "broadcast") room.broadcast(Buffer.alloc(Number(argument)));
       else if (verb === "kind") room.data += room.kind;
       else if (verb === "post") room.post(argument, rest[0]);
+      else if (verb === "fetch") await room.fetch("bag", "/", { timeout: Number(argument ?? 60_000) });
       else if (verb === "fill") room.data += fill(room, argument, ...rest.map(Number));
       else if (verb === "refuse") throw new CloseError(Number(argument), rest[0]);
       else if (verb) throw new Error(action);
