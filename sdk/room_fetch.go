@@ -51,7 +51,8 @@ func (r *Room) Fetch(target string, req *http.Request) (*http.Response, error) {
 // isInterruption reports whether a failure is no fault of the application. A release that it has asked for is its fault, and would come
 // again.
 func (r *Room) isInterruption(err error) bool {
-	return errors.Is(err, ErrDetached) || r.inPhase(phaseGone) || !r.hasLease()
+	mayBeDelayed := r.lastTunnel().isStopping() || !r.hasLease()
+	return mayBeDelayed || errors.Is(err, ErrDetached) || r.inPhase(phaseGone)
 }
 
 func (r *Room) fetch(target string, req *http.Request) (*http.Response, error) {

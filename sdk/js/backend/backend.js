@@ -281,9 +281,7 @@ export class Backend {
     const { finishWithin } = this.#router.limits, stopAt = performance.now() + finishWithin;
     this.#stop.abort();
     if (this.#tunnel && this.#router.kinds.takesRequests) {
-      const fetches = TunnelFetches.of(this.#tunnel);
-      await waitAtMost(finishWithin, this.#tunnel.prepareStop());
-      fetches.stop();
+      await TunnelFetches.of(this.#tunnel).stopAfter(waitAtMost(finishWithin, this.#tunnel.prepareStop()));
     }
     const flush = () => Promise.race([this.#router.flush(), this.#tunnel?.closed]); // without a tunnel, the rooms stay paused
     await waitAtMost(DRAIN_MS, flush());

@@ -54,7 +54,7 @@ export async function fetchFromRoom(room, target, path, { timeout = TIMEOUT_MS, 
     return decodeResponse(await fetches.exchange(message, limit.signal), request.method);
   } catch (error) {
     if (!(error instanceof FetchFailure)) throw error;
-    if (isInterruption(error, room)) room.failures.noteInterruption();
+    if (fetches.isStopping || isInterruption(error, room)) room.failures.noteInterruption();
     const rooms = `from room ${JSON.stringify(room.name || room.api.id)} to room ${JSON.stringify(target)}`;
     throw Object.assign(new Error(`fetch ${rooms}: ${error.message}`), { name: error.name });
   } finally {
@@ -164,7 +164,9 @@ export class TunnelFetches {
   /** @type {Map<number, OpenFetch>} */
   #open = new Map();
   #lastID = 0;
-  #stopping = false;
+  #stopped = false;
+  /** Whether the backend has begun its stop, during which the node may delay a fetch beyond its time limit. */
+  isStopping = false;
 
   /** @param {Tunnel} tunnel */
   static of(tunnel) {
@@ -187,7 +189,7 @@ export class TunnelFetches {
   async exchange(request, signal) {
     signal.throwIfAborted();
     if (this.#uplink.ended) throw new Interruption("the backend has no tunnel to a node; try again when it has reconnected");
-    if (this.#stopping) throw new Interruption("the backend stops");
+    if (this.#stopped) throw new Interruption("the backend stops");
     if (!(this.#uplink.tunnel.moreFeatures & MORE_FETCH)) {
       throw new FetchFailure("the node is too old for room.fetch; upgrade it to 0.6.0, or use fetchRoom");
     }
@@ -200,9 +202,16 @@ export class TunnelFetches {
     return response;
   }
 
-  /** Ends all fetches, and refuses later ones. The node keeps back each request to a backend that stops, even the backend's own. */
-  stop() {
-    this.#stopping = true;
+  /**
+   * Ends all fetches once the node has prepared the stop, and refuses later ones. The node then keeps back each request to this backend,
+   * even the backend's own.
+   * @param {Promise<unknown>} prepared
+   */
+  async stopAfter(prepared) {
+    this.isStopping = true;
+    await prepared;
+
+    this.#stopped = true;
     for (const id of this.#open.keys()) this.#cancel(id, new Interruption("the backend stops, and the request may have taken effect"));
   }
 
