@@ -64,7 +64,7 @@ export class Failures {
     }, call);
   }
 
-  /** Excuses an exception of the running handler. Without a store, a reload loses the room's state, so the handler `error` still decides. */
+  /** Excuses an exception of the running handler. Without a store, a reload loses the state, so the handler `error` still decides. */
   noteInterruption() {
     this.#interrupted = Boolean(this.#room.stored) || !this.#room.handlers.error;
   }
@@ -166,7 +166,8 @@ export class Failures {
   /** Logs an exception and releases the room, because its state may be inconsistent. @param {Failure["handler"]} handler @param {unknown} error */
   giveUp(handler, error) {
     this.excused = this.#interrupted;
-    if (this.excused) this.#router.log.warn(`trunkline: reloading room ${this.#room.label}, whose ${nameOf(handler)} was interrupted:`, error);
+    const { label } = this.#room;
+    if (this.excused) this.#router.log.warn(`trunkline: reloading room ${label}, whose ${nameOf(handler)} was interrupted:`, error);
     else this.log(handler, error);
     this.#release(handler);
   }

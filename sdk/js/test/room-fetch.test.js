@@ -154,7 +154,8 @@ describe("room.fetch", { concurrency: 4 }, () => {
 
   test("costs no message if its backend stops", async (t) => {
     const app = new App(t, node), folders = new Map(), errors = [];
-    const inFolder = (call) => (folder, ...rest) => (folders.get(folder) ?? folders.set(folder, memoryBucket()).get(folder))[call](folder, ...rest);
+    const bucketOf = (folder) => folders.get(folder) ?? folders.set(folder, memoryBucket()).get(folder);
+    const inFolder = (call) => (folder, ...rest) => bucketOf(folder)[call](folder, ...rest);
     const store = Object.fromEntries(["create", "read", "list", "delete"].map((call) => [call, inFolder(call)]));
     const deploy = (beforeFetch) => app.serve({
       load: (room) => room.data = String(room.saved ?? ""),
