@@ -383,6 +383,8 @@ func (a *roomAlarm) run() {
 		}
 	}
 	st.Abandon()
-	a.recordFailure(alarm, err)
+	if !a.excuse.granted {
+		a.recordFailure(alarm, err)
+	}
 	a.room.releaseAfterPanic(wire.HandlerAlarm)
 }
