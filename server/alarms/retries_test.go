@@ -117,6 +117,18 @@ func TestRoomsWhoseHandlerHasFailedWaitAsRetries(t *testing.T) {
 	})
 }
 
+func TestReleasedRoomThatFailsToLoadIsTriedAgain(t *testing.T) {
+	withRetries(t, func(f *fixture) {
+		f.hold(chess, 8)
+		f.expectWakes(time.Second, 1, "for the new reminder")
+
+		f.failWakes(0)
+		row, _ := f.table.Lookup(chess, 8)
+		f.apply(&placement.ReleaseAttached{Release: placement.Release{App: chess, Room: 8, Epoch: row.Epoch}, Gen: row.Gen})
+		f.expectWakes(time.Second, 3, "after the release")
+	})
+}
+
 func TestFailedRetryIsNotOverdueAndDoesNotDelayItsRoomsAlarm(t *testing.T) {
 	withRetries(t, func(f *fixture) {
 		f.failWakes(0)

@@ -87,7 +87,7 @@ func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 		return postpone(alarmAt, recheckAt), postpone(retryAt, recheckAt)
 	}
 
-	if r.failsToLoad && r.isAlarmDue(now) {
+	if r.failsToLoad && r.isAlarmDue(now) && alarmAt != never {
 		return never, postpone(alarmAt, r.notBefore)
 	}
 	if r.isAlarmDue(r.wokenAt) { // the pause after a wake for a retry does not delay the alarm

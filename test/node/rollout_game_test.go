@@ -44,7 +44,7 @@ func (rel release) has(r *sdk.Room, fault string) bool {
 }
 
 func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
-	chans.Sleep(ctx, time.Duration(rel.LoadMillis)*time.Millisecond)
+	chans.Sleep(ctx, time.Duration(rel.LoadMillis)*time.Millisecond) // a slow load is the subject
 	switch {
 	case rel.has(r, "load"):
 		panic("cannot read the save")

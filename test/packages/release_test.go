@@ -64,7 +64,7 @@ func (r releases) deploySlowAndGoBack() {
 	t := r.game.t
 	service := r.host.backendService()
 	r.storeBrokenRoom()
-	out := r.game.run(r.variant("await new Promise((resolve) => setTimeout(resolve, 2000))"))
+	out := r.game.run(r.variant("await new Promise((resolve) => setTimeout(resolve, 2000))")) // a slow load is the subject
 	if !strings.Contains(out, "was already failing") || !r.showsVariant() || r.host.backendService() == service {
 		t.Errorf("the broken room was not checked, or the page or the backend is still the old one:\n%s", out)
 	}

@@ -8,7 +8,7 @@ const has = (room, fault) => Fault === fault && (!Room || Room === room.name);
 
 serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, store: directoryBucket(Store) }, {
   async load(room) {
-    await sleep(LoadMillis);
+    await sleep(LoadMillis); // a slow load is the subject
     if (has(room, "load")) throw new Error("cannot read the save");
     if (has(room, "refuse")) throw new CloseError(4600, "go away");
     if (has(room, "hang")) await new Promise(() => {});
