@@ -38,10 +38,11 @@ class Interruption extends FetchFailure {}
  * @param {RoomState} room @param {string} target @param {string} path @param {FetchOptions} options
  * @returns {Promise<Response>}
  */
-export async function fetchFromRoom(room, target, path, { timeout = TIMEOUT_MS, signal, ...init }) {
+export async function fetchFromRoom(room, target, path, options) {
+  const { timeout = TIMEOUT_MS, signal } = options;
   checkText("target", target, 1, 64);
   checkInteger("timeout", timeout, 1, MAX_TIMEOUT_MS);
-  const request = new Request(urlOf(path), init);
+  const request = new Request(urlOf(path), options); // a copy of the options would lose all of a Request that is forwarded
 
   const fetches = TunnelFetches.of(room.copiedOn ?? room.uplink.tunnel);
   const limit = limitFetch(room, timeout, signal);
