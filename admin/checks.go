@@ -37,6 +37,8 @@ const (
 	CheckStored     = "stored"     // the backend has read the store
 	CheckLeaving    = "leaving"    // the backend had the room, which has left or is about to
 	CheckUnreadable = "unreadable" // the backend has failed to read the store
+	CheckRefused    = "refused"    // the load of the room's copy has failed with a close code, perhaps on purpose
+	CheckHindered   = "hindered"   // the room's copy has failed after a fetch that no copy may make, perhaps for that reason
 	CheckNothing    = "nothing"    // the backend has no store, or that lacks the room
 )
 

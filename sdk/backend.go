@@ -58,6 +58,8 @@ type Backend struct {
 	stepper stepping.Driver   // runs the ticks in a test, or is nil; Run sets it before the first room exists
 	agent   *agenthooks.Hooks // nil unless an agent runs a process for each room; set like stepper
 
+	isHindered atomic.Bool // the Backend is that of a rehearsal, whose copy has tried a fetch that it may not make
+
 	// These parts say what guards their fields.
 	roomTable
 	connector connector

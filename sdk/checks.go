@@ -84,7 +84,7 @@ func (r *Room) saveForCheck() checkResult {
 	result := wire.CheckedRoom{Name: r.name.get()}
 	r.commits.Changed(commit.MustWrite)
 	if err := r.saveForMove(); err != nil {
-		r.b.cfg.Log.Error("cannot save room "+r.id.String()+" for a rollout's check", "err", err)
+		r.logger().Error("cannot save room "+r.label()+" for a rollout's check", "err", err)
 		result.Failed = wire.HandlerSave
 	}
 	if r.commits.Abandoned() { // the room could never commit again
@@ -141,8 +141,9 @@ func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult
 		return checkResult{outcome: wire.CheckedLeaving}
 	}
 	defer end()
-	result := wire.CheckedRoom{Failed: newRehearsal(att, stored).run(), Name: stored.Name}
-	return checkResult{wire.CheckedStored, result.Append(nil)}
+
+	outcome, failed := newRehearsal(att, stored).run()
+	return checkResult{outcome, wire.CheckedRoom{Failed: failed, Name: stored.Name}.Append(nil)}
 }
 
 // reserveRoom makes a room's next load wait until end is called, because an application may keep its rooms by their IDs. It fails while

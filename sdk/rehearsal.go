@@ -33,13 +33,14 @@ type rehearsal struct {
 
 	loaded bool // Load has succeeded; owned by the room's worker
 
-	mu     sync.Mutex
-	loops  []stepping.Loop // guarded by mu
-	failed wire.Handler    // the first one, or 0; guarded by mu
+	mu      sync.Mutex
+	loops   []stepping.Loop   // guarded by mu
+	failed  wire.Handler      // the first one, or 0; guarded by mu
+	outcome wire.CheckOutcome // guarded by mu
 }
 
 func newRehearsal(att *attachment, stored store.Room) *rehearsal {
-	x := &rehearsal{stored: stored}
+	x := &rehearsal{stored: stored, outcome: wire.CheckedStored}
 	b := &Backend{cfg: att.b.cfg, kinds: att.b.kinds, store: att.b.store, warnings: att.b.warnings, stepper: x.addLoop}
 	b.cfg.Log = b.cfg.Log.With("rehearsal", true)
 	b.cfg.ReleaseAfter = 0
@@ -61,8 +62,8 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 	return x
 }
 
-// run returns the first handler that has failed, or 0.
-func (x *rehearsal) run() wire.Handler {
+// run returns the outcome, and the first handler that has failed or 0.
+func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
 	x.await(x.load)
 	for _, loop := range x.copyLoops() {
 		for range min(max(rehearsedTime/loop.Interval, 1), maxRehearsedTicks) {
@@ -76,7 +77,7 @@ func (x *rehearsal) run() wire.Handler {
 
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.failed
+	return x.outcome, x.failed
 }
 
 // dispatch implements dispatcher. It drops the events for alarms, posts and commits.
@@ -163,12 +164,21 @@ func (x *rehearsal) noteFailure(_ *Room, f Failure) Recovery {
 
 func (x *rehearsal) fail(handler wire.Handler, err error) {
 	if !errors.Is(err, errPanic) { // a panic is logged with its stack
-		x.room.b.cfg.Log.Error("the handler "+handler.String()+" has failed in a copy of a stored room", "room", x.room.id, "err", err)
+		x.room.logger().Error("the handler "+handler.String()+" has failed in a copy of the stored room "+x.room.label(), "err", err)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.failed == 0 {
-		x.failed = handler
+	if x.failed != 0 {
+		return
+	}
+
+	x.failed = handler
+	_, hasCode := errors.AsType[*CloseError](err)
+	switch {
+	case x.room.b.isHindered.Load():
+		x.outcome = wire.CheckedHindered
+	case hasCode && handler == wire.HandlerLoad:
+		x.outcome = wire.CheckedRefused
 	}
 }
 

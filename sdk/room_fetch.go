@@ -56,6 +56,7 @@ func (r *Room) fetch(target string, req *http.Request) (*http.Response, error) {
 	case !att.tun.Supports(wire.MoreFetch):
 		return nil, errNodeLacksFetch
 	case r.epoch == 0 && string(q.Method) != http.MethodGet && string(q.Method) != http.MethodHead:
+		r.b.isHindered.Store(true)
 		return nil, errCopyOnlyReads
 	}
 

@@ -37,6 +37,8 @@ const (
 	CheckedStored                         // the backend has read the store
 	CheckedLeaving                        // the backend had the room, which has left or is about to
 	CheckedUnreadable                     // the backend has failed to read the store
+	CheckedRefused                        // like CheckedStored, but the copy's load has failed with a close code
+	CheckedHindered                       // like CheckedStored, but the copy has failed after a fetch that no copy may make
 )
 
 // CheckedRoom is the result of CheckRoom: the handler as a u16, and then the name.

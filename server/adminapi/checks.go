@@ -33,6 +33,7 @@ type checkCall struct {
 var checkOutcomes = map[wire.CheckOutcome]string{
 	wire.CheckedRunning: admin.CheckRunning, wire.CheckedStored: admin.CheckStored,
 	wire.CheckedLeaving: admin.CheckLeaving, wire.CheckedUnreadable: admin.CheckUnreadable,
+	wire.CheckedRefused: admin.CheckRefused, wire.CheckedHindered: admin.CheckHindered,
 }
 
 func (h *roomHandler) getAbilities(r *http.Request) (any, error) {

@@ -2,6 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { FEATURE_TRACE } from "./bodies.js";
+import { CloseError } from "./checks.js";
 import { Failures } from "./failures.js";
 import { now } from "./lease.js";
 import { catchRejections } from "./rejections.js";
@@ -13,6 +14,7 @@ import { steppedRooms } from "./ticker.js";
 /** @import { Tunnel } from "./tunnel.js" */
 
 /** @typedef {typeof HANDLERS[number]} Handler */
+/** @typedef {{ handler: Handler, outcome: "stored" | "refused" | "hindered" }} Failure wire/check.go describes the outcomes */
 /** @typedef {(handler: Handler | "error", error: unknown) => void} OnFailure */
 
 /** Each game loop runs the ticks of REHEARSED_MS without a pause, but at least one and at most MAX_TICKS. */
@@ -52,7 +54,7 @@ export class Rehearsal {
   #room;
   #log;
   #loaded = false;
-  /** The first handler that has failed. @type {Handler | undefined} */
+  /** The first failure. @type {Failure | undefined} */
   #failed;
 
   /** @param {Router} original @param {Tunnel} tunnel @param {bigint} id @param {RoomSnapshot} snapshot */
@@ -76,7 +78,7 @@ export class Rehearsal {
     this.#room = room;
   }
 
-  /** Resolves with the first handler that has failed, if any. */
+  /** Resolves with the first failure, if any. */
   async run() {
     const room = this.#room;
     await this.#step("load", () => this.#load());
@@ -123,7 +125,10 @@ export class Rehearsal {
   /** @type {OnFailure} */
   #fail(handler, error) {
     if (this.#failed || handler === "error") return;
-    this.#failed = handler;
-    this.#log.error(`trunkline: the handler ${handler} has failed in a copy of the stored room ${this.#room.api.id}:`, error);
+
+    this.#failed = { handler, outcome: "stored" };
+    if (this.#room.isHindered) this.#failed.outcome = "hindered";
+    else if (handler === "load" && error instanceof CloseError) this.#failed.outcome = "refused";
+    this.#log.error(`trunkline: the handler ${handler} has failed in a copy of the stored room ${this.#room.label}:`, error);
   }
 }

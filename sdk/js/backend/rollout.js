@@ -17,6 +17,7 @@ export const ASK_CHECK = 32;
 const CHECKED = 33;
 const PING = 1, SAMPLE = 2, ROOM = 3;
 const NOTHING = 0, RUNNING = 1, STORED = 2, LEAVING = 3, UNREADABLE = 4;
+const OUTCOMES_OF_COPIES = { stored: STORED, refused: 5, hindered: 6 };
 
 const MAX_SAMPLE = 64, SAMPLES_PER_KIND = 8;
 /** The search for a sample ends after this many rooms, or after this time. */
@@ -52,7 +53,7 @@ async function saveRunning(room, router) {
     await room.save();
     return { code: RUNNING, user: encodeRoom(undefined, room.name) };
   } catch (error) {
-    router.log.error(`trunkline: cannot save room ${room.api.id} for a rollout's check:`, error);
+    router.log.error(`trunkline: cannot save room ${room.label} for a rollout's check:`, error);
     if (room.stored?.abandoned) room.release(); // the room could never commit again
     return { code: RUNNING, user: encodeRoom("save", room.name) };
   }
@@ -91,5 +92,6 @@ async function rehearse(router, tunnel, id) {
 
   const running = new Rehearsal(router, tunnel, id, stored).run();
   router.delayLoad(id, running); // an application may keep its rooms by their IDs
-  return { code: STORED, user: encodeRoom(await running, stored.name ?? "") };
+  const failure = await running;
+  return { code: OUTCOMES_OF_COPIES[failure?.outcome ?? "stored"], user: encodeRoom(failure?.handler, stored.name ?? "") };
 }

@@ -46,6 +46,7 @@ export async function fetchFromRoom(room, target, path, { timeout = TIMEOUT_MS, 
     const message = encodeRequest(target, request, await readBody(request, limit.signal));
     if (room.finished) throw new FetchFailure("the asking room has left this backend");
     if (room.copiedOn && !["GET", "HEAD"].includes(request.method)) {
+      room.isHindered = true;
       throw new FetchFailure("a copy of a room in a rollout may only GET or HEAD; skip other requests if room.epoch is 0n");
     }
     return decodeResponse(await fetches.exchange(message, limit.signal), request.method);

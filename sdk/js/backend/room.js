@@ -59,6 +59,8 @@ export class RoomState {
   finished = false;
   /** The tunnel through which a rollout's copy of a room reads other rooms. A real room has none. @type {Tunnel | undefined} */
   copiedOn;
+  /** Whether such a copy has tried a fetch that it may not make. */
+  isHindered = false;
 
   #router;
   /** @type {Queue<Task>} */
