@@ -53,7 +53,7 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 		},
 	})
 
-	// The status tells a script which backends to stop, so it must not depend on an output that has closed.
+	// The status tells a script whether the new backends have passed, so it must not depend on an output that has closed.
 	_ = c.print(w, report, func(t io.Writer) { writeRollout(t, report, err == nil) })
 	if err != nil {
 		return fmt.Errorf("rollout: %w", err)
@@ -64,6 +64,12 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 func writeRollout(t io.Writer, report rollout.Report, hasSucceeded bool) {
 	for _, room := range report.Left {
 		writeRow(t, room)
+	}
+	for _, name := range report.Undone {
+		writeRow(t, fmt.Sprintf("backend %q is drained, and may stop", name))
+	}
+	for _, name := range report.Needed {
+		writeRow(t, fmt.Sprintf("backend %q is still needed for the rooms that it has saved, and is drained", name))
 	}
 	if !hasSucceeded {
 		return

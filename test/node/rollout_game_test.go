@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,8 +33,9 @@ import (
 type release struct {
 	Node, Secret, Store string
 	Name, Version       string
-	// Fault is "load", "refuse", "hang", "join", "tick", "survived" for a tick whose room goes on, "save" or "crash". With "fetch", a load
-	// fails unless it can read another room, and cannot change it.
+	// Fault is "load", "refuse", "close", "hang", "join", "tick", "survived" for a tick whose room goes on, "save" or "crash". With "fetch", a
+	// load fails unless it can read another room, and cannot change it. With "write", it fails unless it can change that room. With
+	// "alarm", the room has an alarm in an hour. With "format", it saves what no other release can load.
 	Fault      string
 	Room       string // the only one with the fault, or empty
 	LoadMillis int
@@ -46,12 +48,22 @@ func (rel release) has(r *sdk.Room, fault string) bool {
 func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
 	chans.Sleep(ctx, time.Duration(rel.LoadMillis)*time.Millisecond)
 	switch {
-	case rel.has(r, "load"):
+	case rel.has(r, "load"), strings.HasPrefix(string(r.Saved()), "+") && !rel.has(r, "format"):
 		panic("cannot read the save")
 	case rel.has(r, "refuse"):
 		return errors.New("go away")
+	case rel.has(r, "close"):
+		return &sdk.CloseError{Code: 4600, Reason: "go away"}
 	case rel.has(r, "hang"):
 		<-ctx.Done()
+	case rel.has(r, "alarm"):
+		if err := r.SetAlarm(time.Now().Add(time.Hour)); err != nil {
+			return err
+		}
+	case rel.has(r, "write"):
+		if _, err := r.Fetch("other", httptest.NewRequest(http.MethodPost, "/", nil)); err != nil {
+			return err
+		}
 	case rel.has(r, "fetch"):
 		if _, err := r.Fetch("other", httptest.NewRequest(http.MethodGet, "/", nil)); err != nil {
 			return err
@@ -101,6 +113,9 @@ func (rel release) startInGo(t *testing.T) {
 		Save: func(r *sdk.Room) ([]byte, error) {
 			if rel.has(r, "save") {
 				return nil, errors.New("cannot save")
+			}
+			if rel.has(r, "format") {
+				return fmt.Append(nil, "+", r.Data), nil
 			}
 			return fmt.Append(nil, r.Data), nil
 		},
@@ -260,6 +275,9 @@ func (g *game) expectFailure(report rollout.Report, err error, handler, room str
 	g.t.Helper()
 	if f := report.Failure; err == nil || f == nil || f.Handler != handler || f.Room != g.roomID(room).String() {
 		g.t.Fatalf("got %v, want a failure of %q in %s", err, handler, room)
+	}
+	if len(report.Undone) != 1 {
+		g.t.Errorf("the backends %q may stop, want the new one", report.Undone)
 	}
 	g.expectUndone()
 }

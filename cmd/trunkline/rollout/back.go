@@ -38,6 +38,9 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 			deadline = time.Now().Add(stuckTime)
 		}
 
+		for _, room := range rooms {
+			r.trials.noteVisitor(room.Room)
+		}
 		left = r.moveBack(ctx, rooms, targets)
 		mayHelp := slices.ContainsFunc(rooms, func(room admin.Room) bool { return len(withVersionFor(room, targets)) > 0 })
 		if len(left) > 0 && (!mayHelp || time.Now().After(deadline)) {
@@ -101,4 +104,37 @@ func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []a
 
 	// The new code may be unable to save the room. It then continues from its last commit, and its clients resend the rest, as after a crash.
 	return r.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), DiscardState: true})
+}
+
+// checkReturnedRooms fails if the old backends cannot load a room that the new ones have had.
+func (r *rollout) checkReturnedRooms(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentChecks)
+	for _, id := range r.trials.listVisitors() {
+		group.Go(func() error { return r.checkReturnedRoom(ctx, id) })
+	}
+	return group.Wait()
+}
+
+// checkReturnedRoom accepts a room about which it cannot learn anything.
+func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
+	why, err := r.cluster.explain(ctx, id)
+	if err != nil || r.judge.wasFailing(id) {
+		return nil
+	}
+
+	cannotLoad := slices.ContainsFunc(why.Assignments, func(a admin.Assignment) bool {
+		return a.FailedHandler == "load" && a.FailedAt.After(r.judge.began) && r.fleet.isOld(a.Backend, a.BackendName)
+	})
+	if checkers := r.fleet.checkers(r.fleet.witnesses()); len(checkers) > 0 {
+		own := slices.IndexFunc(checkers, func(b admin.Backend) bool { return b.ID == why.Room.Backend })
+		result, err := r.cluster.checkSettled(ctx, checkers[max(own, 0)], id)
+		if err == nil && (result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning) {
+			cannotLoad = result.FailedHandler == "load"
+		}
+	}
+	if cannotLoad {
+		return fmt.Errorf("the old backends cannot load room %s since the new ones have had it", label(id, why.Room.Name))
+	}
+	return nil
 }

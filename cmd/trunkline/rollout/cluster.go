@@ -29,6 +29,7 @@ const hangs = "hangs"
 type API interface {
 	Backends(ctx context.Context, app string) ([]admin.Backend, error)
 	Rooms(ctx context.Context, app, after string, limit int) (admin.RoomList, error)
+	RestingRooms(ctx context.Context, app, after string, limit int) (admin.RoomList, error)
 	ExplainRoom(context.Context, admin.Filter) (admin.RoomExplanation, error)
 	MoveRoom(ctx context.Context, app, room string, req admin.MoveRequest) (admin.Move, error)
 	Drain(ctx context.Context, app string, req admin.DrainRequest) (admin.Backend, error)
@@ -71,15 +72,31 @@ func (c *cluster) backends(ctx context.Context) ([]admin.Backend, error) {
 }
 
 // rooms returns the rooms that have a live backend.
-func (c *cluster) rooms(ctx context.Context) (rooms []admin.Room, err error) {
+func (c *cluster) rooms(ctx context.Context) ([]admin.Room, error) {
+	rooms, err := c.list(ctx, c.api.Rooms)
+	return slices.DeleteFunc(rooms, func(room admin.Room) bool { return !isPlaced(room) }), err
+}
+
+// allRooms also returns the rooms that wait for their alarm or for a backend.
+func (c *cluster) allRooms(ctx context.Context) ([]admin.Room, error) {
+	rooms, err := c.list(ctx, c.api.Rooms)
+	if err != nil {
+		return nil, err
+	}
+	resting, err := c.list(ctx, c.api.RestingRooms)
+	return append(rooms, resting...), err
+}
+
+// list reads all pages of a list of rooms.
+func (c *cluster) list(ctx context.Context, read func(context.Context, string, string, int) (admin.RoomList, error)) (rooms []admin.Room, err error) {
 	for after := ""; ; {
 		page, err := retry(ctx, func(ctx context.Context) (admin.RoomList, error) {
-			return c.api.Rooms(ctx, c.app, after, admin.MaxPage)
+			return read(ctx, c.app, after, admin.MaxPage)
 		})
 		if err != nil {
 			return nil, err
 		}
-		rooms = append(rooms, slices.DeleteFunc(page.Rooms, func(room admin.Room) bool { return !isPlaced(room) })...)
+		rooms = append(rooms, page.Rooms...)
 		after = page.Next
 		if after == "" {
 			return rooms, nil

@@ -40,9 +40,6 @@ func findFleet(ctx context.Context, c *cluster, cfg Config) (*fleet, error) {
 	}
 	c.app = f.new[0].App
 	f.old = slices.DeleteFunc(all, func(b admin.Backend) bool { return b.App != c.app || hasID(f.new, b.ID) })
-	if len(f.old) == 0 {
-		return f, nil
-	}
 
 	if err := f.askAbilities(ctx, c); err != nil {
 		return nil, err
@@ -85,6 +82,13 @@ func hasName(backends []admin.Backend, name string) bool {
 	return slices.ContainsFunc(backends, func(b admin.Backend) bool { return b.BackendName == name })
 }
 
+func namesOf(backends []admin.Backend) (names []string) {
+	for _, b := range backends {
+		names = append(names, b.BackendName)
+	}
+	return names
+}
+
 // askAbilities checks the new backends too, because rooms must be able to come back.
 func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 	var store string
@@ -101,6 +105,7 @@ func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 		}
 
 		switch {
+		case len(f.old) == 0: // no room moves
 		case !can.Saves:
 			return fmt.Errorf("backend %q cannot save its rooms, so they would lose their state; a rollout needs an SDK backend with a save handler",
 				b.BackendName)
@@ -115,7 +120,7 @@ func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 
 func (f *fleet) warn(progress func(string)) {
 	for _, b := range f.new {
-		if !f.checks[b.ID] {
+		if !f.checks[b.ID] && len(f.old) > 0 {
 			progress(fmt.Sprintf("warning: the SDK of backend %q is too old to check stored rooms or to save on request, "+
 				"so only the failures that it reports are noticed; upgrade its SDK", b.BackendName))
 		}
@@ -134,6 +139,16 @@ func (f *fleet) serving() []admin.Backend {
 		return f.old
 	}
 	return open
+}
+
+// witnesses returns the old backends whose failures excuse a room. One that is drained and empty may be a release that has failed.
+func (f *fleet) witnesses() []admin.Backend {
+	serving := f.serving()
+	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return b.Rooms == 0 && !hasID(serving, b.ID) })
+}
+
+func (f *fleet) isWitness(id uint64, name string) bool {
+	return f.isOld(id, name) && hasName(f.witnesses(), name)
 }
 
 // isOld is also true for an old backend that has restarted under its name.
@@ -162,6 +177,22 @@ func (f *fleet) checkers(backends []admin.Backend) []admin.Backend {
 }
 
 func (f *fleet) needsOldVersion(room admin.Room) bool { return len(withVersionFor(room, f.new)) == 0 }
+
+// dropsVersion reports whether an old backend has a version that no new one has.
+func (f *fleet) dropsVersion() bool {
+	return slices.ContainsFunc(f.old, func(b admin.Backend) bool { return f.needsOldVersion(admin.Room{RequiredVersion: b.Version}) })
+}
+
+// isNeededFor reports whether a room that requires an old version runs on an old backend, or runs nowhere and could start there.
+func (f *fleet) isNeededFor(b admin.Backend, room admin.Room) bool {
+	if !f.needsOldVersion(room) {
+		return false
+	}
+	if isPlaced(room) {
+		return room.Backend == b.ID
+	}
+	return room.RequiredVersion == b.Version && !b.Draining
+}
 
 func (f *fleet) mayMove(room admin.Room) bool { return f.hasOnOld(room) && !f.needsOldVersion(room) }
 

@@ -11,8 +11,12 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// recentTime is how long before the rollout a failure on an old backend shows that a room is failing.
-const recentTime = time.Minute
+const (
+	// recentTime is how long before the rollout a failure on an old backend shows that a room is failing.
+	recentTime = time.Minute
+	// recentRetryTime takes its place for alarms and posts, whose retries are up to 5 minutes apart.
+	recentRetryTime = 10 * time.Minute
+)
 
 // Failure is what has ended a rollout. It has a Handler or a Reason.
 type Failure struct {
@@ -49,7 +53,7 @@ type judge struct {
 	cluster *cluster
 	fleet   *fleet
 	cfg     Config
-	since   time.Time // earlier failures are not recent
+	began   time.Time
 
 	mu        sync.Mutex
 	survived  map[string]string // the handler whose recent errors a room has survived on an old backend; guarded by mu, like the other maps
@@ -59,7 +63,7 @@ type judge struct {
 
 func newJudge(c *cluster, f *fleet, cfg Config) *judge {
 	return &judge{
-		cluster: c, fleet: f, cfg: cfg, since: time.Now().Add(-recentTime),
+		cluster: c, fleet: f, cfg: cfg, began: time.Now(),
 		survived: map[string]string{}, excused: map[string]bool{}, tolerated: map[string]bool{},
 	}
 }
@@ -69,6 +73,13 @@ func (j *judge) isFailing(room admin.Room) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.excused[room.Room] || j.tolerated[room.Room] || room.Crash != nil && room.Crash.Action == "quarantined"
+}
+
+// wasFailing reports whether a room has been excused.
+func (j *judge) wasFailing(room string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.excused[room]
 }
 
 // noteSurvivedErrors keeps what an old backend forgets when the room leaves.
@@ -81,9 +92,11 @@ func (j *judge) noteSurvivedErrors(why admin.RoomExplanation) {
 	j.survived[why.Room.Room] = why.Activity.LastHandler
 }
 
-// isRecent is true for any failure of an alarm or a post, because their retries may be hours apart.
 func (j *judge) isRecent(handler string, at time.Time) bool {
-	return handler == "alarm" || handler == "post" || handler != "" && at.After(j.since)
+	if handler == "alarm" || handler == "post" {
+		return j.began.Sub(at) < recentRetryTime
+	}
+	return handler != "" && j.began.Sub(at) < recentTime
 }
 
 // weigh returns the failure if it ends the rollout. movedIn is the epoch in which the rollout has moved the room to the new backend, or 0.
@@ -103,8 +116,8 @@ func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) err
 		return nil
 	}
 
-	if movedIn == 0 && len(j.fleet.checkers(j.fleet.old)) == 0 {
-		j.cfg.Progress(fmt.Sprintf("warning: the SDK of the old backends is too old to tell whether room %s was already failing; "+
+	if movedIn == 0 && len(j.fleet.checkers(j.fleet.witnesses())) == 0 {
+		j.cfg.Progress(fmt.Sprintf("warning: no old backend with a recent SDK can tell whether room %s was already failing; "+
 			"if it was, use --tolerate", label(failure.Room, failure.Name)))
 	}
 	if failure.Handler == hangs {
@@ -127,7 +140,7 @@ func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn
 		return nil, err
 	}
 	handlers := j.knownFailures(why, movedIn)
-	checkers := j.fleet.checkers(j.fleet.old)
+	checkers := j.fleet.checkers(j.fleet.witnesses())
 	if explains(handlers, handler) || movedIn != 0 || len(checkers) == 0 {
 		return handlers, nil
 	}
@@ -137,7 +150,7 @@ func (j *judge) failuresOnOld(ctx context.Context, room, handler string, movedIn
 	if err != nil {
 		return nil, err
 	}
-	if result.FailedHandler != "" {
+	if result.FailedHandler != "" && result.Outcome != admin.CheckHindered {
 		return append(handlers, result.FailedHandler), nil
 	}
 	why, err = j.cluster.explain(ctx, room)
@@ -150,7 +163,7 @@ func (j *judge) knownFailures(why admin.RoomExplanation, movedIn uint64) (handle
 		j.noteSurvivedErrors(why)
 	}
 	for _, a := range why.Assignments {
-		if j.fleet.isOld(a.Backend, a.BackendName) && (movedIn == 0 || a.Epoch < movedIn) && j.isRecent(a.FailedHandler, a.FailedAt) {
+		if j.fleet.isWitness(a.Backend, a.BackendName) && (movedIn == 0 || a.Epoch < movedIn) && j.isRecent(a.FailedHandler, a.FailedAt) {
 			handlers = append(handlers, a.FailedHandler)
 		}
 	}
@@ -161,6 +174,16 @@ func (j *judge) knownFailures(why admin.RoomExplanation, movedIn uint64) (handle
 		handlers = append(handlers, handler)
 	}
 	return handlers
+}
+
+// weighHistory weighs a room's first failure on the new backends from an epoch on, if it has one.
+func (j *judge) weighHistory(ctx context.Context, why admin.RoomExplanation, from, movedIn uint64) error {
+	for _, a := range why.Assignments {
+		if a.Epoch >= from && a.FailedHandler != "" && hasID(j.fleet.new, a.Backend) {
+			return j.weigh(ctx, &Failure{Room: why.Room.Room, Name: why.Room.Name, BackendName: a.BackendName, Handler: a.FailedHandler}, movedIn)
+		}
+	}
+	return nil
 }
 
 // examineUnmoved excuses a room whose move has not begun, if it fails on its old backend.

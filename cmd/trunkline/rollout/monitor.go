@@ -41,7 +41,7 @@ func (m *monitor) run(ctx context.Context, stepsEnded <-chan struct{}) error {
 }
 
 func (m *monitor) look(ctx context.Context) error {
-	if err := m.lookAtBackends(ctx); err != nil || len(m.fleet.old) == 0 {
+	if err := m.lookAtBackends(ctx); err != nil {
 		return err
 	}
 	rooms, err := m.cluster.rooms(ctx)
@@ -114,12 +114,6 @@ func (m *monitor) explainDeparture(ctx context.Context, room admin.Room) error {
 	if m.trials.origin(room.Room) != 0 {
 		movedIn = room.Epoch
 	}
-	for _, a := range why.Assignments {
-		if a.Epoch < room.Epoch || a.FailedHandler == "" || !hasID(m.fleet.new, a.Backend) {
-			continue
-		}
-		failure := &Failure{Room: room.Room, Name: cmp.Or(room.Name, why.Room.Name), BackendName: a.BackendName, Handler: a.FailedHandler}
-		return m.judge.weigh(ctx, failure, movedIn)
-	}
-	return nil
+	why.Room.Name = cmp.Or(room.Name, why.Room.Name)
+	return m.judge.weighHistory(ctx, why, room.Epoch, movedIn)
 }

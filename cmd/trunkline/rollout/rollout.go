@@ -56,10 +56,12 @@ type Config struct {
 
 // Report is the result of a rollout.
 type Report struct {
-	Checked int          `json:"checked"` // the stored rooms that new backends have loaded without committing
-	Moved   int          `json:"moved"`   // the rooms that have passed on a new backend
-	Left    []LeftRoom   `json:"left"`    // the rooms that are not where they should be after the rollout, or after its way back
-	Old     []OldBackend `json:"old"`     // empty after a failure
+	Checked int          `json:"checked"`          // the stored rooms that new backends have loaded without committing
+	Moved   int          `json:"moved"`            // the rooms that have passed on a new backend
+	Left    []LeftRoom   `json:"left"`             // the rooms that are not where they should be after the rollout, or after its way back
+	Old     []OldBackend `json:"old"`              // empty after a failure
+	Undone  []string     `json:"undone,omitempty"` // the names of the new backends after a complete way back; they may stop
+	Needed  []string     `json:"needed,omitempty"` // their names if the old backends cannot load what they have saved
 	Failure *Failure     `json:"failure,omitempty"`
 }
 
@@ -115,15 +117,20 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	report.Failure, _ = errors.AsType[*Failure](err)
 	report.Old = []OldBackend{}
 	if len(f.old) == 0 {
-		return report, err
+		return report, fmt.Errorf("%w. The app had no other backend, so the new ones still take rooms", err)
 	}
 
 	cfg.Progress(fmt.Sprintf("%v; bringing the rooms back", err))
 	left, backErr := r.bringBack(context.WithoutCancel(ctx))
 	report.Left = left
+	if loadErr := r.checkReturnedRooms(context.WithoutCancel(ctx)); loadErr != nil {
+		report.Needed = namesOf(f.new)
+		return report, fmt.Errorf("%w. The way back has failed too: %w. Keep the new code, and roll out to it again or to a fix of it", err, loadErr)
+	}
 	if backErr != nil {
 		return report, fmt.Errorf("%w. The way back has failed too: %w", err, backErr)
 	}
+	report.Undone = namesOf(f.new)
 	return report, fmt.Errorf("%w. The old backends serve all rooms, and the new ones are drained", err)
 }
 
@@ -145,12 +152,6 @@ func (r *rollout) runMonitored(ctx context.Context, report *Report) error {
 
 func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
 	hasStayedUp := time.After(min(r.Watch, leastWatch))
-	if len(r.fleet.old) == 0 {
-		r.Progress("the app has no other backend, so there is nothing to hand over")
-		chans.Wait(ctx, hasStayedUp)
-		return cmp.Or(ctx.Err(), r.cluster.setDraining(ctx, r.fleet.new, false))
-	}
-
 	if err := r.closeNewBackends(ctx); err != nil {
 		return err
 	}
@@ -171,8 +172,12 @@ func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
 	return err
 }
 
-// closeNewBackends makes the old backends get all new rooms.
+// closeNewBackends makes the old backends get all new rooms. Without an old backend, the new ones must take them.
 func (r *rollout) closeNewBackends(ctx context.Context) error {
+	if len(r.fleet.old) == 0 {
+		r.Progress("the app has no other backend, so the new ones are checked while they take all rooms")
+		return r.cluster.setDraining(ctx, r.fleet.new, false)
+	}
 	if err := r.cluster.setDraining(ctx, r.fleet.serving(), false); err != nil {
 		return err
 	}
@@ -216,7 +221,11 @@ func byRisk(a, b admin.Room) int {
 
 // switchBackends makes the new backends get the new rooms. An old backend stays open if its version is required.
 func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
-	rooms, err := r.cluster.rooms(ctx)
+	var rooms []admin.Room
+	var err error
+	if r.fleet.dropsVersion() { // the resting rooms may be many
+		rooms, err = r.cluster.allRooms(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -232,7 +241,7 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	result := []OldBackend{}
 	var needless []admin.Backend
 	for _, b := range r.fleet.oldAmong(live) {
-		needed := slices.ContainsFunc(rooms, func(room admin.Room) bool { return room.Backend == b.ID && r.fleet.needsOldVersion(room) })
+		needed := slices.ContainsFunc(rooms, func(room admin.Room) bool { return r.fleet.isNeededFor(b, room) })
 		result = append(result, OldBackend{BackendName: b.BackendName, Needed: needed})
 		if !needed {
 			needless = append(needless, b)

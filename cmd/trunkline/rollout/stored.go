@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -51,8 +52,15 @@ func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
 // checkStoredRoom skips a room that runs, because its copy could disturb what the room holds outside the store, such as a lock.
 func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id string) (hasPassed bool, err error) {
 	why, err := r.cluster.explain(ctx, id)
-	if err != nil || isPlaced(why.Room) || r.fleet.needsOldVersion(why.Room) || r.judge.isFailing(why.Room) {
+	if err != nil || r.fleet.needsOldVersion(why.Room) || r.judge.isFailing(why.Room) {
 		return false, err
+	}
+	if r.fleet.hasOnNew(why.Room) { // if it keeps failing, it may be gone again before its trial
+		why.Assignments = slices.DeleteFunc(why.Assignments, func(a admin.Assignment) bool { return !r.judge.isRecent(a.FailedHandler, a.FailedAt) })
+		return false, r.judge.weighHistory(ctx, why, 0, 0)
+	}
+	if isPlaced(why.Room) {
+		return false, nil
 	}
 
 	result, err := r.cluster.checkSettled(ctx, b, id)
@@ -64,8 +72,26 @@ func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id strin
 	case result.Outcome == admin.CheckUnreadable:
 		failure.Reason = "the backend cannot read the room from the store"
 		return false, r.judge.count(failure)
+	case result.Outcome == admin.CheckRefused && len(r.fleet.old) > 0 && len(r.fleet.checkers(r.fleet.witnesses())) == 0:
+		r.Progress(fmt.Sprintf("warning: backend %q refuses the stored room %s, and the SDK of the old backends is too old to tell "+
+			"whether they do too", b.BackendName, label(id, failure.Name)))
+		return false, nil
+	case result.Outcome == admin.CheckHindered && !r.passesOnOld(ctx, id):
+		r.Progress(fmt.Sprintf("warning: the stored room %s is not checked, because its copy fails after a fetch that is no GET or HEAD; "+
+			"skip that fetch if the room's epoch is 0", label(id, failure.Name)))
+		return false, nil
 	case result.FailedHandler != "":
 		return false, r.judge.weigh(ctx, failure, 0)
 	}
 	return result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning, nil
+}
+
+// passesOnOld reports whether an old backend has run a copy of a stored room without a failure.
+func (r *rollout) passesOnOld(ctx context.Context, id string) bool {
+	checkers := r.fleet.checkers(r.fleet.witnesses())
+	if len(checkers) == 0 {
+		return false
+	}
+	result, err := r.cluster.checkSettled(ctx, checkers[0], id)
+	return err == nil && result.Outcome == admin.CheckStored && result.FailedHandler == ""
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -27,6 +28,7 @@ type trials struct {
 
 	mu        sync.Mutex
 	passed    map[string]bool   // by the room's ID; guarded by mu, like the other maps
+	visitors  map[string]bool   // the rooms that the new backends may have saved
 	origins   map[string]uint64 // the old backend of each room that has moved
 	obstacles map[string]string // why a room's last move has not begun
 }
@@ -43,7 +45,7 @@ type stay struct {
 func newTrials(c *cluster, f *fleet, j *judge, cfg Config) *trials {
 	return &trials{
 		cluster: c, fleet: f, judge: j, cfg: cfg,
-		passed: map[string]bool{}, origins: map[string]uint64{}, obstacles: map[string]string{},
+		passed: map[string]bool{}, visitors: map[string]bool{}, origins: map[string]uint64{}, obstacles: map[string]string{},
 	}
 }
 
@@ -68,6 +70,7 @@ func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
 // try moves a room, and inspects it after its load and again after Config.Watch. It calls leavePlace once the room is loaded.
 func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) error {
 	defer leavePlace()
+	t.noteVisitor(room.Room)
 	s, err := t.begin(ctx, room.Room)
 	if s == nil || t.judge.isFailing(room) {
 		return err
@@ -206,6 +209,18 @@ func (t *trials) fail(ctx context.Context, s *stay, handler string) error {
 		return t.judge.weigh(ctx, failure, s.epoch)
 	}
 	return t.judge.weigh(ctx, failure, 0)
+}
+
+func (t *trials) noteVisitor(room string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.visitors[room] = true
+}
+
+func (t *trials) listVisitors() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Sorted(maps.Keys(t.visitors))
 }
 
 func (t *trials) countPassed() int {

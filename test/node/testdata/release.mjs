@@ -10,8 +10,9 @@ serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, 
   async load(room) {
     await sleep(LoadMillis);
     if (has(room, "load")) throw new Error("cannot read the save");
-    if (has(room, "refuse")) throw new CloseError(4600, "go away");
+    if (has(room, "refuse") || has(room, "close")) throw new CloseError(4600, "go away");
     if (has(room, "hang")) await new Promise(() => {});
+    if (has(room, "write")) await room.fetch("other", "/", { method: "POST" });
     if (has(room, "fetch")) {
       await room.fetch("other");
       if (await room.fetch("other", "/", { method: "POST" }).catch(() => false)) throw new Error("a copy has changed another room");
