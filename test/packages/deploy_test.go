@@ -57,6 +57,8 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	visitor.WaitUntil(`document.title === "Second release"`)
 	visitor.awaitOneMatchEach()
 	host.checkExposure()
+	variants.failToGoBack()
+	variants.deployBadWithoutBackend()
 }
 
 func newShooter(t *testing.T, env ...string) project {

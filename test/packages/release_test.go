@@ -79,6 +79,37 @@ func (r releases) deploySlowAndGoBack() {
 	r.game.fails(back, "there is no earlier release")
 }
 
+// failToGoBack expects that a previous release goes on if it was running, as it does while rooms need its version.
+func (r releases) failToGoBack() {
+	if out := r.game.run(withFlags(blockOf(r.game.t, deployPage, "--back"), "--help")); !strings.Contains(out, "--back returns") {
+		r.game.t.Errorf("--help has printed:\n%s", out)
+	}
+
+	previous := "game@" + r.host.run("ls /opt/game/releases | tail -n 2 | head -n 1")
+	r.host.run("systemctl start " + previous)
+	r.game.fails(withFlags(blockOf(r.game.t, deployPage, "--back"), "--watch 0s"), "the game stays as it was")
+	r.host.run("systemctl is-active " + previous + " && systemctl stop " + previous)
+}
+
+// deployBadWithoutBackend expects a check although the live release is down, and a game that has a backend afterwards.
+func (r releases) deployBadWithoutBackend() {
+	t := r.game.t
+	const bad = `if (saved) throw new Error("a bad release")`
+	service := r.host.backendService()
+	r.host.run("systemctl stop " + service)
+	r.game.fails(r.variant(bad), "the game stays as it was")
+	if r.showsVariant() || r.host.backendService() != service {
+		t.Error("a bad release has replaced one that was down")
+	}
+
+	r.host.run("systemctl stop " + service + "; rm /opt/game/page/../server/main.js")
+	r.game.fails(r.variant(bad), "its backend keeps running")
+	r.host.run(`systemctl is-active "game@$(ls /opt/game/releases | tail -n 1)"`)
+	if r.showsVariant() {
+		t.Error("a bad release has replaced the page")
+	}
+}
+
 func (r releases) storeBrokenRoom() {
 	t := r.game.t
 	const name = "match:0000000000-"

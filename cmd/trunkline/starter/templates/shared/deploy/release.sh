@@ -12,6 +12,7 @@ for flag; do
   case $flag in
   --back) back=yes ;;
   --force) force=yes ;;
+  -h | --help | --help=*) sed -n '2,4s/^# //p' "$0" && exit ;; # 'trunkline rollout' would succeed without a check
   *) set -- "$@" "$flag" ;;
   esac
 done
@@ -26,7 +27,11 @@ trap 'exit 1' HUP INT TERM PIPE
 if [ "$back" ]; then
   cd /opt/game/releases
   new=$(printf '%s\n' * | grep -xF -B 1 "$live" | grep -vxF "$live") || fail "there is no earlier release"
-  trap 'systemctl disable --quiet --now "game@$new"' EXIT
+  if systemctl is-active --quiet "game@$new"; then # rooms still need its version
+    trap 'trunkline drain --cancel "$new" >/dev/null' EXIT
+  else
+    trap 'systemctl disable --quiet --now "game@$new"' EXIT
+  fi
 else
   for file in dist/server/main.js dist/web/index.html; do
     [ -e $file ] || fail "found no $file in $PWD; run 'npm run build', and copy dist here"
@@ -51,19 +56,29 @@ done
 cp -rlf "$new/web/." "$new/page"
 
 show_log() { journalctl --no-pager --lines 30 --unit "game@$new" >&2 || true; }
-is_attached() { trunkline backends --json | grep -q "\"$new\""; }
+is_attached() { trunkline backends --json | grep -q "\"$1\""; }
 has_run_steadily() { systemctl is-active --quiet "game@$new" && [ "$(systemctl show --value -p NRestarts "game@$new")" = 0 ]; }
 systemctl start "game@$new"
 for _ in $(seq 300); do
-  if is_attached || ! has_run_steadily; then break; fi
+  if is_attached "$new" || ! has_run_steadily; then break; fi
   sleep 0.1
 done
-if ! is_attached; then
+if ! is_attached "$new"; then
   show_log
   fail "the new backend does not start, so the game stays as it was"
 fi
 
-# From here on, only the status of the rollout decides which backend stops. The rollout undoes itself if it is interrupted.
+# The live release may be down, or between two restarts.
+await_live_backend() {
+  [ -d "$live/server" ] && systemctl start "game@$live" || return 1
+  for _ in $(seq 100); do
+    if is_attached "$live"; then return 0; fi
+    sleep 0.1
+  done
+  return 1
+}
+
+# From here on, no signal decides which backend stops. The rollout undoes itself if it is interrupted.
 trap : HUP INT TERM PIPE
 report=/opt/game/rollout.txt
 : >$report
@@ -71,8 +86,14 @@ if [ "$force" ]; then
   trunkline drain --cancel "$new" >/dev/null
 elif ! trunkline rollout "$new" "$@" >$report; then
   trap '' HUP INT TERM PIPE
-  trunkline drain --cancel "$live" >/dev/null 2>&1 || true # in case the rollout was killed
   show_log
+  if grep -qF "\"$new\" is still needed" $report || ! await_live_backend; then
+    trap - EXIT
+    trunkline drain --cancel "$new" >/dev/null 2>&1 || true
+    fail "release $new has failed, but its backend keeps running, because no other can serve all rooms. The page is unchanged." \
+      "Deploy a fix, or deploy again with --force"
+  fi
+  trunkline drain --cancel "$live" >/dev/null 2>&1 || true # in case the rollout was killed
   fail "release $new has failed, so the game stays as it was"
 fi
 
