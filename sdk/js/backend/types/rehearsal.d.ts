@@ -3,6 +3,10 @@ import type { Router } from "./router.js";
 import type { HANDLERS } from "./trace.js";
 import type { Tunnel } from "./tunnel.js";
 export type Handler = typeof HANDLERS[number];
+export type Failure = {
+    handler: Handler;
+    outcome: "stored" | "refused" | "hindered";
+};
 export type OnFailure = (handler: Handler | "error", error: unknown) => void;
 /**
  * Runs `load`, some ticks, `save` and `release` on a copy of a stored room. The copy has the epoch 0 and a router of its own, and is
@@ -12,6 +16,6 @@ export declare class Rehearsal {
     #private;
     /** @param {Router} original @param {Tunnel} tunnel @param {bigint} id @param {RoomSnapshot} snapshot */
     constructor(original: Router, tunnel: Tunnel, id: bigint, { name, kind, content, alarm }: RoomSnapshot);
-    /** Resolves with the first handler that has failed, if any. */
-    run(): Promise<"alarm" | "create" | "disconnect" | "do" | "every" | "join" | "leave" | "load" | "message" | "post" | "postFailed" | "reconnect" | "rejoined" | "release" | "request" | "save" | undefined>;
+    /** Resolves with the first failure, if any. */
+    run(): Promise<Failure | undefined>;
 }

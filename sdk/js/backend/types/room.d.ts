@@ -82,6 +82,8 @@ export declare class RoomState {
     finished: boolean;
     /** The tunnel through which a rollout's copy of a room reads other rooms. A real room has none. @type {Tunnel | undefined} */
     copiedOn: Tunnel | undefined;
+    /** Whether such a copy has tried a fetch that it may not make. */
+    isHindered: boolean;
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
     get handlers(): import("./backend.js").Handlers;
