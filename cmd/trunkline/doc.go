@@ -7,7 +7,7 @@
 // adminFlags or queryFlags, Run can take an *admin.Client parameter.
 //
 // App secrets, tokens and keys are read from files, because command lines are visible to other users. The exit status is 0
-// on success, 1 on failure and 2 on a usage error.
+// on success, 1 on failure and 2 on a usage error. It is 3 if a rollout has failed and is not undone.
 //
 // Commands run on the main goroutine. The connect command also starts goroutines for its client and standard input.
 package main

@@ -14,13 +14,15 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/trunkline-edge/trunkline/agent"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
 	"github.com/trunkline-edge/trunkline/internal/outbound"
 )
 
 const (
-	exitOK     = 0
-	exitFailed = 1
-	exitUsage  = 2
+	exitOK        = 0
+	exitFailed    = 1
+	exitUsage     = 2
+	exitNotUndone = 3 // only after a rollout
 )
 
 // cli holds a command's standard streams, environment and signals, so that tests can replace them.
@@ -144,6 +146,9 @@ func reportError(w *cli, err error) int {
 			_, _ = fmt.Fprintln(w.stderr, "Run `trunkline --help` for commands, or `trunkline COMMAND --help` for flags.")
 		}
 		return exitUsage
+	}
+	if _, ok := errors.AsType[rollout.NotUndoneError](err); ok {
+		return exitNotUndone
 	}
 	return exitFailed
 }

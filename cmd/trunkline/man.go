@@ -44,7 +44,7 @@ Configuration of the service, with flag names as keys.
 .I /var/lib/trunkline
 Data directory of the service, including the cluster key file.
 .SH EXIT STATUS
-0 on success, 1 on failure, 2 if a flag, variable or configuration file is invalid.
+0 on success, 1 on failure, 2 if a flag, variable or configuration file is invalid, 3 if a rollout has failed and is not undone.
 `
 )
 

@@ -4,8 +4,10 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +36,11 @@ func TestARolloutWithoutAnOldBackendChecksTheNewOne(t *testing.T) {
 		g.rest("room 1")
 		g.attach(release{Name: "new", Fault: "load"})
 		expectFailure(g, "load")
+
+		out, err := exec.Command(harness.Binary(g.t), "rollout", "new", "--app", g.app.ID, "--admin", nodes[0].Admin).CombinedOutput()
+		if fmt.Sprint(err) != "exit status 3" {
+			g.t.Errorf("got %v, want status 3:\n%s", err, out)
+		}
 	})
 	for _, fault := range []string{"load", "tick", "survived"} {
 		inGo(t, nodes, "a room that has begun and fails in "+fault, func(g *game) {

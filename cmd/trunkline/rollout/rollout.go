@@ -84,6 +84,11 @@ type OldBackend struct {
 	Needed bool `json:"needed"`
 }
 
+// NotUndoneError is a failure after which the old backends do not serve all rooms, so the new ones may be needed.
+type NotUndoneError struct{ error }
+
+func (e NotUndoneError) Unwrap() error { return e.error }
+
 var errInterrupted = errors.New("interrupted")
 
 // rollout is one call of Run. Its fields are constant, and safe for concurrent use.
@@ -117,7 +122,7 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	report.Failure, _ = errors.AsType[*Failure](err)
 	report.Old = []OldBackend{}
 	if len(f.old) == 0 {
-		return report, fmt.Errorf("%w. The app had no other backend, so the new ones still take rooms", err)
+		return report, NotUndoneError{fmt.Errorf("%w. The app had no other backend, so the new ones still take rooms", err)}
 	}
 
 	cfg.Progress(fmt.Sprintf("%v; bringing the rooms back", err))
@@ -125,10 +130,10 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	report.Left = left
 	if loadErr := r.checkReturnedRooms(context.WithoutCancel(ctx)); loadErr != nil {
 		report.Needed = namesOf(f.new)
-		return report, fmt.Errorf("%w. The way back has failed too: %w. Keep the new code, and roll out to it again or to a fix of it", err, loadErr)
+		backErr = fmt.Errorf("%w. Keep the new code, and roll out to it again or to a fix of it", loadErr)
 	}
 	if backErr != nil {
-		return report, fmt.Errorf("%w. The way back has failed too: %w", err, backErr)
+		return report, NotUndoneError{fmt.Errorf("%w. The way back has failed too: %w", err, backErr)}
 	}
 	report.Undone = namesOf(f.new)
 	return report, fmt.Errorf("%w. The old backends serve all rooms, and the new ones are drained", err)
