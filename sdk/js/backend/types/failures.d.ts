@@ -13,6 +13,8 @@ export type Failure<SessionData = any> = {
 export declare class Failures {
     #private;
     survived: SurvivedErrors;
+    /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
+    excused: boolean;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /**
@@ -20,6 +22,8 @@ export declare class Failures {
      * @template T @param {Failure["handler"] | "error" | "release"} handler @param {() => T} call @param {Session} [session]
      */
     call<T>(handler: Failure["handler"] | "error" | "release", call: () => T, session?: Session): T;
+    /** Excuses an exception of the running handler. Without a store, a reload loses the state, so the handler `error` still decides. */
+    noteInterruption(): void;
     /**
      * Runs a handler of an active room, and reports whether it succeeded.
      * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]

@@ -9,7 +9,7 @@ export type FetchOptions = RequestInit & {
  * @param {RoomState} room @param {string} target @param {string} path @param {FetchOptions} options
  * @returns {Promise<Response>}
  */
-export declare function fetchFromRoom(room: RoomState, target: string, path: string, { timeout, signal, ...init }: FetchOptions): Promise<Response>;
+export declare function fetchFromRoom(room: RoomState, target: string, path: string, options: FetchOptions): Promise<Response>;
 /** Returns a FetchRequest. @param {string} target @param {Request} request @param {Buffer} body */
 export declare function encodeRequest(target: string, request: Request, body: Buffer): Buffer;
 export type OpenFetch = {
@@ -22,6 +22,8 @@ export type OpenFetch = {
 /** The fetches that wait for their responses on one tunnel. */
 export declare class TunnelFetches {
     #private;
+    /** Whether the backend has begun its stop, during which the node may delay a fetch beyond its time limit. */
+    isStopping: boolean;
     /** @param {Tunnel} tunnel */
     static of(tunnel: Tunnel): TunnelFetches;
     /** @param {Tunnel} tunnel */
@@ -32,6 +34,12 @@ export declare class TunnelFetches {
      * @returns {Promise<Buffer>}
      */
     exchange(request: Buffer, signal: AbortSignal): Promise<Buffer>;
+    /**
+     * Ends all fetches once the node has prepared the stop, and refuses later ones. The node then keeps back each request to this backend,
+     * even the backend's own.
+     * @param {Promise<unknown>} prepared
+     */
+    stopAfter(prepared: Promise<unknown>): Promise<void>;
     /** Handles a frame of the node. It ignores the rest of a fetch that has been cancelled. @param {Required<Frame>} frame */
     receive({ seq: id, index, size, payload }: Required<Frame>): void;
 }
