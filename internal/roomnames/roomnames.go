@@ -91,7 +91,7 @@ func (d *Directory) NameByText(app, id string) string {
 
 // Label returns how a sentence calls a room: by its name, or else by its ID. It quotes a name that could break the line or steer a terminal.
 func Label(name, id string) string {
-	isControl := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) }
+	isControl := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp) }
 	if strings.ContainsFunc(name, isControl) {
 		return strconv.Quote(name)
 	}

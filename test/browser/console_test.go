@@ -220,7 +220,7 @@ func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
 	tab.WaitText(".map .link.bad", "dev-1 – dev-2")
 	tab.Click(".backend:has(a) button", "Stop this backend")
 	tab.WaitText(".events .bad", "The link between dev-1 and dev-2")
-	tab.WaitText(".events .bad", "Backend bot-backend")
+	tab.WaitUntil(`$$(".events li > span:not(.bad)").some(({ textContent }) => /Backend bot-backend-\d has stopped/.test(textContent))`)
 
 	checkFitsPhone(tab)
 	for scheme, color := range map[string]string{"light": "rgb(246, 245, 242)", "dark": "rgb(13, 16, 20)"} {
