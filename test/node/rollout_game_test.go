@@ -36,6 +36,7 @@ type release struct {
 	// Fault is "load", "refuse", "close", "hang", "join", "tick", "survived" for a tick whose room goes on, "save" or "crash". With "fetch", a
 	// load fails unless it can read another room, and cannot change it. With "write", it fails unless it can change that room. With
 	// "alarm", the room has an alarm in an hour. With "format", it saves what no other release can load.
+	// With "strict", it refuses such a save instead of panicking.
 	Fault      string
 	Room       string // the only one with the fault, or empty
 	LoadMillis int
@@ -48,6 +49,8 @@ func (rel release) has(r *sdk.Room, fault string) bool {
 func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
 	chans.Sleep(ctx, time.Duration(rel.LoadMillis)*time.Millisecond) // a slow load is the subject
 	switch {
+	case strings.HasPrefix(string(r.Saved()), "+") && rel.has(r, "strict"):
+		return &sdk.CloseError{Code: 4600, Reason: "the save is too new"}
 	case rel.has(r, "load"), strings.HasPrefix(string(r.Saved()), "+") && !rel.has(r, "format"):
 		panic("cannot read the save")
 	case rel.has(r, "refuse"):

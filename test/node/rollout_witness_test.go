@@ -159,8 +159,15 @@ func TestARolloutKeepsTheVersionOfARestingRoom(t *testing.T) {
 }
 
 func TestARolloutSaysIfTheOldBackendsCannotLoadWhatComesBack(t *testing.T) {
-	g := &game{t: t, nodes: startRolloutCluster(t), app: harness.NewApp("game"), store: t.TempDir(), start: release.startInGo}
-	g.attach(release{Name: "old"})
+	nodes := startRolloutCluster(t)
+	for name, fault := range map[string]string{"they panic": "", "they refuse": "strict"} {
+		inGo(t, nodes, name, func(g *game) { testUnreadableReturn(g, fault) })
+	}
+}
+
+func testUnreadableReturn(g *game, oldFault string) {
+	t := g.t
+	g.attach(release{Name: "old", Fault: oldFault})
 	g.join("room 1", "")
 	g.attach(release{Name: "new", Fault: "format"})
 

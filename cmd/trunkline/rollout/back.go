@@ -129,7 +129,7 @@ func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
 	if checkers := r.fleet.checkers(r.fleet.witnesses()); len(checkers) > 0 {
 		own := slices.IndexFunc(checkers, func(b admin.Backend) bool { return b.ID == why.Room.Backend })
 		result, err := r.cluster.checkSettled(ctx, checkers[max(own, 0)], id)
-		if err == nil && (result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning) {
+		if err == nil && slices.Contains([]string{admin.CheckStored, admin.CheckRunning, admin.CheckRefused}, result.Outcome) {
 			cannotLoad = result.FailedHandler == "load"
 		}
 	}
