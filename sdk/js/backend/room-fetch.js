@@ -39,7 +39,8 @@ class Interruption extends FetchFailure {}
  * @returns {Promise<Response>}
  */
 export async function fetchFromRoom(room, target, path, options) {
-  const { timeout = TIMEOUT_MS, signal } = options;
+  const { timeout = TIMEOUT_MS } = options;
+  const signal = options instanceof Request ? undefined : options.signal; // a caller who hangs up must not make the handler throw
   checkText("target", target, 1, 64);
   checkInteger("timeout", timeout, 1, MAX_TIMEOUT_MS);
   const request = new Request(urlOf(path), options); // a copy of the options would lose all of a Request that is forwarded

@@ -73,7 +73,8 @@ describe("room.fetch", { concurrency: 4 }, () => {
       const response = await guild.fetch("bag", `?status=${status}`, { ...PATIENT, method: "PUT", headers: { authorization: "é" }, body: "hi" });
       assert.deepEqual([response.status, response.headers.get("x-got"), response.headers.get("location")], [status, "PUT é hi", "/next"]);
     }
-    const given = new Request("http://localhost/", { method: "POST", headers: { authorization: "ann", "content-length": "2" }, body: "ho" });
+    const headers = { authorization: "ann", "content-length": "2" };
+    const given = new Request("http://localhost/", { method: "POST", headers, body: "ho", signal: AbortSignal.abort() });
     const forwarded = await guild.fetch("bag", "?status=200", Object.assign(given, PATIENT));
     assert.equal(forwarded.headers.get("x-got"), "POST ann ho");
 
