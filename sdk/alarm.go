@@ -26,7 +26,8 @@ type AlarmInfo struct {
 }
 
 // SetAlarm makes Handlers.Alarm run at the given time, or at once if that has passed. It replaces the room's previous alarm, and
-// the zero time cancels it. The time is rounded up to a millisecond.
+// the zero time cancels it. The time is rounded up to a millisecond. In Handlers.Load, a time in the past leaves a
+// failed alarm its pause.
 //
 // The alarm is committed with the room's content, and loads the room if no backend has it by then. The first commit of an alarm
 // after a room is loaded waits for the cluster.
