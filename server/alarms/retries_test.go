@@ -135,8 +135,9 @@ func TestFailedRetryIsNotOverdueAndDoesNotDelayItsRoomsAlarm(t *testing.T) {
 		f.restUntil(8, placement.RestTimes{Alarm: in(2 * time.Minute), Retry: in(0)})
 		f.expectWakes(2*time.Minute-headStart-time.Millisecond, 11, "before the alarm")
 		f.expectMetric("alarm_rooms_waiting reason failed", 0)
-		if overdue := f.waker.Overdue(chess); len(overdue) > 0 || f.log.Len() > 0 {
-			f.t.Errorf("got the overdue rooms %+v, and the log %q", overdue, &f.log)
+		logged := f.log.String() // before Overdue, whose lock orders this read before the waker's next write
+		if overdue := f.waker.Overdue(chess); len(overdue) > 0 || logged != "" {
+			f.t.Errorf("got the overdue rooms %+v, and the log %q", overdue, logged)
 		}
 
 		f.expectWakes(time.Millisecond, 1, "for the alarm")
