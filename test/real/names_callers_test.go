@@ -69,12 +69,13 @@ func (a roomAnswer) isNotFound() bool {
 	return a.code == int(wire.CodeRoomNotFound) || a.code == http.StatusNotFound
 }
 
-// invitesRetry also holds for a join that a deletion has overtaken.
+// invitesRetry also holds for a join that a deletion has overtaken. All callers have one address, so on a fast machine they reach the
+// node's limit on new rooms.
 func (a roomAnswer) invitesRetry() bool {
 	if a.code >= 1000 {
 		return wire.Code(a.code).Reconnect() != wire.ReconnectNever || a.text == "Room deleted"
 	}
-	return a.code == 0 || a.code >= http.StatusBadGateway
+	return a.code == 0 || a.code == http.StatusTooManyRequests || a.code >= http.StatusBadGateway
 }
 
 func answerOfError(err error) roomAnswer {
@@ -123,12 +124,12 @@ func (c *roomCallers) call(ctx context.Context, call roomCall, room, body string
 	return answer
 }
 
-// create tries again if a busy backend has not answered in time.
+// create tries again if a busy backend has not answered in time, or the node limits the rate.
 func (c *roomCallers) create(ctx context.Context, call roomCall, data string) (room string, err error) {
 	harness.Poll(harness.Timeout, func() bool {
 		room, err = c.node.API(c.app).Create(ctx, c.token(call), []byte(data))
 		refusal, isRefused := errors.AsType[*sdk.APIError](err)
-		return !isRefused || refusal.Status != http.StatusServiceUnavailable
+		return !isRefused || refusal.Status != http.StatusServiceUnavailable && refusal.Status != http.StatusTooManyRequests
 	})
 	return room, err
 }
