@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -141,8 +142,8 @@ func TestConcurrentJoinCallsAreCheckedTogether(t *testing.T) {
 		c.WaitVoters(3)
 		const calls, roundTrip = 30, 40 * time.Millisecond
 		n, leader, began := c.Follower().Get(), c.Leader().Get().NodeAddr(), time.Now()
-		c.Net.SetAll(clustertest.Path{Delay: roundTrip / 2})
-		defer c.Net.SetAll(clustertest.Path{})
+		c.Net.SetAll(memnet.Path{Delay: roundTrip / 2})
+		defer c.Net.SetAll(memnet.Path{})
 		var wg sync.WaitGroup
 		for range calls {
 			wg.Go(func() {

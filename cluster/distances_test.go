@@ -8,6 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // startWorld starts nodes whose names begin with their region, which is us, eu or ap.
@@ -17,7 +18,7 @@ func startWorld(t *testing.T, profile uint8, names ...string) *clustertest.Clust
 	for _, name := range names {
 		c.Add(name, name[:2])
 	}
-	t.Cleanup(func() { c.Net.SetAll(clustertest.Path{}) }) // a far follower may never have the leader's index, which the final check waits for
+	t.Cleanup(func() { c.Net.SetAll(memnet.Path{}) }) // a far follower may never have the leader's index, which the final check waits for
 	setDistance(c, "us", "eu", 80*time.Millisecond)
 	setDistance(c, "us", "ap", 150*time.Millisecond)
 	setDistance(c, "eu", "ap", 220*time.Millisecond)
@@ -31,7 +32,7 @@ func setDistance(c *clustertest.Cluster, from, to string, roundTrip time.Duratio
 	for _, a := range c.All() {
 		for _, b := range c.All() {
 			if a != b && a.Region == from && b.Region == to {
-				c.Net.SetBoth(a.Name, b.Name, clustertest.Path{Delay: roundTrip / 2})
+				c.Net.SetBoth(a.Name, b.Name, memnet.Path{Delay: roundTrip / 2})
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // watchDropouts runs the node's DropoutDetector until the test ends. found counts the surveys that have found a dropout.
@@ -135,9 +136,9 @@ func formAcrossTheWorld(t *testing.T, configure func(node string, cfg *cluster.C
 	c.Add("n1", "iad")
 	c.Add("n2", "fra")
 	c.Add("n3", "syd")
-	c.Net.SetBoth("n1", "n2", clustertest.Path{Delay: 45 * time.Millisecond})
-	c.Net.SetBoth("n1", "n3", clustertest.Path{Delay: 100 * time.Millisecond})
-	c.Net.SetBoth("n2", "n3", clustertest.Path{Delay: 140 * time.Millisecond})
+	c.Net.SetBoth("n1", "n2", memnet.Path{Delay: 45 * time.Millisecond})
+	c.Net.SetBoth("n1", "n3", memnet.Path{Delay: 100 * time.Millisecond})
+	c.Net.SetBoth("n2", "n3", memnet.Path{Delay: 140 * time.Millisecond})
 	for _, n := range c.All() {
 		n.Start().WaitJoined()
 	}
@@ -147,7 +148,7 @@ func formAcrossTheWorld(t *testing.T, configure func(node string, cfg *cluster.C
 
 func setRoundTrips(c *clustertest.Cluster, roundTrip time.Duration) {
 	for _, pair := range [][2]string{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n3"}} {
-		c.Net.SetBoth(pair[0], pair[1], clustertest.Path{Delay: roundTrip / 2})
+		c.Net.SetBoth(pair[0], pair[1], memnet.Path{Delay: roundTrip / 2})
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -64,7 +65,7 @@ func TestHundredNodesSurviveTheLossOfARegion(t *testing.T) {
 			t.Error("the loss has connected most pairs of nodes")
 		}
 		for _, n := range rest { // with delays, the leader's idle entries keep the distant tables one step behind
-			c.Net.SetBoth(leader.Name, n.Name, clustertest.Path{})
+			c.Net.SetBoth(leader.Name, n.Name, memnet.Path{})
 		}
 		c.WaitConverged()
 		for _, n := range rest {
@@ -89,7 +90,7 @@ func addRegions(t *testing.T, regions, nodesEach int) *clustertest.Cluster {
 		for k, other := range c.All()[:i] {
 			steps := (i - k) % regions
 			rtt := max(time.Millisecond, time.Duration(min(steps, regions-steps))*40*time.Millisecond)
-			c.Net.SetBoth(n.Name, other.Name, clustertest.Path{Delay: rtt / 2, Jitter: rtt / 20})
+			c.Net.SetBoth(n.Name, other.Name, memnet.Path{Delay: rtt / 2, Jitter: rtt / 20})
 		}
 	}
 	return c

@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // A cluster with one voter in each of three regions can create rooms despite delay and packet loss. The new leader's lease
@@ -28,7 +29,7 @@ func TestThreeRegions(t *testing.T) {
 			c.Add(region+"1", region)
 		}
 		far := func(a, b string, rtt time.Duration) {
-			c.Net.SetBoth(a, b, clustertest.Path{Delay: rtt / 2, Jitter: rtt / 10, Loss: 0.01})
+			c.Net.SetBoth(a, b, memnet.Path{Delay: rtt / 2, Jitter: rtt / 10, Loss: 0.01})
 		}
 		far("us1", "eu1", 80*time.Millisecond)
 		far("us1", "ap1", 150*time.Millisecond)
@@ -94,7 +95,7 @@ func TestFarNodeKeepsUp(t *testing.T) {
 		c := clustertest.NewCluster(t)
 		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Profile = placement.MultiRegion }
 		near, far := c.Add("us1", "us"), c.Add("ap1", "ap")
-		c.Net.SetBoth("us1", "ap1", clustertest.Path{Delay: 100 * time.Millisecond})
+		c.Net.SetBoth("us1", "ap1", memnet.Path{Delay: 100 * time.Millisecond})
 		near.Start().WaitJoined()
 		far.Start().WaitJoined()
 		register(t, near, "a")
@@ -178,7 +179,7 @@ func TestLossOfARegion(t *testing.T) {
 		for _, a := range c.All() {
 			for _, b := range c.All() {
 				if a.Region < b.Region {
-					c.Net.SetBoth(a.Name, b.Name, clustertest.Path{Delay: 50 * time.Millisecond})
+					c.Net.SetBoth(a.Name, b.Name, memnet.Path{Delay: 50 * time.Millisecond})
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // A node that has left does not rejoin while it keeps running to drain its clients.
@@ -104,7 +105,7 @@ func removalKeepsTheQuorum(
 		c.Add("n-"+region, region).Start().WaitJoined()
 	}
 	c.WaitVoters(3)
-	c.Net.SetAll(clustertest.Path{Delay: delay})
+	c.Net.SetAll(memnet.Path{Delay: delay})
 	time.Sleep(time.Second)
 	c.Follower().Kill()
 	node, other := c.Leader(), c.Follower()

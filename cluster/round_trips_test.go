@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -47,9 +48,9 @@ func newWorld(t *testing.T) *world {
 }
 
 func (w *world) setLoss(loss float64) {
-	w.Net.SetBoth("fra", "iad", clustertest.Path{Delay: fraToIad / 2, Loss: loss})
-	w.Net.SetBoth("iad", "syd", clustertest.Path{Delay: iadToSyd / 2, Loss: loss})
-	w.Net.SetBoth("fra", "syd", clustertest.Path{Delay: fraToSyd / 2, Loss: loss})
+	w.Net.SetBoth("fra", "iad", memnet.Path{Delay: fraToIad / 2, Loss: loss})
+	w.Net.SetBoth("iad", "syd", memnet.Path{Delay: iadToSyd / 2, Loss: loss})
+	w.Net.SetBoth("fra", "syd", memnet.Path{Delay: fraToSyd / 2, Loss: loss})
 }
 
 // placeRooms places and confirms named rooms at a node, with random pauses around the given one. It returns the sorted times until

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // A node starts from a backup in which it is the only voter. The node must not become a second leader.
@@ -98,7 +99,7 @@ func removeNode(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 		t.Fatal(err)
 	}
 	time.Sleep(3 * time.Minute) // lets the leader stop contacting the node
-	c.Net.SetAll(clustertest.Path{Delay: 20 * time.Millisecond})
+	c.Net.SetAll(memnet.Path{Delay: 20 * time.Millisecond})
 }
 
 // rebuildNode runs the node with an empty data directory, so that the cluster pins a new key for its name. It then stops the

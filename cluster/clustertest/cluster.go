@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -31,7 +32,7 @@ const LogVariable = "TRUNKLINE_TEST_LOG"
 // tables differ.
 type Cluster struct {
 	// Net connects the nodes. Each host has the name of its node.
-	Net *Network
+	Net *memnet.Network
 	// Seed initializes the random number generators of Net and Rand.
 	Seed uint64
 	Rand *rand.Rand
@@ -53,7 +54,7 @@ func NewCluster(t testing.TB) *Cluster {
 	t.Helper()
 	seed := testenv.Seed(t)
 	c := &Cluster{
-		Net: New(seed), Seed: seed, Rand: rand.New(rand.NewPCG(seed, 1)), Keys: trust.NewKeys("test"),
+		Net: memnet.New(seed), Seed: seed, Rand: rand.New(rand.NewPCG(seed, 1)), Keys: trust.NewKeys("test"),
 		t: t, log: &logBuffer{}, nodes: map[string]*Node{},
 	}
 	if path := os.Getenv(LogVariable); path != "" {

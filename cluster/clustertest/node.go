@@ -14,13 +14,14 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Node is a member of a Cluster. It stays valid across restarts.
 type Node struct {
 	Name, Region, Dir string
-	Host              *Host
+	Host              *memnet.Host
 	Disk              *Disk
 	// Join lists the addresses to join at the next start.
 	Join []string

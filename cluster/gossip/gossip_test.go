@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -270,7 +270,7 @@ func TestLoadHintsArrive(t *testing.T) {
 
 func TestRegionsWithDelayAndLossStayTogether(t *testing.T) {
 	bubble(t, func(t *testing.T, w *testNet) {
-		w.net.SetAll(clustertest.Path{Delay: 110 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.05})
+		w.net.SetAll(memnet.Path{Delay: 110 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.05})
 		names, addrs := namesAndAddrs(5)
 		var nodes []*node
 		for i, name := range names {
@@ -290,7 +290,7 @@ func TestRegionsWithDelayAndLossStayTogether(t *testing.T) {
 }
 
 func TestInvalidConfigIsRejected(t *testing.T) {
-	w := &testNet{t, clustertest.New(7)}
+	w := &testNet{t, memnet.New(7)}
 	host := w.host("a", "10.0.0.1")
 	for name, invalidate := range map[string]func(*gossip.Config){
 		"no name":         func(c *gossip.Config) { c.Name = "" },

@@ -17,8 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // These helpers forge memberlist messages, as an attacker with the key would.
@@ -67,7 +67,7 @@ func aliveMessage(node string, meta []byte) []byte {
 	return append(b, 0xc4, 6, 1, 5, 5, 0, 0, 0)
 }
 
-func send(t *testing.T, from *clustertest.Host, to *node, packets ...[]byte) {
+func send(t *testing.T, from *memnet.Host, to *node, packets ...[]byte) {
 	t.Helper()
 	c, err := from.ListenPacket(":0")
 	if err != nil {
@@ -169,7 +169,7 @@ func TestAliveMessageOfAnotherClusterIsRejected(t *testing.T) {
 func TestStreamsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // not parallel, because it measures allocations
 		t.Cleanup(func() { time.Sleep(10 * time.Second) })
-		w := &testNet{t, clustertest.New(7)}
+		w := &testNet{t, memnet.New(7)}
 		nodes, names := w.startNodes(2)
 		a, x := nodes[0], w.host("x", "10.0.0.9")
 		dial := func() net.Conn {

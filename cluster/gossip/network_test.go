@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -26,11 +27,11 @@ var (
 // testNet starts nodes on one simulated network.
 type testNet struct {
 	t   *testing.T
-	net *clustertest.Network
+	net *memnet.Network
 }
 
 func bubble(t *testing.T, test func(t *testing.T, w *testNet)) {
-	clustertest.Bubble(t, func(t *testing.T) { test(t, &testNet{t, clustertest.New(7)}) })
+	clustertest.Bubble(t, func(t *testing.T) { test(t, &testNet{t, memnet.New(7)}) })
 }
 
 // keys is a key ring that a test can rotate.
@@ -69,15 +70,15 @@ type node struct {
 	*gossip.Gossip
 	cfg  gossip.Config
 	t    *testing.T
-	host *clustertest.Host
+	host *memnet.Host
 	logs *logBuffer
 	stop context.CancelFunc
 	done chan error
 }
 
-func (w *testNet) host(name, ip string) *clustertest.Host { return w.net.Host(name, ip) }
+func (w *testNet) host(name, ip string) *memnet.Host { return w.net.Host(name, ip) }
 
-func (w *testNet) config(name string, host *clustertest.Host, seeds ...string) gossip.Config {
+func (w *testNet) config(name string, host *memnet.Host, seeds ...string) gossip.Config {
 	ring, bind := newKeys(keyA), ""
 	if host != nil {
 		bind = host.Addr(7946)
@@ -94,7 +95,7 @@ func (w *testNet) config(name string, host *clustertest.Host, seeds ...string) g
 func (w *testNet) start(cfg gossip.Config) *node {
 	w.t.Helper()
 	n := &node{t: w.t, logs: &logBuffer{}, done: make(chan error, 1)}
-	n.host, _ = cfg.Network.(*clustertest.Host)
+	n.host, _ = cfg.Network.(*memnet.Host)
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.NewTextHandler(n.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}

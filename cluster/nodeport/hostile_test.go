@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 func clientTLS(t testing.TB, raw net.Conn, conf *tls.Config) *tls.Conn {
@@ -115,7 +115,7 @@ func TestStalledConnectionsAreCut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := clustertest.New(1)
+				n := memnet.New(1)
 				cfg := config(n.Host("b", "10.0.0.2"), "b")
 				b := startPort(t, cfg)
 				start := time.Now()
@@ -137,7 +137,7 @@ func TestStalledConnectionsAreCut(t *testing.T) {
 
 func TestJoinConnectionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := clustertest.New(1)
+		n := memnet.New(1)
 		cfg := config(n.Host("b", "10.0.0.2"), "b")
 		b, from := startPort(t, cfg), startPort(t, config(n.Host("a", "10.0.0.1"), "a"))
 		start := time.Now()
@@ -157,9 +157,9 @@ func TestJoinConnectionsExpire(t *testing.T) {
 func TestNodeConnectsDuringAFlood(t *testing.T) { synctest.Test(t, nodeConnectsDuringAFlood) }
 
 func nodeConnectsDuringAFlood(t *testing.T) {
-	n := clustertest.New(1)
+	n := memnet.New(1)
 	here, cfg := n.Host("a", "10.0.0.1"), config(n.Host("b", "10.0.0.2"), "b")
-	n.SetAll(clustertest.Path{Delay: time.Millisecond})
+	n.SetAll(memnet.Path{Delay: time.Millisecond})
 	var log logBuffer
 	cfg.Log = log.logger()
 	b, from := startPort(t, cfg), startPort(t, config(here, "a"))
@@ -196,12 +196,12 @@ func nodeConnectsDuringAFlood(t *testing.T) {
 
 func TestBusiestAddressIsEvictedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := clustertest.New(1)
+		n := memnet.New(1)
 		cfg := config(n.Host("b", "10.0.0.2"), "b")
 		b := startPort(t, cfg)
 		crowd, few := n.Host("crowd", "10.0.1.1"), n.Host("few", "10.0.1.2")
 		var conns []net.Conn
-		dial := func(h *clustertest.Host) net.Conn {
+		dial := func(h *memnet.Host) net.Conn {
 			c := must(h.Dial(t.Context(), b.Addr().String()))
 			conns = append(conns, c)
 			synctest.Wait()
@@ -234,7 +234,7 @@ func TestBusiestAddressIsEvictedFirst(t *testing.T) {
 
 func TestTheLogIsNotFlooded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := clustertest.New(1)
+		n := memnet.New(1)
 		cfg := config(n.Host("b", "10.0.0.2"), "b")
 		var log logBuffer
 		cfg.Log = log.logger()

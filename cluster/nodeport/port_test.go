@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -86,7 +86,7 @@ func TestDialRejectsAnUnexpectedNode(t *testing.T) {
 
 func TestDialTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := clustertest.New(1)
+		n := memnet.New(1)
 		here, there := n.Host("a", "10.0.0.1"), n.Host("b", "10.0.0.2")
 		silent := must(there.Listen(":1")) // never responds
 		defer silent.Close()

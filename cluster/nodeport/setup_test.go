@@ -12,9 +12,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -51,7 +51,7 @@ func startPort(t testing.TB, cfg nodeport.Config) *nodeport.Port {
 // onEachNetwork runs a test on the simulated network and on loopback.
 func onEachNetwork(t *testing.T, f func(t *testing.T, here, there nodeport.Network)) {
 	t.Run("memory", func(t *testing.T) {
-		n := clustertest.New(1)
+		n := memnet.New(1)
 		f(t, n.Host("a", "10.0.0.1"), n.Host("b", "10.0.0.2"))
 	})
 	t.Run("loopback", func(t *testing.T) { f(t, nodeport.OS(), nodeport.OS()) })

@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-// Host opens the sockets of one machine. Package clustertest has an implementation.
+// Host opens the sockets of one machine. Package memnet has an implementation.
 type Host interface {
 	Listen(addr string) (net.Listener, error)
 	ListenPacket(addr string) (net.PacketConn, error)

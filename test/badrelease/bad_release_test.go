@@ -15,9 +15,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/internal/fakenet"
 	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -71,7 +71,7 @@ func testRounds(t *testing.T, newLauncher func(*testing.T, fakenet.Host) launche
 	var rounds []*round
 	var nodeLogs testenv.Buffer
 	synctest.Test(t, func(t *testing.T) {
-		network := clustertest.New(1)
+		network := memnet.New(1)
 		startNode(t, network.Host("node", nodeIP), &nodeLogs)
 		launch := newLauncher(t, network.Host("backends", "10.0.1.1"))
 

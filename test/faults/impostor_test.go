@@ -17,13 +17,14 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // impostor is an RPC client that authenticates with a stolen node key. It can send requests that a real node never would.
 type impostor struct {
 	nodeID string
-	host   *clustertest.Host
+	host   *memnet.Host
 	port   *nodeport.Port
 	client *rpc.Client
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -30,7 +31,7 @@ func threeRegionsWithLoss(t *testing.T) {
 		a, b string
 		rtt  time.Duration
 	}{{"n1", "n2", 80}, {"n1", "n3", 150}, {"n2", "n3", 220}} {
-		w.Net.SetBoth(p.a, p.b, clustertest.Path{Delay: p.rtt * time.Millisecond / 2, Jitter: 15 * time.Millisecond, Loss: 0.05})
+		w.Net.SetBoth(p.a, p.b, memnet.Path{Delay: p.rtt * time.Millisecond / 2, Jitter: 15 * time.Millisecond, Loss: 0.05})
 	}
 	for _, n := range w.All() {
 		n.Start().WaitJoined()

@@ -1,4 +1,4 @@
-package clustertest
+package memnet
 
 import (
 	"fmt"
@@ -61,7 +61,7 @@ func (n *Network) Host(name, addr string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.hosts[name] != nil || n.addrs[ip] != nil {
-		panic(fmt.Sprintf("clustertest: host %s or address %s already exists", name, addr))
+		panic(fmt.Sprintf("memnet: host %s or address %s already exists", name, addr))
 	}
 	h := &Host{
 		net: n, name: name, ip: ip, up: true, nextPort: firstEphemeralPort,

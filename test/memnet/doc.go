@@ -1,0 +1,13 @@
+// Package memnet is the network in memory on which tests run in fake time.
+//
+// A [Network] connects hosts. Each [Host] has one IP address, and listens and dials like an operating system. Package netsim
+// models the delay and loss between hosts.
+//
+// Streams behave like TCP. They retransmit lost segments, block a writer when the window is full, and time out during a long
+// partition. Packets behave like UDP, and can be lost or reordered. Bandwidth, duplicates and MTUs are not simulated.
+//
+// All randomness comes from one seed. Goroutine scheduling still varies, so runs with the same seed are only similar.
+//
+// The package has no goroutines. A goroutine that waits for a mutex stops the fake clock, so complete a TLS handshake before sharing
+// the connection.
+package memnet
