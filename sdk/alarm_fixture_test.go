@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -19,62 +17,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// memoryBucket keeps files by "folder/name".
-type memoryBucket struct {
-	mu    sync.Mutex
-	files map[string][]byte
-}
-
-func (b *memoryBucket) Create(_ context.Context, folder, name string, data []byte) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if _, ok := b.files[folder+"/"+name]; ok {
-		return fs.ErrExist
-	}
-	b.files[folder+"/"+name] = data
-	return nil
-}
-
-func (b *memoryBucket) Read(_ context.Context, folder, name string) ([]byte, error) {
-	if data, ok := b.snapshot().files[folder+"/"+name]; ok {
-		return data, nil
-	}
-	return nil, fs.ErrNotExist
-}
-
-func (b *memoryBucket) List(_ context.Context, folder string) (names []string, _ error) {
-	for path := range b.snapshot().files {
-		if name, ok := strings.CutPrefix(path, folder+"/"); ok {
-			names = append(names, name)
-		}
-	}
-	return names, nil
-}
-
-func (b *memoryBucket) Delete(_ context.Context, folder, name string) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.files, folder+"/"+name)
-	return nil
-}
-
-func (b *memoryBucket) snapshot() *memoryBucket {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return &memoryBucket{files: maps.Clone(b.files)}
-}
-
 // alarmFixture is a node and a backend in virtual time. Its log has the frames, handlers and commits of room 2, whose content is
 // a string. Times are shown as durations since the start.
 type alarmFixture struct {
 	requestFixture
-	*memoryBucket
+	membucket.Bucket
 	start      time.Time
 	room       atomic.Pointer[Room]
 	warnings   *eventLog
@@ -93,7 +47,7 @@ type alarmFixture struct {
 
 func alarmTest(t *testing.T, cfg BackendConfig, test func(f *alarmFixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &alarmFixture{memoryBucket: &memoryBucket{files: map[string][]byte{}}, start: time.Now(), warnings: newEventLog()}
+		f := &alarmFixture{start: time.Now(), warnings: newEventLog()}
 		f.onLoad, f.onSave, f.onAlarm = func(*Room) {}, func(*Room) {}, func(*Room) error { return nil }
 		node := &tunnelNode{eventLog: newEventLog(), t: t, tunnels: make(chan *nodeTunnel, 16)}
 		f.requestFixture = requestFixture{tunnelNode: node, t: t, epoch: 1}
@@ -123,10 +77,10 @@ func (f *alarmFixture) Create(ctx context.Context, folder, name string, data []b
 	time.Sleep(time.Duration(f.commitTime.Load()))
 	if f.failing.Load() {
 		return errors.New("disk full")
-	} else if err := f.memoryBucket.Create(ctx, folder, name, data); err != nil || folder == "store" {
+	} else if err := f.Bucket.Create(ctx, folder, name, data); err != nil || folder == "store" {
 		return err // the backend's check of its store runs beside the room's commits
 	}
-	_, state, err := store.Open(ctx, f.snapshot(), 2, 1000)
+	_, state, err := store.Open(ctx, f.Clone(), 2, 1000)
 	line := fmt.Sprintf("commit %q %s", state.Content, f.since(state.Alarm.Time))
 	if state.Content == nil {
 		line = ""

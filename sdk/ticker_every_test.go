@@ -63,7 +63,7 @@ func TestTicksKeepTheirRateOnASlowStore(t *testing.T) {
 
 func (f *alarmFixture) storedContent() string {
 	synctest.Wait()
-	_, state, err := store.Open(f.t.Context(), f.snapshot(), 2, 1000)
+	_, state, err := store.Open(f.t.Context(), f.Clone(), 2, 1000)
 	testenv.Check(f.t, err)
 	return string(state.Content)
 }

@@ -1,20 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"database/sql"
 	"encoding/json"
-	"io/fs"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib" // the driver of store.Postgres
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
@@ -36,8 +33,8 @@ func newMeteredBucket(game gameConfig) (*meteredBucket, error) {
 	switch game.Store {
 	case directoryStore:
 		b.inner = store.Dir(game.Directory)
-	case slowStore:
-		b.inner, b.delay = &memoryBucket{folders: map[string]map[string][]byte{}}, slowCall
+	case slowStore: // like a remote store, it uses neither this machine's disk nor its CPUs
+		b.inner, b.delay = new(membucket.Bucket), slowCall
 	case postgresStore:
 		db, err := sql.Open("pgx", game.PostgresURL)
 		if err != nil {
@@ -99,46 +96,4 @@ func (b *meteredBucket) List(ctx context.Context, folder string) ([]string, erro
 func (b *meteredBucket) Delete(ctx context.Context, folder, name string) error {
 	b.begin("delete", folder)
 	return b.inner.Delete(ctx, folder, name)
-}
-
-// memoryBucket stands in for a remote store, which uses neither this machine's disk nor its CPUs.
-type memoryBucket struct {
-	mu      sync.Mutex
-	folders map[string]map[string][]byte
-}
-
-func (b *memoryBucket) Create(_ context.Context, folder, name string, data []byte) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if _, exists := b.folders[folder][name]; exists {
-		return fs.ErrExist
-	}
-	if b.folders[folder] == nil {
-		b.folders[folder] = map[string][]byte{}
-	}
-	b.folders[folder][name] = bytes.Clone(data)
-	return nil
-}
-
-func (b *memoryBucket) Read(_ context.Context, folder, name string) ([]byte, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	data, exists := b.folders[folder][name]
-	if !exists {
-		return nil, fs.ErrNotExist
-	}
-	return bytes.Clone(data), nil
-}
-
-func (b *memoryBucket) List(_ context.Context, folder string) ([]string, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Collect(maps.Keys(b.folders[folder])), nil
-}
-
-func (b *memoryBucket) Delete(_ context.Context, folder, name string) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.folders[folder], name)
-	return nil
 }

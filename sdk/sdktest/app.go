@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/internal/rawurl"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -53,7 +54,7 @@ type App struct {
 	node    ports
 	journal *journal
 	markers *markers
-	memory  memoryBucket
+	memory  membucket.Bucket // the default store
 	written writtenRooms
 
 	// Only the test's goroutine uses these.

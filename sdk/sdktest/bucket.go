@@ -1,62 +1,12 @@
 package sdktest
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io/fs"
-	"maps"
-	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
-
-// memoryBucket is a test's default store. The zero value is empty.
-type memoryBucket struct {
-	mu      sync.Mutex
-	folders map[string]map[string][]byte
-}
-
-func (m *memoryBucket) Create(_ context.Context, folder, name string, data []byte) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if _, exists := m.folders[folder][name]; exists {
-		return fs.ErrExist
-	}
-	if m.folders == nil {
-		m.folders = map[string]map[string][]byte{}
-	}
-	if m.folders[folder] == nil {
-		m.folders[folder] = map[string][]byte{}
-	}
-	m.folders[folder][name] = bytes.Clone(data)
-	return nil
-}
-
-func (m *memoryBucket) Read(_ context.Context, folder, name string) ([]byte, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	data, exists := m.folders[folder][name]
-	if !exists {
-		return nil, fs.ErrNotExist
-	}
-	return bytes.Clone(data), nil
-}
-
-func (m *memoryBucket) List(_ context.Context, folder string) ([]string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Collect(maps.Keys(m.folders[folder])), nil
-}
-
-func (m *memoryBucket) Delete(_ context.Context, folder, name string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.folders[folder], name)
-	return nil
-}
 
 var errCrashed = errors.New("the backend has crashed")
 

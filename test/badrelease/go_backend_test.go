@@ -1,17 +1,14 @@
 package badrelease
 
 import (
-	"bytes"
 	"context"
-	"io/fs"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/fakenet"
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -23,9 +20,9 @@ func goBackends(t *testing.T, host fakenet.Host) launcher {
 	var stores sync.Map // by the app's secret
 
 	return func(r release) (stop func()) {
-		files, _ := stores.LoadOrStore(r.Secret, &bucket{folders: map[string]map[string][]byte{}})
+		files, _ := stores.LoadOrStore(r.Secret, new(slowBucket))
 		backend, err := sdk.NewBackend(sdk.BackendConfig{
-			Addrs: []string{tunnelAddr}, Plain: true, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Store: files.(*bucket),
+			Addrs: []string{tunnelAddr}, Plain: true, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Store: files.(*slowBucket),
 			RetryPosts: r.RetryPosts, Log: slog.New(slog.NewTextHandler(r.log, nil)).With("backend", r.Name),
 		}, game(r.Bug, r.onHit))
 		must(err)
@@ -43,47 +40,10 @@ func goBackends(t *testing.T, host fakenet.Host) launcher {
 	}
 }
 
-// bucket is a store in memory.
-type bucket struct {
-	mu      sync.Mutex
-	folders map[string]map[string][]byte
-}
+// slowBucket takes writeTime to create a file.
+type slowBucket struct{ membucket.Bucket }
 
-func (b *bucket) Create(_ context.Context, folder, name string, data []byte) error {
+func (b *slowBucket) Create(ctx context.Context, folder, name string, data []byte) error {
 	time.Sleep(writeTime)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	if _, exists := b.folders[folder][name]; exists {
-		return fs.ErrExist
-	}
-	if b.folders[folder] == nil {
-		b.folders[folder] = map[string][]byte{}
-	}
-	b.folders[folder][name] = bytes.Clone(data)
-	return nil
-}
-
-func (b *bucket) Read(_ context.Context, folder, name string) ([]byte, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	data, exists := b.folders[folder][name]
-	if !exists {
-		return nil, fs.ErrNotExist
-	}
-	return bytes.Clone(data), nil
-}
-
-func (b *bucket) List(_ context.Context, folder string) ([]string, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Collect(maps.Keys(b.folders[folder])), nil
-}
-
-func (b *bucket) Delete(_ context.Context, folder, name string) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.folders[folder], name)
-	return nil
+	return b.Bucket.Create(ctx, folder, name, data)
 }
