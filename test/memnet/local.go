@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,7 +17,7 @@ import (
 // Loopback returns the only host of a new network. Its address is 127.0.0.1.
 func Loopback() *Host { return New(1).Host("localhost", "127.0.0.1") }
 
-// testHosts has the *Host of each *testing.T that Test is running.
+// testHosts has the fakenet.Host of each *testing.T that Test is running.
 var testHosts sync.Map
 
 // Test runs test in fake time, on a [Loopback] host of its own. The functions that take a test open their sockets there. For all other
@@ -100,4 +101,62 @@ func Reset(nc net.Conn) {
 		c.stream.net.mu.Unlock()
 	}
 	_ = nc.Close()
+}
+
+// Unbuffered changes the test's later connections in memory, so that a write ends only when the peer has read it, as with net.Pipe. The
+// test then knows how far the other end has read. It has no effect on real sockets.
+func Unbuffered(t testing.TB) {
+	if host, ok := HostOf(t).(*Host); ok {
+		testHosts.Store(t, unbufferedHost{host})
+	}
+}
+
+type (
+	unbufferedHost     struct{ *Host }
+	unbufferedListener struct{ net.Listener }
+	unbufferedConn     struct{ *conn }
+)
+
+func (h unbufferedHost) Listen(addr string) (net.Listener, error) {
+	ln, err := h.Host.Listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	return unbufferedListener{ln}, nil
+}
+
+func (h unbufferedHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return unbuffer(h.Host.Dial(ctx, addr))
+}
+
+func (l unbufferedListener) Accept() (net.Conn, error) { return unbuffer(l.Listener.Accept()) }
+
+func unbuffer(nc net.Conn, err error) (net.Conn, error) {
+	if err != nil {
+		return nil, err
+	}
+	return unbufferedConn{nc.(*conn)}, nil
+}
+
+// Write takes back the bytes that the peer has not read when it fails.
+func (c unbufferedConn) Write(b []byte) (int, error) {
+	written, err := c.conn.Write(b)
+
+	n := c.stream.net
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for err == nil && c.peer.size > 0 {
+		var until time.Time
+		until, err = c.checkState(c.writeDeadline)
+		if err == nil {
+			n.wait(&c.changed, until)
+		}
+	}
+
+	unread := min(c.peer.size, written)
+	if unread > 0 {
+		c.peer.in = slices.DeleteFunc(c.peer.in, func(p chunk) bool { return !p.fin })
+		c.peer.size = 0
+	}
+	return written - unread, err
 }
