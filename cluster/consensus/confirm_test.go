@@ -62,7 +62,7 @@ func TestConfirmationFailsAtACutOffLeaderThatCannotStepDown(t *testing.T) {
 		term := lead.Term()
 		disks[g.index(lead)].hang(t)
 		waitFor(t, "a blocked write", func() bool { return lead.disk.stallDuration() > 0 })
-		g.net.setPartitioned(g.addrs[g.index(lead)], true)
+		g.isolate(g.index(lead))
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		if err := lead.ConfirmLeadership(ctx, term); err == nil || !lead.IsLeader() {

@@ -1,11 +1,18 @@
 package consensus
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/memnet"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // runWithFakeClock runs a parallel test on a fake clock, so a busy machine cannot cause an election.
@@ -24,10 +31,22 @@ func fastTiming() Timing {
 
 func stableTiming() Timing { return Timing{time.Second, time.Second, time.Second, 4 * time.Second, 0} }
 
+// group is a cluster of replicas, each on its own host in memory.
+type group struct {
+	t      *testing.T
+	net    *memnet.Network
+	dirs   []string
+	ids    []string
+	hosts  []*memnet.Host
+	addrs  sync.Map // by ID; each start of a replica has a new port
+	peers  []*peer
+	change func(i int, cfg *Config)
+}
+
 // newGroup starts a cluster with the given number of voters and commits its Form command.
 func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group {
 	t.Helper()
-	g := &group{t: t, net: newPipeNetwork(), change: change}
+	g := &group{t: t, net: memnet.New(1), change: change}
 	for range voters {
 		g.reserveReplica()
 	}
@@ -44,12 +63,12 @@ func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group 
 	return g
 }
 
-// reserveReplica assigns a directory, an ID and an address to a new replica, and returns the replica's index in g.peers.
+// reserveReplica assigns a directory, an ID and a host to a new replica, and returns the replica's index in g.peers.
 func (g *group) reserveReplica() int {
 	i := len(g.peers)
 	g.dirs = append(g.dirs, g.t.TempDir())
 	g.ids = append(g.ids, fmt.Sprintf("n%d.1", i))
-	g.addrs = append(g.addrs, fmt.Sprintf("a%d", i))
+	g.hosts = append(g.hosts, g.net.Host(fmt.Sprint("host", i), fmt.Sprint("10.0.0.", i+1)))
 	g.peers = append(g.peers, nil)
 	return i
 }
@@ -57,12 +76,33 @@ func (g *group) reserveReplica() int {
 func (g *group) config(i int) Config {
 	cfg := testConfig(g.dirs[i])
 	cfg.ID, cfg.Timing = g.ids[i], fastTiming()
-	h := g.net.listen(g.addrs[i], cfg.ID)
-	cfg.Listener, cfg.Dial = h, h.dial
+	host := g.hosts[i]
+	ln, err := host.Listen(":0")
+	testenv.Check(g.t, err)
+	g.addrs.Store(cfg.ID, ln.Addr().String())
+	cfg.Listener = ln
+	cfg.Dial = func(ctx context.Context, id string) (net.Conn, error) {
+		addr, known := g.addrs.Load(id)
+		if !known {
+			return nil, errUnreachable
+		}
+		return host.Dial(ctx, addr.(string))
+	}
 	if g.change != nil {
 		g.change(i, &cfg)
 	}
 	return cfg
+}
+
+var errUnreachable = errors.New("unreachable")
+
+// isolate cuts a replica off from the others until g.net.Heal, and breaks its connections, so that no request of before arrives later.
+func (g *group) isolate(i int) {
+	name := g.hosts[i].Name()
+	g.net.Partition([]string{name})
+	for _, other := range g.hosts {
+		g.net.Break(name, other.Name())
+	}
 }
 
 func (g *group) startReplica(i int) *peer {

@@ -119,7 +119,7 @@ func TestReplicaStopsIfItsLastEntryConflictsWithASnapshot(t *testing.T) {
 		g.waitConverged()
 		ticks := func(n uint64) [][]byte { return slices.Repeat([][]byte{placement.AppendEntry(nil)}, int(n)) }
 		old := g.waitLeader()
-		g.net.setPartitioned(g.addrs[g.index(old)], true)
+		g.isolate(g.index(old))
 		_, _ = old.Propose(ticks(100))
 		leader := g.waitLeader(old)
 		if _, err := leader.Propose(ticks(old.LastIndex() - leader.LastIndex())); err != nil {
@@ -127,7 +127,7 @@ func TestReplicaStopsIfItsLastEntryConflictsWithASnapshot(t *testing.T) {
 		}
 		leader.snapshotKeeping(t, minTrailing)
 		leader.commit(t, &placement.OpenLease{NodeID: "later"})
-		g.net.setPartitioned(g.addrs[g.index(old)], false)
+		g.net.Heal()
 		time.Sleep(15 * time.Second)
 		if old.fsm.fatalError() == nil {
 			t.Fatalf("the replica is at index %d of %d, and has not stopped", old.table.Index(), leader.table.Index())

@@ -54,7 +54,7 @@ func newLaggingGroup(t *testing.T, inMemory bool) *laggingGroup {
 	})
 	g.waitConverged()
 	g.leader, g.lagging = g.waitLeader(), g.peers[g.follower()]
-	g.net.setPartitioned(g.addrs[g.index(g.lagging)], true)
+	g.isolate(g.index(g.lagging))
 	return g
 }
 
@@ -68,7 +68,7 @@ func (g *laggingGroup) commitEntries(n int) {
 func (g *laggingGroup) sendUnanswered(index uint64) {
 	last := g.leader.table.Index()
 	g.losesAfter.Store(index)
-	g.net.setPartitioned(g.addrs[g.index(g.lagging)], false)
+	g.net.Heal()
 	waitFor(g.t, "the follower to apply the entries", func() bool { return g.lagging.table.Index() >= last })
 	time.Sleep(100 * time.Millisecond)
 }

@@ -36,14 +36,14 @@ func TestRefusalFreesThePipelinesSender(t *testing.T) {
 			runWithFakeClock(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Second) }) // lets the delayed writes arrive
 				const roundTrip = 100 * time.Millisecond
-				network := newPipeNetwork()
+				ln, dial := listenInMemory(t)
 				follower := raft.NewNetworkTransportWithLogger(
-					newStreamLayer(&Config{ID: "f", Listener: network.listen("f", "f")}), 1, time.Second, hclog.NewNullLogger())
+					newStreamLayer(&Config{ID: "f", Listener: ln}), 1, time.Second, hclog.NewNullLogger())
 				defer follower.Close()
 				go refuseAfterStall(t.Context(), follower, refusal)
 
 				cfg := testConfig("")
-				cfg.Dial = network.listen("l", cfg.ID).dial
+				cfg.Dial = dial
 				dialFar(&cfg, roundTrip, new(atomic.Int64))
 				leader := newTransport(openPeer(t, cfg).Replica, hclog.NewNullLogger())
 				defer leader.Close()

@@ -182,10 +182,10 @@ func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
 		}
 
 		// The replica is removed during a partition, so it still considers itself a voter.
-		g.net.setPartitioned(g.addrs[late], true)
+		g.isolate(late)
 		step(lead.Remove(ctx, d), a, b, c)
 		term := lead.Term()
-		g.net.setPartitioned(g.addrs[late], false)
+		g.net.Heal()
 		time.Sleep(4 * stableTiming().Election) // gives the removed replica time to start an election
 		if !lead.IsLeader() || lead.Term() != term {
 			t.Errorf("the leader of term %d is in term %d, leading: %v", term, lead.Term(), lead.IsLeader())
@@ -288,13 +288,13 @@ func TestLeaderWithoutAMajorityGetsNoTick(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, nil)
 		lead := g.waitLeader()
-		g.net.setPartitioned(g.addrs[g.index(lead)], true)
+		g.isolate(g.index(lead))
 		if _, err := lead.CommitNoop(t.Context()); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNotLeader) {
 			t.Errorf("it returned %v", err)
 		}
 		next := g.waitLeader(lead)
 		next.commit(t, &placement.OpenLease{NodeID: "n"})
-		g.net.setPartitioned(g.addrs[g.index(lead)], false)
+		g.net.Heal()
 		g.waitConverged()
 	})
 }
@@ -306,12 +306,12 @@ func TestLeaderTracksContactWithFollowers(t *testing.T) {
 		if at := lead.LastAck(g.ids[gone]); time.Since(at) > time.Second {
 			t.Errorf("a living follower last responded at %v", at)
 		}
-		g.net.setPartitioned(g.addrs[gone], true)
+		g.isolate(gone)
 		waitFor(t, "the leader to miss it", func() bool {
 			at := lead.LastAck(g.ids[gone])
 			return !at.IsZero() && time.Since(at) > 300*time.Millisecond
 		})
-		g.net.setPartitioned(g.addrs[gone], false)
+		g.net.Heal()
 		waitFor(t, "the leader to reach it again", func() bool { return time.Since(lead.LastAck(g.ids[gone])) < 100*time.Millisecond })
 		if at := g.peers[gone].LastAck(lead.cfg.ID); !at.IsZero() {
 			t.Errorf("a follower has contacts: %v", at)

@@ -8,15 +8,23 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trunkline-edge/trunkline/test/memnet"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// listenInMemory returns a listener, and a Config.Dial that leads there for every ID.
+func listenInMemory(t *testing.T) (net.Listener, func(context.Context, string) (net.Conn, error)) {
+	host := memnet.Loopback()
+	ln, err := host.Listen(":0")
+	testenv.Check(t, err)
+	return ln, func(ctx context.Context, _ string) (net.Conn, error) { return host.Dial(ctx, ln.Addr().String()) }
+}
+
 func TestConnectionForAnotherReplicaIsClosed(t *testing.T) {
-	f := newPipeNetwork()
-	h := f.listen("here", "n.7")
-	near := newStreamLayer(&Config{ID: "l.1", Dial: func(ctx context.Context, _ string) (net.Conn, error) {
-		return f.listen("there", "l.1").dial(ctx, "n.7")
-	}})
-	far := newStreamLayer(&Config{ID: "n.7", Listener: h})
+	ln, dial := listenInMemory(t)
+	near := newStreamLayer(&Config{ID: "l.1", Dial: dial})
+	far := newStreamLayer(&Config{ID: "n.7", Listener: ln})
 	defer far.Close()
 	defer near.Close()
 	for id, want := range map[string]error{"n.7": nil, "n.5": errWrongReplica, "": errWrongReplica} {
