@@ -2,13 +2,11 @@ package edge
 
 import (
 	"context"
-	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -84,13 +82,11 @@ func TestNodeWithoutALeaderRefusesAProbe(t *testing.T) {
 		ctx, cancel := context.WithCancel(w.ctx)
 		defer time.Sleep(time.Minute) // lets the connection linger
 		defer cancel()
-		ln := make(pipeListener)
-		go w.r.ServeTunnels(ctx, ln, nil)
+		dial := w.serveTunnels(ctx, t)
 		probe := func() error {
-			near, far := net.Pipe()
-			defer near.Close()
-			ln <- loopbackConn{far}
-			return tunnel.ProbeNode(ctx, pipe.NewConn(near, pipe.Options{}))
+			nc := dial()
+			defer nc.Close()
+			return tunnel.ProbeNode(ctx, nc)
 		}
 		if err := probe(); err != nil {
 			t.Fatal(err)

@@ -3,8 +3,6 @@ package edge
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,6 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/memnet"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -227,23 +227,18 @@ func TestPermitsDoNotAllocateWithoutAQuorum(t *testing.T) {
 	})
 }
 
-// pipeListener accepts the connections that a test sends to it.
-type pipeListener chan net.Conn
+// serveTunnels gives the node a tunnel port in memory until ctx ends, and returns a function that connects to it.
+func (w *testNode) serveTunnels(ctx context.Context, t *testing.T) (dial func() *pipe.Conn) {
+	host := memnet.Loopback()
+	ln, err := host.Listen(":0")
+	testenv.Check(t, err)
+	go w.r.ServeTunnels(ctx, ln, nil)
 
-func (l pipeListener) Accept() (net.Conn, error) {
-	if conn, ok := <-l; ok {
-		return conn, nil
+	return func() *pipe.Conn {
+		nc, err := host.Dial(ctx, ln.Addr().String())
+		testenv.Check(t, err)
+		return pipe.NewConn(nc, pipe.Options{})
 	}
-	return nil, net.ErrClosed
-}
-
-func (l pipeListener) Close() error   { close(l); return nil }
-func (l pipeListener) Addr() net.Addr { return fakeAddr{} }
-
-type loopbackConn struct{ net.Conn }
-
-func (loopbackConn) RemoteAddr() net.Addr {
-	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:9"))
 }
 
 // The backend could not register again without a quorum.
@@ -273,13 +268,10 @@ func TestOnlyTheBackendOfAServingAppKeepsItsLeaseWithoutAQuorum(t *testing.T) {
 		ctx, cancel := context.WithCancel(w.ctx)
 		defer time.Sleep(time.Minute) // lets the connections linger
 		defer cancel()
-		ln := make(pipeListener)
-		go w.r.ServeTunnels(ctx, ln, nil)
+		dial := w.serveTunnels(ctx, t)
 		attach := func(secret wire.Secret) *lease.Deadline {
-			near, far := net.Pipe()
-			ln <- loopbackConn{far}
 			reg := tunnel.Registration{Kind: tunnel.Native, Secret: secret, BackendName: "s1", Incarnation: [16]byte{1}}
-			a, err := tunnel.Attach(ctx, pipe.NewConn(near, pipe.Options{}), &reg, nil, tunnel.Default())
+			a, err := tunnel.Attach(ctx, dial(), &reg, nil, tunnel.Default())
 			if err != nil {
 				t.Fatal(err)
 			}

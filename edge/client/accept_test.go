@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // stampede is a listener whose backlog has many connections.
@@ -44,8 +44,8 @@ func TestStampedeWaitsInTheListenerAndNotInTheScheduler(t *testing.T) {
 
 // Rule untrusted.8: Handshakes and held clients stay out of the run queue, and a long queue holds up no reader of a link.
 func TestHandshakeWaitsForASlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t)
 		slots := w.srv.deps.Slots
 		slot := slots.Take()
 		var waited atomic.Bool
@@ -70,11 +70,10 @@ func TestSilentHandshakeKeepsNoSlot(t *testing.T) {
 		"within a body": "POST /login HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.TLS = &tls.Config{} })
+			memnet.Test(t, func(t *testing.T) {
+				w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.TLS = &tls.Config{} })
 				start := time.Now()
-				stalled, _ := entrancetest.Dial(w.HTTP)
-				defer stalled.Close()
+				stalled := w.DialRaw(w.HTTP)
 				if input != "" {
 					_, _ = stalled.Write([]byte(input))
 				}

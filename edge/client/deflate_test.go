@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/websocket/deflate"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -128,8 +128,8 @@ func TestBadCompressedMessagesAreRejected(t *testing.T) {
 }
 
 func TestInflatedBytesCountAgainstTheRateLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withCompression, func(c *Config, _ *Deps, _ *fakeRouter) { c.BytesPerSecond, c.ExemptLoopback = 100_000, false })
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withCompression, func(c *Config, _ *Deps, _ *fakeRouter) { c.BytesPerSecond, c.ExemptLoopback = 100_000, false })
 		c, s := w.joinD(deflateOffer)
 		start := time.Now()
 		_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0xc2, []byte(deflateText(strings.Repeat("x", 100_000)))), 4))

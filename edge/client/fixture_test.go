@@ -20,7 +20,6 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -54,20 +53,8 @@ type fixture struct {
 
 type option func(*Config, *Deps, *fakeRouter)
 
-// newFixture starts a Server on loopback.
+// newFixture starts a Server on loopback, or in memory under memnet.Test.
 func newFixture(t testing.TB, options ...option) *fixture {
-	t.Helper()
-	return startServer(t, testnet.Listen, options)
-}
-
-// newMemoryFixture starts a Server without sockets, for synctest.
-func newMemoryFixture(t *testing.T, options ...option) *fixture {
-	t.Helper()
-	t.Cleanup(func() { time.Sleep(time.Second) }) // ends the sleep of net/http that TestMain describes, which would outlive the fake clock
-	return startServer(t, entrancetest.ListenInMemory, options)
-}
-
-func startServer(t testing.TB, listen func(testing.TB) net.Listener, options []option) *fixture {
 	t.Helper()
 	w := &fixture{Node: entrancetest.NewNode(t)}
 	cfg := Default()
@@ -86,7 +73,7 @@ func startServer(t testing.TB, listen func(testing.TB) net.Listener, options []o
 	var err error
 	w.srv, err = New(cfg, d)
 	testenv.Check(t, err)
-	w.Start(w.srv, listen)
+	w.Start(w.srv)
 	return w
 }
 

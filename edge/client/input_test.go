@@ -9,11 +9,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -152,8 +152,8 @@ func TestHeaderLinesOfLaterRequestsAreCounted(t *testing.T) {
 
 // Rule web.14: The node's timeouts close with a code that allows a reconnect.
 func TestSlowHandshakesEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t)
 		for name, c := range map[string]struct {
 			addr  net.Addr
 			bytes string
@@ -258,26 +258,29 @@ func TestClientThatStopsReadingIsCut(t *testing.T) {
 	s.AwaitLeave(t)
 }
 
+// The buffer of a real socket could grow and drain the queue.
 func TestUnreliableMessagesAreDroppedForAFullClient(t *testing.T) {
-	w := newMemoryFixture(t) // a socket buffer could grow and drain the queue
-	c, s := w.joinD()
-	n := 0
-	for ; s.Out.Queued() < 2*unreliableDropThreshold; n++ {
-		s.Out.Deliver(make([]byte, 64<<10), false)
-		s.Out.Flush()
-	}
-	s.Out.Deliver([]byte("loose"), true)
-	s.Out.Deliver([]byte("firm"), false)
-	s.Out.Flush()
-	for range n {
-		if _, p := c.readFrame(); len(p) != 64<<10 {
-			t.Fatalf("got %q", p)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t)
+		c, s := w.joinD()
+		n := 0
+		for ; s.Out.Queued() < 2*unreliableDropThreshold; n++ {
+			s.Out.Deliver(make([]byte, 64<<10), false)
+			s.Out.Flush()
 		}
-	}
-	c.expect(0x82, "firm")
-	if n := w.Metric("client_dropped_total"); n != 1 {
-		t.Errorf("unexpected metric value %v", n)
-	}
+		s.Out.Deliver([]byte("loose"), true)
+		s.Out.Deliver([]byte("firm"), false)
+		s.Out.Flush()
+		for range n {
+			if _, p := c.readFrame(); len(p) != 64<<10 {
+				t.Fatalf("got %q", p)
+			}
+		}
+		c.expect(0x82, "firm")
+		if n := w.Metric("client_dropped_total"); n != 1 {
+			t.Errorf("unexpected metric value %v", n)
+		}
+	})
 }
 
 func TestPanicEndsOneConnectionOnly(t *testing.T) {
@@ -336,9 +339,9 @@ func TestPanicOfTheHandlerIsCounted(t *testing.T) {
 }
 
 func TestSlowBodyIsCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		failed := make(chan error, 1)
-		w := newMemoryFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
+		w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
 			d.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				_, err := io.ReadAll(r.Body)
 				failed <- err

@@ -3,9 +3,9 @@ package client
 import (
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -19,7 +19,7 @@ type ackClient struct {
 }
 
 func joinWithFeatures(t *testing.T, features wire.Features) *ackClient {
-	w := newMemoryFixture(t)
+	w := newFixture(t)
 	nc := w.DialRaw(w.TCP)
 	hello := wire.OurHello()
 	hello.Features |= features
@@ -90,7 +90,7 @@ func TestAcknowledgementWaitsOnlyIfNobodyNeedsIt(t *testing.T) {
 		"the client asks later": {wire.FeatureLateAcks, nothing, func(c *ackClient) { c.write(wire.Frame{Type: wire.Heartbeat, Index: c.seq}) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
 				c := joinWithFeatures(t, tc.features)
 				c.send(10)
 				tc.before(c)
@@ -106,7 +106,7 @@ func TestAcknowledgementWaitsOnlyIfNobodyNeedsIt(t *testing.T) {
 
 // The client is still queued for its first acknowledgement when the second arrives.
 func TestEachAcknowledgementGetsItsOwnTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		c := joinWithFeatures(t, wire.FeatureLateAcks)
 		for range 3 {
 			c.send(10)

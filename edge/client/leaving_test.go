@@ -3,9 +3,9 @@ package client
 import (
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -13,8 +13,8 @@ import (
 func TestClientThatAnnouncesItsEndLeavesCleanly(t *testing.T) {
 	for _, end := range []string{"connection drops", "client falls silent"} {
 		t.Run(end, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newMemoryFixture(t)
+			memnet.Test(t, func(t *testing.T) {
+				w := newFixture(t)
 				nc := w.DialRaw(w.TCP)
 				go func() { _, _ = io.Copy(io.Discard, nc) }() // a connection in memory has no buffer
 				_, _ = nc.Write(connectFrame(0, wire.ConnectBody{Client: wire.ClientID{1}, Room: []byte("a"), Token: []byte(goodToken)}))
@@ -59,8 +59,8 @@ func TestCloseFrameWaitsForTheAgentsServer(t *testing.T) {
 	const payload = "\x0f\xa0bye"
 	for _, end := range []string{"server replies", "agent ends", "server falls silent", "connection drops"} {
 		t.Run(end, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.PassesClose = true })
+			memnet.Test(t, func(t *testing.T) {
+				w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.PassesClose = true })
 				c := w.dial("/agent/a?token=" + goodToken)
 				s := w.awaitSession()
 				c.send(0x88, payload)

@@ -4,9 +4,9 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -15,7 +15,7 @@ func TestLegacyTCP(t *testing.T) {
 	w := newFixture(t)
 	hello := hathora.TCPHandshake{Token: []byte(goodToken), App: []byte(testApp.String()), State: 7}
 	inFakeTime := func(name string, test func(*testing.T, *fixture)) {
-		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, newMemoryFixture(t)) }) })
+		t.Run(name, func(t *testing.T) { memnet.Test(t, func(t *testing.T) { test(t, newFixture(t)) }) })
 	}
 	read := func(t *testing.T, c io.Reader, n int) string {
 		t.Helper()

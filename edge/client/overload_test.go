@@ -3,19 +3,19 @@ package client
 import (
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/overload"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Proves rule untrusted.5.
 func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		load := overload.NewMonitor(overload.NewSlots(1, nil), func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))
-		w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Load = load })
+		w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Load = load })
 		player, session := w.joinD()
 		testenv.Serve(t, load.Run)
 		testenv.WaitFor(t, "the node is overloaded", load.IsOverloaded)

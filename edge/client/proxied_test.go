@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -80,8 +80,8 @@ func TestTLSBehindALoadBalancer(t *testing.T) {
 }
 
 func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withLoadBalancer)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withLoadBalancer)
 		for i, c := range []struct {
 			to   net.Addr
 			sent string

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -82,8 +82,8 @@ func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
 
 // The frames are cut at every offset, and the reader blocks again at every message.
 func TestReadingAheadKeepsMessagesAndPongsInOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 			r.OnDown = func(s *fakeSession, payload []byte) error {
 				s.Out.Waiting()
 				time.Sleep(time.Duration(len(payload)%4) * readAheadDelay / 2)
@@ -126,9 +126,9 @@ func TestReadingAheadIsBounded(t *testing.T) {
 		limit  int64
 	}{"by its own limit": {nil, 2 * readAheadLimit}, "by the memory budget": {memory.NewBudget(512 << 10), 512 << 10}} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
 				release := make(chan struct{})
-				w := newMemoryFixture(t, withHold(release), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = c.budget })
+				w := newFixture(t, withHold(release), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = c.budget })
 				ws, s := w.joinD("Origin: x\r\n")
 				const count = 800
 				var sent atomic.Int64
@@ -156,8 +156,8 @@ func TestReadingAheadIsBounded(t *testing.T) {
 
 // Proves rule web.13.
 func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
 		c, s := w.joinD()
 		_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0x82, []byte("early")), 60))
 		c.send(0x82, "late")
@@ -186,10 +186,10 @@ func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
 }
 
 func TestPingsAreAnsweredWhileAJoinOutlastsTheHandshakeTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		finishJoin := make(chan struct{})
 		defer close(finishJoin)
-		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+		w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 			r.OnJoin = func(q entrance.JoinRequest) { q.Out.Waiting(); <-finishJoin }
 		})
 		c := w.dial("/abc?token=" + goodToken)
@@ -199,8 +199,8 @@ func TestPingsAreAnsweredWhileAJoinOutlastsTheHandshakeTimeout(t *testing.T) {
 }
 
 func TestEmptyFragmentsAreRateLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 100 })
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 100 })
 		c, s := w.joinD()
 		_, _ = c.Write(append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, nil), 300)...))
 		c.send(0x80, "end")
@@ -214,10 +214,10 @@ func TestEmptyFragmentsAreRateLimited(t *testing.T) {
 //
 // Proves rule web.14.
 func TestTokenThatExpiresDuringAHoldMeansTryLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
-		w := newMemoryFixture(t, withHold(release), func(_ *Config, d *Deps, _ *fakeRouter) {
+		w := newFixture(t, withHold(release), func(_ *Config, d *Deps, _ *fakeRouter) {
 			d.Auth = fakeAuth{Expires: time.Now().Add(time.Millisecond)}
 		})
 		c := w.DialRaw(w.TCP)
@@ -239,9 +239,9 @@ func TestTokenThatExpiresDuringAHoldMeansTryLater(t *testing.T) {
 func TestHeldNativeClientGetsAnAnswerToEachHeartbeat(t *testing.T) {
 	for name, overWebSocket := range map[string]bool{"TCP": false, "WebSocket": true} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
 				release := make(chan struct{})
-				w := newMemoryFixture(t, withHold(release))
+				w := newFixture(t, withHold(release))
 				c, write := w.joinNativeOver(overWebSocket)
 				s := w.awaitSession()
 				write(wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("held")})
@@ -271,10 +271,10 @@ func TestHeldNativeClientGetsAnAnswerToEachHeartbeat(t *testing.T) {
 func TestAnswersToAHeldClientKeepTheirPace(t *testing.T) {
 	for name, size := range map[string]int{"small messages": 1, "a full queue": 16000} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
 				release := make(chan struct{})
 				defer close(release)
-				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+				w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 					r.OnDown = func(s *fakeSession, _ []byte) error {
 						s.Out.Waiting()
 						<-release

@@ -12,12 +12,12 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -131,8 +131,8 @@ func TestOnlyTrustedProxiesReportTheOrigin(t *testing.T) {
 }
 
 func TestTimeoutsOfReusedConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for want, w := range map[time.Duration]*fixture{request.IdleTimeout: newMemoryFixture(t), request.ProxyIdleTimeout: newMemoryFixture(t, withHTTPProxy)} {
+	memnet.Test(t, func(t *testing.T) {
+		for want, w := range map[time.Duration]*fixture{request.IdleTimeout: newFixture(t), request.ProxyIdleTimeout: newFixture(t, withHTTPProxy)} {
 			c := w.reuse(w.DialRaw(w.HTTP))
 			_ = c.SetDeadline(time.Time{})
 			time.Sleep(want - time.Second)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -84,8 +85,8 @@ func withDistantClients(t *testing.T, test func(t *testing.T, d *distantClient))
 		"native": (*fixture).joinDistantNative, "websocket": (*fixture).joinDistantWebSocket,
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				d := join(newMemoryFixture(t, withRoundTrips))
+			memnet.Test(t, func(t *testing.T) {
+				d := join(newFixture(t, withRoundTrips))
 				d.latency.Store(int64(20 * time.Millisecond))
 				test(t, d)
 				time.Sleep(time.Second) // lets the last answer leave
@@ -131,8 +132,8 @@ func TestClientThatStopsAnsweringIsReportedWithinSeconds(t *testing.T) {
 }
 
 func TestNativeClientThatNeverAnswersIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := newMemoryFixture(t, withRoundTrips).joinDistantNative()
+	memnet.Test(t, func(t *testing.T) {
+		d := newFixture(t, withRoundTrips).joinDistantNative()
 		d.latency.Store(int64(6 * time.Second))
 		play(5*time.Second, func() { d.Out.Deliver([]byte("state"), false); d.Out.Flush() })
 		if got := d.RoundTrips.All(); !slices.Equal(got, []uint32{wire.RoundTripSilent}) {
@@ -169,8 +170,8 @@ func TestIdleClientIsNotPingedForItsRoundTrip(t *testing.T) {
 
 // Rule latency.2: Measuring has a bounded cost, and older peers get no new frame.
 func TestProbesAreBoundedAndReachEveryClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t)
 		var q probeQueue
 		for range probesPerStep + 1 {
 			_, s := w.joinD(origin)

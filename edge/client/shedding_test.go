@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/overload"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -89,7 +89,7 @@ func (w *fixture) takesNewcomer() bool {
 
 // playOnLateNode plays a match on a node whose input is late, and that uses a share of one core. The delay ends with the match.
 func playOnLateNode(t *testing.T, share float64) (result matchResult, log string) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		var lines testenv.Buffer
 		var delay atomic.Int64
 		delay.Store(int64(150 * time.Millisecond))
@@ -100,7 +100,7 @@ func playOnLateNode(t *testing.T, share float64) (result matchResult, log string
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = load.Run(ctx) }()
-		result = playMatch(newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Slots, d.Load = slots, load }))
+		result = playMatch(newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Slots, d.Load = slots, load }))
 		delay.Store(0)
 		time.Sleep(2 * time.Second)
 		log = lines.String()
@@ -111,8 +111,8 @@ func playOnLateNode(t *testing.T, share float64) (result matchResult, log string
 // Rule untrusted.15: A node that is late because of other programs refuses nobody.
 func TestSheddingSparesInnocentWork(t *testing.T) {
 	var without matchResult
-	synctest.Test(t, func(t *testing.T) {
-		without = playMatch(newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Slots = nil }))
+	memnet.Test(t, func(t *testing.T) {
+		without = playMatch(newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Slots = nil }))
 	})
 	if want := (matchResult{matchPlayers * matchSeconds * matchRate, matchPlayers * matchSeconds, matchSeconds, matchSeconds - 5}); without != want {
 		t.Fatalf("without shedding: got %+v, want %+v", without, want)

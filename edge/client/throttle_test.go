@@ -3,17 +3,17 @@ package client
 import (
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // The server throttles a client that exceeds its rate, without dropping messages.
 func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
 		c, s := w.joinD()
 		const early = 16 // only the first ten messages fit in the rate limit
 		var batch []byte

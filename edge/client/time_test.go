@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -29,9 +30,9 @@ func (w *fixture) sweepAll(now time.Time) {
 }
 
 func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const ping = wheelSlots * 10 * time.Millisecond
-		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = ping })
+		w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = ping })
 		awaitSweep := func() {
 			time.Sleep(ping)
 			synctest.Wait()

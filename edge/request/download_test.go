@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/overload"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
@@ -60,14 +61,14 @@ func (f files) readSlowly(t *testing.T, body io.Reader) {
 
 func TestDownloadLastsWhileItsClientReads(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		site := newFiles()
-		c := newMemoryFixture(t, site.option).SendRaw("GET /endless HTTP/1.1\r\nHost: x\r\n\r\n")
+		c := newFixture(t, site.option).SendRaw("GET /endless HTTP/1.1\r\nHost: x\r\n\r\n")
 		_ = c.SetDeadline(time.Time{})
 		site.readSlowly(t, c.Response("GET").Body)
 		_ = c.Close()
 	})
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		site := newFiles()
 		w := newSlowReader(t, secure, site.option)
 		r := w.newRequest("GET", nil)
@@ -92,8 +93,8 @@ func TestDownloadsCountAgainstTheirAddress(t *testing.T) {
 }
 
 func TestRequestsForFilesArePaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, start := newMemoryFixture(t, newFiles().option, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 }), time.Now()
+	memnet.Test(t, func(t *testing.T) {
+		w, start := newFixture(t, newFiles().option, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 }), time.Now()
 		c := w.SendRaw(strings.Repeat("GET /x HTTP/1.1\r\nHost: x\r\n\r\n", 21))
 		for range 21 {
 			c.Expect(200, "a file")
@@ -106,8 +107,8 @@ func TestRequestsForFilesArePaced(t *testing.T) {
 }
 
 func TestUnfinishedBodyOfARequestForAFileEndsItsConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newMemoryFixture(t, newFiles().option).SendRaw("GET /x HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n")
+	memnet.Test(t, func(t *testing.T) {
+		c := newFixture(t, newFiles().option).SendRaw("GET /x HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n")
 		c.Expect(200, "a file")
 		c.ExpectEnd()
 		_ = c.Close()
@@ -115,9 +116,9 @@ func TestUnfinishedBodyOfARequestForAFileEndsItsConnection(t *testing.T) {
 }
 
 func TestFastDownloadWaitsOutsideTheRunQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		slots := overload.NewSlots(1, nil)
-		w := newMemoryFixture(t, newFiles().option, func(_ *Config, d *Deps, _ *fakeRouter) { d.Slots = slots })
+		w := newFixture(t, newFiles().option, func(_ *Config, d *Deps, _ *fakeRouter) { d.Slots = slots })
 		c := w.SendRaw("GET /endless HTTP/1.1\r\nHost: x\r\n\r\n")
 		body := c.Response("GET").Body
 		slot := slots.Take()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -54,8 +55,8 @@ func countFrames(framer *http2.Framer) map[http2.FrameType]int {
 // Proves rule web.10.
 func TestEventSourceIsSentToAnotherNodeWithoutAStatus(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withTLS(secure))
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withTLS(secure))
 		testenv.Check(t, w.srv.Drain(t.Context(), 0))
 		if got := countFrames(w.openStream(false)); got[http2.FrameGoAway] != 1 || got[http2.FrameRSTStream] == 0 || got[http2.FrameHeaders] != 0 {
 			t.Errorf("got the frames %v", got)
@@ -66,8 +67,8 @@ func TestEventSourceIsSentToAnotherNodeWithoutAStatus(t *testing.T) {
 // Proves rule web.10.
 func TestCanceledStreamDoesNotDelayADrain(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withTLS(secure))
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withTLS(secure))
 		for range 10 { // the reset races with the start of the handler
 			go countFrames(w.openStream(true))
 			synctest.Wait()
@@ -80,8 +81,8 @@ func TestCanceledStreamDoesNotDelayADrain(t *testing.T) {
 
 // Proves rule web.10.
 func TestStopAwaitsTheErrorsOfInterruptedRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t)
 		c, s := w.Call("POST", "")
 		w.Call("POST", "") // this one never ends
 		s.Out.Close(wire.CodeRestart, "")

@@ -2,7 +2,6 @@ package request_test
 
 import (
 	"crypto/tls"
-	"net"
 	"net/http"
 	"net/netip"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
 	"github.com/trunkline-edge/trunkline/internal/overload"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 // The tests reach the package as users do, through the server of edge/client.
@@ -53,20 +51,8 @@ type fixture struct {
 
 type option func(*Config, *Deps, *fakeRouter)
 
-// newFixture starts a Server on loopback.
+// newFixture starts a Server on loopback, or in memory under memnet.Test.
 func newFixture(t testing.TB, options ...option) *fixture {
-	t.Helper()
-	return startServer(t, testnet.Listen, options)
-}
-
-// newMemoryFixture starts a Server without sockets, for synctest.
-func newMemoryFixture(t *testing.T, options ...option) *fixture {
-	t.Helper()
-	t.Cleanup(func() { time.Sleep(time.Second) }) // ends the sleep of net/http that TestMain describes, which would outlive the fake clock
-	return startServer(t, entrancetest.ListenInMemory, options)
-}
-
-func startServer(t testing.TB, listen func(testing.TB) net.Listener, options []option) *fixture {
 	t.Helper()
 	w := &fixture{Node: entrancetest.NewNode(t)}
 	cfg := client.Default()
@@ -82,7 +68,7 @@ func startServer(t testing.TB, listen func(testing.TB) net.Listener, options []o
 	var err error
 	w.srv, err = client.New(cfg, d)
 	testenv.Check(t, err)
-	w.Start(w.srv, listen)
+	w.Start(w.srv)
 	return w
 }
 

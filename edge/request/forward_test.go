@@ -15,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -99,8 +100,8 @@ func TestTimeLimitsOfARequest(t *testing.T) {
 		{"a stuck body", nil, get + bearer + "Content-Length: 9\r\n\r\nx", 408, time.Minute},
 		{"a stuck larger body", nil, get + bearer + "Content-Length: 9000\r\n\r\nx", 408, time.Minute},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			w, start := newMemoryFixture(t, c.options...), time.Now()
+		memnet.Test(t, func(t *testing.T) {
+			w, start := newFixture(t, c.options...), time.Now()
 			conn := w.SendRaw(c.request)
 			_ = conn.SetDeadline(time.Time{})
 			if conn.Expect(c.status, ""); time.Since(start) != c.after {
@@ -112,8 +113,8 @@ func TestTimeLimitsOfARequest(t *testing.T) {
 }
 
 func TestStreamOutlastsTheTimeoutsButAnIdleConnectionDoesNot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t).Call("GET", "")
+	memnet.Test(t, func(t *testing.T) {
+		c, s := newFixture(t).Call("GET", "")
 		_ = c.SetDeadline(time.Time{})
 		s.Begin(200, 0, "", "a")
 		got := c.Response("GET")
@@ -131,8 +132,8 @@ func TestStreamOutlastsTheTimeoutsButAnIdleConnectionDoesNot(t *testing.T) {
 }
 
 func TestResponseIsAcknowledgedAsTheClientReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t).Call("GET", "")
+	memnet.Test(t, func(t *testing.T) {
+		c, s := newFixture(t).Call("GET", "")
 		s.Begin(200, 0, "Content-Length: 1000000\r\n", "")
 		got, part := c.Response("GET"), strings.Repeat("x", wire.ResponseWindow/4)
 		for n := uint64(2); n < 5; n++ {
@@ -210,9 +211,9 @@ func TestBodiesCountAgainstTheMemoryBudget(t *testing.T) {
 
 // Rule web.10: A node that shuts down ends its streams, and waits for its other requests.
 func TestDrainEndsStreamsAndAwaitsOtherRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		var draining atomic.Bool
-		w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
+		w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
 		stream, s := w.Call("GET", "")
 		s.Begin(200, 0, "Content-Type: text/event-stream\r\n", "")
 		events := stream.Response("GET")

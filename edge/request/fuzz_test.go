@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -39,8 +40,8 @@ func FuzzRoomRequest(f *testing.F) {
 		if len(request) > http1.MaxHead/2 {
 			return
 		}
-		synctest.Test(t, func(t *testing.T) {
-			w := newMemoryFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.Refusal = &entrance.Refusal{Code: wire.CodeRoomNotFound} })
+		memnet.Test(t, func(t *testing.T) {
+			w := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.Refusal = &entrance.Refusal{Code: wire.CodeRoomNotFound} })
 			first, later := w.statusAfter(false, request), w.statusAfter(true, request)
 			if isAdmitted := first == http.StatusNotFound; isAdmitted != (later == http.StatusNotFound) || w.Metric("client_panics_total") > 0 {
 				t.Errorf("got %d on a new connection, and %d on a used one", first, later)
@@ -56,8 +57,8 @@ func FuzzResponseMessages(f *testing.F) {
 	head := (&wire.ResponseHead{Flags: wire.ResponseTrailers, Status: 200, Headers: wire.Headers("Trailer: A\r\n")}).Append(nil)
 	f.Add(string(hints) + "|" + string(head) + "a|b||A: b\r\n")
 	f.Fuzz(func(t *testing.T, messages string) {
-		synctest.Test(t, func(t *testing.T) {
-			w := newMemoryFixture(t)
+		memnet.Test(t, func(t *testing.T) {
+			w := newFixture(t)
 			c, s := w.Call("GET", "Connection: close\r\n")
 			for message := range strings.SplitSeq(messages, "|") {
 				s.Send(message)

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/net/http2"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -32,8 +33,8 @@ func countInBackground(framer *http2.Framer) <-chan map[http2.FrameType]int {
 // Proves rule 28.14.
 func TestStopSendsGoAwayAndHardlyWaits(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withTLS(secure), withLongLinger)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withTLS(secure), withLongLinger)
 		idle, busy := countInBackground(w.openIdle()), countInBackground(w.openStream(false))
 		w.openIdle() // this client does not even read
 		w.AwaitRequest()
@@ -53,9 +54,9 @@ func TestStopSendsGoAwayAndHardlyWaits(t *testing.T) {
 // Rule 28.14: A drain and a stop send GOAWAY.
 func TestEachDrainSendsGoAwayAndLetsStreamsFinish(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		var draining atomic.Bool
-		w := newMemoryFixture(t, withTLS(secure), func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
+		w := newFixture(t, withTLS(secure), func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
 		for range 2 {
 			idle, busy := countInBackground(w.openIdle()), countInBackground(w.openStream(false))
 			s := w.AwaitRequest()

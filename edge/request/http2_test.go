@@ -1,24 +1,21 @@
 package request_test
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/entrancetest"
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -100,7 +97,7 @@ func TestStreamsCountAgainstTheLimitsOfConnections(t *testing.T) {
 
 func TestHTTP2StreamOutlastsTheTimeoutsUnlessItIsNotRead(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		w := newSlowReader(t, secure)
 		expect := w.start(w.newRequest("POST", strings.NewReader("hi")))
 		s := w.AwaitRequest()
@@ -202,8 +199,8 @@ func TestRequestGetsTheSameStatusOnANewAndOnAUsedConnection(t *testing.T) {
 
 // Proves rule 28.1.
 func TestDrainLetsADownloadFinishInItsTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t)
 		download := func() (*fakeSession, io.Reader) {
 			c, s := w.Call("GET", "")
 			s.Begin(200, 0, "", "a")
@@ -255,17 +252,17 @@ func TestEvictionOfAResponseSparesTheOtherStreams(t *testing.T) {
 
 // newSlowReader returns an HTTP/2 client in fake time, whose streams have a small window.
 func newSlowReader(t *testing.T, secure *tls.Config, options ...option) *webClient {
-	w := &webClient{fixture: newMemoryFixture(t, append(options, withTLS(secure))...), version: 2}
+	w := &webClient{fixture: newFixture(t, append(options, withTLS(secure))...), version: 2}
 	w.transport = &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10},
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return entrancetest.Dial(w.HTTP) },
+		DialContext: memnet.DialFunc(t),
 	}
 	return w
 }
 
 func TestStreamsThatTakeTurnsAreNotAborted(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		w := newSlowReader(t, secure)
 		var sessions []*fakeSession
 		var responses []func(int) *http.Response

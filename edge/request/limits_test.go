@@ -5,10 +5,10 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -17,8 +17,8 @@ func TestRequestsThatTheNodeAnswersArePaced(t *testing.T) {
 		"GET /room/abc?token=bad HTTP/1.1\r\nHost: x\r\n\r\n":                                                 401,
 		"OPTIONS /room/abc HTTP/1.1\r\nHost: x\r\nOrigin: null\r\nAccess-Control-Request-Method: PUT\r\n\r\n": 204,
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			w, start := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 }), time.Now()
+		memnet.Test(t, func(t *testing.T) {
+			w, start := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 }), time.Now()
 			c := w.SendRaw(strings.Repeat(request, 21))
 			for range 21 {
 				c.Expect(status, "")

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -168,9 +168,9 @@ func TestConnectionsEndWithTheirLoginAndNoSooner(t *testing.T) {
 		"key removed":   {time.Hour, errors.New("unknown key"), true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
 				hosts := new(roomHosts)
-				w := newMemoryFixture(t, hosts.option)
+				w := newFixture(t, hosts.option)
 				cookie := "Cookie: " + cookieOf(tokenFor("a", c.lifetime)) + "\r\n"
 				socket, _ := w.openSocket("/", cookie, "")
 				stream := w.SendRaw("GET /" + atRoomA + cookie + "\r\n")

@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -16,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/request"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -61,8 +61,8 @@ func TestHTTP2ConnectionHasAWindowForAllItsStreams(t *testing.T) {
 }
 
 func TestOptionsForTheServerHasADeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t)
 		w.SendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n").Expect(200, "")
 		start := time.Now()
 		_, err := io.ReadAll(w.SendRaw("OPTIONS * HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n").Reader)

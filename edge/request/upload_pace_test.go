@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -20,8 +20,8 @@ func (w *fixture) startPut(size int) (expect func(status int, text string)) {
 }
 
 func TestUploadThatIsReadSteadilyOutlastsTheRequestTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withUploads)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withUploads)
 		expect := w.startPut(2 << 20)
 		s := w.awaitSession()
 		for seq := uint64(1); (<-s.Got)[0] != wire.BodyEnd; seq++ {
@@ -47,9 +47,9 @@ func TestLargeTrailersAreRefusedWithTheLimitThatApplies(t *testing.T) {
 }
 
 func TestUploadToADistantBackendSendsSeveralWindowsPerRoundTrip(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		const roundTrip = 100 * time.Millisecond
-		w := newMemoryFixture(t, withUploads)
+		w := newFixture(t, withUploads)
 		expect := w.startPut(testMaxBody)
 		s, start := w.awaitSession(), time.Now()
 		for seq := uint64(1); (<-s.Got)[0] != wire.BodyEnd; seq++ {

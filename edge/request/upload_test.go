@@ -15,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/internal/memory"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -126,8 +127,8 @@ func TestBodyAboveItsLimitNamesTheSettingToClientAndAgent(t *testing.T) {
 }
 
 func TestSDKGetsASlowBodyWholeAndNoLargeOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withUploads, withEcho, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.IsProxy = false })
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withUploads, withEcho, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.IsProxy = false })
 		post := "POST /room/abc HTTP/1.1\r\n" + bearer
 		c := w.SendRaw(post + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n")
 		time.Sleep(2 * request.GatherPause)
@@ -139,9 +140,9 @@ func TestSDKGetsASlowBodyWholeAndNoLargeOne(t *testing.T) {
 }
 
 func TestStuckUploadUsesOneWindowAndTimesOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		memory := memory.NewBudget(64 << 20)
-		w := newMemoryFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
+		w := newFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
 		for size, status := range map[int]int{10: 408, 4 << 20: 504} { // the client stops, or the server
 			c := w.SendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 5000000\r\n\r\n")
 			_ = c.SetDeadline(time.Time{})
@@ -194,8 +195,8 @@ func TestChunkedBodyArrivesWholeUnlessItPausesAndMayStream(t *testing.T) {
 		maxBody int64
 		length  string
 	}{{900 * time.Millisecond, testMaxBody, "2"}, {2 * time.Second, testMaxBody, ""}, {2 * time.Second, 1 << 20, "2"}} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newMemoryFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) {
+		memnet.Test(t, func(t *testing.T) {
+			w := newFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) {
 				d.Settings = func(wire.AppID) entrance.AppSettings { return entrance.AppSettings{MaxBody: c.maxBody} }
 			})
 			conn := w.SendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
@@ -211,8 +212,8 @@ func TestChunkedBodyArrivesWholeUnlessItPausesAndMayStream(t *testing.T) {
 }
 
 func TestRefusalOutlastsAnUploadThatBreaksOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newMemoryFixture(t, withUploads)
+	memnet.Test(t, func(t *testing.T) {
+		w := newFixture(t, withUploads)
 		c := w.SendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
 		s := w.AwaitRequest()
 		s.Begin(401, 0, "Content-Length: 2\r\n", "")
@@ -228,8 +229,8 @@ func TestRefusalOutlastsAnUploadThatBreaksOff(t *testing.T) {
 
 // Rule web.11: A stalled upload ends, also after its response has begun.
 func TestPausedUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")
+	memnet.Test(t, func(t *testing.T) {
+		c, s := newFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")
 		s.Begin(200, 0, "", "")
 		c.Response("PUT")
 		time.Sleep(client.Default().RequestTimeout)
@@ -239,7 +240,7 @@ func TestPausedUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
 
 func TestAnswerToAnUnfinishedUploadPrecedesTheResetOfItsStream(t *testing.T) {
 	secure, _ := testnet.TLS()
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		w := newSlowReader(t, secure)
 		body, input := io.Pipe()
 		defer input.Close()
@@ -257,8 +258,8 @@ func TestAnswerToAnUnfinishedUploadPrecedesTheResetOfItsStream(t *testing.T) {
 
 // Proves rule web.11.
 func TestUnreadUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newMemoryFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")
+	memnet.Test(t, func(t *testing.T) {
+		c, s := newFixture(t, withUploads).Call("PUT", "Content-Length: 5000000\r\n")
 		s.Begin(200, 0, "", "")
 		c.Response("PUT")
 		go func() { _, _ = c.Write(make([]byte, 4<<20)) }()

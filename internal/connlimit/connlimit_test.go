@@ -8,26 +8,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
-// pipeListener accepts the connections that are sent to it.
-type pipeListener struct {
-	net.Listener
-	conns chan net.Conn
-}
-
-func (l pipeListener) Accept() (net.Conn, error) {
-	if c, ok := <-l.conns; ok {
-		return c, nil
-	}
-	return nil, net.ErrClosed
-}
-
 func TestLongestSilentConnectionMakesRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		raw := pipeListener{conns: make(chan net.Conn)}
-		defer close(raw.conns)
-		ln, accepted := Listener(raw, 3), make(chan net.Conn, 10)
+	memnet.Test(t, func(t *testing.T) {
+		ln, accepted := Listener(memnet.Listen(t), 3), make(chan net.Conn, 10)
 		go func() {
 			for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
 				accepted <- c
@@ -35,17 +22,15 @@ func TestLongestSilentConnectionMakesRoom(t *testing.T) {
 		}()
 		var clients []net.Conn
 		dial := func() {
-			client, server := net.Pipe()
-			clients = append(clients, client)
-			raw.conns <- server
+			clients = append(clients, memnet.Dial(t, ln.Addr().String()))
 			synctest.Wait()
 		}
 		checkClosed := func(want ...int) {
 			t.Helper()
 			var closed []int
 			for i, c := range clients {
-				_ = c.SetReadDeadline(time.Now())
-				if _, err := c.Read(nil); errors.Is(err, io.EOF) {
+				_ = c.SetReadDeadline(time.Now().Add(time.Nanosecond))
+				if _, err := c.Read(make([]byte, 1)); errors.Is(err, io.EOF) {
 					closed = append(closed, i)
 				}
 			}

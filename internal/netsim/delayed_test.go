@@ -1,7 +1,6 @@
-package netsim
+package netsim_test
 
 import (
-	"context"
 	"io"
 	"net"
 	"strings"
@@ -9,37 +8,24 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-// pipeNetwork is an in-memory network with one listener.
-type pipeNetwork struct {
-	Network
-	net.Listener
-	conns chan net.Conn
-}
-
-func (n pipeNetwork) Listen(string) (net.Listener, error) { return n, nil }
-func (n pipeNetwork) Accept() (net.Conn, error)           { return <-n.conns, nil }
-
-func (n pipeNetwork) Dial(context.Context, string) (net.Conn, error) {
-	client, server := net.Pipe()
-	n.conns <- server
-	return client, nil
-}
 
 func TestDialAndEchoTakeOneRoundTripEach(t *testing.T) {
 	for _, rtt := range []time.Duration{0, 80 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			network := Delayed{pipeNetwork{conns: make(chan net.Conn, 1)}, func(string) time.Duration { return rtt }}
+			network := netsim.Delayed{Network: memnet.Loopback(), RTT: func(string) time.Duration { return rtt }}
+			ln, err := network.Listen(":0")
+			testenv.Check(t, err)
 			go func() {
-				ln, _ := network.Listen("")
 				server, _ := ln.Accept()
 				_, _ = io.CopyN(server, server, 4)
 				_ = server.Close()
 			}()
 			start := time.Now()
-			client, err := network.Dial(t.Context(), "")
+			client, err := network.Dial(t.Context(), ln.Addr().String())
 			if took := time.Since(start); err != nil || took != rtt {
 				t.Fatalf("Dial took %v (%v), want %v", took, err, rtt)
 			}
@@ -63,7 +49,7 @@ func TestFromSetsTheSourceAddress(t *testing.T) {
 		testenv.SkipOrFail(t, "need several loopback addresses: %v", err)
 	}
 	defer ln.Close()
-	conn, err := From{IP: net.IPv4(127, 0, 0, 3)}.Dial(t.Context(), ln.Addr().String())
+	conn, err := netsim.From{IP: net.IPv4(127, 0, 0, 3)}.Dial(t.Context(), ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,14 +18,15 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/test/memnet"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// rig connects a sender to an HTTP server through pipes, so that both run in virtual time.
+// rig connects a sender to an HTTP server in memory, so that both run in virtual time.
 type rig struct {
 	*Sender
-	conns chan net.Conn
-	stop  func()
-	log   bytes.Buffer
+	stop func()
+	log  bytes.Buffer
 
 	mu       sync.Mutex
 	hooks    map[string]Hook
@@ -37,31 +38,22 @@ type request struct {
 	id, host string
 }
 
-func (r *rig) Accept() (net.Conn, error) {
-	if c, ok := <-r.conns; ok {
-		return c, nil
-	}
-	return nil, net.ErrClosed
-}
-func (r *rig) Close() error   { close(r.conns); return nil }
-func (r *rig) Addr() net.Addr { return &net.TCPAddr{} }
-
 // start gives each app a webhook at the host of the same name. The host selects the receiver's behaviour.
 func start(t *testing.T, apps ...string) *rig {
-	r := &rig{conns: make(chan net.Conn), hooks: map[string]Hook{}}
+	r := &rig{hooks: map[string]Hook{}}
 	r.Sender = New(Config{NodeID: "n1", Log: slog.New(slog.NewTextHandler(&r.log, nil)), Hooks: func() map[string]Hook {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return maps.Clone(r.hooks)
 	}})
 	transport := r.client.Transport.(*http.Transport)
-	transport.Proxy, transport.DialContext = nil, func(context.Context, string, string) (net.Conn, error) {
-		near, far := net.Pipe()
-		r.conns <- far
-		return near, nil
-	}
+	host := memnet.Loopback()
+	ln, err := host.Listen(":80")
+	testenv.Check(t, err)
+	transport.Proxy = nil
+	transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return host.Dial(ctx, ln.Addr().String()) }
 	server := &http.Server{Handler: r}
-	go func() { _ = server.Serve(r) }()
+	go func() { _ = server.Serve(ln) }()
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = r.Run(ctx) })

@@ -15,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -80,13 +81,15 @@ func EchoBody(w http.ResponseWriter, r *http.Request) {
 }
 
 // Start runs the server until the test ends. The test then fails if the server has left something behind, or has logged a token.
-func (n *Node) Start(server Server, listen func(testing.TB) net.Listener) {
+// Under memnet.Test, the server listens in memory, and its connections have no buffer.
+func (n *Node) Start(server Server) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.server = server
 	n.Stop = cancel
 	n.Stopped = make(chan error, 3)
-	lnHTTP := listen(n.T)
-	lnTCP := listen(n.T)
+	memnet.Unbuffered(n.T)
+	lnHTTP := memnet.Listen(n.T)
+	lnTCP := memnet.Listen(n.T)
 	n.HTTP = lnHTTP.Addr()
 	n.TCP = lnTCP.Addr()
 	go func() { n.Stopped <- server.Run(ctx) }()
@@ -123,65 +126,10 @@ func (n *Node) Metric(name string, labels ...string) float64 {
 	return testenv.Metric(n.server.Collect, name, labels...)
 }
 
-// memoryListener accepts net.Pipe connections. It is its own net.Addr, so that Dial can reach it through its address.
-type memoryListener struct {
-	conns chan net.Conn
-	done  <-chan struct{}
-	close context.CancelFunc
-}
-
-// ListenInMemory returns a listener without sockets, so that the server's timeouts follow the fake clock of synctest.
-func ListenInMemory(testing.TB) net.Listener {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &memoryListener{conns: make(chan net.Conn), done: ctx.Done(), close: cancel}
-}
-
-func (l *memoryListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *memoryListener) Close() error {
-	l.close()
-	return nil
-}
-
-func (l *memoryListener) Addr() net.Addr { return l }
-func (*memoryListener) Network() string  { return "memory" }
-func (*memoryListener) String() string   { return "memory" }
-
-// FromLoopback is a connection whose other end is 127.0.0.1.
-type FromLoopback struct{ net.Conn }
-
-// RemoteAddr implements net.Conn.
-func (FromLoopback) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
-
-// Dial connects to a listener on loopback or in memory.
-func Dial(addr net.Addr) (net.Conn, error) {
-	ln, ok := addr.(*memoryListener)
-	if !ok {
-		return net.Dial("tcp", addr.String())
-	}
-	server, client := net.Pipe()
-	select {
-	case ln.conns <- FromLoopback{server}:
-	case <-ln.done:
-	}
-	return client, nil
-}
-
 // DialRaw connects to one of the node's ports, until the test ends.
 func (n *Node) DialRaw(addr net.Addr) net.Conn {
 	n.T.Helper()
-	c, err := Dial(addr)
-	if err != nil {
-		n.T.Fatal(err)
-	}
-	n.T.Cleanup(func() { _ = c.Close() })
+	c := memnet.Dial(n.T, addr.String())
 	_ = c.SetDeadline(time.Now().Add(2 * Timeout))
 	return c
 }
