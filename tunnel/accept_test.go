@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -23,7 +23,7 @@ const registration = `{"appSecret":"s3cr3t","storeId":"store-1","authInfo":{"ano
 // acceptBytes runs Accept against a peer that writes data in pieces of the given size and then half-closes.
 func acceptBytes(t *testing.T, data []byte, piece int, cfg Config) (*Registration, Tunnel, error) {
 	t.Helper()
-	ours, theirs := testnet.Pair(t)
+	ours, theirs := memnet.Pair(t)
 	go func() {
 		for len(data) > 0 {
 			n := min(piece, len(data))
@@ -61,22 +61,24 @@ func TestLegacyRegistrations(t *testing.T) {
 	} {
 		for _, piece := range []int{1, 7, 1 << 20} {
 			t.Run(fmt.Sprintf("%s/%d", c.name, piece), func(t *testing.T) {
-				cfg := testConfig()
-				data := append([]byte(c.data), hathora.AppendSendMessage(nil, 1, "u", []byte("after"))...)
-				reg, tun, err := acceptBytes(t, data, piece, cfg)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if reg.Kind != Legacy || tun.Kind() != Legacy || reg.Secret != "s3cr3t" || !c.check(reg) {
-					t.Fatalf("registration %+v", reg)
-				}
-				sink := newRecorder()
-				if err := tun.Run(context.Background(), sink); ReasonOf(err) != ReasonPeer {
-					t.Fatal(err)
-				}
-				if got := sink.all(); len(got) != 1 || got[0] != "user 1 0 u after" {
-					t.Fatalf("got %q after the registration", got)
-				}
+				memnet.Test(t, func(t *testing.T) {
+					cfg := testConfig()
+					data := append([]byte(c.data), hathora.AppendSendMessage(nil, 1, "u", []byte("after"))...)
+					reg, tun, err := acceptBytes(t, data, piece, cfg)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if reg.Kind != Legacy || tun.Kind() != Legacy || reg.Secret != "s3cr3t" || !c.check(reg) {
+						t.Fatalf("registration %+v", reg)
+					}
+					sink := newRecorder()
+					if err := tun.Run(context.Background(), sink); ReasonOf(err) != ReasonPeer {
+						t.Fatal(err)
+					}
+					if got := sink.all(); len(got) != 1 || got[0] != "user 1 0 u after" {
+						t.Fatalf("got %q after the registration", got)
+					}
+				})
 			})
 		}
 	}
@@ -120,86 +122,98 @@ func TestRefusedRegistrations(t *testing.T) {
 			string(wire.AppendFrame(nil, &wire.Frame{Type: wire.Heartbeat})), ReasonType},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cfg := testConfig()
-			cfg.MaxKeptRooms = 1000
-			_, _, err := acceptBytes(t, []byte(c.data), 1<<20, cfg)
-			if ReasonOf(err) != c.reason {
-				t.Fatalf("got %v, want reason %s", err, c.reason)
-			}
-			counted := testenv.Metric(cfg.Counters.Collect, "tunnel_refused_total", "reason", c.reason)
-			if counted != 1 {
-				t.Fatalf("reason counted %v times", counted)
-			}
+			memnet.Test(t, func(t *testing.T) {
+				cfg := testConfig()
+				cfg.MaxKeptRooms = 1000
+				_, _, err := acceptBytes(t, []byte(c.data), 1<<20, cfg)
+				if ReasonOf(err) != c.reason {
+					t.Fatalf("got %v, want reason %s", err, c.reason)
+				}
+				counted := testenv.Metric(cfg.Counters.Collect, "tunnel_refused_total", "reason", c.reason)
+				if counted != 1 {
+					t.Fatalf("reason counted %v times", counted)
+				}
+			})
 		})
 	}
 }
 
 func TestRegistrationTakesTooLong(t *testing.T) {
-	cfg := testConfig()
-	cfg.RegisterTimeout = 20 * time.Millisecond
-	for _, data := range []string{"", "{", "\x00", "TRK1", "\x00\x00\xff\xff\x00"} {
-		ours, theirs := testnet.Pair(t)
-		io.WriteString(theirs, data)
-		if _, _, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonTimeout {
-			t.Fatalf("%q: %v", data, err)
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.RegisterTimeout = 20 * time.Millisecond
+		for _, data := range []string{"", "{", "\x00", "TRK1", "\x00\x00\xff\xff\x00"} {
+			ours, theirs := memnet.Pair(t)
+			io.WriteString(theirs, data)
+			if _, _, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonTimeout {
+				t.Fatalf("%q: %v", data, err)
+			}
 		}
-	}
+	})
 }
 
 func TestAcceptEndsWithItsContext(t *testing.T) {
-	ours, _ := testnet.Pair(t)
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, _, err := Accept(ctx, newPipeConn(ours, testConfig()), testConfig()); ReasonOf(err) != ReasonContext {
-		t.Fatal(err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		ours, _ := memnet.Pair(t)
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		if _, _, err := Accept(ctx, newPipeConn(ours, testConfig()), testConfig()); ReasonOf(err) != ReasonContext {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestNativeRegistration(t *testing.T) {
-	rooms := make([]KeptRoom, 5000)
-	for i := range rooms {
-		rooms[i] = KeptRoom{Room: wire.RoomID(i), Epoch: wire.MakeEpoch(1, uint64(i))}
-	}
-	reg := Registration{
-		Secret: "s3cr3t", BackendName: "store-9", Incarnation: [16]byte{1, 2}, Region: "eu", Capacity: 50,
-		Login: []byte(`{"nickname":{}}`), KeptRooms: rooms,
-	}
-	p := nativePair(t, testConfig(), reg)
-	got := p.registration
-	if got.Kind != Native || got.Secret != "s3cr3t" || got.BackendName != "store-9" || !got.Named ||
-		got.Incarnation != reg.Incarnation || got.Region != "eu" || got.Capacity != 50 || got.MaxMessage != testConfig().MaxMessage ||
-		string(got.Login) != string(reg.Login) || len(got.KeptRooms) != 5000 || got.KeptRooms[4999] != rooms[4999] {
-		t.Fatalf("registration %+v", got)
-	}
-	if p.backend.Backend() != 11 || p.backend.Gen() != 3 {
-		t.Fatalf("registered as %d, %d", p.backend.Backend(), p.backend.Gen())
-	}
+	memnet.Test(t, func(t *testing.T) {
+		rooms := make([]KeptRoom, 5000)
+		for i := range rooms {
+			rooms[i] = KeptRoom{Room: wire.RoomID(i), Epoch: wire.MakeEpoch(1, uint64(i))}
+		}
+		reg := Registration{
+			Secret: "s3cr3t", BackendName: "store-9", Incarnation: [16]byte{1, 2}, Region: "eu", Capacity: 50,
+			Login: []byte(`{"nickname":{}}`), KeptRooms: rooms,
+		}
+		p := nativePair(t, testConfig(), reg)
+		got := p.registration
+		if got.Kind != Native || got.Secret != "s3cr3t" || got.BackendName != "store-9" || !got.Named ||
+			got.Incarnation != reg.Incarnation || got.Region != "eu" || got.Capacity != 50 || got.MaxMessage != testConfig().MaxMessage ||
+			string(got.Login) != string(reg.Login) || len(got.KeptRooms) != 5000 || got.KeptRooms[4999] != rooms[4999] {
+			t.Fatalf("registration %+v", got)
+		}
+		if p.backend.Backend() != 11 || p.backend.Gen() != 3 {
+			t.Fatalf("registered as %d, %d", p.backend.Backend(), p.backend.Gen())
+		}
+	})
 }
 
 func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
-	for reason, code := range map[string]wire.Code{
-		"unknown_app": wire.CodeUnknownApp, "taken_over": wire.CodeTakenOver, "shutdown": wire.CodeGoingAway,
-	} {
-		ours, theirs := testnet.Pair(t)
-		cfg := testConfig()
-		go func() {
-			_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
-			if err == nil {
-				tun.Close(reason)
+	memnet.Test(t, func(t *testing.T) {
+		for reason, code := range map[string]wire.Code{
+			"unknown_app": wire.CodeUnknownApp, "taken_over": wire.CodeTakenOver, "shutdown": wire.CodeGoingAway,
+		} {
+			ours, theirs := memnet.Pair(t)
+			cfg := testConfig()
+			go func() {
+				_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
+				if err == nil {
+					tun.Close(reason)
+				}
+			}()
+			_, err := Attach(context.Background(), newPipeConn(theirs, cfg), &Registration{Secret: "s", BackendName: "i"}, nil, cfg)
+			var data *CodeError
+			if ReasonOf(err) != ReasonRefused || !errors.As(err, &data) || data.Code != code || data.Reason != reason {
+				t.Fatalf("%s: %v", reason, err)
 			}
-		}()
-		_, err := Attach(context.Background(), newPipeConn(theirs, cfg), &Registration{Secret: "s", BackendName: "i"}, nil, cfg)
-		var data *CodeError
-		if ReasonOf(err) != ReasonRefused || !errors.As(err, &data) || data.Code != code || data.Reason != reason {
-			t.Fatalf("%s: %v", reason, err)
+			ours.Close()
 		}
-		ours.Close()
-	}
+	})
 }
 
+// Accept closes the connection right after its last frame, which only a real socket has taken by then.
+//
 // Proves rule web.14.
 func TestSlowRegistrationMayBeRetried(t *testing.T) {
-	ours, theirs := testnet.Pair(t)
+	ours, theirs := memnet.Pair(t)
 	cfg := testConfig()
 	cfg.RegisterTimeout = 300 * time.Millisecond
 	hello := wire.AppendHello(nil, wire.OurHello())
@@ -215,7 +229,7 @@ func TestSlowRegistrationMayBeRetried(t *testing.T) {
 }
 
 func TestVersionIsRefusedWithACode(t *testing.T) {
-	ours, theirs := testnet.Pair(t)
+	ours, theirs := memnet.Pair(t)
 	cfg := testConfig()
 	theirs.Write(wire.AppendHello(nil, wire.Hello{Min: 9, Max: 9}))
 	if _, _, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonVersion {
@@ -243,20 +257,22 @@ func TestSecretsDoNotPrint(t *testing.T) {
 // Accept must skip the room list if the app is unknown. Otherwise an unauthenticated peer could make the node allocate 16
 // MiB.
 func TestKeptRoomsOfAnUnknownAppAreNotRead(t *testing.T) {
-	cfg := testConfig()
-	cfg.IsKnownApp = func(r *Registration) bool { return r.Secret == "known" }
-	for secret, want := range map[string]string{"unknown": "", "known": ReasonPeer} {
-		b := wire.RegisterBody{Credit: window, Secret: []byte(secret), BackendName: []byte("i"), Held: 1000}
-		data := wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Register, Payload: b.Append(nil)})
-		reg, tun, err := acceptBytes(t, data, len(data), cfg)
-		if ReasonOf(err) != want {
-			t.Fatalf("%s: %v, want the reason %q", secret, err, want)
-		}
-		if err == nil {
-			if len(reg.KeptRooms) != 0 {
-				t.Errorf("%d rooms were read", len(reg.KeptRooms))
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.IsKnownApp = func(r *Registration) bool { return r.Secret == "known" }
+		for secret, want := range map[string]string{"unknown": "", "known": ReasonPeer} {
+			b := wire.RegisterBody{Credit: window, Secret: []byte(secret), BackendName: []byte("i"), Held: 1000}
+			data := wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Register, Payload: b.Append(nil)})
+			reg, tun, err := acceptBytes(t, data, len(data), cfg)
+			if ReasonOf(err) != want {
+				t.Fatalf("%s: %v, want the reason %q", secret, err, want)
 			}
-			tun.Close("unknown_app")
+			if err == nil {
+				if len(reg.KeptRooms) != 0 {
+					t.Errorf("%d rooms were read", len(reg.KeptRooms))
+				}
+				tun.Close("unknown_app")
+			}
 		}
-	}
+	})
 }

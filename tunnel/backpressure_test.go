@@ -6,24 +6,27 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // A queued CLOSE frame must reach the peer even if its room runs out of credit and then ends.
 func TestSessionIsClosedAlthoughItsRoomEnds(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	p.handler.onData = func(uint32, []byte) {}
-	s := &Session{Channel: 1, Room: 5, Epoch: 9}
-	l := p.near.Downlink(5, 9)
-	l.Open(s)
-	for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
-		l.Data(s, seq, make([]byte, 30<<10), false)
-	}
-	l.Close(s, 61, wire.CodeRoomNotFound)
-	l.End()
-	p.near.Flush()
-	expectLines(t, p.handler, "open 1 5 9  next 0 resumed false", "closed 1 61 4000")
+	memnet.Test(t, func(t *testing.T) {
+		p := nativePair(t, testConfig(), Registration{})
+		p.handler.onData = func(uint32, []byte) {}
+		s := &Session{Channel: 1, Room: 5, Epoch: 9}
+		l := p.near.Downlink(5, 9)
+		l.Open(s)
+		for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
+			l.Data(s, seq, make([]byte, 30<<10), false)
+		}
+		l.Close(s, 61, wire.CodeRoomNotFound)
+		l.End()
+		p.near.Flush()
+		expectLines(t, p.handler, "open 1 5 9  next 0 resumed false", "closed 1 61 4000")
+	})
 }
 
 // drainingCarrier reports congestion once, and drains before the caller of Pending can react.
@@ -88,8 +91,7 @@ func TestRoomBesideStuckRoomsWaitsForTheConnectionOnly(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = cfg.RoomMark
 	cfg.Heartbeat, cfg.NativeIdle = 20*time.Second, time.Minute // a heartbeat would wake the sender and hide a missed wakeup
-	t.Run("connection", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, nativePair(t, cfg, Registration{})) })
-	t.Run("carried", func(t *testing.T) { roomWaitsForTheConnectionOnly(t, cfg, carrierPair(t, cfg)) })
+	forEachTransportWith(t, cfg, func(t *testing.T, p *pair) { roomWaitsForTheConnectionOnly(t, cfg, p) })
 }
 
 func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
@@ -164,8 +166,7 @@ func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
 func TestManyStuckRoomsDoNotDelayAnother(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = 4 * cfg.RoomMark
-	t.Run("connection", func(t *testing.T) { manyStuckRoomsDoNotDelayAnother(t, nativePair(t, cfg, Registration{})) })
-	t.Run("carried", func(t *testing.T) { manyStuckRoomsDoNotDelayAnother(t, carrierPair(t, cfg)) })
+	forEachTransportWith(t, cfg, manyStuckRoomsDoNotDelayAnother)
 }
 
 func manyStuckRoomsDoNotDelayAnother(t *testing.T, p *pair) {

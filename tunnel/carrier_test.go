@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -125,24 +126,26 @@ func carrierPair(t testing.TB, cfg Config) *pair {
 }
 
 func TestFarReportsNotOwner(t *testing.T) {
-	p := carrierPair(t, testConfig())
-	l := p.near.Downlink(5, 9)
-	l.Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
-	p.near.Flush()
-	expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false")
-	far := p.far.(*Far)
-	far.Uplink(5, 9).ToAll(0, []byte("before"), false)
-	far.Downlink(5, 9).NotOwner()
-	far.Uplink(5, 8).ToSession(1, 1, []byte("late"), false)
-	far.Flush()
-	expectLines(t, p.sink, "all 5 9 but 0 before false", "not owner 5 9")
-	if n := len(far.chans.byID); n != 0 {
-		t.Errorf("%d channels of it are left", n)
-	}
-	l.End()
-	p.near.Downlink(5, 10).Open(&Session{Channel: 2, Room: 5, Epoch: 10, User: "u"})
-	p.near.Flush()
-	expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false", "open 2 5 10 u next 0 resumed false")
+	memnet.Test(t, func(t *testing.T) {
+		p := carrierPair(t, testConfig())
+		l := p.near.Downlink(5, 9)
+		l.Open(&Session{Channel: 1, Room: 5, Epoch: 9, User: "u"})
+		p.near.Flush()
+		expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false")
+		far := p.far.(*Far)
+		far.Uplink(5, 9).ToAll(0, []byte("before"), false)
+		far.Downlink(5, 9).NotOwner()
+		far.Uplink(5, 8).ToSession(1, 1, []byte("late"), false)
+		far.Flush()
+		expectLines(t, p.sink, "all 5 9 but 0 before false", "not owner 5 9")
+		if n := len(far.chans.byID); n != 0 {
+			t.Errorf("%d channels of it are left", n)
+		}
+		l.End()
+		p.near.Downlink(5, 10).Open(&Session{Channel: 2, Room: 5, Epoch: 10, User: "u"})
+		p.near.Flush()
+		expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false", "open 2 5 10 u next 0 resumed false")
+	})
 }
 
 // Both ends reject connection-level frames and malformed frames without calling their handlers.
@@ -190,17 +193,19 @@ func TestChannelIsOpenedOnce(t *testing.T) {
 }
 
 func TestCloseFrameEndsFar(t *testing.T) {
-	p := carrierPair(t, testConfig())
-	p.nearMux.sendControl(&wire.Frame{Type: wire.Close, Code: wire.CodeTakenOver})
-	p.near.Flush()
-	if reason := p.backendRun.awaitReason(t); reason != ReasonRefused {
-		t.Error(reason)
-	}
-	select {
-	case <-p.far.Done():
-	case <-time.After(testTimeout):
-		t.Error("the other end is not over")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		p := carrierPair(t, testConfig())
+		p.nearMux.sendControl(&wire.Frame{Type: wire.Close, Code: wire.CodeTakenOver})
+		p.near.Flush()
+		if reason := p.backendRun.awaitReason(t); reason != ReasonRefused {
+			t.Error(reason)
+		}
+		select {
+		case <-p.far.Done():
+		case <-time.After(testTimeout):
+			t.Error("the other end is not over")
+		}
+	})
 }
 
 // Ending a tunnel wakes its blocked senders. Afterwards, the tunnel must not send or deliver any frames.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -23,44 +24,50 @@ func startFetch(ctx context.Context, a *Attachment, bodySize int) <-chan fetchEn
 }
 
 func TestFetchTravelsInParts(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	ended := startFetch(t.Context(), p.backend, wire.MaxFragment)
-	want := []string{"fetch 1 kind 0 size 32781 with 32768", "fetch 1 kind 1 size 0 with 13"}
-	if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
-		t.Errorf("the node got %q, want %q", got, want)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		p := nativePair(t, testConfig(), Registration{})
+		ended := startFetch(t.Context(), p.backend, wire.MaxFragment)
+		want := []string{"fetch 1 kind 0 size 32781 with 32768", "fetch 1 kind 1 size 0 with 13"}
+		if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
+			t.Errorf("the node got %q, want %q", got, want)
+		}
 
-	response := slices.Repeat([]byte("abc"), wire.MaxFetchBody/3)
-	p.node.AnswerFetch(t.Context(), 1, response)
-	if end := <-ended; end.err != nil || !slices.Equal(end.response, response) {
-		t.Errorf("got %d bytes and %v", len(end.response), end.err)
-	}
+		response := slices.Repeat([]byte("abc"), wire.MaxFetchBody/3)
+		p.node.AnswerFetch(t.Context(), 1, response)
+		if end := <-ended; end.err != nil || !slices.Equal(end.response, response) {
+			t.Errorf("got %d bytes and %v", len(end.response), end.err)
+		}
+	})
 }
 
 func TestCanceledFetchIsAbortedAtTheNode(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := startFetch(ctx, p.backend, 0)
-	p.sink.await(t, 1)
+	memnet.Test(t, func(t *testing.T) {
+		p := nativePair(t, testConfig(), Registration{})
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := startFetch(ctx, p.backend, 0)
+		p.sink.await(t, 1)
 
-	cancel()
-	if end := <-ended; !errors.Is(end.err, context.Canceled) {
-		t.Errorf("got %v", end.err)
-	}
-	if got := p.sink.await(t, 2); !slices.Contains(got, "fetch 1 kind 2 size 0 with 0") {
-		t.Errorf("the node got %q", got)
-	}
+		cancel()
+		if end := <-ended; !errors.Is(end.err, context.Canceled) {
+			t.Errorf("got %v", end.err)
+		}
+		if got := p.sink.await(t, 2); !slices.Contains(got, "fetch 1 kind 2 size 0 with 0") {
+			t.Errorf("the node got %q", got)
+		}
+	})
 }
 
 func TestFetchEndsWithItsTunnel(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	ended := startFetch(t.Context(), p.backend, 0)
-	p.sink.await(t, 1)
+	memnet.Test(t, func(t *testing.T) {
+		p := nativePair(t, testConfig(), Registration{})
+		ended := startFetch(t.Context(), p.backend, 0)
+		p.sink.await(t, 1)
 
-	p.node.Close(ReasonPanic)
-	if end := <-ended; !errors.Is(end.err, ErrFetchLost) {
-		t.Errorf("got %v", end.err)
-	}
+		p.node.Close(ReasonPanic)
+		if end := <-ended; !errors.Is(end.err, ErrFetchLost) {
+			t.Errorf("got %v", end.err)
+		}
+	})
 }
 
 func TestInvalidFetchFrameIsRejected(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -16,8 +17,7 @@ import (
 func TestLargeMessagesOfManyRoomsAllArrive(t *testing.T) {
 	cfg := testConfig()
 	cfg.MaxMessage, cfg.MaxAssembly, cfg.TunnelMark = 2<<20, 4<<20, 64<<20
-	t.Run("connection", func(t *testing.T) { largeMessagesArrive(t, cfg, nativePair(t, cfg, Registration{})) })
-	t.Run("carried", func(t *testing.T) { largeMessagesArrive(t, cfg, carrierPair(t, cfg)) })
+	forEachTransportWith(t, cfg, func(t *testing.T, p *pair) { largeMessagesArrive(t, cfg, p) })
 }
 
 func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
@@ -78,21 +78,23 @@ func largeMessagesArrive(t *testing.T, cfg Config, p *pair) {
 
 // The receiver ends the tunnel if the announced sizes of unfinished messages add up to more than MaxAssembly.
 func TestTooManyUnfinishedMessagesEndTheTunnel(t *testing.T) {
-	cfg := testConfig()
-	cfg.MaxMessage, cfg.MaxAssembly = 1<<20, 4<<20
-	p := nativePair(t, cfg, Registration{})
-	var b []byte
-	for i := range wire.RoomID(5) {
-		p.node.Downlink(i, 9)
-		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Broadcast, Flags: wire.More, Room: i, Epoch: 9, Size: 1 << 20, Payload: []byte("x")})
-	}
-	if _, err := p.rawBackend.Write(b); err != nil {
-		t.Fatal(err)
-	}
-	if reason := p.nodeRun.awaitReason(t); reason != ReasonFrame {
-		t.Errorf("the tunnel ended with %s", reason)
-	}
-	if parts := p.nearMux.partialBytes; parts > cfg.MaxAssembly {
-		t.Errorf("unfinished messages take %d bytes", parts)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.MaxMessage, cfg.MaxAssembly = 1<<20, 4<<20
+		p := nativePair(t, cfg, Registration{})
+		var b []byte
+		for i := range wire.RoomID(5) {
+			p.node.Downlink(i, 9)
+			b = wire.AppendFrame(b, &wire.Frame{Type: wire.Broadcast, Flags: wire.More, Room: i, Epoch: 9, Size: 1 << 20, Payload: []byte("x")})
+		}
+		if _, err := p.rawBackend.Write(b); err != nil {
+			t.Fatal(err)
+		}
+		if reason := p.nodeRun.awaitReason(t); reason != ReasonFrame {
+			t.Errorf("the tunnel ended with %s", reason)
+		}
+		if parts := p.nearMux.partialBytes; parts > cfg.MaxAssembly {
+			t.Errorf("unfinished messages take %d bytes", parts)
+		}
+	})
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -21,51 +21,55 @@ import (
 const room1 wire.RoomID = 0x0123456789abcdef
 
 func TestLegacyWritesTheGoldenBytesInOrder(t *testing.T) {
-	tun, theirs, _, _ := legacyTunnel(t, testConfig())
-	tun.Confirm(wire.AppID{}, 1, 1)
-	tun.GoAway()
-	l := tun.Downlink(room1, 5)
-	alice := &Session{User: "alice", Room: room1}
-	l.New(wire.Creator{User: "alice"}, []byte{1, 2, 3})
-	l.Open(alice)
-	l.Data(alice, 1, []byte("hi"), false)
-	l.Data(alice, 2, nil, true)
-	l.Close(alice, 3, wire.CodeNormal)
-	l.NotOwner()
-	l.Released()
-	if tun.Queued() == 0 {
-		t.Error("written before Flush")
-	}
-	tun.Flush()
-	readExactly(t, theirs, testenv.Unhex("00000012000123456789abcdef05616c696365010203"+
-		"0000000f010123456789abcdef05616c696365"+"00000011030123456789abcdef05616c6963656869"+
-		"0000000f030123456789abcdef05616c696365"+"0000000f020123456789abcdef05616c696365"))
-	tun.SendConnected("abc")
-	readExactly(t, theirs, testenv.Unhex("000000050403616263"))
+	memnet.Test(t, func(t *testing.T) {
+		tun, theirs, _, _ := legacyTunnel(t, testConfig())
+		tun.Confirm(wire.AppID{}, 1, 1)
+		tun.GoAway()
+		l := tun.Downlink(room1, 5)
+		alice := &Session{User: "alice", Room: room1}
+		l.New(wire.Creator{User: "alice"}, []byte{1, 2, 3})
+		l.Open(alice)
+		l.Data(alice, 1, []byte("hi"), false)
+		l.Data(alice, 2, nil, true)
+		l.Close(alice, 3, wire.CodeNormal)
+		l.NotOwner()
+		l.Released()
+		if tun.Queued() == 0 {
+			t.Error("written before Flush")
+		}
+		tun.Flush()
+		readExactly(t, theirs, testenv.Unhex("00000012000123456789abcdef05616c696365010203"+
+			"0000000f010123456789abcdef05616c696365"+"00000011030123456789abcdef05616c6963656869"+
+			"0000000f030123456789abcdef05616c696365"+"0000000f020123456789abcdef05616c696365"))
+		tun.SendConnected("abc")
+		readExactly(t, theirs, testenv.Unhex("000000050403616263"))
+	})
 }
 
 func TestLegacyReadsEveryFrameAndAnswersNoPing(t *testing.T) {
-	_, theirs, sink, run := legacyTunnel(t, testConfig())
-	big := bytes.Repeat([]byte("x"), 9<<20)
-	b := hathora.AppendSendMessage(nil, room1, "alice", []byte("yo"))
-	b = hathora.AppendPing(b)
-	b = hathora.AppendSendMessage(b, room1, "", nil)
-	b = hathora.AppendCloseConnection(b, room1, "alice")
-	b = hathora.AppendSendMessage(b, room1, "alice", big)
-	go theirs.Write(b)
-	want := []string{"user " + room1.String() + " 0 alice yo", "user " + room1.String() + " 0  ", "close user " + room1.String() + " alice", "user " + room1.String() + " 0 alice 9437184 bytes"}
-	for i, got := range sink.await(t, 4) {
-		if got != want[i] {
-			t.Errorf("frame %d: %q, want %q", i, got, want[i])
+	memnet.Test(t, func(t *testing.T) {
+		_, theirs, sink, run := legacyTunnel(t, testConfig())
+		big := bytes.Repeat([]byte("x"), 9<<20)
+		b := hathora.AppendSendMessage(nil, room1, "alice", []byte("yo"))
+		b = hathora.AppendPing(b)
+		b = hathora.AppendSendMessage(b, room1, "", nil)
+		b = hathora.AppendCloseConnection(b, room1, "alice")
+		b = hathora.AppendSendMessage(b, room1, "alice", big)
+		go theirs.Write(b)
+		want := []string{"user " + room1.String() + " 0 alice yo", "user " + room1.String() + " 0  ", "close user " + room1.String() + " alice", "user " + room1.String() + " 0 alice 9437184 bytes"}
+		for i, got := range sink.await(t, 4) {
+			if got != want[i] {
+				t.Errorf("frame %d: %q, want %q", i, got, want[i])
+			}
 		}
-	}
-	theirs.CloseWrite()
-	if reason := run.awaitReason(t); reason != ReasonPeer {
-		t.Fatal(reason)
-	}
-	if rest, _ := io.ReadAll(theirs); len(rest) > 0 {
-		t.Fatalf("answered with %x", rest)
-	}
+		theirs.CloseWrite()
+		if reason := run.awaitReason(t); reason != ReasonPeer {
+			t.Fatal(reason)
+		}
+		if rest, _ := io.ReadAll(theirs); len(rest) > 0 {
+			t.Fatalf("answered with %x", rest)
+		}
+	})
 }
 
 func TestLegacyFramesThatEndTheTunnel(t *testing.T) {
@@ -84,46 +88,50 @@ func TestLegacyFramesThatEndTheTunnel(t *testing.T) {
 		{"cut off", ping + "\x00\x00\x00\x09\x00", ReasonPeer},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cfg := testConfig()
-			_, theirs, _, run := legacyTunnel(t, cfg)
-			io.WriteString(theirs, c.data)
-			theirs.CloseWrite()
-			if reason := run.awaitReason(t); reason != c.reason {
-				t.Fatalf("reason %s, want %s", reason, c.reason)
-			}
+			memnet.Test(t, func(t *testing.T) {
+				cfg := testConfig()
+				_, theirs, _, run := legacyTunnel(t, cfg)
+				io.WriteString(theirs, c.data)
+				theirs.CloseWrite()
+				if reason := run.awaitReason(t); reason != c.reason {
+					t.Fatalf("reason %s, want %s", reason, c.reason)
+				}
+			})
 		})
 	}
 }
 
 // The idle timeout applies only to backends that have sent a PING.
 func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
-	cfg := testConfig()
-	cfg.LegacyIdle = 50 * time.Millisecond
-	_, quiet, _, quietRun := legacyTunnel(t, cfg)
-	_, pinged, _, run := legacyTunnel(t, cfg)
-	pinged.Write(hathora.AppendPing(nil))
-	if reason := run.awaitReason(t); reason != ReasonIdle {
-		t.Fatal(reason)
-	}
-	select {
-	case err := <-quietRun.err:
-		t.Fatal(err)
-	default:
-	}
-	quiet.Close()
-	if reason := quietRun.awaitReason(t); reason != ReasonPeer {
-		t.Fatal(reason)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.LegacyIdle = 50 * time.Millisecond
+		_, quiet, _, quietRun := legacyTunnel(t, cfg)
+		_, pinged, _, run := legacyTunnel(t, cfg)
+		pinged.Write(hathora.AppendPing(nil))
+		if reason := run.awaitReason(t); reason != ReasonIdle {
+			t.Fatal(reason)
+		}
+		select {
+		case err := <-quietRun.err:
+			t.Fatal(err)
+		default:
+		}
+		quiet.Close()
+		if reason := quietRun.awaitReason(t); reason != ReasonPeer {
+			t.Fatal(reason)
+		}
+	})
 }
 
 // fillSocket sends messages on l until the kernel's buffers are full and the tunnel has queued atLeast bytes. It cannot rely
 // on Queued, which includes bytes that the kernel may still accept.
-func fillSocket(t *testing.T, tun Tunnel, backend *net.TCPConn, l Downlink, s *Session, atLeast int) {
+func fillSocket(t *testing.T, tun Tunnel, backend net.Conn, l Downlink, s *Session, atLeast int) {
 	t.Helper()
 	const socketBuffer = 256 << 10
 	const maxInKernel = 8 * socketBuffer // Linux doubles both buffers and may overfill them
-	if err := errors.Join(tun.(*legacy).tcpConn().SetWriteBuffer(socketBuffer), backend.SetReadBuffer(socketBuffer)); err != nil {
-		t.Fatal(err)
+	if socket, isReal := backend.(*net.TCPConn); isReal {
+		testenv.Check(t, errors.Join(tun.(*legacy).tcpConn().SetWriteBuffer(socketBuffer), socket.SetReadBuffer(socketBuffer)))
 	}
 	chunk := make([]byte, 64<<10)
 	for sent := 0; sent < atLeast+maxInKernel; sent += len(chunk) {
@@ -167,125 +175,136 @@ func TestLegacyBlocksTheRoomThatFillsTheQueue(t *testing.T) {
 
 // A message larger than TunnelMark must fit, or its sender would block forever.
 func TestLegacyHasSpaceForTheLargestMessage(t *testing.T) {
-	cfg := testConfig()
-	tun, theirs, _, _ := legacyTunnel(t, cfg)
-	l := tun.Downlink(1, 1)
-	if l.CheckSpace(cfg.MaxMessage) != nil {
-		t.Error("an idle tunnel has no space for it")
-	}
-	fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
-	wait := l.CheckSpace(cfg.MaxMessage)
-	if wait == nil {
-		t.Fatal("a full tunnel has space for it")
-	}
-	go io.Copy(io.Discard, theirs)
-	testenv.Receive(t, wait, "the channel of CheckSpace is not closed when the tunnel has drained")
-	if l.CheckSpace(cfg.MaxMessage) != nil {
-		t.Error("a drained tunnel has no space for it")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		tun, theirs, _, _ := legacyTunnel(t, cfg)
+		l := tun.Downlink(1, 1)
+		if l.CheckSpace(cfg.MaxMessage) != nil {
+			t.Error("an idle tunnel has no space for it")
+		}
+		fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, cfg.TunnelMark+1)
+		wait := l.CheckSpace(cfg.MaxMessage)
+		if wait == nil {
+			t.Fatal("a full tunnel has space for it")
+		}
+		go io.Copy(io.Discard, theirs)
+		testenv.Receive(t, wait, "the channel of CheckSpace is not closed when the tunnel has drained")
+		if l.CheckSpace(cfg.MaxMessage) != nil {
+			t.Error("a drained tunnel has no space for it")
+		}
+	})
 }
 
 func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
-	cfg := testConfig()
-	tun, theirs, _, run := legacyTunnel(t, cfg)
-	l := tun.Downlink(1, 1)
-	fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
-	wait := l.CheckSpace(1)
-	theirs.SetLinger(0)
-	theirs.Close()
-	run.awaitReason(t)
-	testenv.Receive(t, wait, "still waiting")
-	if l.CheckSpace(1<<20) != nil {
-		t.Error("an ended tunnel blocks senders")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		tun, theirs, _, run := legacyTunnel(t, cfg)
+		l := tun.Downlink(1, 1)
+		fillSocket(t, tun, theirs, l, &Session{User: "u", Room: 1}, 2*cfg.RoomMark)
+		wait := l.CheckSpace(1)
+		memnet.Reset(theirs)
+		run.awaitReason(t)
+		testenv.Receive(t, wait, "still waiting")
+		if l.CheckSpace(1<<20) != nil {
+			t.Error("an ended tunnel blocks senders")
+		}
+	})
 }
 
 // Proves rule 15.2.
 func TestBackendThatNeverReadsIsCut(t *testing.T) {
-	cfg := testConfig()
-	ours, theirs := testnet.Pair(t)
-	io.WriteString(theirs, registration)
-	opt := cfg.PipeOptions(100 * time.Millisecond)
-	nc := pipe.NewConn(ours, opt)
-	_, tun, err := Accept(context.Background(), nc, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
-	fillSocket(t, tun, theirs, tun.Downlink(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
-	if reason := run.awaitReason(t); reason != ReasonStalled {
-		t.Fatal(reason)
-	}
-	if q := tun.Queued(); q > opt.MaxPending {
-		t.Fatalf("%d bytes are still queued", q)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		ours, theirs := memnet.Pair(t)
+		io.WriteString(theirs, registration)
+		opt := cfg.PipeOptions(100 * time.Millisecond)
+		nc := pipe.NewConn(ours, opt)
+		_, tun, err := Accept(context.Background(), nc, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
+		fillSocket(t, tun, theirs, tun.Downlink(1, 1), &Session{User: "u", Room: 1}, cfg.RoomMark)
+		if reason := run.awaitReason(t); reason != ReasonStalled {
+			t.Fatal(reason)
+		}
+		if q := tun.Queued(); q > opt.MaxPending {
+			t.Fatalf("%d bytes are still queued", q)
+		}
+	})
 }
 
 // A tunnel that the node closes to free memory must end with ReasonStalled. ReasonPeer would suggest that the backend
 // crashed.
 func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
-	cfg := testConfig()
-	ours, theirs := testnet.Pair(t)
-	io.WriteString(theirs, registration)
-	opt := cfg.PipeOptions(testTimeout)
-	opt.Budget = memory.NewBudget(1 << 10)
-	nc := pipe.NewConn(ours, opt)
-	_, tun, err := Accept(context.Background(), nc, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
-	pipe.Base(nc).Charge(2 << 10)
-	if reason := run.awaitReason(t); reason != ReasonStalled {
-		t.Error(reason)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		ours, theirs := memnet.Pair(t)
+		io.WriteString(theirs, registration)
+		opt := cfg.PipeOptions(testTimeout)
+		opt.Budget = memory.NewBudget(1 << 10)
+		nc := pipe.NewConn(ours, opt)
+		_, tun, err := Accept(context.Background(), nc, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
+		pipe.Base(nc).Charge(2 << 10)
+		if reason := run.awaitReason(t); reason != ReasonStalled {
+			t.Error(reason)
+		}
+	})
 }
 
 func TestLegacyCloseCutsNoFrameInHalf(t *testing.T) {
-	tun, theirs, _, run := legacyTunnel(t, testConfig())
-	l := tun.Downlink(1, 1)
-	payload := make([]byte, 10_007)
-	for range 400 {
-		l.Data(&Session{User: "u", Room: 1}, 0, payload, false)
-	}
-	tun.Close("taken_over")
-	if reason := run.awaitReason(t); reason != "taken_over" {
-		t.Fatal(reason)
-	}
-	all, err := io.ReadAll(theirs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	frames := 0
-	for len(all) > 0 {
-		n := 4 + int(binary.BigEndian.Uint32(all))
-		if n > len(all) {
-			t.Fatalf("frame %d is cut at %d of %d bytes", frames, len(all), n)
+	memnet.Test(t, func(t *testing.T) {
+		tun, theirs, _, run := legacyTunnel(t, testConfig())
+		l := tun.Downlink(1, 1)
+		payload := make([]byte, 10_007)
+		for range 400 {
+			l.Data(&Session{User: "u", Room: 1}, 0, payload, false)
 		}
-		all = all[n:]
-		frames++
-	}
-	if frames != 400 {
-		t.Fatalf("%d frames", frames)
-	}
-	l.Data(&Session{User: "u", Room: 1}, 0, payload, false)
-	tun.Flush()
-	if tun.Queued() != 0 {
-		t.Error("a closed tunnel queues")
-	}
+		tun.Close("taken_over")
+		if reason := run.awaitReason(t); reason != "taken_over" {
+			t.Fatal(reason)
+		}
+		all, err := io.ReadAll(theirs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		frames := 0
+		for len(all) > 0 {
+			n := 4 + int(binary.BigEndian.Uint32(all))
+			if n > len(all) {
+				t.Fatalf("frame %d is cut at %d of %d bytes", frames, len(all), n)
+			}
+			all = all[n:]
+			frames++
+		}
+		if frames != 400 {
+			t.Fatalf("%d frames", frames)
+		}
+		l.Data(&Session{User: "u", Room: 1}, 0, payload, false)
+		tun.Flush()
+		if tun.Queued() != 0 {
+			t.Error("a closed tunnel queues")
+		}
+	})
 }
 
 func TestOversizedLegacyMessageIsDropped(t *testing.T) {
-	cfg := testConfig()
-	tun, theirs, _, _ := legacyTunnel(t, cfg)
-	l := tun.Downlink(room1, 1)
-	l.Data(&Session{User: "u"}, 0, make([]byte, 16<<20), false)
-	l.Close(&Session{User: "alice"}, 0, 0)
-	tun.Flush()
-	readExactly(t, theirs, testenv.Unhex("0000000f020123456789abcdef05616c696365"))
-	if n := cfg.Counters.total().DroppedTooBig.Load(); n != 1 {
-		t.Fatalf("%d dropped", n)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		tun, theirs, _, _ := legacyTunnel(t, cfg)
+		l := tun.Downlink(room1, 1)
+		l.Data(&Session{User: "u"}, 0, make([]byte, 16<<20), false)
+		l.Close(&Session{User: "alice"}, 0, 0)
+		tun.Flush()
+		readExactly(t, theirs, testenv.Unhex("0000000f020123456789abcdef05616c696365"))
+		if n := cfg.Counters.total().DroppedTooBig.Load(); n != 1 {
+			t.Fatalf("%d dropped", n)
+		}
+	})
 }
 
 func TestLegacyProbe(t *testing.T) {
@@ -315,48 +334,54 @@ func TestLegacyProbe(t *testing.T) {
 }
 
 func TestPanicOfASinkEndsOnlyItsTunnel(t *testing.T) {
-	cfg := testConfig()
-	ours, theirs := testnet.Pair(t)
-	io.WriteString(theirs, registration)
-	theirs.Write(hathora.AppendSendMessage(nil, 1, "u", nil))
-	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var sink Sink // a nil Sink panics on every call
-	if err := tun.Run(context.Background(), sink); ReasonOf(err) != ReasonPanic {
-		t.Fatal(err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		ours, theirs := memnet.Pair(t)
+		io.WriteString(theirs, registration)
+		theirs.Write(hathora.AppendSendMessage(nil, 1, "u", nil))
+		_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var sink Sink // a nil Sink panics on every call
+		if err := tun.Run(context.Background(), sink); ReasonOf(err) != ReasonPanic {
+			t.Fatal(err)
+		}
+	})
 }
 
 // A panic in the timer goroutine ends only its tunnel.
 func TestPanicBesideTheReaderEndsOnlyItsTunnel(t *testing.T) {
-	cfg := testConfig()
-	ours, _ := testnet.Pair(t)
-	c := newConn(Native, newPipeConn(ours, cfg), pipe.NewReader(ours, readBuffer), cfg)
-	err := c.run(context.Background(), func() error {
-		<-c.done
-		return nil
-	}, func() { panic("a mistake") })
-	if reason := ReasonOf(err); reason != ReasonPanic {
-		t.Errorf("it ended with %s", reason)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		ours, _ := memnet.Pair(t)
+		c := newConn(Native, newPipeConn(ours, cfg), pipe.NewReader(ours, readBuffer), cfg)
+		err := c.run(context.Background(), func() error {
+			<-c.done
+			return nil
+		}, func() { panic("a mistake") })
+		if reason := ReasonOf(err); reason != ReasonPanic {
+			t.Errorf("it ended with %s", reason)
+		}
+	})
 }
 
 // A legacy tunnel sends unreliable messages as ordinary messages, but drops them while the connection is congested.
 func TestLegacyTunnelDropsUnreliableMessagesInsteadOfQueueing(t *testing.T) {
-	cfg := testConfig()
-	tun, raw, _, _ := legacyTunnel(t, cfg)
-	l, s := tun.Downlink(5, 1), &Session{Room: 5, User: "u"}
-	l.Data(s, 0, []byte("position"), true)
-	tun.Flush()
-	readExactly(t, raw, hathora.AppendMessage(nil, 5, "u", []byte("position")))
-	for sent := 0; cfg.Counters.total().DroppedUnreliable.Load() == 0; sent++ {
-		if sent > 100 {
-			t.Fatal("an unreliable message is queued on a tunnel that is not read")
-		}
-		l.Data(s, 1, make([]byte, 1<<20), false)
-		tun.Flush()
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		tun, raw, _, _ := legacyTunnel(t, cfg)
+		l, s := tun.Downlink(5, 1), &Session{Room: 5, User: "u"}
 		l.Data(s, 0, []byte("position"), true)
-	}
+		tun.Flush()
+		readExactly(t, raw, hathora.AppendMessage(nil, 5, "u", []byte("position")))
+		for sent := 0; cfg.Counters.total().DroppedUnreliable.Load() == 0; sent++ {
+			if sent > 100 {
+				t.Fatal("an unreliable message is queued on a tunnel that is not read")
+			}
+			l.Data(s, 1, make([]byte, 1<<20), false)
+			tun.Flush()
+			l.Data(s, 0, []byte("position"), true)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -28,10 +29,18 @@ func expectLines(t *testing.T, n *recorder, want ...string) {
 	}
 }
 
-// forEachTransport runs a test over a connection and over a Carrier.
+// forEachTransport runs a test in fake time, over a connection and over a Carrier.
 func forEachTransport(t *testing.T, test func(t *testing.T, p *pair)) {
-	t.Run("connection", func(t *testing.T) { test(t, nativePair(t, testConfig(), Registration{})) })
-	t.Run("carried", func(t *testing.T) { test(t, carrierPair(t, testConfig())) })
+	forEachTransportWith(t, testConfig(), test)
+}
+
+func forEachTransportWith(t *testing.T, cfg Config, test func(t *testing.T, p *pair)) {
+	t.Run("connection", func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) { test(t, nativePair(t, cfg, Registration{})) })
+	})
+	t.Run("carried", func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) { test(t, carrierPair(t, cfg)) })
+	})
 }
 
 func TestNativeConversation(t *testing.T) { forEachTransport(t, nativeConversation) }
@@ -315,64 +324,70 @@ func TestNativeFramesThatEndTheTunnel(t *testing.T) {
 		{"closed with a code", frame(wire.Frame{Type: wire.Close, Code: wire.CodeGoingAway}), ReasonPeer},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p := nativePair(t, testConfig(), Registration{})
-			p.node.Downlink(5, 9)
-			p.rawBackend.Write([]byte(c.data))
-			p.rawBackend.CloseWrite()
-			if reason := p.nodeRun.awaitReason(t); reason != c.reason {
-				t.Fatalf("reason %s, want %s", reason, c.reason)
-			}
+			memnet.Test(t, func(t *testing.T) {
+				p := nativePair(t, testConfig(), Registration{})
+				p.node.Downlink(5, 9)
+				p.rawBackend.Write([]byte(c.data))
+				p.rawBackend.CloseWrite()
+				if reason := p.nodeRun.awaitReason(t); reason != c.reason {
+					t.Fatalf("reason %s, want %s", reason, c.reason)
+				}
+			})
 		})
 	}
 }
 
 // The tunnel drops and counts well-formed frames that it cannot deliver, and stays open.
 func TestNativeFramesThatAreDropped(t *testing.T) {
-	cfg := testConfig()
-	p := nativePair(t, cfg, Registration{})
-	p.node.Downlink(5, 9)
-	var b []byte
-	emit := func(f wire.Frame) { b = wire.AppendFrame(b, &f) }
-	emit(wire.Frame{Type: wire.Data, Channel: 77, Seq: 1})
-	emit(wire.Frame{Type: wire.Accept, Channel: 77})
-	emit(wire.Frame{Type: wire.Ack, Channel: 77})
-	emit(wire.Frame{Type: wire.Close, Channel: 77})
-	emit(wire.Frame{Type: wire.Credit, Room: 99, Size: 1 << 31})
-	cont := wire.Frame{Type: wire.Broadcast, Flags: wire.Cont, Seq: 4, Room: 5, Epoch: 9, Payload: []byte("x")}
-	emit(cont)
-	emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 5, Room: 5, Epoch: 9, Size: 600 << 10})
-	emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 6, Room: 5, Epoch: 9, Size: 600 << 10})
-	emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 1, Room: 44, Epoch: 9, Size: 100})
-	emit(wire.Frame{Type: wire.Broadcast, Room: 44, Epoch: 9, Payload: []byte("no line")})
-	emit(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 8, Payload: []byte("old epoch")})
-	emit(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 9, Payload: []byte("good")})
-	p.rawBackend.Write(b)
-	expectLines(t, p.sink, "all 18 9 but 0 no line false", "all 5 8 but 0 old epoch false", "all 5 9 but 0 good false")
-	if n := cfg.Counters.total().DroppedChannel.Load(); n != 3 {
-		t.Errorf("%d frames of unknown channels dropped, want 3", n)
-	}
-	if n := cfg.Counters.total().DroppedAssembly.Load(); n != 3 {
-		t.Errorf("%d fragments dropped, want 3", n)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		p := nativePair(t, cfg, Registration{})
+		p.node.Downlink(5, 9)
+		var b []byte
+		emit := func(f wire.Frame) { b = wire.AppendFrame(b, &f) }
+		emit(wire.Frame{Type: wire.Data, Channel: 77, Seq: 1})
+		emit(wire.Frame{Type: wire.Accept, Channel: 77})
+		emit(wire.Frame{Type: wire.Ack, Channel: 77})
+		emit(wire.Frame{Type: wire.Close, Channel: 77})
+		emit(wire.Frame{Type: wire.Credit, Room: 99, Size: 1 << 31})
+		cont := wire.Frame{Type: wire.Broadcast, Flags: wire.Cont, Seq: 4, Room: 5, Epoch: 9, Payload: []byte("x")}
+		emit(cont)
+		emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 5, Room: 5, Epoch: 9, Size: 600 << 10})
+		emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 6, Room: 5, Epoch: 9, Size: 600 << 10})
+		emit(wire.Frame{Type: wire.Broadcast, Flags: wire.More, Seq: 1, Room: 44, Epoch: 9, Size: 100})
+		emit(wire.Frame{Type: wire.Broadcast, Room: 44, Epoch: 9, Payload: []byte("no line")})
+		emit(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 8, Payload: []byte("old epoch")})
+		emit(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 9, Payload: []byte("good")})
+		p.rawBackend.Write(b)
+		expectLines(t, p.sink, "all 18 9 but 0 no line false", "all 5 8 but 0 old epoch false", "all 5 9 but 0 good false")
+		if n := cfg.Counters.total().DroppedChannel.Load(); n != 3 {
+			t.Errorf("%d frames of unknown channels dropped, want 3", n)
+		}
+		if n := cfg.Counters.total().DroppedAssembly.Load(); n != 3 {
+			t.Errorf("%d fragments dropped, want 3", n)
+		}
+	})
 }
 
 func TestNativeSilenceEndsTheTunnel(t *testing.T) {
-	cfg := testConfig()
-	cfg.Heartbeat, cfg.NativeIdle = 10*time.Millisecond, 50*time.Millisecond
-	ours, theirs := testnet.Pair(t)
-	b := wire.AppendHello(nil, wire.OurHello())
-	body := wire.RegisterBody{Credit: window, Secret: []byte("s"), BackendName: []byte("i")}
-	theirs.Write(wire.AppendFrame(b, &wire.Frame{Type: wire.Register, Payload: body.Append(nil)}))
-	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	tun.Confirm(wire.AppID{}, 1, 1)
-	tun.Flush()
-	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
-	if reason := run.awaitReason(t); reason != ReasonIdle {
-		t.Fatal(reason)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Heartbeat, cfg.NativeIdle = 10*time.Millisecond, 50*time.Millisecond
+		ours, theirs := memnet.Pair(t)
+		b := wire.AppendHello(nil, wire.OurHello())
+		body := wire.RegisterBody{Credit: window, Secret: []byte("s"), BackendName: []byte("i")}
+		theirs.Write(wire.AppendFrame(b, &wire.Frame{Type: wire.Register, Payload: body.Append(nil)}))
+		_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tun.Confirm(wire.AppID{}, 1, 1)
+		tun.Flush()
+		run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
+		if reason := run.awaitReason(t); reason != ReasonIdle {
+			t.Fatal(reason)
+		}
+	})
 }
 
 func TestHeartbeatsKeepBothEndsAndCarryLoad(t *testing.T) {
@@ -436,41 +451,45 @@ func notOwnerDropsQueuedFrames(t *testing.T, p *pair) {
 }
 
 func TestCloseSendsItsReason(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	p.node.Close("taken_over")
-	if reason := p.nodeRun.awaitReason(t); reason != "taken_over" {
-		t.Error(reason)
-	}
-	err := <-p.backendRun.err
-	p.backendRun.err <- err
-	if ReasonOf(err) != ReasonRefused || !strings.Contains(err.Error(), "taken_over") {
-		t.Fatal(err)
-	}
-	select {
-	case <-p.backend.Done():
-	default:
-		t.Error("the attachment is not done")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		p := nativePair(t, testConfig(), Registration{})
+		p.node.Close("taken_over")
+		if reason := p.nodeRun.awaitReason(t); reason != "taken_over" {
+			t.Error(reason)
+		}
+		err := <-p.backendRun.err
+		p.backendRun.err <- err
+		if ReasonOf(err) != ReasonRefused || !strings.Contains(err.Error(), "taken_over") {
+			t.Fatal(err)
+		}
+		select {
+		case <-p.backend.Done():
+		default:
+			t.Error("the attachment is not done")
+		}
+	})
 }
 
 func TestEndedTunnelQueuesNothing(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	l := p.node.Downlink(5, 9)
-	s := &Session{Channel: 1, Room: 5, Epoch: 9}
-	l.Open(s)
-	p.nodeRun.cancel()
-	p.nodeRun.awaitReason(t)
-	for range 100 {
-		l.Data(s, 1, make([]byte, 30<<10), false)
-		l.New(wire.Creator{User: "u"}, make([]byte, 100<<10))
-	}
-	p.node.Flush()
-	if q := p.node.Queued(); q > highWater {
-		t.Fatalf("%d bytes are queued", q)
-	}
-	if l.CheckSpace(1<<20) != nil {
-		t.Error("an ended tunnel blocks senders")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		p := nativePair(t, testConfig(), Registration{})
+		l := p.node.Downlink(5, 9)
+		s := &Session{Channel: 1, Room: 5, Epoch: 9}
+		l.Open(s)
+		p.nodeRun.cancel()
+		p.nodeRun.awaitReason(t)
+		for range 100 {
+			l.Data(s, 1, make([]byte, 30<<10), false)
+			l.New(wire.Creator{User: "u"}, make([]byte, 100<<10))
+		}
+		p.node.Flush()
+		if q := p.node.Queued(); q > highWater {
+			t.Fatalf("%d bytes are queued", q)
+		}
+		if l.CheckSpace(1<<20) != nil {
+			t.Error("an ended tunnel blocks senders")
+		}
+	})
 }
 
 // Each room's messages arrive in order while several rooms send concurrently.

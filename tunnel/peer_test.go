@@ -15,8 +15,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -200,13 +200,13 @@ type pair struct {
 	sink, handler       *recorder
 	nodeRun, backendRun *backgroundRun
 	registration        *Registration
-	rawNode, rawBackend *net.TCPConn
+	rawNode, rawBackend memnet.HalfCloser
 }
 
 func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 	t.Helper()
 	p := &pair{sink: newRecorder(), handler: newRecorder()}
-	p.rawNode, p.rawBackend = testnet.Pair(t)
+	p.rawNode, p.rawBackend = memnet.Pair(t)
 	if reg.Secret == "" {
 		reg.Secret, reg.BackendName = "s3cr3t", "store-1"
 	}
@@ -234,9 +234,9 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 }
 
 // legacyTunnel starts the node's end of a legacy tunnel. The test acts as the backend on the returned socket.
-func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *recorder, *backgroundRun) {
+func legacyTunnel(t testing.TB, cfg Config) (Tunnel, memnet.HalfCloser, *recorder, *backgroundRun) {
 	t.Helper()
-	ours, theirs := testnet.Pair(t)
+	ours, theirs := memnet.Pair(t)
 	io.WriteString(theirs, `{"appSecret":"s3cr3t","storeId":"store-1"}`)
 	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
 	if err != nil {

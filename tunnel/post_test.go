@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -16,24 +17,26 @@ func (n *recorder) PostAnswered(try PostTry, result wire.PostResult) {
 }
 
 func TestPostFramesReachBothEnds(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	if !p.backend.SupportsPosts() || p.backend.App() != (wire.AppID{1}) {
-		t.Fatalf("the backend has the app %v, or lacks FeaturePosts", p.backend.App())
-	}
-	up := p.backend.Uplink(7, 2)
-	up.Post(9, wire.PostRequest{Target: "top", Batch: make([]byte, wire.MaxPostPayload-4)})
-	up.Release()
-	p.backend.Flush()
-	want := []string{"post {7 2 9} top 33020", "released 7 2"}
-	if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
-		t.Errorf("the node got %q, want %q", got, want)
-	}
-	p.node.AnswerPost(PostTry{7, 2, 9}, wire.PostResult{Code: wire.CodeTryLater, Body: []byte("busy")})
-	p.node.Flush()
-	want = []string{"answer {7 2 9} 0 1013 busy"}
-	if got := p.handler.await(t, len(want)); !slices.Equal(got, want) {
-		t.Errorf("the backend got %q, want %q", got, want)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		p := nativePair(t, testConfig(), Registration{})
+		if !p.backend.SupportsPosts() || p.backend.App() != (wire.AppID{1}) {
+			t.Fatalf("the backend has the app %v, or lacks FeaturePosts", p.backend.App())
+		}
+		up := p.backend.Uplink(7, 2)
+		up.Post(9, wire.PostRequest{Target: "top", Batch: make([]byte, wire.MaxPostPayload-4)})
+		up.Release()
+		p.backend.Flush()
+		want := []string{"post {7 2 9} top 33020", "released 7 2"}
+		if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
+			t.Errorf("the node got %q, want %q", got, want)
+		}
+		p.node.AnswerPost(PostTry{7, 2, 9}, wire.PostResult{Code: wire.CodeTryLater, Body: []byte("busy")})
+		p.node.Flush()
+		want = []string{"answer {7 2 9} 0 1013 busy"}
+		if got := p.handler.await(t, len(want)); !slices.Equal(got, want) {
+			t.Errorf("the backend got %q, want %q", got, want)
+		}
+	})
 }
 
 func TestWakeWithABodyIsAPost(t *testing.T) {
