@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -19,7 +16,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/sdk/store"
-	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -46,20 +43,16 @@ type alarmFixture struct {
 }
 
 func alarmTest(t *testing.T, cfg BackendConfig, test func(f *alarmFixture)) {
-	synctest.Test(t, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		f := &alarmFixture{start: time.Now(), warnings: newEventLog()}
 		f.onLoad, f.onSave, f.onAlarm = func(*Room) {}, func(*Room) {}, func(*Room) error { return nil }
-		node := &tunnelNode{eventLog: newEventLog(), t: t, tunnels: make(chan *nodeTunnel, 16)}
+		node := newTunnelNode(t)
+		node.resumes.Store(true)
+		node.newSink = func(tun tunnel.Tunnel) tunnel.Sink { return &alarmSink{&sink{node}, f, tun} }
 		f.requestFixture = requestFixture{tunnelNode: node, t: t, epoch: 1}
-		cfg.Addrs, cfg.Secret, cfg.FixedAddrs, cfg.Store = []string{refusingAddr}, "s", true, f
+		cfg.Addrs, cfg.Plain, cfg.FixedAddrs, cfg.Store = []string{node.addr()}, true, true, f
 		cfg.Log = slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: slog.LevelWarn}))
-		b, err := NewBackend(cfg, f.handlers())
-		testenv.Check(t, err)
-		b.connector.nodes.Connect = f.connect
-		ctx, cancel := context.WithCancel(context.Background())
-		var running sync.WaitGroup
-		running.Go(func() { _ = b.Run(ctx) })
-		f.backend, f.stop = b, func() error { cancel(); running.Wait(); return nil }
+		f.backend, f.stop = runBackend(t, cfg, f.handlers())
 		defer func() { _ = f.stop() }()
 		f.tun = f.nextTunnel(t)
 		test(f)
@@ -162,28 +155,12 @@ func (f *alarmFixture) obey(r *Room, commands string) {
 	}
 }
 
-func (f *alarmFixture) connect(context.Context, string, netip.AddrPort) (net.Conn, error) {
-	ours, theirs := net.Pipe()
-	go func() {
-		reg, tun, err := tunnel.Accept(context.Background(), ours, tunnel.Default())
-		if err != nil {
-			return
-		}
-		tun.Confirm(wire.AppID{}, 7, 1)
-		tun.Flush()
-		f.tunnels <- &nodeTunnel{Tunnel: tun, reg: reg, raw: ours}
-		_ = tun.Run(context.Background(), &alarmSink{&sink{f.tunnelNode}, f, tun})
-	}()
-	return theirs, nil
-}
-
 type alarmSink struct {
 	*sink
 	f   *alarmFixture
 	tun tunnel.Tunnel
 }
 
-func (s *alarmSink) Load(tunnel.Load)                     {}
 func (s *alarmSink) RoomAccepted(wire.RoomID, wire.Epoch) {}
 func (s *alarmSink) Sequence(uint32, uint64, uint64)      {}
 func (s *alarmSink) SessionAccepted(uint32)               {}

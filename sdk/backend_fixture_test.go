@@ -17,8 +17,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -106,23 +106,22 @@ func (j *eventLog) expect(t testing.TB, want ...string) {
 	j.mu.Unlock()
 }
 
-// tunnelNode is a fake node that accepts tunnels and records the frames that backends send.
+// tunnelNode is a fake node that accepts tunnels and records the frames that backends send. Under memnet.Test, it listens in memory.
 type tunnelNode struct {
 	*eventLog
-	t                 testing.TB
-	ln                net.Listener
-	nodes             nodelist.Directory
-	tunnels           chan *nodeTunnel
-	rejectReasons     chan string                    // reasons for rejecting the next registrations
-	quiet             bool                           // omit acknowledgements and joins from the log
-	tlsConfig         *tls.Config                    // nil without TLS
-	heartbeatInterval atomic.Int64                   // zero selects the default
-	stall             chan struct{}                  // if set, sink.ToSession blocks until this channel is closed
-	lease             atomic.Pointer[lease.Deadline] // if set, the node grants leases
-	resumes           atomic.Bool                    // if set, the node offers wire.FeatureResume
-	responses         sync.Map                       // *testResponse by channel; their frames are not recorded
-	stallFrames       atomic.Pointer[eventLog]       // if set, it records the frames Stall
-	heartbeats        chan struct{}                  // receives a value for each backend heartbeat
+	t             testing.TB
+	ln            net.Listener
+	nodes         nodelist.Directory
+	tunnels       chan *nodeTunnel
+	rejectReasons chan string                     // reasons for rejecting the next registrations
+	quiet         bool                            // omit acknowledgements and joins from the log
+	tlsConfig     *tls.Config                     // nil without TLS
+	stall         chan struct{}                   // if set, sink.ToSession blocks until this channel is closed
+	lease         atomic.Pointer[lease.Deadline]  // if set, the node grants leases
+	resumes       atomic.Bool                     // if set, the node offers wire.FeatureResume
+	responses     sync.Map                        // *testResponse by channel; their frames are not recorded
+	stallFrames   atomic.Pointer[eventLog]        // if set, it records the frames Stall
+	newSink       func(tunnel.Tunnel) tunnel.Sink // if set, its result replaces the sink of each tunnel
 }
 
 // nodeTunnel is the node's side of a tunnel.
@@ -136,10 +135,9 @@ type nodeTunnel struct {
 func newTunnelNode(t testing.TB) *tunnelNode { return newSecureTunnelNode(t, nil) }
 
 func newSecureTunnelNode(t testing.TB, secure *tls.Config) *tunnelNode {
-	ln := testnet.Listen(t)
+	ln := memnet.Listen(t)
 	c := &tunnelNode{
 		eventLog: newEventLog(), t: t, ln: ln, tlsConfig: secure, tunnels: make(chan *nodeTunnel, 16), rejectReasons: make(chan string, 16),
-		heartbeats: make(chan struct{}, 1000),
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -170,9 +168,6 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 		if cfg.NodeLease.Node = c.lease.Load(); cfg.NodeLease.Node != nil {
 			cfg.BackendLease = 400 * time.Millisecond
 		}
-		if beat := time.Duration(c.heartbeatInterval.Load()); beat > 0 {
-			cfg.Heartbeat = beat
-		}
 		reg, tun, err := tunnel.Accept(ctx, nc, cfg)
 		if err != nil && strings.Contains(err.Error(), tunnel.ReasonProbeOnly) { // a backend measures its nodes after some seconds
 			continue
@@ -190,9 +185,13 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 		}
 		tun.Confirm(wire.AppID{}, 7, gen)
 		tun.Flush()
+		var frames tunnel.Sink = &sink{c}
+		if c.newSink != nil {
+			frames = c.newSink(tun)
+		}
 		wg.Go(func() {
 			defer close(a.ended)
-			_ = tun.Run(ctx, &sink{c})
+			_ = tun.Run(ctx, frames)
 		})
 		c.tunnels <- a
 	}
@@ -204,8 +203,7 @@ func (c *tunnelNode) nextTunnel(t testing.TB) *nodeTunnel {
 }
 
 func (a *nodeTunnel) resetConn() {
-	a.raw.(*net.TCPConn).SetLinger(0)
-	a.raw.Close()
+	memnet.Reset(a.raw)
 	<-a.ended
 }
 
@@ -275,7 +273,7 @@ func (s *sink) Sequence(ch uint32, next, first uint64) {
 func (s *sink) Repeat(ch uint32, seq uint64) { s.record("repeat %d %d", ch, seq) }
 func (s *sink) Mute(ch uint32)               { s.record("mute %d", ch) }
 func (s *sink) Gap(ch uint32)                { s.record("gap %d", ch) }
-func (s *sink) Load(tunnel.Load)             { s.heartbeats <- struct{}{} }
+func (s *sink) Load(tunnel.Load)             {}
 func (s *sink) Leaving()                     { s.record("leaving") }
 func (s *sink) Flush()                       {}
 
@@ -289,21 +287,22 @@ func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop f
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- b.Run(ctx) }()
-	var once sync.Once
+	ctx, cancel := context.WithCancel(context.WithoutCancel(memnet.Context(t)))
 	var result error
-	stop = func() error {
-		once.Do(func() {
-			cancel()
-			select {
-			case result = <-ended:
-			case <-time.After(testTimeout):
-				t.Error("backend did not stop")
-			}
-		})
-		return result
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		result = b.Run(ctx)
+	}()
+	stop = func() error { // it takes no mutex, because a second caller would stop the fake clock
+		cancel()
+		select {
+		case <-ended:
+			return result
+		case <-time.After(testTimeout):
+			t.Error("backend did not stop")
+			return nil
+		}
 	}
 	t.Cleanup(func() { _ = stop() })
 	return b, stop

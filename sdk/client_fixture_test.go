@@ -10,8 +10,8 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -34,7 +34,7 @@ type nodeClient struct {
 }
 
 func newFakeNode(t testing.TB, web bool) *fakeNode {
-	return serveNode(t, testnet.Listen(t), web)
+	return serveNode(t, memnet.Listen(t), web)
 }
 
 func serveNode(t testing.TB, ln net.Listener, web bool) *fakeNode {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -39,7 +40,9 @@ func (c quicConn) Close() error         { return c.conn.CloseWithError(0, "") }
 // runBareClient runs a client without callbacks until stop is called. The channel receives the result of Run.
 func runBareClient(t *testing.T, addr string) (ended chan error, stop func()) {
 	t.Helper()
-	c, err := NewClient(ClientConfig{Addrs: []string{addr}, App: testApp, Room: "5", TLS: &tls.Config{InsecureSkipVerify: true}})
+	c, err := NewClient(ClientConfig{
+		Addrs: []string{addr}, App: testApp, Room: "5", TLS: &tls.Config{InsecureSkipVerify: true}, Dial: memnet.DialFunc(t),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,40 +55,44 @@ func runBareClient(t *testing.T, addr string) (ended chan error, stop func()) {
 
 // The client follows a close code's reconnect policy on every transport, both during and after the handshake.
 func TestClientHonoursCodesOnEveryTransport(t *testing.T) {
-	for transport, start := range map[string]func() *fakeNode{
-		"websocket": func() *fakeNode { return newFakeNode(t, true) },
-		"tcp":       func() *fakeNode { return newFakeNode(t, false) },
-		"quic":      func() *fakeNode { return serveNode(t, quicListener{newQUICNode(t).ln}, false) },
+	t.Parallel()
+	for _, code := range []wire.Code{
+		wire.CodeNormal, wire.CodeGoingAway, wire.CodeRoomNotFound, wire.CodeNoBackend, wire.CodeBadToken, wire.CodeUndelivered, 4250, 4750,
 	} {
-		for _, code := range []wire.Code{
-			wire.CodeNormal, wire.CodeGoingAway, wire.CodeRoomNotFound, wire.CodeNoBackend, wire.CodeBadToken, wire.CodeUndelivered, 4250, 4750,
-		} {
-			for _, late := range []bool{false, true} {
+		for _, late := range []bool{false, true} {
+			for transport, web := range map[string]bool{"websocket": true, "tcp": false} {
 				t.Run(fmt.Sprintf("%s/%d/late=%v", transport, code, late), func(t *testing.T) {
-					n := start()
-					ended, stop := runBareClient(t, n.addr())
-					peer := n.nextClient(t)
-					if late {
-						peer.accept(1, 1)
-						peer.send(wire.Frame{Type: wire.Close, Code: code, Payload: []byte("because")})
-					} else {
-						peer.reject(code, "because")
-					}
-					if code.Reconnect() != wire.ReconnectNever {
-						n.nextClient(t)
-						stop()
-						if err := <-ended; err != nil {
-							t.Fatal(err)
-						}
-						return
-					}
-					var closed *CloseError
-					if err := <-ended; !errors.As(err, &closed) || closed.Code != code || closed.Reason != "because" {
-						t.Fatalf("Run returned %v", err)
-					}
+					memnet.Test(t, func(t *testing.T) { checkClientHonoursCode(t, newFakeNode(t, web), code, late) })
 				})
 			}
+			// The client opens its own UDP socket, so QUIC needs the real clock.
+			t.Run(fmt.Sprintf("quic/%d/late=%v", code, late), func(t *testing.T) {
+				checkClientHonoursCode(t, serveNode(t, quicListener{newQUICNode(t).ln}, false), code, late)
+			})
 		}
+	}
+}
+
+func checkClientHonoursCode(t *testing.T, n *fakeNode, code wire.Code, late bool) {
+	ended, stop := runBareClient(t, n.addr())
+	peer := n.nextClient(t)
+	if late {
+		peer.accept(1, 1)
+		peer.send(wire.Frame{Type: wire.Close, Code: code, Payload: []byte("because")})
+	} else {
+		peer.reject(code, "because")
+	}
+	if code.Reconnect() != wire.ReconnectNever {
+		n.nextClient(t)
+		stop()
+		if err := <-ended; err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	var closed *CloseError
+	if err := <-ended; !errors.As(err, &closed) || closed.Code != code || closed.Reason != "because" {
+		t.Fatalf("Run returned %v", err)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -23,6 +24,9 @@ func runClient(t testing.TB, j *eventLog, cfg ClientConfig) (c *Client, stop fun
 	cfg.App, cfg.Room = testApp, "5"
 	if cfg.Token == "" && cfg.TokenSource == nil {
 		cfg.Token = "a-token"
+	}
+	if cfg.Dial == nil {
+		cfg.Dial = memnet.DialFunc(t)
 	}
 	cfg.OnMessage = func(b []byte) { j.record("message %s", abbreviate(b)) }
 	cfg.OnConnected = func(c Connected) { j.record("connected %v resumed %v", c.Room, c.Resumed) }
@@ -101,108 +105,114 @@ func TestClientOverWebSocketAndTCP(t *testing.T) {
 }
 
 func TestClientReconnectsResendsAndReportsGaps(t *testing.T) {
-	a, b, j := newFakeNode(t, true), newFakeNode(t, false), newEventLog()
-	c, _ := runClient(t, j, ClientConfig{Addrs: []string{a.addr(), b.addr()}})
-	next := func() *nodeClient {
-		select {
-		case peer := <-a.clients:
-			return peer
-		case peer := <-b.clients:
-			return peer
-		case <-time.After(testTimeout):
-			t.Fatal("no client")
-			return nil
+	memnet.Test(t, func(t *testing.T) {
+		a, b, j := newFakeNode(t, true), newFakeNode(t, false), newEventLog()
+		c, _ := runClient(t, j, ClientConfig{Addrs: []string{a.addr(), b.addr()}})
+		next := func() *nodeClient {
+			select {
+			case peer := <-a.clients:
+				return peer
+			case peer := <-b.clients:
+				return peer
+			case <-time.After(testTimeout):
+				t.Fatal("no client")
+				return nil
+			}
 		}
-	}
-	peer := next()
-	peer.accept(1, 1)
-	for i := 1; i <= 3; i++ {
-		c.Send(fmt.Append(nil, "m", i))
-		peer.readMessage(uint64(i))
-	}
-	peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, dataFrame(1, "one"))
-	j.expect(t, "connected 5 resumed false", "message one")
-	peer.nc.Close()
+		peer := next()
+		peer.accept(1, 1)
+		for i := 1; i <= 3; i++ {
+			c.Send(fmt.Append(nil, "m", i))
+			peer.readMessage(uint64(i))
+		}
+		peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, dataFrame(1, "one"))
+		j.expect(t, "connected 5 resumed false", "message one")
+		peer.nc.Close()
 
-	second := next()
-	if !second.resumed || second.body.Client != peer.body.Client || second.body.Next != 2 || second.body.Seen != 1 {
-		t.Fatalf("reconnected with %+v", second.body)
-	}
-	if second.web == peer.web {
-		t.Error("client retried the same node first")
-	}
-	second.accept(2, 4) // the backend's messages 2 and 3 are lost
-	second.send(wire.Frame{Type: wire.Gap, Seq: 4, Index: 4})
-	if string(second.readMessage(2)) != "m2" || string(second.readMessage(3)) != "m3" {
-		t.Error("unacknowledged messages were not resent")
-	}
-	j.expect(t, "disconnected", "connected 5 resumed true", "gap 2-3 lost 0 certain true", "gap 0-0 lost 0 certain false")
-	second.send(wire.Frame{Type: wire.Repeat, Seq: 3})
-	if string(second.readMessage(3)) != "m3" {
-		t.Error("client ignored Repeat")
-	}
-	c.Send([]byte("m4"))
-	second.readMessage(4)
-	second.send(wire.Frame{Type: wire.Lost, Index: 2, Seq: 3}, wire.Frame{Type: wire.Repeat, Seq: 3})
-	if string(second.readMessage(3)) != "m3" || string(second.readMessage(4)) != "m4" {
-		t.Error("the client did not repeat exactly the messages after the dropped one")
-	}
-	j.expect(t, "gap 0-0 lost 1 certain false")
-	second.nc.Close() // disconnect without acknowledging the remaining messages
-	third := next()
-	third.accept(3, 4)
-	if string(third.readMessage(3)) != "m3" || string(third.readMessage(4)) != "m4" {
-		t.Error("unacknowledged messages are not repeated")
-	}
-	j.expect(t, "disconnected", "connected 5 resumed true")
-	third.send(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
-	next()
+		second := next()
+		if !second.resumed || second.body.Client != peer.body.Client || second.body.Next != 2 || second.body.Seen != 1 {
+			t.Fatalf("reconnected with %+v", second.body)
+		}
+		if second.web == peer.web {
+			t.Error("client retried the same node first")
+		}
+		second.accept(2, 4) // the backend's messages 2 and 3 are lost
+		second.send(wire.Frame{Type: wire.Gap, Seq: 4, Index: 4})
+		if string(second.readMessage(2)) != "m2" || string(second.readMessage(3)) != "m3" {
+			t.Error("unacknowledged messages were not resent")
+		}
+		j.expect(t, "disconnected", "connected 5 resumed true", "gap 2-3 lost 0 certain true", "gap 0-0 lost 0 certain false")
+		second.send(wire.Frame{Type: wire.Repeat, Seq: 3})
+		if string(second.readMessage(3)) != "m3" {
+			t.Error("client ignored Repeat")
+		}
+		c.Send([]byte("m4"))
+		second.readMessage(4)
+		second.send(wire.Frame{Type: wire.Lost, Index: 2, Seq: 3}, wire.Frame{Type: wire.Repeat, Seq: 3})
+		if string(second.readMessage(3)) != "m3" || string(second.readMessage(4)) != "m4" {
+			t.Error("the client did not repeat exactly the messages after the dropped one")
+		}
+		j.expect(t, "gap 0-0 lost 1 certain false")
+		second.nc.Close() // disconnect without acknowledging the remaining messages
+		third := next()
+		third.accept(3, 4)
+		if string(third.readMessage(3)) != "m3" || string(third.readMessage(4)) != "m4" {
+			t.Error("unacknowledged messages are not repeated")
+		}
+		j.expect(t, "disconnected", "connected 5 resumed true")
+		third.send(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+		next()
+	})
 }
 
 func TestClientRenewsItsToken(t *testing.T) {
-	n, j := newFakeNode(t, false), newEventLog()
-	asked := 0
-	runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, TokenSource: func(_ context.Context, renew bool) (string, error) {
-		asked++
-		return fmt.Sprintf("token-%d-%v", asked, renew), nil
-	}})
-	peer := n.nextClient(t)
-	if string(peer.body.Token) != "token-1-false" {
-		t.Fatalf("token %q", peer.body.Token)
-	}
-	peer.accept(1, 1)
-	peer.send(wire.Frame{Type: wire.Token, Size: 60})
-	if f := peer.readFrame(); f.Type != wire.Token || string(f.Payload) != "token-2-true" {
-		t.Fatalf("%v %q", f.Type, f.Payload)
-	}
-	peer.send(wire.Frame{Type: wire.Close, Code: wire.CodeTokenExpired})
-	if peer = n.nextClient(t); string(peer.body.Token) != "token-3-true" {
-		t.Fatalf("token %q", peer.body.Token)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		n, j := newFakeNode(t, false), newEventLog()
+		asked := 0
+		runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, TokenSource: func(_ context.Context, renew bool) (string, error) {
+			asked++
+			return fmt.Sprintf("token-%d-%v", asked, renew), nil
+		}})
+		peer := n.nextClient(t)
+		if string(peer.body.Token) != "token-1-false" {
+			t.Fatalf("token %q", peer.body.Token)
+		}
+		peer.accept(1, 1)
+		peer.send(wire.Frame{Type: wire.Token, Size: 60})
+		if f := peer.readFrame(); f.Type != wire.Token || string(f.Payload) != "token-2-true" {
+			t.Fatalf("%v %q", f.Type, f.Payload)
+		}
+		peer.send(wire.Frame{Type: wire.Close, Code: wire.CodeTokenExpired})
+		if peer = n.nextClient(t); string(peer.body.Token) != "token-3-true" {
+			t.Fatalf("token %q", peer.body.Token)
+		}
+	})
 }
 
 func TestClientSendBufferIsBounded(t *testing.T) {
-	n, j := newFakeNode(t, false), newEventLog()
-	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 10_000})
-	peer := n.nextClient(t)
-	var err error
-	sent := 0
-	for ; err == nil; sent++ {
-		if sent > 100 {
-			t.Fatal("send buffer is unbounded")
+	memnet.Test(t, func(t *testing.T) {
+		n, j := newFakeNode(t, false), newEventLog()
+		c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 10_000})
+		peer := n.nextClient(t)
+		var err error
+		sent := 0
+		for ; err == nil; sent++ {
+			if sent > 100 {
+				t.Fatal("send buffer is unbounded")
+			}
+			err = c.Send(make([]byte, 1000))
 		}
-		err = c.Send(make([]byte, 1000))
-	}
-	if !errors.Is(err, ErrFull) || sent < 5 {
-		t.Fatalf("after %d messages: %v", sent, err)
-	}
-	peer.accept(1, 1)
-	for i := 1; i < sent; i++ {
-		peer.readMessage(uint64(i))
-	}
-	if err := c.Send(make([]byte, 1000)); err != nil {
-		t.Errorf("after the buffer was sent: %v", err)
-	}
+		if !errors.Is(err, ErrFull) || sent < 5 {
+			t.Fatalf("after %d messages: %v", sent, err)
+		}
+		peer.accept(1, 1)
+		for i := 1; i < sent; i++ {
+			peer.readMessage(uint64(i))
+		}
+		if err := c.Send(make([]byte, 1000)); err != nil {
+			t.Errorf("after the buffer was sent: %v", err)
+		}
+	})
 }
 
 func TestClientRejectsAnInvalidHandshake(t *testing.T) {
@@ -213,21 +223,23 @@ func TestClientRejectsAnInvalidHandshake(t *testing.T) {
 		"nothing":      "",
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newFakeNode(t, false)
-			c, err := NewClient(ClientConfig{Addrs: []string{n.addr()}, App: testApp, Room: "5"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			go func() {
-				peer := <-n.clients
-				peer.nc.Write([]byte(answer))
-				peer.nc.(*net.TCPConn).CloseWrite()
-			}()
-			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
-			defer cancel()
-			if conn, err := c.join.connect(ctx, n.addr()); conn != nil || err == nil {
-				t.Fatalf("connection: %v, %v", conn, err)
-			}
+			memnet.Test(t, func(t *testing.T) {
+				n := newFakeNode(t, false)
+				c, err := NewClient(ClientConfig{Addrs: []string{n.addr()}, App: testApp, Room: "5", Dial: memnet.DialFunc(t)})
+				if err != nil {
+					t.Fatal(err)
+				}
+				go func() {
+					peer := <-n.clients
+					peer.nc.Write([]byte(answer))
+					peer.nc.(memnet.HalfCloser).CloseWrite()
+				}()
+				ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+				defer cancel()
+				if conn, err := c.join.connect(ctx, n.addr()); conn != nil || err == nil {
+					t.Fatalf("connection: %v, %v", conn, err)
+				}
+			})
 		})
 	}
 }
@@ -257,20 +269,22 @@ func TestClientConfigIsChecked(t *testing.T) {
 
 // Rule 11.4: The Go client drops no message that `Send` has accepted, and logs a loss that no callback reports.
 func TestClientRepeatsMoreThanKeep(t *testing.T) {
-	n, j := newFakeNode(t, false), newEventLog()
-	c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 3 * (messageOverhead + 1)})
-	peer := n.nextClient(t)
-	peer.accept(1, 1)
-	for i := uint64(1); i <= 6; i++ {
-		if err := c.Send([]byte("x")); err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		n, j := newFakeNode(t, false), newEventLog()
+		c, _ := runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, Keep: 3 * (messageOverhead + 1)})
+		peer := n.nextClient(t)
+		peer.accept(1, 1)
+		for i := uint64(1); i <= 6; i++ {
+			if err := c.Send([]byte("x")); err != nil {
+				t.Fatal(err)
+			}
+			peer.readMessage(i)
 		}
-		peer.readMessage(i)
-	}
-	peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, wire.Frame{Type: wire.Repeat, Seq: 2})
-	for i := uint64(2); i <= 6; i++ {
-		peer.readMessage(i)
-	}
+		peer.send(wire.Frame{Type: wire.Ack, Seq: 1}, wire.Frame{Type: wire.Repeat, Seq: 2})
+		for i := uint64(2); i <= 6; i++ {
+			peer.readMessage(i)
+		}
+	})
 }
 
 // Proves rule 11.4.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -29,59 +30,63 @@ func cachedTokens() func(context.Context, bool) (string, error) {
 func TestClientReplacesARejectedToken(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeTokenExpired} {
 		t.Run(code.String(), func(t *testing.T) {
-			n := newFakeNode(t, false)
-			c, err := NewClient(ClientConfig{Addrs: []string{n.addr()}, App: testApp, Room: "5", TokenSource: cachedTokens()})
-			if err != nil {
-				t.Fatal(err)
-			}
-			ended := make(chan error, 1)
-			go func() { ended <- c.Run(t.Context()) }()
-			connect := func(token string) *nodeClient {
-				t.Helper()
-				peer := n.nextClient(t)
-				if string(peer.body.Token) != token {
-					t.Fatalf("the client connects with %s, want %s", peer.body.Token, token)
+			memnet.Test(t, func(t *testing.T) {
+				n := newFakeNode(t, false)
+				c, err := NewClient(ClientConfig{Addrs: []string{n.addr()}, App: testApp, Room: "5", TokenSource: cachedTokens(), Dial: memnet.DialFunc(t)})
+				if err != nil {
+					t.Fatal(err)
 				}
-				return peer
-			}
-			if err := c.Send([]byte("unsent")); err != nil {
-				t.Fatal(err)
-			}
-			connect("token-1").reject(code, "")
-			peer := connect("token-2")
-			peer.accept(1, 1)
-			if got := peer.readMessage(1); string(got) != "unsent" {
-				t.Errorf("the node got %q", got)
-			}
-			peer.nc.Close()
-			connect("token-2").reject(code, "")
-			connect("token-3").reject(code, "")
-			var closed *CloseError
-			if err := <-ended; !errors.As(err, &closed) || closed.Code != code {
-				t.Errorf("after two rejected tokens Run returned %v", err)
-			}
+				ended := make(chan error, 1)
+				go func() { ended <- c.Run(t.Context()) }()
+				connect := func(token string) *nodeClient {
+					t.Helper()
+					peer := n.nextClient(t)
+					if string(peer.body.Token) != token {
+						t.Fatalf("the client connects with %s, want %s", peer.body.Token, token)
+					}
+					return peer
+				}
+				if err := c.Send([]byte("unsent")); err != nil {
+					t.Fatal(err)
+				}
+				connect("token-1").reject(code, "")
+				peer := connect("token-2")
+				peer.accept(1, 1)
+				if got := peer.readMessage(1); string(got) != "unsent" {
+					t.Errorf("the node got %q", got)
+				}
+				peer.nc.Close()
+				connect("token-2").reject(code, "")
+				connect("token-3").reject(code, "")
+				var closed *CloseError
+				if err := <-ended; !errors.As(err, &closed) || closed.Code != code {
+					t.Errorf("after two rejected tokens Run returned %v", err)
+				}
+			})
 		})
 	}
 }
 
 func TestClientReportsAChangeOfUser(t *testing.T) {
-	n, logs := newFakeNode(t, false), make(logRecords, 100)
-	users := []string{"ann", "ann", "bob"}
-	runClient(t, newEventLog(), ClientConfig{
-		Addrs: []string{n.addr()}, Log: slog.New(slog.NewTextHandler(logs, nil)),
-		TokenSource: func(context.Context, bool) (string, error) {
-			user := users[0]
-			users = users[1:]
-			return "e30." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"id":%q}`, user)) + ".c2ln", nil
-		},
-	})
-	for range 2 {
-		peer := n.nextClient(t)
-		peer.accept(1, 1)
-		peer.nc.Close()
-		if got := logs.await(t, ""); !strings.Contains(got, "disconnected") {
-			t.Errorf("for the same user the client logs %s", got)
+	memnet.Test(t, func(t *testing.T) {
+		n, logs := newFakeNode(t, false), make(logRecords, 100)
+		users := []string{"ann", "ann", "bob"}
+		runClient(t, newEventLog(), ClientConfig{
+			Addrs: []string{n.addr()}, Log: slog.New(slog.NewTextHandler(logs, nil)),
+			TokenSource: func(context.Context, bool) (string, error) {
+				user := users[0]
+				users = users[1:]
+				return "e30." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"id":%q}`, user)) + ".c2ln", nil
+			},
+		})
+		for range 2 {
+			peer := n.nextClient(t)
+			peer.accept(1, 1)
+			peer.nc.Close()
+			if got := logs.await(t, ""); !strings.Contains(got, "disconnected") {
+				t.Errorf("for the same user the client logs %s", got)
+			}
 		}
-	}
-	logs.await(t, "another user")
+		logs.await(t, "another user")
+	})
 }

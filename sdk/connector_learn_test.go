@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -96,24 +97,28 @@ func acceptWithNodes(t *testing.T, own, other *fakeNode) *nodeClient {
 }
 
 func TestRejectionByALearnedNodeDoesNotStopTheClient(t *testing.T) {
-	for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeUnknownApp} {
-		own, foreign, j := newFakeNode(t, false), newFakeNode(t, false), newEventLog()
-		runClient(t, j, ClientConfig{Addrs: []string{own.addr()}})
-		acceptWithNodes(t, own, foreign).send(wire.Frame{Type: wire.Close, Code: wire.CodeRestart})
-		foreign.nextClient(t).write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Close, Code: code}))
-		own.nextClient(t).accept(1, 1)
-		j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeUnknownApp} {
+			own, foreign, j := newFakeNode(t, false), newFakeNode(t, false), newEventLog()
+			runClient(t, j, ClientConfig{Addrs: []string{own.addr()}})
+			acceptWithNodes(t, own, foreign).send(wire.Frame{Type: wire.Close, Code: wire.CodeRestart})
+			foreign.nextClient(t).write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Close, Code: code}))
+			own.nextClient(t).accept(1, 1)
+			j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true")
+		}
+	})
 }
 
 func TestClientWithOneAddressReachesALearnedNode(t *testing.T) {
-	for _, web := range []bool{false, true} {
-		first, second, j := newFakeNode(t, web), newFakeNode(t, web), newEventLog()
-		runClient(t, j, ClientConfig{Addrs: []string{first.addr()}})
-		acceptWithNodes(t, first, second).send(wire.Frame{Type: wire.GoAway})
-		second.nextClient(t).accept(1, 1)
-		j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		for _, web := range []bool{false, true} {
+			first, second, j := newFakeNode(t, web), newFakeNode(t, web), newEventLog()
+			runClient(t, j, ClientConfig{Addrs: []string{first.addr()}})
+			acceptWithNodes(t, first, second).send(wire.Frame{Type: wire.GoAway})
+			second.nextClient(t).accept(1, 1)
+			j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true")
+		}
+	})
 }
 
 // Rule 22.4: An SDK that has reached a node directly also tries the other nodes. TLS verifies the configured name there. The

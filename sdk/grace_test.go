@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -22,33 +22,37 @@ func TestGraceBelowTheMinimumIsRejected(t *testing.T) {
 }
 
 func TestBackendAsksForItsGrace(t *testing.T) {
-	c := newTunnelNode(t)
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Grace: 250 * time.Millisecond}, Handlers{})
-	if got := c.nextTunnel(t).reg.Grace; got != 250*time.Millisecond {
-		t.Errorf("the backend asks for %v", got)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		c := newTunnelNode(t)
+		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Grace: 250 * time.Millisecond}, Handlers{})
+		if got := c.nextTunnel(t).reg.Grace; got != 250*time.Millisecond {
+			t.Errorf("the backend asks for %v", got)
+		}
+	})
 }
 
 func TestBackendWarnsOnceOfANodeThatIgnoresItsGrace(t *testing.T) {
-	ln, records, attached := testnet.Listen(t), make(logRecords, 100), make(chan string, 100)
-	_, stop := runBackend(t, BackendConfig{
-		Addrs: []string{ln.Addr().String()}, Plain: true, Grace: tunnel.MinGrace, Log: slog.New(slog.NewTextHandler(records, nil)),
-		OnAttached: func(addr string) { attached <- addr },
-	}, Handlers{})
-	for range 2 {
-		nc := acceptAsOldNode(t, ln)
-		<-attached
-		nc.Close()
-	}
-	ln.Close()
-	_ = stop()
-	warnings := 0
-	for len(records) > 0 {
-		warnings += strings.Count(<-records, "too old for BackendConfig.Grace")
-	}
-	if warnings != 1 {
-		t.Errorf("the backend has warned %d times", warnings)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		ln, records, attached := memnet.Listen(t), make(logRecords, 100), make(chan string, 100)
+		_, stop := runBackend(t, BackendConfig{
+			Addrs: []string{ln.Addr().String()}, Plain: true, Grace: tunnel.MinGrace, Log: slog.New(slog.NewTextHandler(records, nil)),
+			OnAttached: func(addr string) { attached <- addr },
+		}, Handlers{})
+		for range 2 {
+			nc := acceptAsOldNode(t, ln)
+			<-attached
+			nc.Close()
+		}
+		ln.Close()
+		_ = stop()
+		warnings := 0
+		for len(records) > 0 {
+			warnings += strings.Count(<-records, "too old for BackendConfig.Grace")
+		}
+		if warnings != 1 {
+			t.Errorf("the backend has warned %d times", warnings)
+		}
+	})
 }
 
 func acceptAsOldNode(t *testing.T, ln net.Listener) net.Conn {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
-	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -16,7 +16,7 @@ func askToLeave(t *testing.T) (b *Backend, old *nodeTunnel, accept func() net.Co
 	first, nodeLease := newTunnelNode(t), new(lease.Deadline)
 	nodeLease.Extend(lease.Now(), lease.Forever)
 	first.lease.Store(nodeLease)
-	second := testnet.Listen(t)
+	second := memnet.Listen(t)
 	b, _ = runBackend(t, BackendConfig{Addrs: []string{first.addr(), second.Addr().String()}, InOrder: true, Plain: true}, Handlers{})
 	old = first.nextTunnel(t)
 	first.rejectReasons <- wire.CodeRestart.String()
@@ -33,39 +33,45 @@ func askToLeave(t *testing.T) (b *Backend, old *nodeTunnel, accept func() net.Co
 
 // Proves rule 22.3.
 func TestBackendSendsNoRegistrationToASilentNode(t *testing.T) {
-	b, old, accept := askToLeave(t)
-	sent, _ := io.ReadAll(accept()) // until the backend gives up
-	if want := wire.HelloSize + len(wire.AppendFrame(nil, &wire.Frame{Type: wire.Heartbeat})); len(sent) != want {
-		t.Errorf("the backend sent %d bytes, want the %d of a probe", len(sent), want)
-	}
-	if !b.lease.Wait(old.ended) {
-		t.Error("the old tunnel has ended")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		b, old, accept := askToLeave(t)
+		sent, _ := io.ReadAll(accept()) // until the backend gives up
+		if want := wire.HelloSize + len(wire.AppendFrame(nil, &wire.Frame{Type: wire.Heartbeat})); len(sent) != want {
+			t.Errorf("the backend sent %d bytes, want the %d of a probe", len(sent), want)
+		}
+		if !b.lease.Wait(old.ended) {
+			t.Error("the old tunnel has ended")
+		}
+	})
 }
 
 func TestBackendMovesOnlyToANodeThatHearsALeader(t *testing.T) {
-	for _, hearsLeader := range []bool{false, true} {
-		_, _, accept := askToLeave(t)
-		cfg := tunnel.Default()
-		cfg.CanRegister = func() bool { return hearsLeader }
-		_, tun, err := tunnel.Accept(t.Context(), accept(), cfg)
-		if (err == nil) != hearsLeader {
-			t.Errorf("the node hears a leader: %v, but reading the registration returned %v", hearsLeader, err)
+	memnet.Test(t, func(t *testing.T) {
+		for _, hearsLeader := range []bool{false, true} {
+			_, _, accept := askToLeave(t)
+			cfg := tunnel.Default()
+			cfg.CanRegister = func() bool { return hearsLeader }
+			_, tun, err := tunnel.Accept(t.Context(), accept(), cfg)
+			if (err == nil) != hearsLeader {
+				t.Errorf("the node hears a leader: %v, but reading the registration returned %v", hearsLeader, err)
+			}
+			if err == nil {
+				tun.Close(wire.CodeRestart.String())
+			}
 		}
-		if err == nil {
-			tun.Close(wire.CodeRestart.String())
-		}
-	}
+	})
 }
 
 func TestBackendRegistersWithoutAProbeAtAnOlderNode(t *testing.T) {
-	_, _, accept := askToLeave(t)
-	_, _ = accept().Write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Close, Code: wire.CodeProtocol}))
-	cfg := tunnel.Default()
-	cfg.CanRegister = func() bool { return false }
-	_, tun, err := tunnel.Accept(t.Context(), accept(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	tun.Close(wire.CodeRestart.String())
+	memnet.Test(t, func(t *testing.T) {
+		_, _, accept := askToLeave(t)
+		_, _ = accept().Write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Close, Code: wire.CodeProtocol}))
+		cfg := tunnel.Default()
+		cfg.CanRegister = func() bool { return false }
+		_, tun, err := tunnel.Accept(t.Context(), accept(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tun.Close(wire.CodeRestart.String())
+	})
 }

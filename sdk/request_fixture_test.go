@@ -84,12 +84,6 @@ func (f *requestFixture) send(req testRequest) *testResponse {
 	return f.queue(req)
 }
 
-// sync returns when the backend has read all frames so far, and the node all immediate replies.
-func (f *requestFixture) sync() {
-	f.t.Helper()
-	testenv.Check(f.t, f.tun.Probe(f.t.Context()))
-}
-
 // next returns the part of the body in the next message. ok is false after the Close.
 func (r *testResponse) next() (body []byte, ok bool) {
 	r.f.t.Helper()

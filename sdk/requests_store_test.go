@@ -7,9 +7,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -36,55 +38,61 @@ func keyed(key string, req testRequest) testRequest {
 
 // Proves rule 32.1.
 func TestDetachedResponseWaitsForTheCommitOfEarlierChanges(t *testing.T) {
-	dir := &watchedDir{Dir: store.Dir(t.TempDir())}
-	f := startRequests(t, dir, 1, appendBody)
-	f.send(post("/", "")).expect("200 .")
-	writing, proceed := make(chan struct{}), make(chan struct{})
-	pause := func() { dir.onCreate.Store(nil); close(writing); <-proceed }
-	dir.onCreate.Store(&pause)
-	f.queue(post("/", "a"))
-	detached := f.send(post("/deny-later", ""))
-	<-writing
-	f.sync()
-	if len(detached.messages) > 0 {
-		t.Error("the response has left before the commit")
-	}
-	close(proceed)
-	detached.expect("404")
+	memnet.Test(t, func(t *testing.T) {
+		dir := &watchedDir{Dir: store.Dir(t.TempDir())}
+		f := startRequests(t, dir, 1, appendBody)
+		f.send(post("/", "")).expect("200 .")
+		writing, proceed := make(chan struct{}), make(chan struct{})
+		pause := func() { dir.onCreate.Store(nil); close(writing); <-proceed }
+		dir.onCreate.Store(&pause)
+		f.queue(post("/", "a"))
+		detached := f.send(post("/deny-later", ""))
+		<-writing
+		synctest.Wait()
+		if len(detached.messages) > 0 {
+			t.Error("the response has left before the commit")
+		}
+		close(proceed)
+		detached.expect("404")
+	})
 }
 
 // Proves rule 32.1.
 func TestWaitingRequestsShareACommitAndReadsNeedNone(t *testing.T) {
-	dir := &watchedDir{Dir: store.Dir(t.TempDir())}
-	handler, blocked, proceed := blocking(t)
-	f := startRequests(t, dir, 1, handler)
-	f.send(post("/block", ""))
-	<-blocked
-	var last *testResponse
-	for range 100 {
-		last = f.send(post("/", "a"))
-	}
-	f.sync()
-	before := dir.creates.Load()
-	close(proceed)
-	last.expect("200 " + strings.Repeat("a", 100))
-	after := dir.creates.Load()
-	if after-before > 10 { // a slow machine may exceed maxCommitDelay
-		t.Errorf("100 requests took %d commits", after-before)
-	}
-	f.send(keyed("k", testRequest{line: "GET /"})).expect("200")
-	if dir.creates.Load() != after {
-		t.Error("a GET has written to the store")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		dir := &watchedDir{Dir: store.Dir(t.TempDir())}
+		handler, blocked, proceed := blocking(t)
+		f := startRequests(t, dir, 1, handler)
+		f.send(post("/block", ""))
+		<-blocked
+		var last *testResponse
+		for range 100 {
+			last = f.send(post("/", "a"))
+		}
+		synctest.Wait()
+		before := dir.creates.Load()
+		close(proceed)
+		last.expect("200 " + strings.Repeat("a", 100))
+		after := dir.creates.Load()
+		if after-before > 10 {
+			t.Errorf("100 requests took %d commits", after-before)
+		}
+		f.send(keyed("k", testRequest{line: "GET /"})).expect("200")
+		if dir.creates.Load() != after {
+			t.Error("a GET has written to the store")
+		}
+	})
 }
 
 func TestDuplicateOfADetachedRequestGets202FromTheNextBackend(t *testing.T) {
-	dir := store.Dir(t.TempDir())
-	req := keyed("k", post("/deny-later", "a"))
-	startRequests(t, dir, 1, appendBody).send(req).expect("404")
-	f := startRequests(t, dir, 2, appendBody)
-	f.send(req).expect("202 .")
-	f.send(testRequest{line: "GET /"}).expect("200 a.")
+	memnet.Test(t, func(t *testing.T) {
+		dir := store.Dir(t.TempDir())
+		req := keyed("k", post("/deny-later", "a"))
+		startRequests(t, dir, 1, appendBody).send(req).expect("404")
+		f := startRequests(t, dir, 2, appendBody)
+		f.send(req).expect("202 .")
+		f.send(testRequest{line: "GET /"}).expect("200 a.")
+	})
 }
 
 func TestKeysHaveTheDocumentedHashes(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -55,43 +56,47 @@ func respondWithExtras(w http.ResponseWriter, req *http.Request) {
 }
 
 func TestInterimResponsesAndTrailersReachOnlyANodeThatTakesThem(t *testing.T) {
-	f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) {
-		if req.URL.RawQuery == "detach" {
-			detachFunc(req, respondWithExtras)
-		} else {
-			respondWithExtras(w, req)
+	memnet.Test(t, func(t *testing.T) {
+		f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) {
+			if req.URL.RawQuery == "detach" {
+				detachFunc(req, respondWithExtras)
+			} else {
+				respondWithExtras(w, req)
+			}
+		})
+		expect := func(line string, flags wire.RequestFlags, want string) {
+			t.Helper()
+			if got := f.send(testRequest{line: line, flags: flags}).transcript(); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: got %q, want %q", line, got, want)
+			}
 		}
+		const extended = wire.RequestExtended
+		for _, query := range []string{"", "?detach"} {
+			expect("GET /hints"+query, extended, "102 interim |103 interim Link: a;|200 whole Link: a;Content-Length: 1;x|code 1000")
+			expect("GET /announced/late"+query, extended, "200 trailers Trailer: Sum;x||Late: 2;Sum: 1;|code 1000")
+			expect("HEAD /announced"+query, extended, "200 whole Content-Length: 1;|code 1000")
+			expect("GET /huge"+query, extended, "500 whole")
+			expect("GET /hints/announced/late"+query, 0, "200 whole Link: a;Content-Length: 1;x|code 1000")
+		}
+		expect("GET /flush?detach", extended, "200 trailers |x|code 1000")
+		expect("GET /flush/late?detach", extended, "200 trailers |x||Late: 2;|code 1000")
+		expect("GET /flush/huge?detach", extended, "200 trailers |x|code 1011")
+		expect("GET /length/flush/late?detach", extended, "200  Content-Length: 1;|x|code 1000")
+		expect("GET /flush/late?detach", 0, "200  |x|code 1000")
 	})
-	expect := func(line string, flags wire.RequestFlags, want string) {
-		t.Helper()
-		if got := f.send(testRequest{line: line, flags: flags}).transcript(); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: got %q, want %q", line, got, want)
-		}
-	}
-	const extended = wire.RequestExtended
-	for _, query := range []string{"", "?detach"} {
-		expect("GET /hints"+query, extended, "102 interim |103 interim Link: a;|200 whole Link: a;Content-Length: 1;x|code 1000")
-		expect("GET /announced/late"+query, extended, "200 trailers Trailer: Sum;x||Late: 2;Sum: 1;|code 1000")
-		expect("HEAD /announced"+query, extended, "200 whole Content-Length: 1;|code 1000")
-		expect("GET /huge"+query, extended, "500 whole")
-		expect("GET /hints/announced/late"+query, 0, "200 whole Link: a;Content-Length: 1;x|code 1000")
-	}
-	expect("GET /flush?detach", extended, "200 trailers |x|code 1000")
-	expect("GET /flush/late?detach", extended, "200 trailers |x||Late: 2;|code 1000")
-	expect("GET /flush/huge?detach", extended, "200 trailers |x|code 1011")
-	expect("GET /length/flush/late?detach", extended, "200  Content-Length: 1;|x|code 1000")
-	expect("GET /flush/late?detach", 0, "200  |x|code 1000")
 }
 
 func TestInterimResponseLeavesWhileTheHandlerRuns(t *testing.T) {
-	f := startProxy(t, BackendConfig{}, func(w http.ResponseWriter, req *http.Request) {
-		w.WriteHeader(http.StatusEarlyHints)
-		<-req.Context().Done()
+	memnet.Test(t, func(t *testing.T) {
+		f := startProxy(t, BackendConfig{}, func(w http.ResponseWriter, req *http.Request) {
+			w.WriteHeader(http.StatusEarlyHints)
+			<-req.Context().Done()
+		})
+		resp := f.send(testRequest{line: "GET /", flags: wire.RequestExtended})
+		defer resp.leave()
+		resp.next()
+		if resp.head.Status != http.StatusEarlyHints {
+			t.Errorf("got status %d", resp.head.Status)
+		}
 	})
-	resp := f.send(testRequest{line: "GET /", flags: wire.RequestExtended})
-	defer resp.leave()
-	resp.next()
-	if resp.head.Status != http.StatusEarlyHints {
-		t.Errorf("got status %d", resp.head.Status)
-	}
 }

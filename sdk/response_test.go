@@ -13,8 +13,10 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -95,46 +97,50 @@ func describeServed(t *testing.T, server *httptest.Server, method, path string) 
 }
 
 func TestRequestIsThatOfNetHTTP(t *testing.T) {
-	mux := http.NewServeMux()
-	describe := func(w http.ResponseWriter, req *http.Request) {
-		body, _ := io.ReadAll(req.Body)
-		fmt.Fprintf(w, "%s %s %s %q %d %q %v ", req.Host, req.RemoteAddr, req.RequestURI, req.PathValue("id"), req.ContentLength, body, req.Header)
-	}
-	mux.HandleFunc("/{$}", describe)
-	mux.HandleFunc("PUT /items/{id}", func(_ http.ResponseWriter, req *http.Request) { detachFunc(req, describe) })
-	f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, c Caller) {
-		w.Header().Set("Caller", fmt.Sprintln(c.User, c.Name, c.Addr, c.Server, c.Anonymous, RequestTarget(req)))
-		mux.ServeHTTP(w, req)
+	memnet.Test(t, func(t *testing.T) {
+		mux := http.NewServeMux()
+		describe := func(w http.ResponseWriter, req *http.Request) {
+			body, _ := io.ReadAll(req.Body)
+			fmt.Fprintf(w, "%s %s %s %q %d %q %v ", req.Host, req.RemoteAddr, req.RequestURI, req.PathValue("id"), req.ContentLength, body, req.Header)
+		}
+		mux.HandleFunc("/{$}", describe)
+		mux.HandleFunc("PUT /items/{id}", func(_ http.ResponseWriter, req *http.Request) { detachFunc(req, describe) })
+		f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, c Caller) {
+			w.Header().Set("Caller", fmt.Sprintln(c.User, c.Name, c.Addr, c.Server, c.Anonymous, RequestTarget(req)))
+			mux.ServeHTTP(w, req)
+		})
+		resp := f.send(testRequest{line: "GET ?a=b", user: "ann", flags: wire.RequestServer}).expect(`200  [::1]:0 /?a=b "" 0 "" map[] .`)
+		if got := string(resp.head.Headers.Get("Caller")); got != "ann Ann ::1 true false ?a=b" || resp.head.Flags != wire.ResponseWhole {
+			t.Errorf("the caller is %q, and the flags are %d", got, resp.head.Flags)
+		}
+		f.send(testRequest{line: "PUT /items/a%2Fb", headers: "host: h\r\nx-a: 1\r\nB: 2\r\nX-A: 3\r\n", body: "hi"}).
+			expect(`200 h [::1]:0 /items/a%2Fb "a/b" 2 "hi" map[B:[2] X-A:[1 3]] .`)
+		f.send(testRequest{line: "POST /items/1"}).expect("405")
+		if n := f.backend.Sessions(); n != 0 {
+			t.Errorf("the backend counts %d sessions", n)
+		}
 	})
-	resp := f.send(testRequest{line: "GET ?a=b", user: "ann", flags: wire.RequestServer}).expect(`200  [::1]:0 /?a=b "" 0 "" map[] .`)
-	if got := string(resp.head.Headers.Get("Caller")); got != "ann Ann ::1 true false ?a=b" || resp.head.Flags != wire.ResponseWhole {
-		t.Errorf("the caller is %q, and the flags are %d", got, resp.head.Flags)
-	}
-	f.send(testRequest{line: "PUT /items/a%2Fb", headers: "host: h\r\nx-a: 1\r\nB: 2\r\nX-A: 3\r\n", body: "hi"}).
-		expect(`200 h [::1]:0 /items/a%2Fb "a/b" 2 "hi" map[B:[2] X-A:[1 3]] .`)
-	f.send(testRequest{line: "POST /items/1"}).expect("405")
-	if n := f.backend.Sessions(); n != 0 {
-		t.Errorf("the backend counts %d sessions", n)
-	}
 }
 
 func TestUnsendableResponseIs500(t *testing.T) {
-	f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) {
-		switch req.URL.Path {
-		case "/long":
-			w.Header().Set("A", strings.Repeat("a", wire.MaxHead))
-		case "/control":
-			detachFunc(req, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("A", "\x00"); w.(http.Flusher).Flush() })
-		case "/huge":
-			_, _ = w.Write(make([]byte, maxBufferedResponse+1))
-		case "/twice":
-			Detach(req, http.NotFoundHandler())
-			Detach(req, http.NotFoundHandler())
+	memnet.Test(t, func(t *testing.T) {
+		f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) {
+			switch req.URL.Path {
+			case "/long":
+				w.Header().Set("A", strings.Repeat("a", wire.MaxHead))
+			case "/control":
+				detachFunc(req, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("A", "\x00"); w.(http.Flusher).Flush() })
+			case "/huge":
+				_, _ = w.Write(make([]byte, maxBufferedResponse+1))
+			case "/twice":
+				Detach(req, http.NotFoundHandler())
+				Detach(req, http.NotFoundHandler())
+			}
+		})
+		for _, path := range []string{"/long", "/control", "/huge", "/twice"} {
+			f.send(testRequest{line: "GET " + path}).expect("500 the r")
 		}
 	})
-	for _, path := range []string{"/long", "/control", "/huge", "/twice"} {
-		f.send(testRequest{line: "GET " + path}).expect("500 the r")
-	}
 }
 
 func TestReverseProxyStreamsAndAbortsInsideDetach(t *testing.T) {
@@ -164,44 +170,46 @@ func TestReverseProxyStreamsAndAbortsInsideDetach(t *testing.T) {
 }
 
 func TestSlowReaderStopsOnlyItsOwnResponse(t *testing.T) {
-	writers, ended := make(chan http.ResponseWriter, 1), make(chan error, 1)
-	f := startRequests(t, nil, 1, func(_ *Room, _ http.ResponseWriter, req *http.Request, _ Caller) {
-		if req.URL.Path == "/endless" {
-			detachFunc(req, func(w http.ResponseWriter, _ *http.Request) {
-				writers <- w
-				var err error
-				for err == nil {
-					_, err = w.Write(make([]byte, wire.MaxFragment))
-				}
-				ended <- err
-			})
+	memnet.Test(t, func(t *testing.T) {
+		writers, ended := make(chan http.ResponseWriter, 1), make(chan error, 1)
+		f := startRequests(t, nil, 1, func(_ *Room, _ http.ResponseWriter, req *http.Request, _ Caller) {
+			if req.URL.Path == "/endless" {
+				detachFunc(req, func(w http.ResponseWriter, _ *http.Request) {
+					writers <- w
+					var err error
+					for err == nil {
+						_, err = w.Write(make([]byte, wire.MaxFragment))
+					}
+					ended <- err
+				})
+			}
+		})
+		readWindow := func(resp *testResponse) {
+			for size := 0; size < wire.ResponseWindow-wire.MaxFragment; {
+				body, _ := resp.next()
+				size += len(body)
+			}
+		}
+		for _, want := range []error{context.Canceled, os.ErrDeadlineExceeded} {
+			resp := f.send(testRequest{line: "GET /endless"})
+			w := <-writers
+			readWindow(resp)
+			resp.ack()
+			readWindow(resp)
+			f.send(testRequest{line: "GET /"}).expect("200")
+			if synctest.Wait(); len(resp.messages) > 4 {
+				t.Errorf("%d messages exceed the window", len(resp.messages))
+			}
+			if want == context.Canceled {
+				resp.leave()
+			} else {
+				testenv.Check(t, http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Millisecond)))
+			}
+			if err := testenv.Receive(t, ended, "the write is still blocked"); !errors.Is(err, want) {
+				t.Errorf("the write fails with %v, want %v", err, want)
+			}
 		}
 	})
-	readWindow := func(resp *testResponse) {
-		for size := 0; size < wire.ResponseWindow-wire.MaxFragment; {
-			body, _ := resp.next()
-			size += len(body)
-		}
-	}
-	for _, want := range []error{context.Canceled, os.ErrDeadlineExceeded} {
-		resp := f.send(testRequest{line: "GET /endless"})
-		w := <-writers
-		readWindow(resp)
-		resp.ack()
-		readWindow(resp)
-		f.send(testRequest{line: "GET /"}).expect("200")
-		if f.sync(); len(resp.messages) > 4 {
-			t.Errorf("%d messages exceed the window", len(resp.messages))
-		}
-		if want == context.Canceled {
-			resp.leave()
-		} else {
-			testenv.Check(t, http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Millisecond)))
-		}
-		if err := testenv.Receive(t, ended, "the write is still blocked"); !errors.Is(err, want) {
-			t.Errorf("the write fails with %v, want %v", err, want)
-		}
-	}
 }
 
 func BenchmarkRequest(b *testing.B) {
@@ -214,11 +222,13 @@ func BenchmarkRequest(b *testing.B) {
 }
 
 func TestResponseWindowGrowsOnlyForACurrentNode(t *testing.T) {
-	grows := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, w.(*responseWriter).out.window.Grows) }
-	proxy := startProxy(t, BackendConfig{}, grows)
-	proxy.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 true.")
-	proxy.send(testRequest{line: "GET /"}).expect("200 false.")
-	other := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) { grows(w, req) })
-	other.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 true.")
-	other.send(testRequest{line: "GET /"}).expect("200 false.")
+	memnet.Test(t, func(t *testing.T) {
+		grows := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, w.(*responseWriter).out.window.Grows) }
+		proxy := startProxy(t, BackendConfig{}, grows)
+		proxy.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 true.")
+		proxy.send(testRequest{line: "GET /"}).expect("200 false.")
+		other := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) { grows(w, req) })
+		other.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 true.")
+		other.send(testRequest{line: "GET /"}).expect("200 false.")
+	})
 }

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -15,42 +17,44 @@ import (
 //
 // Proves rule 5.7.
 func TestRefusedClientsAreForgotten(t *testing.T) {
-	c := newTunnelNode(t)
-	attached, detached := make(chan struct{}, 2), make(chan struct{}, 2)
-	cfg := BackendConfig{
-		Addrs: []string{c.addr()}, Plain: true,
-		OnAttached: func(string) { attached <- struct{}{} }, OnDetached: func(error) { detached <- struct{}{} },
-	}
-	var loadedOn atomic.Pointer[attachment]
-	runBackend(t, cfg, Handlers{Load: func(r *Room) error {
-		loadedOn.Store(r.attachment())
-		return errors.New("no such room")
-	}})
-	a := c.nextTunnel(t)
-	<-attached
-	for i := range uint32(100) {
-		room := wire.RoomID(i + 2)
-		l := a.Downlink(room, 1)
-		s := &tunnel.Session{Channel: i + 1, User: "eve", Client: clientID(1), Next: 1}
-		l.Open(s)
-		a.Flush()
-		c.expect(t, fmt.Sprintf("refused %s 1 4000 ", room))
-		l.Close(s, 1, wire.CodeRoomNotFound)
-		a.Flush()
-		l.End()
-	}
-	att := loadedOn.Load()
-	if err := a.Probe(t.Context()); err != nil { // waits until the backend has read all frames
-		t.Fatal(err)
-	}
-	a.Close("test")
-	<-detached
-	if n := len(att.inputs); n > 0 {
-		t.Errorf("%d of 100 clients are left", n)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		c := newTunnelNode(t)
+		attached, detached := make(chan struct{}, 2), make(chan struct{}, 2)
+		cfg := BackendConfig{
+			Addrs: []string{c.addr()}, Plain: true,
+			OnAttached: func(string) { attached <- struct{}{} }, OnDetached: func(error) { detached <- struct{}{} },
+		}
+		var loadedOn atomic.Pointer[attachment]
+		runBackend(t, cfg, Handlers{Load: func(r *Room) error {
+			loadedOn.Store(r.attachment())
+			return errors.New("no such room")
+		}})
+		a := c.nextTunnel(t)
+		<-attached
+		for i := range uint32(100) {
+			room := wire.RoomID(i + 2)
+			l := a.Downlink(room, 1)
+			s := &tunnel.Session{Channel: i + 1, User: "eve", Client: clientID(1), Next: 1}
+			l.Open(s)
+			a.Flush()
+			c.expect(t, fmt.Sprintf("refused %s 1 4000 ", room))
+			l.Close(s, 1, wire.CodeRoomNotFound)
+			a.Flush()
+			l.End()
+		}
+		att := loadedOn.Load()
+		synctest.Wait()
+		a.Close("test")
+		<-detached
+		if n := len(att.inputs); n > 0 {
+			t.Errorf("%d of 100 clients are left", n)
+		}
+	})
 }
 
 // A second client arrives while the backend is rejecting the room. Later clients must still be able to join.
+//
+// The test sleeps while the backend waits for a mutex, which would stop a fake clock.
 func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 	c := newTunnelNode(t)
 	loads, fails, loaded := make(chan *Room, 1), make(chan struct{}), 0
@@ -91,10 +95,12 @@ func TestRoomIsServedAfterItWasRefused(t *testing.T) {
 // A slow node may commit a registration that the backend has already abandoned. The backend's current tunnel is then closed
 // with CodeTakenOver, and the backend must reconnect.
 func TestBackendReconnectsAfterItsOwnLateRegistration(t *testing.T) {
-	c := newTunnelNode(t)
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
-	c.nextTunnel(t).Close(wire.CodeTakenOver.String())
-	c.nextTunnel(t)
+	memnet.Test(t, func(t *testing.T) {
+		c := newTunnelNode(t)
+		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
+		c.nextTunnel(t).Close(wire.CodeTakenOver.String())
+		c.nextTunnel(t)
+	})
 }
 
 func (r *Room) attachment() *attachment {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -63,21 +64,23 @@ func TestTokenFromAFileIsCleaned(t *testing.T) {
 }
 
 func TestBackendLooksForAnExistingAppBeforeItCleansItsSecret(t *testing.T) {
-	for _, c := range []struct {
-		exact      bool
-		rejections int
-		want       Secret
-		existing   bool
-	}{{false, 0, "\ufeffsought\n", true}, {false, 1, "\ufeffsought", true}, {false, 2, "sought", false}, {true, 0, "\ufeffsought\n", false}} {
-		node := newTunnelNode(t)
-		for range c.rejections {
-			node.rejectReasons <- wire.CodeUnknownApp.String()
+	memnet.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			exact      bool
+			rejections int
+			want       Secret
+			existing   bool
+		}{{false, 0, "\ufeffsought\n", true}, {false, 1, "\ufeffsought", true}, {false, 2, "sought", false}, {true, 0, "\ufeffsought\n", false}} {
+			node := newTunnelNode(t)
+			for range c.rejections {
+				node.rejectReasons <- wire.CodeUnknownApp.String()
+			}
+			runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, Secret: "\ufeffsought\n", ExactSecret: c.exact}, Handlers{})
+			if got := node.nextTunnel(t).reg; got.Secret != c.want || got.ExistingApp != c.existing {
+				t.Errorf("after %d rejections, the secret is %q (existing app %t), want %q", c.rejections, string(got.Secret), got.ExistingApp, string(c.want))
+			}
 		}
-		runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, Secret: "\ufeffsought\n", ExactSecret: c.exact}, Handlers{})
-		if got := node.nextTunnel(t).reg; got.Secret != c.want || got.ExistingApp != c.existing {
-			t.Errorf("after %d rejections, the secret is %q (existing app %t), want %q", c.rejections, string(got.Secret), got.ExistingApp, string(c.want))
-		}
-	}
+	})
 }
 
 func TestAttachedBackendNeverChangesItsApp(t *testing.T) {

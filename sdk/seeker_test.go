@@ -17,6 +17,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -25,15 +26,13 @@ import (
 // distantNode is an in-memory node at a distance from the backend.
 type distantNode struct {
 	*sink
-	region    string
-	addr      netip.AddrPort
-	roundTrip time.Duration
+	region string
+	addr   netip.AddrPort
 
 	draining, busy, rejects atomic.Bool
 	tunnel                  atomic.Pointer[tunnel.Tunnel]
 }
 
-func (*distantNode) Load(tunnel.Load)                  {}
 func (n *distantNode) PauseRequests(answer func(bool)) { answer(!n.busy.Load()) }
 
 func (n *distantNode) drain() {
@@ -45,6 +44,8 @@ func (n *distantNode) drain() {
 // homingWorld has a backend in syd, and the nodes syd, syd2, iad and fra. "balancer:1" leads to syd and syd2 in turn.
 type homingWorld struct {
 	t                   *testing.T
+	net                 *memnet.Network
+	backend             *memnet.Host
 	syd, syd2, iad, fra *distantNode
 	attached, log       *eventLog // attached has "NODE as REGION" for each registration
 	dials               atomic.Int64
@@ -53,20 +54,16 @@ type homingWorld struct {
 
 func inHomingWorld(t *testing.T, test func(*homingWorld)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &homingWorld{t: t, attached: newEventLog(), log: newEventLog()}
-		w.syd, w.syd2 = newDistantNode("syd", "10.0.0.1:1", 6), newDistantNode("syd", "10.0.0.2:1", 2)
-		w.iad, w.fra = newDistantNode("iad", "10.0.0.3:1", 200), newDistantNode("fra", "10.0.0.4:1", 280)
+		w := &homingWorld{t: t, net: memnet.New(1), attached: newEventLog(), log: newEventLog()}
+		w.backend = w.net.Host("backend", "10.0.1.1")
+		w.syd, w.syd2 = w.addNode("syd", "10.0.0.1:1", 6), w.addNode("syd", "10.0.0.2:1", 2)
+		w.iad, w.fra = w.addNode("iad", "10.0.0.3:1", 200), w.addNode("fra", "10.0.0.4:1", 280)
 		t.Cleanup(func() {
 			w.conns.Wait()
 			time.Sleep(time.Minute) // lets closed connections linger
 		})
 		test(w)
 	})
-}
-
-func newDistantNode(region, addr string, ms time.Duration) *distantNode {
-	events := &sink{&tunnelNode{eventLog: newEventLog()}}
-	return &distantNode{sink: events, region: region, addr: netip.MustParseAddrPort(addr), roundTrip: ms * time.Millisecond}
 }
 
 func (w *homingWorld) Write(line []byte) (int, error) {
@@ -91,15 +88,15 @@ func (w *homingWorld) run(cfg BackendConfig, nodes ...*distantNode) {
 	cfg.Secret, cfg.InOrder, cfg.Log = "secret", true, slog.New(slog.NewTextHandler(w, nil))
 	b, err := NewBackend(cfg, Handlers{})
 	testenv.Check(w.t, err)
-	b.connector.nodes.Connect = func(_ context.Context, origin string, at netip.AddrPort) (net.Conn, error) {
+	b.connector.nodes.Connect = func(ctx context.Context, origin string, at netip.AddrPort) (net.Conn, error) {
 		if dials := w.dials.Add(1); origin == "balancer:1" {
-			return w.connect(nodes[dials%2], netip.MustParseAddrPort("10.9.9.9:1")), nil
+			return w.connect(ctx, nodes[dials%2], netip.MustParseAddrPort("10.9.9.9:1"))
 		}
 		i := slices.IndexFunc(nodes, func(n *distantNode) bool { return n.addr == at || !at.IsValid() && n.addr.String() == origin })
 		if i < 0 {
 			return nil, errors.New("connection refused")
 		}
-		return w.connect(nodes[i], nodes[i].addr), nil
+		return w.connect(ctx, nodes[i], nodes[i].addr)
 	}
 	w.conns.Go(func() { testenv.Check(w.t, b.Run(w.t.Context())) })
 	time.Sleep(3 * time.Second)
@@ -112,25 +109,30 @@ type addressedConn struct {
 
 func (c addressedConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
-func (w *homingWorld) connect(n *distantNode, remote netip.AddrPort) net.Conn {
-	backendEnd, near := net.Pipe()
-	far, nodeEnd := net.Pipe()
-	w.conns.Go(func() { copyLate(far, near, n.roundTrip/2) })
-	w.conns.Go(func() { copyLate(near, far, n.roundTrip/2) })
-	w.conns.Go(func() { w.serve(n, nodeEnd) })
-	return pipe.NewConn(addressedConn{backendEnd, remote}, pipe.Options{})
+// addNode starts a node at a round trip of ms milliseconds from the backend.
+func (w *homingWorld) addNode(region, addr string, ms time.Duration) *distantNode {
+	n := &distantNode{sink: &sink{&tunnelNode{eventLog: newEventLog()}}, region: region, addr: netip.MustParseAddrPort(addr)}
+	host := w.net.Host(addr, n.addr.Addr().String())
+	w.net.SetBoth(w.backend.Name(), host.Name(), memnet.Path{Delay: ms * time.Millisecond / 2})
+	ln, err := host.Listen(addr)
+	testenv.Check(w.t, err)
+	context.AfterFunc(w.t.Context(), func() { _ = ln.Close() })
+
+	w.conns.Go(func() {
+		for nc, err := ln.Accept(); err == nil; nc, err = ln.Accept() {
+			w.conns.Go(func() { w.serve(n, nc) })
+		}
+	})
+	return n
 }
 
-func copyLate(to, from net.Conn, delay time.Duration) {
-	defer to.Close()
-	defer from.Close()
-	for b := make([]byte, 4096); ; {
-		size, err := from.Read(b)
-		time.Sleep(delay)
-		if _, writeErr := to.Write(b[:size]); err != nil || writeErr != nil {
-			return
-		}
+// connect dials a node. To the backend, the connection seems to lead to remote.
+func (w *homingWorld) connect(ctx context.Context, n *distantNode, remote netip.AddrPort) (net.Conn, error) {
+	nc, err := w.backend.Dial(ctx, n.addr.String())
+	if err != nil {
+		return nil, err
 	}
+	return pipe.NewConn(addressedConn{nc, remote}, pipe.Options{}), nil
 }
 
 func (w *homingWorld) serve(n *distantNode, nc net.Conn) {

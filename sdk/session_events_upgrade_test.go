@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -21,23 +22,25 @@ func TestUpgradeIsAcceptedOnceBeforeJoin(t *testing.T) {
 		first           string
 	}{{"new", false, false, string(accepted.Append(nil))}, {"manual", true, false, "hi"}, {"resumed", false, true, "hi"}} {
 		t.Run(test.name, func(t *testing.T) {
-			node, calls := newTunnelNode(t), newEventLog()
-			runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, ManualUpgrade: test.manual}, Handlers{
-				Join: func(_ *Room, s *Session) error {
-					req := s.Request()
-					calls.record("%s %s %s %s %d", req.Host, req.URL.Path, req.FormValue("c"), req.RemoteAddr, RequestFlags(req))
-					return s.Send([]byte("hi"))
-				},
+			memnet.Test(t, func(t *testing.T) {
+				node, calls := newTunnelNode(t), newEventLog()
+				runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, ManualUpgrade: test.manual}, Handlers{
+					Join: func(_ *Room, s *Session) error {
+						req := s.Request()
+						calls.record("%s %s %s %s %d", req.Host, req.URL.Path, req.FormValue("c"), req.RemoteAddr, RequestFlags(req))
+						return s.Send([]byte("hi"))
+					},
+				})
+				tun := node.nextTunnel(t)
+				s := &tunnel.Session{Channel: 1, Room: 5, Epoch: 1, Client: clientID(1), Next: 1, Resumed: test.resumed, Join: join.Append(nil)}
+				tun.Downlink(5, 1).Open(s)
+				tun.Flush()
+				calls.expect(t, "example.com /a/b d [::1]:0 1")
+				node.awaitLine(t, "joined 1")
+				if got := node.firstMessage(t); got != test.first {
+					t.Errorf("the first message is %q, want %q", got, test.first)
+				}
 			})
-			tun := node.nextTunnel(t)
-			s := &tunnel.Session{Channel: 1, Room: 5, Epoch: 1, Client: clientID(1), Next: 1, Resumed: test.resumed, Join: join.Append(nil)}
-			tun.Downlink(5, 1).Open(s)
-			tun.Flush()
-			calls.expect(t, "example.com /a/b d [::1]:0 1")
-			node.awaitLine(t, "joined 1")
-			if got := node.firstMessage(t); got != test.first {
-				t.Errorf("the first message is %q, want %q", got, test.first)
-			}
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -22,16 +23,15 @@ func (s *sink) Stalled(id wire.RoomID, _ wire.Epoch, reason wire.WaitReason, det
 	}
 }
 
-// hangingDir is a directory whose calls for rooms wait while gate is locked.
+// hangingDir is a directory whose calls for rooms wait until gate is closed, once it is set.
 type hangingDir struct {
 	store.Dir
-	gate sync.RWMutex
+	gate atomic.Pointer[chan struct{}]
 }
 
 func (d *hangingDir) pass(folder string) {
-	if folder != "store" {
-		d.gate.RLock()
-		defer d.gate.RUnlock()
+	if gate := d.gate.Load(); gate != nil && folder != "store" {
+		<-*gate
 	}
 }
 
@@ -57,7 +57,6 @@ type stallFixture struct {
 }
 
 func newStallFixture(t *testing.T, pauseAfter time.Duration, transport string) *stallFixture {
-	t.Parallel()
 	f := &stallFixture{tunnelNode: newTunnelNode(t), dir: &hangingDir{Dir: store.Dir(t.TempDir())}, calls: newEventLog(), stalls: newEventLog()}
 	f.stallFrames.Store(f.stalls)
 	f.backend, _ = runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, PauseAfter: pauseAfter}, Handlers{
@@ -91,8 +90,9 @@ func (f *stallFixture) start(t *testing.T) {
 }
 
 func (f *stallFixture) hangStore(t *testing.T) {
-	f.dir.gate.Lock()
-	f.resumeStore = sync.OnceFunc(f.dir.gate.Unlock)
+	gate := make(chan struct{})
+	f.dir.gate.Store(&gate)
+	f.resumeStore = sync.OnceFunc(func() { close(gate) })
 	t.Cleanup(f.resumeStore)
 }
 
@@ -110,81 +110,90 @@ func (f *stallFixture) expectStallUntilTheStoreResumes(t *testing.T, cause stall
 
 // Rule 44.1: A backend reports each wait that it causes, but not a slow handler.
 func TestIdleRoomReportsAnOverdueCommit(t *testing.T) {
-	f := newStallFixture(t, 50*time.Millisecond, "websocket")
-	f.start(t)
-	f.hangStore(t)
-	f.send(nil)
-	f.expectStallUntilTheStoreResumes(t, stallOverdueCommit)
+	memnet.Test(t, func(t *testing.T) {
+		f := newStallFixture(t, 50*time.Millisecond, "websocket")
+		f.start(t)
+		f.hangStore(t)
+		f.send(nil)
+		f.expectStallUntilTheStoreResumes(t, stallOverdueCommit)
+	})
 }
 
 // Proves rule 44.1.
 func TestRoomReportsASlowLoad(t *testing.T) {
-	f := newStallFixture(t, time.Hour, "websocket")
-	f.hangStore(t)
-	f.open()
-	f.expectStallUntilTheStoreResumes(t, stallOpen)
+	memnet.Test(t, func(t *testing.T) {
+		f := newStallFixture(t, time.Hour, "websocket")
+		f.hangStore(t)
+		f.open()
+		f.expectStallUntilTheStoreResumes(t, stallOpen)
+	})
 }
 
 // Proves rule 44.1.
 func TestRoomReportsASlowMove(t *testing.T) {
-	f := newStallFixture(t, time.Hour, "websocket")
-	f.start(t)
-	f.hangStore(t)
-	f.send(nil)
-	f.tun.Downlink(2, 1).SaveRoom()
-	f.tun.Flush()
-	f.expectStallUntilTheStoreResumes(t, stallSave)
+	memnet.Test(t, func(t *testing.T) {
+		f := newStallFixture(t, time.Hour, "websocket")
+		f.start(t)
+		f.hangStore(t)
+		f.send(nil)
+		f.tun.Downlink(2, 1).SaveRoom()
+		f.tun.Flush()
+		f.expectStallUntilTheStoreResumes(t, stallSave)
+	})
 }
 
 // Proves rule 44.1.
 func TestRoomReportsACongestedTunnel(t *testing.T) {
-	t.Parallel()
-	c, records := newTunnelNode(t), make(logRecords, 100)
-	c.stall = make(chan struct{})
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Log: slog.New(slog.NewTextHandler(records, nil))}, Handlers{
-		Message: func(_ *Room, s *Session, _ []byte) {
-			for range 100 {
-				_ = s.Send(make([]byte, 32<<10)) // fails once the test has ended
-			}
-		},
-	})
-	defer close(c.stall)
-	tun, session := c.nextTunnel(t), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
-	tun.Downlink(2, 1).Open(session)
-	tun.Downlink(2, 1).Data(session, 1, nil, false)
-	tun.Flush()
-	for !strings.Contains(testenv.Receive(t, records, "the log has no reason"), stallCongestion.text) {
-	}
-	for deadline := time.Now().Add(testTimeout); !tun.Tunnel.IsBlocked(); time.Sleep(stallCheckInterval) {
-		if time.Now().After(deadline) {
-			t.Fatal("the node does not see that its reader is blocked")
+	memnet.Test(t, func(t *testing.T) {
+		c, records := newTunnelNode(t), make(logRecords, 100)
+		c.stall = make(chan struct{})
+		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Log: slog.New(slog.NewTextHandler(records, nil))}, Handlers{
+			Message: func(_ *Room, s *Session, _ []byte) {
+				for range 100 {
+					_ = s.Send(make([]byte, 32<<10)) // fails once the test has ended
+				}
+			},
+		})
+		defer close(c.stall)
+		tun, session := c.nextTunnel(t), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+		tun.Downlink(2, 1).Open(session)
+		tun.Downlink(2, 1).Data(session, 1, nil, false)
+		tun.Flush()
+		for !strings.Contains(testenv.Receive(t, records, "the log has no reason"), stallCongestion.text) {
 		}
-	}
+		for deadline := time.Now().Add(testTimeout); !tun.Tunnel.IsBlocked(); time.Sleep(stallCheckInterval) {
+			if time.Now().After(deadline) {
+				t.Fatal("the node does not see that its reader is blocked")
+			}
+		}
+	})
 }
 
 // Proves rule 44.1.
 func TestSlowHandlerIsNoStall(t *testing.T) {
-	f := newStallFixture(t, time.Hour, "websocket")
-	f.start(t)
-	f.send([]byte("slow"))
-	f.awaitLine(t, "acked 1 2")
-	f.stalls.mu.Lock()
-	defer f.stalls.mu.Unlock()
-	for _, line := range f.stalls.lines {
-		if !strings.Contains(line, stallOpen.text) && line != `2 "" ` { // the disk of a busy machine may be slow
-			t.Errorf("the backend has reported %s", line)
+	memnet.Test(t, func(t *testing.T) {
+		f := newStallFixture(t, time.Hour, "websocket")
+		f.start(t)
+		f.send([]byte("slow"))
+		f.awaitLine(t, "acked 1 2")
+		f.stalls.mu.Lock()
+		defer f.stalls.mu.Unlock()
+		if len(f.stalls.lines) > 0 {
+			t.Errorf("the backend has reported %q", f.stalls.lines)
 		}
-	}
+	})
 }
 
 // Proves rule 44.1.
 func TestRoomReportsASlowSearchForAnUnsavableChange(t *testing.T) {
-	f := newStallFixture(t, time.Hour, "websocket")
-	f.backend.unsavable.add(2, candidates{{User: "u", ID: clientID(1)}: 2})
-	f.start(t)
-	f.send([]byte("slow"))
-	f.stalls.awaitLine(t, `2 "loading" `+stallSearch.text)
-	f.stalls.awaitLine(t, `2 "" `)
+	memnet.Test(t, func(t *testing.T) {
+		f := newStallFixture(t, time.Hour, "websocket")
+		f.backend.unsavable.add(2, candidates{{User: "u", ID: clientID(1)}: 2})
+		f.start(t)
+		f.send([]byte("slow"))
+		f.stalls.awaitLine(t, `2 "loading" `+stallSearch.text)
+		f.stalls.awaitLine(t, `2 "" `)
+	})
 }
 
 // Rule 43.8: A room's lead over its commit is limited in bytes too, unless it has ticks.
@@ -200,34 +209,38 @@ func TestLeadOverTheCommitIsLimitedInBytes(t *testing.T) {
 		"empty parts over UDP":  {"udp", 0, 512},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newStallFixture(t, time.Hour, c.transport)
-			f.start(t)
-			f.hangStore(t)
-			for range c.fits + 1 {
-				f.send(make([]byte, c.size))
-			}
-			f.stalls.awaitLine(t, `2 "slow-store" `+stallLead.text)
-			f.calls.mu.Lock()
-			if handled := len(f.calls.lines) - 1; handled != c.fits {
-				t.Errorf("the room has handled %d messages ahead of its commit, want %d", handled, c.fits)
-			}
-			f.calls.mu.Unlock()
-			f.resumeStore()
-			f.calls.await(t, c.fits+2)
+			memnet.Test(t, func(t *testing.T) {
+				f := newStallFixture(t, time.Hour, c.transport)
+				f.start(t)
+				f.hangStore(t)
+				for range c.fits + 1 {
+					f.send(make([]byte, c.size))
+				}
+				f.stalls.awaitLine(t, `2 "slow-store" `+stallLead.text)
+				f.calls.mu.Lock()
+				if handled := len(f.calls.lines) - 1; handled != c.fits {
+					t.Errorf("the room has handled %d messages ahead of its commit, want %d", handled, c.fits)
+				}
+				f.calls.mu.Unlock()
+				f.resumeStore()
+				f.calls.await(t, c.fits+2)
+			})
 		})
 	}
 }
 
 // Proves rule 43.8.
 func TestUploadPausesNoRoomThatHasTicks(t *testing.T) {
-	f := newStallFixture(t, time.Hour, "websocket")
-	f.start(t)
-	f.hangStore(t)
-	f.send([]byte("tick"))
-	for range 3 {
-		f.send(make([]byte, 200<<10))
-	}
-	f.calls.await(t, 5)
+	memnet.Test(t, func(t *testing.T) {
+		f := newStallFixture(t, time.Hour, "websocket")
+		f.start(t)
+		f.hangStore(t)
+		f.send([]byte("tick"))
+		for range 3 {
+			f.send(make([]byte, 200<<10))
+		}
+		f.calls.await(t, 5)
+	})
 }
 
 func TestThousandStalledRoomsShareOneLine(t *testing.T) {

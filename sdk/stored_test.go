@@ -15,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -107,186 +108,211 @@ func expectStored(t *testing.T, dir string, epoch wire.Epoch, want string) {
 
 // Proves rule 25.1.
 func TestMessageIsAcknowledgedOnlyAfterItsCommit(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f := startStored(t, dir, 1)
-	f.dir.failing.Store(true)
-	f.send(1, "~") // after a slow handler, a room without a store would acknowledge at once
-	f.dir.failures.await(t, 2)
-	f.send(1, "~")
-	f.expect(t, "acked 1 0")
-	f.dir.failing.Store(false)
-	f.expect(t, "acked 1 1")
-	expectStored(t, dir, 2, "~")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := startStored(t, dir, 1)
+		f.dir.failing.Store(true)
+		f.send(1, "~") // after a slow handler, a room without a store would acknowledge at once
+		f.dir.failures.await(t, 2)
+		f.send(1, "~")
+		f.expect(t, "acked 1 0")
+		f.dir.failing.Store(false)
+		f.expect(t, "acked 1 1")
+		expectStored(t, dir, 2, "~")
+	})
 }
 
 // Proves rule 26.1.
 func TestNextBackendSkipsCommittedMessagesAndFencesTheFirst(t *testing.T) {
-	dir := t.TempDir()
-	first := startStored(t, dir, 1)
-	first.send(1, "a")
-	first.expect(t, "acked 1 1")
-	second := startStored(t, dir, 2)
-	second.calls.expect(t, "load 2 a")
-	first.send(2, "x")
-	first.expect(t, "released 2 1")
-	second.send(1, "ab")
-	second.awaitLine(t, "acked 1 2")
-	expectStored(t, dir, 3, "ab")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		first := startStored(t, dir, 1)
+		first.send(1, "a")
+		first.expect(t, "acked 1 1")
+		second := startStored(t, dir, 2)
+		second.calls.expect(t, "load 2 a")
+		first.send(2, "x")
+		first.expect(t, "released 2 1")
+		second.send(1, "ab")
+		second.awaitLine(t, "acked 1 2")
+		expectStored(t, dir, 3, "ab")
+	})
 }
 
 func TestMoveWaitsForTheCommit(t *testing.T) {
-	dir := t.TempDir()
-	f := startStored(t, dir, 1)
-	move := func() {
-		f.tun.Downlink(2, 1).SaveRoom()
-		f.tun.Flush()
-	}
-	f.dir.failing.Store(true)
-	f.tun.Downlink(2, 1).Data(f.session, 1, []byte("a"), false)
-	move()
-	f.awaitLine(t, "not saved 2")
-	f.dir.failing.Store(false)
-	f.awaitLine(t, "acked 1 1")
-	f.send(2, "b") // the failed move has left the room on this backend
-	move()
-	f.awaitLine(t, "handled 2 u 2")
-	f.awaitLine(t, "released 2 1")
-	expectStored(t, dir, 2, "ab")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := startStored(t, dir, 1)
+		move := func() {
+			f.tun.Downlink(2, 1).SaveRoom()
+			f.tun.Flush()
+		}
+		f.dir.failing.Store(true)
+		f.tun.Downlink(2, 1).Data(f.session, 1, []byte("a"), false)
+		move()
+		f.awaitLine(t, "not saved 2")
+		f.dir.failing.Store(false)
+		f.awaitLine(t, "acked 1 1")
+		f.send(2, "b") // the failed move has left the room on this backend
+		move()
+		f.awaitLine(t, "handled 2 u 2")
+		f.awaitLine(t, "released 2 1")
+		expectStored(t, dir, 2, "ab")
+	})
 }
 
 func TestRoomIsReleasedIfSavePanicsDuringAMove(t *testing.T) {
-	f := startStored(t, t.TempDir(), 1)
-	_ = f.room.Load().Do(func() { f.savePanics.Store(true) })
-	f.tun.Downlink(2, 1).SaveRoom()
-	f.tun.Flush()
-	f.expect(t, "not saved 2", "released 2 1")
+	memnet.Test(t, func(t *testing.T) {
+		f := startStored(t, t.TempDir(), 1)
+		_ = f.room.Load().Do(func() { f.savePanics.Store(true) })
+		f.tun.Downlink(2, 1).SaveRoom()
+		f.tun.Flush()
+		f.expect(t, "not saved 2", "released 2 1")
+	})
 }
 
 // Rule 25.7: A room that fails before every commit is loaded again with backoff.
 func TestRoomThatNeverCommitsIsReleasedWithBackoff(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	startStored(t, dir, 1)
-	for i, atLeast := range []time.Duration{0, time.Second, 2 * time.Second} {
-		start := time.Now()
-		f := openStored(t, dir, wire.Epoch(i+2), func(f *storedFixture) error { f.savePanics.Store(true); return nil })
-		f.send(1, "a")
-		f.awaitLine(t, fmt.Sprint("released 2 ", i+2))
-		if took := time.Since(start); took < atLeast {
-			t.Errorf("release %d came after %v, want at least %v", i+1, took, atLeast)
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		startStored(t, dir, 1)
+		for i, atLeast := range []time.Duration{0, time.Second, 2 * time.Second} {
+			start := time.Now()
+			f := openStored(t, dir, wire.Epoch(i+2), func(f *storedFixture) error { f.savePanics.Store(true); return nil })
+			f.send(1, "a")
+			f.awaitLine(t, fmt.Sprint("released 2 ", i+2))
+			if took := time.Since(start); took < atLeast {
+				t.Errorf("release %d came after %v, want at least %v", i+1, took, atLeast)
+			}
 		}
-	}
+	})
 }
 
 // Rule 25.11: A room that `load` rejects gets no folder, and a folder does not grow.
 func TestRejectedRoomLeavesNothingInTheStore(t *testing.T) {
-	dir := t.TempDir()
-	reject := func(*storedFixture) error { return errors.New("no such room") }
-	openStored(t, dir, 1, reject).expect(t, "refused 2 1 4000 ")
-	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 || files[0].Name() != "store" {
-		t.Errorf("the store has %v (error %v)", files, err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		reject := func(*storedFixture) error { return errors.New("no such room") }
+		openStored(t, dir, 1, reject).expect(t, "refused 2 1 4000 ")
+		if files, err := os.ReadDir(dir); err != nil || len(files) != 1 || files[0].Name() != "store" {
+			t.Errorf("the store has %v (error %v)", files, err)
+		}
+	})
 }
 
 func TestLostMountDoesNotMakeARoomLookUnknown(t *testing.T) {
-	dir := t.TempDir()
-	f := openStored(t, dir, 1, func(*storedFixture) error { return errors.New("no such room") })
-	f.expect(t, "refused 2 1 4000 ")
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
-	f.tun.Downlink(3, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(2), Next: 1})
-	f.tun.Flush()
-	f.awaitLine(t, "refused 3 1 1011 the backend cannot use its store; try again")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := openStored(t, dir, 1, func(*storedFixture) error { return errors.New("no such room") })
+		f.expect(t, "refused 2 1 4000 ")
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+		f.tun.Downlink(3, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(2), Next: 1})
+		f.tun.Flush()
+		f.awaitLine(t, "refused 3 1 1011 the backend cannot use its store; try again")
+	})
 }
 
 // Rule 25.13: A backend that cannot use its store at the start gets no rooms.
 func TestBackendWithAnUnusableStoreDoesNotAttach(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	dir := filepath.Join(t.TempDir(), "mistyped")
-	cfg := BackendConfig{Addrs: []string{newTunnelNode(t).addr()}, Plain: true, Secret: "s", Store: store.Dir(dir), OnAttached: func(string) { cancel() }}
-	b, err := NewBackend(cfg, Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := fmt.Sprint(b.Run(ctx)); !strings.Contains(got, dir) || !strings.Contains(got, "make sure that the directory") {
-		t.Errorf("Run returned %s", got)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(memnet.Context(t))
+		defer cancel()
+		dir := filepath.Join(t.TempDir(), "mistyped")
+		cfg := BackendConfig{Addrs: []string{newTunnelNode(t).addr()}, Plain: true, Secret: "s", Store: store.Dir(dir), OnAttached: func(string) { cancel() }}
+		b, err := NewBackend(cfg, Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(b.Run(ctx)); !strings.Contains(got, dir) || !strings.Contains(got, "make sure that the directory") {
+			t.Errorf("Run returned %s", got)
+		}
+	})
 }
 
 func TestRoomThatWasStoredDuringLoadIsNotOverwritten(t *testing.T) {
-	dir := t.TempDir()
-	f := openStored(t, dir, 2, func(*storedFixture) error {
-		w, _, err := store.Open(t.Context(), store.Dir(dir), 2, 1)
-		if err != nil {
-			return err
-		}
-		return w.Commit(t.Context(), store.State{Content: []byte("earlier")})
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := openStored(t, dir, 2, func(*storedFixture) error {
+			w, _, err := store.Open(t.Context(), store.Dir(dir), 2, 1)
+			if err != nil {
+				return err
+			}
+			return w.Commit(t.Context(), store.State{Content: []byte("earlier")})
+		})
+		testenv.WaitFor(t, "the release", func() bool { return slices.Contains(f.await(t, 0), "released 2 2") })
+		expectStored(t, dir, 3, "earlier")
 	})
-	testenv.WaitFor(t, "the release", func() bool { return slices.Contains(f.await(t, 0), "released 2 2") })
-	expectStored(t, dir, 3, "earlier")
 }
 
 // Each release makes the cluster assign the room again, with a higher epoch.
 func TestRoomIsReleasedIfTheStoreIsSlightlyAhead(t *testing.T) {
-	dir := t.TempDir()
-	startStored(t, dir, 1<<20)
-	load := func(*storedFixture) error { return nil }
-	openStored(t, dir, 1<<20-1000, load).expect(t, fmt.Sprint("released 2 ", 1<<20-1000))
-	openStored(t, dir, 1, load).expect(t, "refused 2 1 1011 the backend cannot use its store; try again")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		startStored(t, dir, 1<<20)
+		load := func(*storedFixture) error { return nil }
+		openStored(t, dir, 1<<20-1000, load).expect(t, fmt.Sprint("released 2 ", 1<<20-1000))
+		openStored(t, dir, 1, load).expect(t, "refused 2 1 1011 the backend cannot use its store; try again")
+	})
 }
 
 // The list of failed messages is limited, so a client could otherwise keep a room in a cycle of panics.
 func TestSkippedMessageIsCommittedBeforeTheNextPanic(t *testing.T) {
-	dir := t.TempDir()
-	for epoch := range wire.Epoch(2) {
-		f := startStored(t, dir, epoch+1)
-		f.send(1, "a!!")
-		f.awaitLine(t, fmt.Sprint("released 2 ", uint64(epoch+1)))
-	}
-	expectStored(t, dir, 3, "a")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		for epoch := range wire.Epoch(2) {
+			f := startStored(t, dir, epoch+1)
+			f.send(1, "a!!")
+			f.awaitLine(t, fmt.Sprint("released 2 ", uint64(epoch+1)))
+		}
+		expectStored(t, dir, 3, "a")
+	})
 }
 
 // Rule 25.2: A message that makes its handler panic is never stored. The next backend skips and acknowledges it.
 func TestMessageThatPanicsIsSkippedWithoutItsChanges(t *testing.T) {
-	dir := t.TempDir()
-	first := startStored(t, dir, 1)
-	first.send(1, "a!b")
-	first.awaitLine(t, "released 2 1")
-	second := startStored(t, dir, 2)
-	second.send(1, "a!b")
-	second.awaitLine(t, "acked 1 3")
-	expectStored(t, dir, 3, "ab")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		first := startStored(t, dir, 1)
+		first.send(1, "a!b")
+		first.awaitLine(t, "released 2 1")
+		second := startStored(t, dir, 2)
+		second.send(1, "a!b")
+		second.awaitLine(t, "acked 1 3")
+		expectStored(t, dir, 3, "ab")
+	})
 }
 
 // Rule 25.9: A released room is saved first.
 func TestReleaseAndShutdownSaveTheRoom(t *testing.T) {
-	dir := t.TempDir()
-	f := startStored(t, dir, 1)
-	r := f.room.Load()
-	_ = r.Do(func() { r.Data = "released"; _ = r.Release() })
-	f.expect(t, "released 2 1")
-	f = startStored(t, dir, 2)
-	f.calls.expect(t, "load 2 released")
-	r = f.room.Load()
-	_ = r.Do(func() { r.Data = "stopped" })
-	_ = f.stop()
-	expectStored(t, dir, 3, "stopped")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := startStored(t, dir, 1)
+		r := f.room.Load()
+		_ = r.Do(func() { r.Data = "released"; _ = r.Release() })
+		f.expect(t, "released 2 1")
+		f = startStored(t, dir, 2)
+		f.calls.expect(t, "load 2 released")
+		r = f.room.Load()
+		_ = r.Do(func() { r.Data = "stopped" })
+		_ = f.stop()
+		expectStored(t, dir, 3, "stopped")
+	})
 }
 
 func TestGameLoopCommitsOnceASecond(t *testing.T) {
-	t.Parallel()
-	start := time.Now()
-	f := startStored(t, t.TempDir(), 1)
-	for f.saves.Load() < 4 && time.Since(start) < testTimeout {
-		_ = f.room.Load().Do(func() {})
-		time.Sleep(time.Second / 60)
-	}
-	if saves := f.saves.Load(); saves < 4 || time.Since(start) < 2*commit.SaveInterval { // two calls precede the first commit
-		t.Errorf("%d commits in %v", saves, time.Since(start))
-	}
+	memnet.Test(t, func(t *testing.T) {
+		start := time.Now()
+		f := startStored(t, t.TempDir(), 1)
+		for f.saves.Load() < 4 && time.Since(start) < testTimeout {
+			_ = f.room.Load().Do(func() {})
+			time.Sleep(time.Second / 60)
+		}
+		if saves := f.saves.Load(); saves < 4 || time.Since(start) < 2*commit.SaveInterval { // two calls precede the first commit
+			t.Errorf("%d commits in %v", saves, time.Since(start))
+		}
+	})
 }
 
 // listingDir is a store that calls list instead of listing a folder.
@@ -300,55 +326,59 @@ func (d listingDir) List(context.Context, string) ([]string, error) { return nil
 func TestBackendThatCannotListItsStoreDoesNotAttach(t *testing.T) {
 	for name, hangs := range map[string]bool{"denied": false, "hung mount": true} {
 		t.Run(name, func(t *testing.T) {
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			bucket := listingDir{store.Dir(t.TempDir()), func() error {
-				if hangs {
-					cancel()
-					<-t.Context().Done()
+			memnet.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithCancel(memnet.Context(t))
+				defer cancel()
+				bucket := listingDir{store.Dir(t.TempDir()), func() error {
+					if hangs {
+						cancel()
+						<-t.Context().Done()
+					}
+					return errors.New("access denied")
+				}}
+				cfg := BackendConfig{Addrs: []string{newTunnelNode(t).addr()}, Plain: true, Secret: "s", Store: bucket}
+				cfg.OnAttached = func(string) { t.Error("the backend has attached"); cancel() }
+				b, err := NewBackend(cfg, Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }})
+				if err != nil {
+					t.Fatal(err)
 				}
-				return errors.New("access denied")
-			}}
-			cfg := BackendConfig{Addrs: []string{newTunnelNode(t).addr()}, Plain: true, Secret: "s", Store: bucket}
-			cfg.OnAttached = func(string) { t.Error("the backend has attached"); cancel() }
-			b, err := NewBackend(cfg, Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := fmt.Sprint(b.Run(ctx)); !hangs && !strings.Contains(got, "access denied") {
-				t.Errorf("Run returned %s", got)
-			}
+				if got := fmt.Sprint(b.Run(ctx)); !hangs && !strings.Contains(got, "access denied") {
+					t.Errorf("Run returned %s", got)
+				}
+			})
 		})
 	}
 }
 
 func TestBackendWithAFailedStoreReleasesARoomWithoutAcknowledging(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f := startStored(t, dir, 1)
-	f.send(1, "a")
-	f.expect(t, "acked 1 1")
-	f.dir.failing.Store(true)
-	f.send(2, "b")
-	for n := 1; f.room.Load().b.reportedHealth() != Failed; n++ {
-		f.dir.failures.await(t, n)
-	}
-	f.tun.Downlink(2, 1).SaveRoom()
-	f.tun.Flush()
-	f.expect(t, "released 2 1")
-	expectStored(t, dir, 2, "a")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := startStored(t, dir, 1)
+		f.send(1, "a")
+		f.expect(t, "acked 1 1")
+		f.dir.failing.Store(true)
+		f.send(2, "b")
+		for n := 1; f.room.Load().b.reportedHealth() != Failed; n++ {
+			f.dir.failures.await(t, n)
+		}
+		f.tun.Downlink(2, 1).SaveRoom()
+		f.tun.Flush()
+		f.expect(t, "released 2 1")
+		expectStored(t, dir, 2, "a")
+	})
 }
 
 // Proves rule 38.4.
 func TestEmptyDirectoryBelowALostMountLoadsNoRoom(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f := startStored(t, dir, 1)
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	f.session.Channel = 2
-	f.tun.Downlink(3, 1).Open(f.session)
-	f.tun.Flush()
-	f.awaitPrefix(t, "refused 3 1 1011")
+	memnet.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f := startStored(t, dir, 1)
+		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		f.session.Channel = 2
+		f.tun.Downlink(3, 1).Open(f.session)
+		f.tun.Flush()
+		f.awaitPrefix(t, "refused 3 1 1011")
+	})
 }

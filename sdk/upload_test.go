@@ -10,9 +10,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -61,120 +63,138 @@ func describeBody(w http.ResponseWriter, req *http.Request) {
 }
 
 func TestUploadArrivesWithItsTrailers(t *testing.T) {
-	f := startProxy(t, BackendConfig{MaxMessage: 512}, describeBody)
-	f.upload("/", "Trailer: sum, Content-Length\r\n", bodyPart).write(fullPart, bodyEnd+"sum: 1\r\nLate: 2\r\n").
-		expect("200 -1 32767 <nil> 1 map[Late:[2] Sum:[1]] false.")
-	f.upload("/", "Content-Length: 2\r\n", bodyPart+"ab").write(bodyEnd).expect("200 2 2 <nil> 0 map[] false.")
-	f.upload("/", "Content-Length: 0\r\n", bodyEnd).expect("200 0 0 <nil> 0 map[] true.")
+	memnet.Test(t, func(t *testing.T) {
+		f := startProxy(t, BackendConfig{MaxMessage: 512}, describeBody)
+		f.upload("/", "Trailer: sum, Content-Length\r\n", bodyPart).write(fullPart, bodyEnd+"sum: 1\r\nLate: 2\r\n").
+			expect("200 -1 32767 <nil> 1 map[Late:[2] Sum:[1]] false.")
+		f.upload("/", "Content-Length: 2\r\n", bodyPart+"ab").write(bodyEnd).expect("200 2 2 <nil> 0 map[] false.")
+		f.upload("/", "Content-Length: 0\r\n", bodyEnd).expect("200 0 0 <nil> 0 map[] true.")
+	})
 }
 
 func TestUploadIsAcknowledgedByQuarters(t *testing.T) {
-	f := startProxy(t, BackendConfig{}, describeBody)
-	u := f.upload("/", "", bodyPart)
-	for range 40 {
-		u.write(fullPart, fullPart, fullPart, fullPart)
-		f.awaitLine(t, fmt.Sprint("acked 1 ", u.seq))
-	}
-	u.write(bodyEnd).expect(fmt.Sprint("200 -1 ", 160*(wire.MaxFragment-1), " <nil>"))
+	memnet.Test(t, func(t *testing.T) {
+		f := startProxy(t, BackendConfig{}, describeBody)
+		u := f.upload("/", "", bodyPart)
+		for range 40 {
+			u.write(fullPart, fullPart, fullPart, fullPart)
+			f.awaitLine(t, fmt.Sprint("acked 1 ", u.seq))
+		}
+		u.write(bodyEnd).expect(fmt.Sprint("200 -1 ", 160*(wire.MaxFragment-1), " <nil>"))
+	})
 }
 
 // Proves rule web.4.
 func TestBrokenUploadNeverLooksComplete(t *testing.T) {
-	results := make(chan string)
-	f := startProxy(t, BackendConfig{}, func(_ http.ResponseWriter, req *http.Request) {
-		n, _ := req.Body.Read(make([]byte, 10))
-		results <- fmt.Sprint(n)
-		_, err := io.ReadAll(req.Body)
-		results <- fmt.Sprint(err)
+	memnet.Test(t, func(t *testing.T) {
+		results := make(chan string)
+		f := startProxy(t, BackendConfig{}, func(_ http.ResponseWriter, req *http.Request) {
+			n, _ := req.Body.Read(make([]byte, 10))
+			results <- fmt.Sprint(n)
+			_, err := io.ReadAll(req.Body)
+			results <- fmt.Sprint(err)
+		})
+		for name, test := range map[string]struct{ length, next, firstRead string }{
+			"left":        {"3", "leave", "2"},
+			"too long":    {"3", bodyPart + "d", "2"},
+			"too short":   {"4", bodyEnd, "3"},
+			"no marker":   {"", "", "3"},
+			"bad marker":  {"", "\x02", "3"},
+			"bad trailer": {"", bodyEnd + "x", "3"},
+		} {
+			u := f.upload("/", "Content-Length: "+test.length+"\r\n", bodyPart+"abc")
+			first := testenv.Receive(t, results, "%s: no result", name)
+			if test.next == "leave" {
+				u.leave()
+			} else {
+				u.write(test.next).expect(closedWith(wire.CodeInternal))
+			}
+			if err := testenv.Receive(t, results, "%s: no result", name); first != test.firstRead || err != io.ErrUnexpectedEOF.Error() {
+				t.Errorf("%s: read %s bytes, and then %s", name, first, err)
+			}
+		}
+		if n := f.backend.uploads.memory.Load(); n != 0 {
+			t.Errorf("ended uploads use %d bytes", n)
+		}
 	})
-	for name, test := range map[string]struct{ length, next, firstRead string }{
-		"left":        {"3", "leave", "2"},
-		"too long":    {"3", bodyPart + "d", "2"},
-		"too short":   {"4", bodyEnd, "3"},
-		"no marker":   {"", "", "3"},
-		"bad marker":  {"", "\x02", "3"},
-		"bad trailer": {"", bodyEnd + "x", "3"},
-	} {
-		u := f.upload("/", "Content-Length: "+test.length+"\r\n", bodyPart+"abc")
-		first := testenv.Receive(t, results, "%s: no result", name)
-		if test.next == "leave" {
-			u.leave()
-		} else {
-			u.write(test.next).expect(closedWith(wire.CodeInternal))
-		}
-		if err := testenv.Receive(t, results, "%s: no result", name); first != test.firstRead || err != io.ErrUnexpectedEOF.Error() {
-			t.Errorf("%s: read %s bytes, and then %s", name, first, err)
-		}
-	}
-	if n := f.backend.uploads.memory.Load(); n != 0 {
-		t.Errorf("ended uploads use %d bytes", n)
-	}
 }
 
 // Proves rule web.4.
 func TestFullUploadMemoryEndsOnlyTheStalledUpload(t *testing.T) {
-	f := startProxy(t, BackendConfig{}, describeBody)
-	f.backend.uploads.memory.Store(maxUploadMemory - 3*uploadBlockSize)
-	slowClient := f.upload("/", "", bodyPart)
-	stalled := f.upload("/stall", "", fullPart).write(fullPart, fullPart)
-	f.sync()
-	f.upload("/stall", "", fullPart)
-	stalled.expect(closedWith(wire.CodeInternal))
-	slowClient.write(fullPart, bodyEnd).expect("200 -1 32767 <nil>")
+	memnet.Test(t, func(t *testing.T) {
+		f := startProxy(t, BackendConfig{}, describeBody)
+		f.backend.uploads.memory.Store(maxUploadMemory - 3*uploadBlockSize)
+		slowClient := f.upload("/", "", bodyPart)
+		stalled := f.upload("/stall", "", fullPart).write(fullPart, fullPart)
+		time.Sleep(time.Millisecond) // the next upload is the younger one
+		f.upload("/stall", "", fullPart)
+		stalled.expect(closedWith(wire.CodeInternal))
+		slowClient.write(fullPart, bodyEnd).expect("200 -1 32767 <nil>")
+	})
 }
 
 // Proves rule web.4.
 func TestStalledUploadUsesOnlyItsWindowAndNotItsRoom(t *testing.T) {
-	f := startProxy(t, BackendConfig{}, describeBody)
-	u := f.upload("/stall", "", fullPart)
-	for _, size := range []int{wire.MaxWindow, wire.RequestWindow} {
-		for range size / wire.MaxFragment {
-			u.write(fullPart)
+	memnet.Test(t, func(t *testing.T) {
+		f := startProxy(t, BackendConfig{}, describeBody)
+		u := f.upload("/stall", "", fullPart)
+		for _, size := range []int{wire.MaxWindow, wire.RequestWindow} {
+			for range size / wire.MaxFragment {
+				u.write(fullPart)
+			}
+			f.send(testRequest{line: "POST /", body: "a"}).expect("200 1 1")
 		}
-		f.send(testRequest{line: "POST /", body: "a"}).expect("200 1 1")
-	}
-	u.expect(closedWith(wire.CodeInternal))
+		u.expect(closedWith(wire.CodeInternal))
+	})
 }
 
 func TestUploadCannotBlockTheRoomsWorker(t *testing.T) {
-	f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) { describeBody(w, req) })
-	f.upload("/", "", bodyPart).expect("200 -1 0 " + errReadInRoom.Error())
+	memnet.Test(t, func(t *testing.T) {
+		f := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) { describeBody(w, req) })
+		f.upload("/", "", bodyPart).expect("200 -1 0 " + errReadInRoom.Error())
+	})
 }
 
 func TestUploadHonorsTheReadDeadline(t *testing.T) {
-	f := startProxy(t, BackendConfig{}, func(w http.ResponseWriter, req *http.Request) {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Millisecond))
-		_, err := io.ReadAll(req.Body)
-		fmt.Fprint(w, errors.Is(err, os.ErrDeadlineExceeded))
+	memnet.Test(t, func(t *testing.T) {
+		f := startProxy(t, BackendConfig{}, func(w http.ResponseWriter, req *http.Request) {
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Millisecond))
+			_, err := io.ReadAll(req.Body)
+			fmt.Fprint(w, errors.Is(err, os.ErrDeadlineExceeded))
+		})
+		f.upload("/", "", bodyPart).expect("200 true.")
 	})
-	f.upload("/", "", bodyPart).expect("200 true.")
 }
 
 func TestUploadIsUnhandledOnlyWhileUnread(t *testing.T) {
-	f := startProxy(t, BackendConfig{}, func(_ http.ResponseWriter, req *http.Request) {
-		if req.URL.Path == "/read" {
-			_, _ = req.Body.Read(make([]byte, 1))
-		}
-		panic(ErrUnhandled)
+	memnet.Test(t, func(t *testing.T) {
+		f := startProxy(t, BackendConfig{}, func(_ http.ResponseWriter, req *http.Request) {
+			if req.URL.Path == "/read" {
+				_, _ = req.Body.Read(make([]byte, 1))
+			}
+			panic(ErrUnhandled)
+		})
+		f.upload("/", "", fullPart).expect(closedWith(wire.CodeUnhandled))
+		f.upload("/read", "", fullPart).expect(closedWith(wire.CodeInternal))
 	})
-	f.upload("/", "", fullPart).expect(closedWith(wire.CodeUnhandled))
-	f.upload("/read", "", fullPart).expect(closedWith(wire.CodeInternal))
 }
 
 func TestRefusedBodyIsLoggedOnce(t *testing.T) {
-	var log testenv.Buffer
-	f := startProxy(t, BackendConfig{Log: slog.New(slog.NewTextHandler(&log, nil))}, describeBody)
-	for range 3 {
-		u := f.upload("/", "", bodyPart)
-		f.sync()
-		u.session.Ending = &tunnel.Ending{Code: wire.CodeTooBig, Reason: "The body exceeds 1 GiB (--max-body)"}
-		u.leave()
-		f.sync()
-	}
-	testenv.Check(t, f.stop())
-	if strings.Count(log.String(), "--max-body") != 1 {
-		t.Errorf("the log is:\n%s", &log)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		var log testenv.Buffer
+		f := startProxy(t, BackendConfig{Log: slog.New(slog.NewTextHandler(&log, nil))}, describeBody)
+		for range 3 {
+			u := f.upload("/", "", bodyPart)
+			synctest.Wait()
+			u.session.Ending = &tunnel.Ending{Code: wire.CodeTooBig, Reason: "The body exceeds 1 GiB (--max-body)"}
+			u.leave()
+			synctest.Wait()
+		}
+		testenv.Check(t, f.stop())
+		if strings.Count(log.String(), "--max-body") != 1 {
+			t.Errorf("the log is:\n%s", &log)
+		}
+	})
 }
 
 func TestProxyExcludesAStore(t *testing.T) {

@@ -30,7 +30,6 @@ func (a *replyCounter) ToSession(uint32, uint64, []byte, bool) {
 func (*replyCounter) Acked(uint32, uint64)            {}
 func (*replyCounter) SessionAccepted(uint32)          {}
 func (*replyCounter) Sequence(uint32, uint64, uint64) {}
-func (*replyCounter) Load(tunnel.Load)                {}
 
 // BenchmarkAnswer sends one message from each of 1,000 sessions in 100 rooms and waits for the replies. Both ends of the
 // tunnel run in this process.
