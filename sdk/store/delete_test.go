@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -52,7 +52,7 @@ func TestDeleteLeavesOnlyATombstone(t *testing.T) {
 
 // failingOnce fails the Delete at which left reaches zero.
 type failingOnce struct {
-	memory
+	Bucket
 	left *int
 }
 
@@ -60,13 +60,13 @@ func (f failingOnce) Delete(ctx context.Context, folder, name string) error {
 	if *f.left--; *f.left == 0 {
 		return errTimeout
 	}
-	return f.memory.Delete(ctx, folder, name)
+	return f.Bucket.Delete(ctx, folder, name)
 }
 
 // Proves rule 37.2.
 func TestDeleteContinuesAfterAnError(t *testing.T) {
 	for failAt := 1; failAt <= 5; failAt++ {
-		bucket := failingOnce{memory{}, new(0)}
+		bucket := failingOnce{new(membucket.Bucket), new(0)}
 		w, _ := open(t, bucket, 1)
 		for range 2 {
 			testenv.Check(t, w.Commit(t.Context(), State{Name: "match"}))
@@ -75,8 +75,8 @@ func TestDeleteContinuesAfterAnError(t *testing.T) {
 		if err := w.Delete(t.Context()); !errors.Is(err, errTimeout) {
 			t.Fatalf("failure %d: got %v", failAt, err)
 		}
-		if err := w.Delete(t.Context()); err != nil || len(bucket.memory) != 1 {
-			t.Errorf("failure %d: the bucket has %q (error %v)", failAt, bucket.memory, err)
+		if err := w.Delete(t.Context()); err != nil || len(filesOf(t, bucket)) != 1 {
+			t.Errorf("failure %d: the bucket has %q (error %v)", failAt, filesOf(t, bucket), err)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func TestDeleteContinuesAfterAnError(t *testing.T) {
 // lives is the history of a room that backends delete and use again. A version is one byte of content, or 0 for no room.
 type lives struct {
 	t        *testing.T
-	bucket   memory
+	bucket   *membucket.Bucket
 	random   *rand.Rand
 	opened   wire.Epoch // highest epoch of a successful Open
 	written  byte       // the last version that was handed out
@@ -137,7 +137,7 @@ func (l *lives) write(epoch wire.Epoch, version byte, write func() error) error 
 
 // check opens a copy of the store, as a backend would if all others crashed now.
 func (l *lives) check() {
-	_, state, err := Open(l.t.Context(), Checked{Bucket: maps.Clone(l.bucket)}, 1, math.MaxUint64)
+	_, state, err := Open(l.t.Context(), Checked{Bucket: l.bucket.Clone()}, 1, math.MaxUint64)
 	version := append(slices.Clone(state.Content), 0)[0]
 	if err != nil || !slices.Contains(l.possible, version) || (state.Name == "match") != (version != 0) {
 		l.t.Fatalf("the store has version %d named %q, want one of %v (error %v)", version, state.Name, l.possible, err)
@@ -169,7 +169,7 @@ func TestStaleBackendsNeitherReviveNorDeleteARoom(t *testing.T) {
 	random, count := rand.New(rand.NewPCG(testenv.Seed(t), 2)), testenv.Scale(2000, 200_000)
 	var deleted, fenced int
 	for i := 0; i < count && !t.Failed(); i++ {
-		l := lives{t: t, bucket: memory{}, random: random, possible: []byte{0}}
+		l := lives{t: t, bucket: new(membucket.Bucket), random: random, possible: []byte{0}}
 		l.run()
 		deleted, fenced = deleted+l.deleted, fenced+l.fenced
 	}

@@ -4,46 +4,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io/fs"
 	"iter"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// memory is a bucket with one folder.
-type memory map[string][]byte
-
-func (m memory) Create(_ context.Context, _, name string, data []byte) error {
-	if m[name] != nil {
-		return fs.ErrExist
-	}
-	m[name] = data
-	return nil
-}
-
-func (m memory) Read(_ context.Context, _, name string) ([]byte, error) {
-	if m[name] == nil {
-		return nil, fs.ErrNotExist
-	}
-	return m[name], nil
-}
-
-func (m memory) List(context.Context, string) ([]string, error) {
-	return slices.Collect(maps.Keys(m)), nil
-}
-
-func (m memory) Delete(_ context.Context, _, name string) error {
-	delete(m, name)
-	return nil
-}
 
 var errTimeout = errors.New("timeout")
 
@@ -217,19 +187,6 @@ func runRaces(t *testing.T, count int, lags bool, newBucket func() Bucket) {
 	if commits < count || fenced < count/10 {
 		t.Error("the backends raced too little")
 	}
-}
-
-// Rule 26.2: Fencing depends on the order of a room's deletions, and not on their time.
-//
-// Proves rule 26.1.
-func TestNoStaleCommitIn100000HandOvers(t *testing.T) {
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("the race detector makes the coroutines too slow")
-	}
-	t.Parallel()
-	inMemory := func() Bucket { return memory{} }
-	t.Run("prompt deletions", func(t *testing.T) { runRaces(t, 100_000, false, inMemory) })
-	t.Run("lagging deletions", func(t *testing.T) { runRaces(t, 100_000, true, inMemory) })
 }
 
 // Rule 26.1: A backend that has lost a room never overwrites its successor. Its commits fail once the successor has opened the

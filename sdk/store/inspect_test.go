@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -132,7 +133,7 @@ func TestReadRoomNamesWhatIsWrong(t *testing.T) {
 		_, err := ReadRoom(t.Context(), Dir(dir), room)
 		expectError(t, err, want)
 	}
-	_, err := ListRooms(t.Context(), memory{})
+	_, err := ListRooms(t.Context(), new(membucket.Bucket))
 	expectError(t, err, "no method Folders")
 	RunJavaScript(t, fmt.Sprintf(`
 		import assert from "node:assert/strict";
@@ -149,7 +150,7 @@ func TestReadRoomNamesWhatIsWrong(t *testing.T) {
 // With more than one commit between two calls, the newest record of a listing is gone before the reader gets it.
 func TestReadRoomKeepsUpWithAFastWriter(t *testing.T) {
 	for _, commitsPerCall := range []int{1, 2, 3, 50} {
-		bucket, count := memory{}, 0
+		bucket, count := new(membucket.Bucket), 0
 		w := commitRoom(t, bucket, 1, 1, State{Content: []byte("0")})
 		room, err := ReadRoom(t.Context(), readOnly{source: bucket, before: func() {
 			for range commitsPerCall {
@@ -167,7 +168,7 @@ func TestReadRoomKeepsUpWithAFastWriter(t *testing.T) {
 //
 // Proves rule developers.1.
 func TestReadRoomSkipsTheRecordOfAFencedWriter(t *testing.T) {
-	bucket, calls := memory{}, 0
+	bucket, calls := new(membucket.Bucket), 0
 	stale := commitRoom(t, bucket, math.MaxUint64, 1, sample)
 	open(t, bucket, 2)
 	room, err := ReadRoom(t.Context(), readOnly{source: bucket, before: func() {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -33,17 +34,18 @@ func TestRoomsOfVersion020OpenAndGetAName(t *testing.T) {
 
 // A backend of 0.2.0 rejects any other record, and ignores files whose names are not numbers.
 func TestNameLeavesTheRecordsUnchanged(t *testing.T) {
-	bucket, named := memory{}, sample
+	bucket, named := new(membucket.Bucket), sample
 	named.Name = "private-42"
 	w, _ := open(t, bucket, 1)
 	testenv.Check(t, w.Commit(t.Context(), named))
-	if string(bucket[recordName(2)]) != string(record{kindState, 1, 0, sample}.encode()) || string(bucket["name"]) != named.Name {
-		t.Errorf("the bucket has %q", bucket)
+	files := filesOf(t, bucket)
+	if files[recordName(2)] != string(record{kindState, 1, 0, sample}.encode()) || files["name"] != named.Name {
+		t.Errorf("the bucket has %q", files)
 	}
 }
 
 func TestRoomKeepsItsFirstName(t *testing.T) {
-	bucket := memory{}
+	bucket := new(membucket.Bucket)
 	for _, name := range []string{"private-42", "", "other"} {
 		w, _ := open(t, bucket, 1)
 		testenv.Check(t, w.Commit(t.Context(), State{Name: name}))
@@ -51,8 +53,8 @@ func TestRoomKeepsItsFirstName(t *testing.T) {
 			t.Errorf("after a commit with the name %q, the room has the name %q", name, state.Name)
 		}
 	}
-	bucket["name"] = []byte{}
-	if _, _, err := Open(t.Context(), bucket, 1, 1); err == nil || !strings.Contains(err.Error(), "name is damaged") {
+	overwrite(t, bucket, "name", []byte{})
+	if _, _, err := Open(t.Context(), bucket, testRoom, 1); err == nil || !strings.Contains(err.Error(), "name is damaged") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -46,7 +47,7 @@ func TestKindsAndPostsHaveGoldenBytes(t *testing.T) {
 }
 
 func TestInvalidKindOrPostIsNotCommittedOrRead(t *testing.T) {
-	w, _ := open(t, memory{}, 1)
+	w, _ := open(t, new(membucket.Bucket), 1)
 	for name, state := range map[string]State{
 		"a colon in the kind":    {Kind: "a:b"},
 		"a post without target":  {Outbox: Outbox{LastCounter: 1, Posts: []Post{postTo("", 1, 1, "")}}},
@@ -65,27 +66,27 @@ func TestInvalidKindOrPostIsNotCommittedOrRead(t *testing.T) {
 }
 
 func TestPostsOutliveADeletionUntilTheNextCommit(t *testing.T) {
-	bucket := memory{}
+	bucket := new(membucket.Bucket)
 	w, _ := open(t, bucket, 1)
 	testenv.Check(t, w.Commit(t.Context(), State{Content: []byte("a"), Kind: "match", Outbox: someOutbox}))
-	room, err := ReadRoom(t.Context(), bucket, "1")
+	room, err := ReadRoom(t.Context(), bucket, testRoom.String())
 	if err != nil || room.Kind != "match" || room.UnsentPosts != 2 {
 		t.Errorf("before the deletion: got %+v and %v", room, err)
 	}
 	testenv.Check(t, w.DeleteLeaving(t.Context(), Remains{Outbox: someOutbox, Senders: someSenders}))
-	room, err = ReadRoom(t.Context(), bucket, "1")
+	room, err = ReadRoom(t.Context(), bucket, testRoom.String())
 	if err != nil || !room.Deleted || room.Kind != "" || room.UnsentPosts != 2 {
 		t.Errorf("after the deletion: got %+v and %v", room, err)
 	}
 	for _, epoch := range []wire.Epoch{1, 2, 3} { // the deleting backend opens the room again, to remove the posts that it has sent
 		var state State
-		w, state, err = Open(t.Context(), bucket, 1, epoch)
+		w, state, err = Open(t.Context(), bucket, testRoom, epoch)
 		if want := (State{Outbox: someOutbox, Senders: someSenders}); err != nil || !reflect.DeepEqual(state, want) {
 			t.Fatalf("epoch %d: got %+v and %v", epoch, state, err)
 		}
 	}
 	testenv.Check(t, w.Commit(t.Context(), State{Content: []byte("b")}))
-	_, state, err := Open(t.Context(), bucket, 1, 4)
+	_, state, err := Open(t.Context(), bucket, testRoom, 4)
 	if err != nil || len(state.Outbox.Posts) > 0 || len(state.Senders.List) > 0 {
 		t.Errorf("after a commit: got %+v and %v", state, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -42,7 +43,7 @@ func TestAlarmRecordHasGoldenBytes(t *testing.T) {
 }
 
 func TestInvalidAlarmIsNotCommittedOrRead(t *testing.T) {
-	w, _ := open(t, memory{}, 1)
+	w, _ := open(t, new(membucket.Bucket), 1)
 	for _, alarm := range []Alarm{{Retries: 1}, {Time: -1}, {Time: MaxAlarmTime + 1}} {
 		if w.Commit(t.Context(), State{Alarm: alarm}) == nil {
 			t.Errorf("committed %+v", alarm)
@@ -103,19 +104,20 @@ func TestRecordOfANewerSDKIsRefusedAndKept(t *testing.T) {
 		data = data[:len(data)-sha256.Size]
 		data[offset] += tagEnd
 		sum := sha256.Sum256(data)
-		bucket := memory{recordName(4): append(data, sum[:]...)}
-		before := maps.Clone(bucket)
-		if _, _, err := Open(t.Context(), bucket, 1, 8); err == nil || !strings.Contains(err.Error(), "upgrade this backend's SDK") {
+		bucket := new(membucket.Bucket)
+		overwrite(t, bucket, recordName(4), append(data, sum[:]...))
+		before := filesOf(t, bucket)
+		if _, _, err := Open(t.Context(), bucket, testRoom, 8); err == nil || !strings.Contains(err.Error(), "upgrade this backend's SDK") {
 			t.Errorf("unknown %s: got %v", name, err)
 		}
-		if !maps.EqualFunc(bucket, before, bytes.Equal) {
+		if !maps.Equal(filesOf(t, bucket), before) {
 			t.Errorf("unknown %s: the folder has changed", name)
 		}
 	}
 }
 
 func TestUnreadableRequestIsNotCommitted(t *testing.T) {
-	w, _ := open(t, memory{}, 1)
+	w, _ := open(t, new(membucket.Bucket), 1)
 	for _, r := range []Request{{}, {Status: 200, Response: []byte{0, 1}}, {Status: 200, Response: []byte("\x00\x01a")}} {
 		if w.Commit(t.Context(), State{Requests: []Request{r}}) == nil {
 			t.Errorf("committed %+v", r)

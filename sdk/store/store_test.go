@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/membucket"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -27,11 +28,35 @@ var sample = State{
 	Failed:  []Message{{"b", wire.ClientID{2}, 9}},
 }
 
+// testRoom is the room that open opens.
+const testRoom wire.RoomID = math.MaxUint64
+
 func open(t *testing.T, bucket Bucket, epoch wire.Epoch) (*Writer, State) {
 	t.Helper()
-	w, state, err := Open(t.Context(), bucket, math.MaxUint64, epoch)
+	w, state, err := Open(t.Context(), bucket, testRoom, epoch)
 	testenv.Check(t, err)
 	return w, state
+}
+
+// filesOf returns the files of testRoom by name.
+func filesOf(t *testing.T, bucket Bucket) map[string]string {
+	t.Helper()
+	names, err := bucket.List(t.Context(), folderName(testRoom))
+	testenv.Check(t, err)
+
+	files := map[string]string{}
+	for _, name := range names {
+		data, err := bucket.Read(t.Context(), folderName(testRoom), name)
+		testenv.Check(t, err)
+		files[name] = string(data)
+	}
+	return files
+}
+
+// overwrite writes a file of testRoom, even if it exists.
+func overwrite(t *testing.T, bucket Bucket, name string, data []byte) {
+	t.Helper()
+	testenv.Check(t, overwriting{bucket}.Create(t.Context(), folderName(testRoom), name, data))
 }
 
 func TestRecordHasGoldenBytes(t *testing.T) {
@@ -62,13 +87,14 @@ func FuzzRecord(f *testing.F) {
 
 // Rule 25.12: A backend rejects a damaged record, and a server that ignores `If-None-Match`.
 func TestDamagedRecordIsNeverLoaded(t *testing.T) {
-	bucket := memory{}
+	bucket := new(membucket.Bucket)
 	w, _ := open(t, bucket, 1)
 	testenv.Check(t, w.Commit(t.Context(), sample))
-	data := bucket[recordName(2)]
+	data := []byte(filesOf(t, bucket)[recordName(2)])
 	for i := range data {
 		data[i] ^= 1
-		if _, _, err := Open(t.Context(), bucket, 1, 2); err == nil || !strings.Contains(err.Error(), "damaged") {
+		overwrite(t, bucket, recordName(2), data)
+		if _, _, err := Open(t.Context(), bucket, testRoom, 2); err == nil || !strings.Contains(err.Error(), "damaged") {
 			t.Fatalf("byte %d: got %v", i, err)
 		}
 		data[i] ^= 1
@@ -77,20 +103,20 @@ func TestDamagedRecordIsNeverLoaded(t *testing.T) {
 
 // Proves rule 25.11.
 func TestOnlyOneSealAndTwoStatesRemain(t *testing.T) {
-	bucket := memory{}
+	bucket := new(membucket.Bucket)
 	for epoch, commits := range []int{5, 0, 0, 1, 0, 5} {
 		w, _ := open(t, bucket, wire.Epoch(epoch))
 		for range commits {
 			testenv.Check(t, w.Commit(t.Context(), sample))
 		}
-		if want := 2 + min(commits, 1); len(bucket) != want {
-			t.Errorf("epoch %d: the bucket has %d files, want %d", epoch, len(bucket), want)
+		if got, want := len(filesOf(t, bucket)), 2+min(commits, 1); got != want {
+			t.Errorf("epoch %d: the bucket has %d files, want %d", epoch, got, want)
 		}
 	}
 }
 
 func TestOversizedStateLeavesTheWriterUsable(t *testing.T) {
-	w, _ := open(t, memory{}, 1)
+	w, _ := open(t, new(membucket.Bucket), 1)
 	if w.Commit(t.Context(), State{Content: make([]byte, maxRecord)}) == nil {
 		t.Error("the commit succeeded")
 	}
@@ -99,19 +125,19 @@ func TestOversizedStateLeavesTheWriterUsable(t *testing.T) {
 
 // losingResponses reports an error after each write while lose is set.
 type losingResponses struct {
-	memory
+	Bucket
 	lose *bool
 }
 
 func (l losingResponses) Create(ctx context.Context, folder, name string, data []byte) error {
-	if err := l.memory.Create(ctx, folder, name, data); err != nil || !*l.lose {
+	if err := l.Bucket.Create(ctx, folder, name, data); err != nil || !*l.lose {
 		return err
 	}
 	return context.DeadlineExceeded
 }
 
 func TestWriterContinuesAfterALostResponse(t *testing.T) {
-	bucket := losingResponses{memory{}, new(false)}
+	bucket := losingResponses{new(membucket.Bucket), new(false)}
 	w, _ := open(t, bucket, 1)
 	*bucket.lose = true
 	if w.Commit(t.Context(), State{Content: []byte("first")}) == nil {
@@ -124,16 +150,18 @@ func TestWriterContinuesAfterALostResponse(t *testing.T) {
 	}
 }
 
-type overwriting struct{ memory }
+type overwriting struct{ Bucket }
 
-func (o overwriting) Create(_ context.Context, _, name string, data []byte) error {
-	o.memory[name] = data
-	return nil
+func (o overwriting) Create(ctx context.Context, folder, name string, data []byte) error {
+	if err := o.Delete(ctx, folder, name); err != nil {
+		return err
+	}
+	return o.Bucket.Create(ctx, folder, name, data)
 }
 
 // Proves rule 25.12.
 func TestBucketThatOverwritesIsRejected(t *testing.T) {
-	if _, _, err := Open(t.Context(), overwriting{memory{}}, 1, 1); !errors.Is(err, errOverwrites) {
+	if _, _, err := Open(t.Context(), overwriting{new(membucket.Bucket)}, 1, 1); !errors.Is(err, errOverwrites) {
 		t.Errorf("got %v", err)
 	}
 }
