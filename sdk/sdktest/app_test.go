@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -304,3 +305,5 @@ func (f *failingTest) Fatal(args ...any) {
 	f.Log(args...)
 	runtime.Goexit()
 }
+
+func matches(pattern, text string) bool { return regexp.MustCompile(pattern).MatchString(text) }

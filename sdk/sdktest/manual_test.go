@@ -1,3 +1,5 @@
+//go:build e2e
+
 package sdktest_test
 
 import (
@@ -52,5 +54,3 @@ func goTest(t *testing.T, source string) (output string, err error) {
 	out, err := exec.CommandContext(t.Context(), "go", "test", "-v", "-count=1", file).CombinedOutput()
 	return string(out), err
 }
-
-func matches(pattern, text string) bool { return regexp.MustCompile(pattern).MatchString(text) }

@@ -15,6 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+func userName(user int) string { return fmt.Sprint("user-", user) }
+
 func TestPlayerThatChangesItsNodeCountsOnce(t *testing.T) {
 	c, nodes := newCluster(t, "eu", "us")
 	nodes[0].event(game, admin.EventJoined, "ann")

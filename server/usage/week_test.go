@@ -1,3 +1,5 @@
+//go:build e2e
+
 package usage
 
 import (
@@ -32,8 +34,6 @@ type scriptedSession struct {
 	node             *node
 	joinTime, rtt    time.Duration
 }
-
-func userName(user int) string { return fmt.Sprint("user-", user) }
 
 // week is a script of sessions, and the exact answers for it.
 type week struct {
