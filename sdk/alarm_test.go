@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -228,4 +229,51 @@ func TestAlarmSettingsAreChecked(t *testing.T) {
 	old.kind.Store(&kind{Handlers: Handlers{Alarm: func(*Room, AlarmInfo) error { return nil }}})
 	old.uplinkAtt = &attachment{tun: &tunnel.Attachment{}}
 	expectError(old.SetAlarm(time.Now()), "the node does not support alarms")
+}
+
+// Proves rule 35.2.
+func TestFailingAlarmIsRetriedWithGrowingPauses(t *testing.T) { followFailingAlarm(t, 20*time.Minute) }
+
+// followFailingAlarm checks each run of a failing handler, until the alarm is dropped or the time since the start exceeds upTo.
+func followFailingAlarm(t *testing.T, upTo time.Duration) {
+	for _, how := range []string{"error", "panic", "panic in Save"} {
+		alarmTest(t, BackendConfig{ReleaseAfter: 10 * time.Minute}, func(f *alarmFixture) {
+			f.onSave = func(r *Room) {
+				if r.Data != "" && r.Data != "a" {
+					panic(how)
+				}
+			}
+			f.onAlarm = func(r *Room) error {
+				if f.obey(r, "1h"); how == "error" {
+					return errors.New(how)
+				}
+				f.obey(r, strings.TrimSuffix(how, "panic in Save"))
+				return nil
+			}
+			f.started("a 10s")
+			at, loaded := 10*sec, []string{}
+			for retries := 0; ; retries++ {
+				want := append(loaded, fmt.Sprintf("alarm at %v, retries %d, unset true", at, min(retries, 255)))
+				isLast := at >= 10*sec+24*time.Hour
+				if isLast {
+					want = append(want, `commit "a" none`)
+				}
+				f.until(at+sec, append(want, "released")...)
+				f.wake().expect("204")
+				if isLast {
+					break
+				}
+				if at > upTo {
+					return
+				}
+
+				at += min(2*sec<<min(retries, 10), 5*time.Minute)
+				loaded = []string{`load "a"`, "pin"}
+			}
+			f.until(at+time.Hour, `load "a"`, "rest none", "released")
+			if f.logged(`level=ERROR msg="dropping an alarm`) != 1 {
+				t.Errorf("%s: the log does not say that the alarm was dropped", how)
+			}
+		})
+	}
 }
