@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -13,12 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// network connects nodes over sockets that a test can break.
+// network connects nodes over sockets that a test can break. Under memnet.Test, they are in memory.
 type network struct {
 	t           testing.TB
 	mu          sync.Mutex
@@ -70,10 +73,7 @@ func (w *network) newNode(self wire.LeaseID, change func(*Config), deps Deps) *n
 
 func (w *network) start(self wire.LeaseID, n *node) {
 	w.t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	ln := memnet.Listen(w.t)
 	w.mu.Lock()
 	w.ports[self] = ln.Addr().String()
 	w.mu.Unlock()
@@ -105,8 +105,7 @@ func (w *network) dial(ctx context.Context, self, to wire.LeaseID) (net.Conn, er
 	if cut {
 		return nil, errors.New("cut")
 	}
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, "tcp", port)
+	nc, err := cmp.Or(memnet.HostOf(w.t), fakenet.OS).Dial(ctx, port)
 	if err != nil {
 		return nil, err
 	}
@@ -144,10 +143,7 @@ func (w *network) breakAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, nc := range w.conns {
-		if tc, ok := nc.(*net.TCPConn); ok {
-			_ = tc.SetLinger(0)
-		}
-		nc.Close()
+		memnet.Reset(nc)
 	}
 	w.conns = nil
 }

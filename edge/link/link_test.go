@@ -14,7 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -260,32 +260,34 @@ func TestMoreThanTheRingEndsTheStream(t *testing.T) {
 
 // The dialer replaces a silent connection, even without a socket error.
 func TestSilentConnectionIsReplaced(t *testing.T) {
-	w := newNetwork(t)
-	a := w.startStreamNode(1, func(c *Config) { c.Heartbeat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
-	// Node 2 completes the handshake and then stays silent.
-	ln := testnet.Listen(t)
-	w.mu.Lock()
-	w.ports[2] = ln.Addr().String()
-	w.mu.Unlock()
-	out := a.outgoingStream(2, 0)
-	go func() { _, _ = out.Read(make([]byte, 1)) }()
-	for i := range 2 {
-		nc, err := ln.Accept()
-		if err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		w := newNetwork(t)
+		a := w.startStreamNode(1, func(c *Config) { c.Heartbeat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
+		// Node 2 completes the handshake and then stays silent.
+		ln := memnet.Listen(t)
+		w.mu.Lock()
+		w.ports[2] = ln.Addr().String()
+		w.mu.Unlock()
+		out := a.outgoingStream(2, 0)
+		go func() { _, _ = out.Read(make([]byte, 1)) }()
+		for i := range 2 {
+			nc, err := ln.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { nc.Close() })
+			if _, err := io.CopyN(io.Discard, nc, 8); err != nil {
+				t.Fatal(err)
+			}
+			h, err := readHello(nc)
+			if err != nil || h.fresh != (i == 0) || h.from != 1 || h.to != 2 || h.received != 0 {
+				t.Fatalf("hello %d: %+v, %v", i, h, err)
+			}
+			if _, err := nc.Write(encodeAnswer(statusOK, 0)); err != nil {
+				t.Fatal(err)
+			}
 		}
-		t.Cleanup(func() { nc.Close() })
-		if _, err := io.CopyN(io.Discard, nc, 8); err != nil {
-			t.Fatal(err)
-		}
-		h, err := readHello(nc)
-		if err != nil || h.fresh != (i == 0) || h.from != 1 || h.to != 2 || h.received != 0 {
-			t.Fatalf("hello %d: %+v, %v", i, h, err)
-		}
-		if _, err := nc.Write(encodeAnswer(statusOK, 0)); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 // A malformed record closes the connection. The stream then resumes on a new connection.
@@ -373,16 +375,18 @@ func TestBadHellosAreRefused(t *testing.T) {
 
 // An accepted stream expires if its dialer never reconnects.
 func TestOrphanedStreamsEnd(t *testing.T) {
-	w := newNetwork(t)
-	_, _, _, in := connectedPair(t, w, func(c *Config) { c.Heartbeat, c.Orphan = 5*time.Millisecond, 300*time.Millisecond })
-	w.mu.Lock()
-	w.partitioned = true
-	w.mu.Unlock()
-	c := in.currentConn()
-	in.dropConn(c, io.EOF)
-	if _, err := in.Read(make([]byte, 1)); !errors.Is(err, ErrLost) {
-		t.Errorf("it ended with %v", err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		w := newNetwork(t)
+		_, _, _, in := connectedPair(t, w, func(c *Config) { c.Heartbeat, c.Orphan = 5*time.Millisecond, 300*time.Millisecond })
+		w.mu.Lock()
+		w.partitioned = true
+		w.mu.Unlock()
+		c := in.currentConn()
+		in.dropConn(c, io.EOF)
+		if _, err := in.Read(make([]byte, 1)); !errors.Is(err, ErrLost) {
+			t.Errorf("it ended with %v", err)
+		}
+	})
 }
 
 // BenchmarkStream sends messages in batches of 16, as a busy tunnel does.
