@@ -157,7 +157,8 @@ type processApp struct {
 
 func newProcessApp(t *testing.T) processApp {
 	t.Parallel()
-	access := sdktest.Start(t, sdk.Handlers{}).Access
+	noHandlers := func(sdk.FetchConfig) sdk.Handlers { return sdk.Handlers{} }
+	access := sdktest.StartWith(t, sdktest.Config{Handlers: noHandlers, Timeout: testTimeout}).Access
 	access.Secret = sdk.Secret(rand.Text()) // another app than the kit's, which has a backend
 	return processApp{t, access}
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/sdktest"
@@ -18,7 +19,7 @@ func TestCreatorLearnsNoTextOfAHandlersError(t *testing.T) {
 		}
 		return &sdk.CloseError{Code: 4600, Reason: "private reason"}
 	}}
-	cfg := sdktest.Config{Handlers: func(sdk.FetchConfig) sdk.Handlers { return handlers }, AllowFailures: true}
+	cfg := sdktest.Config{Handlers: func(sdk.FetchConfig) sdk.Handlers { return handlers }, AllowFailures: true, Timeout: time.Minute}
 	access := sdktest.StartWith(t, cfg).Access
 	api := sdk.API{URL: access.URL, App: wire.AppIDOf(string(access.Secret)).String()}
 	for _, data := range []string{"", "moon"} {
