@@ -167,6 +167,7 @@ func compareScores(t *testing.T, dir string, ann, bob arenaHistory) error {
 }
 
 func TestArenaCountsEveryCoinOnceThroughACrash(t *testing.T) {
+	testenv.CountsMessages(t)
 	testenv.NeedTools(t, "node")
 	browser, n, dir := harness.StartBrowser(t), harness.NewLocalDev(t).Start(), t.TempDir()
 	backends := map[string]*harness.Process{}

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Proves rule 14.3.
 func TestTwoHundredSessionsLoseNothingWhenANodeDies(t *testing.T) {
+	testenv.CountsMessages(t)
 	w := newFixture(t, 3)
 	w.nodes.WaitHealthy()
 	w.startEchoBackend()

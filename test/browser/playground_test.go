@@ -16,6 +16,7 @@ import (
 //
 // This test follows the first steps of the README.
 func TestWordsTypedDuringACrashArriveOnceAndInOrder(t *testing.T) {
+	testenv.CountsMessages(t)
 	testenv.NeedTools(t, "node")
 	browser, node, dir := harness.StartBrowser(t), harness.NewLocalDev(t).Start(), t.TempDir()
 	w := &fixture{t: t, nodes: harness.Cluster{node}}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 type soakPlan struct {
@@ -53,6 +54,7 @@ type soak struct {
 // Connections, nodes and backends fail at random while clients connect, send and leave. Unless a room moves, each of its
 // messages must be delivered or reported as lost through OnGap. No session or room may remain after all clients have left.
 func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
+	testenv.CountsMessages(t)
 	s := startSoak(t)
 	before := s.heapSizes()
 	groups := s.startClients()

@@ -23,10 +23,12 @@ import (
 //
 // Three nodes are upgraded under load from each of the last two releases to the current code, one at a time, and rolled back in
 // the same way. Each mix of versions creates logins and usage, and every node must keep all of them. An app with a route, keyed
-// requests and alarms in resting rooms runs throughout, and its backends follow the nodes.
+// requests and alarms in resting rooms runs throughout, and its backends follow the nodes. CI takes only the last release.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
+	testenv.CountsMessages(t)
 	binaries := map[string]string{}
-	for _, commit := range lastReleases(t) {
+	last := lastReleases(t)
+	for _, commit := range testenv.Releases(last[1], last[0]) {
 		binaries[commit] = buildCommit(t, commit) // build before the parallel tests start, so that the compiler does not slow them down
 	}
 	t.Parallel()

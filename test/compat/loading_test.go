@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/compat/legacybackend"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // builderBackend behaves like the backends that Hathora's builder generates. Each SUBSCRIBE for an unloaded room starts
@@ -69,6 +70,7 @@ func (g *builderBackend) addUser(b *legacybackend.Backend, f legacybackend.Frame
 // Proves rule 18.3.
 func TestBuilderGameSurvivesRestartAndMove(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	const rooms, players = 20, 5
 	n, a := startTarget(t, harness.NewDev, "--legacy-grace", "2s"), newApp()
 	b := a.attachBuilder(t, n, "store-1", "the first snapshot")

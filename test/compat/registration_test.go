@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/compat/legacybackend"
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func echo(b *legacybackend.Backend, f legacybackend.Frame) {
@@ -140,6 +141,7 @@ func TestPingsAreNotAnswered(t *testing.T) {
 // in that order.
 func TestOrderInEveryRoom(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	const roomsCount, messages = 40, 50
 	n, a := startTarget(t, harness.NewDev), newApp()
 	b := a.attachBackend(t, n, nil)

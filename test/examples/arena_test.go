@@ -61,6 +61,7 @@ func waitForScore(t *testing.T, observer *harness.Client, backend *harness.Proce
 
 // Each player has its own node, because two bots in one arena could keep each other from scoring.
 func TestArenaKeepsScoresAfterACrash(t *testing.T) {
+	testenv.CountsMessages(t)
 	testenv.NeedTools(t, "node")
 	for name, playerCommand := range map[string]func(*testing.T, *harness.Node) *exec.Cmd{"Godot": godotPlayer, "C# bot": csharpPlayer} {
 		t.Run(name, func(t *testing.T) {

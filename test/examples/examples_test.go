@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 var app = harness.DevApp
@@ -60,6 +61,7 @@ func TestEchoByEveryTransport(t *testing.T) {
 
 // The example client flushes all messages before it exits.
 func TestClientEndsWhenItsMessagesHaveArrived(t *testing.T) {
+	testenv.CountsMessages(t)
 	n, token := startExample(t, "echo")
 	other := join(t, n, "ws://"+n.Client, "lobby", token)
 	const count = 9000

@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -17,6 +18,7 @@ import (
 // Proves rule web.16.
 func TestATunnelOnTheClientPortFollowsADrain(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	nodes, app := harness.NewCluster(t, 3, harness.NewServe), harness.NewApp("client-port")
 	first, closed, next := nodes[0], nodes[1], nodes[2]
 	harness.Cluster{first, next}.AddFlags("--client-port-tunnels", "on")

@@ -29,6 +29,7 @@ const longGrace = "--grace=10s"
 // Clients with and without an SDK exchange messages with a backend, while the tunnel repeatedly drops data and then breaks.
 func TestBrokenTunnelsLoseNothing(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	for name, nodes := range map[string]int{"one node": 1, "two nodes": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -60,6 +61,7 @@ func TestBrokenTunnelsLoseNothing(t *testing.T) {
 // transport.
 func TestClientsResumeAnywhereWithoutLoss(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	all := harness.NewCluster(t, 2, harness.NewServe, longGrace).Start()
 	proxies := []*faultnet.TCPProxy{faultnet.StartTCPProxy(t, all[0].Client), faultnet.StartTCPProxy(t, all[1].TCP)}
 	d := startDelivery(t, all, all.TunnelAddrs(), []string{"ws://" + proxies[0].Addr, "tcp://" + proxies[1].Addr})
@@ -81,6 +83,7 @@ func TestClientsResumeAnywhereWithoutLoss(t *testing.T) {
 // Proves rule 9.1.
 func TestPlannedStopLosesNothing(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	all := harness.NewCluster(t, 3, harness.NewServe, longGrace).Start()
 	all.WaitHealthy()
 	d := startDelivery(t, all[1:], all[:2].TunnelAddrs(), nil)

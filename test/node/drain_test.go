@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -33,6 +34,7 @@ func startingAt(list []string, i int) []string {
 // Proves rule requests.1.
 func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	f := new(drainFixture)
 	f.nodes, f.app = harness.NewCluster(t, 3, harness.NewServe, "--grace", "5s").Start(), harness.NewApp("drain")
 	f.nodes.WaitHealthy()

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // failoverFixture is a node with three backends and players that send continuously.
@@ -50,6 +51,7 @@ func startFailover(t *testing.T, kind string, grace time.Duration) *failoverFixt
 // Proves rules 19.1 and 20.1.
 func TestKilledBackendKeepsItsClients(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	for kind, grace := range map[string]time.Duration{native: time.Second, legacy: 3 * time.Second} {
 		t.Run(kind+" is killed", func(t *testing.T) {
 			f := startFailover(t, kind, grace)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // The node drops a message that has crashed four backends. The sender is notified through OnGap, and its later messages are
@@ -17,6 +18,7 @@ import (
 // Proves rule 16.1.
 func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	c := harness.NewServe(t, "--grace", "500ms").Start()
 	a := harness.NewApp("fatal")
 	backends := attachBackends(t, c, 5, harness.Backend{App: a})

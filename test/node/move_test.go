@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // handledNumbers is a room's state: the numbers that the room has received from each user.
@@ -76,6 +77,7 @@ func (f *movesFixture) expect(t *testing.T, pattern string, args ...string) {
 // once and in order. This includes clients without an SDK, on any node.
 func TestRoomsMoveOnCommand(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	f := &movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev).Start(), app: harness.NewApp("moves")}
 	var rooms []string
 	for i, n := range f.nodes {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Rule 8.1: Messages arrive in the order they were sent, from client to backend and back. Without a failure, none is lost or
@@ -23,6 +24,7 @@ import (
 // Proves rule 12.1.
 func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	const messages, killAfter, victim = 1000, 300, "backend-1"
 	c, a := harness.NewDev(t, "--grace", "1s").Start(), harness.NewApp("order")
 	var events eventlog.Log[harness.Event]

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func tlsFlags(t *testing.T) []string {
@@ -76,6 +77,7 @@ func (r *recorder) sendDuringFault(t *testing.T, client *harness.Client, fault f
 // Proves rule 10.4.
 func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	all := harness.NewCluster(t, 3, harness.NewServe, tlsFlags(t)...).Start()
 	r := startRecorder(t, all[1])
 	client := r.join(t, all[1], "quic://"+all[0].Client, "quic://"+all[2].Client)
@@ -94,6 +96,7 @@ func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 // no acknowledged message is lost.
 func TestQUICClientKeepsItsSessionWhenItsAddressChanges(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	c := harness.NewDev(t).Start()
 	r, proxy := startRecorder(t, c), faultnet.StartUDPProxy(t, c.Client)
 	client := r.join(t, c, "quic://"+proxy.Addr)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Rule 1.1: A room lives on one backend at a time, and all its clients reach that one.
@@ -23,6 +24,7 @@ import (
 //
 // Proves rule 4.1.
 func TestEveryMessageReachesTheBackendOfItsRoom(t *testing.T) {
+	testenv.CountsMessages(t)
 	forEachKind(t, func(t *testing.T, kind string) {
 		const rooms, clients, messages = 3000, 120, 20
 		c := harness.NewDev(t).Start()

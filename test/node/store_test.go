@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -64,6 +65,7 @@ func (b *logBackend) Run() error {
 // The node still drops and reports a message that has [crashed its backends](docs/build/crashes.md).
 func TestKilledBackendsStoreEveryMessageOnce(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	c, a, dir := harness.NewServe(t).Start(), harness.NewApp("store"), t.TempDir()
 	var events eventlog.Log[harness.Event]
 	start := func(i int) *harness.Process {

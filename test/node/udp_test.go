@@ -77,6 +77,7 @@ func TestGodotClientLeavesANodeThatDies(t *testing.T) {
 
 func TestGodotClientDeliversOrReportsBeforeItLeaves(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	out, err := godotCommand(t, "testdata/drain.gd").Output()
 	if err != nil || !strings.HasSuffix(string(out), "\nwaits\ncode 1000\nwaits\ngap\ncode 1000\n") {
 		t.Errorf("%v\n%s", err, out)
@@ -129,6 +130,7 @@ func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 // Proves rule 13.3.
 func TestGodotClientLosesNothing(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	c, a := harness.NewDev(t).Start(), harness.NewApp("lobby")
 	a.StartBackend(t, sdk.Handlers{Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
 		if data[0] == '~' {
@@ -184,6 +186,7 @@ func TestGodotClientLosesNothing(t *testing.T) {
 // Proves rule 13.3.
 func TestCClientLosesNothing(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	c := harness.NewDev(t, "--insecure-udp").Start()
 	r := startRecorder(t, c)
 	proxy, host, port := startLossyProxy(t, c)

@@ -24,6 +24,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/pgtest"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -179,6 +180,7 @@ func (g *game) waitForMessages(count int64) {
 // Rule 25.4: A crash of PostgreSQL loses and repeats nothing that was acknowledged.
 func TestEverythingCountsOnceThroughCrashes(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	t.Run("directly", func(t *testing.T) {
 		t.Parallel()
 		server := startServer(t)

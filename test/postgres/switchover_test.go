@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/pgtest"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // stalePool is the number of connections that switchOver leaves on the former primary. bucket.mjs has the same.
@@ -65,6 +66,7 @@ func demotePool(ctx context.Context, bucket store.Postgres, setup string) error 
 // Rule 25.15: A backend accepts no answer from a read-only PostgreSQL, and leaves it for the new primary.
 func TestSwitchover(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	server := startServer(t)
 	forBothSDKs(t, "leaves a former primary", func(t *testing.T, run driver) {
 		harness.Check(t, run(t.Context(), "switchover", location{url: server.URL, prefix: t.Name()}))

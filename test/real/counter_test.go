@@ -21,6 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -146,6 +147,7 @@ func (c *counters) post(n int, key string) (status int, body string) {
 // Rule 33.1: 1,000 keyed increments count once while Go and JavaScript backends are killed before and after their commits.
 func TestRequestsToAStoredRoom(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	needPackages(t)
 	nodes := harness.NewCluster(t, 3, harness.NewServe).Start()
 	nodes.WaitHealthy()

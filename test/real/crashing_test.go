@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // crashingApp has one backend at a time, each at the next node. Its clients are at node 0, and its operator asks node 1.
@@ -40,6 +41,7 @@ type crashingApp struct {
 //
 // The test starts about 90 processes, so it does not run beside the others.
 func TestRoomThatStopsItsBackendsIsContained(t *testing.T) {
+	testenv.CountsMessages(t)
 	nodes := harness.NewCluster(t, 3, harness.NewServe, "--backend-wait", "30s").Start() // a request must outlast the start of a backend
 	nodes.WaitHealthy()
 	cases := map[string]func(*crashingApp){

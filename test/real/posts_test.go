@@ -23,6 +23,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -104,6 +105,7 @@ func playerRoom(i int) string { return fmt.Sprint("player:", i%postRooms) }
 // Rule 46.1: 10,000 posts among 100 rooms on three nodes are stored once and in order, while backends of both SDKs are killed.
 func TestPostsArriveOnceAndInOrderWhileBackendsAreKilled(t *testing.T) {
 	// This test keeps both cores and the disk busy, so it does not run beside those that count ticks.
+	testenv.CountsMessages(t)
 	const total = postRooms * postRounds * postsPerRound
 	a := &postApp{App: harness.NewApp("posts"), t: t, nodes: startAlarmCluster(t), dir: t.TempDir()}
 	for i := range 4 {

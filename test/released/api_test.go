@@ -3,7 +3,6 @@
 package released
 
 import (
-	"go/types"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,9 +10,7 @@ import (
 	"testing"
 
 	"golang.org/x/exp/apidiff"
-	"golang.org/x/tools/go/packages"
 
-	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -21,26 +18,6 @@ const module = "github.com/trunkline-edge/trunkline"
 
 // offeredPackages are the Go packages that other programs may import.
 var offeredPackages = []string{"admin", "agent", "sdk", "sdk/sdktest", "sdk/store", "sdk/store/buckettest", "server", "wire", "wire/hathora"}
-
-// loadPackages returns the types of the packages in the given folders, by folder.
-func loadPackages(t *testing.T, dir string, folders []string) map[string]*types.Package {
-	t.Helper()
-	var patterns []string
-	for _, folder := range folders {
-		patterns = append(patterns, "./"+folder)
-	}
-	// With -trimpath, the build cache serves every checkout of a release.
-	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes, Dir: dir, BuildFlags: []string{"-trimpath"}}, patterns...)
-	harness.Check(t, err)
-	if packages.PrintErrors(loaded) > 0 {
-		t.Fatalf("cannot load %v in %s", folders, dir)
-	}
-	byFolder := map[string]*types.Package{}
-	for _, p := range loaded {
-		byFolder[strings.TrimPrefix(p.PkgPath, module+"/")] = p.Types
-	}
-	return byFolder
-}
 
 // Rule 29.1: What a release has offered remains: its Go API, verbs, flags, variables, configuration keys, routes, JSON fields,
 // metrics, close codes and JavaScript exports. [upgrade.md](docs/operations/upgrade.md) has the exceptions.

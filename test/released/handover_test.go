@@ -113,7 +113,8 @@ func newCounters(t *testing.T) (inGo, inJS counterProgram) {
 // a new backend then delivers them.
 func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{"d778872b", "40b94997", "ece932e9"} {
+	testenv.CountsMessages(t)
+	for _, commit := range testenv.Releases("d778872b", "40b94997", "ece932e9") {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			old := buildOldRelease(t, commit)

@@ -23,6 +23,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // oldBodyLimit is the default --max-message, above which d778872b takes no body.
@@ -34,7 +35,11 @@ const oldBodyLimit = 1 << 20
 // backend that have only parts of that release show what the mixed ones must keep.
 func TestHTTPPassesBetweenOldAndNewParts(t *testing.T) {
 	t.Parallel()
-	for commit, expectBodies := range map[string]func(*way){"d778872b": (*way).expectBodyLimit, "ece932e9": (*way).expectLargeBodies} {
+	for _, commit := range testenv.Releases("d778872b", "ece932e9") {
+		expectBodies := (*way).expectLargeBodies
+		if commit == "d778872b" {
+			expectBodies = (*way).expectBodyLimit
+		}
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			passHTTP(t, buildOldRelease(t, commit), expectBodies)

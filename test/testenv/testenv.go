@@ -1,9 +1,10 @@
 // Package testenv has the helpers that the tests of all packages share. It imports only the standard library and works inside a
 // synctest bubble. Its goroutines end with their test. It also reads the environment variables that configure the tests:
 //
-//	TRUNKLINE_SOAK=1  longer scenarios and random seeds
-//	TRUNKLINE_SEED=N  the seed of a run to repeat
-//	CI=true           tests fail instead of skipping if the machine cannot run them
+//	TRUNKLINE_SOAK=1          longer scenarios and random seeds
+//	TRUNKLINE_SEED=N          the seed of a run to repeat
+//	TRUNKLINE_ALL_RELEASES=1  tests also build the releases before the last one
+//	CI=true                   tests fail instead of skipping if the machine cannot run them
 package testenv
 
 import (
