@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -15,14 +16,21 @@ import (
 const unoptimized = "-gcflags=github.com/trunkline-edge/trunkline/...=-N -l -dwarf=false"
 
 // Rule simulation.5: A test fails if one of the [listed rules](test/mutants) or inequalities is switched off. `make mutants`
-// checks this every night. It covers the node and both backend SDKs.
+// checks this, for a seventh of them each night. It covers the node and both backend SDKs.
 func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 	for _, m := range allMutants {
+		if !runsToday(m) {
+			continue
+		}
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
 			if strings.HasSuffix(m.file, ".js") {
 				m.checkJS(t)
-			} else if out := m.goTest(t, unoptimized, "./"+m.pkg, "-timeout", "1m", "-run", m.run); !strings.Contains(out, "--- FAIL") {
+				return
+			}
+			args := []string{unoptimized, "-tags", "e2e", "./" + m.pkg, "-timeout", "3m", "-run", m.run}
+			checkControl(t, args...)
+			if out := m.goTest(t, args...); !strings.Contains(out, "--- FAIL") {
 				t.Errorf("no test failed:\n%.2000s", out)
 			}
 		})
@@ -42,7 +50,12 @@ func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
 		}
 		chosen = append(chosen, allMutants[i])
 	}
+	// `make simulation` runs many more schedules without a mutant.
+	checkControl(t, "./test/simulation", "-run", "TestSchedules")
 	for _, m := range chosen {
+		if !runsToday(m) {
+			continue
+		}
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
 			// The run ends with its first violation, and the rarest ones take more than 100,000 schedules.
@@ -51,6 +64,20 @@ func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
 				t.Errorf("no invariant was violated:\n%.2000s", out)
 			}
 		})
+	}
+}
+
+// controls has a function for each go test command, which runs it once without a mutant.
+var controls sync.Map
+
+// checkControl stops the test unless the command runs some tests and they pass. Otherwise, any failure would count as a catch.
+func checkControl(t *testing.T, args ...string) {
+	t.Helper()
+	test := exec.Command("go", slices.Concat([]string{"test", "-count=1"}, args)...)
+	test.Dir = "../.."
+	once, _ := controls.LoadOrStore(test.String(), sync.OnceValues(test.CombinedOutput))
+	if out, err := once.(func() ([]byte, error))(); err != nil || strings.Contains(string(out), "no tests to run") {
+		t.Fatalf("without the mutant, %s must run tests that pass:\n%.2000s", test, out)
 	}
 }
 
