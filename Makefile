@@ -22,7 +22,12 @@ JS    := sdk/js
 
 # The build tag e2e marks tests that need more than Go and Node, or take long. The tag nightly marks the slowest.
 GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
-LOGGED   = test/logged.sh $@
+
+# `go doc ./test/runner` explains steps, stages and lanes. With SECOND_TRY=1, which CI sets, a failed test of a REAL_TIME step runs again.
+STEP      := go run ./test/runner step
+STAGES    := go run ./test/runner stages
+LOGGED     = $(STEP) $@
+REAL_TIME  = $(STEP) -real-time $@
 
 # tools.mk comes first, because the others name its tools as prerequisites.
 include make/tools.mk make/suites.mk make/nightly.mk make/bench.mk make/release.mk make/site.mk
@@ -62,25 +67,36 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/no
 	@$(LOGGED) $(GO_TEST) -run TestOtherSystemsCompile .
 
 test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
-	@test/steps.sh build '-j2 unit js'
+	@$(STAGES) build '-j2 unit js cover'
 
-# Each argument of steps.sh is a stage. The gate comes last, because it checks the logs of all other steps.
 test-all: test ## also run lint, govulncheck, the site's build, the race detector, browsers, faults, compatibility and real software (needs root)
-	@test/steps.sh --append '-j2 build npm csharp' '-j2 cluster test-background' '-j2 test-clients test-race' \
-	  '-j2 test-nodes test-installs' gate
+	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(ALL_STAGES)
 
-test-nightly: ## run the full simulation, all fault scenarios, repeated tests, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
-	@test/steps.sh 'simulation fuzz race-all hundred-nodes runbooks repeat scenarios world-scenarios mutants terraform-test helm-test soak-faults soak-messages soak'
+test-nightly: ## run random faults, soaks, fuzzing and mutants, and today's share of the slowest tests, in about two hours (needs root)
+	@$(NIGHTLY_SETTINGS) $(STAGES) '$(or $(STEPS),$(NIGHTLY_STEPS))'
+
+test-release: override SECOND_TRY :=
+test-release: test-all ## run every test at full length, without a second try; takes many hours (needs root)
+	@$(STAGES) -append '$(RELEASE_STEPS)'
+
+# The slowest packages start first, so that no core is idle at the end.
+SLOW_PACKAGES := ./cluster ./test/scripts ./cmd/trunkline ./server/usage ./agent ./sdk ./edge
+packages_of    = $(patsubst github.com/trunkline-edge/trunkline%,.%,$(shell go list -e -find -buildvcs=false $(1)))
+UNIT_PACKAGES  = $(SLOW_PACKAGES) $(filter-out $(SLOW_PACKAGES) $(COVERED:%=./%) $(COVERED:%=./%/%),$(call packages_of,./...))
+
+# Outside of CI, Go's cache answers for unchanged packages. It cannot see what a test's programs read, but it sees that the test has
+# looked them up in PATH. So a new entry there makes those tests run each time.
+CACHED_TEST = env PATH="$$PATH:/nonexistent/$$$$" go test $(if $(CI),-count=1) -v
 
 # Many tests wait for sockets or timers, so more packages run at once than a small machine has cores.
-unit: ## run go test ./...
-	@$(LOGGED) go test -count=1 -p 4 -v ./...
+unit: ## test the Go packages, except those of `make cover`
+	@$(LOGGED) $(CACHED_TEST) -p 4 $(UNIT_PACKAGES)
 
 js: build $(JS_TOOLS) ## test the JavaScript packages
 	@$(LOGGED) npm test --silent --prefix $(JS)
 
-race: ## run the tests of the node, the agent and the Go SDK with the race detector
-	@$(RACE_TEST) $(RACE_PACKAGES)
+race: ## run the tests of the data plane, the agent and the Go SDK with the race detector
+	@$(LOGGED) $(RACE_TEST) $(RACE_PACKAGES)
 
 REPEAT ?= 50
 repeat: ## run the tests with fake time or goroutines REPEAT (50) times under load: make repeat PACKAGES=./edge/...

@@ -1,4 +1,23 @@
-# The long tests of `make test-nightly`. Those of deployments are in release.mk.
+# The long tests of `make test-nightly` and `make test-release`. Those of deployments are in release.mk.
+
+RELEASE_STEPS := simulation fuzz race-rest race-faults race-node hundred-nodes runbooks older-releases compat repeat scenarios world-scenarios \
+  mutants terraform-test helm-test random-faults soak-faults soak-messages soak
+
+# A night has two hours on two cores. So it shortens the random tests, and DAY, from 1 to 7, chooses one of the WEEKLY lists and a
+# seventh of the scenarios, the mutants and the packages to repeat.
+DAY              ?= $(shell date -u +%u)
+NIGHTLY_SETTINGS  = env DAY=$(DAY) TRUNKLINE_DAY=$(DAY) SOAK_TIME=8m FUZZTIME=10s REPEAT=12
+NIGHTLY_STEPS    := process-scenarios daily-scenarios weekly random-faults simulation soak-messages race-rest mutants repeat fuzz \
+  older-releases compat
+
+WEEKLY_1 := terraform-modules terraform-openstack
+WEEKLY_2 := terraform-aws
+WEEKLY_3 := helm-test runbooks
+WEEKLY_4 := hundred-nodes
+WEEKLY_5 := race-node
+WEEKLY_6 := race-faults
+WEEKLY_7 := soak-faults
+weekly: $(WEEKLY_$(DAY))
 
 SCHEDULES ?= 100000
 simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check the invariants
@@ -6,12 +25,25 @@ simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check t
 
 FUZZTIME ?= 30s
 fuzz: ## run each fuzz target for FUZZTIME (30s)
-	@test/fuzz.sh $(FUZZTIME)
+	@$(LOGGED) test/fuzz.sh $(FUZZTIME)
 
-race-all: build-race npm $(MINIO) ## run the tests of all packages, and the suites faults and node, with the race detector
-	@$(WITH_MINIO) $(RACE_TEST) $(shell go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
-	@test/logged.sh race-faults env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
-	@test/logged.sh race-node $(WITH_RACE) $(GO_TEST) ./test/node
+race-all: race race-rest race-faults race-node ## run the tests of all packages, and the suites faults and node, with the race detector
+
+race-rest: build-race npm $(MINIO)
+	@$(LOGGED) $(WITH_MINIO) $(RACE_TEST) $(filter-out ./test/% $(RACE_PACKAGES),$(call packages_of,./...)) ./test/faultnet ./test/compat/legacy...
+
+race-faults:
+	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
+
+race-node: build-race
+	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/node
+
+compat: build-race npm ## run the tests of compat-clustered against a single node
+	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat
+
+older-releases: build ## run the programs of the releases before the last one beside today's (needs root)
+	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_ALL_RELEASES=1 $(GO_TEST) -tags e2e,nightly -p 1 -parallel 3 \
+	  -run 'TestUpgrade|OldAndNew|TestOlder|TestBinariesOf' ./test/released ./test/cluster
 
 hundred-nodes: ## form a cluster of 100 nodes in one process, and take a region away
 	@$(LOGGED) go test -count=1 -timeout 30m -v -tags nightly -run TestHundredNodes ./cluster
@@ -26,25 +58,37 @@ mutants: build $(JS_TOOLS) ## switch off each fencing rule in turn, and check th
 ONLY     ?= F
 PARALLEL ?= 1
 LIMITS   ?= 1
-SCENARIOS = $(WITH_BINARY) TRUNKLINE_SOAK=1 TRUNKLINE_ALL_SCENARIOS=1 TRUNKLINE_LIMITS=$(LIMITS) TRUNKLINE_RUNS=$(RUNS) \
+SCENARIOS = $(LOGGED) $(WITH_BINARY) TRUNKLINE_SOAK=1 TRUNKLINE_ALL_SCENARIOS=1 TRUNKLINE_LIMITS=$(LIMITS) TRUNKLINE_RUNS=$(RUNS) \
   TRUNKLINE_CLIENTS=$(CLIENTS) TRUNKLINE_SEED=$(SEED) TRUNKLINE_LOGS=$(BUILD)/scenarios/$$$$
 TEST_SCENARIOS := go test -tags e2e -count=1 -timeout 0 -v -parallel $(PARALLEL) ./test/cluster -run
 
 scenarios: build ## run the faults of test/cluster/README.md: make scenarios ONLY='F01|F05' RUNS=100 CLIENTS=200 (needs root)
-	$(SCENARIOS) $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
+	@$(SCENARIOS) $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
 
 world-scenarios: build ## run the same faults across three distant regions, with the same options (needs root)
-	$(SCENARIOS) $(TEST_SCENARIOS) 'TestWorldScenarios/($(ONLY))'
+	@$(SCENARIOS) $(TEST_SCENARIOS) 'TestWorldScenarios/($(ONLY))'
+
+process-scenarios: build ## run the scenarios that cannot run in fake time, with the same options (needs root)
+	@$(SCENARIOS) TRUNKLINE_ALL_SCENARIOS=processes $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
+
+daily-scenarios: build
+	@$(SCENARIOS) $(TEST_SCENARIOS) 'Test(World)?Scenarios/($(shell seq -s '|' -f F%02g $(DAY) 7 99))'
 
 SOAK_TIME ?= 60m
+SOAK_TEST  = $(LOGGED) env TRUNKLINE_SOAK=1 TRUNKLINE_SOAK_TIME=$(SOAK_TIME) go test -tags e2e -count=1 -timeout 0 -v ./test/cluster -run
+
+random-faults: ## run random faults with new seeds on whole clusters in fake time, for SOAK_TIME (60m)
+	@$(SOAK_TEST) TestFakeTimeRandomFaults
+
 soak-messages: ## account for every message of 2,000 clients under random faults, for SOAK_TIME (60m; needs root)
-	TRUNKLINE_SOAK=1 TRUNKLINE_SOAK_TIME=$(SOAK_TIME) go test -tags e2e -count=1 -timeout 0 -v -run TestNoMessageIsLostWhileEverythingBreaks ./test/cluster
+	@$(SOAK_TEST) TestNoMessageIsLostWhileEverythingBreaks
 
 soak-faults: build ## run scenarios F33 and F47, up to three random faults at once, for SOAK_TIME each (60m; needs root)
-	$(SCENARIOS) TRUNKLINE_SOAK_TIME=$(SOAK_TIME) $(TEST_SCENARIOS) 'TestScenarios/(F33|F47)'
+	@$(SCENARIOS) TRUNKLINE_SOAK_TIME=$(SOAK_TIME) $(TEST_SCENARIOS) 'TestScenarios/(F33|F47)'
 
-SOAK ?= 20
-soak: build npm ## run the randomized and process tests SOAK (20) times, longer and with random seeds
-	TRUNKLINE_SOAK=1 go test -tags e2e -count=$(SOAK) -timeout 0 ./placement ./cluster ./edge ./cmd/trunkline ./test/faults ./test/simulation
-	TRUNKLINE_SOAK=1 $(WITH_BINARY) go test -tags e2e -count=$(SOAK) -timeout 0 -p 1 -parallel 2 ./test/cluster ./test/node
-	CGO_ENABLED=1 TRUNKLINE_RACE=1 go test -tags e2e -count=$(SOAK) -timeout 0 ./test/compat
+SOAK ?= 5
+REPEATED_TEST = TRUNKLINE_SOAK=1 go test -tags e2e -count=$(SOAK) -timeout 0 -v
+soak: build npm ## run the randomized and process tests SOAK (5) times, longer and with random seeds
+	@$(LOGGED) env $(REPEATED_TEST) ./placement ./cluster ./edge ./cmd/trunkline ./test/faults ./test/simulation
+	@$(STEP) soak-processes $(WITH_BINARY) $(REPEATED_TEST) -p 1 -parallel 2 -skip TestFakeTime ./test/cluster ./test/node
+	@$(STEP) soak-compat env CGO_ENABLED=1 TRUNKLINE_RACE=1 $(REPEATED_TEST) ./test/compat

@@ -4,9 +4,18 @@ PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 release: build $(NFPM) ## build archives, Linux and npm packages, and checksums in dist
 	deploy/package/release.sh "$$(cat VERSION)" $(NFPM) $(PLATFORMS)
 
-packages: $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## build the packages, and install them as docs/operations/install.md says (needs root)
+host-release:
 	$(MAKE) release PLATFORMS=$(HOST)
-	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/packages
+
+# The tests of deployments wait for services and browsers. The others mostly install and compile.
+DEPLOYMENTS   := 'Deploy|TestAgent'
+TEST_PACKAGES  = $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/packages
+
+packages: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## build the packages, and install them as docs/operations/install.md says (needs root)
+	@$(REAL_TIME) $(TEST_PACKAGES) -skip $(DEPLOYMENTS)
+
+deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## deploy the starters and the agent from the packages (needs root)
+	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
 terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) $(AWS) $(GOOGLE) $(AZURE) ## check formatting, validate and run `tofu test` in deploy/terraform (needs micromamba)
@@ -18,9 +27,8 @@ terraform-test: terraform-modules terraform-openstack terraform-aws ## also depl
 DEPLOY = $(LOGGED) $(TERRAFORM) TRUNKLINE_DIST=$(CURDIR)/dist TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline TRUNKLINE_LOGS=$(BUILD)/logs/terraform \
   TRUNKLINE_MOTO=$(MOTO) TRUNKLINE_OLD_PACKAGE=$(OLD_PACKAGE) go test -tags nightly -count=1 -timeout 40m -v -exec 'unshare --net' ./test/terraform
 
-terraform-package:
+terraform-package: host-release
 	@for tool in apt-get systemctl bird nft curl jq ip; do command -v $$tool >/dev/null || { echo "$$tool is missing: install it"; exit 1; }; done
-	$(MAKE) release PLATFORMS=$(HOST)
 
 terraform-openstack: $(TOFU) $(OPENSTACK) terraform-package
 	@$(DEPLOY) -skip 'TestModules|TestAWS'

@@ -1,20 +1,24 @@
 # The steps of `make test-all`. Each can run alone.
 
-# Each of these is one of two lanes. Suites with time limits mostly wait, so the other lane takes the idle processor time.
-test-background:
-	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint vulncheck build-race compile-race tools site-check
+# Everything is installed and compiled first. The heavy steps then run one after the other, and the checks take the processor time
+# that they leave. Real-time suites run only beside each other, the longest first. The gate comes last, because it reads all logs.
+HEAVY_STEPS     := race plain volume packages faults fake-time
+CHECK_STEPS     := lint vulncheck site-check
+REAL_TIME_STEPS := browser cluster node real deployments js-node transports compat-clustered world released examples postgres s3 runtimes
+ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' '$(HEAVY_STEPS) | nice $(CHECK_STEPS) compile-suites' \
+  '-j2 $(REAL_TIME_STEPS)' gate
 
-test-clients:
-	@MAKEFLAGS= $(MAKE) -sk browser transports world
+steps: ## run some steps, and end with their failures: make steps STEPS='node cluster'
+	@$(STAGES) $(if $(SECOND_TRY),-second-try) '$(STEPS)'
 
-test-race:
-	@MAKEFLAGS= nice -n 5 $(MAKE) -sk cover plain race
+downloads: npm csharp $(JS_TOOLS) $(SITE_TOOLS) test/packages/node_modules/.package-lock.json $(NOTEBOOKS) $(MINIO) $(RUNTIMES)
 
-test-nodes:
-	@MAKEFLAGS= $(MAKE) -sk node compat-clustered compat faults released
-
-test-installs:
-	@MAKEFLAGS= $(MAKE) -sk packages real s3 runtimes postgres examples
+# This fills Go's cache, so that the real-time suites only link. They also build the last release, and its roles in test/cluster.
+LAST_RELEASE = $(shell sed -nE '/^Commit `/{s/^Commit `([0-9a-f]+).*/\1/p;q;}' CHANGELOG.md)
+compile-suites:
+	go list -tags e2e -test -export ./test/... >/dev/null
+	old=$$(mktemp -d); trap 'rm -r "$$old"' EXIT; $(GIT) archive $(LAST_RELEASE) | tar -x -C "$$old"; \
+	go list -C "$$old" -export ./cmd/trunkline >/dev/null; go list -C "$$old" -tags e2e -test -export ./test/cluster >/dev/null
 
 WITH_BINARY = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline
 WITH_RACE   = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(BUILD)/race/trunkline TRUNKLINE_RACE=1
@@ -23,8 +27,8 @@ WITH_MINIO  = env PATH="$(MINIO):$$PATH"
 plain: ## test the client connections with a goroutine each, as on macOS and Windows
 	@$(LOGGED) env TRUNKLINE_NO_LOOPS=1 go test -count=1 -v ./edge/client ./edge/request
 
-# These packages share the most memory between goroutines.
-RACE_PACKAGES := ./cluster/... ./server/... ./agent/... ./edge/... ./internal/... ./tunnel ./sdk
+# These packages share the most memory between goroutines. Package cluster does too, but is slow, and left to race-rest.
+RACE_PACKAGES = ./sdk $(filter-out ./cluster,$(call packages_of,./edge/... ./cluster/... ./server/... ./agent/... ./internal/... ./tunnel))
 # The arithmetic of TLS handshakes shares no memory, and is many times slower with race instrumentation.
 RACE := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
 # Fewer garbage collections and page faults save about a quarter of the processor time under the race detector.
@@ -38,52 +42,64 @@ compile-race:
 
 # With more than one processor, Go's race detector crashes when two goroutines of a synctest bubble receive from due timers at
 # once (https://go.dev/issue/78156). Drop -cpu when Go has fixed that.
-RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
+RACE_TEST = env CGO_ENABLED=1 $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
+
+# These are the files with the tag e2e in the packages that are no suite. The skipped tests have other targets, the last four race-rest.
+VOLUME_FILES = $(shell grep -rlE --include='*_test.go' --exclude-dir=node_modules '^//go:build .*e2e' $(filter-out test/,$(wildcard */)) \
+  test/badrelease test/manual test/runner test/scripts test/simulation)
+VOLUME_TESTS = $(shell sed -nE 's/^func (Test\w+).*/^\1$$/p' $(VOLUME_FILES) | paste -sd '|')
+volume: build $(JS_TOOLS) ## run the tests that `make test` leaves out, because they compile programs or take long
+	@$(LOGGED) $(GO_TEST) -p 3 $(sort $(patsubst %/,./%,$(dir $(VOLUME_FILES)))) -run '$(VOLUME_TESTS)' \
+	  -skip 'TestRealS3Server|TestPostgresRooms|TestResolverShares|TestDrillWithRealProcesses|TestGroff|TestSmoke'
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(LOGGED) $(GO_TEST) -parallel 4 ./test/faults
 
 node: build ## test node processes: failover, ordering, restarts and hostile peers
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/node
+	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) ./test/node
 
-compat: build-race npm ## test the published Hathora packages and the old protocols
-	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat
-
-compat-clustered: build-race npm ## run the compat tests against three nodes, with the race detector
-	@$(LOGGED) $(WITH_RACE) TRUNKLINE_CLUSTERED=1 $(GO_TEST) ./test/compat
+compat-clustered: build-race npm ## test the published Hathora packages and the old protocols against three nodes, with the race detector
+	@$(REAL_TIME) $(WITH_RACE) TRUNKLINE_CLUSTERED=1 $(GO_TEST) ./test/compat
 
 cluster: build ## test clusters of processes with network and disk faults (needs root)
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 3 ./test/cluster
+	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 3 -skip TestFakeTime ./test/cluster
+
+fake-time: ## run the fault scenarios with their time limits, and random faults, on whole clusters in fake time
+	@$(LOGGED) $(GO_TEST) -run TestFakeTime ./test/cluster
+
+js-node: build $(JS_TOOLS) ## run the JavaScript tests that wait for a real node (needs root)
+	@$(LOGGED) unshare --net sh -c 'ip link set lo up && npm run --silent --prefix $(JS) test:node'
 
 # The players of test/world run in the test's process, so that gets a network namespace without a route outward.
 world: build ## test places and round trips across three distant regions (needs root)
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 6 -exec 'unshare --net' ./test/world
+	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 6 -exec 'unshare --net' ./test/world
 
 browser: build npm ## test the JavaScript client in Chromium
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/browser
+	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) ./test/browser
 
+# Every case counts messages, so none gets a second try.
 transports: build csharp ## test every client on every transport
 	@$(LOGGED) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/transports
 
 examples: build npm csharp ## test the programs in examples
-	@$(LOGGED) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/examples
+	@$(REAL_TIME) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/examples
 
 # The folder of Jupyter and Streamlit comes last in PATH, so that its Python and its tools replace none of the system's.
 real: build npm $(NOTEBOOKS) ## test with real proxies, clients and servers on both sides of a node (needs micromamba)
-	@$(LOGGED) env PATH="$$PATH:$(NOTEBOOKS)" $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
+	@$(REAL_TIME) env PATH="$$PATH:$(NOTEBOOKS)" $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
 
 s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs micromamba)
-	@$(LOGGED) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store
+	@$(REAL_TIME) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store
 
 runtimes: $(RUNTIMES) ## test fetched responses of the JavaScript backend on Bun, Deno and a newer Node (needs micromamba)
 	@$(LOGGED) env TRUNKLINE_RUNTIMES=$(RUNTIMES) node --test $(JS)/test/codings.test.js
 
 postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres
-	@test/logged.sh postgres-formats $(GO_TEST) -run TestPostgresRooms ./cmd/trunkline
+	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres
+	@$(STEP) -real-time postgres-formats $(GO_TEST) -run TestPostgresRooms ./cmd/trunkline
 
-released: build ## check that the programs and names of earlier releases still work
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/released
+released: build ## check that the names of all releases and the programs of the last one still work
+	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/released
 
 # The version of golang.org/x/vulndb.
 VULNDB ?= v0.0.0-20261105234957-e22db6528018
@@ -92,11 +108,11 @@ vulncheck: $(GOVULNCHECK) ## look for known vulnerabilities; those of Go itself 
 
 # test/gate requires a minimum coverage for these packages.
 COVERED := wire placement auth
-cover: ## measure the coverage of the packages in COVERED
-	@mkdir -p $(BUILD)
-	@for group in $(COVERED); do \
-	  go test -count=1 -coverpkg=./$$group/... -coverprofile=$(BUILD)/cover-$$group.out ./$$group/...; \
-	done
+cover: $(COVERED:%=cover-%) ## test the packages in COVERED, and measure their coverage
 
-gate: ## check coverage, documents, and the logs for secrets
-	@$(LOGGED) env TRUNKLINE_LOGS=$(BUILD)/logs TRUNKLINE_COVER=$(BUILD) $(GO_TEST) ./test/gate
+$(COVERED:%=cover-%): cover-%:
+	@$(LOGGED) $(CACHED_TEST) -coverpkg=./$*/... -coverprofile=$(BUILD)/logs/$@.out ./$*/...
+
+gate: ## check the coverage, and the logs for secrets and for tests that always skip
+	@$(LOGGED) env TRUNKLINE_LOGS=$(BUILD)/logs TRUNKLINE_COVER=$(BUILD)/logs $(GO_TEST) ./test/gate \
+	  -run 'TestStatementsAreCovered|TestNoLogShowsASecret|TestNoTestAlwaysSkips'

@@ -7,7 +7,7 @@ export time=$1 build=$PWD/.build/fuzz
 
 # The fuzzer may report "context deadline exceeded" when its time ends. That is a failure only if it also wrote a failing input.
 fuzz() { # FOLDER TARGET
-	echo "fuzz $2 ($1, $time)"
+	echo "=== fuzz $2 ($1, $time)"
 	out=$(cd "$1" && "$build/$1.test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 10x \
 		-test.parallel 1 -test.fuzzcachedir "$build/$1" 2>&1) && return
 	echo "$out"

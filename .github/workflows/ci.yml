@@ -5,17 +5,39 @@ on:
   workflow_call:
 permissions: {contents: read}
 jobs:
+  # Each job runs its steps one after the other. test/gate compares the list with make/suites.mk.
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [test, lint vulncheck site-check, race plain, fake-time faults volume, packages deployments, cluster world,
+          node js-node compat-clustered, browser transports, real released examples postgres s3 runtimes]
     runs-on: ubuntu-24.04
-    # Tests make network namespaces and mounts.
-    container: {image: "golang:1.26-bookworm", options: --privileged}
-    timeout-minutes: 90
+    # Tests make network namespaces and mounts, and wait for processes that only an init collects.
+    container: {image: "golang:1.26-bookworm", options: --privileged --init}
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
         with: {fetch-depth: 0} # tests build earlier releases
-      - uses: actions/setup-node@v6
-        with: {node-version: 20}
-      - run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2
-      - uses: mamba-org/setup-micromamba@v2 # for the .NET SDK and MinIO
-        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none, generate-run-shell: false}
-      - run: .ci/run
+      - uses: ./.github/actions/setup
+        with: {cache: "${{ matrix.steps }}"}
+      - if: matrix.steps == 'test'
+        run: .ci/run test
+      - if: matrix.steps != 'test'
+        run: .ci/run steps STEPS='${{ matrix.steps }}' SECOND_TRY=${{ github.ref_type != 'tag' && '1' || '' }} # a release gets none
+      - if: ${{ !cancelled() }}
+        run: tar -czf logs-${{ strategy.job-index }}.tgz .build/logs # an artifact cannot hold every file name
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with: {name: "logs-${{ strategy.job-index }}", path: logs-*.tgz, overwrite: true, retention-days: 7}
+  gate:
+    needs: test
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with: {go-version: "1.26"}
+      - uses: actions/download-artifact@v4
+        with: {pattern: logs-*, merge-multiple: true}
+      - run: for logs in logs-*.tgz; do tar -xzf "$logs"; done
+      - run: make gate

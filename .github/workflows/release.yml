@@ -7,10 +7,25 @@ permissions: {contents: read}
 jobs:
   test:
     uses: ./.github/workflows/ci.yml
-  nightly:
-    uses: ./.github/workflows/nightly.yml
+  # These are the steps that `make test-release` adds. test/gate compares the list with make/nightly.mk.
+  long:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [simulation fuzz, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat, repeat, scenarios,
+          world-scenarios, mutants, terraform-test, helm-test, random-faults, soak-faults, soak-messages, soak]
+    runs-on: ubuntu-24.04
+    container: {image: "golang:1.26-bookworm", options: --privileged --init}
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@v6
+        with: {fetch-depth: 0} # tests build earlier releases
+      - uses: ./.github/actions/setup
+      - run: .ci/run steps STEPS='${{ matrix.steps }}'
+  node:
+    uses: ./.github/workflows/node.yml
   publish:
-    needs: [test, nightly]
+    needs: [test, long, node]
     runs-on: ubuntu-24.04
     permissions: {contents: write, packages: write}
     env:

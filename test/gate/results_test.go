@@ -94,7 +94,7 @@ func TestNoLogShowsASecret(t *testing.T) {
 	}
 	// Make sure that the logs of every suite were checked.
 	for _, suite := range []string{
-		"unit.log", "race.log", "node.log", "node/*.log", "compat.log", "compat/*.log", "compat-clustered.log", "compat-clustered/*.log", "cluster.log",
+		"unit.log", "race.log", "node.log", "node/*.log", "compat-clustered.log", "compat-clustered/*.log", "cluster.log",
 	} {
 		if found, _ := filepath.Glob(filepath.Join(dir, suite)); len(found) == 0 {
 			t.Errorf("%s has no logs that match %s", dir, suite)

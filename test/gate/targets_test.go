@@ -1,8 +1,8 @@
 package gate
 
 import (
+	"fmt"
 	"go/build"
-	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -16,17 +16,15 @@ import (
 
 func TestEveryTestBelongsToATarget(t *testing.T) {
 	testenv.NeedTools(t, "make")
-	rules := parseMakefile(t)
-	reached := map[string]bool{}
-	for _, target := range []string{"test", "test-all", "test-nightly"} {
-		reach(rules, target, reached)
-	}
-	for target, rule := range rules {
-		if goTest.MatchString(rule) && !reached[target] {
-			t.Errorf("`make %s` runs tests, but is no part of test, test-all or test-nightly", target)
+	steps := stepsOf(t, "test-release")
+	inRelease := dryRun(t, steps...)
+	known := slices.Concat(steps, stepsOf(t, "test-nightly"), loggedSteps(inRelease))
+	for _, rule := range makeRule.FindAllStringSubmatch(readMakefile(t), -1) {
+		if goTest.MatchString(rule[2]) && !slices.Contains(known, rule[1]) {
+			t.Errorf("`make %s` runs tests, but is no part of test-release or test-nightly", rule[1])
 		}
 	}
-	selections := dryRun(t, slices.Sorted(maps.Keys(reached)))
+	selections := selectionsOf(inRelease)
 	walkFiles(t, func(file string) {
 		for _, function := range parseTestFuncs(t, file) {
 			name := function.Name.Name
@@ -34,68 +32,113 @@ func TestEveryTestBelongsToATarget(t *testing.T) {
 				continue
 			}
 			if !slices.ContainsFunc(selections, func(s selection) bool { return s.has(file, name) }) {
-				t.Errorf("%s: no step of test, test-all or test-nightly runs %s", file, name)
+				t.Errorf("%s: no step of test-release runs %s", file, name)
 			}
 		}
 	})
 }
 
-func TestNightlyWorkflowRunsTheTargetsOfTheMakefile(t *testing.T) {
-	words := func(pattern, text string) []string {
-		list := regexp.MustCompile(pattern).FindString(text)
-		return slices.Sorted(slices.Values(targetName.FindAllString(list, -1)))
+func TestAWeekOfNightsHasTheStepsOfARelease(t *testing.T) {
+	testenv.NeedTools(t, "make")
+	week := loggedSteps(dryRun(t, stepsOf(t, "test-nightly")...))
+	for day := range 7 {
+		week = append(week, loggedSteps(dryRun(t, "weekly", fmt.Sprint("DAY=", day+1)))...)
 	}
-	want := words(`'[^']+'`, parseMakefile(t)["test-nightly"])
-	_, matrix, _ := strings.Cut(readFile(t, ".github/workflows/nightly.yml"), " target:")
-	if got := words(`\[[^\]]+\]`, matrix); len(want) == 0 || !slices.Equal(got, want) {
-		t.Errorf("nightly.yml runs %v, but `make test-nightly` runs %v", got, want)
+	// daily-scenarios has a seventh of the first two, and random-faults stands in for the others.
+	week = append(week, "scenarios", "world-scenarios", "soak", "soak-processes", "soak-compat")
+	for _, step := range loggedSteps(dryRun(t, longSteps(t)...)) {
+		if !slices.Contains(week, step) {
+			t.Errorf("no night runs %s", step)
+		}
+	}
+}
+
+func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
+	testenv.NeedTools(t, "make")
+	// ci.yml runs `make test` and the gate outside of its matrix, and each job prepares only what it needs.
+	others := append(stepsOf(t, "test"), "gate", "downloads", "build-race", "compile-race", "tools", "host-release", "compile-suites")
+	for workflow, want := range map[string][]string{
+		"ci.yml":      slices.DeleteFunc(stepsOf(t, "test-all"), func(step string) bool { return slices.Contains(others, step) }),
+		"nightly.yml": stepsOf(t, "test-nightly"),
+		"release.yml": longSteps(t),
+	} {
+		matrix := workflowSteps.FindString(readFile(t, ".github/workflows/"+workflow))
+		_, list, _ := strings.Cut(matrix, "[")
+		got := slices.DeleteFunc(targetName.FindAllString(list, -1), func(step string) bool { return step == "test" })
+		slices.Sort(got)
+		slices.Sort(want)
+		if len(want) == 0 || !slices.Equal(got, want) {
+			t.Errorf("%s runs %v, but the Makefile has %v", workflow, got, want)
+		}
+	}
+}
+
+func TestOnlyTestAllGivesASecondTry(t *testing.T) {
+	testenv.NeedTools(t, "make")
+	for target, want := range map[string]int{"test": 0, "test-all": 1, "test-nightly": 0, "test-release": 0} {
+		if got := strings.Count(dryRun(t, target, "SECOND_TRY=1"), "-second-try"); got != want {
+			t.Errorf("`make %s` has %d runs with a second try, want %d", target, got, want)
+		}
 	}
 }
 
 var (
-	makeInclude = regexp.MustCompile(`(?m)^include (.+)`)
-	makeRule    = regexp.MustCompile(`(?m)^([a-z0-9-]+):([^#\n]*).*((?:\n\t.*)*)`)
-	subMake     = regexp.MustCompile(`(?:steps\.sh|\$\(MAKE\)) .*`)
-	targetName  = regexp.MustCompile(`[a-z][a-z0-9-]*`)
-	goTest      = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
-	testName    = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+	makeInclude   = regexp.MustCompile(`(?m)^include (.+)`)
+	makeRule      = regexp.MustCompile(`(?m)^([a-z0-9-]+):.*((?:\n\t.*)*)`)
+	runnerStages  = regexp.MustCompile(`runner stages (.*)`)
+	runnerStep    = regexp.MustCompile(`runner step (?:-real-time )?(\S+)`)
+	workflowSteps = regexp.MustCompile(` steps: \[[^\]]+\]`)
+	targetName    = regexp.MustCompile(`[a-z][a-z0-9-]*`)
+	goTest        = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
+	testName      = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 )
 
-// parseMakefile returns the rule of each target in the Makefile and its included files: a line with the prerequisites, and then
-// the recipe.
-func parseMakefile(t *testing.T) map[string]string {
+// readMakefile returns the Makefile and its included files.
+func readMakefile(t *testing.T) string {
 	text := readFile(t, "Makefile")
 	for file := range strings.FieldsSeq(makeInclude.FindStringSubmatch(text)[1]) {
 		text += readFile(t, file)
 	}
-	rules := map[string]string{}
-	for _, rule := range makeRule.FindAllStringSubmatch(strings.ReplaceAll(text, "\\\n", ""), -1) {
-		rules[rule[1]] = rule[2] + rule[3]
-	}
-	return rules
+	return strings.ReplaceAll(text, "\\\n", "")
 }
 
-// reach adds a target to reached, with its prerequisites and the targets that its recipe passes to make.
-func reach(rules map[string]string, target string, reached map[string]bool) {
-	rule, ok := rules[target]
-	if !ok || reached[target] {
-		return
-	}
-	reached[target] = true
-	prerequisites, recipe, _ := strings.Cut(rule, "\n")
-	for _, next := range targetName.FindAllString(prerequisites+" "+strings.Join(subMake.FindAllString(recipe, -1), " "), -1) {
-		reach(rules, next, reached)
-	}
-}
-
-// dryRun returns the go test commands of some targets.
-func dryRun(t *testing.T, targets []string) (selections []selection) {
+// dryRun returns the commands that make would run, one on each line and without quotes.
+func dryRun(t *testing.T, arguments ...string) string {
 	// Even a dry run executes the lines that mention $(MAKE).
-	cmd := exec.Command("make", append([]string{"--dry-run", "MAKE=true"}, targets...)...)
+	cmd := exec.Command("make", append([]string{"--dry-run", "MAKE=true", "STEPS="}, arguments...)...)
 	cmd.Dir, cmd.Env, cmd.Stderr = root, append(os.Environ(), "MAKEFLAGS="), t.Output()
 	out, err := cmd.Output()
 	testenv.Check(t, err)
-	for line := range strings.Lines(strings.NewReplacer("\\\n", "", "'", "", "github.com/trunkline-edge/trunkline/", "./").Replace(string(out))) {
+	return strings.NewReplacer("\\\n", "", "'", "").Replace(string(out))
+}
+
+// stepsOf returns the targets that a target passes to test/runner.
+func stepsOf(t *testing.T, target string) (steps []string) {
+	for _, found := range runnerStages.FindAllStringSubmatch(dryRun(t, target), -1) {
+		for word := range strings.FieldsSeq(found[1]) {
+			if word == targetName.FindString(word) && word != "nice" {
+				steps = append(steps, word)
+			}
+		}
+	}
+	return steps
+}
+
+// longSteps returns the steps that a release has in addition to those of CI.
+func longSteps(t *testing.T) []string {
+	return stepsOf(t, "test-release")[len(stepsOf(t, "test-all")):]
+}
+
+// loggedSteps returns the names of the logs that some commands write.
+func loggedSteps(commands string) (names []string) {
+	for _, found := range runnerStep.FindAllStringSubmatch(commands, -1) {
+		names = append(names, found[1])
+	}
+	return names
+}
+
+func selectionsOf(commands string) (selections []selection) {
+	for line := range strings.Lines(commands) {
 		if _, arguments, ok := strings.Cut(line, "go test "); ok {
 			selections = append(selections, strings.Fields(arguments))
 		}

@@ -1,0 +1,40 @@
+# The targets that the runner's tests run. Most of them fail on purpose.
+KIND ?= -real-time
+STEP  = $(RUNNER) step $(KIND) $@
+TEST  = go test -count=1 -v ./sample -run
+.PHONY: broken
+
+passing:
+	$(STEP) $(TEST) 'TestPasses|TestPassesToo'
+go:
+	$(STEP) env COLOR=red $(TEST) 'TestPasses$$|TestSkips|TestTable'
+flaky:
+	$(STEP) $(TEST) TestFlaky
+	$(RUNNER) step after-flaky $(TEST) TestPassesToo
+panics:
+	$(STEP) $(TEST) TestPanics
+goroutine:
+	$(STEP) $(TEST) TestGoroutinePanics
+hangs:
+	$(STEP) $(TEST) TestHangs -timeout 2s
+exits:
+	$(STEP) $(TEST) TestExits
+broken:
+	$(STEP) go test -v ./broken
+js:
+	$(STEP) node --test --test-reporter tap broken.test.mjs sample.test.mjs
+lint:
+	echo "a.go needs make fmt"; false
+
+prepare:
+	echo preparing
+# Each of a pair ends only if the other one runs at the same time.
+MEET = touch $@.began; for i in $$(seq 600); do test -e $(1).began && exit; sleep 0.1; done; false
+ping: prepare
+	$(call MEET,pong)
+pong: prepare
+	$(call MEET,ping)
+tick:
+	$(call MEET,tock)
+tock:
+	$(call MEET,tick)
