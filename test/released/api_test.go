@@ -23,7 +23,8 @@ var offeredPackages = []string{"admin", "agent", "sdk", "sdk/sdktest", "sdk/stor
 // metrics, close codes and JavaScript exports. [upgrade.md](docs/operations/upgrade.md) has the exceptions.
 func TestGoAPIRemains(t *testing.T) {
 	t.Parallel()
-	today, excused := loadPackages(t, root, offeredPackages), exceptions(t)
+	loader := newTypeLoader()
+	today, excused := loader.load(t, root, offeredPackages), exceptions(t)
 	for commit := range releases(t) {
 		t.Run(commit, func(t *testing.T) {
 			dir := testenv.CheckOut(t, commit)
@@ -32,7 +33,7 @@ func TestGoAPIRemains(t *testing.T) {
 				return err != nil || excused.MatchString(commit+" go "+folder)
 			})
 			var gone []string
-			for folder, released := range loadPackages(t, dir, folders) {
+			for folder, released := range loader.load(t, dir, folders) {
 				for _, change := range apidiff.Changes(released, today[folder]).Changes {
 					line := commit + " go " + folder + ": " + strings.ReplaceAll(change.Message, module+"/", "")
 					if !change.Compatible && !excused.MatchString(line) {

@@ -3,11 +3,14 @@
 package released
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,9 +19,17 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// loadPackages returns the types of the packages in the given folders, by folder. It checks only declarations, because compiling
-// a release takes many times as long.
-func loadPackages(t *testing.T, dir string, folders []string) map[string]*types.Package {
+// typeLoader checks only declarations, because compiling a release takes many times as long. It checks a dependency that several
+// releases share only once.
+type typeLoader struct {
+	positions *token.FileSet
+	checked   map[string]*types.Package // by the package's folder and the identities of its imports
+}
+
+func newTypeLoader() typeLoader { return typeLoader{token.NewFileSet(), map[string]*types.Package{}} }
+
+// load returns the types of the packages in the given folders, by folder.
+func (l typeLoader) load(t *testing.T, dir string, folders []string) map[string]*types.Package {
 	t.Helper()
 	var patterns []string
 	for _, folder := range folders {
@@ -30,9 +41,15 @@ func loadPackages(t *testing.T, dir string, folders []string) map[string]*types.
 	if packages.PrintErrors(loaded) > 0 {
 		t.Fatalf("cannot load %v in %s", folders, dir)
 	}
-	positions := token.NewFileSet()
 	for p := range packages.Postorder(loaded) {
-		p.Types = checkDeclarations(t, positions, p)
+		key := p.Dir
+		for _, path := range slices.Sorted(maps.Keys(p.Imports)) {
+			key += fmt.Sprintf(" %p", p.Imports[path].Types)
+		}
+		if l.checked[key] == nil {
+			l.checked[key] = l.check(t, p)
+		}
+		p.Types = l.checked[key]
 	}
 	byFolder := map[string]*types.Package{}
 	for _, p := range loaded {
@@ -41,19 +58,19 @@ func loadPackages(t *testing.T, dir string, folders []string) map[string]*types.
 	return byFolder
 }
 
-// checkDeclarations needs the types of the package's imports.
-func checkDeclarations(t *testing.T, positions *token.FileSet, p *packages.Package) *types.Package {
+// check needs the types of the package's imports.
+func (l typeLoader) check(t *testing.T, p *packages.Package) *types.Package {
 	if p.PkgPath == "unsafe" {
 		return types.Unsafe
 	}
 	var files []*ast.File
 	for _, name := range p.GoFiles {
-		file, err := parser.ParseFile(positions, name, nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(l.positions, name, nil, parser.SkipObjectResolution)
 		harness.Check(t, err)
 		files = append(files, file)
 	}
 	config := types.Config{IgnoreFuncBodies: true, Importer: imports(p.Imports)}
-	checked, err := config.Check(p.PkgPath, positions, files, nil)
+	checked, err := config.Check(p.PkgPath, l.positions, files, nil)
 	harness.Check(t, err)
 	return checked
 }
