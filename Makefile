@@ -64,7 +64,7 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/no
 	pyflakes3 test/real/*.py
 	npm run --silent --prefix $(JS) lint
 	npm run --silent --prefix $(JS) check
-	@$(LOGGED) $(GO_TEST) -run TestOtherSystemsCompile .
+	@$(LOGGED) $(CHECK_TEST) -run TestOtherSystemsCompile .
 
 test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 	@$(STAGES) build '-j2 unit js cover'
@@ -86,7 +86,7 @@ UNIT_PACKAGES  = $(SLOW_PACKAGES) $(filter-out $(SLOW_PACKAGES) $(COVERED:%=./%)
 
 # Outside of CI, Go's cache answers for unchanged packages. It cannot see what a test's programs read, but it sees that the test has
 # looked them up in PATH. So a new entry there makes those tests run each time.
-CACHED_TEST = env PATH="$$PATH:/nonexistent/$$$$" go test $(if $(CI),-count=1) -v
+CACHED_TEST = env PATH="$$PATH:/nonexistent/$$RANDOM$$RANDOM" go test $(if $(CI),-count=1) -v
 
 # Many tests wait for sockets or timers, so more packages run at once than a small machine has cores.
 unit: ## test the Go packages, except those of `make cover`

@@ -5,8 +5,11 @@
 HEAVY_STEPS     := race plain volume packages faults fake-time
 CHECK_STEPS     := lint vulncheck site-check
 REAL_TIME_STEPS := browser cluster node real deployments js-node transports compat-clustered world released examples postgres s3 runtimes
-ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' '$(HEAVY_STEPS) | nice $(CHECK_STEPS) compile-suites' \
+ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' '$(HEAVY_STEPS) | nice -j2 $(CHECK_STEPS) compile-suites' \
   '-j2 $(REAL_TIME_STEPS)' gate
+
+# At the lowest priority, a check may have to wait for all heavy steps.
+CHECK_TEST := $(GO_TEST) -timeout 1h
 
 steps: ## run some steps, and end with their failures: make steps STEPS='node cluster'
 	@$(STAGES) $(if $(SECOND_TRY),-second-try) '$(STEPS)'
@@ -104,7 +107,7 @@ released: build ## check that the names of all releases and the programs of the 
 # The version of golang.org/x/vulndb.
 VULNDB ?= v0.0.0-20261105234957-e22db6528018
 vulncheck: $(GOVULNCHECK) ## look for known vulnerabilities; those of Go itself fail only with RELEASE=1
-	@$(LOGGED) env TRUNKLINE_GOVULNCHECK=$(GOVULNCHECK) TRUNKLINE_VULNDB=$(VULNDB) $(GO_TEST) ./test/vulncheck $(if $(RELEASE),-release)
+	@$(LOGGED) env TRUNKLINE_GOVULNCHECK=$(GOVULNCHECK) TRUNKLINE_VULNDB=$(VULNDB) $(CHECK_TEST) ./test/vulncheck $(if $(RELEASE),-release)
 
 # test/gate requires a minimum coverage for these packages.
 COVERED := wire placement auth
