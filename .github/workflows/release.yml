@@ -21,6 +21,8 @@ jobs:
       - uses: actions/checkout@v6
         with: {fetch-depth: 0} # tests build earlier releases
       - uses: ./.github/actions/setup
+      - if: matrix.steps == 'terraform-test'
+        run: apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq nftables
       - run: .ci/run steps STEPS='${{ matrix.steps }}'
   node:
     uses: ./.github/workflows/node.yml

@@ -9,8 +9,7 @@ runs:
   steps:
     - uses: actions/setup-node@v6
       with: {node-version: 20}
-    # micromamba needs bzip2, the cache zstd, and the tests of Terraform the others.
-    - run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2 zstd systemd systemd-sysv jq nftables
+    - run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2 zstd # for micromamba and the cache
       shell: bash
     - uses: mamba-org/setup-micromamba@v2
       with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none, generate-run-shell: false}
