@@ -5,11 +5,11 @@ import { syncBuiltinESMExports } from "node:module";
 import promises from "node:timers/promises";
 
 const realImmediate = globalThis.setImmediate;
-/** Timers fire at multiples of this time, so that those of all backends share few turns. */
-const GRAIN_MS = 250;
 const IDLE_MS = 60_000;
 
 let now = 0, origin = 0, immediates = 0;
+/** Timers fire at multiples of this many milliseconds. */
+let grain = 1;
 /** The timers that are set, by the time at which they fire. @type {Map<number, Set<Timer>>} */
 const timers = new Map();
 
@@ -25,7 +25,7 @@ class Timer {
 
   refresh() {
     clear(this);
-    this.due = Math.ceil((now + this.ms) / GRAIN_MS) * GRAIN_MS;
+    this.due = Math.ceil((now + this.ms) / grain) * grain;
     timers.set(this.due, (timers.get(this.due) ?? new Set()).add(this));
     return this;
   }
@@ -95,9 +95,16 @@ export async function idle() {
   while (immediates > 0);
 }
 
+/** Drops all timers, and sets the wall clock. The monotonic clock goes on. @param {number} time @param {number} newGrain */
+export function reset(time, newGrain) {
+  timers.clear();
+  origin += time - now;
+  now = time;
+  grain = newGrain;
+}
+
 /** Sets the clocks, and fires the timers that are due. @param {number} time in Unix milliseconds */
 export async function advance(time) {
-  origin ||= time;
   now = time;
 
   while (nextDue() <= now) {
