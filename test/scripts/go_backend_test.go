@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/fakenet"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -47,16 +48,16 @@ type setup struct {
 }
 
 // launcher starts a backend of one SDK. stop returns when the backend can make no more calls.
-type launcher func(t *testing.T, node string, with setup, ask asker) (shutDown, stop func())
+type launcher func(t *testing.T, host fakenet.Host, node string, with setup, ask asker) (shutDown, stop func())
 
 func milliseconds(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
-func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown, stop func()) {
+func startGoBackend(t *testing.T, host fakenet.Host, node string, with setup, ask asker) (shutDown, stop func()) {
 	cfg := sdk.BackendConfig{
 		Addrs: []string{node}, Secret: "s", Plain: true, Log: slog.New(slog.NewTextHandler(ask, nil)),
 		SaveEvery: milliseconds(with.SaveEvery), PauseAfter: milliseconds(with.PauseAfter), RejoinWait: milliseconds(with.RejoinWait),
 		Keep: with.Keep, RetryPosts: slices.Contains(with.Handlers, "retryPosts"),
-		// On a busy machine, the fake node seems far away, and it would mistake the backend's probe for the next tunnel.
+		// The fake node would mistake the backend's probe for the next tunnel.
 		StayAtNode: true,
 	}
 	if !with.Storeless {
@@ -64,7 +65,7 @@ func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown,
 	}
 	backend, err := sdk.NewBackend(cfg, ask.kinds(with.Handlers))
 	testenv.Check(t, err)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(fakenet.WithHost(context.Background(), host))
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := backend.Run(ctx); err != nil {

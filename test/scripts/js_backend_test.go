@@ -1,57 +1,53 @@
 package scripts
 
 import (
-	"encoding/json"
 	"flag"
-	"net"
-	"os"
-	"os/exec"
 	"sync"
 	"testing"
+	"time"
 
-	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/internal/fakenet"
+	"github.com/trunkline-edge/trunkline/test/jsbubble"
 )
 
 var backendProgram = flag.String("backend", "testdata/backend.mjs", "path of the JavaScript backend, for a mutated copy")
 
-// startNodeProcess returns the launcher of JavaScript backends, which all share one process.
-func startNodeProcess(t *testing.T) launcher {
-	cmd := exec.Command("node", *backendProgram)
-	cmd.Stderr = os.Stderr
-	stdin, err := cmd.StdinPipe()
-	testenv.Check(t, err)
-	testenv.Check(t, cmd.Start())
-	t.Cleanup(func() {
-		stdin.Close()
-		testenv.Check(t, cmd.Wait())
-	})
-	return func(t *testing.T, node string, with setup, ask asker) (shutDown, stop func()) {
-		control := testnet.Listen(t)
-		defer control.Close()
-		config := map[string]any{"Control": control.Addr().(*net.TCPAddr).Port, "Node": node, "Setup": with}
-		testenv.Check(t, json.NewEncoder(stdin).Encode(config))
-		conn := accept(t, control)
-		var calls sync.WaitGroup
-		calls.Go(func() { serveCalls(conn, ask, &calls) })
-		shutDown = func() { testenv.Check(t, json.NewEncoder(conn).Encode(reply{Text: "shut down"})) }
-		return shutDown, func() {
-			conn.Close()
-			calls.Wait()
-		}
-	}
+// jsOrder is a message to testdata/backend.mjs. It starts a backend, answers a call, or else shuts the backend down.
+type jsOrder struct {
+	Backend string // the address of its node, which no other backend of the scenario has
+	Setup   *setup `json:",omitempty"`
+	Reply   *reply `json:",omitempty"`
 }
 
-func serveCalls(conn net.Conn, ask asker, calls *sync.WaitGroup) {
-	for in := json.NewDecoder(conn); ; {
-		var c call
-		if in.Decode(&c) != nil {
-			return
+// jsCall is a message from testdata/backend.mjs.
+type jsCall struct {
+	Backend string
+	call
+}
+
+// jsLauncher returns the launcher of one scenario's JavaScript backends.
+func jsLauncher(process *jsbubble.Process) launcher {
+	var link *jsbubble.Link
+	var askers sync.Map // by backend
+
+	answer := func(c jsCall) {
+		ask, _ := askers.Load(c.Backend)
+		r := ask.(asker)(c.call)
+		r.ID = c.ID
+		link.Send(jsOrder{Backend: c.Backend, Reply: &r})
+	}
+
+	return func(t *testing.T, host fakenet.Host, node string, with setup, ask asker) (shutDown, stop func()) {
+		if link == nil {
+			link = jsbubble.Join(t, process, jsbubble.Config[jsCall]{Host: host, Receive: func(c jsCall) { go answer(c) }})
 		}
-		calls.Go(func() {
-			r := ask(c)
-			r.ID = c.ID
-			_ = json.NewEncoder(conn).Encode(r) // fails once the backend is stopped
-		})
+		askers.Store(node, ask)
+		link.Send(jsOrder{Backend: node, Setup: &with})
+
+		shutDown = func() { link.Send(jsOrder{Backend: node}) }
+		return shutDown, func() {
+			shutDown()
+			time.Sleep(time.Millisecond) // the clock moves only after the calls that have begun
+		}
 	}
 }

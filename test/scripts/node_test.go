@@ -55,9 +55,13 @@ type fakeTunnel struct {
 }
 
 func accept(t *testing.T, ln net.Listener) net.Conn {
-	testenv.Check(t, ln.(*net.TCPListener).SetDeadline(time.Now().Add(stepTimeout)))
+	timeout := time.AfterFunc(stepTimeout, func() { ln.Close() })
+	defer timeout.Stop()
+
 	conn, err := ln.Accept()
-	testenv.Check(t, err)
+	if err != nil {
+		t.Fatalf("the backend has not connected within %v: %v", stepTimeout, err)
+	}
 	return conn
 }
 

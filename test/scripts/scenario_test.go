@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// quietTime is how long the step "quiet" watches. Nothing can signal that an event will not come.
+// quietTime is how long the step "quiet" watches. The clock moves only while the backend has nothing else to do.
 const quietTime = 100 * time.Millisecond
 
 var crashedReply = reply{Error: "the backend has crashed"}
@@ -30,6 +30,8 @@ type scenario struct {
 	events    *events
 	log       *events
 	store     *fakeStore
+
+	nodeHost, backendHost *memnet.Host
 
 	listener  net.Listener
 	tunnel    *fakeTunnel
@@ -49,11 +51,17 @@ type scenario struct {
 }
 
 func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
+	network := memnet.New(1)
 	s := &scenario{
 		t: t, launchers: launchers, events: newEvents(), log: newEvents(), store: newFakeStore(),
 		clients: map[string]uint32{}, actions: make(chan string), crash: func() {}, leaseTime: leaseTimeFor(steps),
+		nodeHost: network.Host("node", "10.0.0.1"), backendHost: network.Host("backend", "10.0.1.1"),
 	}
-	defer func() { s.crash() }()
+	defer func() {
+		s.crash()
+		time.Sleep(time.Minute) // the bubble must outlast the backend's last timeouts
+	}()
+
 	s.replaceBackend(setup{})
 	for _, next := range append(steps[:len(steps):len(steps)], step{"quiet", "at the end"}) {
 		s.step = next
@@ -61,7 +69,7 @@ func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
 	}
 }
 
-// leaseTimeFor is short only for a script that waits for the end of a lease, because a short lease also expires on a busy machine.
+// leaseTimeFor is short only for a script that waits for the end of a lease, because each renewal wakes the rooms, and could hide a fault.
 func leaseTimeFor(steps []step) time.Duration {
 	if slices.ContainsFunc(steps, func(s step) bool { return s.text == "node lease off" }) {
 		return 400 * time.Millisecond
@@ -91,9 +99,11 @@ func (s *scenario) replaceBackend(with setup) {
 	s.crash()
 	s.crash = func() {}
 	s.epoch++
-	s.listener = testnet.Listen(s.t)
+	listener, err := s.nodeHost.Listen(s.nodeHost.Addr(7000 + int(s.epoch))) // a crashed backend must not reach its successor's node
+	testenv.Check(s.t, err)
+	s.listener = listener
 	crashed := make(chan struct{})
-	shutDown, stop := s.launchers[0](s.t, s.listener.Addr().String(), with, func(c call) reply { return s.answer(c, crashed) })
+	shutDown, stop := s.launchers[0](s.t, s.backendHost, s.listener.Addr().String(), with, func(c call) reply { return s.answer(c, crashed) })
 	s.shutDown, s.storeless = shutDown, with.Storeless
 	s.crash = func() {
 		close(crashed)

@@ -5,9 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
+	"github.com/trunkline-edge/trunkline/test/jsbubble"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -70,17 +73,19 @@ func TestScripts(t *testing.T) {
 	}
 	paths, err := filepath.Glob("testdata/*.txt")
 	testenv.Check(t, err)
-	startJSBackend := startNodeProcess(t)
-	orders := map[string][2]launcher{"go": {startGoBackend, startJSBackend}, "js": {startJSBackend, startGoBackend}}
+	process := jsbubble.Start(t, *backendProgram)
 	for _, path := range paths {
 		if path == commonPath {
 			continue
 		}
 		for _, s := range readScripts(t, path, common) {
-			for sdk, launchers := range orders {
+			for _, sdk := range []string{"go", "js"} {
 				t.Run(strings.TrimSuffix(filepath.Base(path), ".txt")+"/"+s.name+"/"+sdk, func(t *testing.T) {
-					t.Parallel()
-					runScenario(t, launchers, s.steps)
+					launchers := [2]launcher{startGoBackend, jsLauncher(process)}
+					if sdk == "js" {
+						slices.Reverse(launchers[:])
+					}
+					synctest.Test(t, func(t *testing.T) { runScenario(t, launchers, s.steps) })
 				})
 			}
 		}

@@ -16,6 +16,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// commitTime lets a backend do all else first, so that a frame which does not wait for its commit always overtakes it.
+const commitTime = time.Millisecond
+
 // fakeStore has files in memory, and injects a script's faults into the calls for its room.
 type fakeStore struct {
 	mu     sync.Mutex
@@ -74,6 +77,14 @@ func (s *fakeStore) answer(c call, crashed <-chan struct{}) reply {
 		s.waits <- struct{}{}
 		select {
 		case <-s.resume:
+		case <-crashed:
+			return crashedReply
+		}
+	}
+
+	if createsState(c) {
+		select {
+		case <-time.After(commitTime):
 		case <-crashed:
 			return crashedReply
 		}

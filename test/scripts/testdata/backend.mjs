@@ -1,14 +1,15 @@
-// Starts a backend for each address on the standard input. The test at that address decides what its handlers and its store do.
+// Starts the backends that the Go test orders, on its clock and network. The test decides what their handlers and their stores do.
 
+import { run, send } from "../../jsbubble/bubble.mjs";
 import { once } from "node:events";
-import { connect } from "node:net";
-import { createInterface } from "node:readline";
 import { CloseError, serve } from "../../../sdk/js/backend/backend.js";
 
 /** @typedef {{ Op: string, Folder?: string, Name?: string, Data?: string }} Call `Data` is in base 64 */
 /** @typedef {{ Text?: string, Data?: string, Names?: string[], Found?: boolean, Error?: string }} Reply */
 /** @typedef {{ Storeless: boolean, Handlers: string[] | null, SaveEvery: number, PauseAfter: number, RejoinWait: number, Keep: number }} Setup */
 /** @typedef {(call: Call) => Promise<Reply>} Ask */
+
+const TOO_LARGE = Buffer.alloc(65 << 20);
 
 /** @param {Ask} ask */
 const bucketOf = (ask) => ({
@@ -88,7 +89,7 @@ function handlersOf(ask, optional, prefix) {
     async save(room) {
       await obey(room, "save");
       if (room.data.includes("!")) throw new Error("the content cannot be saved");
-      return room.data.includes("*") ? Buffer.alloc(65 << 20) : room.data;
+      return room.data.includes("*") ? TOO_LARGE : room.data;
     },
     release: (room) => obey(room, "gone"),
     ...optional.includes("disconnect") && {
@@ -108,21 +109,18 @@ function handlersOf(ask, optional, prefix) {
   };
 }
 
-/** @param {{ Control: number, Node: string, Setup: Setup }} config */
-function startBackend({ Control, Node, Setup }) {
-  const socket = connect({ port: Control, host: "127.0.0.1", noDelay: true }).on("error", () => {}), waiting = new Map();
-  let lastID = 0;
+/** The backends, by the address of their node. */
+const backends = new Map();
+/** The calls that wait for their reply, by their ID. @type {Map<number, (reply: Reply) => void>} */
+const waiting = new Map();
+let lastID = 0;
+
+/** @param {string} Node @param {Setup} Setup */
+function startBackend(Node, Setup) {
   /** @type {Ask} */
   const ask = (call) => new Promise((resolve, reject) => {
-    if (socket.destroyed) return reject(new Error("the scenario has ended"));
     waiting.set(++lastID, (reply) => reply.Error ? reject(new Error(reply.Error)) : resolve(reply));
-    socket.write(`${JSON.stringify({ ID: lastID, ...call })}\n`);
-  });
-  createInterface({ input: socket }).on("error", () => {}).on("line", (line) => {
-    const reply = JSON.parse(line);
-    if (!reply.ID) return void backend.close(); // the script shuts the backend down
-    waiting.get(reply.ID)(reply);
-    waiting.delete(reply.ID);
+    send({ Backend: Node, ID: lastID, ...call });
   });
   const print = (...parts) => ask({ Op: "log", Name: parts.map(String).join(" ") }).catch(() => {});
   const log = { info() {}, warn: print, error: print };
@@ -131,7 +129,12 @@ function startBackend({ Control, Node, Setup }) {
   const options = { nodes: Node, secret: "s", plain: true, stayAtNode: true, log, store, keep: Setup.Keep || undefined, ...times };
   const backend = serve({ ...options, retryPosts: Setup.Handlers?.includes("retryPosts") }, kindsOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);
-  socket.on("close", () => backend.close().catch(() => {}));
+  backends.set(Node, backend);
 }
 
-createInterface({ input: process.stdin }).on("line", (line) => startBackend(JSON.parse(line))).on("close", () => process.exit());
+await run(({ Backend, Setup, Reply }) => {
+  if (Setup) return startBackend(Backend, Setup);
+  if (!Reply) return void backends.get(Backend).close().catch(() => {});
+  waiting.get(Reply.ID)(Reply);
+  waiting.delete(Reply.ID);
+});
