@@ -24,7 +24,8 @@ export function tsc(...args) {
 
 /** Writes the declarations of a package into a folder. @param {string} name @param {string} folder */
 export function declare(name, folder) {
-  const errors = tsc("-p", inSDK(name), "--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--rootDir", inSDK(name), "--outDir", folder);
+  const flags = ["--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--skipLibCheck"]; // check.js checks the libraries
+  const errors = tsc("-p", inSDK(name), ...flags, "--rootDir", inSDK(name), "--outDir", folder);
   if (errors.length) throw new Error(errors.join("\n"));
   for (const file of readdirSync(folder).map((file) => join(folder, file))) { // typed arrays are generic only since TypeScript 5.7
     writeFileSync(file, readFileSync(file, "utf8").replace(/\b(Buffer|\w+Array)<ArrayBuffer(Like)?>/g, "$1"));

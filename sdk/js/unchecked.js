@@ -17,7 +17,7 @@ const folders = {
   "sdk/js/client": "api.js auto.js client.js connection.js events.js transport.js",
   "sdk/js": "codec.js",
   "sdk/js/test": `
-    attempt.test.js auto.test.js backend.test.js client.test.js codec.test.js crashing.js drain.test.js errors.test.js fake.js
+    attempt.test.js auto.test.js backend.test.js client.test.js codec.test.js crashing.js errors.test.js fake.js
     lease.test.js move.test.js node.js resend.test.js router.js size.test.js store.test.js`,
   "test/compat/node": "backend.mjs client.mjs create.mjs talk.mjs",
   "test/examples/testdata": "socketio-client.mjs",

@@ -20,7 +20,7 @@ var jsMutants = []mutant{
 	{"JS: a commit needs the writer's seal", "sdk/js/backend/store.js", "?.equals(this.#seal.data)", " && false", "store", "no stale commit"},
 	{"JS: a number gets only one content", "sdk/js/backend/store.js", "if (this.#pending)", "if (false)", "store", "lost response"},
 	{"JS: a bucket that overwrites is rejected", "sdk/js/backend/store.js", "if (overwrites) throw new Error(`open", "if (false) throw new Error(`open", "store", "overwrites"},
-	{"JS: a backend skips committed messages", "sdk/js/backend/stored.js", "seq <= (this.#handled.get(session.key) ?? 0)", "false", "store", "every message once"},
+	{"JS: a backend skips committed messages", "sdk/js/backend/stored.js", "seq <= (this.#handled.get(session.key) ?? 0)", "false", "slow/store", "every message once"},
 	{"JS: a response waits for its commit", "sdk/js/backend/requests.js", "if (commits) commits.after(finish)", "if (false) commits.after(finish)", "keyed", "after its commit"},
 	{"JS: a key is committed with its effect", "sdk/js/backend/stored.js", "hasNewKeys ? this.keyed.encode()", "hasNewKeys ? undefined", "keyed", "changes a room once"},
 	{"JS: no commit of an alarm before its pin", "sdk/js/backend/commits.js", "await this.#room.reminder.pin()", "void this.#room.reminder.pin()", "alarm", "before its pin"},

@@ -22,11 +22,16 @@ export class World {
   log = "";
   /** Whether the node echoes each pin. */
   echoes = true;
+  /** It stands still unless a test replaces it, so that the machine's speed changes nothing. */
+  monotonic = () => 1000;
   #epoch = 0n;
 
   constructor(t) {
     this.timers = t.mock.timers;
     this.timers.enable({ apis: ["setTimeout", "Date"], now: START });
+    performance.now = () => this.monotonic(); // a mock would record each call
+    t.after(() => delete performance.now);
+
     const bucket = memoryBucket(this.files);
     this.bucket = {
       ...bucket,

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CloseError, issueToken, serve } from "../backend/backend.js";
-import { App, startNode, until } from "./node.js";
+import { App, LONG_GRACE, startNode, until } from "./node.js";
 
-const node = await startNode("--grace=25s", "--max-message=15MiB");
+const node = await startNode(LONG_GRACE, "--max-message=15MiB");
 const echo = { message: (_, session, message) => session.send(message) };
 const numbers = (count) => Array.from({ length: count }, (_, i) => String(i));
 

@@ -45,14 +45,16 @@ class World {
       setInterval: (/** @type {Run} */ run, every = 0) => Object.assign(this.#after(every, run), { every }),
       clearTimeout: clear, clearInterval: clear,
     });
-    const dateNow = Date.now;
+    const dateNow = Date.now, { random } = Math;
+    Math.random = () => (this.#random = this.#random * 16807 % 2147483647) / 2147483647;
+    performance.now = () => this.now;
     Date.now = () => 1e12 + this.now;
     t.after(() => {
       Object.assign(globalThis, { setTimeout, setInterval, clearTimeout, clearInterval });
       Date.now = dateNow;
+      Math.random = random;
+      delete performance.now;
     });
-    t.mock.method(performance, "now", () => this.now);
-    t.mock.method(Math, "random", () => (this.#random = this.#random * 16807 % 2147483647) / 2147483647);
     t.mock.method(globalThis, "fetch", (/** @type {string} */ url) => this.#fetch(new URL(url)));
   }
 

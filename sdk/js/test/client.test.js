@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { connect } from "../client/client.js";
 import { codeOfStatus, reconnect } from "../client/events.js";
-import { ACK, CLOSE, CONNECT, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "../codec.js";
+import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "../codec.js";
 import { APP, FakeNode, join, text } from "./fake.js";
 
 test("the Connect frame identifies the client and the room", async (t) => {
@@ -245,6 +245,9 @@ test("a message that is lost while the client moves is reported", async (t) => {
   await next.frame();
   old.say({ type: LOST, index: 1, seq: 2 });
   assert.deepEqual(events.at(-1), ["lost", { from: 1, to: 1 }]);
+
+  // In the middle of a move the client would outlive the test, and a later one's mock timers would keep it from clearing its own.
+  next.say({ type: CONNECTED, room: 36n, next: 2, down: 1 });
 });
 
 test("rtt is set after joining", async (t) => {
@@ -298,7 +301,8 @@ test("an unreachable node does not count as a WebTransport failure", async (t) =
   assert.equal(asked, 4);
 });
 
-test("closing the page closes WebTransport immediately", async (t) => {
+test("the WebTransport session of a closed page ends, even if the node never answers", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval", "setTimeout", "Date"] });
   const page = new EventTarget();
   for (const name of ["addEventListener", "removeEventListener"]) globalThis[name] = page[name].bind(page);
   t.mock.method(globalThis, "fetch", async () => ({ ok: true, json: async () => ({}) }));
@@ -310,7 +314,7 @@ test("closing the page closes WebTransport immediately", async (t) => {
       closed = new Promise((end) => this.close = () => end(this.over = true));
       datagrams = stream();
       async createBidirectionalStream() {
-        setTimeout(() => resolve(this)); // the client has its stream
+        setImmediate(() => resolve(this)); // the client has its stream
         return stream();
       }
     };
@@ -321,6 +325,7 @@ test("closing the page closes WebTransport immediately", async (t) => {
   const { room } = join(t, { unreliable: true }), session = await opened;
   assert.ok(!session.over);
   page.dispatchEvent(new Event("pagehide"));
+  t.mock.timers.tick(11_000);
   await session.closed;
   room.close(); // prevents a reconnect
 });

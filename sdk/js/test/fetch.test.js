@@ -7,9 +7,9 @@ import { test } from "node:test";
 import { createSecureContext } from "node:tls";
 import WebSocket from "ws";
 import { fetchRoom, issueToken } from "../backend/backend.js";
-import { App, memoryBucket, startNode, until } from "./node.js";
+import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 
-const node = await startNode(), url = `http://${node.client}`;
+const node = await startNode(LONG_GRACE), url = `http://${node.client}`;
 
 /** Starts a backend of a new app. `ask` calls `fetchRoom`. */
 async function start(t, handlers, options) {

@@ -13,7 +13,7 @@ import { WebSocketServer } from "ws";
 import { Dialer, parseAddress } from "../backend/dial.js";
 import { Outbound, bypassesProxy } from "../backend/outbound.js";
 import { FrameStream } from "../backend/websocket.js";
-import { App, startNode, until } from "./node.js";
+import { App, LONG_GRACE, startNode, until } from "./node.js";
 
 const NODE = { host: "edge.test", port: 7147 };
 
@@ -125,7 +125,7 @@ test("the stream decodes frames that arrive byte by byte, and rejects invalid on
 });
 
 test("a backend serves large messages through the client port, and a wrong path is explained", async (t) => {
-  const node = await startNode(), app = new App(t, node), large = "x".repeat(900_000);
+  const node = await startNode(LONG_GRACE), app = new App(t, node), large = "x".repeat(900_000);
   app.serve({ message: (_, session, data) => session.send(data) }, { nodes: node.client.replace("127.0.0.1", "wss://localhost"), tls: { ca: node.ca } });
   const client = app.connect("lobby");
   for (let i = 0; i < 8; i++) client.send(large + i);

@@ -1,42 +1,17 @@
 // A store that is slow, asleep or cleaned up has not failed.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
-import { directoryBucket, fetchRoom } from "../backend/backend.js";
+import { setImmediate as turn } from "node:timers/promises";
+import { directoryBucket } from "../backend/backend.js";
 import { FAILED, StoreMonitor } from "../backend/monitor.js";
 import { RoomWriter } from "../backend/room-writer.js";
 import { checkStore } from "../backend/store.js";
-import { App, BINARY, startNode, until } from "./node.js";
+import { delay, hooked, pool, tempDir } from "./stores.js";
 
 const quiet = { info() {}, warn() {}, error() {} }, content = { content: Buffer.from("a") };
-const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-
-function tempDir(t) {
-  const dir = mkdtempSync(join(tmpdir(), "trunkline-"));
-  t.after(() => rmSync(dir, { recursive: true, force: true, maxRetries: 9 }));
-  return dir;
-}
-
-/** Returns a bucket that awaits `before(operation, folder)` ahead of each call. */
-const hooked = (bucket, before) => Object.fromEntries(["create", "read", "list", "delete"].map((name) => [name, async (...args) => {
-  await before(name, args[0]);
-  return bucket[name](...args);
-}]));
-
-/** Returns a function that takes `latency()` milliseconds, in one of a few connections. */
-function pool(connections, latency) {
-  const free = Array.from({ length: connections }, () => Promise.resolve());
-  return () => {
-    const done = free.shift().then(() => latency() && delay(latency()));
-    free.push(done);
-    return done;
-  };
-}
 
 describe("with fake time", () => {
   const onlyID = { create: async () => true, read: async () => Buffer.from("00000007\n"), list: async () => [], delete: async () => {} };
@@ -213,82 +188,4 @@ describe("the store's identity", () => {
     await assert.rejects(running.commit(content));
     for (const room of ["2", "3"]) await assert.rejects(backend.open(room, 9n), /store\/id is missing or has changed/);
   });
-});
-
-describe("on a node", { concurrency: true }, () => {
-  /** Starts `trunkline serve`, because `dev` takes any store. */
-  async function startServing(t) {
-    const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json");
-    const addresses = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"].map((port) => `--${port}-addr=127.0.0.1:0`);
-    const flags = ["--bind-addr=127.0.0.1", "--advertise-addr=127.0.0.1", "--tls=off", "--apps=open", `--data-dir=${dir}/data`, `--ports-file=${file}`];
-    const child = spawn(BINARY, ["serve", ...flags, ...addresses], { stdio: "ignore" });
-    child.unref();
-    process.on("exit", () => {
-      child.kill("SIGKILL");
-      rmSync(dir, { recursive: true, maxRetries: 9 });
-    });
-    await until(() => existsSync(file));
-    const ports = JSON.parse(readFileSync(file, "utf8"));
-    await until(async () => (await fetch(`http://${ports.admin[0]}/readyz`, { method: "HEAD" })).ok);
-    return new App(t, { client: ports.client[0], tunnel: ports.tunnel[0] });
-  }
-
-  /** Returns the means to start backends whose rooms tick and count their requests. */
-  function counters(app) {
-    const game = {
-      loads: 0,
-      async start(store) {
-        const backend = app.serve({
-          load(room) {
-            game.loads++;
-            room.data = { requests: 0, ticks: 0, ...JSON.parse(room.saved ?? "{}") };
-            room.every(100, () => room.data.ticks++);
-          },
-          request: (room) => new Response(String(++room.data.requests)),
-          save: (room) => JSON.stringify(room.data),
-        }, { store });
-        await backend.ready;
-        return backend;
-      },
-      post: async (room) => (await fetchRoom({ url: `http://${app.node.client}`, secret: app.secret }, room, "/", { method: "POST" })).text(),
-    };
-    return game;
-  }
-
-  test("a cleaned-up store keeps its rooms", async (t) => {
-    const game = counters(await startServing(t)), dir = tempDir(t), deleteID = () => rmSync(join(dir, "store"), { recursive: true });
-    const first = await game.start(directoryBucket(dir));
-    assert.equal(await game.post("lobby"), "1");
-    deleteID();
-    assert.equal(await game.post("new"), "1");
-    assert.equal(await game.post("lobby"), "2");
-    assert.equal(game.loads, 2);
-    await first.close();
-    deleteID();
-    await game.start(directoryBucket(dir));
-    assert.equal(await game.post("lobby"), "3");
-  });
-
-  // Without checks of the store, each room would stay where it is, and commit as fast as the pool allows.
-  for (const spares of [0, 1]) {
-    test(`ticking rooms stay on a slow store, with ${spares} spare backends`, async (t) => {
-      const ROOMS = 16, app = new App(t, await startNode()), game = counters(app), dir = tempDir(t);
-      let latency = 0, commits = 0;
-      function start() {
-        const connection = pool(1, () => latency);
-        return game.start(hooked(directoryBucket(dir), async (operation, folder) => {
-          await connection();
-          if (latency && operation === "create" && folder !== "store") commits++;
-        }));
-      }
-      await start();
-      for (let i = 0; i < ROOMS; i++) await game.post(`room-${i}`);
-      if (spares) await start();
-      latency = 250;
-      await until(() => commits > ROOMS || sleep(100));
-      latency = 0;
-      assert.doesNotMatch(app.log, /gives way/);
-      assert.equal(game.loads, ROOMS);
-    });
-  }
 });

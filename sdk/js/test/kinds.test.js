@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fetchRoom, readRoom, serve } from "../backend/backend.js";
 import { memoryBucket } from "../backend/kit-backend.js";
-import { App, startNode, until } from "./node.js";
+import { App, LONG_GRACE, startNode, until } from "./node.js";
 
-const node = await startNode();
+const node = await startNode(LONG_GRACE);
 
 /** Returns handlers that tell each caller who has served it. */
 const labeled = (label) => ({

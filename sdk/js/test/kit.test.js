@@ -3,7 +3,7 @@ import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError, fetchRoom } from "../backend/backend.js";
 import { startApp } from "../backend/testing.js";
-import { BINARY } from "./node.js";
+import { BINARY, until } from "./node.js";
 
 process.env.TRUNKLINE = BINARY;
 
@@ -192,8 +192,13 @@ describe("the test kit", { concurrency: 4 }, () => {
 
   test("a wait times out, and the transcript is short and has no control characters", async (t) => {
     const join = (room, session) => Array.from({ length: 100 }, (_, i) => session.send(`\x1b[2J${i}`));
-    const context = fakeContext(t), app = await startApp(context, { join }, { timeout: 2000 }), ann = await app.join("room", "ann");
-    await assert.rejects(ann.next("never"), { message: "timed out after 2000 ms waiting for a message like 'never' to 'ann'" });
+    const context = fakeContext(t), app = await startApp(context, { join }, { timeout: 40_000 }), ann = await app.join("room", "ann");
+
+    // The kit times its waits with this function, which no fake timers replace. No other test has this timeout.
+    const { waitAsync } = Atomics;
+    t.mock.method(Atomics, "waitAsync", (cell, index, value, ms) => waitAsync(cell, index, value, ms === 40_000 ? 1 : ms));
+    await until(() => ann.received.length === 100);
+    await assert.rejects(ann.next("never"), { message: "timed out after 40000 ms waiting for a message like 'never' to 'ann'" });
     context.passed = false;
     await context.end();
     assert.match(context.printed, /\(51 earlier lines\).*received '\\x1B\[2J99'/s);

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fetchRoom } from "../backend/backend.js";
 import { encodeProbe } from "../backend/bodies.js";
 import { CLOSE, GO_AWAY, HELLO, encode } from "../codec.js";
-import { App, startNode, until } from "./node.js";
+import { App, LONG_GRACE, startNode, until } from "./node.js";
 
-const node = await startNode();
+const node = await startNode(LONG_GRACE);
 
 /** Returns the address of a server that lives as long as the test. */
 async function listen(t, onConnection) {

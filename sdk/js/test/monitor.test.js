@@ -4,7 +4,8 @@ import { ROOM_STORE } from "../backend/bodies.js";
 import { DEGRADED, FAILED } from "../backend/monitor.js";
 import { checkStore } from "../backend/store.js";
 import { DATA, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE } from "../codec.js";
-import { memoryBucket, until } from "./node.js";
+import { until } from "./clock.js";
+import { memoryBucket } from "./node.js";
 import { open, startRouter } from "./router.js";
 
 const message = { type: DATA, seq: 1, payload: Buffer.of(1) };
@@ -19,7 +20,6 @@ async function start(t) {
   }]));
   const handlers = { load: (room) => room.data = "", message: (room) => room.data += "x", save: (room) => room.data };
   const { router, frames, receive } = startRouter(handlers, bucket), { store } = router;
-  router.log.info = () => {};
   void store.run(await checkStore(store), stop.signal);
   t.after(() => {
     stop.abort();
@@ -28,7 +28,7 @@ async function start(t) {
   return { store, receive, files, state, sent: (type) => frames.find((frame) => frame.type === type) };
 }
 
-describe("the store's health", { concurrency: true }, () => {
+describe("the store's health", () => {
   for (const [name, fault] of Object.entries({
     "all calls fail": fail,
     "all calls hang": hang,

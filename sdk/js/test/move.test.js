@@ -5,10 +5,10 @@ import { test } from "node:test";
 import { openStore } from "../backend/backend.js";
 import { HANDLED, ROOM_STORE } from "../backend/bodies.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
-import { App, memoryBucket, startNode, until } from "./node.js";
+import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";
 
-const node = await startNode();
+const node = await startNode(LONG_GRACE);
 
 /** Moves a room to the other backend, and returns the error message, if any. It retries while the room's row is tentative. */
 async function move(app, room) {

@@ -16,6 +16,9 @@ import { connect, createRoom } from "../client/client.js";
 
 export const BINARY = fileURLToPath(new URL("../../../bin/trunkline", import.meta.url));
 
+/** A node's flag for tests in which no backend dies. A busy machine then ends no lease, and moves no room. */
+export const LONG_GRACE = "--grace=25s";
+
 /** Returns the first truthy result of the condition, which may be asynchronous. */
 export async function until(condition) {
   for (const deadline = Date.now() + 60_000; ; await sleep(2)) {

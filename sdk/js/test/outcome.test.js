@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { directoryBucket, issueToken, openStore } from "../backend/backend.js";
-import { App, startNode, until } from "./node.js";
+import { App, LONG_GRACE, startNode, until } from "./node.js";
 
-const node = await startNode();
+const node = await startNode(LONG_GRACE);
 
 function directory() {
   const path = mkdtempSync(join(tmpdir(), "trunkline-"));

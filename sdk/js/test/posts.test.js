@@ -132,7 +132,7 @@ test("postFailed waits while the room cannot be saved", async (t) => {
 
 test("a deleted room's last try outlasts a wake, and counts as failed if the target hangs", async (t) => {
   const world = new World(t), backend = startSender(world);
-  t.mock.method(performance, "now", () => Date.now() - START);
+  world.monotonic = () => Date.now() - START;
   await backend.request((room) => room.post("b", "1"));
   world.take();
   await backend.request((room) => room.delete());

@@ -10,7 +10,7 @@ import { gzipSync } from "node:zlib";
 import { fetchRoom, s3Bucket } from "../backend/backend.js";
 import { fetchThroughProxy } from "../backend/proxied.js";
 import { warnIfVersioned } from "../backend/s3.js";
-import { App, memoryBucket, startNode } from "./node.js";
+import { App, LONG_GRACE, memoryBucket, startNode } from "./node.js";
 
 const KEYS = { accessKey: "a", secretKey: "s" };
 
@@ -44,7 +44,7 @@ async function useProxy(t, variable, port, status = 200) {
 }
 
 test("fetchRoom goes through HTTPS_PROXY, and verifies the node", async (t) => {
-  const node = await startNode(), app = new App(t, node);
+  const node = await startNode(LONG_GRACE), app = new App(t, node);
   await app.serve({ request: async (room, request) => new Response(`${room.name} ${await request.text()}`) }).ready;
   const asked = await useProxy(t, "https_proxy", Number(node.client.split(":")[1]));
   const post = () => fetchRoom({ url: "https://edge.test", secret: app.secret }, "lobby", "/", { method: "POST", body: "hello" });

@@ -1,24 +1,20 @@
-// Ticks, the options for commits, and the game of docs/build/real-time.md. test/scripts has the rules that both SDKs share.
+// Ticks, and the options for commits. test/scripts has the rules that both SDKs share.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { readRoom, serve } from "../backend/backend.js";
 import { STATE, decodeRecord, encodeRecord } from "../backend/record.js";
 import { CommitSchedule } from "../backend/schedule.js";
 import { START, World } from "./alarms.js";
-import { App, memoryBucket, startNode, until } from "./node.js";
+import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 
 const readPage = (path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8");
 
 /** Returns a joined room whose monotonic clock follows the mock timers, and a function that lets time pass in steps of 1 ms. */
 async function joined(t, limits, wrap = (bucket) => bucket) {
   const world = new World(t);
-  t.mock.method(performance, "now", () => Date.now() - START);
+  world.monotonic = () => Date.now() - START;
   const backend = world.backend({}, limits, wrap(world.bucket)), room = await backend.join();
   async function pass(ms) {
     for (let i = 0; i < ms; i++) await world.pass(1);
@@ -97,7 +93,7 @@ test("a record with connected players has the golden bytes, and a copy of their 
 });
 
 test("a client that closes does not wait for saveEvery, and loses nothing", async (t) => {
-  const app = new App(t, await startNode()), lost = [], store = memoryBucket();
+  const app = new App(t, await startNode(LONG_GRACE)), lost = [], store = memoryBucket();
   let saved;
   await app.serve({
     load: (room) => room.data = 0,
@@ -112,31 +108,4 @@ test("a client that closes does not wait for saveEvery, and loses nothing", asyn
   assert.equal(saved, "0");
   await client.close();
   assert.deepEqual([saved, lost], ["3", []]);
-});
-
-test("the documented game counts each shot once through a crash, frees a seat, and closes only a bad sender", async (t) => {
-  const node = await startNode(), app = new App(t, node), dir = mkdtempSync(join(tmpdir(), "trunkline-"));
-  process.on("exit", () => rmSync(dir, { recursive: true }));
-  const program = `import { directoryBucket, serve } from ${JSON.stringify(new URL("../backend/backend.js", import.meta.url))};
-    const options = ${JSON.stringify({ nodes: node.tunnel, secret: app.secret, plain: true, rejoinWait: 1000 })}, store = directoryBucket(${JSON.stringify(dir)});
-    ${readPage("build/real-time.md").match(/const SPEED[^`]*/)[0]}`;
-  async function start() {
-    const child = spawn(process.execPath, ["--input-type=module", "--eval", program], { stdio: ["ignore", "pipe", "inherit"] });
-    t.after(() => child.kill("SIGKILL"));
-    await once(child.stdout, "data");
-    return child;
-  }
-  const first = await start(), [ann, bob, eve] = ["ann", "bob", "eve"].map((user) => app.connect("5", { user }));
-  const seats = () => Object.entries(JSON.parse(ann.received.at(-1) ?? "{}").players ?? {}).map(([user, { shots }]) => `${user} ${shots}`).sort().join();
-  await until(() => seats() === "ann 0,bob 0,eve 0");
-  eve.send("not json");
-  await until(() => eve.status === "closed" && seats() === "ann 0,bob 0");
-  bob.send('{"fire":true}');
-  await until(() => !bob.buffered);
-  for (let shot = 0; shot < 20; shot++) ann.send('{"fire":true}');
-  first.kill("SIGKILL");
-  await once(first, "exit");
-  await bob.close();
-  await start();
-  await until(() => seats() === "ann 20" && !ann.buffered);
 });

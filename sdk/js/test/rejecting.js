@@ -12,7 +12,8 @@ import { open } from "./router.js";
 
 const [place, ...options] = process.argv.slice(2), seen = { log: [], heard: [] }, FAILED = 10;
 const pending = [];
-let storeCalls = 0;
+let storeCalls = 0, now = 1000;
+performance.now = () => now; // a busy machine must not make a rejection late
 
 /** Starts a promise that rejects in `settle`. */
 function start(here) {
@@ -26,10 +27,7 @@ async function settle() {
   const idle = () => Promise.all([...router.rooms.values()].map((room) => room.idle()));
   for (let i = 0; i < 3; i++) await idle().then(() => sleep(2));
   if (options.includes("gone")) receive({ type: ROOM_RELEASED });
-  if (options.includes("late")) {
-    const now = performance.now.bind(performance);
-    performance.now = () => now() + 5000;
-  }
+  if (options.includes("late")) now += 5000;
   for (const resolve of pending.splice(0)) resolve();
   for (let i = 0; i < 3; i++) await sleep(2).then(idle);
 }

@@ -5,7 +5,7 @@ import { issueToken } from "../backend/backend.js";
 import { connect, login, logout, userOf } from "../client/client.js";
 import { DATA, TOKEN } from "../codec.js";
 import { APP, join, text } from "./fake.js";
-import { App, startNode, until } from "./node.js";
+import { App, LONG_GRACE, startNode, until } from "./node.js";
 
 const where = { nodes: ["http://one", "http://two"], app: APP, remember: true };
 const KEY = "trunkline login " + APP, HOUR = 3600_000;
@@ -176,7 +176,7 @@ test("a session that becomes another user reports its unacknowledged messages", 
 
 test("at a real node, a guest outlasts the token, but neither a ban nor a deletion", async (t) => {
   emptyStorage();
-  const node = await startNode("--token-ttl=2s"), app = new App(t, node);
+  const node = await startNode(LONG_GRACE, "--token-ttl=2s"), app = new App(t, node);
   await app.serve({}).ready;
   const here = { nodes: `http://${node.client}`, app: app.id }, guest = { token: undefined, remember: true, WebSocket };
   const admin = async (method, path, body) => {
@@ -202,7 +202,7 @@ test("at a real node, a guest outlasts the token, but neither a ban nor a deleti
 
 test("userOf knows before a connection which user the backend will see", async (t) => {
   emptyStorage();
-  const node = await startNode(), app = new App(t, node), real = { nodes: `http://${node.client}`, app: app.id };
+  const node = await startNode(LONG_GRACE), app = new App(t, node), real = { nodes: `http://${node.client}`, app: app.id };
   await app.serve({ join: (_, session) => void session.send(session.user) });
 
   const issued = issueToken(app.secret, { user: "Änn ?>", data: { id: "other" } });

@@ -249,10 +249,16 @@ test("the credit for bodies returns, whether or not a handler sees them", async 
   assert.deepEqual(frames.filter(({ type }) => type === CREDIT).map(({ size }) => size), [128 << 10]);
 });
 
-test("a stalled response does not delay the release of a room with a session", { timeout: 15_000 }, async () => {
+test("a stalled response does not delay the release of a room with a session", async (t) => {
   const { send, receive, frames, router } = startRequests({ request: () => new Response(new ReadableStream()) }), stalled = send("GET", "/");
   receive({ ...openSession, channel: 99 });
   await until(() => stalled.messages().length);
+
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   router.rooms.get(2n).release();
-  await until(() => frames.at(-1).type === ROOM_RELEASE);
+  for (const step of [0, 0, 3000, 0, 0]) {
+    t.mock.timers.tick(step);
+    await nextTurn();
+  }
+  assert.equal(frames.at(-1).type, ROOM_RELEASE);
 });

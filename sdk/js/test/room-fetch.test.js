@@ -6,12 +6,12 @@ import { describe, test } from "node:test";
 import { CloseError } from "../backend/backend.js";
 import { encodeRequest } from "../backend/room-fetch.js";
 import { startApp } from "../backend/testing.js";
-import { App, BINARY, memoryBucket, startNode, until } from "./node.js";
+import { App, BINARY, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 
 process.env.TRUNKLINE = BINARY;
 
 const OPTIONS = { timeout: 60_000 }, PATIENT = { timeout: 60_000 }, MIB = 1 << 20;
-const node = await startNode();
+const node = await startNode(LONG_GRACE);
 
 const textOf = async (promise) => (await promise).text();
 const roomOf = (app, name) => app.do(name, (room) => room);

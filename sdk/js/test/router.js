@@ -12,7 +12,7 @@ export function startRouter(handlers, store, limits) {
     window: 1 << 20, alarms: true, unsentBytes: 0, channels: new Map(), unacknowledged: new Set(), waiting: new Set(),
     write, send: (frame) => write(encode(frame)), scheduleFlush() {},
   };
-  const router = new Router(new Kinds(handlers), { error() {}, warn() {} }, { maxMessage: 100, keep: 1000, rejoinWait: 1000, finishWithin: 20_000, ...limits }, store);
+  const router = new Router(new Kinds(handlers), { error() {}, warn() {}, info() {} }, { maxMessage: 100, keep: 1000, rejoinWait: 1000, finishWithin: 20_000, ...limits }, store);
   router.lease.extend(now(), Infinity);
   const common = { room: 2n, epoch: 1n, channel: 1, client: Buffer.alloc(16, 7), user: Buffer.from("Zoë") };
   const receive = (...list) => list.forEach((frame) => router.handle(tunnel, decode(Buffer.from(encode({ ...common, ...frame })).subarray(4))));

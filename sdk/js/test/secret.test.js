@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { issueToken, s3Bucket } from "../backend/backend.js";
 import { appOf } from "../backend/secret.js";
-import { App, startNode, until } from "./node.js";
+import { App, LONG_GRACE, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";
 
 const SECRET = "my-long-app-secret-0123456789";
@@ -28,7 +28,7 @@ test("a saved secret signs the same token as the clean one", (t) => {
 });
 
 test("a backend attaches with a saved secret, also if its app has the white space", async (t) => {
-  const node = await startNode("--apps=listed");
+  const node = await startNode(LONG_GRACE, "--apps=listed");
   for (const [saved, created] of [["one-%\n", "one-%"], ["two-% ", "two-% "], ["\ufeffthree-%\r\n", "\ufeffthree-%"]]) {
     const app = new App(t, node), secret = created.replace("%", SECRET);
     const response = await fetch(`http://${node.admin}/v1/apps`, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ secret }) });
@@ -42,7 +42,7 @@ test("a backend attaches with a saved secret, also if its app has the white spac
 });
 
 test("with open apps, an app that exists with the white space stays in use", async (t) => {
-  const node = await startNode(), app = new App(t, node), secret = `${app.secret}\n`;
+  const node = await startNode(LONG_GRACE), app = new App(t, node), secret = `${app.secret}\n`;
   const backendsOf = async (id) => (await (await fetch(`http://${node.admin}/v1/backends`)).text()).split(id).length - 1;
   await app.serve({}, { secret }).ready;
   await until(async () => await backendsOf(app.id) === 1);

@@ -1,34 +1,21 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { CloseError, FencedError, directoryBucket, openStore, s3Bucket } from "../backend/backend.js";
+import { FencedError, directoryBucket, openStore, s3Bucket } from "../backend/backend.js";
 import { sign } from "../backend/s3-credentials.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
-import { App, memoryBucket, startNode, until } from "./node.js";
+import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";
+import { appending, stored } from "./stores.js";
 
-const node = await startNode("--grace=25s");
+const node = await startNode(LONG_GRACE);
 const root = mkdtempSync(join(tmpdir(), "trunkline-store-"));
 after(() => rmSync(root, { recursive: true }));
 const newDirectory = () => directoryBucket(mkdtempSync(join(root, "app-")));
-const stored = async (bucket) => String((await openStore(bucket, "5", 2n ** 64n - 1n)).state.content);
-
-/** Handlers that append each message to the room's content. */
-const appending = {
-  load: (room) => room.data = String(room.saved ?? ""),
-  message(room, _, message) {
-    room.data += message;
-    if (String(message) === "!") throw new Error("bad message");
-  },
-  save: (room) => room.data,
-};
 
 /** Runs eight backends of one room, three at a time, and pauses them before each operation. It returns the number of hand-overs. */
 async function race(random) {
@@ -160,37 +147,6 @@ test("a message that throws is skipped without its changes", async (t) => {
   assert.equal(await stored(store), "abc");
 });
 
-test("a game loop commits once a second, and release and close save the room", async (t) => {
-  const app = new App(t, node), store = newDirectory(), start = performance.now();
-  let saves = 0;
-  const backend = app.serve({ ...appending, save: (room) => (saves++, room.data) }, { store });
-  app.connect("5");
-  await until(() => backend.rooms.length);
-  const [first] = backend.rooms;
-  while (saves < 4 && performance.now() - start < 60_000) await first.do(() => sleep(16));
-  assert(saves === 4 && performance.now() - start > 1900); // two calls precede the first commit
-  await first.do(() => (first.data = "released", first.release()));
-  await until(() => backend.rooms.length);
-  const [second] = backend.rooms;
-  await second.do(() => second.data += " and closed");
-  await backend.close();
-  assert.equal(await stored(store), "released and closed");
-});
-
-test("a room that load rejects leaves nothing in the store", async (t) => {
-  const app = new App(t, node), dir = mkdtempSync(join(root, "app-"));
-  app.serve({ ...appending, load: () => Promise.reject(new CloseError(4000)) }, { store: directoryBucket(dir) });
-  async function closeCode(room) {
-    const client = app.connect(room);
-    await until(() => client.why);
-    return client.why.code;
-  }
-  assert.equal(await closeCode("5"), 4000);
-  assert.deepEqual(readdirSync(dir), ["store"]);
-  rmSync(dir, { recursive: true });
-  assert.equal(await closeCode("6"), 1011); // a lost mount must not make the room look unknown
-});
-
 test("a backend with an unusable store does not attach", async (t) => {
   const used = () => memoryBucket(new Map([["id", Buffer.from("00000007\n")]]));
   for (const [store, message] of [
@@ -216,19 +172,6 @@ test("a room that was stored during load is not overwritten", async (t) => {
   client.send(" and later");
   await until(() => client.buffered === 0);
   assert.equal(await stored(store), "earlier and later");
-});
-
-test("a room that never commits is released with backoff", async (t) => {
-  const app = new App(t, node), bucket = newDirectory(), loads = [];
-  await (await openStore(bucket, "5", 1n)).writer.commit({});
-  let failing = true;
-  const isState = (record) => record[4] === 2;
-  const create = (folder, name, record) => !(failing && isState(record)) && bucket.create(folder, name, record);
-  app.serve({ ...appending, load: () => loads.push(performance.now()) }, { store: { ...bucket, create } });
-  app.connect("5").send("a");
-  await until(() => loads.length >= 3);
-  assert(loads[2] - loads[1] > 900, `loads at ${loads}`);
-  failing = false;
 });
 
 test("a room opens after the cluster was formed again within a minute", async (t) => {
@@ -273,37 +216,4 @@ test("a busy room with a slow store does not fall behind", async (t) => {
     send();
   });
   assert.ok(mostWaiting <= 3, `${mostWaiting} messages waited behind a commit`);
-});
-
-test("killed backends store every message once", async (t) => {
-  const app = new App(t, await startNode()), dir = mkdtempSync(join(root, "app-"));
-  const script = fileURLToPath(new URL("crashing.js", import.meta.url));
-  async function start() {
-    const child = spawn(process.execPath, [script, app.node.tunnel, app.secret, dir], { stdio: ["ignore", "pipe", "inherit"] });
-    t.after(() => child.kill("SIGKILL"));
-    await once(child.stdout, "data");
-    return child;
-  }
-  let backend = await start();
-  const clients = ["ann", "bob"].map((user) => app.connect("5", { user }));
-  let sent = 0;
-  function send() {
-    for (const last = sent + 20; sent < last; sent++) clients.forEach((client) => client.send(String(sent + 1)));
-  }
-  const acknowledged = () => until(() => clients.every((client) => client.buffered === 0));
-  for (const point of ["after", "before", "after"]) {
-    send();
-    await acknowledged(); // the node drops a message that three crashes have interrupted
-    const exited = once(backend, "exit");
-    writeFileSync(join(dir, point), "");
-    send();
-    assert.deepEqual(await exited, [null, "SIGKILL"]);
-    backend = await start();
-  }
-  await acknowledged();
-  backend.kill("SIGKILL");
-  const lines = (await stored(directoryBucket(dir))).split("\n");
-  for (const user of ["ann", "bob"]) {
-    assert.deepEqual(lines.filter((line) => line.startsWith(user)), Array.from({ length: sent }, (_, i) => `${user} ${i + 1}`));
-  }
 });

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
-import { HOST, sharedNode } from "../backend/kit-node.js";
-import { startApp } from "../backend/testing.js";
-import { BINARY } from "./node.js";
+import { HOST, sharedNode } from "../../backend/kit-node.js";
+import { startApp } from "../../backend/testing.js";
+import { BINARY } from "../node.js";
 
 process.env.TRUNKLINE = BINARY;
 

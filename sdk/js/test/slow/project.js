@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { inSDK } from "../generate.js";
-import { BINARY } from "./node.js";
+import { inSDK } from "../../generate.js";
+import { BINARY } from "../node.js";
 
 export const VITEST = inSDK("node_modules/vitest/vitest.mjs");
 

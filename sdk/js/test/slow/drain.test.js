@@ -6,8 +6,8 @@ import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fetchRoom } from "../backend/backend.js";
-import { App, BINARY, startNode, until } from "./node.js";
+import { fetchRoom } from "../../backend/backend.js";
+import { App, BINARY, startNode, until } from "../node.js";
 
 const dir = mkdtempSync(join(tmpdir(), "trunkline-")), keyFile = join(dir, "key");
 process.on("exit", () => rmSync(dir, { recursive: true }));

@@ -7,9 +7,9 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
-import { directoryBucket } from "../backend/backend.js";
-import { STATE, decodeRecord } from "../backend/record.js";
-import { App, startNode, until } from "./node.js";
+import { directoryBucket } from "../../backend/backend.js";
+import { STATE, decodeRecord } from "../../backend/record.js";
+import { App, startNode, until } from "../node.js";
 
 const node = await startNode("--grace=500ms"), root = mkdtempSync(join(tmpdir(), "trunkline-waking-"));
 after(() => rmSync(root, { recursive: true }));
@@ -25,8 +25,8 @@ async function peek(bucket) {
 describe("with a node", { concurrency: true }, () => {
   test("the documented presence is right after a crash, even if nobody returns", async (t) => {
     const app = new App(t, node), dir = mkdtempSync(join(root, "app-")), store = directoryBucket(dir);
-    const page = readFileSync(new URL("../../../docs/build/presence.md", import.meta.url), "utf8");
-    const program = `import { directoryBucket, serve } from ${JSON.stringify(new URL("../backend/backend.js", import.meta.url))};
+    const page = readFileSync(new URL("../../../../docs/build/presence.md", import.meta.url), "utf8");
+    const program = `import { directoryBucket, serve } from ${JSON.stringify(new URL("../../backend/backend.js", import.meta.url))};
       const options = ${JSON.stringify({ nodes: node.tunnel, secret: app.secret, plain: true })}, store = directoryBucket(${JSON.stringify(dir)});
       ${page.match(/function updatePresence[^`]*/)[0]}`;
     async function start() {

@@ -7,8 +7,8 @@ import { connect } from "node:net";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { inSDK } from "../generate.js";
-import { BINARY, until } from "./node.js";
+import { inSDK } from "../../generate.js";
+import { BINARY, until } from "../node.js";
 import { Project, VITEST } from "./project.js";
 
 const page = readFileSync(inSDK("../../docs/build/testing.md"), "utf8");

@@ -1,0 +1,42 @@
+// What the quick and the slow tests of stores share.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { openStore } from "../backend/backend.js";
+
+export const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+export function tempDir(t) {
+  const dir = mkdtempSync(join(tmpdir(), "trunkline-"));
+  t.after(() => rmSync(dir, { recursive: true, force: true, maxRetries: 9 }));
+  return dir;
+}
+
+/** Returns a bucket that awaits `before(operation, folder)` ahead of each call. */
+export const hooked = (bucket, before) => Object.fromEntries(["create", "read", "list", "delete"].map((name) => [name, async (...args) => {
+  await before(name, args[0]);
+  return bucket[name](...args);
+}]));
+
+/** Returns a function that takes `latency()` milliseconds, in one of a few connections. */
+export function pool(connections, latency) {
+  const free = Array.from({ length: connections }, () => Promise.resolve());
+  return () => {
+    const done = free.shift().then(() => latency() && delay(latency()));
+    free.push(done);
+    return done;
+  };
+}
+
+export const stored = async (bucket) => String((await openStore(bucket, "5", 2n ** 64n - 1n)).state.content);
+
+/** Handlers that append each message to the room's content. */
+export const appending = {
+  load: (room) => room.data = String(room.saved ?? ""),
+  message(room, _, message) {
+    room.data += message;
+    if (String(message) === "!") throw new Error("bad message");
+  },
+  save: (room) => room.data,
+};
