@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/agenthooks"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
@@ -129,6 +130,7 @@ func (b *Backend) Run(ctx context.Context) error {
 	}
 	b.stepper = stepping.DriverOf(ctx)
 	b.agent = agenthooks.Of(ctx)
+	b.connector.host = fakenet.HostOf(ctx)
 	stepping.OfferHurry(ctx, b.hurryPosts)
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()

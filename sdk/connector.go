@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/homing"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -28,6 +29,8 @@ type registrant interface {
 
 // connector opens a backend's tunnels. Backend.run owns it, and lends it to the goroutine of awaitReplacement while a tunnel is open.
 type connector struct {
+	host fakenet.Host // nil for the operating system
+
 	// These never change once the backend runs.
 	backend      registrant
 	cfg          *BackendConfig
@@ -130,6 +133,7 @@ func parseNodeAddrs(list []string) (addrs map[string]tunnel.Address, err error) 
 
 // dial connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
 func (c *connector) dial(ctx context.Context, addr string, at netip.AddrPort) (net.Conn, error) {
+	ctx = fakenet.WithHost(ctx, c.host) // the search among learned nodes has a context of its own
 	return c.dialer.Dial(ctx, c.addrs[addr], at)
 }
 
