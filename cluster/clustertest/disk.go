@@ -75,7 +75,8 @@ func (d *Disk) Syncs() int {
 	return d.syncs
 }
 
-func (d *Disk) open(path string, size int64) (cluster.File, error) {
+// Open opens a file of the log. See [cluster.Config.OpenFile].
+func (d *Disk) Open(path string, size int64) (cluster.File, error) {
 	if err := d.openError(path); err != nil {
 		return nil, err
 	}

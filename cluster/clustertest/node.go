@@ -125,7 +125,7 @@ func (n *Node) Open() (*cluster.Node, error) {
 	cfg := cluster.Default()
 	cfg.DataDir, cfg.NodeID, cfg.Region, cfg.Keys, cfg.Join = n.Dir, n.Name, n.Region, n.Keys(), n.Join
 	cfg.Network, cfg.NodeAddr, cfg.GossipAddr = n.Host, n.Host.Addr(NodePort), n.Host.Addr(GossipPort)
-	cfg.OpenFile, cfg.Version = n.Disk.open, "test"
+	cfg.OpenFile, cfg.Version = n.Disk.Open, "test"
 	cfg.Log = slog.New(slog.NewTextHandler(n.c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n.Name)
 	if n.c.Configure != nil {
 		n.c.Configure(n.Name, &cfg)
