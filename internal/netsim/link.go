@@ -2,7 +2,7 @@
 //
 // A [Path] describes the delay and loss from one host to another, and a [Link] applies them to packets. [Delayed] wraps real
 // sockets in links for `trunkline dev --rtt`, and [LastMile] those of clients for `trunkline dev --lag`. In tests, test/faultnet
-// applies the simulation to real processes, and cluster/clustertest applies it to in-memory sockets.
+// applies the simulation to real processes, and test/memnet applies it to in-memory sockets.
 //
 // A Link runs one goroutine while it has packets in flight. It does not need to be closed. An active [Conn] runs two more,
 // which end after its Close.

@@ -47,47 +47,67 @@ func (h *Host) Name() string { return h.name }
 // Addr returns the host's IP address joined with a port.
 func (h *Host) Addr(port int) string { return net.JoinHostPort(h.ip.String(), strconv.Itoa(port)) }
 
-// Listen listens for streams on an address such as "10.0.0.1:7946" or ":0".
-func (h *Host) Listen(addr string) (net.Listener, error) {
+// Network returns the network of the host.
+func (h *Host) Network() *Network { return h.net }
+
+// SetIP replaces the host's IP address. Call it while the host has no sockets.
+func (h *Host) SetIP(ip netip.Addr) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	at, err := h.bind(addr, func(port uint16) bool { return h.listeners[port] != nil })
+	delete(h.net.addrs, h.ip)
+	h.ip = ip
+	h.net.addrs[ip] = h
+}
+
+// Listen listens for streams on an address such as "10.0.0.1:7946" or ":0".
+func (h *Host) Listen(addr string) (net.Listener, error) { return h.listen(nil, addr) }
+
+func (h *Host) listen(owner *Process, addr string) (net.Listener, error) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	at, err := h.bind(owner, addr, func(port uint16) bool { return h.listeners[port] != nil })
 	if err != nil {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: fmt.Errorf("%s: %w", addr, err)}
 	}
-	l := &listener{host: h, addr: net.TCPAddrFromAddrPort(at)}
+	l := &listener{host: h, owner: owner, addr: net.TCPAddrFromAddrPort(at)}
 	h.listeners[at.Port()] = l
 	return l, nil
 }
 
 // ListenPacket opens a packet socket. It accepts the same addresses as Listen.
-func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
+func (h *Host) ListenPacket(addr string) (net.PacketConn, error) { return h.listenPacket(nil, addr) }
+
+func (h *Host) listenPacket(owner *Process, addr string) (net.PacketConn, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	at, err := h.bind(addr, func(port uint16) bool { return h.packets[port] != nil })
+	at, err := h.bind(owner, addr, func(port uint16) bool { return h.packets[port] != nil })
 	if err != nil {
 		return nil, &net.OpError{Op: "listen", Net: "udp", Err: fmt.Errorf("%s: %w", addr, err)}
 	}
-	c := &packetConn{host: h, addr: net.UDPAddrFromAddrPort(at)}
+	c := &packetConn{host: h, owner: owner, addr: net.UDPAddrFromAddrPort(at)}
 	h.packets[at.Port()] = c
 	return c, nil
 }
 
 // bind resolves a local address and checks that it is free. The caller holds the network's lock.
-func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, error) {
-	if !h.up {
+func (h *Host) bind(owner *Process, addr string, taken func(port uint16) bool) (netip.AddrPort, error) {
+	if !h.up || owner.isKilled() {
 		return netip.AddrPort{}, errDown
 	}
 	host, port, err := splitHostPort(addr)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
+	bound := h.ip
 	if host != "" && host != h.name {
 		ip, err := netip.ParseAddr(host)
 		if err != nil {
 			return netip.AddrPort{}, err
 		}
-		if ip = ip.Unmap(); ip != h.ip && !ip.IsUnspecified() && !ip.IsLoopback() {
+		switch ip = ip.Unmap(); {
+		case ip.IsLoopback():
+			bound = ip
+		case ip != h.ip && !ip.IsUnspecified():
 			return netip.AddrPort{}, errAddrNotAvailable
 		}
 	}
@@ -97,7 +117,7 @@ func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, 
 	if taken(port) {
 		return netip.AddrPort{}, errAddrInUse
 	}
-	return netip.AddrPortFrom(h.ip, port), nil
+	return netip.AddrPortFrom(bound, port), nil
 }
 
 func splitHostPort(addr string) (string, uint16, error) {
@@ -134,16 +154,20 @@ func (h *Host) resolve(addr string) (*Host, netip.AddrPort, error) {
 		return nil, netip.AddrPort{}, &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
 	}
 	if ip = ip.Unmap(); ip.IsLoopback() && h.net.addrs[ip] == nil {
-		ip = h.ip
+		return h, netip.AddrPortFrom(ip, port), nil
 	}
 	return h.net.addrs[ip], netip.AddrPortFrom(ip, port), nil
 }
 
 // Dial connects to a host by name or IP address. It retries an unreachable host until ctx ends or streamTimeout passes.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return h.dial(ctx, nil, addr)
+}
+
+func (h *Host) dial(ctx context.Context, owner *Process, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, streamTimeout, errTimeout)
 	defer cancel()
-	c, err := h.connect(ctx, addr)
+	c, err := h.connect(ctx, owner, addr)
 	if err != nil {
 		failed := &net.OpError{Op: "dial", Net: "tcp", Err: err}
 		if at, parse := netip.ParseAddrPort(addr); parse == nil {
@@ -154,11 +178,11 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return c, nil
 }
 
-func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
+func (h *Host) connect(ctx context.Context, owner *Process, addr string) (net.Conn, error) {
 	for {
 		h.net.mu.Lock()
 		to, at, err := h.resolve(addr)
-		if err == nil && !h.up {
+		if err == nil && (!h.up || owner.isKilled()) {
 			err = errDown
 		}
 		var arrival time.Time
@@ -175,7 +199,7 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 			if !chans.Sleep(ctx, time.Until(arrival)) {
 				return nil, context.Cause(ctx)
 			}
-			c, replyAt, err := h.handshake(to, at)
+			c, replyAt, err := h.handshake(owner, to, at)
 			if c != nil || err != nil {
 				return awaitReply(ctx, c, replyAt, err)
 			}
@@ -201,27 +225,51 @@ func awaitReply(ctx context.Context, c *conn, arrival time.Time, err error) (net
 
 // handshake delivers a connection attempt and returns the arrival time of the reply. The connection and the error are both
 // nil if the attempt is lost.
-func (h *Host) handshake(to *Host, at netip.AddrPort) (*conn, time.Time, error) {
+func (h *Host) handshake(owner *Process, to *Host, at netip.AddrPort) (*conn, time.Time, error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if owner.isKilled() {
+		return nil, time.Time{}, errDown
+	}
 	if !n.canReach(h, to) || !n.canReach(to, h) {
+		n.path(h.name, to.name).dropped++
 		return nil, time.Time{}, nil
 	}
 	p := n.path(to.name, h.name)
 	replyAt := p.ArrivalTime(n.rand)
 	l := to.listeners[at.Port()]
-	if l == nil {
+	if l == nil || p.resets {
 		return nil, replyAt, errRefused
 	}
 	if len(l.waiting) >= backlog || p.ShouldDrop(n.rand) {
 		return nil, time.Time{}, nil
 	}
-	from := netip.AddrPortFrom(h.ip, h.freePort(func(uint16) bool { return false }))
+	source := h.ip
+	if to == h && at.Addr().IsLoopback() {
+		source = at.Addr()
+	}
+	from := netip.AddrPortFrom(source, h.freePort(func(uint16) bool { return false }))
 	s := newStream(n, h, to, net.TCPAddrFromAddrPort(from), l.addr)
+	s.ends[0].owner = owner
+	s.ends[1].owner = l.owner
 	l.waiting = append(l.waiting, s.ends[1])
 	l.changed.Broadcast()
 	return s.ends[0], replyAt, nil
+}
+
+// Streams returns the local and the remote address of each stream that the host has open.
+func (h *Host) Streams() (ends [][2]*net.TCPAddr) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	for s := range h.net.conns {
+		for _, c := range s.ends {
+			if c.host == h && !c.isClosedOrFailed() {
+				ends = append(ends, [2]*net.TCPAddr{c.local, c.remote})
+			}
+		}
+	}
+	return ends
 }
 
 // Kill powers the host off. Its sockets disappear, and its peers are not notified.

@@ -11,6 +11,7 @@ import (
 // listener implements net.Listener. The network's lock guards its mutable fields.
 type listener struct {
 	host    *Host
+	owner   *Process // nil if the host itself listens
 	addr    *net.TCPAddr
 	waiting []*conn
 	err     error
@@ -49,6 +50,10 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	l.host.net.mu.Lock()
 	defer l.host.net.mu.Unlock()
+	return l.close()
+}
+
+func (l *listener) close() error {
 	if l.err != nil {
 		return net.ErrClosed
 	}

@@ -31,12 +31,6 @@ type Network struct {
 	conns       map[*stream]struct{}
 }
 
-type path struct {
-	Path
-	cut     bool
-	traffic Traffic
-}
-
 const (
 	// streamTimeout is how long a stream's data may remain undeliverable before the stream breaks.
 	streamTimeout = 30 * time.Second
@@ -179,4 +173,10 @@ func (n *Network) resumeStreams() {
 
 func (n *Network) canReach(from, to *Host) bool {
 	return from.up && to.up && !n.path(from.name, to.name).cut
+}
+
+// canCarry reports whether a packet with this payload gets from one host to another.
+func (n *Network) canCarry(from, to *Host, payload int) bool {
+	limit := n.path(from.name, to.name).maxPacket
+	return n.canReach(from, to) && (limit == 0 || int64(payload+headerSize) <= limit)
 }

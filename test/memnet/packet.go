@@ -24,6 +24,7 @@ type packet struct {
 // packetConn implements net.PacketConn. The network's lock guards its mutable fields.
 type packetConn struct {
 	host         *Host
+	owner        *Process // nil if the host itself listens
 	addr         *net.UDPAddr
 	in           []packet // sorted by arrival time
 	err          error
@@ -78,12 +79,16 @@ func (c *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	}
 	way := n.path(c.host.name, to.name)
 	there := to.packets[at.Port()]
-	if there == nil || len(there.in) >= maxQueuedPackets || !n.canReach(c.host, to) || way.ShouldDrop(n.rand) {
+	isDropped := !n.canCarry(c.host, to, len(b)) || way.ShouldDrop(n.rand)
+	if isDropped {
+		way.dropped++
+	}
+	if isDropped || there == nil || len(there.in) >= maxQueuedPackets {
 		way.traffic.Lost++
 		return len(b), nil
 	}
 	way.traffic.Packets++
-	there.enqueue(packet{append([]byte(nil), b...), c.addr, way.ArrivalTime(n.rand)})
+	there.enqueue(packet{append([]byte(nil), b...), c.addr, way.arrivalOf(len(b), n.rand)})
 	return len(b), nil
 }
 

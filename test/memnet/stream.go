@@ -35,6 +35,7 @@ type chunk struct {
 type conn struct {
 	stream         *stream
 	host, peerHost *Host
+	owner          *Process // nil if the host itself has opened this end
 	peer           *conn
 	local, remote  *net.TCPAddr
 
@@ -98,7 +99,8 @@ func (c *conn) dropBlocked() {
 // reset.
 func (s *stream) resume() {
 	for _, c := range s.ends {
-		if c.blockedSince.IsZero() || !s.net.canReach(c.peerHost, c.host) {
+		isTooLarge := func(p chunk) bool { return p.blocked && !s.net.canCarry(c.peerHost, c.host, len(p.data)) }
+		if c.blockedSince.IsZero() || !s.net.canReach(c.peerHost, c.host) || slices.ContainsFunc(c.in, isTooLarge) {
 			continue
 		}
 		c.blockedSince = time.Time{}
@@ -160,15 +162,17 @@ func (c *conn) fail(err error) {
 func (c *conn) enqueue(p chunk) {
 	n := c.stream.net
 	way := n.path(c.peerHost.name, c.host.name)
-	p.at = way.ArrivalTime(n.rand)
+	p.at = way.arrivalOf(len(p.data), n.rand)
 	if way.ShouldDrop(n.rand) {
+		way.dropped++
 		p.at = p.at.Add(retransmitDelay + 2*way.Delay)
 	}
 	if p.at.Before(c.lastArrival) {
 		p.at = c.lastArrival
 	}
 	c.lastArrival = p.at
-	if p.blocked = !n.canReach(c.peerHost, c.host); p.blocked {
+	if p.blocked = !n.canCarry(c.peerHost, c.host, len(p.data)); p.blocked {
+		way.dropped++
 		c.markBlocked(time.Now())
 	}
 	c.in = append(c.in, p)
@@ -281,6 +285,10 @@ func (c *conn) Write(b []byte) (int, error) {
 // sendSegment queues a copy of b for the peer. A closed but reachable peer responds with a reset.
 func (c *conn) sendSegment(b []byte) {
 	n := c.stream.net
+	if n.path(c.host.name, c.peerHost.name).resets {
+		c.stream.reset(errReset)
+		return
+	}
 	if !c.peer.isClosedOrFailed() {
 		c.peer.enqueue(chunk{data: append([]byte(nil), b...)})
 		return
@@ -319,6 +327,10 @@ func (c *conn) sendFIN() {
 func (c *conn) Close() error {
 	c.stream.net.mu.Lock()
 	defer c.stream.net.mu.Unlock()
+	return c.close()
+}
+
+func (c *conn) close() error {
 	if c.closed {
 		return net.ErrClosed
 	}
