@@ -13,12 +13,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
-// Host is a simulated machine on a Network. Each host has its own network namespace.
+// Host is a simulated machine on a Network. Each host has its own network namespace, unless the network is in memory.
 type Host struct {
 	Name, Region string
 	Addr         netip.Addr
+	Memory       *memnet.Host // nil for a namespace
 
 	network   *Network
 	namespace *os.File
@@ -26,6 +29,8 @@ type Host struct {
 }
 
 const (
+	dialTimeout = 5 * time.Second
+
 	device = "tun0"
 	// route reaches all other hosts. It sets the congestion control, because a namespace may not choose every one as its default.
 	route = "route replace 10.77.0.0/16 dev " + device + " congctl cubic"
@@ -128,8 +133,11 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 
 // Dial connects from h to an IP address and port. If h is nil, Dial uses the test's own network namespace.
 func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	if h != nil && h.Memory != nil {
+		return h.dialInMemory(ctx, address)
+	}
 	err = h.runInNamespace(func() (err error) {
-		conn, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, address)
+		conn, err = (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
 		return err
 	})
 	return conn, err
@@ -142,6 +150,18 @@ func (h *Host) Listen(address string) (ln net.Listener, err error) {
 		return err
 	})
 	return ln, err
+}
+
+// ListenPacket opens a UDP socket on h.
+func (h *Host) ListenPacket(address string) (conn net.PacketConn, err error) {
+	if h.Memory != nil {
+		return h.Memory.ListenPacket(address)
+	}
+	err = h.runInNamespace(func() (err error) {
+		conn, err = net.ListenPacket("udp4", address)
+		return err
+	})
+	return conn, err
 }
 
 // SetSourceAddr makes the host use addr, which may lie outside 10.77.0.0/16, as its source address. It adds a return route
@@ -183,6 +203,11 @@ func (h *Host) AddAddr(addr netip.Addr) error {
 
 // SetAddr replaces the host's address. Connections to the old address hang.
 func (h *Host) SetAddr(addr netip.Addr) error {
+	if h.Memory != nil {
+		h.Addr = addr
+		h.Memory.SetIP(addr)
+		return nil
+	}
 	if err := h.removeAddr(h.Addr); err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,37 +17,10 @@ import (
 type Network struct {
 	Hosts []*Host
 
-	links  map[[2]*Host]*link // keyed by sender and receiver
-	routes sync.Map           // maps netip.Addr to *Host
+	lines  map[[2]*Host]line // keyed by sender and receiver
+	routes sync.Map          // maps netip.Addr to *Host
 
 	forwarders sync.WaitGroup
-}
-
-type link struct {
-	*netsim.Link
-	reset atomic.Bool
-	delay atomic.Int64 // of the link's path, in nanoseconds
-
-	maxPacket, bytesPerSecond atomic.Int64 // 0 means unlimited
-	busyUntil                 time.Time    // owned by the sender's forward loop
-	overLimit                 atomic.Int64 // packets that the two limits have dropped
-}
-
-// maxBacklog is the longest time that a packet waits for a link with a limited rate.
-const maxBacklog = 100 * time.Millisecond
-
-// admit applies the link's limits to a packet. It returns the time at which the packet has passed, or false to drop it.
-func (l *link) admit(size int64) (passed time.Time, ok bool) {
-	limit := l.maxPacket.Load()
-	rate := l.bytesPerSecond.Load()
-	if limit > 0 && size > limit || time.Until(l.busyUntil) > maxBacklog {
-		l.overLimit.Add(1)
-		return passed, false
-	}
-	if rate > 0 {
-		l.busyUntil = time.Now().Add(max(0, time.Until(l.busyUntil)) + time.Duration(size*int64(time.Second)/rate))
-	}
-	return l.busyUntil, true
 }
 
 // New is like Open, but closes the network when the test ends. It skips the test if this machine cannot make a network.
@@ -64,25 +36,29 @@ func New(t testing.TB, seed uint64, hosts ...string) *Network {
 
 // Open creates a network of hosts, each given as "name" or "name:region". The seed determines which packets are lost.
 func Open(seed uint64, hosts ...string) (*Network, error) {
-	n := &Network{links: map[[2]*Host]*link{}}
-	for i, text := range hosts {
-		h := &Host{network: n, Addr: netip.AddrFrom4([4]byte{10, 77, 0, byte(i + 1)})}
-		h.Name, h.Region, _ = strings.Cut(text, ":")
-		n.Hosts = append(n.Hosts, h)
-		if err := h.create(); err != nil {
+	n := &Network{lines: map[[2]*Host]line{}}
+	for _, text := range hosts {
+		if err := n.addHost(text).create(); err != nil {
 			n.Close()
 			return nil, err
 		}
 	}
 	for _, from := range n.Hosts {
 		for _, to := range n.Hosts {
-			n.links[[2]*Host{from, to}] = &link{Link: netsim.NewLink(seed + uint64(len(n.links)))}
+			n.lines[[2]*Host{from, to}] = &link{Link: netsim.NewLink(seed + uint64(len(n.lines)))}
 		}
 	}
 	for _, h := range n.Hosts {
 		n.forwarders.Go(func() { n.forward(h) })
 	}
 	return n, nil
+}
+
+func (n *Network) addHost(text string) *Host {
+	h := &Host{network: n, Addr: netip.AddrFrom4([4]byte{10, 77, 0, byte(len(n.Hosts) + 1)})}
+	h.Name, h.Region, _ = strings.Cut(text, ":")
+	n.Hosts = append(n.Hosts, h)
+	return h
 }
 
 // Close removes the hosts. The caller must end their processes.
@@ -109,7 +85,7 @@ func (n *Network) forward(from *Host) {
 			continue
 		}
 		packet := bytes.Clone(buf[:size])
-		link := n.links[[2]*Host{from, to}]
+		link := n.lines[[2]*Host{from, to}].(*link)
 		if link.reset.Load() && isResettableTCP(packet) {
 			toSender, toReceiver := resetPackets(packet)
 			_, _ = from.tun.Write(toSender)
@@ -139,55 +115,53 @@ func (n *Network) Host(name string) *Host {
 
 // SetPaths sets the delay and loss of every link.
 func (n *Network) SetPaths(path func(from, to *Host) netsim.Path) {
-	for pair, l := range n.links {
-		p := path(pair[0], pair[1])
-		l.SetPath(p)
-		l.delay.Store(int64(p.Delay))
+	for pair, l := range n.lines {
+		l.SetPath(path(pair[0], pair[1]))
 	}
 }
 
 // Cut drops all packets between h and each host in others, in both directions, until Heal is called.
 func (n *Network) Cut(h *Host, others ...*Host) {
 	for _, other := range others {
-		n.links[[2]*Host{h, other}].SetCut(true)
-		n.links[[2]*Host{other, h}].SetCut(true)
+		n.lines[[2]*Host{h, other}].SetCut(true)
+		n.lines[[2]*Host{other, h}].SetCut(true)
 	}
 }
 
 // CutOneWay drops all packets from one host to another, until Heal is called.
-func (n *Network) CutOneWay(from, to *Host) { n.links[[2]*Host{from, to}].SetCut(true) }
+func (n *Network) CutOneWay(from, to *Host) { n.lines[[2]*Host{from, to}].SetCut(true) }
 
 // LimitPacketSize silently drops larger packets between a and b, until Heal is called.
 func (n *Network) LimitPacketSize(a, b *Host, size int64) {
-	n.links[[2]*Host{a, b}].maxPacket.Store(size)
-	n.links[[2]*Host{b, a}].maxPacket.Store(size)
+	n.lines[[2]*Host{a, b}].SetMaxPacket(size)
+	n.lines[[2]*Host{b, a}].SetMaxPacket(size)
 }
 
 // LimitRate limits the bandwidth from one host to another, until Heal is called.
 func (n *Network) LimitRate(from, to *Host, bytesPerSecond int64) {
-	n.links[[2]*Host{from, to}].bytesPerSecond.Store(bytesPerSecond)
+	n.lines[[2]*Host{from, to}].SetRate(bytesPerSecond)
 }
 
 // Reset aborts active TCP connections between a and b. Until Heal is called, each TCP packet triggers an RST to both hosts.
 func (n *Network) Reset(a, b *Host) {
-	n.links[[2]*Host{a, b}].reset.Store(true)
-	n.links[[2]*Host{b, a}].reset.Store(true)
+	n.lines[[2]*Host{a, b}].SetReset(true)
+	n.lines[[2]*Host{b, a}].SetReset(true)
 }
 
 // Heal undoes all cuts, resets and limits. The delay and loss from SetPaths stay in effect.
 func (n *Network) Heal() {
-	for _, l := range n.links {
+	for _, l := range n.lines {
 		l.SetCut(false)
-		l.reset.Store(false)
-		l.maxPacket.Store(0)
-		l.bytesPerSecond.Store(0)
+		l.SetReset(false)
+		l.SetMaxPacket(0)
+		l.SetRate(0)
 	}
 }
 
 // Dropped returns the total number of packets dropped on all links.
 func (n *Network) Dropped() (packets int) {
-	for _, l := range n.links {
-		packets += l.Dropped() + int(l.overLimit.Load())
+	for _, l := range n.lines {
+		packets += l.Dropped()
 	}
 	return packets
 }

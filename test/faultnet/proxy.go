@@ -1,13 +1,17 @@
 package faultnet
 
 import (
+	"cmp"
+	"context"
 	"io"
 	"net"
 	"net/netip"
 	"sync"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 type proxy struct {
@@ -41,23 +45,20 @@ type TCPProxy struct {
 // StartTCPProxy starts a proxy that runs until the test ends.
 func StartTCPProxy(t *testing.T, target string) *TCPProxy {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln, host := memnet.Listen(t), cmp.Or(memnet.HostOf(t), fakenet.OS)
 	p := new(TCPProxy)
-	p.start(t, ln.Addr(), ln, func() { p.accept(ln, target) })
+	p.start(t, ln.Addr(), ln, func() { p.accept(ln, host, target) })
 	return p
 }
 
-func (p *TCPProxy) accept(ln net.Listener, target string) {
+func (p *TCPProxy) accept(ln net.Listener, host fakenet.Host, target string) {
 	defer p.Reset()
 	for {
 		client, err := ln.Accept()
 		if err != nil {
 			return
 		}
-		server, err := net.Dial("tcp", target)
+		server, err := host.Dial(context.Background(), target)
 		if err != nil {
 			client.Close()
 			continue
@@ -90,8 +91,7 @@ func (p *TCPProxy) Reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.conns {
-		c.(*net.TCPConn).SetLinger(0)
-		c.Close()
+		memnet.Reset(c)
 	}
 	p.conns = nil
 }
