@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -40,6 +38,8 @@ type Backend struct {
 	RejectAll    bool        // whether the backend rejects every room
 	GameLoop     bool        // whether each native room with players emits "ran" every 20 ms
 	OnEvent      func(Event) `json:"-"` // if not nil, called in the test process for each event that the backend emits
+
+	sys System
 }
 
 // Reply is a Backend's response to a message.
@@ -78,19 +78,24 @@ func (b Backend) StartOn(t *testing.T, host *faultnet.Host) *Process {
 }
 
 // Run implements Role.
-func (b Backend) Run() error {
+func (b Backend) Run() error { return b.RunOn(ThisProcess) }
+
+// RunOn implements PortableRole.
+func (b Backend) RunOn(sys System) error {
+	b.sys = sys
 	if b.Kind != Legacy {
 		return b.runNative()
 	}
-	for {
+	for sys.Context().Err() == nil {
 		b.emit(Event{Op: "detached", Text: b.runLegacyTunnel().Error()})
 		time.Sleep(time.Second) // the published SDK waits one to two seconds
 	}
+	return nil
 }
 
 func (b Backend) emit(e Event) {
 	e.Backend = b.Name
-	Emit(e)
+	b.sys.Emit(e)
 }
 
 func (b Backend) handle(room, user string, data []byte, send func([]byte) error, kick func(user string)) {
@@ -105,9 +110,9 @@ func (b Backend) handle(room, user string, data []byte, send func([]byte) error,
 			send(filler)
 		}
 	case "block":
-		select {}
+		<-b.sys.Context().Done()
 	case "exit":
-		os.Exit(1)
+		b.sys.Exit(1)
 	default:
 		if n, err := strconv.Atoi(command); err == nil {
 			b.emit(Event{Op: "handled", Room: room, User: user, N: n})
@@ -120,7 +125,7 @@ func (b Backend) runNative() error {
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: b.Addrs, Secret: sdk.Secret(b.App.Secret), BackendName: b.Name, Region: b.Region, Plain: true,
 		Login:      &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}, Nickname: &sdk.NicknameLogin{}},
-		Log:        slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Log:        b.sys.Log(),
 		OnAttached: func(addr string) { b.emit(Event{Op: "attached", Addr: addr}) },
 		OnDetached: func(err error) { b.emit(Event{Op: "detached", Text: fmt.Sprint(err)}) },
 	}, sdk.Handlers{
@@ -159,12 +164,12 @@ func (b Backend) runNative() error {
 	if err != nil {
 		return err
 	}
-	return backend.Run(context.Background())
+	return backend.Run(b.sys.Context())
 }
 
 // runLegacyTunnel connects to the node and serves the tunnel until it breaks. It always returns a non-nil error.
 func (b Backend) runLegacyTunnel() error {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	ctx, cancel := context.WithTimeout(b.sys.Context(), 3*time.Second)
 	defer cancel()
 	conn, err := legacybackend.Dial(ctx, b.Addrs[0], b.App.Registration(b.Name), b.onLegacyFrame)
 	if err != nil {
@@ -173,10 +178,10 @@ func (b Backend) runLegacyTunnel() error {
 	defer conn.Close()
 	b.emit(Event{Op: "attached", Addr: b.Addrs[0]})
 	// If the node's address moves to another host, a ping triggers a TCP reset, which makes the backend reconnect.
-	pinging, stop := context.WithCancel(context.Background())
+	pinging, stop := context.WithCancel(b.sys.Context())
 	defer stop()
 	go Repeat(pinging, time.Second, func(int) { conn.Ping() })
-	return conn.Frames.WaitClosed(context.Background())
+	return conn.Frames.WaitClosed(b.sys.Context())
 }
 
 func (b Backend) onLegacyFrame(conn *legacybackend.Backend, f legacybackend.Frame) {

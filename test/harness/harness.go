@@ -11,6 +11,8 @@
 //		...
 //	}
 //
+// Within bubble.Test, the same calls start goroutines in fake time.
+//
 // Every process and goroutine ends with the test that started it. A failed test prints the end of each process's log.
 //
 // These variables apply in addition to those of package testenv:
@@ -67,6 +69,14 @@ func Main(m *testing.M, roles ...Role) {
 func LogPath(t testing.TB, name string) string {
 	file := fmt.Sprintf("%s-%d-%s", t.Name(), lastLog.Add(1), name)
 	return filepath.Join(logDir, strings.NewReplacer("/", "_", " ", "_").Replace(file))
+}
+
+// MemoryDir is like t.TempDir, but the directory is in memory, where a sync takes no time.
+func MemoryDir(t testing.TB) string {
+	dir, err := os.MkdirTemp("/dev/shm", "trunkline-test-")
+	Check(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
 }
 
 // Binary returns the path of the trunkline binary. It builds the binary on first use, unless TRUNKLINE_BINARY is set.

@@ -23,6 +23,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // Node is a trunkline process that can be restarted. Changes to its fields apply at the next start.
@@ -40,6 +41,7 @@ type Node struct {
 
 	t         testing.TB
 	portsFile string
+	runner    Runner
 }
 
 // Loopback addresses are allocated from a random offset, so that concurrent test binaries are unlikely to collide.
@@ -111,6 +113,9 @@ func (n *Node) command(args ...string) *exec.Cmd {
 
 // CLI runs a trunkline command on the node's host and returns the command's standard output.
 func (n *Node) CLI(args ...string) ([]byte, error) {
+	if r := n.Runner(); r != nil {
+		return r.CLI(args)
+	}
 	out, err := n.command(args...).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("run trunkline %s: %w: %s", args[0], err, exit.Stderr)
@@ -121,11 +126,15 @@ func (n *Node) CLI(args ...string) ([]byte, error) {
 // Launch starts the node without waiting for it to become ready.
 func (n *Node) Launch() {
 	n.t.Helper()
-	cmd := n.command(n.Args...)
+	args := slices.Clone(n.Args)
 	if n.Join != nil {
-		cmd.Args = append(cmd.Args, "--join", n.Join.Node)
+		args = append(args, "--join", n.Join.Node)
 	}
-	n.Process = Start(n.t, n.Name, cmd, nil)
+	if r := n.Runner(); r != nil {
+		n.Process = StartProgram(n.t, n.Name, func(log *os.File) Program { return r.Start(args, log) })
+	} else {
+		n.Process = Start(n.t, n.Name, n.command(args...), nil)
+	}
 	n.isNode = true
 }
 
@@ -163,6 +172,9 @@ func (n *Node) Ready() bool {
 
 // HTTPClient returns a client that connects from the node's own host, bypassing simulated network faults.
 func (n *Node) HTTPClient() *http.Client {
+	if n.Host == nil && InFakeTime(n.t) {
+		return &http.Client{Transport: &http.Transport{DialContext: memnet.DialFunc(n.t), DisableKeepAlives: true, ResponseHeaderTimeout: Timeout}}
+	}
 	if n.Host == nil {
 		return &http.Client{Transport: loopback}
 	}

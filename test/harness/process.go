@@ -1,7 +1,9 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -14,9 +16,35 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Process is a child process that logs to a file.
+// Program is a child of the operating system, or the goroutines that stand for one in package bubble.
+type Program interface {
+	PID() int
+	Done() <-chan struct{}
+	Running() bool
+	// Wait returns the error with which the program has exited. See [ExitStatus].
+	Wait() error
+	Signal(syscall.Signal)
+	Terminate()
+}
+
+// ExitStatus returns the status in an error of Wait. It is -1 if a signal has ended the program.
+func ExitStatus(err error) int {
+	type exitError interface {
+		error
+		ExitCode() int
+	}
+	if exit, ok := errors.AsType[exitError](err); ok {
+		return exit.ExitCode()
+	}
+	return 0
+}
+
+// Process is a program that logs to a file.
 type Process struct {
-	*process.Process
+	Program
+	// Stdin writes to a child's standard input. It is nil if the caller has set that of the command.
+	Stdin io.WriteCloser
+
 	t         testing.TB
 	name, log string
 	isNode    bool // whether cleanUp checks for crashes and, if the test failed, requests a goroutine dump
@@ -26,16 +54,29 @@ type Process struct {
 // line of standard output instead. The test fails if the log contains a secret or a data race report.
 func Start(t testing.TB, name string, cmd *exec.Cmd, onLine func(string)) *Process {
 	t.Helper()
+	var child *process.Process
+	p := StartProgram(t, name, func(log *os.File) Program {
+		defer log.Close()
+		cmd.Stdout, cmd.Stderr = log, log
+		if onLine != nil {
+			cmd.Stdout = process.LineWriter(onLine)
+		}
+		var err error
+		child, err = process.Start(cmd)
+		Check(t, err)
+		return child
+	})
+	p.Stdin = child.Stdin
+	return p
+}
+
+// StartProgram is like Start for any kind of program. start must see to it that the log is closed.
+func StartProgram(t testing.TB, name string, start func(log *os.File) Program) *Process {
+	t.Helper()
 	p := &Process{t: t, name: name, log: LogPath(t, name+".log")}
-	file, err := os.Create(p.log)
+	log, err := os.Create(p.log)
 	Check(t, err)
-	defer file.Close()
-	cmd.Stdout, cmd.Stderr = file, file
-	if onLine != nil {
-		cmd.Stdout = process.LineWriter(onLine)
-	}
-	p.Process, err = process.Start(cmd)
-	Check(t, err)
+	p.Program = start(log)
 	t.Cleanup(p.cleanUp)
 	return p
 }
@@ -75,7 +116,7 @@ func (p *Process) Log() string {
 // Kill sends SIGKILL and waits for the process to exit. It returns the time just before it sent the signal.
 func (p *Process) Kill() time.Time {
 	at := time.Now()
-	p.Process.Kill()
+	p.Signal(syscall.SIGKILL)
 	<-p.Done()
 	return at
 }
@@ -91,7 +132,7 @@ func (p *Process) Stop() {
 func (p *Process) Wait() error {
 	p.t.Helper()
 	WaitFor(p.t, p.name+" to exit", func() bool { return !p.Running() })
-	return p.Process.Wait()
+	return p.Program.Wait()
 }
 
 // WatchMemory records the current memory use of the process. The returned function fails the test if peak memory use has

@@ -46,6 +46,13 @@ func Emit(e Event) {
 // is not nil, it receives the events that the role emits.
 func StartRole(t testing.TB, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
 	t.Helper()
+	if s := simulatorOf(t); s != nil {
+		portable, ok := role.(PortableRole)
+		if !ok {
+			t.Fatalf("%T needs a process; make it a PortableRole", role)
+		}
+		return StartProgram(t, name, func(log *os.File) Program { return s.StartRole(host, portable, log, onEvent) })
+	}
 	self, err := os.Executable()
 	Check(t, err)
 	return StartRoleOf(t, self, host, name, role, onEvent)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 // SDKBackend is a native backend that runs inside the test process.
@@ -58,6 +59,9 @@ func (a App) Connect(t *testing.T, cfg sdk.ClientConfig) *Client {
 	t.Helper()
 	c := new(Client)
 	cfg.App = a.ID
+	if cfg.Dial == nil {
+		cfg.Dial = memnet.DialFunc(t)
+	}
 	if cfg.OnConnected == nil {
 		cfg.OnConnected = c.Connects.Add
 	}

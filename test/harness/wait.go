@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
 const (
@@ -78,9 +79,9 @@ func WaitNext[T any](t testing.TB, what string, log *eventlog.Log[T]) T {
 }
 
 // Go runs f in a new goroutine. Calling stop cancels f's context and waits for f to return. The test's cleanup calls stop
-// automatically.
+// automatically. In fake time, the context gives a backend the test's network.
 func Go(t testing.TB, f func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(memnet.Context(t)))
 	var running sync.WaitGroup
 	running.Go(func() { f(ctx) })
 	stop = func() {

@@ -8,6 +8,7 @@ package legacybackend
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/fakenet"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 )
 
@@ -59,8 +61,7 @@ type Backend struct {
 // Dial connects to addr and sends registration unchanged. If onFrame is not nil, the reading goroutine calls it for each
 // received frame.
 func Dial(ctx context.Context, addr string, registration []byte, onFrame func(*Backend, Frame)) (*Backend, error) {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := cmp.Or(fakenet.HostOf(ctx), fakenet.OS).Dial(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
