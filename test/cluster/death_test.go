@@ -15,14 +15,15 @@ import (
 //
 // An election finishes before the nodes' leases expire, so the nodes keep passing the load balancer's health check.
 func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
-	w := startScenario(t)
-	leader := w.nodes.WaitLeader()
-	leader.Kill()
-	harness.WaitFor(t, "a new leader", func() bool {
-		if !w.nodes.All((*harness.Node).Ready) {
-			t.Fatal("a node is not ready during the election")
-		}
-		return hasNewLeader(w.randomNode(), leader)
+	startInFakeTime(t, func(t *testing.T, w *scenario) {
+		leader := w.nodes.WaitLeader()
+		leader.Kill()
+		harness.WaitFor(t, "a new leader", func() bool {
+			if !w.nodes.All((*harness.Node).Ready) {
+				t.Fatal("a node is not ready during the election")
+			}
+			return hasNewLeader(w.randomNode(), leader)
+		})
 	})
 }
 
@@ -48,14 +49,15 @@ func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 
 // A backend dies while the network loses packets. Other backends take over its rooms.
 func TestBackendsDieUnderLoss(t *testing.T) {
-	w := startScenario(t)
-	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
-	w.setLoss(0.02)
-	l.backends[w.random.IntN(len(l.backends))].Kill()
-	harness.WaitFor(t, "packet loss", func() bool { return w.net.Dropped() >= 10 })
-	l.waitForReplies()
-	w.heal()
-	l.verify()
+	startInFakeTime(t, func(t *testing.T, w *scenario) {
+		l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
+		w.setLoss(0.02)
+		l.backends[w.random.IntN(len(l.backends))].Kill()
+		harness.WaitFor(t, "packet loss", func() bool { return w.net.Dropped() >= 10 })
+		l.waitForReplies()
+		w.heal()
+		l.verify()
+	})
 }
 
 func (w *scenario) waitRejoined(n *harness.Node, oldLease uint64) {

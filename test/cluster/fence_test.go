@@ -20,21 +20,22 @@ import (
 func TestMinorityStopsBeforeItsRoomsMove(t *testing.T) {
 	for _, kind := range []string{native, legacy} {
 		t.Run(kind, func(t *testing.T) {
-			w := startScenario(t)
-			l := w.startWorkload(workloadConfig{backends: 3, kind: kind, players: 6, localTunnels: true, gameLoops: true, roomsMayMove: true})
-			room := w.nodes[0].Rooms(l.app)[l.players["user-1"].Room]
-			alone := w.nodes.NodeByName(room.NodeID)
-			lease := alone.Status().LeaseID
-			l.addPlayer("in-minority", room.Room, alone)
-			l.addPlayer("in-majority", room.Room, w.nodes.Running(alone)[0])
-			cutAt := time.Now()
-			w.net.Cut(alone.Host, w.net.Hosts...)
-			l.waitForTakeover(room.Room, room.BackendName, cutAt)
-			time.Sleep(testenv.Scale(time.Second, 30*time.Second)) // the cut lasts, so that the former backend has time to misbehave
-			l.checkFormerBackendIsSilent(room.Room, room.BackendName, cutAt, 0)
-			w.heal()
-			w.waitRejoined(alone, lease)
-			l.verify()
+			startInFakeTime(t, func(t *testing.T, w *scenario) {
+				l := w.startWorkload(workloadConfig{backends: 3, kind: kind, players: 6, localTunnels: true, gameLoops: true, roomsMayMove: true})
+				room := w.nodes[0].Rooms(l.app)[l.players["user-1"].Room]
+				alone := w.nodes.NodeByName(room.NodeID)
+				lease := alone.Status().LeaseID
+				l.addPlayer("in-minority", room.Room, alone)
+				l.addPlayer("in-majority", room.Room, w.nodes.Running(alone)[0])
+				cutAt := time.Now()
+				w.net.Cut(alone.Host, w.net.Hosts...)
+				l.waitForTakeover(room.Room, room.BackendName, cutAt)
+				time.Sleep(30 * time.Second) // the cut lasts, so that the former backend has time to misbehave
+				l.checkFormerBackendIsSilent(room.Room, room.BackendName, cutAt, 0)
+				w.heal()
+				w.waitRejoined(alone, lease)
+				l.verify()
+			})
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -23,6 +24,7 @@ func TestMain(m *testing.M) {
 
 // scenario is a cluster of three nodes on a simulated network.
 type scenario struct {
+	driver
 	t      *testing.T
 	seed   uint64
 	random *rand.Rand
@@ -36,16 +38,36 @@ var (
 	threeRegions = []string{"n1:fra", "n2:iad", "n3:syd"}
 )
 
-// newScenario configures one node on each host in nodeHosts, but does not start the nodes. It calls t.Parallel.
+// newScenario configures one node process on each host in nodeHosts, but does not start the nodes. It calls t.Parallel.
 func newScenario(t *testing.T, nodeHosts []string, otherHosts ...string) *scenario {
 	t.Helper()
 	t.Parallel()
+	return newScenarioWith(t, processes{t}, testenv.Seed(t), nodeHosts, otherHosts)
+}
+
+// inFakeTime passes a scenario like that of newScenario to test, in a bubble. It calls t.Parallel.
+func inFakeTime(t *testing.T, nodeHosts, otherHosts []string, test func(*testing.T, *scenario)) {
+	t.Parallel()
 	seed := testenv.Seed(t)
-	w := &scenario{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 2)), net: faultnet.New(t, seed, slices.Concat(nodeHosts, otherHosts)...)}
+	bubble.Test(t, func(t *testing.T) { test(t, newScenarioWith(t, fakeTime{}, seed, nodeHosts, otherHosts)) })
+}
+
+func newScenarioWith(t *testing.T, d driver, seed uint64, nodeHosts, otherHosts []string) *scenario {
+	t.Helper()
+	w := &scenario{driver: d, t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 2))}
+	w.net = d.newNetwork(seed, slices.Concat(nodeHosts, otherHosts))
 	for _, host := range w.net.Hosts[:len(nodeHosts)] {
 		w.nodes.Add(harness.NewServeOn(t, host))
 	}
 	return w
+}
+
+// scale returns full in fake time and during a soak. Otherwise real time is too dear, and it returns short.
+func scale[T any](t *testing.T, short, full T) T {
+	if harness.InFakeTime(t) {
+		return full
+	}
+	return testenv.Scale(short, full)
 }
 
 // startScenario starts three voters in one region.
@@ -54,6 +76,14 @@ func startScenario(t *testing.T) *scenario {
 	w := newScenario(t, oneRegion)
 	w.nodes.Start().WaitHealthy()
 	return w
+}
+
+// startInFakeTime is like startScenario, in a bubble.
+func startInFakeTime(t *testing.T, test func(*testing.T, *scenario)) {
+	inFakeTime(t, oneRegion, nil, func(t *testing.T, w *scenario) {
+		w.nodes.Start().WaitHealthy()
+		test(t, w)
+	})
 }
 
 func (w *scenario) randomNode() *harness.Node {

@@ -28,11 +28,16 @@ type playerGroup struct {
 type player struct {
 	Kind, User, Room, Token string
 	Addrs                   []string
+
+	sys harness.System
 }
 
-func (g *playerGroup) Run() error {
+func (g *playerGroup) Run() error { return g.RunOn(harness.ThisProcess) }
+
+func (g *playerGroup) RunOn(sys harness.System) error {
 	var all sync.WaitGroup
 	for _, p := range g.Players {
+		p.sys = sys
 		if p.Kind == native {
 			all.Go(func() { p.emit(event{Op: "error", Text: fmt.Sprint(g.runNative(p))}) })
 		} else {
@@ -45,7 +50,7 @@ func (g *playerGroup) Run() error {
 
 func (p player) emit(e event) {
 	e.User, e.Room = p.User, p.Room
-	harness.Emit(e)
+	p.sys.Emit(e)
 }
 
 func (p player) onMessage(data []byte) {
@@ -57,20 +62,20 @@ func (p player) onMessage(data []byte) {
 	}
 }
 
-// sendNumbers sends consecutive numbers forever. It repeats a number if send fails.
+// sendNumbers sends consecutive numbers until the process ends. It repeats a number if send fails.
 func (g *playerGroup) sendNumbers(p player, send func([]byte) error) {
 	n := 1
-	for range time.Tick(g.Pace) {
+	harness.Repeat(p.sys.Context(), g.Pace, func(int) {
 		if send(fmt.Append(nil, n)) == nil {
 			p.emit(event{Op: "sent", N: n})
 			n++
 		}
-	}
+	})
 }
 
 func (g *playerGroup) runNative(p player) error {
 	client, err := sdk.NewClient(sdk.ClientConfig{
-		Addrs: p.Addrs, App: g.App, Room: p.Room, Token: p.Token, OnMessage: p.onMessage,
+		Addrs: p.Addrs, App: g.App, Room: p.Room, Token: p.Token, OnMessage: p.onMessage, Dial: p.sys.Dial, Log: p.sys.Log(),
 		OnConnected:    func(c sdk.Connected) { p.emit(event{Op: "connected", Addr: c.Addr}) },
 		OnGap:          func(gap sdk.Gap) { p.emit(event{Op: "gap", Lost: gap.Lost}) },
 		OnDisconnected: func(err error) { p.emit(event{Op: "disconnected", Text: fmt.Sprint(err)}) },
@@ -79,7 +84,7 @@ func (g *playerGroup) runNative(p player) error {
 		return err
 	}
 	go g.sendNumbers(p, client.Send)
-	return client.Run(context.Background())
+	return client.Run(p.sys.Context())
 }
 
 // runLegacy runs a player that uses revision D of the Hathora protocol. The player tries the next address after each
@@ -92,14 +97,14 @@ func (g *playerGroup) runLegacy(p player) {
 		}
 		return net.ErrClosed
 	})
-	for i := 0; ; i++ {
+	for i := 0; p.sys.Context().Err() == nil; i++ {
 		addr := p.Addrs[i%len(p.Addrs)]
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-		ws, err := legacyclient.Dialer{Base: addr}.JoinD(ctx, g.App, p.Token, p.Room)
+		ctx, cancel := context.WithTimeout(p.sys.Context(), 3*time.Second)
+		ws, err := legacyclient.Dialer{Base: addr, NetDial: p.sys.Dial}.JoinD(ctx, g.App, p.Token, p.Room)
 		cancel()
 		for err == nil {
 			var m legacyclient.Message
-			switch m, err = ws.Next(context.Background()); {
+			switch m, err = ws.Next(p.sys.Context()); {
 			case err != nil:
 				ws.Close()
 			case len(m.Data) == 0 && current.Swap(ws) != ws: // the first empty message acknowledges the join

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -95,5 +96,28 @@ func TestRoomContentShowsMissingAndRepeatedMessages(t *testing.T) {
 	}
 	if want := [][2]int{{1, 2}, {2, 3}, {5, 5}}; !slices.Equal(content["ann"], want) {
 		t.Errorf("content = %v, want %v", content["ann"], want)
+	}
+}
+
+func TestMessageThatOneLoadSkipsOrRepeatsIsRejected(t *testing.T) {
+	for _, tc := range []struct {
+		want          string
+		first, second []int // the messages that two loads of the room have handled
+	}{
+		{"", []int{1, 2}, []int{2, 3}},
+		{"handled twice", []int{1, 2, 2}, []int{3}},
+		{"was lost while its backend had the room", []int{1, 3}, nil},
+	} {
+		k := newChecker()
+		for load, numbers := range [][]int{tc.first, tc.second} {
+			for _, n := range numbers {
+				k.record(event{Op: "handled", User: "ann", N: n, Backend: fmt.Sprint("b1/", load)})
+			}
+		}
+		k.record(event{Op: "acknowledged", User: "ann", N: 3})
+		k.checkHandled()
+		if got := strings.Join(k.problems, "\n"); !strings.Contains(got, tc.want) || tc.want == "" && got != "" {
+			t.Errorf("%v, then %v: problems = %q, want %q", tc.first, tc.second, got, tc.want)
+		}
 	}
 }

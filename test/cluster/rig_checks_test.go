@@ -31,6 +31,7 @@ type checker struct {
 	mayAsk   bool // whether any node may ask its clients to move, because faults of two others can take its quorum
 	cloned   bool // whether two processes have one identity, and may therefore share an epoch
 
+	ledger   *soakLedger // which load of a room has handled each message
 	clients  map[string]*clientSummary
 	owners   map[string]string // the owner node of each attached backend
 	epochs   map[string]map[uint64]*epochSummary
@@ -39,6 +40,7 @@ type checker struct {
 	faulty   map[string]bool // the backends that have a fault or no store in this run
 	longest  map[group]time.Duration
 	timings  map[string][]time.Duration // one entry for each run
+	overrun  time.Duration              // of this run's election, which its timings omit
 	counts   map[string]int             // by Op
 	problems []string
 
@@ -72,7 +74,7 @@ type leaseSummary struct {
 
 func newChecker() *checker {
 	return &checker{
-		clients: map[string]*clientSummary{}, owners: map[string]string{}, epochs: map[string]map[uint64]*epochSummary{},
+		ledger: newSoakLedger(), clients: map[string]*clientSummary{}, owners: map[string]string{}, epochs: map[string]map[uint64]*epochSummary{},
 		leases: map[uint64]*leaseSummary{}, victims: map[string]bool{}, faulty: map[string]bool{}, longest: map[group]time.Duration{},
 		timings: map[string][]time.Duration{}, counts: map[string]int{}, survivors: map[string]bool{},
 	}
@@ -91,6 +93,10 @@ func (k *checker) fail(check string, e event, format string, args ...any) {
 
 func (k *checker) record(e event) {
 	k.counts[e.Op]++
+	if e.Op == "handled" {
+		k.ledger.record(e)
+		return
+	}
 	if e.User != "" {
 		k.recordClient(entry(k.clients, e.User), e)
 		return
@@ -116,10 +122,11 @@ func (k *checker) record(e event) {
 		}
 	case "recovered":
 		for g, wait := range k.longest {
-			k.timings[groupNames[g]] = append(k.timings[groupNames[g]], wait)
+			k.timings[groupNames[g]] = append(k.timings[groupNames[g]], max(wait-k.overrun, 0))
 		}
 		fallthrough
 	case "prepared":
+		k.overrun = 0
 		clear(k.longest)
 		for _, c := range k.clients {
 			c.group, c.mayMove = bystander, c.mayMove || k.victims[c.node]
@@ -128,8 +135,10 @@ func (k *checker) record(e event) {
 		clear(k.faulty)
 	case "lost store":
 		k.faulty[e.Backend] = true
+	case "election overrun":
+		k.overrun = time.Duration(e.At - e.Began)
 	case "timed":
-		k.timings[e.Text] = append(k.timings[e.Text], time.Duration(e.At-e.Began))
+		k.timings[e.Text] = append(k.timings[e.Text], max(time.Duration(e.At-e.Began)-k.overrun, 0))
 	}
 }
 
@@ -228,6 +237,20 @@ func (k *checker) checkCommits() {
 				k.fail("I2", event{At: s.since}, "room %s has accepted a commit of an older epoch after epoch %d began", room, epoch)
 			}
 			before.last, before.lastCommitAt = max(before.last, s.last), max(before.lastCommitAt, s.lastCommitAt)
+		}
+	}
+}
+
+// checkHandled rejects a message that one load of a room has skipped or handled twice. The store cannot show that, if a later load has
+// made up for it. A clone may do both.
+func (k *checker) checkHandled() {
+	now := event{At: time.Now().UnixNano()}
+	for user, c := range k.clients {
+		k.ledger.checkClient(event{At: now.At, User: user, Room: c.room, N: c.acknowledged, Lost: c.lost})
+	}
+	for _, violation := range k.ledger.violations {
+		if !k.cloned {
+			k.fail("I3", now, "%s", violation)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func (r *rig) between(least, most time.Duration) time.Duration {
@@ -19,7 +18,9 @@ func (r *rig) between(least, most time.Duration) time.Duration {
 }
 
 // keepFault sleeps until d after the start of the run. It returns immediately in a short run.
-func (r *rig) keepFault(d time.Duration) { time.Sleep(testenv.Scale(0, time.Until(r.began.Add(d)))) }
+func (r *rig) keepFault(d time.Duration) {
+	time.Sleep(scale(r.t, 0, time.Until(r.began.Add(d))))
+}
 
 // waitEffect waits for proof that the fault has had an effect. Every run must call it.
 func (r *rig) waitEffect(what string, happened func() bool) {

@@ -6,9 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"math"
-	"net/http"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -47,26 +44,6 @@ func (r *rig) watchLeases(n *harness.Node) {
 			}
 		}
 	})
-}
-
-var servingPackages = regexp.MustCompile(`trunkline/(tunnel|edge/(client|room|owner))\.`)
-
-func (r *rig) resources() (sum resources) {
-	for _, n := range r.nodes {
-		sum.goroutines += int(n.Metric("go_goroutines"))
-		sum.files += int(n.Metric("process_open_fds"))
-		status, dump := n.Do(http.MethodGet, "http://"+n.Admin+"/debug/pprof/goroutine?debug=2", nil, "")
-		if status != http.StatusOK {
-			r.t.Fatalf("list the goroutines of %s: status %d", n.Name, status)
-		}
-		for stack := range strings.SplitSeq(dump, "\n\n") {
-			isListener := strings.Contains(stack, "net/http.(*Server).Serve(") // their number differs between the releases of F47
-			if servingPackages.MatchString(stack) && !isListener {
-				sum.serving++
-			}
-		}
-	}
-	return sum
 }
 
 // storedContent reads a room from the store, and fences its backend.

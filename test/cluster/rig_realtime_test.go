@@ -3,11 +3,9 @@
 package cluster
 
 import (
-	"context"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
-	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
 // realTime has the settings of a storedBackend that runs an action game. The zero value switches them off.
@@ -54,38 +52,13 @@ func (b *storedBackend) startTicks(r *sdk.Room) {
 
 // checkTicks proves that the rooms of both SDKs have gone on during their commits.
 func (r *rig) checkTicks() {
-	for _, op := range []string{goTicked, scriptTicked} {
+	ops := []string{goTicked}
+	if r.hasScripts() {
+		ops = append(ops, scriptTicked)
+	}
+	for _, op := range ops {
 		if r.spec.realTime && r.count(op) == 0 {
 			r.t.Errorf("the history lacks the event %q", op)
 		}
 	}
-}
-
-// slowBucket waits before each call.
-type slowBucket struct {
-	bucket store.Bucket
-	delay  time.Duration
-}
-
-// wait stands for the latency of a distant store.
-func (s slowBucket) wait() { time.Sleep(s.delay) }
-
-func (s slowBucket) Create(ctx context.Context, folder, name string, data []byte) error {
-	s.wait()
-	return s.bucket.Create(ctx, folder, name, data)
-}
-
-func (s slowBucket) Read(ctx context.Context, folder, name string) ([]byte, error) {
-	s.wait()
-	return s.bucket.Read(ctx, folder, name)
-}
-
-func (s slowBucket) List(ctx context.Context, folder string) ([]string, error) {
-	s.wait()
-	return s.bucket.List(ctx, folder)
-}
-
-func (s slowBucket) Delete(ctx context.Context, folder, name string) error {
-	s.wait()
-	return s.bucket.Delete(ctx, folder, name)
 }

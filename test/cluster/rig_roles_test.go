@@ -14,7 +14,6 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
-	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,13 +43,15 @@ func (c roomContent) apply(user string, n int) {
 type storedBackend struct {
 	Name, Secret, Dir string
 	Addrs             []string
-	Identity          [16]byte // the random value by which nodes recognize a backend process
+	Identity          [16]byte // the random value by which nodes recognize a backend process; if zero, the SDK chooses it
 	Version           string
 	ReleaseAfter      time.Duration
 	Posts             bool // its rooms pass their requests on to a ledger; the JavaScript SDK of the last release rejects that
 	realTime
 
+	sys       harness.System
 	lostStore bool      // rig.failStore has taken its store
+	loads     *sync.Map // by room, a name for its present load
 	created   *sync.Map // by folder, the event of a state that is no commit until the writer has read its own seal again
 }
 
@@ -60,53 +61,68 @@ func newIdentity() (id [16]byte) {
 }
 
 func (b *storedBackend) emit(e event) {
-	e.Backend, e.Key = b.Name, strconv.Itoa(os.Getpid())
-	harness.Emit(e)
+	e.Backend, e.Key = b.Name, strconv.Itoa(b.sys.PID())
+	b.sys.Emit(e)
 }
 
 // stopUntilResumed emits an event, and stops the whole process until SIGCONT.
 func (b *storedBackend) stopUntilResumed(op string) {
 	resumed := make(chan os.Signal, 1)
-	signal.Notify(resumed, syscall.SIGCONT)
+	b.sys.Notify(resumed, syscall.SIGCONT)
 	b.emit(event{Op: op})
-	syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+	b.sys.Signal(syscall.SIGSTOP)
 	<-resumed
 }
 
-func (b *storedBackend) Run() error {
-	b.created = new(sync.Map)
+func (b *storedBackend) Run() error { return b.RunOn(harness.ThisProcess) }
+
+func (b *storedBackend) RunOn(sys harness.System) error {
+	b.sys, b.loads, b.created = sys, new(sync.Map), new(sync.Map)
 	dir := recordingDir{store.Dir(b.Dir), b, make(chan os.Signal, 1)}
-	signal.Notify(dir.pause, syscall.SIGUSR1)
-	system := cryptorand.Reader
-	cryptorand.Reader = bytes.NewReader(b.Identity[:]) // NewBackend reads its identity from here
+	sys.Notify(dir.pause, syscall.SIGUSR1)
+
+	restore := useIdentity(b.Identity)
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: b.Addrs, InOrder: true, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, Store: slowBucket{dir, b.StoreDelay},
+		Addrs: b.Addrs, InOrder: true, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, Log: sys.Log(),
+		Store:   harness.RemoteBucket{Bucket: dir, From: sys, Delay: b.StoreDelay},
 		Version: b.Version, ReleaseAfter: b.ReleaseAfter, Grace: b.Grace, SaveEvery: b.SaveEvery,
 		OnAttached: func(addr string) { b.emit(event{Op: "attached", Addr: addr}) },
 		OnDetached: func(err error) { b.emit(event{Op: "detached", Text: fmt.Sprint(err)}) },
 	}, b.handlers())
-	cryptorand.Reader = system
+	restore()
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer stop()
-	return backend.Run(ctx)
+	return backend.Run(harness.UntilSignal(sys, syscall.SIGTERM))
+}
+
+// useIdentity replaces the source from which NewBackend reads its identity, for the whole process.
+func useIdentity(identity [16]byte) (restore func()) {
+	if identity == [16]byte{} {
+		return func() {}
+	}
+	system := cryptorand.Reader
+	cryptorand.Reader = bytes.NewReader(identity[:])
+	return func() { cryptorand.Reader = system }
+}
+
+func (b *storedBackend) startRoom(r *sdk.Room, content roomContent) {
+	r.Data = content
+	b.loads.Store(r.ID(), fmt.Sprintf("%s/%x", b.Name, rand.Uint64()))
+	b.startTicks(r)
 }
 
 func (b *storedBackend) handlers() sdk.Handlers {
 	return sdk.Handlers{
 		NewRoom: func(r *sdk.Room, _ string, _ []byte) error {
-			r.Data = roomContent{}
-			b.startTicks(r)
+			b.startRoom(r, roomContent{})
 			return nil
 		},
 		Load: func(r *sdk.Room) error {
 			b.emit(event{Op: "loaded", Room: r.ID().String(), Epoch: uint64(r.Epoch()), Text: b.Version})
 			b.crashIn("load", r)
 			content := roomContent{}
-			r.Data = content
-			b.startTicks(r)
+			b.startRoom(r, content)
 			if r.Saved() == nil {
 				return nil
 			}
@@ -125,6 +141,8 @@ func (b *storedBackend) handlers() sdk.Handlers {
 			number, padding, _ := strings.Cut(string(data), " ")
 			n, _ := strconv.Atoi(number)
 			r.Data.(roomContent).apply(from.User(), n)
+			load, _ := b.loads.Load(r.ID())
+			b.sys.Emit(event{Op: "handled", User: from.User(), N: n, Backend: load.(string)})
 			from.Send(fmt.Appendf(nil, "%d %d %s %s", n, uint64(r.Epoch()), b.Name, padding))
 		},
 		Save: func(r *sdk.Room) ([]byte, error) { return json.Marshal(r.Data) },
@@ -186,16 +204,17 @@ type steadyClients struct {
 	CertFile    string // if set, the clients also use TLS and QUIC, and trust this certificate
 }
 
-func (g *steadyClients) Run() error {
-	sending, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
-	defer stop()
+func (g *steadyClients) Run() error { return g.RunOn(harness.ThisProcess) }
+
+func (g *steadyClients) RunOn(sys harness.System) error {
+	sending := harness.UntilSignal(sys, syscall.SIGUSR1)
 	urls, roots := []string{"ws://%s:8080", "tcp://%s:7148"}, x509.NewCertPool()
 	if cert, _ := os.ReadFile(g.CertFile); roots.AppendCertsFromPEM(cert) {
 		urls = append(urls, "wss://%s:8080", "tls://%s:7148", "quic://%s:8080")
 	}
 	var all sync.WaitGroup
 	for i := range g.Clients {
-		p := player{User: fmt.Sprint("client-", i+1), Room: g.Rooms[i%len(g.Rooms)]}
+		p := player{sys: sys, User: fmt.Sprint("client-", i+1), Room: g.Rooms[i%len(g.Rooms)]}
 		// The clients of a room start at different nodes. With equal lists, repeated failovers would gather all at one node.
 		random := rand.New(rand.NewPCG(uint64(i), 0))
 		for _, k := range slices.Concat([]int{0}, random.Perm(len(g.Hosts)), random.Perm(len(g.Hosts))) {
@@ -222,7 +241,7 @@ func (g *steadyClients) runClient(sending context.Context, p player, roots *x509
 		return err
 	}
 	client, err := sdk.NewClient(sdk.ClientConfig{
-		Addrs: p.Addrs, InOrder: true, App: g.App, Room: p.Room, Token: token, RootCAs: roots,
+		Addrs: p.Addrs, InOrder: true, App: g.App, Room: p.Room, Token: token, RootCAs: roots, Dial: p.sys.Dial, Log: p.sys.Log(),
 		OnConnected:    func(c sdk.Connected) { p.emit(event{Op: "connected", Addr: c.Addr}) },
 		OnDisconnected: func(err error) { p.emit(event{Op: "disconnected", Text: fmt.Sprint(err)}) },
 		OnGap:          func(gap sdk.Gap) { p.emit(event{Op: "gap", Lost: gap.Lost}) },
@@ -237,7 +256,7 @@ func (g *steadyClients) runClient(sending context.Context, p player, roots *x509
 	if err != nil {
 		return err
 	}
-	running, leave := context.WithCancel(context.Background())
+	running, leave := context.WithCancel(p.sys.Context())
 	ended := make(chan error)
 	go func() { ended <- client.Run(running) }()
 	sent := 0

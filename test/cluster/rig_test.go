@@ -65,22 +65,19 @@ type backendProcess struct {
 
 var backendNames = []string{"b1", "b2", "b3"}
 
-func runScenario(t *testing.T, spec faultScenario, where layout) {
-	hosts := where.voters
-	if spec.nonVoter {
-		hosts = append(slices.Clone(hosts), where.nonVoter)
-	}
+func runScenario(w *scenario, spec faultScenario, where layout) {
+	t := w.t
 	r := &rig{
-		scenario: newScenario(t, hosts, where.others...), spec: spec, layout: where, app: harness.NewApp("stored"),
+		scenario: w, spec: spec, layout: where, app: harness.NewApp("stored"),
 		backends: map[string]backendProcess{}, checker: newChecker(), size: setting(t, "TRUNKLINE_CLIENTS", 12, strconv.Atoi),
 	}
 	r.checker.lossless, r.checker.mayDrop, r.checker.cloned, r.checker.mayAsk = !spec.mayGap, spec.mayDrop, spec.cloned, spec.mayAsk
 	r.limits = map[string]time.Duration{groupNames[bystander]: bystanderLimit, groupNames[inRoom]: spec.limit, groupNames[atVictim]: spec.limit}
 	defer r.reportProblems() // before the cleanup, which disconnects the clients
 	r.start()
-	runs := setting(t, "TRUNKLINE_RUNS", testenv.Scale(cmp.Or(spec.shortRuns, 1), cmp.Or(spec.runs, 1)), strconv.Atoi)
+	runs := setting(t, "TRUNKLINE_RUNS", scale(t, cmp.Or(spec.shortRuns, 1), cmp.Or(spec.runs, 1)), strconv.Atoi)
 	var until time.Time
-	if spec.timed {
+	if spec.timed && !harness.InFakeTime(r.t) {
 		until = time.Now().Add(setting(t, "TRUNKLINE_SOAK_TIME", testenv.Scale(0, 2*time.Minute), time.ParseDuration))
 	} else if spec.once {
 		runs = 1
@@ -106,7 +103,7 @@ func setting[T any](t *testing.T, name string, fallback T, parse func(string) (T
 func (r *rig) start() {
 	t := r.t
 	r.openHistory()
-	r.dir = newStoreDir(t)
+	r.dir = harness.MemoryDir(t) // so that the backends' commits do not delay the disks of the nodes
 	if r.layout.distant {
 		r.spreadOut()
 	}
@@ -119,7 +116,7 @@ func (r *rig) start() {
 	}
 	r.nodes.Start()
 	r.waitHealthy()
-	r.idle = r.resources()
+	r.idle = r.resources(r.nodes)
 	for _, name := range backendNames {
 		r.startBackend(name)
 	}
@@ -151,7 +148,7 @@ func (r *rig) grace() string {
 	if r.layout.distant {
 		return "5s"
 	}
-	return testenv.Scale("5s", "1s")
+	return scale(r.t, "5s", "1s")
 }
 
 // nextCreator returns the node that creates the next room. A room starts in that node's region, so distant nodes take turns.
@@ -162,22 +159,14 @@ func (r *rig) nextCreator() *harness.Node {
 	return r.nodes[0]
 }
 
-// newStoreDir returns a directory in memory, so that the backends' commits do not delay the disks of the nodes.
-func newStoreDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "trunkline-store-")
-	harness.Check(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
-
 func (r *rig) startClients() {
 	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms, OneAddress: r.spec.oneAddress, CertFile: r.certFile}
-	g.Pace = max(testenv.Scale[time.Duration](200, 100)*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
+	g.Pace = max(scale[time.Duration](r.t, 200, 100)*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
 	for _, n := range r.nodesFor(r.spec.clientsAtFollowers) {
 		g.Hosts = append(g.Hosts, n.IP)
 	}
 	r.clients = r.startRole("clients", g)
-	if r.spec.javaScript {
+	if r.hasScripts() {
 		r.scripts, r.size = startScript(r.t, r.net.Host("clients"), r.script(), "clients", g, r.record), r.size+len(r.rooms)
 	}
 	r.control = r.startWorkload(workloadConfig{
@@ -247,7 +236,7 @@ func (r *rig) reportProblems() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, problem := range r.checker.problems[:min(len(r.checker.problems), 20)] {
-		r.t.Error(problem)
+		r.t.Error("INVARIANT", problem)
 	}
 	r.checker.problems = nil
 }
@@ -266,13 +255,18 @@ func (r *rig) startBackend(name string) {
 	if r.spec.realTime {
 		b.realTime = realTimeBackends[name]
 	}
-	if r.spec.javaScript && name == scriptBackend {
+	if r.hasScripts() && name == scriptBackend {
 		r.backends[name] = backendProcess{startScript(r.t, r.net.Host(name), r.script(), "backend", b, r.record), b}
 		return
 	}
-	b.Identity = newIdentity()
+	if !harness.InFakeTime(r.t) {
+		b.Identity = newIdentity()
+	}
 	r.backends[name] = backendProcess{r.startRole(name, b), b}
 }
+
+// hasScripts reports whether some roles run in JavaScript. In fake time, all are in Go.
+func (r *rig) hasScripts() bool { return r.spec.javaScript && !harness.InFakeTime(r.t) }
 
 // script returns the JavaScript roles. In a cluster of mixed releases, a scenario may choose those of the last release.
 func (r *rig) script() string { return cmp.Or(r.released.script, rolesScript) }
@@ -375,15 +369,27 @@ func (r *rig) finish() {
 		p.Kill()
 	}
 	r.checkHistory()
+	r.checkElections()
 	r.checkTicks()
 	if r.tallies != nil {
 		r.tallies.checkStore(r.dir)
 		r.tallies.checkLedgers(r.dir)
 		t.Logf("%d rooms have crashed %d backends", r.crashingRooms, r.count("crashed"))
 	}
-	harness.Retry(t, harness.Timeout, func() error { return r.resources().checkReleased(r.idle, len(r.nodes)) })
+	after := r.waitReleased()
 	t.Logf("%d runs, %d clients, %d messages, %d commits, %d gaps, %d disconnects; idle nodes before and after: %+v, %+v",
-		r.run, r.size, r.count("sent"), r.count("commit"), r.count("gap"), r.count("disconnected"), r.idle, r.resources())
+		r.run, r.size, r.count("sent"), r.count("commit"), r.count("gap"), r.count("disconnected"), r.idle, after)
+}
+
+// waitReleased waits for I7, and returns what the nodes still hold.
+func (r *rig) waitReleased() (now resources) {
+	r.t.Helper()
+	harness.Retry(r.t, harness.Timeout, func() error {
+		time.Sleep(time.Second) // the interval of polling, since a dump of all goroutines is dear
+		now = r.resources(r.nodes)
+		return now.checkReleased(r.idle, len(r.nodes))
+	})
+	return now
 }
 
 func (r *rig) checkHistory() {
@@ -394,8 +400,12 @@ func (r *rig) checkHistory() {
 		k.checkStored(room, storedContent(r.t, r.dir, room))
 	}
 	k.checkCommits()
-	limits := r.limitsInLayout()
-	if os.Getenv("TRUNKLINE_LIMITS") != "" {
+	k.checkHandled()
+	limits := map[string]time.Duration{}
+	for name, limit := range r.limits {
+		limits[name] = r.limitInLayout(limit)
+	}
+	if harness.InFakeTime(r.t) || os.Getenv("TRUNKLINE_LIMITS") != "" {
 		k.checkTimes(limits)
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.timings)) {

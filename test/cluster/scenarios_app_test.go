@@ -4,11 +4,9 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -30,17 +28,7 @@ func injectAppFaults(r *rig) {
 	r.affectAll()
 	switch turn := r.run / 2 % (len(crashingHandlers) + 1); {
 	case r.run%2 == 1:
-		faults := maps.Clone(randomFaults)
-		for _, handler := range crashingHandlers {
-			faults["crash in "+handler] = func(r *rig, _ *harness.Node, _ string) func() {
-				r.afterRepairs = append(r.afterRepairs, r.crashBackends(handler))
-				return func() {}
-			}
-		}
-		for _, name := range []string{"fail store", "fail store again"} { // twice as likely as another fault
-			faults[name] = func(r *rig, _ *harness.Node, backend string) func() { return r.failStore(backend) }
-		}
-		r.injectFaults(faults)
+		r.injectFaults(r.appFaults())
 	case turn == 0:
 		victim := r.busiestBackend()
 		r.logFault("fail store alone (" + victim + ")")
@@ -56,6 +44,30 @@ func injectAppFaults(r *rig) {
 			r.t.Errorf("I11: one %s has stopped %d backends", crashingHandlers[turn-1], crashes)
 		}
 	}
+	r.waitBackendsHealthy()
+}
+
+// overlapAppFaults is injectAppFaults without the runs that have one fault alone.
+func overlapAppFaults(r *rig) {
+	r.injectFaults(r.appFaults())
+	r.waitBackendsHealthy()
+}
+
+func (r *rig) appFaults() map[string]randomFault {
+	faults := r.randomFaults()
+	for _, handler := range crashingHandlers {
+		faults["crash in "+handler] = func(r *rig, _ *harness.Node, _ string) func() {
+			r.afterRepairs = append(r.afterRepairs, r.crashBackends(handler))
+			return func() {}
+		}
+	}
+	for _, name := range []string{"fail store", "fail store again"} { // twice as likely as another fault
+		faults[name] = func(r *rig, _ *harness.Node, backend string) func() { return r.failStore(backend) }
+	}
+	return faults
+}
+
+func (r *rig) waitBackendsHealthy() {
 	r.nodes.WaitAll("all backends to be healthy", func(n *harness.Node) bool {
 		r.restartCrashed()
 		return !slices.ContainsFunc(slices.Collect(maps.Values(n.Backends(r.app))), func(b admin.Backend) bool { return b.Health != "" })
@@ -120,12 +132,12 @@ func (r *rig) restartCrashed() {
 		if _, err := os.Stat(b.role.Dir); err != nil || b.Running() {
 			continue
 		}
-		exit, _ := errors.AsType[*exec.ExitError](b.Wait())
-		if exit == nil || !exit.Exited() {
+		status := harness.ExitStatus(b.Wait())
+		if status <= 0 {
 			continue
 		}
-		if exit.ExitCode() != crashStatus && !b.role.lostStore { // the store may have failed during the backend's first check
-			r.t.Fatalf("%s has ended by itself: %v", name, exit)
+		if status != crashStatus && !b.role.lostStore { // the store may have failed during the backend's first check
+			r.t.Fatalf("%s has ended by itself with status %d", name, status)
 		}
 		r.record(event{Op: "killed", Backend: name})
 		r.startBackend(name)

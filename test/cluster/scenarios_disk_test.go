@@ -5,7 +5,6 @@ package cluster
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,14 +18,11 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// disturbSyncs makes strace change the result or the duration of each sync of the node.
-func (r *rig) disturbSyncs(n *harness.Node, injection string) (repair func()) {
-	testenv.NeedTools(r.t, "strace")
-	const calls = "fsync,fdatasync"
-	cmd := exec.Command("strace", "-f", "-p", fmt.Sprint(n.PID()), "-e", "signal=none", "-e", "trace="+calls, "-e", "inject="+calls+":"+injection)
-	tracer := harness.Start(r.t, "strace", cmd, nil)
-	r.waitEffect("strace intercepts a sync", func() bool { return strings.Contains(tracer.Log(), "sync(") })
-	return func() { tracer.Kill() }
+// disturbSyncs returns when a sync of the node has met the fault.
+func (r *rig) disturbSyncs(n *harness.Node, fault syncFault) (repair func()) {
+	hasEffect, repair := r.injectSyncFault(n, fault)
+	r.waitEffect("a sync meets the fault", hasEffect)
+	return repair
 }
 
 func hangLeadersDisk(r *rig) {
@@ -34,7 +30,7 @@ func hangLeadersDisk(r *rig) {
 	defer r.keepLeases(r.nodes.Running(leader)...)()
 	r.affectAll()
 	r.affectNode(leader, atSilentNode)
-	repair := r.disturbSyncs(leader, "delay_enter=10s")
+	repair := r.disturbSyncs(leader, syncFault{delay: 10 * time.Second})
 	r.timed("new leader", 6*time.Second, func() { r.waitNewLeader(leader) })
 	r.keepFault(10 * time.Second)
 	repair()
@@ -44,11 +40,12 @@ func hangLeadersDisk(r *rig) {
 func failLeadersDisk(r *rig) {
 	leader := r.nodes.WaitLeader()
 	r.affectNode(leader, atVictim)
-	repair := r.disturbSyncs(leader, "error=EIO:when=1")
+	repair := r.disturbSyncs(leader, syncFault{fails: true})
 	if leader.Wait() == nil || !strings.Contains(leader.Log(), syscall.EIO.Error()) {
 		r.t.Error("the node must log the error and exit with a failure")
 	}
 	repair()
+	r.waitElection(leader)
 	r.waitAnswers()
 	leader.Launch()
 }
@@ -56,7 +53,7 @@ func failLeadersDisk(r *rig) {
 func slowLeadersDisk(r *rig) {
 	defer r.keepLeases(r.nodes...)()
 	leader := r.nodes.WaitLeader()
-	repair := r.disturbSyncs(leader, "delay_enter=300ms")
+	repair := r.disturbSyncs(leader, syncFault{delay: 300 * time.Millisecond})
 	r.control.waitCreate(leader)
 	r.keepFault(30 * time.Second)
 	repair()
@@ -114,7 +111,7 @@ func fillLeadersDisk(r *rig) {
 	})
 	r.waitNewLeader(small)
 	r.control.waitCreate(other)
-	if testenv.Scale(false, true) {
+	if scale(r.t, false, true) {
 		// The node is gone only for a moment, because it gets its next lease before it has to store anything.
 		r.waitEffect("the lease of "+small.Name+" ends", func() bool {
 			member, isListed := other.Members()[small.Name]

@@ -63,7 +63,7 @@ func (r *rig) waitDeserted(n *harness.Node) {
 			!r.anyClient(func(c clientSummary) bool { return c.node == n.Name })
 	})
 	r.waitAnswers()
-	if testenv.Scale(false, true) {
+	if scale(r.t, false, true) {
 		r.waitGone(n)
 		r.waitAnswers()
 	}

@@ -67,6 +67,9 @@ func stallPeers(r *rig) {
 // killOwnerDuringFlood opens 200 connections per second that never finish their handshake, and sends 2,000 datagrams.
 func killOwnerDuringFlood(r *rig) {
 	attacker := r.net.Host("spare")
+	udp, err := attacker.ListenPacket(":0")
+	harness.Check(r.t, err)
+	defer udp.Close()
 	var opened atomic.Int64
 	stop := harness.Go(r.t, func(ctx context.Context) {
 		var dials sync.WaitGroup // a dial takes a round trip, which must not slow the flood down
@@ -80,11 +83,8 @@ func killOwnerDuringFlood(r *rig) {
 					context.AfterFunc(ctx, func() { conn.Close() })
 				}
 			})
-			if conn, err := attacker.Dial(ctx, "udp", ip+":7946"); err == nil {
-				for range 10 {
-					conn.Write(make([]byte, 1200))
-				}
-				conn.Close()
+			for range 10 {
+				udp.WriteTo(make([]byte, 1200), &net.UDPAddr{IP: net.ParseIP(ip), Port: 7946})
 			}
 		})
 	})
@@ -96,22 +96,46 @@ func killOwnerDuringFlood(r *rig) {
 // A randomFault uses the node, the backend, or both.
 type randomFault func(r *rig, n *harness.Node, backend string) (repair func())
 
-var randomFaults = map[string]randomFault{
-	"kill backend":  func(r *rig, _ *harness.Node, backend string) func() { return r.killBackend(backend) },
+// randomFaults returns the faults that the rig's driver can inject.
+func (r *rig) randomFaults() map[string]randomFault {
+	faults := maps.Clone(commonFaults)
+	if harness.InFakeTime(r.t) {
+		maps.Copy(faults, diskFaults)
+	} else {
+		maps.Copy(faults, pauseFaults)
+	}
+	return faults
+}
+
+var pauseFaults = map[string]randomFault{
 	"pause backend": func(r *rig, _ *harness.Node, backend string) func() { return r.pauseBackend(backend) },
+	"pause node":    func(r *rig, n *harness.Node, _ string) func() { return r.pauseNode(n) },
+}
+
+// diskFaults are left out with processes, where strace would take the processor time that the other faults need.
+var diskFaults = map[string]randomFault{
+	"slow disk": func(r *rig, n *harness.Node, _ string) func() {
+		r.affectNode(n, atSilentNode)
+		return r.disturbSyncs(n, syncFault{delay: r.between(100*time.Millisecond, 2*time.Second)})
+	},
+}
+
+var commonFaults = map[string]randomFault{
+	"kill backend": func(r *rig, _ *harness.Node, backend string) func() { return r.killBackend(backend) },
 	"stop backend": func(r *rig, _ *harness.Node, backend string) func() {
 		r.backends[backend].Stop()
 		return r.killBackend(backend)
 	},
 	"move rooms": func(r *rig, n *harness.Node, backend string) func() {
+		next := r.random.IntN(len(r.rooms))
 		return r.alternate(0, 100*time.Millisecond, func() func() {
+			next++
 			ctx, cancel := context.WithTimeout(r.t.Context(), 5*time.Second)
-			_, _ = n.AdminAPI().MoveRoom(ctx, r.app.ID, r.rooms[time.Now().UnixMicro()%int64(len(r.rooms))], admin.MoveRequest{})
+			_, _ = n.AdminAPI().MoveRoom(ctx, r.app.ID, r.rooms[next%len(r.rooms)], admin.MoveRequest{})
 			return cancel
 		})
 	},
-	"kill node":  func(r *rig, n *harness.Node, _ string) func() { return r.killNode(n) },
-	"pause node": func(r *rig, n *harness.Node, _ string) func() { return r.pauseNode(n) },
+	"kill node": func(r *rig, n *harness.Node, _ string) func() { return r.killNode(n) },
 	"stop node": func(r *rig, n *harness.Node, _ string) func() {
 		r.affectNode(n, atVictim)
 		n.Stop()

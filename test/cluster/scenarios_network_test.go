@@ -39,7 +39,11 @@ func (r *rig) partition(n *harness.Node) {
 		r.moveTunnel(minority[0], r.nodes.Running(n)[0])
 		minority[0] = backend
 	}
+	leads := n == r.nodes.WaitLeader()
 	heal := r.isolate(n, minority...)
+	if leads {
+		r.waitElection(n)
+	}
 	r.waitMoved(backend)
 	if n.Ready() {
 		r.t.Error("the isolated node is still ready")
@@ -72,7 +76,7 @@ func cutLeaderFromVoters(r *rig) {
 	r.affectAll()
 	r.affectNode(leader, atSilentNode)
 	r.net.Cut(leader.Host, hostsOf(r.nodes[:3], leader)...)
-	r.waitNewLeader(leader)
+	r.waitElection(leader)
 	r.waitGone(leader)
 	r.waitAnswers()
 	r.keepFault(20 * time.Second)

@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"context"
 	"syscall"
 	"time"
 
@@ -89,17 +88,19 @@ type blockingSender struct {
 	Addrs             []string
 }
 
-func (s *blockingSender) Run() error {
+func (s *blockingSender) Run() error { return s.RunOn(harness.ThisProcess) }
+
+func (s *blockingSender) RunOn(sys harness.System) error {
 	token, err := sdk.IssueToken(sdk.Secret(s.Secret), sdk.UserToken{User: "sender", Lifetime: time.Hour})
 	if err != nil {
 		return err
 	}
 	client, err := sdk.NewClient(sdk.ClientConfig{
-		Addrs: s.Addrs, App: s.App, Room: s.Room, Token: token, OnMessage: func([]byte) {},
-		OnDisconnected: func(error) { harness.Emit(event{Op: "sender disconnected"}) },
+		Addrs: s.Addrs, App: s.App, Room: s.Room, Token: token, OnMessage: func([]byte) {}, Dial: sys.Dial, Log: sys.Log(),
+		OnDisconnected: func(error) { sys.Emit(event{Op: "sender disconnected"}) },
 		OnGap: func(gap sdk.Gap) {
 			if gap.Lost > 0 {
-				harness.Emit(event{Op: "sender lost its message"})
+				sys.Emit(event{Op: "sender lost its message"})
 			}
 		},
 	})
@@ -109,5 +110,5 @@ func (s *blockingSender) Run() error {
 	if err := client.Send([]byte(blockingMessage)); err != nil {
 		return err
 	}
-	return client.Run(context.Background())
+	return client.Run(sys.Context())
 }

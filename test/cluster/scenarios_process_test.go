@@ -91,7 +91,7 @@ func killLeader(r *rig) {
 	others := r.nodes.Running(leader)
 	defer r.keepLeases(others...)()
 	restart := r.killNode(leader)
-	r.timed("new leader", electionLimit, func() { r.waitNewLeader(leader) })
+	r.timed("new leader", electionLimit, func() { r.waitElection(leader) })
 	r.control.waitCreate(others[0])
 	r.waitAnswers()
 	restart()

@@ -41,7 +41,7 @@ func mixReleases(r *rig) {
 		n.Launch()
 		r.waitRecovered()
 	}
-	r.injectFaults(randomFaults)
+	r.injectFaults(r.randomFaults())
 	harness.WaitFor(r.t, "two versions in the cluster", func() bool {
 		members := r.nodes[2].Members()
 		return members["n1"].Version != members["n3"].Version

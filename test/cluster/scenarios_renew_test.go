@@ -25,7 +25,7 @@ func (r *rig) waitRenewals(count float64, nodes ...*harness.Node) {
 func slowAllDisks(r *rig) {
 	defer r.keepLeases(r.nodes...)()
 	for _, n := range r.nodes {
-		defer r.disturbSyncs(n, "delay_enter=500ms")()
+		defer r.disturbSyncs(n, syncFault{delay: 500 * time.Millisecond})()
 	}
 	r.control.waitCreate(r.nodes[0])
 	r.waitRenewals(4, r.nodes...)
@@ -37,7 +37,7 @@ func keepOneNode(r *rig) { r.nodes = r.nodes[:1] }
 
 func stallOnlyDisk(r *rig) {
 	defer r.keepLeases(r.nodes...)()
-	defer r.disturbSyncs(r.nodes[0], "delay_enter=15s")()
+	defer r.disturbSyncs(r.nodes[0], syncFault{delay: 15 * time.Second})()
 	r.waitRenewals(4, r.nodes...)
 	r.keepFault(15 * time.Second)
 	r.waitAnswers()
@@ -46,7 +46,7 @@ func stallOnlyDisk(r *rig) {
 func stallLeadersDisk(r *rig) {
 	defer r.keepLeases(r.nodes...)()
 	leader := r.nodes.WaitLeader()
-	repair := r.disturbSyncs(leader, "delay_enter=3s")
+	repair := r.disturbSyncs(leader, syncFault{delay: 3 * time.Second})
 	r.waitEffect("a sync takes 3 s", func() bool {
 		return leader.Metric("trunkline_raft_sync_waiting_seconds") > 2.5 || leader.Metric("trunkline_raft_sync_longest_seconds") >= 3
 	})

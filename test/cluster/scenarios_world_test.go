@@ -3,7 +3,7 @@
 package cluster
 
 import (
-	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -24,14 +24,17 @@ var (
 	acrossTheWorld = layout{threeRegions, "n4:iad", []string{"b1:fra", "b2:iad", "b3:syd", "clients:iad", "spare:fra"}, true}
 )
 
+// nodesOf returns the hosts of a scenario's nodes.
+func (l layout) nodesOf(spec faultScenario) []string {
+	if spec.nonVoter {
+		return append(slices.Clone(l.voters), l.nonVoter)
+	}
+	return l.voters
+}
+
 // TestWorldScenarios runs the scenarios with a node and a backend in each of three regions.
 func TestWorldScenarios(t *testing.T) {
-	t.Parallel()
-	for _, spec := range scenarios {
-		if spec.world || os.Getenv("TRUNKLINE_ALL_SCENARIOS") != "" {
-			t.Run(spec.name, func(t *testing.T) { runScenario(t, spec, acrossTheWorld) })
-		}
-	}
+	runWithProcesses(t, acrossTheWorld, func(spec faultScenario) bool { return spec.world })
 }
 
 // spreadOut applies the distances of the world, and the profile that they need.
@@ -41,17 +44,11 @@ func (r *rig) spreadOut() {
 	r.nodes.AddFlags("--profile", "multi-region")
 }
 
-// limitsInLayout returns the limits of I5, which are written for one region. The leases of the profile multi-region are
-// twice as long, and a client or backend needs four round trips to resume at another node.
-func (r *rig) limitsInLayout() map[string]time.Duration {
-	if !r.layout.distant {
-		return r.limits
+// limitInLayout converts a limit of I5, which is written for one region. The leases of the profile multi-region are twice as long, and
+// a client or backend needs four round trips to resume at another node.
+func (r *rig) limitInLayout(limit time.Duration) time.Duration {
+	if !r.layout.distant || limit == 0 {
+		return limit
 	}
-	limits := map[string]time.Duration{}
-	for name, limit := range r.limits {
-		if limit != 0 {
-			limits[name] = 2*limit + 4*r.world.RoundTrip(faultnet.FRA, faultnet.SYD)
-		}
-	}
-	return limits
+	return 2*limit + 4*r.world.RoundTrip(faultnet.FRA, faultnet.SYD)
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -24,25 +25,27 @@ import (
 //
 // A user identity must be replicated to the other nodes and survive their restarts.
 func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
-	w, app := startScenario(t), harness.NewApp("logins")
-	origin := w.randomNode()
-	others := w.nodes.Running(origin)
-	harness.Backend{App: app, Name: "backend-1"}.Attach(t, origin)
-	_, user := app.Login(t, origin, "Annabel")
-	hasLogin := func(n *harness.Node) bool {
-		status, body := n.Get("/users/"+user, "")
-		return status == http.StatusOK && strings.Contains(body, "Annabel")
-	}
-	harness.WaitFor(t, "a first replica of the login", func() bool { return slices.ContainsFunc(others, hasLogin) })
-	origin.Kill()
-	harness.WaitWithin(t, 10*time.Second, "all nodes to have the login", func() bool { return others.All(hasLogin) })
-	others[1].Kill()
-	others[1].Start()
-	origin.Start()
-	others[0].Kill()
-	if !hasLogin(others[1]) {
-		t.Error("the login is missing after a restart")
-	}
+	startInFakeTime(t, func(t *testing.T, w *scenario) {
+		app := harness.NewApp("logins")
+		origin := w.randomNode()
+		others := w.nodes.Running(origin)
+		harness.Backend{App: app, Name: "backend-1"}.Attach(t, origin)
+		_, user := app.Login(t, origin, "Annabel")
+		hasLogin := func(n *harness.Node) bool {
+			status, body := n.Get("/users/"+user, "")
+			return status == http.StatusOK && strings.Contains(body, "Annabel")
+		}
+		harness.WaitFor(t, "a first replica of the login", func() bool { return slices.ContainsFunc(others, hasLogin) })
+		origin.Kill()
+		harness.WaitWithin(t, 10*time.Second, "all nodes to have the login", func() bool { return others.All(hasLogin) })
+		others[1].Kill()
+		others[1].Start()
+		origin.Start()
+		others[0].Kill()
+		if !hasLogin(others[1]) {
+			t.Error("the login is missing after a restart")
+		}
+	})
 }
 
 // The `trunkline key` commands rotate the cluster's secret under load without breaking a connection. Afterwards, a node with
@@ -75,7 +78,7 @@ func TestKeyCommandsBreakNoConnection(t *testing.T) {
 		t.Errorf("%d links broke", now-breaks)
 	}
 	l.checkNoDisconnect(began)
-	harness.WaitWithin(t, 5*time.Second, "all nodes to be live", w.nodes.AllLive)
+	harness.WaitFor(t, "all nodes to be live", w.nodes.AllLive)
 	if !w.nodes.All(func(n *harness.Node) bool { return n.Metric("trunkline_node_joins_rejected_total") == 0 }) {
 		t.Error("a node rejected a peer")
 	}
@@ -113,38 +116,39 @@ func checkCannotJoin(t *testing.T, n *harness.Node) {
 //
 // The other nodes close all their connections to a revoked node and prevent it from reconnecting.
 func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
-	w := startScenario(t)
-	others, revoked := w.nodes[:2], w.nodes[2]
-	l := w.startWorkload(workloadConfig{backends: 2, players: 6, tunnels: others.TunnelAddrs(), clientNodes: others, roomsMayMove: true})
-	// The revoked node keeps dialing, so each check follows the sockets of one moment. A rejected handshake ends by itself.
-	sockets := func() (found []string) {
-		for _, n := range others {
-			out, err := n.Host.Command("ss", "-Htn", "state", "established", "dst "+revoked.IP+" and ( sport = 7947 or dport = 7947 )").Output()
-			harness.Check(t, err)
-			for line := range strings.Lines(string(out)) {
-				found = append(found, strings.Join(strings.Fields(line)[2:], " ")) // the addresses follow the sizes of two queues
+	startInFakeTime(t, func(t *testing.T, w *scenario) {
+		others, revoked := w.nodes[:2], w.nodes[2]
+		l := w.startWorkload(workloadConfig{backends: 2, players: 6, tunnels: others.TunnelAddrs(), clientNodes: others, roomsMayMove: true})
+		// The revoked node keeps dialing, so each check follows the sockets of one moment. A rejected handshake ends by itself.
+		sockets := func() (found []string) {
+			for _, n := range others {
+				for _, ends := range n.Host.Memory.Streams() {
+					if ends[1].IP.String() == revoked.IP && (ends[0].Port == 7947 || ends[1].Port == 7947) {
+						found = append(found, fmt.Sprint(ends))
+					}
+				}
 			}
+			return found
 		}
-		return found
-	}
-	areClosed := func(earlier []string) bool {
-		return !slices.ContainsFunc(sockets(), func(socket string) bool { return slices.Contains(earlier, socket) })
-	}
-	before := sockets()
-	if len(before) == 0 {
-		t.Fatal("found no sockets before the revocation")
-	}
-	runCLI(t, others[0], "revoke", "--yes", revoked.Name)
-	harness.WaitWithin(t, 5*time.Second, "the node to be disconnected", func() bool {
-		return areClosed(before) && others.All(func(n *harness.Node) bool { return n.Members()[revoked.Name].Status == "revoked" })
+		areClosed := func(earlier []string) bool {
+			return !slices.ContainsFunc(sockets(), func(socket string) bool { return slices.Contains(earlier, socket) })
+		}
+		before := sockets()
+		if len(before) == 0 {
+			t.Fatal("found no sockets before the revocation")
+		}
+		runCLI(t, others[0], "revoke", "--yes", revoked.Name)
+		harness.WaitWithin(t, 5*time.Second, "the node to be disconnected", func() bool {
+			return areClosed(before) && others.All(func(n *harness.Node) bool { return n.Members()[revoked.Name].Status == "revoked" })
+		})
+		harness.WaitWithin(t, 10*time.Second, "the node to fail its health check", func() bool { return !revoked.Ready() })
+		time.Sleep(15 * time.Second) // the revoked node has this long to get a lasting connection
+		later := sockets()
+		harness.WaitWithin(t, 5*time.Second, "the node's new connections to be rejected", func() bool { return areClosed(later) })
+		revoked.Kill()
+		l.waitCreate(others[0])
+		l.verify()
 	})
-	harness.WaitWithin(t, 10*time.Second, "the node to fail its health check", func() bool { return !revoked.Ready() })
-	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second)) // the revoked node has this long to get a lasting connection
-	later := sockets()
-	harness.WaitWithin(t, 5*time.Second, "the node's new connections to be rejected", func() bool { return areClosed(later) })
-	revoked.Kill()
-	l.waitCreate(others[0])
-	l.verify()
 }
 
 // A node that receives garbage on its node and gossip ports must not use much memory, flood its log or delay its clients.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Rule 21.5: Two nodes that cannot reach each other use one relay, never two. The traffic stays encrypted end to end. Sessions
@@ -18,37 +17,38 @@ import (
 // The link between two followers is cut. The leader must relay it, and the cluster status must report that. Sessions that use
 // the link must get replies during the cut, and the link must return to the direct path afterwards.
 func TestSessionsSurviveACutLink(t *testing.T) {
-	w := startScenario(t)
-	leader := w.nodes.WaitLeader()
-	followers := w.nodes.Running(leader)
-	owner, edge := followers[0], followers[1]
-	l := w.startWorkload(workloadConfig{
-		backends: 2, players: 9, tunnels: []string{owner.Tunnel}, clientNodes: harness.Cluster{edge, leader},
-		hosts: harness.Cluster{leader}, // the cut must not affect the connections of backends and players
-	})
-	unaffected, began := l.playersAvoiding(edge), time.Now()
-	w.net.Cut(owner.Host, edge.Host)
-	harness.WaitWithin(t, 30*time.Second, "status to report the pair and its relay", func() bool {
-		return slices.ContainsFunc(leader.ClusterStatus().Unreachable, func(p admin.NodePair) bool { return p.Via == leader.Name })
-	})
-	l.waitForReplies()
-	t.Logf("every player had a reply %v after the cut", time.Since(began).Round(time.Millisecond))
-	harness.WaitFor(t, "rooms why to name the relay", func() bool {
-		for room := range leader.Rooms(l.app) {
-			why, _ := leader.AdminAPI().ExplainRoom(t.Context(), admin.Filter{Room: room})
-			if slices.ContainsFunc(why.Sessions, func(s admin.SessionPath) bool {
-				return s.NodeID == edge.Name && s.Relay == leader.Name && s.OwnerNode == owner.Name
-			}) {
-				return true
+	startInFakeTime(t, func(t *testing.T, w *scenario) {
+		leader := w.nodes.WaitLeader()
+		followers := w.nodes.Running(leader)
+		owner, edge := followers[0], followers[1]
+		l := w.startWorkload(workloadConfig{
+			backends: 2, players: 9, tunnels: []string{owner.Tunnel}, clientNodes: harness.Cluster{edge, leader},
+			hosts: harness.Cluster{leader}, // the cut must not affect the connections of backends and players
+		})
+		unaffected, began := l.playersAvoiding(edge), time.Now()
+		w.net.Cut(owner.Host, edge.Host)
+		harness.WaitWithin(t, 30*time.Second, "status to report the pair and its relay", func() bool {
+			return slices.ContainsFunc(leader.ClusterStatus().Unreachable, func(p admin.NodePair) bool { return p.Via == leader.Name })
+		})
+		l.waitForReplies()
+		t.Logf("every player had a reply %v after the cut", time.Since(began).Round(time.Millisecond))
+		harness.WaitFor(t, "rooms why to name the relay", func() bool {
+			for room := range leader.Rooms(l.app) {
+				why, _ := leader.AdminAPI().ExplainRoom(t.Context(), admin.Filter{Room: room})
+				if slices.ContainsFunc(why.Sessions, func(s admin.SessionPath) bool {
+					return s.NodeID == edge.Name && s.Relay == leader.Name && s.OwnerNode == owner.Name
+				}) {
+					return true
+				}
 			}
-		}
-		return false
+			return false
+		})
+		time.Sleep(15 * time.Second) // the cut lasts, and the other players must not pause meanwhile
+		l.checkNoPause(began, unaffected)
+		w.heal()
+		harness.WaitWithin(t, 30*time.Second, "status to clear the pair", func() bool { return len(leader.ClusterStatus().Unreachable) == 0 })
+		l.waitForReplies()
+		l.checkNoDisconnect(began)
+		l.verify()
 	})
-	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second)) // the cut lasts, and the other players must not pause meanwhile
-	l.checkNoPause(began, unaffected)
-	w.heal()
-	harness.WaitWithin(t, 30*time.Second, "status to clear the pair", func() bool { return len(leader.ClusterStatus().Unreachable) == 0 })
-	l.waitForReplies()
-	l.checkNoDisconnect(began)
-	l.verify()
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -34,7 +33,7 @@ func alarmAt(t time.Time) int { return int(t.UnixNano() / int64(alarmPeriod)) }
 func (b *storedBackend) crashIn(handler string, r *sdk.Room) {
 	if strings.HasPrefix(r.ID().String(), handler) {
 		b.emit(event{Op: "crashed", Room: r.ID().String()})
-		os.Exit(crashStatus)
+		b.sys.Exit(crashStatus)
 	}
 }
 

@@ -27,7 +27,7 @@ const distantRoom = "distant"
 
 // startStoredApp starts the app on the backends of the release in source.
 func (w *scenario) startStoredApp(source string) *storedApp {
-	a := &storedApp{tallies: newTallies(w.t, w.nodes, harness.NewApp("stored"), ""), dir: newStoreDir(w.t)}
+	a := &storedApp{tallies: newTallies(w.t, w.nodes, harness.NewApp("stored"), ""), dir: harness.MemoryDir(w.t)}
 	a.releasedScript = filepath.Join(source, "test/cluster", rolesScript)
 	for _, file := range []string{"../harness/write-line.mjs", rolesScript} {
 		script, err := os.ReadFile(file)

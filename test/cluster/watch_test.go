@@ -51,13 +51,17 @@ func (l *workload) playersAvoiding(n *harness.Node) (users []string) {
 // checkNoPause checks that the players have received replies continuously since a given time.
 func (l *workload) checkNoPause(since time.Time, users []string) {
 	l.t.Helper()
+	limit := time.Second
+	if !harness.InFakeTime(l.t) {
+		limit += harness.Slack
+	}
 	for _, user := range users {
 		last, end := since, event{At: time.Now().UnixNano(), User: user}
 		for _, e := range append(l.events("reply"), end) {
 			if e.User != user || e.Time().Before(since) {
 				continue
 			}
-			if pause := e.Time().Sub(last); pause > time.Second+harness.Slack {
+			if pause := e.Time().Sub(last); pause > limit {
 				l.t.Errorf("%s waited %v for a reply", user, pause)
 			}
 			last = e.Time()

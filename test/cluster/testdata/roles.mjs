@@ -1,5 +1,6 @@
 // The JavaScript twins of storedBackend and steadyClients in rig_roles_test.go: node roles.mjs backend|clients FIELDS_AS_JSON
 
+import { randomUUID } from "node:crypto";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { directoryBucket, issueToken, serve } from "../../../sdk/js/backend/backend.js";
@@ -24,7 +25,7 @@ function apply(content, user, n) {
 /** The twin of ledgerOf. @param {string} tally */
 const ledgerOf = (tally) => `ledger${tally.charCodeAt(tally.length - 1) % 3}`;
 
-/** The twin of slowBucket. @param {ReturnType<typeof directoryBucket>} bucket @param {number} ms */
+/** The twin of harness.RemoteBucket. @param {ReturnType<typeof directoryBucket>} bucket @param {number} ms */
 function slow(bucket, ms) {
   const delayed = (/** @type {Function} */ call) => async (/** @type {unknown[]} */ ...args) => {
     await sleep(ms); // the latency of a distant store
@@ -92,6 +93,8 @@ function startTicks(room, ms, unconfirmed, report) {
  * @returns {Parameters<typeof serve>[1]}
  */
 function handlers(name, version, posts, report, start) {
+  /** By room, a name for its present load. @type {Map<string, string>} */
+  const loads = new Map();
   const crashIn = (/** @type {string} */ handler, /** @type {{ id: string }} */ room) => {
     if (!room.id.startsWith(handler)) return;
     report({ Op: "crashed", Room: room.id });
@@ -105,12 +108,14 @@ function handlers(name, version, posts, report, start) {
   return {
     create(room) {
       room.data = {};
+      loads.set(room.id, `${name}/${randomUUID()}`);
       start(room);
     },
     load(room) {
       report({ Op: "loaded", Room: room.id, Epoch: room.epoch, Text: version });
       crashIn("load", room);
       room.data = JSON.parse(String(room.saved ?? "{}"));
+      loads.set(room.id, `${name}/${randomUUID()}`);
       start(room);
     },
     join: (room) => crashIn("join", room),
@@ -122,6 +127,7 @@ function handlers(name, version, posts, report, start) {
       }
       const n = parseInt(String(message));
       apply(room.data, session.user, n);
+      emit({ Op: "handled", User: session.user, N: n, Backend: loads.get(room.id) });
       session.send(`${n} ${room.epoch} ${name}`);
     },
     async request(room, request) {

@@ -1,0 +1,62 @@
+//go:build e2e
+
+package cluster
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/bubble"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+var layouts = map[string]layout{"region": inOneRegion, "world": acrossTheWorld}
+
+// TestFakeTime runs each scenario that needs no process, at full length and with its time limits.
+//
+// Proves rules 3.2, 3.3 and 22.2.
+func TestFakeTime(t *testing.T) {
+	t.Parallel()
+	for name, where := range layouts {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, spec := range scenarios {
+				if spec.needs == "" {
+					t.Run(spec.name, func(t *testing.T) { runInFakeTime(t, spec, where) })
+				}
+			}
+		})
+	}
+}
+
+func runInFakeTime(t *testing.T, spec faultScenario, where layout) {
+	inFakeTime(t, where.nodesOf(spec), where.others, func(_ *testing.T, w *scenario) { runScenario(w, spec, where) })
+}
+
+// overlappingFaults has the load of F33.
+var overlappingFaults = faultScenario{
+	name: "overlapping faults", run: overlapAppFaults, prepare: addTallies, runs: 4, mayGap: true, mayAsk: true, realTime: true,
+}
+
+// TestFakeTimeRandomFaults gives each seed a new cluster. It tries two seeds, and further ones until TRUNKLINE_SOAK_TIME has passed.
+func TestFakeTimeRandomFaults(t *testing.T) {
+	t.Parallel()
+	for name, where := range layouts {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			first, count := testenv.Seed(t), uint64(2)
+			until := time.Now().Add(setting(t, "TRUNKLINE_SOAK_TIME", 0, time.ParseDuration))
+			if os.Getenv("TRUNKLINE_SEED") != "" {
+				count, until = 1, time.Time{}
+			}
+
+			for seed := first; seed < first+count || time.Now().Before(until); seed++ {
+				t.Logf("TRUNKLINE_SEED=%d", seed) // the last one reproduces a failure
+				bubble.Test(t, func(t *testing.T) {
+					runScenario(newScenarioWith(t, fakeTime{}, seed, where.voters, where.others), overlappingFaults, where)
+				})
+			}
+		})
+	}
+}
