@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -49,7 +50,7 @@ func (p *player) connect(t *testing.T, c *harness.Node, token string) error {
 	if p.kind == native {
 		return p.connectSDK(t, sdk.ClientConfig{Addrs: []string{"ws://" + c.Client}, Token: token})
 	}
-	ws, err := legacyclient.Dialer{Base: "ws://" + c.Client}.JoinD(harness.Context(t), p.app.ID, token, p.room)
+	ws, err := legacyclient.Dialer{Base: "ws://" + c.Client, NetDial: memnet.DialFunc(t)}.JoinD(harness.Context(t), p.app.ID, token, p.room)
 	if err != nil {
 		return err
 	}

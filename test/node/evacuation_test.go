@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -73,7 +74,6 @@ func awaitTickOf(t *testing.T, c *harness.Client, backend string) {
 // Proves rule 38.5.
 func TestGivingWay(t *testing.T) {
 	t.Parallel()
-	nodes := harness.NewCluster(t, 2, harness.NewDev).Start()
 	for name, test := range map[string]func(*testing.T, []*harness.Node){
 		"a slow store stops one room, and the others tick on": testSlowStoreForAll,
 		"rooms do not return at once":                         testRoomsDoNotReturn,
@@ -82,13 +82,13 @@ func TestGivingWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, nodes)
+			bubble.Test(t, func(t *testing.T) { test(t, harness.NewCluster(t, 2, harness.NewDev).Start()) })
 		})
 	}
 }
 
 func testSlowStoreForAll(t *testing.T, nodes []*harness.Node) {
-	a, dir := harness.NewApp(t.Name()), store.Dir(t.TempDir())
+	a, dir := harness.NewApp(t.Name()), store.Dir(harness.MemoryDir(t))
 	busy := startTicking(t, a, nodes[0], sdk.BackendConfig{BackendName: "busy", Store: dir})
 	clients := joinTicking(t, a, nodes[0], 10)
 	harness.WaitFor(t, "the first commits", func() bool {
@@ -127,13 +127,13 @@ func testSlowStoreForAll(t *testing.T, nodes []*harness.Node) {
 			stayed++
 		}
 	}
-	if stayed < len(clients)-2 { // on a busy machine, the first load may count as stuck
+	if stayed < len(clients)-1 {
 		t.Errorf("only %d of %d rooms have kept ticking on their backend", stayed, len(clients))
 	}
 }
 
 func testRoomsDoNotReturn(t *testing.T, nodes []*harness.Node) {
-	a, dir := harness.NewApp(t.Name()), store.Dir(t.TempDir())
+	a, dir := harness.NewApp(t.Name()), store.Dir(harness.MemoryDir(t))
 	first := startTicking(t, a, nodes[0], sdk.BackendConfig{BackendName: "first", Store: dir})
 	clients := joinTicking(t, a, nodes[0], 10)
 	second := startTicking(t, a, nodes[1], sdk.BackendConfig{BackendName: "second", Store: dir})
@@ -158,7 +158,7 @@ func testPanickingTick(isStored bool, faultyVersion, healthyVersion string) func
 		a := harness.NewApp(t.Name())
 		var bucket store.Bucket
 		if isStored {
-			bucket = store.Dir(t.TempDir())
+			bucket = store.Dir(harness.MemoryDir(t))
 		}
 		faulty := startTicking(t, a, nodes[0], sdk.BackendConfig{BackendName: "faulty", Store: bucket, Version: faultyVersion})
 		client := joinTicking(t, a, nodes[1], 1)[0]

@@ -7,10 +7,23 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
+
+const (
+	pace = 100 * time.Millisecond // of each player's messages
+	// failoverMargin allows for the second that a legacy backend gets to load a room.
+	failoverMargin = time.Second + 2*pace
+)
+
+func runInFakeTime(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		bubble.Test(t, test)
+	})
+}
 
 // failoverFixture is a node with three backends and players that send continuously.
 type failoverFixture struct {
@@ -23,7 +36,6 @@ type failoverFixture struct {
 }
 
 func startFailover(t *testing.T, kind string, grace time.Duration) *failoverFixture {
-	t.Parallel()
 	c := harness.NewDev(t, "--grace", grace.String(), "--legacy-grace", grace.String()).Start()
 	a := startApp(t, c, kind, kind, 2)
 	f := &failoverFixture{node: c, tunnel: faultnet.StartTCPProxy(t, c.Tunnel)}
@@ -37,7 +49,7 @@ func startFailover(t *testing.T, kind string, grace time.Duration) *failoverFixt
 		} else {
 			f.others = append(f.others, p)
 		}
-		harness.RunEvery(t, 100*time.Millisecond, func(int) { _ = p.send([]byte("tick")) })
+		harness.RunEvery(t, pace, func(int) { _ = p.send([]byte("tick")) })
 	}
 	for _, p := range players {
 		harness.WaitNext(t, "a first reply", &p.replies)
@@ -51,21 +63,20 @@ func startFailover(t *testing.T, kind string, grace time.Duration) *failoverFixt
 // Proves rules 19.1 and 20.1.
 func TestKilledBackendKeepsItsClients(t *testing.T) {
 	t.Parallel()
-	testenv.CountsMessages(t)
 	for kind, grace := range map[string]time.Duration{native: time.Second, legacy: 3 * time.Second} {
-		t.Run(kind+" is killed", func(t *testing.T) {
+		runInFakeTime(t, kind+" is killed", func(t *testing.T) {
 			f := startFailover(t, kind, grace)
 			f.checkRoomsMoved(t, f.process.Kill(), grace)
 		})
 	}
 	const grace = 3 * time.Second
-	t.Run("legacy is back in time", func(t *testing.T) {
+	runInFakeTime(t, "legacy is back in time", func(t *testing.T) {
 		f := startFailover(t, legacy, grace)
 		at := f.process.Kill()
 		f.victim.Attach(t, f.node)
 		f.checkRoomsStayed(t, at, grace)
 	})
-	t.Run("native is back in time", func(t *testing.T) {
+	runInFakeTime(t, "native is back in time", func(t *testing.T) {
 		f := startFailover(t, native, grace)
 		before, at := f.node.Backends(f.victim.App)[f.victim.Name], time.Now()
 		f.tunnel.Reset()
@@ -82,8 +93,8 @@ func TestKilledBackendKeepsItsClients(t *testing.T) {
 func (f *failoverFixture) checkRoomsMoved(t *testing.T, killed time.Time, grace time.Duration) {
 	for _, p := range f.affected {
 		reply := p.firstReply(t, func(r harness.Reply) bool { return r.Backend != f.victim.Name })
-		if took := reply.At.Sub(killed); took < grace || took > grace+harness.Slack {
-			t.Errorf("%s reached another backend after %v, want %v to %v", p.user, took, grace, grace+harness.Slack)
+		if took := reply.At.Sub(killed); took < grace || took > grace+failoverMargin {
+			t.Errorf("%s reached another backend after %v, want %v to %v", p.user, took, grace, grace+failoverMargin)
 		}
 	}
 	rooms := f.node.Rooms(f.victim.App)
@@ -93,7 +104,7 @@ func (f *failoverFixture) checkRoomsMoved(t *testing.T, killed time.Time, grace 
 	}
 	for _, p := range f.others {
 		p.checkUndisturbed(t)
-		p.checkPauses(t, killed, harness.Slack)
+		p.checkPauses(t, killed, 2*pace)
 		if rooms[p.room].Epoch != f.rooms[p.room].Epoch {
 			t.Errorf("room %s moved away from a live backend", p.room)
 		}
@@ -104,7 +115,7 @@ func (f *failoverFixture) checkRoomsMoved(t *testing.T, killed time.Time, grace 
 func (f *failoverFixture) checkRoomsStayed(t *testing.T, broken time.Time, grace time.Duration) {
 	for _, p := range f.affected {
 		p.checkServedBy(t, f.victim.Name)
-		p.checkPauses(t, broken, grace+harness.Slack)
+		p.checkPauses(t, broken, grace+failoverMargin)
 		p.checkUndisturbed(t)
 	}
 	for _, p := range f.others {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -70,34 +71,36 @@ func TestBackendWithABrokenStoreGivesWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes, a, dir := harness.NewCluster(t, 2, harness.NewDev).Start(), harness.NewApp("give-way"), store.Dir(t.TempDir())
-			repaired := make(chan struct{})
-			bucket := &brokenDir{Dir: dir, fault: func(folder string) error { return c.fault(folder, repaired) }}
-			repair := sync.OnceFunc(func() { bucket.broken.Store(false); close(repaired) })
-			defer repair()
-			startAppending(t, a, nodes[0], "first", bucket)
-			createRooms(t, nodes[0], a, 1) // this room has no clients
-			client := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + nodes[1].Client}, Room: "5", Token: a.IssueToken(t, nodes[0], "ann")})
-			client.SendText(t, "a")
-			harness.Check(t, client.Flush(harness.Context(t)))
-			second := startAppending(t, a, nodes[1], "second", dir)
+			bubble.Test(t, func(t *testing.T) {
+				nodes, a, dir := harness.NewCluster(t, 2, harness.NewDev).Start(), harness.NewApp("give-way"), store.Dir(harness.MemoryDir(t))
+				repaired := make(chan struct{})
+				bucket := &brokenDir{Dir: dir, fault: func(folder string) error { return c.fault(folder, repaired) }}
+				repair := sync.OnceFunc(func() { bucket.broken.Store(false); close(repaired) })
+				defer repair()
+				startAppending(t, a, nodes[0], "first", bucket)
+				createRooms(t, nodes[0], a, 1) // this room has no clients
+				client := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + nodes[1].Client}, Room: "5", Token: a.IssueToken(t, nodes[0], "ann")})
+				client.SendText(t, "a")
+				harness.Check(t, client.Flush(harness.Context(t)))
+				second := startAppending(t, a, nodes[1], "second", dir)
 
-			bucket.broken.Store(true)
-			client.SendText(t, "b")
-			for _, want := range []string{"first a", "first ab", "second ab"} {
-				client.Expect(t, want)
-			}
-			if connects := len(client.Connects.All()); connects != 1 {
-				t.Errorf("the client has connected %d times", connects)
-			}
-			health := func() string { return nodes[0].Backends(a)["first"].Health }
-			if !c.onlyOfRoom {
-				harness.WaitFor(t, "the empty room to move", func() bool { return second.Rooms() == 2 && health() == "failed" })
-				repair()
-				harness.WaitFor(t, "the backend to recover", func() bool { return health() == "" })
-			} else if health() != "" || second.Rooms() != 1 {
-				t.Errorf("the backend's health is %q, and %d rooms have moved", health(), second.Rooms())
-			}
+				bucket.broken.Store(true)
+				client.SendText(t, "b")
+				for _, want := range []string{"first a", "first ab", "second ab"} {
+					client.Expect(t, want)
+				}
+				if connects := len(client.Connects.All()); connects != 1 {
+					t.Errorf("the client has connected %d times", connects)
+				}
+				health := func() string { return nodes[0].Backends(a)["first"].Health }
+				if !c.onlyOfRoom {
+					harness.WaitFor(t, "the empty room to move", func() bool { return second.Rooms() == 2 && health() == "failed" })
+					repair()
+					harness.WaitFor(t, "the backend to recover", func() bool { return health() == "" })
+				} else if health() != "" || second.Rooms() != 1 {
+					t.Errorf("the backend's health is %q, and %d rooms have moved", health(), second.Rooms())
+				}
+			})
 		})
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
@@ -32,7 +33,7 @@ type counterApp struct {
 }
 
 func newCounterApp(t *testing.T, newNode func(testing.TB, ...string) *harness.Node, flags ...string) *counterApp {
-	return &counterApp{t: t, node: harness.NewCluster(t, 1, newNode, flags...).Start()[0], app: harness.NewApp("counter"), dir: t.TempDir()}
+	return &counterApp{t: t, node: harness.NewCluster(t, 1, newNode, flags...).Start()[0], app: harness.NewApp("counter"), dir: harness.MemoryDir(t)}
 }
 
 func (a *counterApp) start(name string, bucket store.Bucket) (stop func()) {
@@ -70,7 +71,7 @@ func (a *counterApp) expectPost(room, want string) {
 	a.t.Helper()
 	req, err := http.NewRequestWithContext(harness.Context(a.t), http.MethodPost, "/", nil)
 	harness.Check(a.t, err)
-	response, err := sdk.FetchRoom(sdk.FetchConfig{URL: "http://" + a.node.Client, Secret: sdk.Secret(a.app.Secret)}, room, req)
+	response, err := sdk.FetchRoom(sdk.FetchConfig{URL: "http://" + a.node.Client, Secret: sdk.Secret(a.app.Secret), HTTPClient: a.node.HTTPClient()}, room, req)
 	harness.Check(a.t, err)
 	defer response.Body.Close()
 	body, _ := io.ReadAll(response.Body)
@@ -87,31 +88,33 @@ func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
 	for name, releaseAfter := range map[string]time.Duration{"running rooms": 0, "released rooms": 50 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := newCounterApp(t, harness.NewServe)
-			a.releaseAfter = releaseAfter
-			stop := a.start("first", store.Dir(a.dir))
-			a.expectPost("lobby", "200 1")
-			a.deleteID() // while a backend runs
-			a.expectPost("new", "200 1")
-			a.expectPost("lobby", "200 2")
-			if loads := a.loads.Load(); releaseAfter == 0 && loads != 2 {
-				t.Errorf("two rooms were loaded %d times", loads)
-			}
-			harness.WaitFor(t, "the rooms' release", func() bool { return releaseAfter == 0 || a.node.Backends(a.app)["first"].Rooms == 0 })
-			stop()
+			bubble.Test(t, func(t *testing.T) {
+				a := newCounterApp(t, harness.NewServe)
+				a.releaseAfter = releaseAfter
+				stop := a.start("first", store.Dir(a.dir))
+				a.expectPost("lobby", "200 1")
+				a.deleteID() // while a backend runs
+				a.expectPost("new", "200 1")
+				a.expectPost("lobby", "200 2")
+				if loads := a.loads.Load(); releaseAfter == 0 && loads != 2 {
+					t.Errorf("two rooms were loaded %d times", loads)
+				}
+				harness.WaitFor(t, "the rooms' release", func() bool { return releaseAfter == 0 || a.node.Backends(a.app)["first"].Rooms == 0 })
+				stop()
 
-			a.deleteID() // while none runs
-			stop = a.start("second", store.Dir(a.dir))
-			a.expectPost("lobby", "200 3")
+				a.deleteID() // while none runs
+				stop = a.start("second", store.Dir(a.dir))
+				a.expectPost("lobby", "200 3")
 
-			// Another process writes a new ID, and starts beside the running backend.
-			a.deleteID()
-			_, err := store.Check(t.Context(), store.Dir(a.dir))
-			harness.Check(t, err)
-			a.start("third", store.Dir(a.dir))
-			a.expectPost("new", "200 2")
-			stop()
-			a.expectPost("lobby", "200 4")
+				// Another process writes a new ID, and starts beside the running backend.
+				a.deleteID()
+				_, err := store.Check(t.Context(), store.Dir(a.dir))
+				harness.Check(t, err)
+				a.start("third", store.Dir(a.dir))
+				a.expectPost("new", "200 2")
+				stop()
+				a.expectPost("lobby", "200 4")
+			})
 		})
 	}
 }
@@ -119,17 +122,19 @@ func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
 // Proves rule 39.4.
 func TestDeletedRoomsDoNotHideACleanedUpStore(t *testing.T) {
 	t.Parallel()
-	a := newCounterApp(t, harness.NewServe, "--backend-wait", "5s")
-	a.releaseAfter = 50 * time.Millisecond
-	stop := a.start("first", store.Dir(a.dir))
-	for _, room := range []string{"lobby", "match-1", "match-2"} {
-		a.expectPost(room, "200 1")
-	}
-	harness.WaitFor(t, "the rooms' release", func() bool { return a.node.Backends(a.app)["first"].Rooms == 0 })
-	stop()
-	a.deleteID()
-	a.start("second", store.Dir(a.dir))
-	a.expectPost("lobby", "200 2")
+	bubble.Test(t, func(t *testing.T) {
+		a := newCounterApp(t, harness.NewServe, "--backend-wait", "5s")
+		a.releaseAfter = 50 * time.Millisecond
+		stop := a.start("first", store.Dir(a.dir))
+		for _, room := range []string{"lobby", "match-1", "match-2"} {
+			a.expectPost(room, "200 1")
+		}
+		harness.WaitFor(t, "the rooms' release", func() bool { return a.node.Backends(a.app)["first"].Rooms == 0 })
+		stop()
+		a.deleteID()
+		a.start("second", store.Dir(a.dir))
+		a.expectPost("lobby", "200 2")
+	})
 }
 
 // The rollback reaches another node than the one that has taken the copy for the original.
@@ -137,49 +142,55 @@ func TestDeletedRoomsDoNotHideACleanedUpStore(t *testing.T) {
 // Proves rule 39.4.
 func TestRollbackFromACopyBringsTheRoomsBack(t *testing.T) {
 	t.Parallel()
-	nodes := harness.NewCluster(t, 2, harness.NewServe, "--backend-wait", "5s").Start()
-	a, stale := &counterApp{t: t, node: nodes[0], app: harness.NewApp("counter"), dir: t.TempDir()}, t.TempDir()
-	stop := a.start("right", store.Dir(a.dir))
-	a.expectPost("lobby", "200 1")
-	a.expectPost("lobby", "200 2")
-	stop()
-	harness.Check(t, os.CopyFS(stale, os.DirFS(a.dir)))
-	harness.Check(t, os.RemoveAll(filepath.Join(stale, "store")))
-	stop = a.start("wrong", store.Dir(stale))
-	a.expectPost("lobby", "200 3")
-	a.expectPost("lobby", "200 4")
-	stop()
-	a.node = nodes[1]
-	a.start("rolled-back", store.Dir(a.dir))
-	a.expectPost("lobby", "200 3")
+	bubble.Test(t, func(t *testing.T) {
+		nodes := harness.NewCluster(t, 2, harness.NewServe, "--backend-wait", "5s").Start()
+		a, stale := &counterApp{t: t, node: nodes[0], app: harness.NewApp("counter"), dir: harness.MemoryDir(t)}, t.TempDir()
+		stop := a.start("right", store.Dir(a.dir))
+		a.expectPost("lobby", "200 1")
+		a.expectPost("lobby", "200 2")
+		stop()
+		harness.Check(t, os.CopyFS(stale, os.DirFS(a.dir)))
+		harness.Check(t, os.RemoveAll(filepath.Join(stale, "store")))
+		stop = a.start("wrong", store.Dir(stale))
+		a.expectPost("lobby", "200 3")
+		a.expectPost("lobby", "200 4")
+		stop()
+		a.node = nodes[1]
+		a.start("rolled-back", store.Dir(a.dir))
+		a.expectPost("lobby", "200 3")
+	})
 }
 
 // Proves rule 39.5.
 func TestStoreOfAnEarlierWrongDeployIsNotAdopted(t *testing.T) {
 	t.Parallel()
-	a, wrong := newCounterApp(t, harness.NewServe, "--backend-wait", "2s"), store.Dir(t.TempDir())
-	stop := a.start("right", store.Dir(a.dir))
-	a.expectPost("lobby", "200 1")
-	stop()
-	stop = a.start("wrong", wrong)
-	a.expectPost("new", "200 1")
-	stop()
-	stop = a.start("rolled-back", store.Dir(a.dir))
-	a.expectPost("new", "200 1")
-	stop()
-	a.start("wrong-again", wrong)
-	a.expectPost("lobby", "503 ")
+	bubble.Test(t, func(t *testing.T) {
+		a, wrong := newCounterApp(t, harness.NewServe, "--backend-wait", "2s"), store.Dir(t.TempDir())
+		stop := a.start("right", store.Dir(a.dir))
+		a.expectPost("lobby", "200 1")
+		stop()
+		stop = a.start("wrong", wrong)
+		a.expectPost("new", "200 1")
+		stop()
+		stop = a.start("rolled-back", store.Dir(a.dir))
+		a.expectPost("new", "200 1")
+		stop()
+		a.start("wrong-again", wrong)
+		a.expectPost("lobby", "503 ")
+	})
 }
 
 // Proves rule 39.4.
 func TestDevTakesANewStore(t *testing.T) {
 	t.Parallel()
-	a := newCounterApp(t, harness.NewDev)
-	stop := a.start("first", store.Dir(a.dir))
-	a.expectPost("lobby", "200 1")
-	stop()
-	a.start("second", store.Dir(t.TempDir()))
-	a.expectPost("lobby", "200 1")
+	bubble.Test(t, func(t *testing.T) {
+		a := newCounterApp(t, harness.NewDev)
+		stop := a.start("first", store.Dir(a.dir))
+		a.expectPost("lobby", "200 1")
+		stop()
+		a.start("second", store.Dir(t.TempDir()))
+		a.expectPost("lobby", "200 1")
+	})
 }
 
 // hookedDir is a directory that calls before ahead of each read and write.
@@ -211,41 +222,43 @@ func TestTickingRoomsStayOnASlowStore(t *testing.T) {
 	for _, hasSpare := range []bool{false, true} {
 		t.Run(fmt.Sprint("spare=", hasSpare), func(t *testing.T) {
 			t.Parallel()
-			a := newCounterApp(t, harness.NewDev)
-			var isSlow atomic.Bool
-			var commits atomic.Int64
-			newPool := func() store.Bucket {
-				connection := make(chan struct{}, 1)
-				return hookedDir{store.Dir(a.dir), func(call, folder string) error {
-					connection <- struct{}{}
-					defer func() { <-connection }()
-					if isSlow.Load() {
-						time.Sleep(latency) // the slow database keeps its only connection for this long
-					}
-					if isSlow.Load() && call == "create" && folder != "store" {
-						commits.Add(1)
-					}
-					return nil
-				}}
-			}
-			a.start("busy", newPool())
-			for i := range rooms {
-				a.expectPost("room-"+strconv.Itoa(i), "200 1")
-			}
-			if hasSpare {
-				a.start("spare", newPool())
-			}
-			isSlow.Store(true)
-			defer isSlow.Store(false)
-			harness.WaitFor(t, "a second round of commits", func() bool {
-				if health := a.node.Backends(a.app)["busy"].Health; health != "" {
-					t.Fatalf("the backend is %s", health)
+			bubble.Test(t, func(t *testing.T) {
+				a := newCounterApp(t, harness.NewDev)
+				var isSlow atomic.Bool
+				var commits atomic.Int64
+				newPool := func() store.Bucket {
+					connection := make(chan struct{}, 1)
+					return hookedDir{store.Dir(a.dir), func(call, folder string) error {
+						connection <- struct{}{}
+						defer func() { <-connection }()
+						if isSlow.Load() {
+							time.Sleep(latency) // the slow database keeps its only connection for this long
+						}
+						if isSlow.Load() && call == "create" && folder != "store" {
+							commits.Add(1)
+						}
+						return nil
+					}}
 				}
-				return commits.Load() > rooms
+				a.start("busy", newPool())
+				for i := range rooms {
+					a.expectPost("room-"+strconv.Itoa(i), "200 1")
+				}
+				if hasSpare {
+					a.start("spare", newPool())
+				}
+				isSlow.Store(true)
+				defer isSlow.Store(false)
+				harness.WaitFor(t, "a second round of commits", func() bool {
+					if health := a.node.Backends(a.app)["busy"].Health; health != "" {
+						t.Fatalf("the backend is %s", health)
+					}
+					return commits.Load() > rooms
+				})
+				if loads := a.loads.Load(); loads != rooms {
+					t.Errorf("%d rooms were loaded %d times", rooms, loads)
+				}
 			})
-			if loads := a.loads.Load(); loads != rooms {
-				t.Errorf("%d rooms were loaded %d times", rooms, loads)
-			}
 		})
 	}
 }
@@ -253,26 +266,28 @@ func TestTickingRoomsStayOnASlowStore(t *testing.T) {
 // Proves rule 38.9.
 func TestSpareWithoutRoomsLearnsThatTheStoreFailsForAll(t *testing.T) {
 	t.Parallel()
-	a := newCounterApp(t, harness.NewDev)
-	var isDown atomic.Bool
-	defer isDown.Store(false)
-	bucket := hookedDir{store.Dir(a.dir), func(string, string) error {
-		if isDown.Load() {
-			return errors.New("connection refused")
+	bubble.Test(t, func(t *testing.T) {
+		a := newCounterApp(t, harness.NewDev)
+		var isDown atomic.Bool
+		defer isDown.Store(false)
+		bucket := hookedDir{store.Dir(a.dir), func(string, string) error {
+			if isDown.Load() {
+				return errors.New("connection refused")
+			}
+			return nil
+		}}
+		a.start("busy", bucket)
+		a.expectPost("lobby", "200 1")
+		a.start("spare", bucket)
+		isDown.Store(true)
+		harness.WaitFor(t, "both backends to fail", func() bool {
+			backends := a.node.Backends(a.app)
+			return backends["busy"].Health == "failed" && backends["spare"].Health == "failed"
+		})
+		isDown.Store(false)
+		a.expectPost("lobby", "200 2")
+		if loads := a.loads.Load(); loads != 1 {
+			t.Errorf("the room was loaded %d times", loads)
 		}
-		return nil
-	}}
-	a.start("busy", bucket)
-	a.expectPost("lobby", "200 1")
-	a.start("spare", bucket)
-	isDown.Store(true)
-	harness.WaitFor(t, "both backends to fail", func() bool {
-		backends := a.node.Backends(a.app)
-		return backends["busy"].Health == "failed" && backends["spare"].Health == "failed"
 	})
-	isDown.Store(false)
-	a.expectPost("lobby", "200 2")
-	if loads := a.loads.Load(); loads != 1 {
-		t.Errorf("the room was loaded %d times", loads)
-	}
 }

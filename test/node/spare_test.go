@@ -10,13 +10,13 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 // Rule 38.10: A room whose commits are rejected does not leave for a backend that shares the fault of the store.
 func TestRoomStaysIfASpareWouldNotHelp(t *testing.T) {
 	t.Parallel()
-	node := harness.NewCluster(t, 1, harness.NewDev).Start()[0]
 	var turns atomic.Int64
 	roomOne := func(folder string) bool { return folder == "room-1" }
 	all := func(string) bool { return true }
@@ -32,41 +32,44 @@ func TestRoomStaysIfASpareWouldNotHelp(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a, dir := harness.NewApp(t.Name()), store.Dir(t.TempDir())
-			var isFaulty atomic.Bool
-			var rejections atomic.Int64
-			defer isFaulty.Store(false)
-			errRejected := errors.New("rejected")
-			busy := startTicking(t, a, node, sdk.BackendConfig{BackendName: "busy", Store: hookedDir{dir, func(call, folder string) error {
-				if !isFaulty.Load() || call != "create" || !c.busyRejects(folder) {
-					return nil
-				}
-				if roomOne(folder) {
-					rejections.Add(1)
-				}
-				return errRejected
-			}}})
-			clients := joinTicking(t, a, node, 2)
-			spare := startTicking(t, a, node, sdk.BackendConfig{BackendName: "spare", Store: brokenLists{hookedDir{dir, func(call, folder string) error {
-				if isFaulty.Load() && (c.spareIsDown || call == "create" && c.spareRejects(folder)) {
+			bubble.Test(t, func(t *testing.T) {
+				node := harness.NewDev(t).Start()
+				a, dir := harness.NewApp(t.Name()), store.Dir(harness.MemoryDir(t))
+				var isFaulty atomic.Bool
+				var rejections atomic.Int64
+				defer isFaulty.Store(false)
+				errRejected := errors.New("rejected")
+				busy := startTicking(t, a, node, sdk.BackendConfig{BackendName: "busy", Store: hookedDir{dir, func(call, folder string) error {
+					if !isFaulty.Load() || call != "create" || !c.busyRejects(folder) {
+						return nil
+					}
+					if roomOne(folder) {
+						rejections.Add(1)
+					}
 					return errRejected
+				}}})
+				clients := joinTicking(t, a, node, 2)
+				spare := startTicking(t, a, node, sdk.BackendConfig{BackendName: "spare", Store: brokenLists{hookedDir{dir, func(call, folder string) error {
+					if isFaulty.Load() && (c.spareIsDown || call == "create" && c.spareRejects(folder)) {
+						return errRejected
+					}
+					return nil
+				}}}})
+				isFaulty.Store(true)
+				expectNoMove := func() {
+					if rooms := node.Backends(a)["spare"].Rooms; rooms != 0 || spare.loads.Load() != 0 || busy.loads.Load() != 2 {
+						t.Fatalf("a room has left; the spare has %d", rooms)
+					}
 				}
-				return nil
-			}}}})
-			isFaulty.Store(true)
-			expectNoMove := func() {
-				if rooms := node.Backends(a)["spare"].Rooms; rooms != 0 || spare.loads.Load() != 0 || busy.loads.Load() != 2 {
-					t.Fatalf("a room has left; the spare has %d", rooms)
-				}
-			}
-			harness.WaitFor(t, "twice the rejections after which a room may leave", func() bool {
+				harness.WaitFor(t, "twice the rejections after which a room may leave", func() bool {
+					expectNoMove()
+					return rejections.Load() >= 8
+				})
+				isFaulty.Store(false)
+				before := len(clients[0].Messages.All())
+				harness.WaitFor(t, "further ticks", func() bool { return len(clients[0].Messages.All()) > before })
 				expectNoMove()
-				return rejections.Load() >= 8
 			})
-			isFaulty.Store(false)
-			before := len(clients[0].Messages.All())
-			harness.WaitFor(t, "further ticks", func() bool { return len(clients[0].Messages.All()) > before })
-			expectNoMove()
 		})
 	}
 }
