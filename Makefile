@@ -8,7 +8,7 @@ SHELL       := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 # All targets use the same flags, so dependencies compile only twice: with and without the race detector.
-export GOFLAGS += -trimpath -buildvcs=false -vet=off
+export GOFLAGS := $(strip $(GOFLAGS) $(filter-out $(GOFLAGS),-trimpath -buildvcs=false -vet=off))
 export CGO_ENABLED = 0
 
 # The go command cannot read the revision of a clone that belongs to another user, so make passes it in.
@@ -72,7 +72,7 @@ test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 test-all: test ## also run lint, govulncheck, the site's build, the race detector, browsers, faults, compatibility and real software (needs root)
 	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(ALL_STAGES)
 
-test-nightly: ## run random faults, soaks, fuzzing and mutants, and today's share of the slowest tests, in about two hours (needs root)
+test-nightly: ## run random faults, soaks, fuzzing and mutants, and today's share of the slowest tests; its budget is two hours (needs root)
 	@$(NIGHTLY_SETTINGS) $(STAGES) '$(or $(STEPS),$(NIGHTLY_STEPS))'
 
 test-release: override SECOND_TRY :=

@@ -3,10 +3,9 @@
 # Everything is installed and compiled first. The heavy steps then run one after the other, and the checks take the processor time
 # that they leave. Real-time suites run only beside each other, the longest first. The gate comes last, because it reads all logs.
 HEAVY_STEPS     := race plain volume packages faults fake-time released
-CHECK_STEPS     := lint vulncheck site-check
 REAL_TIME_STEPS := browser cluster node real deployments js-node transports compat-clustered world examples postgres s3 runtimes
-ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' '$(HEAVY_STEPS) | nice -j2 $(CHECK_STEPS) compile-suites' \
-  '-j2 $(REAL_TIME_STEPS)' gate
+ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' \
+  '$(HEAVY_STEPS) | nice lint site-check | nice compile-suites vulncheck' '-j2 $(REAL_TIME_STEPS)' gate
 
 # At the lowest priority, a check may have to wait for all heavy steps.
 CHECK_TEST := $(GO_TEST) -timeout 1h
