@@ -66,6 +66,7 @@ func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
 	for _, next := range append(steps[:len(steps):len(steps)], step{"quiet", "at the end"}) {
 		s.step = next
 		s.run(next.text)
+		time.Sleep(time.Nanosecond) // returns when the backend is idle, so that no step races with the one before it
 	}
 }
 
