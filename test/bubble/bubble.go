@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"os"
 	"reflect"
-	"runtime"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -33,7 +31,10 @@ type simulator struct {
 // Test runs test in fake time. The package's TestMain must call harness.Main.
 func Test(t *testing.T, test func(*testing.T)) {
 	t.Helper()
+	var id string
+	defer func() { checkLeftovers(t, id, recover()) }()
 	memnet.Test(t, func(t *testing.T) {
+		id = ownBubble()
 		s := &simulator{t: t, loopback: memnet.HostOf(t).(*memnet.Host), dir: harness.MemoryDir(t)}
 		s.loopback.Network().SetAll(memnet.Path{Delay: loopbackDelay})
 		harness.Simulate(t, s)
@@ -76,29 +77,4 @@ func (s *simulator) run(p *program, main func() error) {
 // settle returns when all other goroutines of the bubble are blocked. Unlike synctest.Wait, several goroutines may call it at once.
 func settle() {
 	time.Sleep(time.Nanosecond) // the clock advances only then
-}
-
-// Stacks returns the stack of each goroutine in the caller's bubble.
-func Stacks() (stacks []string) {
-	dump := make([]byte, 8<<20)
-	size := runtime.Stack(dump, true)
-	for size == len(dump) {
-		dump = make([]byte, 2*size)
-		size = runtime.Stack(dump, true)
-	}
-
-	all := strings.Split(string(dump[:size]), "\n\n")
-	for _, stack := range all {
-		if bubbleOf(stack) == bubbleOf(all[0]) { // the caller comes first
-			stacks = append(stacks, stack)
-		}
-	}
-	return stacks
-}
-
-// bubbleOf reads the end of a header such as "goroutine 7 [select (durable), synctest bubble 2]:".
-func bubbleOf(stack string) string {
-	header, _, _ := strings.Cut(stack, "\n")
-	_, rest, _ := strings.Cut(header, "synctest bubble ")
-	return rest
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -75,4 +76,27 @@ func TestKilledNodeWritesNothingToItsNextDisk(t *testing.T) {
 			t.Errorf("the node was in cluster %v, and has restarted in %v", cluster, now)
 		}
 	})
+}
+
+// errorCounter takes the errors of a test.
+type errorCounter struct {
+	testing.TB
+	errors int
+}
+
+func (c *errorCounter) Errorf(string, ...any) { c.errors++ }
+
+func TestGoroutineThatOutlivesItsTestIsReported(t *testing.T) {
+	counter := &errorCounter{TB: t}
+	func() {
+		var id string
+		defer func() { checkLeftovers(counter, id, recover()) }()
+		synctest.Test(t, func(*testing.T) {
+			id = ownBubble()
+			go func() { <-make(chan struct{}) }()
+		})
+	}()
+	if counter.errors != 1 {
+		t.Errorf("%d goroutines were reported, want 1", counter.errors)
+	}
 }

@@ -18,9 +18,7 @@ func (r *rig) between(least, most time.Duration) time.Duration {
 }
 
 // keepFault sleeps until d after the start of the run. It returns immediately in a short run.
-func (r *rig) keepFault(d time.Duration) {
-	time.Sleep(scale(r.t, 0, time.Until(r.began.Add(d))))
-}
+func (r *rig) keepFault(d time.Duration) { time.Sleep(scale(r.t, 0, time.Until(r.began.Add(d)))) }
 
 // waitEffect waits for proof that the fault has had an effect. Every run must call it.
 func (r *rig) waitEffect(what string, happened func() bool) {
