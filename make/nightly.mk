@@ -35,8 +35,9 @@ race-rest: build-race npm $(MINIO)
 race-faults:
 	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
 
+# The tests in fake time have their nodes inside the test program, so that needs the detector too.
 race-node: build-race
-	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/node
+	@$(LOGGED) $(WITH_RACE) $(RACE_TEST) -parallel 2 ./test/node
 
 compat: build-race npm ## run the tests of compat-clustered against a single node
 	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat
