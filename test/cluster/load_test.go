@@ -20,6 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -55,6 +56,7 @@ type workload struct {
 // startWorkload starts the workload that p describes, and waits until every player has received a reply.
 func (w *scenario) startWorkload(p workloadConfig) *workload {
 	w.t.Helper()
+	testenv.CountsMessages(w.t)
 	running := w.nodes.Running()
 	p.sendInterval = cmp.Or(p.sendInterval, 100*time.Millisecond)
 	if p.tunnels == nil {

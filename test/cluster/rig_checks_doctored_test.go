@@ -121,3 +121,16 @@ func TestMessageThatOneLoadSkipsOrRepeatsIsRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestSplitVoteLiftsTheLimitsOfItsOwnRunOnly(t *testing.T) {
+	k := newChecker()
+	for n, op := range []string{"split vote", "nothing"} {
+		k.record(event{Op: op})
+		k.record(event{Op: "sent", User: "ann", N: n + 1})
+		k.record(event{Op: "answer", User: "ann", N: n + 1, At: int64(10 - n)})
+		k.record(event{Op: "recovered"})
+	}
+	if got := k.timings[groupNames[bystander]]; !slices.Equal(got, []time.Duration{9}) {
+		t.Errorf("timings = %v, want only that of the second run", got)
+	}
+}

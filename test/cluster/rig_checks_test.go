@@ -26,10 +26,11 @@ var groupNames = [...]string{"other clients", "clients of affected rooms", "clie
 // checker applies the checks of README.md to a history, except for I4. It keeps only a summary, so a history may be of
 // any length. Each process's events must arrive in order, but those of different processes may overtake each other.
 type checker struct {
-	lossless bool // whether I3 rejects every gap of a client that stays with one backend
-	mayDrop  bool // whether the node may drop and report a message, because several backends failed in a row
-	mayAsk   bool // whether any node may ask its clients to move, because faults of two others can take its quorum
-	cloned   bool // whether two processes have one identity, and may therefore share an epoch
+	lossless  bool // whether I3 rejects every gap of a client that stays with one backend
+	mayDrop   bool // whether the node may drop and report a message, because several backends failed in a row
+	mayAsk    bool // whether any node may ask its clients to move, because faults of two others can take its quorum
+	cloned    bool // whether two processes have one identity, and may therefore share an epoch
+	splitVote bool // whether this run's election is so long that leases and sessions may end
 
 	ledger   *soakLedger // which load of a room has handled each message
 	clients  map[string]*clientSummary
@@ -40,7 +41,6 @@ type checker struct {
 	faulty   map[string]bool // the backends that have a fault or no store in this run
 	longest  map[group]time.Duration
 	timings  map[string][]time.Duration // one entry for each run
-	overrun  time.Duration              // of this run's election, which its timings omit
 	counts   map[string]int             // by Op
 	problems []string
 
@@ -122,11 +122,13 @@ func (k *checker) record(e event) {
 		}
 	case "recovered":
 		for g, wait := range k.longest {
-			k.timings[groupNames[g]] = append(k.timings[groupNames[g]], max(wait-k.overrun, 0))
+			if !k.splitVote {
+				k.timings[groupNames[g]] = append(k.timings[groupNames[g]], wait)
+			}
 		}
 		fallthrough
 	case "prepared":
-		k.overrun = 0
+		k.splitVote = false
 		clear(k.longest)
 		for _, c := range k.clients {
 			c.group, c.mayMove = bystander, c.mayMove || k.victims[c.node]
@@ -135,10 +137,10 @@ func (k *checker) record(e event) {
 		clear(k.faulty)
 	case "lost store":
 		k.faulty[e.Backend] = true
-	case "election overrun":
-		k.overrun = time.Duration(e.At - e.Began)
+	case "split vote":
+		k.splitVote = true
 	case "timed":
-		k.timings[e.Text] = append(k.timings[e.Text], max(time.Duration(e.At-e.Began)-k.overrun, 0))
+		k.timings[e.Text] = append(k.timings[e.Text], time.Duration(e.At-e.Began))
 	}
 }
 
@@ -166,7 +168,7 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 	case "connected":
 		c.node = e.Node
 	case "disconnected":
-		asked := (c.mayMove || k.mayAsk) && strings.Contains(e.Text, "code 1001")
+		asked := (c.mayMove || k.mayAsk || k.splitVote) && strings.Contains(e.Text, "code 1001")
 		noneCanLoad := len(k.faulty) == len(backendNames) && strings.Contains(e.Text, `1011: "the backend cannot use its store`)
 		if !k.victims[c.node] && !asked && !noneCanLoad {
 			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
@@ -200,7 +202,7 @@ func (k *checker) checkAnswer(c *clientSummary, e event) {
 		k.fail("I3", e, "%s received answer %d after answer %d of the same epoch", e.User, e.N, c.last)
 	case e.N > c.answered+1 && !c.gap:
 		k.fail("I3", e, "%s received answer %d after answer %d without a gap", e.User, e.N, c.answered)
-	case e.Epoch == c.epoch && c.gap && k.lossless && c.group != atSilentNode:
+	case e.Epoch == c.epoch && c.gap && k.lossless && !k.splitVote && c.group != atSilentNode:
 		k.fail("I3", e, "%s had a gap before answer %d, although its room stayed on %s", e.User, e.N, e.Backend)
 	}
 	if e.Epoch != c.epoch {

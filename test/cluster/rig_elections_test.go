@@ -3,27 +3,40 @@
 package cluster
 
 import (
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// Raft's timeouts are random, so now and then the vote splits, and an election needs a further round. A failure in fake time gets no
-// second try, and must not depend on such luck. So there, a third of a scenario's elections may overrun their limit, and the overrun
-// does not count in the waits of that run. The time from the election to the next answer still has its full limit.
+// Raft's timeouts are random, so now and then the vote splits, and an election needs further rounds. A failure in fake time gets no
+// second try, and must not depend on such luck. So there, a run with a split vote has no limits for its waits, and the elections are
+// checked together.
+const (
+	electionsPerOverrun = 3 // one of so many elections may exceed the limit, and so may the first
+	longestElection     = 3 // in limits
+)
 
 // waitElection waits for the successor of a leader that has just failed.
 func (r *rig) waitElection(old *harness.Node) {
 	r.t.Helper()
-	began := time.Now()
-	r.waitNewLeader(old)
-	if overrun := time.Since(began) - r.limitInLayout(electionLimit); overrun > 0 && harness.InFakeTime(r.t) {
-		r.record(event{Op: "election overrun", Began: time.Now().Add(-overrun).UnixNano()})
+	if !harness.InFakeTime(r.t) {
+		r.waitNewLeader(old)
+		return
 	}
+	began := time.Now()
+	defer time.AfterFunc(r.layout.firstRound, func() { r.record(event{Op: "split vote"}) }).Stop()
+	r.waitNewLeader(old)
+	r.elections = append(r.elections, time.Since(began))
 }
 
 func (r *rig) checkElections() {
-	if overruns := r.count("election overrun"); overruns > (r.run+2)/3 {
-		r.t.Errorf("I5: in %d runs, %d elections took longer than %v", r.run, overruns, r.limitInLayout(electionLimit))
+	limit := r.limitInLayout(electionLimit)
+	overruns := slices.DeleteFunc(slices.Clone(r.elections), func(took time.Duration) bool { return took <= limit })
+	if len(overruns) == 0 {
+		return
+	}
+	if len(overruns) > 1+(len(r.elections)-1)/electionsPerOverrun || slices.Max(overruns) > longestElection*limit {
+		r.t.Errorf("I5: of %d elections, these took longer than %v: %v", len(r.elections), limit, overruns)
 	}
 }

@@ -57,7 +57,7 @@ func (r *rig) checkTicks() {
 		ops = append(ops, scriptTicked)
 	}
 	for _, op := range ops {
-		if r.spec.realTime && r.count(op) == 0 {
+		if r.spec.ticking && r.count(op) == 0 {
 			r.t.Errorf("the history lacks the event %q", op)
 		}
 	}

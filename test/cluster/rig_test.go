@@ -52,6 +52,7 @@ type rig struct {
 	began     time.Time
 	before    map[string]clientSummary // the clients when the run began
 	hadEffect bool
+	elections []time.Duration // of all runs, in fake time
 
 	mu      sync.Mutex
 	checker *checker
@@ -67,6 +68,7 @@ var backendNames = []string{"b1", "b2", "b3"}
 
 func runScenario(w *scenario, spec faultScenario, where layout) {
 	t := w.t
+	testenv.CountsMessages(t)
 	r := &rig{
 		scenario: w, spec: spec, layout: where, app: harness.NewApp("stored"),
 		backends: map[string]backendProcess{}, checker: newChecker(), size: setting(t, "TRUNKLINE_CLIENTS", 12, strconv.Atoi),
@@ -236,7 +238,7 @@ func (r *rig) reportProblems() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, problem := range r.checker.problems[:min(len(r.checker.problems), 20)] {
-		r.t.Error("INVARIANT", problem)
+		r.t.Error(problem)
 	}
 	r.checker.problems = nil
 }
@@ -252,7 +254,7 @@ func (r *rig) startBackend(name string) {
 		b.Posts = true
 		b.Dir, b.Version, b.ReleaseAfter = r.storePath(name), backendVersions[name], releaseAfter
 	}
-	if r.spec.realTime {
+	if r.spec.ticking {
 		b.realTime = realTimeBackends[name]
 	}
 	if r.hasScripts() && name == scriptBackend {

@@ -36,7 +36,7 @@ func runInFakeTime(t *testing.T, spec faultScenario, where layout) {
 
 // overlappingFaults has the load of F33.
 var overlappingFaults = faultScenario{
-	name: "overlapping faults", run: overlapAppFaults, prepare: addTallies, runs: 4, mayGap: true, mayAsk: true, realTime: true,
+	name: "overlapping faults", run: overlapAppFaults, prepare: addTallies, runs: 4, mayGap: true, mayAsk: true, ticking: true,
 }
 
 // TestFakeTimeRandomFaults gives each seed a new cluster. It tries two seeds, and further ones until TRUNKLINE_SOAK_TIME has passed.
@@ -51,7 +51,7 @@ func TestFakeTimeRandomFaults(t *testing.T) {
 				count, until = 1, time.Time{}
 			}
 
-			for seed := first; seed < first+count || time.Now().Before(until); seed++ {
+			for seed := first; (seed < first+count || time.Now().Before(until)) && !t.Failed(); seed++ {
 				t.Logf("TRUNKLINE_SEED=%d", seed) // the last one reproduces a failure
 				bubble.Test(t, func(t *testing.T) {
 					runScenario(newScenarioWith(t, fakeTime{}, seed, where.voters, where.others), overlappingFaults, where)

@@ -91,7 +91,11 @@ func killLeader(r *rig) {
 	others := r.nodes.Running(leader)
 	defer r.keepLeases(others...)()
 	restart := r.killNode(leader)
-	r.timed("new leader", electionLimit, func() { r.waitElection(leader) })
+	limit := electionLimit
+	if harness.InFakeTime(r.t) {
+		limit = 0 // checkElections applies it
+	}
+	r.timed("new leader", limit, func() { r.waitElection(leader) })
 	r.control.waitCreate(others[0])
 	r.waitAnswers()
 	restart()

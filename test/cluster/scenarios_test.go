@@ -35,7 +35,7 @@ type faultScenario struct {
 	nonVoter                               bool // the cluster has a fourth node
 	oneAddress                             bool // each backend and client is configured with one node
 	javaScript                             bool // with processes, scriptBackend and one more client of each room use the JavaScript SDKs
-	realTime                               bool // rooms tick on a slow store, and the backends are realTimeBackends
+	ticking                                bool // rooms tick on a slow store, and the backends are realTimeBackends
 	tunnelsAtFollowers, clientsAtFollowers bool // they avoid the first leader, so that the victim is a follower
 }
 
@@ -54,7 +54,7 @@ const (
 // What only processes have.
 const (
 	pauses      = "SIGSTOP"
-	theKernel   = "mounts, time namespaces, TCP on a slow line or the memory of a process"
+	theKernel   = "mounts, time namespaces, the timers of TCP or the memory of a process"
 	ownProcess  = "its own source of random numbers"
 	lastRelease = "the binaries of the last release"
 )
@@ -74,7 +74,7 @@ var scenarios = []faultScenario{
 	{name: "F10_ServiceResumesAfterAllLinksWereCut", run: cutAllLinks, mayGap: true},
 	{name: "F11_NodeThatCannotSendLosesItsLease", run: cutOneWay(true), limit: partitionLimit, tunnelsAtFollowers: true},
 	{name: "F11_NodeThatCannotReceiveLosesItsLease", run: cutOneWay(false), limit: partitionLimit, tunnelsAtFollowers: true},
-	{name: "F12_FlappingLinksMoveFewRooms", run: flapLinks, runs: 2},
+	{name: "F12_FlappingLinksMoveFewRooms", run: flapLinks, runs: 2, needs: theKernel},
 	{name: "F13_PacketLossExpiresNoLease", run: losePackets},
 	{name: "F14_RemovedVoterRejoinsAsANewServer", run: removeIsolatedVoter, limit: partitionLimit},
 	{name: "F15_OutdatedNonVoterReachesNoOldBackend", run: outdateNonVoter, nonVoter: true, once: true},
@@ -99,7 +99,7 @@ var scenarios = []faultScenario{
 	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, limit: partitionLimit, keepsEpochs: true},
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
-	{name: "F33_RandomFaultsLoseNothing", run: injectAppFaults, prepare: addTallies, runs: 12, shortRuns: 5, mayGap: true, mayAsk: true, timed: true, javaScript: true, realTime: true, short: true},
+	{name: "F33_RandomFaultsLoseNothing", run: injectAppFaults, prepare: addTallies, runs: 12, shortRuns: 5, mayGap: true, mayAsk: true, timed: true, javaScript: true, ticking: true, short: true},
 	{name: "F34_SlowDisksPauseNoRoom", run: slowAllDisks, keepsEpochs: true, javaScript: true},
 	{name: "F35_OnlyNodeOutlastsAStalledDisk", run: stallOnlyDisk, prepare: keepOneNode, keepsEpochs: true, javaScript: true},
 	{name: "F36_LeaderOutlastsAStalledDisk", run: stallLeadersDisk, keepsEpochs: true, javaScript: true},
@@ -116,7 +116,7 @@ var scenarios = []faultScenario{
 	{name: "F44_BlockingMessageStopsFourBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true, needs: pauses},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true},
-	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true, realTime: true, needs: lastRelease},
+	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true, ticking: true, needs: lastRelease},
 	{name: "F48_RollingUpgradeLosesNothing", run: upgradeNode, prepare: startAsLastRelease, keepsEpochs: true, runs: 3, shortRuns: 3, javaScript: true, world: true, needs: lastRelease},
 }
 

@@ -12,16 +12,17 @@ import (
 
 // A layout says where the hosts of a rig are.
 type layout struct {
-	voters   []string
-	nonVoter string
-	others   []string
-	distant  bool
+	voters     []string
+	nonVoter   string
+	others     []string
+	distant    bool
+	firstRound time.Duration // an election that takes longer has probably had a split vote
 }
 
 var (
-	inOneRegion = layout{oneRegion, "n4:us", []string{"b1", "b2", "b3", "clients", "spare:us"}, false}
+	inOneRegion = layout{oneRegion, "n4:us", []string{"b1", "b2", "b3", "clients", "spare:us"}, false, electionLimit}
 	// The clients are between the other regions, and start at all three nodes.
-	acrossTheWorld = layout{threeRegions, "n4:iad", []string{"b1:fra", "b2:iad", "b3:syd", "clients:iad", "spare:fra"}, true}
+	acrossTheWorld = layout{threeRegions, "n4:iad", []string{"b1:fra", "b2:iad", "b3:syd", "clients:iad", "spare:fra"}, true, 5 * time.Second}
 )
 
 // nodesOf returns the hosts of a scenario's nodes.

@@ -13,7 +13,7 @@ import (
 const memoryDelay = 250 * time.Microsecond
 
 // InMemory is like Open, but builds the network on package memnet, for a test in fake time. It needs no root, and no Close. Its hosts
-// cannot run a command, or have more than one address.
+// cannot run a command, have more than one address, dial UDP, or listen other than through their field Memory.
 func InMemory(seed uint64, hosts ...string) *Network {
 	memory := memnet.New(seed)
 	n := &Network{lines: map[[2]*Host]line{}}

@@ -99,7 +99,7 @@ func (p *Process) cleanUp() {
 	}
 	// Look for crashes here, because most Cluster methods silently skip nodes that have exited.
 	if at := crashPattern.FindStringIndex(log); at != nil && p.isNode {
-		p.t.Errorf("%s crashed: %.6000s", p.name, log[at[0]:])
+		p.t.Errorf("INVARIANT: %s crashed: %.6000s", p.name, log[at[0]:])
 	}
 	if testenv.SecretPattern.MatchString(log) {
 		p.t.Errorf("log file %s leaks a secret or payload; search it for testenv.SecretPattern", p.log)

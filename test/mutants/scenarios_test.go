@@ -76,7 +76,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 	},
 	{
 		"a lease outlasts a late renewal", "cluster/leader.go", "limit := l.expireAfter()", "limit := l.expireAfter() / 8",
-		[]string{"F12", "F13"},
+		[]string{"F13"},
 	},
 	{
 		"the rooms of a killed backend move", "edge/owner/graces.go", "if expired &&", "if false && expired &&",
