@@ -31,6 +31,9 @@ type simulator struct {
 // Test runs test in fake time. The package's TestMain must call harness.Main.
 func Test(t *testing.T, test func(*testing.T)) {
 	t.Helper()
+	if harness.WorkDir == "" {
+		t.Fatal("TestMain must call harness.Main; if the package has it under the tag e2e, give this file the tag too")
+	}
 	var id string
 	defer func() { checkLeftovers(t, id, recover()) }()
 	memnet.Test(t, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 // drainPace is the time between two steps of `trunkline drain`.
 const drainPace = 100 * time.Millisecond
 
-// CLI implements harness.Runner. No test can import the commands of trunkline, so it makes the same calls as those that the fault
-// scenarios use. Only keygen has an output.
+// CLI implements harness.Runner. No test can import the commands of trunkline, so it imitates those that the fault scenarios use,
+// with calls of the admin API. The drains are simpler than the real ones, which test/node checks. Only keygen has an output.
 func (r *runner) CLI(args []string) (output []byte, err error) {
 	ctx, api := r.t.Context(), r.node.AdminAPI()
 	flag := func(name string) string {

@@ -8,12 +8,19 @@
 //		...
 //	})
 //
-// For distances and cuts, put the nodes and roles on the hosts of faultnet.InMemory. A client that the test makes itself must dial
-// with memnet.DialFunc.
+// Call t.Run and t.Parallel outside of Test. For distances and cuts, put the nodes and roles on the hosts of faultnet.InMemory.
 //
-// Goroutines cannot be killed. So a kill cuts everything through which they could still act: the sockets, the store, the disk, the log
-// and the events. Only then does it cancel their context, and they end unobserved. The test fails if one is left at its end.
+// Whatever the test connects by itself must use the network in memory, or it gets "connection refused" from the real one. A client takes
+// memnet.DialFunc, a request takes Node.HTTPClient, and a backend takes its context from harness.Go.
 //
-// A bubble has no pauses, no kernel, no lack of processor time, no JavaScript and no earlier release. A goroutine that waits for a mutex
-// stops the clock, and a seed does not fix the order of goroutines.
+// A backend that the test kills is a harness.PortableRole, such as storedBackend in test/cluster. Its fields are copied, so backends
+// share a store as the path of a harness.MemoryDir.
+//
+// Goroutines cannot be killed. So a kill cuts everything through which they could still act: the sockets, the disk, the log, the events,
+// and a store that the role reaches through harness.RemoteBucket. Only then does it cancel their context, and they end unobserved. The
+// test fails if one is left at its end, unless it waits for a Raft replica that has stopped.
+//
+// A bubble has no pauses, no kernel, no lack of processor time, no JavaScript and no earlier release, and it only imitates a few
+// commands of the CLI. A goroutine that waits for a mutex stops the clock, and a seed does not fix the order of goroutines. The nodes'
+// disks are in /dev/shm, so the package needs Linux.
 package bubble

@@ -63,7 +63,7 @@ func (p *program) finish(err error) {
 	p.Exit(1)
 }
 
-// Exit cancels the context last, so that the goroutines cannot say goodbye.
+// Exit cancels the context last, so that the shutdown of the goroutines reaches no peer.
 func (p *program) Exit(status int) {
 	settle() // goroutines then have finished the writes that a real socket or file takes at once
 	p.exiting.Do(func() {
