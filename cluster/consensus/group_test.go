@@ -39,6 +39,7 @@ type group struct {
 	ids    []string
 	hosts  []*memnet.Host
 	addrs  sync.Map // by ID; each start of a replica has a new port
+	cutOff sync.Map // set of the isolated IDs
 	peers  []*peer
 	change func(i int, cfg *Config)
 }
@@ -79,11 +80,12 @@ func (g *group) config(i int) Config {
 	host := g.hosts[i]
 	ln, err := host.Listen(":0")
 	testenv.Check(g.t, err)
-	g.addrs.Store(cfg.ID, ln.Addr().String())
+	self := cfg.ID
+	g.addrs.Store(self, ln.Addr().String())
 	cfg.Listener = ln
 	cfg.Dial = func(ctx context.Context, id string) (net.Conn, error) {
 		addr, known := g.addrs.Load(id)
-		if !known {
+		if !known || g.isCutOff(self) || g.isCutOff(id) {
 			return nil, errUnreachable
 		}
 		return host.Dial(ctx, addr.(string))
@@ -96,13 +98,25 @@ func (g *group) config(i int) Config {
 
 var errUnreachable = errors.New("unreachable")
 
-// isolate cuts a replica off from the others until g.net.Heal, and breaks its connections, so that no request of before arrives later.
+// isolate breaks a replica's connections, and makes its dials and those to it fail until heal. A dial that merely waited would
+// deliver its old request afterwards.
 func (g *group) isolate(i int) {
+	g.cutOff.Store(g.ids[i], true)
 	name := g.hosts[i].Name()
 	g.net.Partition([]string{name})
 	for _, other := range g.hosts {
 		g.net.Break(name, other.Name())
 	}
+}
+
+func (g *group) heal() {
+	g.net.Heal()
+	g.cutOff.Clear()
+}
+
+func (g *group) isCutOff(id string) bool {
+	_, cut := g.cutOff.Load(id)
+	return cut
 }
 
 func (g *group) startReplica(i int) *peer {

@@ -127,7 +127,7 @@ func TestReplicaStopsIfItsLastEntryConflictsWithASnapshot(t *testing.T) {
 		}
 		leader.snapshotKeeping(t, minTrailing)
 		leader.commit(t, &placement.OpenLease{NodeID: "later"})
-		g.net.Heal()
+		g.heal()
 		time.Sleep(15 * time.Second)
 		if old.fsm.fatalError() == nil {
 			t.Fatalf("the replica is at index %d of %d, and has not stopped", old.table.Index(), leader.table.Index())

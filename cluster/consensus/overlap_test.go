@@ -68,7 +68,7 @@ func (g *laggingGroup) commitEntries(n int) {
 func (g *laggingGroup) sendUnanswered(index uint64) {
 	last := g.leader.table.Index()
 	g.losesAfter.Store(index)
-	g.net.Heal()
+	g.heal()
 	waitFor(g.t, "the follower to apply the entries", func() bool { return g.lagging.table.Index() >= last })
 	time.Sleep(100 * time.Millisecond)
 }

@@ -185,7 +185,7 @@ func TestReplicaJoinsIsPromotedDemotedAndRemoved(t *testing.T) {
 		g.isolate(late)
 		step(lead.Remove(ctx, d), a, b, c)
 		term := lead.Term()
-		g.net.Heal()
+		g.heal()
 		time.Sleep(4 * stableTiming().Election) // gives the removed replica time to start an election
 		if !lead.IsLeader() || lead.Term() != term {
 			t.Errorf("the leader of term %d is in term %d, leading: %v", term, lead.Term(), lead.IsLeader())
@@ -294,7 +294,7 @@ func TestLeaderWithoutAMajorityGetsNoTick(t *testing.T) {
 		}
 		next := g.waitLeader(lead)
 		next.commit(t, &placement.OpenLease{NodeID: "n"})
-		g.net.Heal()
+		g.heal()
 		g.waitConverged()
 	})
 }
@@ -311,7 +311,7 @@ func TestLeaderTracksContactWithFollowers(t *testing.T) {
 			at := lead.LastAck(g.ids[gone])
 			return !at.IsZero() && time.Since(at) > 300*time.Millisecond
 		})
-		g.net.Heal()
+		g.heal()
 		waitFor(t, "the leader to reach it again", func() bool { return time.Since(lead.LastAck(g.ids[gone])) < 100*time.Millisecond })
 		if at := g.peers[gone].LastAck(lead.cfg.ID); !at.IsZero() {
 			t.Errorf("a follower has contacts: %v", at)
