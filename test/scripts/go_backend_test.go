@@ -188,7 +188,12 @@ func (ask asker) handlers() sdk.Handlers {
 			return append([]byte(nil), content...), err // nil for an empty room
 		},
 		Request: func(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.Caller) {
-			o, _ := must(r, "request "+req.Header.Get("Name"))
+			source := ask
+			if actions := req.Header.Get("Actions"); actions != "" {
+				source = func(call) reply { return reply{Text: actions} }
+			}
+
+			o, _ := source.must(r, "request "+req.Header.Get("Name"))
 			if o.lingers {
 				<-req.Context().Done()
 				_, _ = must(r, "canceled "+req.Header.Get("Name"))

@@ -130,6 +130,9 @@ func (s *scenario) request(verb, name string, opts map[string]string) []wire.Fra
 	if key := opts["key"]; key != "" {
 		head.Headers = wire.AppendHeader(head.Headers, "Idempotency-Key", key)
 	}
+	if actions := opts["actions"]; actions != "" {
+		head.Headers = wire.AppendHeader(head.Headers, "Actions", actions)
+	}
 	if cookie := opts["cookie"]; cookie != "" {
 		user, head.Flags, head.Headers = "", wire.RequestAnonymous, wire.AppendHeader(head.Headers, "Cookie", cookie)
 	}
@@ -143,8 +146,9 @@ func (s *scenario) request(verb, name string, opts map[string]string) []wire.Fra
 const floodBatch = 500
 
 func (s *scenario) flood(count, status string, opts map[string]string) {
-	actions, user := fmt.Sprintf("status %s, padding %s", status, cmp.Or(opts["size"], "0")), opts["user"]
-	s.floodActions.Store(&actions)
+	// Each request brings its actions, because on a busy machine thousands of turns with the Node process take long.
+	opts["actions"] = fmt.Sprintf("status %s, padding %s", status, cmp.Or(opts["size"], "0"))
+	user := opts["user"]
 	for left, _ := strconv.Atoi(count); left > 0; left -= floodBatch {
 		var frames []wire.Frame
 		for i := range min(left, floodBatch) {

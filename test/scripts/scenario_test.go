@@ -45,9 +45,8 @@ type scenario struct {
 	lastFrame int           // the number of the event that the last step "frame" or "then" has taken
 	headers   sync.Map      // of the last complete response to each request, by its name
 
-	actions      chan string // for the handler that has started
-	watchesSave  atomic.Bool
-	floodActions atomic.Pointer[string]
+	actions     chan string // for the handler that has started
+	watchesSave atomic.Bool
 }
 
 func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
@@ -130,8 +129,6 @@ func (s *scenario) answer(c call, crashed chan struct{}) reply {
 		return s.store.answer(c, crashed)
 	case c.Name == "save" && !s.watchesSave.Swap(false):
 		return reply{}
-	case c.Name == "request flood":
-		return reply{Text: *s.floodActions.Load()}
 	}
 	s.events.add("handler", strings.TrimSpace(c.Name))
 	select {

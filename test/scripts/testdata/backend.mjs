@@ -43,10 +43,10 @@ function handlersOf(ask, optional, prefix) {
   function startTicks(room, ms) {
     const stop = room.every(ms, async () => (await obey(room, "tick")).stop && stop());
   }
-  async function obey(room, name) {
+  async function obey(room, name, actions) {
     const Name = name === "save" ? name : prefix + name;
     const response = { status: 200, padding: 0, stop: false, continue: false, linger: false };
-    for (const action of (await ask({ Op: "handler", Name })).Text.split(", ")) {
+    for (const action of (actions ?? (await ask({ Op: "handler", Name })).Text).split(", ")) {
       const [verb, argument, ...rest] = action.split(" ");
       if (verb === "add") room.data += argument;
       else if (verb === "clear") room.data = "";
@@ -72,7 +72,7 @@ function handlersOf(ask, optional, prefix) {
     return obey(room, name);
   }
   async function request(room, { headers, signal }) {
-    const name = headers.get("name"), { status, padding, linger } = await obey(room, `request ${name}`);
+    const name = headers.get("name"), { status, padding, linger } = await obey(room, `request ${name}`, headers.get("actions"));
     if (linger) {
       if (!signal.aborted) await once(signal, "abort");
       await obey(room, `canceled ${name}`);
