@@ -4,5 +4,5 @@
 // Each bug is a round with an app of its own, and all rounds of an SDK share one node and one clock. This command runs a single round, and
 // prints its logs:
 //
-//	go test ./test/badrelease -run /Go/ -round alarm -v
+//	go test -tags e2e ./test/badrelease -run /Go/ -round alarm -v
 package badrelease
