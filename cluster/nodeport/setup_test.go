@@ -27,8 +27,12 @@ func newTLS() *tls.Config { return must(trust.OpenIdentity("")).TLS() }
 // config returns a configuration that accepts any peer with a shared secret. The echo handler serves all connection kinds
 // except Raft.
 func config(network nodeport.Network, node string) nodeport.Config {
+	addr := "127.0.0.1:0"
+	if host, inMemory := network.(*memnet.Host); inMemory {
+		addr = host.Addr(0) // other hosts cannot reach its loopback address
+	}
 	return nodeport.Config{
-		Listener: must(network.Listen("127.0.0.1:0")), Network: network, Identity: must(trust.OpenIdentity("")), Keys: keys,
+		Listener: must(network.Listen(addr)), Network: network, Identity: must(trust.OpenIdentity("")), Keys: keys,
 		Claims: func() nodeport.Claims { return nodeport.Claims{NodeID: node} },
 		Serve:  map[nodeport.Kind]nodeport.Handler{nodeport.Control: echo, nodeport.Link: echo, nodeport.Join: echo},
 		Authorize: func(p nodeport.Peer) error {
