@@ -85,8 +85,8 @@ packages_of    = $(patsubst github.com/trunkline-edge/trunkline%,.%,$(shell go l
 UNIT_PACKAGES  = $(SLOW_PACKAGES) $(filter-out $(SLOW_PACKAGES) $(COVERED:%=./%) $(COVERED:%=./%/%),$(call packages_of,./...))
 
 # Outside of CI, Go's cache answers for unchanged packages. It cannot see what a test's programs read, but it sees that the test has
-# looked them up in PATH. So a new entry there makes those tests run each time.
-CACHED_TEST = env PATH="$$PATH:/nonexistent/$$RANDOM$$RANDOM" go test $(if $(CI),-count=1) -v
+# looked them up in PATH. So a new entry there makes those tests run each time. Fewer garbage collections save processor time.
+CACHED_TEST = env GOGC=400 PATH="$$PATH:/nonexistent/$$RANDOM$$RANDOM" go test $(if $(CI),-count=1) -v
 
 # Many tests wait for sockets or timers, so more packages run at once than a small machine has cores.
 unit: ## test the Go packages, except those of `make cover`

@@ -67,7 +67,7 @@ cluster: build ## test clusters of processes with network and disk faults (needs
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 3 -skip TestFakeTime ./test/cluster
 
 fake-time: ## run the fault scenarios with their time limits, and random faults, on whole clusters in fake time
-	@$(LOGGED) $(GO_TEST) -run TestFakeTime ./test/cluster
+	@$(LOGGED) env GOGC=400 $(GO_TEST) -run TestFakeTime ./test/cluster
 
 js-node: build $(JS_TOOLS) ## run the JavaScript tests that wait for a real node (needs root)
 	@$(LOGGED) unshare --net sh -c 'ip link set lo up && npm run --silent --prefix $(JS) test:node'
