@@ -165,7 +165,8 @@ func (p *goPackage) explain(pkg string, s step) (r result) {
 		if t.status != "FAIL" || t.hasFailedPart {
 			continue
 		}
-		f := failure{Name: t.name, Package: pkg, Message: summarize(t.lines()), Command: t.reproduce(pkg, s.command).String()}
+		lines := slices.Concat(t.output, t.parent.lines()) // a parent's long logs must not push the test's own message out
+		f := failure{Name: t.name, Package: pkg, Message: summarize(lines), Command: t.reproduce(pkg, s.command).String()}
 		if strings.Contains(f.Message, "race detected") {
 			f.Message += p.firstRace()
 		}

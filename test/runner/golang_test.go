@@ -84,3 +84,12 @@ func TestNarrowedCommandKeepsItsFlags(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestLogsOfAParentLeaveRoomForTheMessage(t *testing.T) {
+	logs := strings.Repeat("    process.go:1: log of node:\n"+strings.Repeat("        noise\n", 500), 4)
+	r := parseFailed("=== RUN   TestA\n" + logs + "=== RUN   TestA/b\n    a_test.go:1: the reason\n" + logs +
+		"--- FAIL: TestA (0.00s)\n    --- FAIL: TestA/b (0.00s)\nFAIL\nFAIL\tp\t0.1s")
+	if message := r.Failures[0].Message; !strings.HasPrefix(message, "    a_test.go:1: the reason") {
+		t.Errorf("got:\n%s", message)
+	}
+}
