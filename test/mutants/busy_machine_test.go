@@ -1,0 +1,10 @@
+package mutants
+
+// busyMachineMutants switch off rules that matter only when processor time is short. Fake time never lacks it, so each rule needs a test
+// that makes the shortage itself.
+var busyMachineMutants = []mutant{
+	{"a busy agent has time to notice an open port", "agent/process_port.go", "return time.Second", "return 20 * time.Millisecond", "agent", "BusyAgent"},
+	{"a slow handshake within a region opens no lanes", "edge/link/pool.go", " && !ls.link.sharesRegion", "", "edge/link", "BusySpell"},
+	{"JS: an unannounced message awaits nothing", "sdk/js/backend/sessions.js", "if (announcing) await", "if (trace.on) await", "trace", "no more promises"},
+	{"JS: only a returning client's first messages are essential", "sdk/js/backend/trace.js", "|| mayBeResent &&", `|| handler === "message" &&`, "trace", "returning client"},
+}
