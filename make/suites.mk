@@ -1,11 +1,14 @@
 # The steps of `make test-all`. Each can run alone.
 
 # Everything is installed and compiled first. The heavy steps then run one after the other, and the checks take the processor time
-# that they leave. Real-time suites run only beside each other, the longest first. The gate comes last, because it reads all logs.
+# that they leave. Real-time suites run only beside each other, the longest first. The crowded ones start so many processes
+# that they run alone. The gate comes last, because it reads all logs.
 HEAVY_STEPS     := race plain volume packages faults fake-time released
 REAL_TIME_STEPS := browser cluster node real deployments js-node transports compat-clustered world examples postgres s3 runtimes
+CROWDED_STEPS   := cluster real
 ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' \
-  '$(HEAVY_STEPS) | nice lint site-check | nice compile-suites vulncheck' '-j2 $(REAL_TIME_STEPS)' gate
+  '$(HEAVY_STEPS) | nice lint site-check | nice compile-suites vulncheck' \
+  '$(CROWDED_STEPS)' '-j2 $(filter-out $(CROWDED_STEPS),$(REAL_TIME_STEPS))' gate
 
 # At the lowest priority, a check may have to wait for all heavy steps.
 CHECK_TEST := $(GO_TEST) -timeout 1h
