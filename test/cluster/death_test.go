@@ -14,7 +14,7 @@ import (
 // about one election in 50 outlast the lease. The nodes are then unready, and messages wait, until their next renewal.
 //
 // An election finishes before the nodes' leases expire, so the nodes keep passing the load balancer's health check.
-func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
+func TestFakeTimeNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 	startInFakeTime(t, func(t *testing.T, w *scenario) {
 		leader := w.nodes.WaitLeader()
 		leader.Kill()
@@ -48,7 +48,7 @@ func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 }
 
 // A backend dies while the network loses packets. Other backends take over its rooms.
-func TestBackendsDieUnderLoss(t *testing.T) {
+func TestFakeTimeBackendsDieUnderLoss(t *testing.T) {
 	startInFakeTime(t, func(t *testing.T, w *scenario) {
 		l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
 		w.setLoss(0.02)

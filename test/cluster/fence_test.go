@@ -17,7 +17,7 @@ import (
 // the majority moves their rooms.
 //
 // Proves rule 1.4.
-func TestMinorityStopsBeforeItsRoomsMove(t *testing.T) {
+func TestFakeTimeMinorityStopsBeforeItsRoomsMove(t *testing.T) {
 	for _, kind := range []string{native, legacy} {
 		t.Run(kind, func(t *testing.T) {
 			startInFakeTime(t, func(t *testing.T, w *scenario) {

@@ -5,6 +5,7 @@ package cluster
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/netsim"
@@ -47,6 +48,10 @@ func newScenario(t *testing.T, nodeHosts []string, otherHosts ...string) *scenar
 
 // inFakeTime passes a scenario like that of newScenario to test, in a bubble. It calls t.Parallel.
 func inFakeTime(t *testing.T, nodeHosts, otherHosts []string, test func(*testing.T, *scenario)) {
+	// A bubble never idles, and would starve the goroutines of this program that forward the packets of processes.
+	if !strings.HasPrefix(t.Name(), "TestFakeTime") {
+		t.Fatal("begin the test's name with TestFakeTime, so that it runs in make fake-time and not beside processes")
+	}
 	t.Parallel()
 	seed := testenv.Seed(t)
 	bubble.Test(t, func(t *testing.T) { test(t, newScenarioWith(t, fakeTime{}, seed, nodeHosts, otherHosts)) })

@@ -12,7 +12,7 @@ import (
 
 // The leader loses its data directory twice. The first time, it restarts with --join and --bootstrap-expect and must rejoin.
 // The second time, it restarts without those flags and forms a new cluster, which must not affect the other nodes.
-func TestRebuiltMachine(t *testing.T) {
+func TestFakeTimeRebuiltMachine(t *testing.T) {
 	inFakeTime(t, oneRegion, nil, func(t *testing.T, w *scenario) {
 		bootstrap := []string{"--join", w.nodes[0].IP + "," + w.nodes[1].IP + "," + w.nodes[2].IP, "--bootstrap-expect", "3"}
 		for _, n := range w.nodes {

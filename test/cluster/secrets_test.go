@@ -24,7 +24,7 @@ import (
 // Rule 21.4: Every node can look up every login, even if the node that handled it is gone. A node catches up after an outage.
 //
 // A user identity must be replicated to the other nodes and survive their restarts.
-func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
+func TestFakeTimeLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 	startInFakeTime(t, func(t *testing.T, w *scenario) {
 		app := harness.NewApp("logins")
 		origin := w.randomNode()
@@ -115,7 +115,7 @@ func checkCannotJoin(t *testing.T, n *harness.Node) {
 // Rule membership.7: All nodes exclude a revoked node within 5 s.
 //
 // The other nodes close all their connections to a revoked node and prevent it from reconnecting.
-func TestRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
+func TestFakeTimeRevokedNodeIsOutWithinFiveSeconds(t *testing.T) {
 	startInFakeTime(t, func(t *testing.T, w *scenario) {
 		others, revoked := w.nodes[:2], w.nodes[2]
 		l := w.startWorkload(workloadConfig{backends: 2, players: 6, tunnels: others.TunnelAddrs(), clientNodes: others, roomsMayMove: true})

@@ -83,8 +83,10 @@ func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
 
 func startSoak(t *testing.T) *soak {
 	t.Helper()
+	hosts := []string{"b1", "b2", "b3", "b4", "b5", "c1", "c2", "c3", "c4"}
 	s := &soak{
-		scenario: newScenario(t, oneRegion, "b1", "b2", "b3", "b4", "b5", "c1", "c2", "c3", "c4"),
+		// It is not parallel. Beside other clusters, its reconnecting clients can keep the nodes from a quorum for good.
+		scenario: newScenarioWith(t, processes{t}, testenv.Seed(t), oneRegion, hosts),
 		plan:     planSoak(t), app: harness.NewApp("soak"), ledger: newSoakLedger(), faults: map[string]int{},
 	}
 	s.backendHosts, s.clientHosts = s.net.Hosts[3:8], s.net.Hosts[8:]

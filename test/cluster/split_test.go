@@ -16,7 +16,7 @@ import (
 //
 // The link between two followers is cut. The leader must relay it, and the cluster status must report that. Sessions that use
 // the link must get replies during the cut, and the link must return to the direct path afterwards.
-func TestSessionsSurviveACutLink(t *testing.T) {
+func TestFakeTimeSessionsSurviveACutLink(t *testing.T) {
 	startInFakeTime(t, func(t *testing.T, w *scenario) {
 		leader := w.nodes.WaitLeader()
 		followers := w.nodes.Running(leader)
