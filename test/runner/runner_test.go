@@ -110,7 +110,7 @@ func TestRunEndsWithEveryFailureAndItsCommand(t *testing.T) {
 	run.expect(true, "3 passed, 3 failed, 1 skipped").has("== passing took")
 	run.has("== passing took", "--- FAIL: lint (make)", "a.go needs make fmt", "make lint")
 	run.has("== passing took", "--- FAIL: build (broken)", "undefined: missing")
-	run.has("== passing took", "--- FAIL: TestTable/it's_(bad) (go ./sample)", "the table is laid", "the color is red")
+	run.has("== passing took", "--- FAIL: TestTable/it's_(bad) (go ./sample)", "the color is red", "the table is laid")
 	run.lacks("of a passing test")
 
 	run.reproduce("lint").has("a.go needs make fmt")
