@@ -171,7 +171,8 @@ func (c *conn) enqueue(p chunk) {
 		p.at = c.lastArrival
 	}
 	c.lastArrival = p.at
-	if p.blocked = !n.canCarry(c.peerHost, c.host, len(p.data)); p.blocked {
+	p.blocked = !n.canCarry(c.peerHost, c.host, len(p.data))
+	if p.blocked {
 		way.dropped++
 		c.markBlocked(time.Now())
 	}
