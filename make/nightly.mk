@@ -7,8 +7,8 @@ RELEASE_STEPS := simulation fuzz race-rest race-faults race-node hundred-nodes r
 # seventh of the scenarios, the mutants and the packages to repeat.
 DAY              ?= $(shell date -u +%u)
 NIGHTLY_SETTINGS  = env DAY=$(DAY) TRUNKLINE_DAY=$(DAY) SOAK_TIME=8m FUZZTIME=10s REPEAT=12
-NIGHTLY_STEPS    := process-scenarios daily-scenarios weekly random-faults simulation soak-messages race-rest mutants repeat fuzz \
-  older-releases compat
+NIGHTLY_STEPS    := process-scenarios daily-scenarios weekly soak-messages older-releases compat \
+  random-faults simulation race-rest mutants repeat fuzz
 
 WEEKLY_1 := terraform-modules terraform-openstack
 WEEKLY_2 := terraform-aws
