@@ -10,6 +10,13 @@ import { ClientSession } from "./kit-session.js";
 /** @import { Address } from "./kit-session.js" */
 
 /** @typedef {keyof typeof DECODERS} Format */
+/**
+ * @typedef {object} PlayerEvents
+ * @property {(message: Buffer) => void} message
+ * @property {() => void} gap messages from the backend may be missing
+ * @property {() => void} lost the backend has given up a message of the player
+ * @property {(end: CloseError) => void} close the session has ended
+ */
 
 export const DECODERS = {
   text: (/** @type {Buffer} */ data) => String(data),
@@ -74,6 +81,8 @@ export class Player {
   /** @type {Buffer[]} */
   #messages = [];
   #read = 0;
+  /** @type {{ [Name in keyof PlayerEvents]: Set<PlayerEvents[Name]> }} */
+  #listeners = { message: new Set(), gap: new Set(), lost: new Set(), close: new Set() };
   #session;
   #note;
   #journal;
@@ -92,7 +101,11 @@ export class Player {
       message: (data) => {
         this.#messages.push(data);
         this.#note(`received ${show(data)}`);
+        this.#listeners.message.forEach((listener) => listener(data));
       },
+      gap: () => this.#listeners.gap.forEach((listener) => listener()),
+      lost: () => this.#listeners.lost.forEach((listener) => listener()),
+      close: (end) => this.#listeners.close.forEach((listener) => listener(end)),
       note: this.#note,
       changed: () => journal.changed(),
     }, roster.markers);
@@ -102,6 +115,15 @@ export class Player {
   /** All messages so far, including those that `next` has returned or skipped. @returns {any[]} */
   get received() {
     return this.#messages.map(DECODERS[this.#format]);
+  }
+
+  /**
+   * Calls a listener at each later event, so that a test can run a client's own logic on this player.
+   * @template {keyof PlayerEvents} Name @param {Name} event @param {PlayerEvents[Name]} listener
+   */
+  on(event, listener) {
+    checkKeys("event", { [event]: true }, Object.keys(this.#listeners));
+    this.#listeners[event].add(listener);
   }
 
   /**

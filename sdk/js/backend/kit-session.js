@@ -12,9 +12,10 @@ import { HOST } from "./kit-node.js";
 /** @import { Socket } from "node:net" */
 /** @import { Frame } from "./codec.js" */
 /** @import { Markers } from "./kit-markers.js" */
+/** @import { PlayerEvents } from "./kit-player.js" */
 
 /** @typedef {{ port: number, app: string, room: string, token: string }} Address */
-/** @typedef {{ message(data: Buffer): void, note(event: string): void, changed(): void }} SessionEvents */
+/** @typedef {PlayerEvents & { note(event: string): void, changed(): void }} SessionEvents */
 
 /** A node closes a connection that stays silent. */
 const HEARTBEAT_MS = 5000;
@@ -145,10 +146,12 @@ export class ClientSession {
         return this.#resend(frame.seq);
       case GAP:
         this.#lastReceived = frame.seq - 1;
-        return this.#events.note("may have missed messages");
+        this.#events.note("may have missed messages");
+        return this.#events.gap();
       case LOST:
         this.#complete(frame.seq - 1);
-        return this.#events.note("was told that a message is lost");
+        this.#events.note("was told that a message is lost");
+        return this.#events.lost();
       case HEARTBEAT:
         return this.#write({ type: HEARTBEAT_ACK, seq: frame.seq });
       case CLOSE:
@@ -199,5 +202,6 @@ export class ClientSession {
     this.status = "closed";
     this.end = end;
     this.#events.note(`closed with code ${end.code} ${quote(end.message)}`);
+    this.#events.close(end);
   }
 }

@@ -30,12 +30,15 @@ export class Outbox {
     return this.#lastCounter;
   }
 
-  /** Throws if the outbox is full. @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch */
+  /** Throws unless this many further posts fit. @param {number} count @param {number} bytes the size of all their data */
+  checkSpace(count, bytes) {
+    if (this.#posts.size + count <= MAX_POSTS && this.#bytes + bytes <= MAX_BYTES) return;
+    const problem = `the room has ${this.#posts.size} unsent posts with ${this.#bytes} bytes, and the limits are ${MAX_POSTS} and 1 MiB`;
+    throw new DOMException(`post: ${problem}; post less, or see the log for a target that is unreachable`, "QuotaExceededError");
+  }
+
+  /** Adds a post for which there is space. @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch */
   add(target, data, epoch) {
-    if (this.#posts.size >= MAX_POSTS || this.#bytes + data.length > MAX_BYTES) {
-      const problem = `the room has ${this.#posts.size} unsent posts with ${this.#bytes} bytes, and the limits are ${MAX_POSTS} and 1 MiB`;
-      throw new DOMException(`post: ${problem}; post less, or see the log for a target that is unreachable`, "QuotaExceededError");
-    }
     this.#lastCounter++;
     this.#posts.add({ epoch, counter: this.#lastCounter, time: Date.now(), target, data });
     this.#bytes += data.length;

@@ -46,6 +46,14 @@ const isSlow = ({ began }) => performance.now() - began >= SLOW_TRY_MS;
 /** Returns the ID of a room, as a node computes it. @param {Buffer} app @param {string} name */
 const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
 
+/** Returns the bytes of a post, or throws if it is invalid. @param {string} target @param {Data} data */
+function checkPost(target, data) {
+  checkText("the target of a post", target, 1, MAX_TARGET);
+  const bytes = checkMessage(data, Infinity, "the data of a post");
+  if (bytes.length > MAX_POST) throw new RangeError(`a post of ${bytes.length} bytes exceeds the limit of 32 KiB: send it in parts`);
+  return bytes;
+}
+
 /** @param {Result} result */
 function explain({ status, code, body }) {
   if (status === 204) return "the target's backend is too old for posts; upgrade its SDK";
@@ -159,19 +167,29 @@ export class PostSender {
     return posts.some((post) => post.counter <= upTo && app && roomOf(app, post.target) === roomOf(app, target));
   }
 
+  /** Throws unless the room can make all of these posts. @param {{ target: string, data: Data }[]} posts */
+  check(posts) {
+    const sizes = posts.map(({ target, data }) => checkPost(target, data).length);
+    if (posts.length) this.#requireStore().outbox.checkSpace(posts.length, sizes.reduce((sum, size) => sum + size));
+  }
+
   /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
   post(target, data) {
-    const room = this.#room, { stored } = room;
-    checkText("the target of a post", target, 1, MAX_TARGET);
-    const bytes = checkMessage(data, Infinity, "the data of a post");
-    if (bytes.length > MAX_POST) throw new RangeError(`a post of ${bytes.length} bytes exceeds the limit of 32 KiB: send it in parts`);
+    const bytes = checkPost(target, data), stored = this.#requireStore();
+    stored.outbox.checkSpace(1, bytes.length);
+    stored.outbox.add(target, Buffer.from(bytes), this.#room.epoch);
+    stored.changed();
+    this.#pinAfterHandler(stored);
+  }
+
+  /** Returns the stored room, or throws if the room cannot post. */
+  #requireStore() {
+    const { stored, uplink } = this.#room;
     if (!stored) throw new Error("post: the backend has no store; set the option store");
     // A handler that has just lost its room may still post. Its event would otherwise count as failed.
     if (stored.closed) throw new Error("post: the room has left this backend; call post in a handler or in room.do");
-    if (!(room.uplink.tunnel.features & FEATURE_POSTS)) throw new Error(`post: ${OLD_NODE}`);
-    stored.outbox.add(target, Buffer.from(bytes), room.epoch);
-    stored.changed();
-    this.#pinAfterHandler(stored);
+    if (!(uplink.tunnel.features & FEATURE_POSTS)) throw new Error(`post: ${OLD_NODE}`);
+    return stored;
   }
 
   /** Lets the pin travel while the commit that will need it is not yet due. @param {StoredRoom} stored */

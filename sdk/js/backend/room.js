@@ -5,6 +5,7 @@ import { Room } from "./api.js";
 import { ROOM_STORE } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
 import { Committer } from "./commits.js";
+import { Confirmations } from "./confirmations.js";
 import { Deletion } from "./deletion.js";
 import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
@@ -89,6 +90,8 @@ export class RoomState {
     this.stored = router.store && new StoredRoom(this, router, router.store);
     /** @type {Committer | undefined} */
     this.commits = this.stored && new Committer(this, this.stored, router);
+    /** @type {Confirmations} */
+    this.confirmations = new Confirmations(this);
     /** @type {RoomSessions} */
     this.sessions = new RoomSessions(this, router);
     /** @type {Rejoins} */
@@ -405,6 +408,7 @@ export class RoomState {
   async #finish() {
     if (this.#unborn) await discard(this, this.#router.log);
     else if (this.#accepted && this.#initialized) await this.commits?.saveLast();
+    this.confirmations.end();
     if (!this.#initialized) return;
     if (this.trace.on) await this.trace.begin("release");
     try {

@@ -15,6 +15,7 @@ export { startApp } from "./kit-app.js";
 /** @typedef {import("./kit-app.js").TestOptions} TestOptions */
 /** @typedef {import("./kit-app.js").User} User */
 /** @typedef {import("./kit-player.js").Player} Player */
+/** @typedef {import("./kit-player.js").PlayerEvents} PlayerEvents */
 /** @typedef {import("./store.js").Bucket} Bucket */
 
 const LARGE_FILE = 5 << 20, WRITERS = 8;

@@ -47,6 +47,21 @@ export declare class Room<RoomData = any, SessionData = any> {
      */
     post(target: string, data: Data): void;
     /**
+     * Throws what `post` would throw for one of these posts after the earlier ones, but posts nothing. After the check, the same handler
+     * can make all of them.
+     * @param {{ target: string, data: Data }[]} posts
+     */
+    checkPosts(posts: {
+        target: string;
+        data: Data;
+    }[]): void;
+    /**
+     * Starts a commit as soon as possible, despite `saveEvery`, and waits until the store has the room's changes so far. That includes all
+     * changes of the running handler, so awaiting the result inside one of the room's handlers deadlocks. It needs the option `store`.
+     * @returns {Promise<boolean>} false if the room has left this backend without that commit, or is new and has accepted no caller
+     */
+    committed(): Promise<boolean>;
+    /**
      * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
      * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
      *

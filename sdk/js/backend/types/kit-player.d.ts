@@ -4,10 +4,32 @@ import type { CloseError } from "./checks.js";
 import type { Journal } from "./kit-journal.js";
 import type { Address } from "./kit-session.js";
 export type Format = keyof typeof DECODERS;
+export type PlayerEvents = {
+    message: (message: Buffer) => void;
+    /**
+     * messages from the backend may be missing
+     */
+    gap: () => void;
+    /**
+     * the backend has given up a message of the player
+     */
+    lost: () => void;
+    /**
+     * the session has ended
+     */
+    close: (end: CloseError) => void;
+};
 /** @import { CloseError, Data } from "./checks.js" */
 /** @import { Journal } from "./kit-journal.js" */
 /** @import { Address } from "./kit-session.js" */
 /** @typedef {keyof typeof DECODERS} Format */
+/**
+ * @typedef {object} PlayerEvents
+ * @property {(message: Buffer) => void} message
+ * @property {() => void} gap messages from the backend may be missing
+ * @property {() => void} lost the backend has given up a message of the player
+ * @property {(end: CloseError) => void} close the session has ended
+ */
 export declare const DECODERS: {
     text: (/** @type {Buffer} */ data: Buffer) => string;
     json: (/** @type {Buffer} */ data: Buffer) => any;
@@ -44,6 +66,11 @@ export declare class Player {
     });
     /** All messages so far, including those that `next` has returned or skipped. @returns {any[]} */
     get received(): any[];
+    /**
+     * Calls a listener at each later event, so that a test can run a client's own logic on this player.
+     * @template {keyof PlayerEvents} Name @param {Name} event @param {PlayerEvents[Name]} listener
+     */
+    on<Name extends keyof PlayerEvents>(event: Name, listener: PlayerEvents[Name]): void;
     /**
      * Waits for the next unread message. With `match`, it skips messages until one matches.
      * @param {string | RegExp | object | ((message: any) => unknown)} [match] a function, a pattern for the text, or an equal message

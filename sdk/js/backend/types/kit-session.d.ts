@@ -1,13 +1,13 @@
 import { CloseError } from "./checks.js";
 import type { Markers } from "./kit-markers.js";
+import type { PlayerEvents } from "./kit-player.js";
 export type Address = {
     port: number;
     app: string;
     room: string;
     token: string;
 };
-export type SessionEvents = {
-    message(data: Buffer): void;
+export type SessionEvents = PlayerEvents & {
     note(event: string): void;
     changed(): void;
 };

@@ -7,7 +7,9 @@ export declare class Outbox {
     constructor(stored?: StoredOutbox);
     get size(): number;
     get lastCounter(): number;
-    /** Throws if the outbox is full. @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch */
+    /** Throws unless this many further posts fit. @param {number} count @param {number} bytes the size of all their data */
+    checkSpace(count: number, bytes: number): void;
+    /** Adds a post for which there is space. @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch */
     add(target: string, data: Buffer, epoch: bigint): void;
     /** @param {Post} post */
     remove(post: Post): void;

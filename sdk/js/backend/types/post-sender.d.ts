@@ -53,6 +53,11 @@ export declare class PostSender {
     giveUp(target: string, upTo: number): void;
     /** Reports whether the store has a post that an operator has given up. @param {string} target @param {number} upTo */
     stillHas(target: string, upTo: number): boolean;
+    /** Throws unless the room can make all of these posts. @param {{ target: string, data: Data }[]} posts */
+    check(posts: {
+        target: string;
+        data: Data;
+    }[]): void;
     /** Adds a post to the room's next checkpoint. @param {string} target @param {Data} data */
     post(target: string, data: Data): void;
     /** Commits the room at once if it has posts, and reports whether it has. */

@@ -1,6 +1,7 @@
 import { RoomAlarm } from "./alarm.js";
 import { Room } from "./api.js";
 import { Committer } from "./commits.js";
+import { Confirmations } from "./confirmations.js";
 import { Deletion } from "./deletion.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
@@ -42,6 +43,8 @@ export declare class RoomState {
     stored: StoredRoom | undefined;
     /** @type {Committer | undefined} */
     commits: Committer | undefined;
+    /** @type {Confirmations} */
+    confirmations: Confirmations;
     /** @type {RoomSessions} */
     sessions: RoomSessions;
     /** @type {Rejoins} */

@@ -7,6 +7,7 @@ export type TestContext = import("./kit-app.js").TestContext;
 export type TestOptions = import("./kit-app.js").TestOptions;
 export type User = import("./kit-app.js").User;
 export type Player = import("./kit-player.js").Player;
+export type PlayerEvents = import("./kit-player.js").PlayerEvents;
 export type Bucket = import("./store.js").Bucket;
 /**
  * Rejects with an error that names each rule that a bucket breaks. It works in new folders named test-*, and deletes their files.
