@@ -4,7 +4,7 @@ import js from "@eslint/js";
 import globals from "globals";
 import { unchecked } from "./unchecked.js";
 
-const inBrowsers = ["console/**", "sdk/js/client/**"];
+const inBrowsers = ["console/**", "sdk/js/client/**", "sdk/js/rooms/page/**"];
 
 export default [
   { ignores: [".build", ".tools", "dist", "site/.vitepress/.temp", "sdk/js/*/codec.js", ...unchecked] },

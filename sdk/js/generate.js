@@ -1,11 +1,14 @@
-// Writes the generated files of both packages: a copy of codec.js, and the declarations in `types`. They are committed, so that a
-// package installs from a clone without a build. `npm run generate` runs this file, and a test checks that they are current.
+// Writes the generated files of the packages: the SDKs' copies of codec.js, and the declarations in `types`. They are committed, so that
+// a package installs from a clone without a build. `npm run generate` runs this file, and a test checks that they are current.
 
 import { spawnSync } from "node:child_process";
 import { readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-export const PACKAGES = ["client", "backend"];
+/** The packages that speak the wire protocol. */
+export const SDKS = ["client", "backend"];
+/** Each may depend on the declarations of the earlier ones. */
+export const PACKAGES = [...SDKS, "rooms"];
 
 /** Returns the absolute form of a path in sdk/js. @param {string[]} path */
 export const inSDK = (...path) => join(import.meta.dirname, ...path);
@@ -22,19 +25,22 @@ export function tsc(...args) {
   return stdout.trim().split(/\n(?=\S)/);
 }
 
+/** Returns the paths of all declarations within a folder. @param {string} folder */
+export const declarationsIn = (folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".d.ts")).sort();
+
 /** Writes the declarations of a package into a folder. @param {string} name @param {string} folder */
 export function declare(name, folder) {
   const flags = ["--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--skipLibCheck"]; // check.js checks the libraries
   const errors = tsc("-p", inSDK(name), ...flags, "--rootDir", inSDK(name), "--outDir", folder);
   if (errors.length) throw new Error(errors.join("\n"));
-  for (const file of readdirSync(folder).map((file) => join(folder, file))) { // typed arrays are generic only since TypeScript 5.7
+  for (const file of declarationsIn(folder).map((file) => join(folder, file))) { // typed arrays are generic only since TypeScript 5.7
     writeFileSync(file, readFileSync(file, "utf8").replace(/\b(Buffer|\w+Array)<ArrayBuffer(Like)?>/g, "$1"));
   }
 }
 
 if (realpathSync(process.argv[1]) === import.meta.filename) {
+  for (const name of SDKS) writeFileSync(inSDK(name, "codec.js"), codec());
   for (const name of PACKAGES) {
-    writeFileSync(inSDK(name, "codec.js"), codec());
     rmSync(inSDK(name, "types"), { recursive: true, force: true });
     declare(name, inSDK(name, "types"));
   }

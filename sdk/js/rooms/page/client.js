@@ -1,0 +1,76 @@
+// @trunkline/rooms/client calls typed rooms from a browser or from Node. It imports nothing of a game's backend but types.
+
+import { connect as connectSession, login, userOf } from "@trunkline/client";
+import { CallError, Refusal } from "../shared/errors.js";
+import { MAX_CALL } from "../shared/protocol.js";
+import { gameOf } from "./game.js";
+import { WINDOW } from "./link.js";
+/** @import { App, RoomOptions } from "@trunkline/client" */
+/** @import { Link } from "./link.js" */
+
+export { CallError, Refusal };
+
+/** @template Rooms @typedef {import("../shared/types.js").Game<Rooms>} Game */
+/** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
+/** @template R @typedef {import("../shared/types.js").View<R>} View */
+/** @typedef {import("../shared/types.js").Status} Status */
+
+/**
+ * The options of `connect` in @trunkline/client, of which none is required. `remember` is true by default in a browser. `version` is the
+ * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first.
+ * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number }} GameOptions
+ */
+
+/** The app of `trunkline dev`, whose ID a starter's deployment uses too. */
+const DEFAULT_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736";
+
+/**
+ * Completes the address of a game. The default node is the one that has served the page, or `trunkline dev` outside a browser. In a
+ * browser, a node may also be a path on the page's host.
+ * @param {Partial<App>} [address]
+ * @returns {App}
+ */
+export function locate({ nodes, app } = {}) {
+  const origin = globalThis.location?.origin ?? "http://localhost:8080", given = nodes || "/";
+  return { nodes: typeof given === "string" && given.startsWith("/") ? origin + given : given, app: app || DEFAULT_APP };
+}
+
+/**
+ * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
+ * @template Rooms
+ * @param {GameOptions} [options]
+ * @returns {Promise<Game<Rooms>>}
+ */
+export async function connect(options = {}) {
+  const { version, nickname, remember = "document" in globalThis, token: given } = options, address = locate(options);
+  const first = typeof given === "function" ? await given(false) : given ?? await login({ ...address, nickname, remember });
+  const token = given ?? (remember ? undefined : first); // the client renews a remembered login
+
+  /** @param {string} name @returns {import("./link.js").Dial} */
+  const dial = (name) => (link) => {
+    const keep = 2 * WINDOW * MAX_CALL; // so that `send` never throws
+    const session = connectSession({ ...options, ...address, remember, token, keep, room: name, version: String(version ?? "") });
+    forwardEvents(session, link);
+    return session;
+  };
+  return gameOf({ user: userOf(first), version, dial });
+}
+
+/** @param {ReturnType<typeof connectSession>} session @param {Link} link */
+function forwardEvents(session, link) {
+  const noteConnection = () => link.noteConnection(session.status === "connected", session.waiting);
+  session.on("message", (message) => link.receive(String(message)));
+  session.on("gap", () => link.sync());
+  session.on("lost", () => queueMicrotask(() => link.sync())); // the session may be about to report its end
+  session.on("waiting", noteConnection);
+  session.on("status", (_, why) => why?.final ? link.end(why.code, why.reason) : noteConnection());
+}
+
+/**
+ * Reports whether an error is a refusal. With the call that has thrown it, `error.code` has the type of that call's codes.
+ * @template {string} [Code=string]
+ * @param {unknown} error
+ * @param {{ readonly codes?: Code }} [call]
+ * @returns {error is Refusal<Code>}
+ */
+export const isRefusal = (error, call) => error instanceof Refusal; // eslint-disable-line no-unused-vars

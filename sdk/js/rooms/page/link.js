@@ -1,0 +1,210 @@
+import { CallError, Refusal } from "../shared/errors.js";
+import { copyJSON } from "../shared/json.js";
+import { apply } from "../shared/patch.js";
+import { MAX_CALL, REFUSED } from "../shared/protocol.js";
+/** @import { WaitReason } from "@trunkline/client" */
+/** @import { Down, Reply } from "../shared/protocol.js" */
+/** @import { Snapshot, Status } from "../shared/types.js" */
+
+/** A session in a room, which sends reliable messages. @typedef {{ send(text: string): unknown, close(): Promise<void> }} Connection */
+/** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
+/** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
+/** `n` is 0 until the call is sent. @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall */
+
+/** How many calls may be on their way. Later ones wait, so that the room need not keep more replies. */
+export const WINDOW = 64;
+const CLOSE_MS = 5000;
+/** A message's size without its call and input. */
+const ENVELOPE = 128;
+
+/** A page's side of the protocol, for one session in one room. */
+export class Link {
+  /** It is replaced at each change. @type {Snapshot} */
+  snapshot = { state: undefined, status: "connecting", waiting: undefined, error: undefined };
+  #page = (Math.random().toString(36) + Math.random().toString(36)).replaceAll("0.", "");
+  #dial;
+  #expected;
+  /** @type {Connection | undefined} */
+  #connection;
+  /** In the order in which they were made. @type {OpenCall[]} */
+  #calls = [];
+  #lastNumber = 0;
+  /** The number of the sync whose answer the page waits for, or 0. Patches and replies mean nothing until then. */
+  #awaitedSync = 0;
+  #isConnected = false;
+  #isOutdated = false;
+  /** @type {Promise<void> | undefined} */
+  #closing;
+  #onIdle = () => {};
+  /** The listeners of each event, and those of the snapshot under "". @type {Map<string, Set<(data?: any) => void>>} */
+  #listeners = new Map();
+  /** @type {{ resolve(view: unknown): void, reject(error: Error): void } | undefined} */
+  #join;
+  joined = new Promise((resolve, reject) => this.#join = { resolve, reject });
+
+  /** @param {Dial} dial @param {Expectation} expected */
+  constructor(dial, expected) {
+    this.#dial = dial;
+    this.#expected = expected;
+    this.joined.catch(() => {}); // the snapshot has the error too
+  }
+
+  get isClosing() {
+    return Boolean(this.#closing) || this.snapshot.status === "closed";
+  }
+
+  open() {
+    if (this.#connection) return;
+    this.#connection = this.#dial(this);
+    this.sync();
+    this.#sendCalls();
+  }
+
+  /** @param {string} event @param {(data?: any) => void} listener */
+  on(event, listener) {
+    const listeners = this.#listeners.get(event) ?? new Set();
+    this.#listeners.set(event, listeners.add(listener));
+    return () => void listeners.delete(listener);
+  }
+
+  /** @param {string} call @param {unknown} value @returns {Promise<unknown>} */
+  call(call, value) {
+    return new Promise((resolve, reject) => {
+      const input = copyJSON(value, "input");
+      if (new TextEncoder().encode(JSON.stringify([call, input])).length > MAX_CALL - ENVELOPE) throw new RangeError("input exceeds 256 KiB");
+      if (this.isClosing) throw notSent(call, this.snapshot.error);
+      this.#calls.push({ n: 0, call, input, resolve, reject });
+      this.#sendCalls();
+    });
+  }
+
+  close() {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  /** Asks for the whole view and the stored replies. Call it when messages may be missing. */
+  sync() {
+    if (this.snapshot.status !== "closed") this.#awaitedSync = this.#send({});
+  }
+
+  /** @param {string} text a message of the room */
+  receive(text) {
+    if (this.snapshot.status === "closed") return;
+    /** @type {Down} */
+    const { sync = 0, version, view, patches = [], events = [], replies = [] } = JSON.parse(text);
+    if (sync === this.#awaitedSync) {
+      this.#awaitedSync = 0;
+      if (sync) {
+        this.#expected.version ??= version;
+        this.#isOutdated = version !== this.#expected.version;
+      }
+      this.#show(view, patches);
+      this.#settle(replies, sync);
+    }
+    for (const [event, data] of this.#isOutdated ? [] : events) this.#emit(event, data);
+  }
+
+  /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
+  noteConnection(isConnected, waiting) {
+    if (this.snapshot.status === "closed") return;
+    this.#isConnected = isConnected;
+    this.#update({ waiting });
+  }
+
+  /** Call it when the session has ended for good. @param {number} code @param {string} reason */
+  end(code, reason) {
+    if (this.snapshot.status === "closed") return;
+    const refusal = code === REFUSED ? reason : reason === "Room deleted" && "deleted";
+    const error = refusal ? new Refusal(refusal) : code === 1000 && this.#closing ? undefined : new Error(reason || `Closed with code ${code}`);
+    for (const { n, call, reject } of this.#calls.splice(0)) {
+      reject(n ? new CallError("unknown", `the room has closed before it answered ${call}`, error) : notSent(call, error));
+    }
+    this.#join?.reject(error ?? new Error("the room is closed"));
+    this.#onIdle();
+    this.#update({ status: "closed", waiting: undefined, error });
+  }
+
+  async #close() {
+    let timer;
+    await new Promise((resolve) => {
+      this.#onIdle = () => resolve(null);
+      timer = setTimeout(resolve, CLOSE_MS);
+      if (!this.#calls.length) this.#onIdle();
+    });
+    clearTimeout(timer);
+    this.end(1000, "");
+    await this.#connection?.close();
+  }
+
+  /** @param {unknown} view @param {Down["patches"] & {}} patches */
+  #show(view, patches) {
+    let { state } = this.snapshot;
+    if (this.#isOutdated) this.#join?.reject(new Refusal("outdated"));
+    else state = patches.reduce((value, patch) => apply(value, patch), view === undefined ? state : view);
+    if (state !== undefined) this.#join?.resolve(state);
+    this.#update({ state });
+  }
+
+  /** A call before an answered sync has been handled, so it has a stored reply or none at all. @param {Reply[]} replies @param {number} sync */
+  #settle(replies, sync) {
+    this.#calls = this.#calls.filter(({ n, call, resolve, reject }) => {
+      const reply = n ? replies.find((each) => each.n === n) : undefined;
+      if (reply?.refused) reject(new Refusal(reply.refused, reply.detail));
+      else if (reply?.failed) reject(new CallError("failed", `${call} has thrown; see the backend's log`));
+      else if (reply) resolve(reply.value);
+      else if (n && n < sync) reject(new CallError("unknown", `the room has no reply to ${call}`));
+      else return true;
+    });
+    this.#sendCalls();
+    if (!this.#calls.length) this.#onIdle();
+  }
+
+  /** Calls wait for the first view, which shows that the room exists, takes the user, and has the page's version. */
+  #sendCalls() {
+    if (this.#isOutdated) {
+      for (const { reject } of this.#calls.filter(({ n }) => !n)) reject(new Refusal("outdated"));
+      this.#calls = this.#calls.filter(({ n }) => n);
+    }
+    if (!this.#connection) return;
+    for (const open of this.#calls.slice(0, WINDOW)) {
+      if (this.snapshot.state === undefined && open.call !== "create") return;
+      open.n ||= this.#send({ call: open.call, input: open.input });
+    }
+  }
+
+  /** Returns the message's number. @param {{ call?: string, input?: unknown }} content */
+  #send(content) {
+    this.#lastNumber++;
+    const n = this.#lastNumber, settled = (this.#calls[0]?.n || n) - 1;
+    this.#connection?.send(JSON.stringify({ page: this.#page, n, settled, ...content }));
+    return n;
+  }
+
+  /** @param {Partial<Snapshot>} changes */
+  #update(changes) {
+    const before = this.snapshot, next = { ...before, ...changes };
+    /** @type {Status} */
+    const whileOpen = this.#isOutdated ? "outdated" : next.state === undefined ? "connecting" : this.#isConnected ? "connected" : "reconnecting";
+    if (next.status !== "closed") next.status = whileOpen;
+    if (next.state === before.state && next.status === before.status && next.waiting === before.waiting) return;
+    this.snapshot = next;
+    this.#emit("");
+  }
+
+  /** @param {string} event @param {unknown} [data] */
+  #emit(event, data) {
+    for (const listener of [...this.#listeners.get(event) ?? []]) {
+      try {
+        listener(data);
+      } catch (error) { // the page's error must not keep a call from its reply
+        queueMicrotask(() => {
+          throw error;
+        });
+      }
+    }
+  }
+}
+
+/** @param {string} call @param {Error | undefined} cause why the room is closed */
+const notSent = (call, cause) => cause instanceof Refusal ? cause : new CallError("failed", `cannot call ${call}: ${cause?.message ?? "the room is closed"}`, cause);

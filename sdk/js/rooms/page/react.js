@@ -1,0 +1,92 @@
+// The React hook. Only this file imports React, which is an optional peer of the package.
+
+import { useMemo, useSyncExternalStore } from "react";
+import { linkMakers, withAnyName } from "./game.js";
+/** @import { Entrance } from "../shared/types.js" */
+/** @import { Link } from "./link.js" */
+
+/** @template R @typedef {import("../shared/types.js").UsedRoom<R>} UsedRoom */
+
+/** A component's membership of one room. It is connected while React subscribes to it, so rendering has no effects. */
+class Membership {
+  #makeLink;
+  #link;
+  /** @type {(() => void) | undefined} */
+  #notify;
+  /** Each passes an event's listener on to a link, and returns how to stop that. @type {Map<(link: Link) => () => void, () => void>} */
+  #listeners = new Map();
+  /** The room's calls, which stay the same functions across renders. @type {Map<string, unknown>} */
+  #calls = new Map();
+
+  /** @param {() => Link} makeLink */
+  constructor(makeLink) {
+    this.#makeLink = makeLink;
+    this.#link = makeLink();
+    this.#listen((link) => link.on("", () => this.#notify?.()));
+  }
+
+  snapshot = () => this.#link.snapshot;
+
+  /** @param {() => void} notify */
+  subscribe = (notify) => {
+    this.#notify = notify;
+    this.#link.open();
+    return () => {
+      this.#notify = undefined;
+      // StrictMode subscribes again at once, and the cleanup of another effect may still call.
+      queueMicrotask(this.#leaveUnlessMounted);
+    };
+  };
+
+  /** @param {string} event @param {(data: unknown) => void} listener */
+  #on = (event, listener) => this.#listen((link) => link.on(event, listener));
+
+  /** @param {object} snapshot */
+  offer(snapshot) {
+    return withAnyName({ ...snapshot, on: this.#on }, (name) => (/** @type {unknown} */ input) => this.#call(name, input), this.#calls);
+  }
+
+  /** A call before the mount or after it joins the room for itself. @param {string} name @param {unknown} input */
+  #call(name, input) {
+    this.#link.open();
+    return this.#link.call(name, input).finally(this.#leaveUnlessMounted);
+  }
+
+  /** @param {(link: Link) => () => void} attach */
+  #listen(attach) {
+    this.#listeners.set(attach, attach(this.#link));
+    return () => {
+      this.#listeners.get(attach)?.();
+      this.#listeners.delete(attach);
+    };
+  }
+
+  /** A hidden component may be shown again, and then joins with the next link. */
+  #leaveUnlessMounted = () => {
+    if (this.#notify) return;
+    void this.#link.close();
+    this.#link = this.#makeLink();
+    for (const [attach, stop] of this.#listeners) {
+      stop();
+      this.#listeners.set(attach, attach(this.#link));
+    }
+  };
+}
+
+/**
+ * Keeps a component in a room while it is mounted, and renders it again when the room changes. The calls and `on` stay the same functions
+ * until the ID changes.
+ * @template R
+ * @param {Entrance<R>} kind such as `game.match`
+ * @param {string} [id]
+ * @returns {UsedRoom<R>}
+ */
+export function useRoom(kind, id = "") {
+  const membership = useMemo(() => {
+    const makeLink = linkMakers.get(kind);
+    if (!makeLink) throw new TypeError("invalid kind: write useRoom(game.match, id), without calling game.match");
+    return new Membership(() => makeLink(id));
+  }, [kind, id]);
+  const snapshot = useSyncExternalStore(membership.subscribe, membership.snapshot, membership.snapshot);
+  return useMemo(() => membership.offer(snapshot), [membership, snapshot]);
+}

@@ -1,0 +1,51 @@
+/** @import { Host } from "./host.js" */
+
+/** After a load, the time in which the room's users can return with the calls that they have made during the outage. */
+const RETURN_MS = 3000;
+/** The pause after an exception doubles between these limits. */
+const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 60_000;
+
+/** Runs a typed room's `alarm`, and tries it again after an exception. The SDK's own retry would reload the room. */
+export class Alarm {
+  /** Until then, the alarm waits for the users of the room's last backend. A move that was made in time thus beats its deadline. */
+  heldUntil;
+  #host;
+  #pause = FIRST_RETRY_MS;
+
+  /** @param {Host} host */
+  constructor(host) {
+    this.#host = host;
+    this.heldUntil = host.record.online.length ? Date.now() + RETURN_MS : 0;
+  }
+
+  /** @param {number} retries the SDK's count of the runs that have crashed a backend. A new time would reset it */
+  async fire(retries) {
+    const host = this.#host, { room, record, instance } = host;
+    if (Date.now() < this.heldUntil && !retries) {
+      room.setAlarm(this.heldUntil);
+      return;
+    }
+    if (record.phase === "deleted") {
+      host.publisher.flush();
+      room.delete();
+      return;
+    }
+
+    try {
+      await host.run({ name: "alarm", action: () => this.#call(instance.object) });
+      this.#pause = FIRST_RETRY_MS;
+    } catch (error) {
+      room.setAlarm(Date.now() + this.#pause);
+      this.#pause = Math.min(2 * this.#pause, MAX_RETRY_MS);
+      throw error;
+    } finally {
+      host.publish(); // a view may show `alarmAt`
+    }
+  }
+
+  /** @param {{ alarm?(): unknown }} object */
+  #call(object) {
+    if (!object.alarm) throw new Error("an earlier release has set the alarm, but the class has no function alarm; add it");
+    return object.alarm();
+  }
+}

@@ -1,0 +1,64 @@
+// The messages of pages.
+
+import { CloseError } from "@trunkline/backend";
+import { Refusal } from "../shared/errors.js";
+import { checkJSON } from "../shared/json.js";
+import { MAX_CALL, REFUSED } from "../shared/protocol.js";
+/** @import { StandardSchemaV1 } from "@standard-schema/spec" */
+/** @import { Session } from "@trunkline/backend" */
+/** @import { Outcome, Up } from "../shared/protocol.js" */
+/** @import { Host } from "./host.js" */
+
+const PAGE = /^[\w-]{1,40}$/;
+
+/** Answers a sync, or runs a call. The SDK passes each message once, and commits the reply with its effect. @param {Host} host @param {Session} session @param {Buffer} data */
+export async function receiveMessage(host, session, data) {
+  const { page, n, settled, call, input } = decode(data), { user } = session, { replies } = host.record;
+  replies.confirm(user, page, settled);
+  if (call === undefined) return host.publish({ session, sync: n, replies: replies.of(user, page) });
+
+  /** @type {Outcome} */
+  let outcome = { failed: true };
+  try {
+    outcome = await runCall(host, session, call, input);
+  } finally { // a refusal and a failure are kept too, because a second run could end otherwise
+    const reply = { n, ...outcome };
+    replies.add(user, page, reply);
+    host.publish({ session, replies: [reply] });
+  }
+}
+
+/** @param {Buffer} data @returns {Up} */
+function decode(data) {
+  let message;
+  try {
+    if (data.length <= MAX_CALL) message = JSON.parse(String(data));
+  } catch { /* the check below fails */ }
+  const { page, n, settled } = message ?? {};
+  if (typeof page === "string" && PAGE.test(page) && Number.isSafeInteger(n) && Number.isSafeInteger(settled)) return message;
+  throw new CloseError(REFUSED, "invalid-message");
+}
+
+/** @param {Host} host @param {Session} session @param {string} name @param {unknown} input @returns {Promise<Outcome> | Outcome} */
+function runCall(host, { user, name: userName }, name, input) {
+  const { instance, record } = host, call = instance.calls.get(name);
+  if (!call) return { refused: "unknown-call" };
+  if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" }; // she has not passed `join`
+
+  const action = async () => call.run(call.schema && await validate(call.schema, input));
+  return host.runIfPresent({ name, action, caller: { user, name: userName }, returns: true });
+}
+
+/** @param {StandardSchemaV1} schema @param {unknown} input */
+async function validate(schema, input) {
+  try {
+    checkJSON(input, "input"); // a schema may let any key and any depth pass
+  } catch (error) {
+    throw new Refusal("invalid-input", /** @type {Error} */ (error).message);
+  }
+
+  const result = await schema["~standard"].validate(input);
+  if (!result.issues) return result.value;
+  const [{ path = [], message }] = result.issues, keys = path.map((part) => String(typeof part === "object" ? part.key : part));
+  throw new Refusal("invalid-input", `${["input", ...keys].join(".")}: ${message}`);
+}

@@ -1,0 +1,71 @@
+import { CloseError } from "@trunkline/backend";
+import { REFUSED, nameOf } from "../shared/protocol.js";
+import { Alarm } from "./alarm.js";
+import { answer } from "./ask.js";
+import { receiveMessage } from "./calls.js";
+import { Host } from "./host.js";
+import { Kind } from "./kind.js";
+import { receiveFailure, receivePost } from "./posts.js";
+import { Presence } from "./presence.js";
+/** @import { Handlers, Room } from "@trunkline/backend" */
+/** @import { RoomClass } from "../shared/types.js" */
+
+/** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
+/** The `room.data` of a typed room. @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded */
+
+/**
+ * Returns the handlers of a game, for `serve` of @trunkline/backend. That needs the option `store`.
+ * @param {Rooms} rooms
+ * @returns {{ kinds: Record<string, Handlers> }}
+ */
+export function handlersOf(rooms) {
+  if (typeof rooms !== "object" || !rooms) throw new TypeError("missing rooms: pass an object with a class for each kind, such as { lobby: Lobby }");
+  /** @type {Map<RoomClass, string>} */
+  const names = new Map();
+  for (const [name, Class] of Object.entries(rooms)) {
+    if (typeof Class !== "function") continue;
+    if (names.has(Class)) throw new TypeError(`the kinds ${names.get(Class)} and ${name} have the same class; give one of them a subclass`);
+    names.set(Class, name);
+  }
+
+  const kinds = Object.entries(rooms).map(([name, kind]) => [name, typeof kind === "function" ? handlersOfKind(new Kind(name, kind, names)) : kind]);
+  return { kinds: Object.fromEntries(kinds) };
+}
+
+/** @param {Kind} kind @returns {Handlers<Loaded>} */
+function handlersOfKind(kind) {
+  return {
+    create() {
+      throw new CloseError(REFUSED, `a typed room has a name; join "${kind.name}:ID"`);
+    },
+    load: (room) => load(kind, room),
+    save: ({ data }) => data.host.record.encode(),
+    join: ({ data }, session) => data.presence.join(session),
+    leave: ({ data }, session) => data.presence.leave(session),
+    rejoined: ({ data }) => data.presence.dropAbsent(),
+    async message({ data }, session, message) {
+      await receiveMessage(data.host, session, message);
+      if (kind.needsCreate) await data.presence.admitWaiting();
+    },
+    async post({ data }, post, { from }) {
+      await receivePost(data.host, post, from);
+      if (kind.needsCreate) await data.presence.admitWaiting();
+    },
+    ...kind.hasPostFailed && { postFailed: ({ data }, failure) => receiveFailure(data.host, failure) },
+    request: ({ data }, request, caller) => answer(data.host, request, caller),
+    alarm: ({ data }, { retries }) => data.alarm.fire(retries),
+    // A function that throws has changed nothing, so the room needs no reload. Only a reload makes the SDK repeat `postFailed`.
+    error: (_room, _error, { handler }) => handler === "postFailed" ? "reload" : "continue",
+  };
+}
+
+/** @param {Kind} kind @param {Room<Loaded>} room */
+function load(kind, room) {
+  const id = room.name.slice(kind.name.length + 1);
+  if (room.name !== nameOf(kind.name, id)) throw new CloseError(REFUSED, "not-found"); // "lobby:" would be a second "lobby"
+
+  const host = new Host(kind, room, id), { record, instance } = host;
+  room.data = { host, presence: new Presence(host), alarm: new Alarm(host) };
+  if (!kind.tickEvery) return;
+  room.every(kind.tickEvery, (elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed) }));
+}

@@ -1,0 +1,152 @@
+import { Refusal } from "../shared/errors.js";
+import { checkJSON, copyJSON } from "../shared/json.js";
+import { askRoom } from "./ask.js";
+import { Publisher } from "./publisher.js";
+import { RoomRecord } from "./record.js";
+import { Run } from "./run.js";
+/** @import { Room } from "@trunkline/backend" */
+/** @import { Outcome } from "../shared/protocol.js" */
+/** @import { Kind } from "./kind.js" */
+/** @import { Change } from "./publisher.js" */
+/** @import { Caller, Moment, Surroundings } from "./run.js" */
+
+/**
+ * @typedef {object} Step
+ * @property {string} name the function's, for the log
+ * @property {() => unknown} action
+ * @property {Caller} [caller]
+ * @property {readonly string[]} [online] replaces the room's list if the function succeeds
+ * @property {boolean} [returns] whether the caller gets the result
+ * @property {"read" | "write"} [access]
+ */
+
+/** The size limit of a call's result as JSON, in bytes. Results are saved, unlike the answers to other rooms. */
+const MAX_RESULT = 32 << 10;
+const MAX_DETAIL = 1000;
+
+/** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
+export class Host {
+  #surroundings;
+  #hasReportedLateUse = false;
+
+  /** Throws if the room cannot be loaded. @param {Kind} kind @param {Room} room @param {string} id */
+  constructor(kind, room, id) {
+    this.kind = kind;
+    this.room = room;
+    /** @type {Surroundings} */
+    this.#surroundings = {
+      nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
+      nameOfEvent: (event) => this.instance.eventNames.get(event) ?? "",
+      sessions: () => room.sessions,
+      ask: (target, question) => askRoom(room, target, question),
+      runAfterEnd: () => this.#runAfterEnd(),
+    };
+    this.instance = kind.instantiate(id, this.#surroundings);
+    this.record = new RoomRecord(kind, this.instance, room.saved);
+    this.publisher = new Publisher(room, kind.version, {
+      viewOf: (moment, user, before) => this.#viewOf(moment, user, before),
+      report: (error) => this.report(error),
+    });
+  }
+
+  /** @returns {Moment} */
+  get #moment() {
+    return { state: this.record.state, online: this.record.online, alarmAt: this.room.alarm };
+  }
+
+  /**
+   * Runs a function. It throws if the function has thrown, and the room is then unchanged, as after a refusal.
+   * @param {Step} step
+   * @returns {Promise<Outcome>}
+   */
+  async run({ name, action, caller = {}, online = this.record.online, returns = false, access = "write" }) {
+    const run = new Run(this.#surroundings, { ...this.#moment, online }, caller, access);
+    try {
+      const result = await run.enter(action);
+      if (result instanceof Refusal) return outcomeOf(result);
+      const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts, which end with the run
+      if (access === "write") this.#apply(run, value);
+      return { value };
+    } catch (error) {
+      if (error instanceof Refusal) return outcomeOf(error);
+      throw this.#describe(name, access, error);
+    } finally {
+      run.hasEnded = true;
+    }
+  }
+
+  /** Like `run` for a call or a post, which may create the room, and cannot reach one that does not exist. @param {Step} step */
+  async runIfPresent(step) {
+    const { record } = this, creates = step.name === "create" && step.access !== "read";
+    if (record.phase === "deleted") return { refused: "deleted" };
+    if (record.phase === "missing" && !creates) return { refused: "not-found" };
+    if (record.phase === "present" && creates && this.kind.needsCreate) return { refused: "exists" };
+
+    const outcome = await this.run(step);
+    if (record.phase === "missing" && !outcome.refused) record.phase = "present";
+    return outcome;
+  }
+
+  /** Shows the pages the room as it is now, once that is committed. @param {Omit<Change, "moment">} [extra] */
+  publish(extra) {
+    this.publisher.add({ moment: this.#moment, ...extra });
+  }
+
+  /** Passes on an exception that no handler can throw, so that the log, a rollout and the test kit learn of it. @param {unknown} error */
+  report(error) {
+    void this.room.do(() => {
+      throw error;
+    });
+  }
+
+  /** Whatever can throw comes before the first change. @param {Run} run @param {unknown} result */
+  #apply(run, result) {
+    const { room, record } = this, before = this.#moment, state = run.finishState();
+    if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
+      throw new RangeError("the result exceeds the limit of 32 KiB; show large data in the view");
+    }
+    const movesAlarm = run.alarmAt !== before.alarmAt;
+    if (movesAlarm && run.alarmAt !== null && !this.instance.object.alarm) throw new Error("alarmAt is set, but the class has no function alarm; add it");
+    room.checkPosts(run.posts);
+    // The alarm of a deleted room removes it from the store.
+    if (run.isDeleting || movesAlarm) room.setAlarm(run.isDeleting ? Date.now() : run.alarmAt);
+
+    for (const { target, data } of run.posts) room.post(target, data);
+    record.state = state;
+    record.online = run.online;
+    if (run.isDeleting) record.phase = "deleted";
+
+    const showsChange = state !== before.state || run.online !== before.online || movesAlarm;
+    if (showsChange || run.events.length || run.posts.length) this.publish({ events: run.events });
+  }
+
+  /** @param {Moment} moment @param {string} user @param {unknown} before the user's last view */
+  #viewOf(moment, user, before) {
+    const run = new Run(this.#surroundings, moment, { user }, "read");
+    try {
+      return checkJSON(run.enter(() => this.instance.object.view?.()), "view", before) ?? null;
+    } catch (error) {
+      throw this.#describe("view", "read", error);
+    } finally {
+      run.hasEnded = true;
+    }
+  }
+
+  /** An exception in a timer would end the process, so late code gets a copy of the room, and the log gets the exception. */
+  #runAfterEnd() {
+    if (!this.#hasReportedLateUse) {
+      this.report(new Error(`${this.kind.name}: code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer`));
+    }
+    this.#hasReportedLateUse = true;
+    return new Run(this.#surroundings, this.#moment, {}, "write");
+  }
+
+  /** @param {string} name @param {"read" | "write"} access @param {unknown} cause */
+  #describe(name, access, cause) {
+    const what = `${this.kind.name}.${name}${access === "read" ? ", which may only read," : ""}`;
+    return new Error(`${what} has thrown, and has changed nothing${cause instanceof Error ? `: ${cause.message}` : ""}`, { cause });
+  }
+}
+
+/** @param {Refusal} refusal @returns {Outcome} */
+const outcomeOf = ({ code, message }) => ({ refused: code, detail: message === code ? undefined : message.slice(0, MAX_DETAIL) });

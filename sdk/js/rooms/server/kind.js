@@ -1,0 +1,101 @@
+import { nameOf } from "../shared/protocol.js";
+import { Call, Room, RoomEvent, construct } from "./room.js";
+import { adopt, runOf } from "./run.js";
+/** @import { Definition, RoomClass } from "../shared/types.js" */
+/** @import { Surroundings } from "./run.js" */
+
+/** The functions that only this package calls. */
+const HOOKS = ["migrate", "view", "join", "leave", "alarm", "tick", "postFailed"];
+/** A page has these names beside a room's calls, and beside a game's kinds. */
+const TAKEN_BY_HANDLES = ["state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
+const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];
+const DEFAULT_TICK_MS = 1000;
+
+/** One typed kind of room: what its class declares, checked when the backend starts. */
+export class Kind {
+  #Class;
+  #all;
+
+  /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
+  constructor(name, Class, all) {
+    if (!(Class.prototype instanceof Room)) throw new TypeError(`the kind ${name} must be a class that extends Room, or an object with handlers`);
+    if (isTaken(name, TAKEN_BY_GAMES)) throw new TypeError(`a kind cannot have the name ${name}, which pages use for something else; rename it`);
+    this.name = name;
+    this.#Class = Class;
+    this.#all = all;
+
+    const sample = construct(Class, "");
+    checkMembers(Class.name, sample);
+    this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
+    /** It is 0 for a kind without ticks. */
+    this.tickEvery = sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0;
+    this.hasPostFailed = Boolean(sample.postFailed);
+    /** Whether its rooms exist only after `create`. */
+    this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;
+  }
+
+  /** Returns the name of another room of the game. @param {RoomClass} Class @param {string} id */
+  nameOfRoom(Class, id) {
+    const kind = this.#all.get(Class);
+    if (!kind) throw new TypeError(`the class ${Class?.name} is no kind of this backend; add it to the rooms`);
+    return nameOf(kind, id);
+  }
+
+  /** @param {string} id @param {Surroundings} surroundings */
+  instantiate(id, surroundings) {
+    return new Instance(construct(this.#Class, id), surroundings);
+  }
+}
+
+/** The object of one loaded room, with the functions that each sort of caller can reach. */
+export class Instance {
+  /** @type {Map<unknown, Call<unknown, unknown>>} */
+  calls = new Map();
+  /** @type {Map<object, string>} */
+  eventNames = new Map();
+
+  /** @param {Room & Definition} object @param {Surroundings} surroundings */
+  constructor(object, surroundings) {
+    this.object = object;
+    this.firstState = object.state ?? {};
+    for (const [name, member] of Object.entries(object)) {
+      if (member instanceof Call) this.calls.set(name, member);
+      if (member instanceof RoomEvent) this.eventNames.set(member, name);
+    }
+    for (const member of [object, ...this.eventNames.keys()]) adopt(member, surroundings);
+
+    Object.defineProperty(object, "state", {
+      get: () => runOf(object).state,
+      set: (state) => void (runOf(object).state = state),
+    });
+    Object.freeze(object); // any other field would be neither saved nor undone
+  }
+
+  /** Returns a method for other rooms, or throws. A later release may bring it. @param {unknown} name @returns {(...args: unknown[]) => unknown} */
+  method(name) {
+    const isReachable = typeof name === "string" && !(name in Room.prototype) && !HOOKS.includes(name);
+    const method = isReachable && Reflect.get(this.object, name);
+    if (typeof method !== "function") throw new TypeError(`the room has no method ${JSON.stringify(name)} for other rooms`);
+    return method.bind(this.object);
+  }
+}
+
+/** @param {string} name @param {string[]} names */
+const isTaken = (name, names) => names.includes(name) || name in Object.prototype;
+
+/** @param {string} name @param {unknown} value */
+function checkCount(name, value) {
+  if (typeof value === "number" && Number.isInteger(value) && value >= 1) return value;
+  throw new RangeError(`invalid ${name} ${value}: use a whole number from 1`);
+}
+
+/** @param {string} className @param {object} object */
+function checkMembers(className, object) {
+  for (const [name, member] of Object.entries(object)) {
+    const hidesBase = name in Room.prototype;
+    if (hidesBase || member instanceof Call && (isTaken(name, TAKEN_BY_HANDLES) || HOOKS.includes(name))) {
+      const advice = name === "alarmAt" ? "assign it in a function, such as join" : "rename it";
+      throw new TypeError(`${className} cannot have its own ${name}, because that name has a meaning in all rooms; ${advice}`);
+    }
+  }
+}

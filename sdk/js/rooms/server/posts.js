@@ -1,0 +1,48 @@
+// The posts that reach a typed room, and the failures of its own.
+
+import { CloseError } from "@trunkline/backend";
+import { REFUSED } from "../shared/protocol.js";
+import { encodeUse } from "./run.js";
+/** @import { PostFailure } from "@trunkline/backend" */
+/** @import { FailedPost } from "../shared/types.js" */
+/** @import { Host } from "./host.js" */
+
+const TRY_LATER = 4100;
+
+/** Reads `["method", argument, ...]`, and returns undefined for anything else. @param {string} text */
+export function decodeUse(text) {
+  try {
+    const use = JSON.parse(text);
+    return Array.isArray(use) && typeof use[0] === "string" ? { method: use[0], args: use.slice(1) } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** An exception asks the sender for another try. The SDK's own retry would reload the room. @param {Host} host @param {Buffer} data @param {string} from */
+export async function receivePost(host, data, from) {
+  const use = decodeUse(String(data));
+  if (!use) throw new CloseError(REFUSED, 'a post to a typed room must be ["method", argument, ...]');
+  if (host.record.phase === "deleted") throw new CloseError(TRY_LATER, "the room is being deleted"); // its successor gets the post
+
+  const { method, args } = use, { object } = host.instance, isOwnFailure = method === "postFailed" && from === host.room.name;
+  const action = () => isOwnFailure ? object.postFailed?.(args[0]) : host.instance.method(method)(...args);
+  const { refused } = await host.runIfPresent({ name: method, action, caller: { from } }).catch((error) => {
+    host.report(error);
+    throw new CloseError(TRY_LATER, `${method} has thrown; see the log of the target's backend`);
+  });
+  if (refused && !isOwnFailure) throw new CloseError(REFUSED, refused);
+}
+
+/** After an exception, the room posts the failure to itself, so that it is tried again like a post. @param {Host} host @param {PostFailure} failure */
+export async function receiveFailure(host, { target, data, reason, detail }) {
+  /** @type {FailedPost} */
+  const failed = { target, reason, detail, ...decodeUse(String(data)) ?? { method: "", args: [String(data)] } };
+  const retry = encodeUse("postFailed", [failed]); // before the function can change it
+  try {
+    await host.runIfPresent({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed) });
+  } catch (error) {
+    host.report(error);
+    host.room.post(host.room.name, retry); // if that throws too, the SDK reloads the room and tries again
+  }
+}

@@ -1,0 +1,97 @@
+import { CloseError } from "@trunkline/backend";
+import { REFUSED } from "../shared/protocol.js";
+/** @import { Session } from "@trunkline/backend" */
+/** @import { Host } from "./host.js" */
+
+const TRY_LATER = 4100;
+/** How long a page waits for the `create` of a missing room. A lobby's reply may reach the page before its post reaches the room. */
+const CREATE_WAIT_MS = 5000;
+
+/** Turns a room's sessions into users who join and leave. The list of those users is saved, so a crash neither repeats a join nor loses a leave. */
+export class Presence {
+  #host;
+  /** The sessions in a missing room, with the timers that end their wait. @type {Map<Session, NodeJS.Timeout>} */
+  #waiting = new Map();
+
+  /** @param {Host} host */
+  constructor(host) {
+    this.#host = host;
+  }
+
+  /** Throws a CloseError if the room refuses the user. @param {Session} session */
+  async join(session) {
+    const { record, instance } = this.#host, { user, name } = session;
+    if (!user) throw new CloseError(REFUSED, "login-required");
+    if (record.online.includes(user)) return;
+    if (record.phase === "deleted") throw new CloseError(TRY_LATER, "The room is being deleted");
+    if (record.phase === "missing") return this.#awaitCreate(session);
+
+    const online = Object.freeze([...record.online, user]);
+    const { refused } = await this.#host.run({ name: "join", action: () => instance.object.join?.(), caller: { user, name }, online });
+    if (refused) throw new CloseError(REFUSED, refused);
+  }
+
+  /** Lets the waiting sessions join if the room has just been created. */
+  async admitWaiting() {
+    if (this.#host.record.phase === "missing") return;
+    for (const session of this.#waiting.keys()) {
+      this.#stopWaiting(session);
+      try {
+        await this.join(session);
+      } catch (error) {
+        this.#turnAway(session, error);
+      }
+    }
+  }
+
+  /** @param {Session} session */
+  async leave(session) {
+    const { record, room } = this.#host;
+    this.#stopWaiting(session);
+    if (record.phase === "missing" && !room.sessions.length) return room.delete(); // a made-up name leaves nothing in the store
+    await this.#depart(session.user);
+  }
+
+  /** Call it when the users of the room's last backend have had their time to return. */
+  dropAbsent() {
+    const { record, room } = this.#host, present = new Set(room.sessions.map(({ user }) => user));
+    for (const user of record.online) {
+      if (!present.has(user)) void room.do(() => this.#depart(user));
+    }
+  }
+
+  /** A user is gone even if `leave` throws. @param {string} user */
+  async #depart(user) {
+    const host = this.#host, { record, room, instance } = host;
+    if (!record.online.includes(user) || room.sessions.some((session) => session.user === user)) return;
+    record.online = Object.freeze(record.online.filter((other) => other !== user));
+    record.replies.noteDeparture(user);
+    try {
+      await host.runIfPresent({ name: "leave", action: () => instance.object.leave?.(), caller: { user } });
+    } finally {
+      host.publish();
+    }
+  }
+
+  /** @param {Session} session */
+  #awaitCreate(session) {
+    const giveUp = () => this.#waiting.has(session) && session.close(REFUSED, "not-found");
+    this.#waiting.set(session, setTimeout(() => void this.#host.room.do(giveUp), CREATE_WAIT_MS).unref());
+  }
+
+  /** @param {Session} session */
+  #stopWaiting(session) {
+    clearTimeout(this.#waiting.get(session));
+    this.#waiting.delete(session);
+  }
+
+  /** The session may be the creator's, so it first gets its reply. @param {Session} session @param {unknown} error */
+  #turnAway(session, error) {
+    const { room, publisher } = this.#host, { code, message } = error instanceof CloseError ? error : new CloseError(TRY_LATER, "Try again");
+    if (!(error instanceof CloseError)) this.#host.report(error);
+    void room.committed().then(() => {
+      publisher.flush();
+      session.close(code, message);
+    });
+  }
+}

@@ -1,0 +1,80 @@
+// A typed room's content in the store. Every later release must read it.
+
+import { copyJSON, isRecord } from "../shared/json.js";
+import { Replies } from "./replies.js";
+import { seal } from "./run.js";
+/** @import { Instance, Kind } from "./kind.js" */
+/** @import { SavedReplies } from "./replies.js" */
+
+/** A room is "missing" until its `create`, and "deleted" until its pages have their last replies. @typedef {"missing" | "present" | "deleted"} Phase */
+
+/**
+ * @typedef {object} Saved
+ * @property {number} typedRoom the number of this format
+ * @property {number} version of the kind
+ * @property {Phase} phase
+ * @property {object} [state] a missing room has none
+ * @property {string[]} fields those of the class's first state. They tell a field that a later release adds from one that was deleted
+ * @property {readonly string[]} online
+ * @property {SavedReplies} replies
+ */
+
+const FORMAT = 1;
+const START = Buffer.from('{"typedRoom":');
+
+/** All that a typed room saves, except for its alarm and its posts, which the SDK keeps. */
+export class RoomRecord {
+  #version;
+  #fields;
+
+  /** Throws if the room cannot run on this release. It then stays in the store as it is. @param {Kind} kind @param {Instance} instance @param {Buffer} [content] */
+  constructor(kind, { object, firstState }, content) {
+    const first = /** @type {object} */ (copyJSON(firstState, "state")); // rooms must not share a constant
+    this.#version = kind.version;
+    this.#fields = isRecord(first) ? Object.keys(first) : [];
+
+    /** @type {Saved} */
+    const blank = { typedRoom: FORMAT, version: kind.version, phase: "missing", fields: this.#fields, online: [], replies: [] };
+    const saved = content ? decode(content, blank) : blank;
+    if (saved.typedRoom > FORMAT) throw new Error("a later version of @trunkline/rooms has saved the room; deploy that version");
+
+    /** @type {Phase} */
+    this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
+    this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object.migrate?.bind(object)), first, saved.fields) : first);
+    /** @type {readonly string[]} */
+    this.online = Object.freeze(saved.online);
+    this.replies = new Replies(saved.replies);
+  }
+
+  encode() {
+    const { phase, online } = this, state = phase === "missing" ? undefined : this.state;
+    /** @type {Saved} */
+    const saved = { typedRoom: FORMAT, version: this.#version, phase, state, fields: this.#fields, online, replies: this.replies.save(online) };
+    return JSON.stringify(saved);
+  }
+}
+
+/** What plain handlers have saved counts as the state of version 0. @param {Buffer} content @param {Saved} blank @returns {Saved} */
+function decode(content, blank) {
+  const isTyped = content.subarray(0, START.length).equals(START);
+  return isTyped ? JSON.parse(String(content)) : { ...blank, version: 0, phase: "present", state: content, fields: [] };
+}
+
+/** @param {Saved} saved @param {Kind} kind @param {((state: unknown, version: number) => unknown) | undefined} convert @returns {unknown} */
+function migrate({ state, version }, kind, convert) {
+  const versions = `the saved ${kind.name} has version ${version}, and its class has version ${kind.version}`;
+  if (version > kind.version) throw new Error(`${versions}; deploy the later release`);
+  if (version === kind.version) return state;
+  if (!convert) throw new Error(`${versions}; add migrate(saved, version), which returns the new state`);
+
+  const migrated = convert(state, version);
+  if (migrated === undefined) throw new TypeError(`${versions}, but migrate has returned nothing; return the new state`);
+  return migrated;
+}
+
+/** Gives the fields that the class has gained their first values. @param {unknown} state @param {object} first @param {string[]} known */
+function withNewFields(state, first, known) {
+  if (!isRecord(state) || !isRecord(first)) return state;
+  const added = Object.entries(first).filter(([field]) => !known.includes(field) && !Object.hasOwn(state, field));
+  return { ...state, ...Object.fromEntries(added) };
+}

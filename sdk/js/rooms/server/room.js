@@ -1,0 +1,171 @@
+// What a game's classes are made of.
+
+import { Refusal } from "../shared/errors.js";
+import { runOf } from "./run.js";
+/** @import { StandardSchemaV1 } from "@standard-schema/spec" */
+/** @import { Session } from "@trunkline/backend" */
+/** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
+
+/** A close reason has at most 123 bytes. */
+const CODE = /^[\x20-\x7e]{1,100}$/;
+
+/** The ID of the room whose constructor runs, so that its first state can use it. */
+let constructedID = "";
+
+/** @param {RoomClass} Class @param {string} id */
+export function construct(Class, id) {
+  constructedID = id;
+  return new Class();
+}
+
+/** Returns an object on which each name is a method. @param {(name: string, args: unknown[]) => unknown} use @returns {any} */
+const anyMethods = (use) => new Proxy({}, {
+  get: (_, name) => typeof name === "string" && name !== "then" ? (/** @type {unknown[]} */ ...args) => use(name, args) : undefined,
+});
+
+/**
+ * The base of a game's rooms. A room's functions run one at a time. The state, posts, events and alarm of one function take effect
+ * together, and not at all if it throws or refuses.
+ */
+export class Room {
+  /** The part of the room's name after the colon, or "" for a name without one. @readonly */
+  id = constructedID;
+
+  /** The ID of the user who calls, joins, leaves or views. It is "" in all other functions. */
+  get user() {
+    return runOf(this).caller.user ?? "";
+  }
+
+  /** The display name of the user who calls or joins. */
+  get userName() {
+    return runOf(this).caller.name ?? "";
+  }
+
+  /** The name of the room that has posted, such as "bag:ann". It is "" in all other functions. */
+  get from() {
+    return runOf(this).caller.from ?? "";
+  }
+
+  /** The IDs of the users who have joined and not left, in the order of their arrival. @returns {readonly string[]} */
+  get online() {
+    return runOf(this).online;
+  }
+
+  /** The connections of those users, with their tokens' data. After a crash, they return one by one. @returns {Pick<Session, "user" | "name" | "info">[]} */
+  get sessions() {
+    const { online, surroundings } = runOf(this);
+    return surroundings.sessions().filter(({ user }) => online.includes(user));
+  }
+
+  /** When `alarm` runs, in Unix milliseconds, or null for never. It runs even if nobody is in the room by then. @type {number | null} */
+  get alarmAt() {
+    return runOf(this).alarmAt;
+  }
+
+  set alarmAt(time) {
+    runOf(this).setAlarm(time);
+  }
+
+  /**
+   * Offers the methods of another room. Each use of one is a post, which runs there exactly once and in order, after this room's commit.
+   * @template R
+   * @overload
+   * @param {RoomClass<R>} kind
+   * @param {string} [id]
+   * @returns {Posts<R>}
+   */
+  /**
+   * Posts text to a room with plain handlers.
+   * @overload
+   * @param {string} name
+   * @param {string} text
+   * @returns {void}
+   */
+  /** @param {RoomClass<any> | string} kind @param {string} [id] */
+  post(kind, id = "") {
+    if (typeof kind === "string") return runOf(this).post(kind, id);
+    return anyMethods((method, args) => runOf(this).postTo(kind, id, method, args));
+  }
+
+  /**
+   * Offers the methods of another room, which may only read. This room stands still until the answer comes. A refusal is thrown.
+   * @template R @param {RoomClass<R>} kind @param {string} [id]
+   * @returns {Asks<R>}
+   */
+  ask(kind, id = "") {
+    return anyMethods((method, args) => runOf(this).ask(/** @type {RoomClass<any>} */ (kind), id, method, args));
+  }
+
+  /** Removes the room and its state after this function. Its pages get their replies and its last view, and its posts still arrive. */
+  delete() {
+    runOf(this).delete();
+  }
+}
+
+/**
+ * A function that pages may call.
+ * @template Input @template Result
+ */
+export class Call {
+  /** @param {StandardSchemaV1<Input, any> | undefined} schema @param {(input: any) => Result} run */
+  constructor(schema, run) {
+    this.schema = schema;
+    this.run = run;
+  }
+}
+
+/**
+ * Declares a function that pages may call. Its input has passed the schema, which may come from zod, valibot or any other library with
+ * Standard Schema.
+ * @template {StandardSchemaV1} Schema @template Result
+ * @overload
+ * @param {Schema} schema
+ * @param {(input: StandardSchemaV1.InferOutput<Schema>) => Result} run
+ * @returns {Call<StandardSchemaV1.InferInput<Schema>, Result>}
+ */
+/**
+ * Declares a function without input that pages may call.
+ * @template Result
+ * @overload
+ * @param {() => Result} run
+ * @returns {Call<undefined, Result>}
+ */
+/** @param {any} schema @param {(input: any) => unknown} [run] */
+export function call(schema, run) {
+  if (run === undefined && typeof schema === "function" && !schema["~standard"] && !schema.length) return new Call(undefined, schema);
+  if (typeof run === "function" && typeof schema?.["~standard"]?.validate === "function") return new Call(schema, run);
+  throw new TypeError("invalid call: write call(schema, (input) => …) with a Standard Schema, or call(() => …) without input");
+}
+
+/**
+ * Something that happens, and is no part of the state. Only pages that are connected get it.
+ * @template Data
+ */
+export class RoomEvent {
+  /**
+   * Sends the event after the commit of the running function.
+   * @param {Data} data
+   * @param {string} [user] its only receiver. By default, all users get it
+   */
+  send(data, user) {
+    runOf(this).emit(this, data, user);
+  }
+}
+
+/**
+ * Declares an event, as in `said = event<string>()`.
+ * @template [Data=void]
+ * @returns {RoomEvent<Data>}
+ */
+export const event = () => new RoomEvent();
+
+/**
+ * Return this from a function to undo its changes, and to tell its caller why.
+ * @template {string} Code
+ * @param {Code} code up to 100 characters of ASCII, such as "no-item"
+ * @param {string} [detail] the message of a call's error
+ */
+export function refuse(code, detail) {
+  if (typeof code !== "string" || !CODE.test(code)) throw new TypeError('the code of a refusal must be 1 to 100 characters of ASCII, such as "no-item"');
+  return new Refusal(code, detail);
+}

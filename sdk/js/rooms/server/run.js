@@ -1,0 +1,144 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { Immer } from "immer";
+import { checkJSON, copyJSON } from "../shared/json.js";
+/** @import { Session } from "@trunkline/backend" */
+/** @import { EventMessage } from "../shared/protocol.js" */
+/** @import { RoomClass } from "../shared/types.js" */
+
+/** A room between two functions. It never changes. @typedef {{ state: object, online: readonly string[], alarmAt: number | null }} Moment */
+/** @typedef {{ user?: string, name?: string, from?: string }} Caller */
+/** @typedef {{ message: EventMessage, user?: string }} Emitted */
+
+/**
+ * What a function can reach beyond its own moment.
+ * @typedef {object} Surroundings
+ * @property {(Class: RoomClass, id: string) => string} nameOf
+ * @property {(event: object) => string} nameOfEvent
+ * @property {() => Session[]} sessions
+ * @property {(target: string, question: string) => Promise<unknown>} ask
+ * @property {() => Run} runAfterEnd returns a run without effect, for code that has outlived its function
+ */
+
+const immer = new Immer({ autoFreeze: false }); // `seal` freezes
+/** The run to which the running code belongs. A call's arrow function is bound to its room, so `this` cannot tell. @type {AsyncLocalStorage<Run>} */
+const runs = new AsyncLocalStorage();
+/** @type {WeakMap<object, Surroundings>} */
+const adopted = new WeakMap();
+
+/** Lets a room's object, or one of its events, find its runs. @param {object} member @param {Surroundings} surroundings */
+export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
+
+/** Returns the run in which the code uses a room's object or one of its events. @param {object} member */
+export function runOf(member) {
+  const surroundings = adopted.get(member), run = runs.getStore();
+  if (!surroundings) throw new Error("this works only in the functions of a room that Trunkline has loaded; a field's first value may use only this.id");
+  return run?.surroundings === surroundings && !run.hasEnded ? run : surroundings.runAfterEnd();
+}
+
+/** A property without a value would be gone after the next load, so it goes at once. @param {any} container */
+function settle(container) {
+  if (!Array.isArray(container)) {
+    for (const key of Object.keys(container)) if (container[key] === undefined) Reflect.deleteProperty(container, key);
+  }
+  Object.freeze(container);
+}
+
+/** Checks and freezes the new parts of a state. @param {unknown} state @param {object} [before] @returns {object} */
+export function seal(state, before) {
+  if (typeof state !== "object" || state === null) throw new TypeError(`the state must be an object or an array, got ${state === null ? null : typeof state}`);
+  return checkJSON(state, "state", before, settle);
+}
+
+/** Returns the data of a post or a question. @param {string} method @param {unknown[]} args */
+export function encodeUse(method, args) {
+  const given = args.slice(0, args.findLastIndex((arg) => arg !== undefined) + 1);
+  return JSON.stringify([method, ...checkJSON(given, `the arguments of ${method}`)]);
+}
+
+/** One run of one function. It collects the function's changes, and applies none of them. */
+export class Run {
+  hasEnded = false;
+  isDeleting = false;
+  /** @type {{ target: string, data: string }[]} */
+  posts = [];
+  /** @type {Emitted[]} */
+  events = [];
+  #before;
+  #mayWrite;
+  /** The state has a wrapper, so that a function can also replace it. @type {{ state: object } | undefined} */
+  #draft;
+
+  /** @param {Surroundings} surroundings @param {Moment} moment @param {Caller} caller @param {"read" | "write"} access */
+  constructor(surroundings, { state, online, alarmAt }, caller, access) {
+    this.surroundings = surroundings;
+    this.caller = caller;
+    this.online = online;
+    this.alarmAt = alarmAt;
+    this.#before = state;
+    this.#mayWrite = access === "write";
+  }
+
+  /** Calls a function, whose room then has this run. @template T @param {() => T} action */
+  enter(action) {
+    return runs.run(this, action);
+  }
+
+  get state() {
+    return this.#mayWrite ? this.#openDraft().state : this.#before;
+  }
+
+  set state(state) {
+    this.#requireWrite("replace the state");
+    this.#openDraft().state = state;
+  }
+
+  /** @param {number | null} time */
+  setAlarm(time) {
+    this.#requireWrite("set the alarm");
+    if (time !== null && typeof time !== "number") throw new TypeError("alarmAt must be Unix milliseconds, such as Date.now() + 30_000, or null");
+    this.alarmAt = time;
+  }
+
+  /** @param {string} target @param {string} data */
+  post(target, data) {
+    this.#requireWrite("post");
+    this.posts.push({ target, data });
+  }
+
+  /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
+  postTo(Class, id, method, args) {
+    this.post(this.surroundings.nameOf(Class, id), encodeUse(method, args));
+  }
+
+  /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
+  ask(Class, id, method, args) {
+    return this.surroundings.ask(this.surroundings.nameOf(Class, id), encodeUse(method, args));
+  }
+
+  /** @param {object} event @param {unknown} data @param {string | undefined} user */
+  emit(event, data, user) {
+    this.#requireWrite("send an event");
+    const name = this.surroundings.nameOfEvent(event);
+    this.events.push({ message: data === undefined ? [name] : [name, copyJSON(data, name)], user });
+  }
+
+  delete() {
+    this.#requireWrite("delete the room");
+    this.isDeleting = true;
+  }
+
+  /** Returns the state after the function. It is the same object if nothing has changed. */
+  finishState() {
+    return this.#draft ? seal(immer.finishDraft(this.#draft, undefined).state, this.#before) : this.#before;
+  }
+
+  #openDraft() {
+    this.#draft ??= immer.createDraft({ state: this.#before });
+    return this.#draft;
+  }
+
+  /** @param {string} action */
+  #requireWrite(action) {
+    if (!this.#mayWrite) throw new Error(`cannot ${action} in a view or an asked method, which may only read`);
+  }
+}

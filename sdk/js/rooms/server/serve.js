@@ -1,0 +1,50 @@
+import { mkdirSync } from "node:fs";
+import { directoryBucket, serve as serveHandlers } from "@trunkline/backend";
+import { handlersOf } from "./handlers.js";
+/** @import { Backend, Options } from "@trunkline/backend" */
+/** @import { Rooms } from "./handlers.js" */
+
+/** What `trunkline dev` offers, and where its backends keep their rooms. */
+const DEV_NODE = "localhost:7147", DEV_SECRET = "dev-secret", DEV_STORE = ".trunkline/rooms";
+const RELEASE_AFTER_MS = 30_000;
+
+/**
+ * Runs a game's backend until the process gets SIGINT or SIGTERM. The variables NODE_URL, APP_SECRET, STORE_DIR and BACKEND_NAME stand in
+ * for the options `nodes`, `secret`, `store` and `name`. Without a node's address, it serves `trunkline dev` on this machine.
+ * @param {Rooms} rooms
+ * @param {Partial<Options>} [options] as for `serve` of @trunkline/backend. `releaseAfter` is 30,000 by default
+ * @returns {Backend}
+ */
+export function serve(rooms, options = {}) {
+  const handlers = handlersOf(rooms), backend = serveHandlers(complete(options), handlers);
+  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
+  return backend;
+}
+
+/** @param {Partial<Options>} options @returns {Options} */
+function complete(options) {
+  const given = options.nodes ?? variable("NODE_URL"), nodes = given ?? DEV_NODE;
+  const secret = options.secret ?? variable("APP_SECRET") ?? (given ? undefined : DEV_SECRET);
+  if (!secret) throw new TypeError("missing secret: set APP_SECRET to the secret of your app");
+  return {
+    releaseAfter: RELEASE_AFTER_MS,
+    name: variable("BACKEND_NAME"),
+    plain: [nodes].flat().every((node) => node.startsWith("localhost:")), // the tunnel port of a node on this machine needs no TLS
+    ...options,
+    nodes,
+    secret,
+    store: options.store ?? openDirectory(!given),
+  };
+}
+
+/** @param {string} name */
+const variable = (name) => process.env[name]?.trim() || undefined;
+
+/** A deployed game gets no default, because a folder in a container would lose its rooms. @param {boolean} isDev */
+function openDirectory(isDev) {
+  const folder = variable("STORE_DIR");
+  if (folder) return directoryBucket(folder);
+  if (!isDev) throw new TypeError("missing store: set STORE_DIR to a folder, or pass the option store");
+  mkdirSync(DEV_STORE, { recursive: true });
+  return directoryBucket(DEV_STORE);
+}

@@ -1,0 +1,199 @@
+// @trunkline/rooms/testing runs typed rooms in the test kit of @trunkline/backend, with the calls that a page has.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { CloseError } from "@trunkline/backend";
+import { startApp } from "@trunkline/backend/testing";
+import { gameOf } from "../page/game.js";
+import { nameOf } from "../shared/protocol.js";
+import { handlersOf } from "./handlers.js";
+/** @import { Handlers } from "@trunkline/backend" */
+/** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
+/** @import { Connection, Link } from "../page/link.js" */
+/** @import { Game, RoomClass } from "../shared/types.js" */
+/** @import { Loaded, Rooms } from "./handlers.js" */
+
+/** It exceeds the time for which a page waits in a missing room. */
+const TIMEOUT_MS = 10_000;
+
+/**
+ * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set
+ * `allowFailures`. Ticks run only in the step `tick`, unless you set `manualTicks` to false.
+ * @template {Rooms} R
+ * @param {TestContext} t the argument of the test's function
+ * @param {R} rooms
+ * @param {Omit<TestOptions, "messages">} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
+ * @returns {Promise<TestGame<R>>}
+ */
+export async function startGame(t, rooms, options = {}) {
+  const release = new Release(rooms, options.allowFailures ?? false), timeout = options.timeout ?? TIMEOUT_MS;
+  const app = await startApp(t, () => release.handlers(), { manualTicks: true, ...options, timeout });
+  return new TestGame(app, release, timeout);
+}
+
+/** The rooms that the test's next backend runs. */
+export class Release {
+  /** @type {unknown[]} */
+  failures = [];
+  #allowFailures;
+
+  /** @param {Rooms} rooms @param {boolean} allowFailures */
+  constructor(rooms, allowFailures) {
+    this.rooms = rooms;
+    this.#allowFailures = allowFailures;
+  }
+
+  throwIfFailed() {
+    if (this.failures.length && !this.#allowFailures) throw this.failures[0];
+  }
+
+  /** The kit fails a test for each exception after which a room does not go on. @returns {Handlers} */
+  handlers() {
+    const { kinds } = handlersOf(this.rooms);
+    for (const [name, handlers] of Object.entries(kinds)) {
+      if (typeof this.rooms[name] !== "function") continue;
+      const { error: decide } = handlers;
+      handlers.error = (room, error, failure) => {
+        this.failures.push(error);
+        return this.#allowFailures ? decide?.(room, error, failure) : "reload";
+      };
+    }
+    return { kinds };
+  }
+}
+
+/** A page's session, as a player of the kit. @implements {Connection} */
+class KitConnection {
+  /** @type {Player | undefined} */
+  #player;
+  /** The messages that were sent before the join. @type {string[]} */
+  #early = [];
+  #joining;
+
+  /** @param {Promise<Player>} joining @param {Link} link */
+  constructor(joining, link) {
+    this.#joining = joining.then((player) => this.#attach(player, link), (error) => {
+      link.end(error instanceof CloseError ? error.code : 1006, error.message);
+    });
+  }
+
+  /** @param {string} text */
+  send(text) {
+    if (this.#player) this.#player.post(text);
+    else this.#early.push(text);
+  }
+
+  async close() {
+    await this.#joining;
+    await this.#player?.leave();
+  }
+
+  /** @param {Player} player @param {Link} link */
+  #attach(player, link) {
+    this.#player = player;
+    player.on("message", (message) => link.receive(String(message)));
+    player.on("gap", () => link.sync());
+    player.on("lost", () => link.sync());
+    player.on("close", ({ code, message }) => {
+      this.#player = undefined;
+      link.end(code, message);
+    });
+    link.noteConnection(true, undefined);
+    for (const text of this.#early.splice(0)) player.post(text);
+  }
+}
+
+/**
+ * A game with one backend, as returned by `startGame`. After each call and each step, all users' views are current.
+ * @template {Rooms} R
+ */
+export class TestGame {
+  #release;
+  #timeout;
+  /** @type {Set<Link>} */
+  #links = new Set();
+
+  /** @param {TestApp} app @param {Release} release @param {number} timeout */
+  constructor(app, release, timeout) {
+    /** The kit below, for kinds with plain handlers. @type {TestApp} */
+    this.app = app;
+    /** The exceptions of the typed rooms so far. */
+    this.failures = release.failures;
+    this.#release = release;
+    this.#timeout = timeout;
+  }
+
+  /**
+   * Returns the game as a new page of a user has it.
+   * @param {User} user an ID such as "ann", or the claims of a token
+   * @param {{ version?: number }} [options]
+   * @returns {Game<R>}
+   */
+  as(user, { version } = {}) {
+    return gameOf({
+      user: typeof user === "string" ? user : user?.user,
+      version,
+      dial: (room) => (link) => {
+        this.#links.add(link);
+        return new KitConnection(this.app.join(room, user), link);
+      },
+      call: (link, name, input) => this.#finish(`the call ${name}`, link.call(name, input)),
+    });
+  }
+
+  /** Waits until all posts have arrived, including those that they cause. */
+  async awaitPosts() {
+    await this.#finish("the posts", this.app.awaitPosts());
+  }
+
+  /** Kills the backend, starts another, and waits until the users are back. @param {Rooms} [rooms] a new release for the next backend */
+  async crash(rooms = this.#release.rooms) {
+    this.#release.rooms = rooms;
+    await this.#finish("the next backend", this.app.crash());
+  }
+
+  /** Runs a room's `alarm` now. The clock does not move. @param {keyof R & string} kind @param {string} [id] */
+  async fireAlarm(kind, id = "") {
+    const name = nameOf(kind, id);
+    await this.app.do(name, ({ data }) => /** @type {Loaded} */ (data).alarm.heldUntil = 0);
+    await this.#finish("the alarm", this.app.fireAlarm(name));
+  }
+
+  /** Runs a room's `tick`, with exactly `tickEvery` as the elapsed time. @param {keyof R & string} kind @param {string} [id] @param {number} [count] */
+  async tick(kind, id = "", count = 1) {
+    await this.#finish("the ticks", this.app.tick(nameOf(kind, id), count));
+  }
+
+  /**
+   * Runs a function as one of a room's own, to read or change what no view shows. Its result must fit into JSON.
+   * @template {keyof R & string} Kind @template T
+   * @param {Kind} kind @param {string} id @param {(room: R[Kind] extends RoomClass<infer Instance> ? Instance : never) => T} action
+   * @returns {Promise<Awaited<T>>}
+   */
+  async do(kind, id, action) {
+    const running = this.app.do(nameOf(kind, id), ({ data }) => {
+      const { host } = /** @type {Loaded} */ (data);
+      return host.runIfPresent({ name: "do", action: () => action(/** @type {any} */ (host.instance.object)), returns: true });
+    });
+    const { value, refused } = await this.#finish("the function", running);
+    if (refused) throw new Error(`run a function in room ${nameOf(kind, id)}: ${refused}`);
+    return /** @type {Awaited<T>} */ (value);
+  }
+
+  /** Waits for a step, and then for the views. @template T @param {string} what @param {Promise<T>} step */
+  async #finish(what, step) {
+    const stop = new AbortController(), timedOut = new Error(`timed out after ${this.#timeout} ms waiting for ${what}`);
+    const limit = sleep(this.#timeout, undefined, { signal: stop.signal }).then(() => Promise.reject(timedOut));
+    try {
+      return await Promise.race([step.finally(() => this.#awaitViews()), limit]);
+    } finally {
+      stop.abort();
+      this.#release.throwIfFailed(); // the room's exception says more than the step's error
+    }
+  }
+
+  /** The refusal of a call without a name follows all earlier changes of the room. */
+  async #awaitViews() {
+    const joined = [...this.#links].filter(({ snapshot }) => snapshot.status === "connected");
+    await Promise.allSettled(joined.map((link) => link.call("", undefined)));
+  }
+}

@@ -1,0 +1,27 @@
+/**
+ * A room has said no, and nothing has changed.
+ * @template {string} [Code=string]
+ */
+export class Refusal extends Error {
+  /** @type {"Refusal"} */
+  name = "Refusal";
+
+  /** @param {Code} code @param {string} [detail] becomes the message */
+  constructor(code, detail) {
+    super(detail ?? code);
+    /** What the room has passed to `refuse`, or one of the package's own codes. */
+    this.code = code;
+  }
+}
+
+/** A call has neither a result nor a refusal. */
+export class CallError extends Error {
+  name = "CallError";
+
+  /** @param {"failed" | "unknown"} outcome @param {string} message @param {Error} [cause] */
+  constructor(outcome, message, cause) {
+    super(message, cause && { cause });
+    /** After "failed", the call has changed nothing. After "unknown", it may have taken effect, which the room's state shows. */
+    this.outcome = outcome;
+  }
+}

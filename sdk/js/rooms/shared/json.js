@@ -1,0 +1,68 @@
+// Checks that a value comes back from JSON as it went in.
+
+/** It also ends the walk through a cycle. */
+const MAX_DEPTH = 100;
+
+/** @param {any} value @returns {value is Record<string, any>} */
+export function isRecord(value) {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null; // a test runner may have an Object of its own
+}
+
+/** @param {unknown} value */
+const isPrimitive = (value) => value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
+
+/** @param {any} value */
+function describe(value) {
+  if (value === undefined || typeof value === "number") return String(value);
+  return `of the type ${typeof value === "object" ? value.constructor?.name : typeof value}`;
+}
+
+/** @param {string | number} key */
+const step = (key) => /^[a-z_$][\w$]*$/i.test(String(key)) ? `.${key}` : `[${JSON.stringify(key)}]`;
+
+/**
+ * Throws a TypeError with the path of the first part that JSON cannot hold. A property or the whole value may be undefined.
+ * @template T
+ * @param {T} root
+ * @param {string} name begins the path
+ * @param {unknown} [checked] an earlier value that has passed. The parts that both have at the same place are skipped
+ * @param {(container: any) => void} [visit] gets each other array and object, after its content
+ * @returns {T}
+ */
+export function checkJSON(root, name, checked, visit) {
+  /** @type {(string | number)[]} */
+  const path = [];
+  const fail = (/** @type {string} */ problem) => {
+    throw new TypeError(`${name}${path.map(step).join("")} ${problem}`);
+  };
+
+  /** @param {any} value @param {any} old @param {string | number} key */
+  function checkPart(value, old, key) {
+    if (isPrimitive(value) || value === old && typeof old === "object") return;
+    path.push(key);
+    check(value, old);
+    path.pop();
+  }
+
+  /** @param {any} value @param {any} old */
+  function check(value, old) {
+    if (path.length > MAX_DEPTH) fail("is nested too deeply, or contains itself");
+    if (Array.isArray(value)) {
+      for (let i = 0; i < value.length; i++) checkPart(value[i], old?.[i], i);
+    } else if (isRecord(value)) {
+      if (Object.hasOwn(value, "__proto__")) fail('has the forbidden key "__proto__"');
+      for (const key of Object.keys(value)) if (value[key] !== undefined) checkPart(value[key], old?.[key], key);
+    } else {
+      fail(`is ${describe(value)}, which JSON cannot hold`);
+    }
+    visit?.(value);
+  }
+
+  if (root !== undefined && root !== checked && !isPrimitive(root)) check(root, checked);
+  return root;
+}
+
+/** Returns a copy that later changes do not reach, or throws like `checkJSON`. @param {unknown} value @param {string} name @returns {unknown} */
+export const copyJSON = (value, name) => value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name)));

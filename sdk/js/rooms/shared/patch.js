@@ -1,0 +1,85 @@
+// The difference between two views. Immer's own patches describe the state, and would show a user what her view hides.
+
+import { isRecord } from "./json.js";
+
+/** @typedef {(string | number)[]} Path */
+/**
+ * It deletes a property, sets a value, or replaces a range of an array.
+ * @typedef {[path: Path] | [path: Path, value: unknown] | [path: Path, start: number, count: number, items: unknown[]]} Patch
+ */
+
+/** @param {Record<string, unknown>} record @param {string} key */
+const own = (record, key) => Object.hasOwn(record, key) ? record[key] : undefined;
+
+/** @param {any} a @param {any} b @returns {boolean} */
+function isEqual(a, b) {
+  if (a === b) return true;
+  if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length && a.every((item, i) => isEqual(item, b[i]));
+  if (!isRecord(a) || !isRecord(b)) return false;
+  const keys = Object.keys(a);
+  return keys.length === Object.keys(b).length && keys.every((key) => Object.hasOwn(b, key) && isEqual(a[key], b[key]));
+}
+
+/** Returns the patches that turn one value into another. Parts that both share cost nothing. @param {unknown} before @param {unknown} after */
+export function diff(before, after) {
+  /** @type {Patch[]} */
+  const patches = [];
+  diffValues(before, after, [], patches);
+  return patches;
+}
+
+/** @param {unknown} a @param {unknown} b @param {Path} path @param {Patch[]} patches */
+function diffValues(a, b, path, patches) {
+  if (a === b) return;
+  if (Array.isArray(a) && Array.isArray(b)) diffArrays(a, b, path, patches);
+  else if (isRecord(a) && isRecord(b)) diffRecords(a, b, path, patches);
+  else patches.push(b === undefined ? [path] : [path, b]);
+}
+
+/** @param {Record<string, unknown>} a @param {Record<string, unknown>} b @param {Path} path @param {Patch[]} patches */
+function diffRecords(a, b, path, patches) {
+  for (const key of Object.keys(a)) {
+    if (a[key] !== undefined && !Object.hasOwn(b, key)) patches.push([[...path, key]]);
+  }
+  for (const key of Object.keys(b)) {
+    const old = own(a, key);
+    if (old !== b[key]) diffValues(old, b[key], [...path, key], patches);
+  }
+}
+
+/** @param {unknown[]} whole @param {unknown[]} b @param {Path} path @param {Patch[]} patches */
+function diffArrays(whole, b, path, patches) {
+  const dropped = countDropped(whole, b), a = dropped ? whole.slice(dropped) : whole;
+  if (dropped) patches.push([path, 0, dropped, []]);
+
+  // The items before the common end are compared in pairs, and one splice adds or removes the others.
+  let paired = Math.min(a.length, b.length);
+  const growth = b.length - a.length;
+  while (growth && paired && isEqual(a[paired - 1 + Math.max(-growth, 0)], b[paired - 1 + Math.max(growth, 0)])) paired--;
+  for (let i = 0; i < paired; i++) {
+    if (a[i] !== b[i]) diffValues(a[i], b[i], [...path, i], patches);
+  }
+  if (growth) patches.push([path, paired, Math.max(-growth, 0), b.slice(paired, paired + Math.max(growth, 0))]);
+}
+
+/** Returns how many of its oldest entries a list such as a chat has lost, if the rest is unchanged. @param {unknown[]} a @param {unknown[]} b */
+function countDropped(a, b) {
+  const start = a.indexOf(b[0]);
+  return start > 0 && a.every((item, i) => i < start || item === b[i - start]) ? start : 0;
+}
+
+/**
+ * Returns a copy with a patch applied. It shares all unchanged parts, so that React can skip them.
+ * @param {any} value @param {Patch} patch @param {number} [depth] how much of the path leads to `value`
+ * @returns {any}
+ */
+export function apply(value, patch, depth = 0) {
+  const [path] = patch;
+  if (depth === path.length) return patch.length === 4 ? value.slice(0, patch[1]).concat(patch[3], value.slice(patch[1] + patch[2])) : patch[1];
+
+  const key = path[depth], part = apply(value[key], patch, depth + 1);
+  const copy = Array.isArray(value) ? [...value] : { ...value };
+  if (part === undefined) delete copy[key];
+  else copy[key] = part;
+  return copy;
+}

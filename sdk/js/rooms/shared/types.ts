@@ -1,0 +1,128 @@
+// Derives the types of pages, posts and asks from a room's class. It has no code, and JSDoc would make these types hard to read.
+
+import type { WaitReason } from "@trunkline/client";
+import type { Call, Room, RoomEvent } from "../server/room.js";
+import type { Refusal } from "./errors.js";
+
+/** What a room's class may define, besides its calls, events and methods. */
+export interface Definition {
+  /** All that is saved. Its first value is the state of a new room. */
+  state?: object;
+  /** Raise it when the state or the view changes its shape. It is 1 by default. */
+  version?: number;
+  /** Returns today's state for one that an earlier version has saved. For version 0, `saved` is the Buffer that plain handlers have saved. */
+  migrate?(saved: any, version: number): object;
+  /** Returns what `this.user` may see. It can only read. Without it, pages see nothing. */
+  view?(): unknown;
+  /** Runs when a user comes online, and may refuse her. It does not run again for a second tab, or after a crash. */
+  join?(): unknown;
+  /** Runs when a user's last session has ended. */
+  leave?(): unknown;
+  /** Runs when the time in `this.alarmAt` has come. */
+  alarm?(): unknown;
+  /** Runs while a user is online, and gets the milliseconds since its last run. */
+  tick?(elapsed: number): unknown;
+  /** The milliseconds between two ticks, 1,000 by default. */
+  tickEvery?: number;
+  /** Runs for each post of this room that its target has refused, or that has not arrived within a day. */
+  postFailed?(failure: FailedPost): unknown;
+}
+
+/** A post that will not arrive. */
+export interface FailedPost {
+  /** The name of the room, such as "bag:ann". */
+  target: string;
+  /** The method, or "" for a post to plain handlers. */
+  method: string;
+  /** The method's arguments, or the text of a post to plain handlers. */
+  args: any[];
+  /** After "unreachable", the method may have run. */
+  reason: "refused" | "failed" | "unreachable";
+  /** The code of a refusal, or else an explanation for a developer. */
+  detail: string;
+}
+
+/** A class that extends `Room`. */
+export type RoomClass<R = Room & Definition> = new () => R;
+
+type Instance<Class> = Class extends RoomClass<infer R> ? R : never;
+type Value<Result> = Exclude<Awaited<Result>, Refusal>;
+type CodesOf<Result> = Extract<Awaited<Result>, Refusal>["code"];
+
+/** A value that must not be changed. */
+export type Frozen<T> = T extends object ? { readonly [Key in keyof T]: Frozen<T[Key]> } : T;
+
+/** Other rooms reach only methods. This member is a call, an event or data. */
+export interface NotAMethod { readonly notAMethod: true }
+
+// `Omit` looks only at names. A filter by type would resolve all members at once, which fails for rooms that use each other.
+type Methods<R> = Omit<R, keyof Room | keyof Definition>;
+type Posting<R> = { [Name in keyof R]: R[Name] extends (...args: infer Args) => any ? (...args: Args) => void : NotAMethod };
+type Asking<R> = { [Name in keyof R]: R[Name] extends (...args: infer Args) => infer Result ? (...args: Args) => Promise<Value<Result>> : NotAMethod };
+
+/** A room's methods, as `this.post` offers them. */
+export type Posts<R> = Posting<Methods<R>>;
+/** A room's methods, as `this.ask` offers them. */
+export type Asks<R> = Asking<Methods<R>>;
+
+/** The refusals that any call can get. */
+export type CommonCode = "invalid-input" | "unknown-call" | "not-found" | "exists" | "deleted" | "outdated";
+
+/** A call on a page. `isRefusal` reads the codes, which exist only as a type. */
+export interface PageCall<Input, Result, Code extends string> {
+  (...input: undefined extends Input ? [input?: Input] : [input: Input]): Promise<Result>;
+  readonly codes?: Code;
+}
+
+type JoinCodes<R> = R extends { join(): infer Result } ? CodesOf<Result> : never;
+type Calls<R> = {
+  [Name in keyof R as R[Name] extends Call<any, any> ? Name : never]:
+    R[Name] extends Call<infer Input, infer Result> ? PageCall<Input, Value<Result>, CodesOf<Result> | JoinCodes<R> | CommonCode> : never;
+};
+type Events<R> = { [Name in keyof R as R[Name] extends RoomEvent<any> ? Name : never]: R[Name] extends RoomEvent<infer Data> ? Data : never };
+
+/** What a page sees of a room. */
+export type View<R> = R extends { view(): infer Shown } ? Frozen<Shown extends void ? null : Shown> : null;
+
+/** While the status is "outdated", the room has another version than the page, and the page must reload. */
+export type Status = "connecting" | "connected" | "reconnecting" | "outdated" | "closed";
+
+/** What a page knows of a room at one moment. */
+export interface Snapshot<Shown = any> {
+  /** The user's view. It is undefined until she has joined. */
+  readonly state: Shown | undefined;
+  readonly status: Status;
+  /** Why the room handles no calls just now, although the page is connected. */
+  readonly waiting: WaitReason | undefined;
+  /** Why the status is "closed", unless the page has closed the room itself. It is a `Refusal` if the room has turned the user away. */
+  readonly error: Error | undefined;
+}
+
+/** A room in a React component: its calls, its events, and what the page knows of it. */
+export type UsedRoom<R> = Calls<R> & Snapshot<View<R>> & {
+  /** Calls the listener at each event, until the returned function is called. */
+  on<Name extends keyof Events<R>>(event: Name, listener: (data: Events<R>[Name]) => void): () => void;
+};
+
+/** A page's connection to a room. */
+export type Handle<R> = UsedRoom<R> & {
+  /** Resolves with the first view, and rejects if the user cannot join. */
+  readonly joined: Promise<View<R>>;
+  /** Calls the listener whenever `state`, `status` or `waiting` has changed, until the returned function is called. */
+  subscribe(listener: () => void): () => void;
+  /** Waits up to five seconds for the open calls, and leaves the room. */
+  close(): Promise<void>;
+};
+
+/** Joins a room of one kind, or returns the connection that the page already has to it. A kind's only room needs no ID. */
+export interface Entrance<R> {
+  (id?: string): Handle<R>;
+}
+
+/** A user's way into the rooms of a game, with one function for each typed kind. */
+export type Game<Rooms> = { readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? Kind : never]: Entrance<Instance<Rooms[Kind]>> } & {
+  /** The user's ID. */
+  readonly user: string;
+  /** Closes all rooms that these functions have joined. */
+  close(): Promise<void>;
+};

@@ -1,0 +1,36 @@
+import { CallError, Refusal } from "../shared/errors.js";
+import type { App, RoomOptions } from "@trunkline/client";
+/** @import { App, RoomOptions } from "@trunkline/client" */
+/** @import { Link } from "./link.js" */
+export { CallError, Refusal };
+export type Game<Rooms> = import("../shared/types.js").Game<Rooms>;
+export type Handle<R> = import("../shared/types.js").Handle<R>;
+export type View<R> = import("../shared/types.js").View<R>;
+export type Status = import("../shared/types.js").Status;
+export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & {
+    version?: number;
+};
+/**
+ * Completes the address of a game. The default node is the one that has served the page, or `trunkline dev` outside a browser. In a
+ * browser, a node may also be a path on the page's host.
+ * @param {Partial<App>} [address]
+ * @returns {App}
+ */
+export declare function locate({ nodes, app }?: Partial<App>): App;
+/**
+ * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
+ * @template Rooms
+ * @param {GameOptions} [options]
+ * @returns {Promise<Game<Rooms>>}
+ */
+export declare function connect<Rooms>(options?: GameOptions): Promise<Game<Rooms>>;
+/**
+ * Reports whether an error is a refusal. With the call that has thrown it, `error.code` has the type of that call's codes.
+ * @template {string} [Code=string]
+ * @param {unknown} error
+ * @param {{ readonly codes?: Code }} [call]
+ * @returns {error is Refusal<Code>}
+ */
+export declare const isRefusal: <Code extends string = string>(error: unknown, call?: {
+    readonly codes?: Code;
+}) => error is Refusal<Code>;

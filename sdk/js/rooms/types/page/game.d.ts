@@ -1,0 +1,26 @@
+import { Link } from "./link.js";
+import type { Dial } from "./link.js";
+/** @import { Dial, Expectation } from "./link.js" */
+/** Makes a link to a room that no other part of the page uses, for each function of a game. @type {WeakMap<object, (id: string) => Link>} */
+export declare const linkMakers: WeakMap<object, (id: string) => Link>;
+/**
+ * Returns an object that has a value for each further name.
+ * @param {object} known
+ * @param {(name: string) => unknown} make is called once for each name, unless `made` has it
+ * @param {Map<string, unknown>} [made]
+ * @returns {any}
+ */
+export declare const withAnyName: (known: object, make: (name: string) => unknown, made?: Map<string, unknown>) => any;
+/**
+ * @param {object} how
+ * @param {string} how.user
+ * @param {number | undefined} how.version
+ * @param {(room: string) => Dial} how.dial
+ * @param {(link: Link, name: string, input: unknown) => Promise<unknown>} [how.call]
+ */
+export declare function gameOf({ user, version, dial, call }: {
+    user: string;
+    version: number | undefined;
+    dial: (room: string) => Dial;
+    call?: (link: Link, name: string, input: unknown) => Promise<unknown>;
+}): any;

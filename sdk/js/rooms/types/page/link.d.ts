@@ -1,0 +1,50 @@
+import type { WaitReason } from "@trunkline/client";
+import type { Snapshot } from "../shared/types.js";
+export type Connection = {
+    send(text: string): unknown;
+    close(): Promise<void>;
+};
+export type Dial = (link: Link) => Connection;
+export type Expectation = {
+    version?: number;
+};
+export type OpenCall = {
+    n: number;
+    call: string;
+    input: unknown;
+    resolve(value: unknown): void;
+    reject(error: Error): void;
+};
+/** @import { WaitReason } from "@trunkline/client" */
+/** @import { Down, Reply } from "../shared/protocol.js" */
+/** @import { Snapshot, Status } from "../shared/types.js" */
+/** A session in a room, which sends reliable messages. @typedef {{ send(text: string): unknown, close(): Promise<void> }} Connection */
+/** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
+/** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
+/** `n` is 0 until the call is sent. @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall */
+/** How many calls may be on their way. Later ones wait, so that the room need not keep more replies. */
+export declare const WINDOW = 64;
+/** A page's side of the protocol, for one session in one room. */
+export declare class Link {
+    #private;
+    /** It is replaced at each change. @type {Snapshot} */
+    snapshot: Snapshot;
+    joined: Promise<any>;
+    /** @param {Dial} dial @param {Expectation} expected */
+    constructor(dial: Dial, expected: Expectation);
+    get isClosing(): boolean;
+    open(): void;
+    /** @param {string} event @param {(data?: any) => void} listener */
+    on(event: string, listener: (data?: any) => void): () => undefined;
+    /** @param {string} call @param {unknown} value @returns {Promise<unknown>} */
+    call(call: string, value: unknown): Promise<unknown>;
+    close(): Promise<void>;
+    /** Asks for the whole view and the stored replies. Call it when messages may be missing. */
+    sync(): void;
+    /** @param {string} text a message of the room */
+    receive(text: string): void;
+    /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
+    noteConnection(isConnected: boolean, waiting: WaitReason | undefined): void;
+    /** Call it when the session has ended for good. @param {number} code @param {string} reason */
+    end(code: number, reason: string): void;
+}

@@ -1,0 +1,47 @@
+import { Publisher } from "./publisher.js";
+import { RoomRecord } from "./record.js";
+import type { Room } from "@trunkline/backend";
+import type { Outcome } from "../shared/protocol.js";
+import type { Kind } from "./kind.js";
+import type { Change } from "./publisher.js";
+import type { Caller } from "./run.js";
+export type Step = {
+    /**
+     * the function's, for the log
+     */
+    name: string;
+    action: () => unknown;
+    caller?: Caller;
+    /**
+     * replaces the room's list if the function succeeds
+     */
+    online?: readonly string[];
+    /**
+     * whether the caller gets the result
+     */
+    returns?: boolean;
+    access?: "read" | "write";
+};
+/** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
+export declare class Host {
+    #private;
+    kind: Kind;
+    room: Room<any, any>;
+    instance: import("./kind.js").Instance;
+    record: RoomRecord;
+    publisher: Publisher;
+    /** Throws if the room cannot be loaded. @param {Kind} kind @param {Room} room @param {string} id */
+    constructor(kind: Kind, room: Room, id: string);
+    /**
+     * Runs a function. It throws if the function has thrown, and the room is then unchanged, as after a refusal.
+     * @param {Step} step
+     * @returns {Promise<Outcome>}
+     */
+    run({ name, action, caller, online, returns, access }: Step): Promise<Outcome>;
+    /** Like `run` for a call or a post, which may create the room, and cannot reach one that does not exist. @param {Step} step */
+    runIfPresent(step: Step): Promise<Outcome>;
+    /** Shows the pages the room as it is now, once that is committed. @param {Omit<Change, "moment">} [extra] */
+    publish(extra?: Omit<Change, "moment">): void;
+    /** Passes on an exception that no handler can throw, so that the log, a rollout and the test kit learn of it. @param {unknown} error */
+    report(error: unknown): void;
+}

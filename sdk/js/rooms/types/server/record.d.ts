@@ -1,0 +1,38 @@
+import { Replies } from "./replies.js";
+import type { Instance, Kind } from "./kind.js";
+import type { SavedReplies } from "./replies.js";
+export type Phase = "missing" | "present" | "deleted";
+export type Saved = {
+    /**
+     * the number of this format
+     */
+    typedRoom: number;
+    /**
+     * of the kind
+     */
+    version: number;
+    phase: Phase;
+    /**
+     * a missing room has none
+     */
+    state?: object;
+    /**
+     * those of the class's first state. They tell a field that a later release adds from one that was deleted
+     */
+    fields: string[];
+    online: readonly string[];
+    replies: SavedReplies;
+};
+/** All that a typed room saves, except for its alarm and its posts, which the SDK keeps. */
+export declare class RoomRecord {
+    #private;
+    /** @type {Phase} */
+    phase: Phase;
+    state: object;
+    /** @type {readonly string[]} */
+    online: readonly string[];
+    replies: Replies;
+    /** Throws if the room cannot run on this release. It then stays in the store as it is. @param {Kind} kind @param {Instance} instance @param {Buffer} [content] */
+    constructor(kind: Kind, { object, firstState }: Instance, content?: Buffer);
+    encode(): string;
+}

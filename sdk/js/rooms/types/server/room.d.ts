@@ -1,0 +1,106 @@
+import { Refusal } from "../shared/errors.js";
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import type { Session } from "@trunkline/backend";
+import type { Asks, Posts, RoomClass } from "../shared/types.js";
+/** @param {RoomClass} Class @param {string} id */
+export declare function construct(Class: RoomClass, id: string): Room & import("../shared/types.js").Definition;
+/**
+ * The base of a game's rooms. A room's functions run one at a time. The state, posts, events and alarm of one function take effect
+ * together, and not at all if it throws or refuses.
+ */
+export declare class Room {
+    /** The part of the room's name after the colon, or "" for a name without one. @readonly */
+    readonly id: string;
+    /** The ID of the user who calls, joins, leaves or views. It is "" in all other functions. */
+    get user(): string;
+    /** The display name of the user who calls or joins. */
+    get userName(): string;
+    /** The name of the room that has posted, such as "bag:ann". It is "" in all other functions. */
+    get from(): string;
+    /** The IDs of the users who have joined and not left, in the order of their arrival. @returns {readonly string[]} */
+    get online(): readonly string[];
+    /** The connections of those users, with their tokens' data. After a crash, they return one by one. @returns {Pick<Session, "user" | "name" | "info">[]} */
+    get sessions(): Pick<Session, "user" | "name" | "info">[];
+    /** When `alarm` runs, in Unix milliseconds, or null for never. It runs even if nobody is in the room by then. @type {number | null} */
+    get alarmAt(): number | null;
+    set alarmAt(time: number | null);
+    /**
+     * Offers the methods of another room. Each use of one is a post, which runs there exactly once and in order, after this room's commit.
+     * @template R
+     * @overload
+     * @param {RoomClass<R>} kind
+     * @param {string} [id]
+     * @returns {Posts<R>}
+     */
+    /**
+     * Posts text to a room with plain handlers.
+     * @overload
+     * @param {string} name
+     * @param {string} text
+     * @returns {void}
+     */
+    /** @param {RoomClass<any> | string} kind @param {string} [id] */
+    post<R>(kind: RoomClass<R>, id?: string): Posts<R>;
+    /**
+     * Offers the methods of another room. Each use of one is a post, which runs there exactly once and in order, after this room's commit.
+     * @template R
+     * @overload
+     * @param {RoomClass<R>} kind
+     * @param {string} [id]
+     * @returns {Posts<R>}
+     */
+    /**
+     * Posts text to a room with plain handlers.
+     * @overload
+     * @param {string} name
+     * @param {string} text
+     * @returns {void}
+     */
+    /** @param {RoomClass<any> | string} kind @param {string} [id] */
+    post(name: string, text: string): void;
+    /**
+     * Offers the methods of another room, which may only read. This room stands still until the answer comes. A refusal is thrown.
+     * @template R @param {RoomClass<R>} kind @param {string} [id]
+     * @returns {Asks<R>}
+     */
+    ask<R>(kind: RoomClass<R>, id?: string): Asks<R>;
+    /** Removes the room and its state after this function. Its pages get their replies and its last view, and its posts still arrive. */
+    delete(): void;
+}
+/**
+ * A function that pages may call.
+ * @template Input @template Result
+ */
+export declare class Call<Input, Result> {
+    schema: StandardSchemaV1<Input, any> | undefined;
+    run: (input: any) => Result;
+    /** @param {StandardSchemaV1<Input, any> | undefined} schema @param {(input: any) => Result} run */
+    constructor(schema: StandardSchemaV1<Input, any> | undefined, run: (input: any) => Result);
+}
+export declare function call<Schema extends StandardSchemaV1, Result>(schema: Schema, run: (input: StandardSchemaV1.InferOutput<Schema>) => Result): Call<StandardSchemaV1.InferInput<Schema>, Result>;
+export declare function call<Result>(run: () => Result): Call<undefined, Result>;
+/**
+ * Something that happens, and is no part of the state. Only pages that are connected get it.
+ * @template Data
+ */
+export declare class RoomEvent<Data> {
+    /**
+     * Sends the event after the commit of the running function.
+     * @param {Data} data
+     * @param {string} [user] its only receiver. By default, all users get it
+     */
+    send(data: Data, user?: string): void;
+}
+/**
+ * Declares an event, as in `said = event<string>()`.
+ * @template [Data=void]
+ * @returns {RoomEvent<Data>}
+ */
+export declare const event: <Data = void>() => RoomEvent<Data>;
+/**
+ * Return this from a function to undo its changes, and to tell its caller why.
+ * @template {string} Code
+ * @param {Code} code up to 100 characters of ASCII, such as "no-item"
+ * @param {string} [detail] the message of a call's error
+ */
+export declare function refuse<Code extends string>(code: Code, detail?: string): Refusal<Code>;

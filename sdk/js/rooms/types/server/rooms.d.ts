@@ -1,0 +1,10 @@
+export { Refusal } from "../shared/errors.js";
+export { handlersOf } from "./handlers.js";
+export { Room, call, event, refuse } from "./room.js";
+export { serve } from "./serve.js";
+export type Definition = import("../shared/types.js").Definition;
+export type FailedPost = import("../shared/types.js").FailedPost;
+export type Rooms = import("./handlers.js").Rooms;
+/** @typedef {import("../shared/types.js").Definition} Definition */
+/** @typedef {import("../shared/types.js").FailedPost} FailedPost */
+/** @typedef {import("./handlers.js").Rooms} Rooms */

@@ -1,0 +1,71 @@
+import type { Session } from "@trunkline/backend";
+import type { EventMessage } from "../shared/protocol.js";
+import type { RoomClass } from "../shared/types.js";
+export type Moment = {
+    state: object;
+    online: readonly string[];
+    alarmAt: number | null;
+};
+export type Caller = {
+    user?: string;
+    name?: string;
+    from?: string;
+};
+export type Emitted = {
+    message: EventMessage;
+    user?: string;
+};
+export type Surroundings = {
+    nameOf: (Class: RoomClass, id: string) => string;
+    nameOfEvent: (event: object) => string;
+    sessions: () => Session[];
+    ask: (target: string, question: string) => Promise<unknown>;
+    /**
+     * returns a run without effect, for code that has outlived its function
+     */
+    runAfterEnd: () => Run;
+};
+/** Lets a room's object, or one of its events, find its runs. @param {object} member @param {Surroundings} surroundings */
+export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
+/** Returns the run in which the code uses a room's object or one of its events. @param {object} member */
+export declare function runOf(member: object): Run;
+/** Checks and freezes the new parts of a state. @param {unknown} state @param {object} [before] @returns {object} */
+export declare function seal(state: unknown, before?: object): object;
+/** Returns the data of a post or a question. @param {string} method @param {unknown[]} args */
+export declare function encodeUse(method: string, args: unknown[]): string;
+/** One run of one function. It collects the function's changes, and applies none of them. */
+export declare class Run {
+    #private;
+    surroundings: Surroundings;
+    caller: Caller;
+    online: readonly string[];
+    alarmAt: number | null;
+    hasEnded: boolean;
+    isDeleting: boolean;
+    /** @type {{ target: string, data: string }[]} */
+    posts: {
+        target: string;
+        data: string;
+    }[];
+    /** @type {Emitted[]} */
+    events: Emitted[];
+    /** @param {Surroundings} surroundings @param {Moment} moment @param {Caller} caller @param {"read" | "write"} access */
+    constructor(surroundings: Surroundings, { state, online, alarmAt }: Moment, caller: Caller, access: "read" | "write");
+    /** Calls a function, whose room then has this run. @template T @param {() => T} action */
+    enter<T>(action: () => T): T;
+    get state(): object;
+    set state(state: object);
+    /** @param {number | null} time */
+    setAlarm(time: number | null): void;
+    /** @param {string} target @param {string} data */
+    post(target: string, data: string): void;
+    /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
+    postTo(Class: RoomClass, id: string, method: string, args: unknown[]): void;
+    /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
+    ask(Class: RoomClass, id: string, method: string, args: unknown[]): Promise<unknown>;
+    /** @param {object} event @param {unknown} data @param {string | undefined} user */
+    emit(event: object, data: unknown, user: string | undefined): void;
+    delete(): void;
+    /** Returns the state after the function. It is the same object if nothing has changed. */
+    finishState(): object;
+}

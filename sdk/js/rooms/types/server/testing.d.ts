@@ -1,0 +1,63 @@
+import type { Handlers } from "@trunkline/backend";
+import type { TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing";
+import type { Game, RoomClass } from "../shared/types.js";
+import type { Rooms } from "./handlers.js";
+/**
+ * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set
+ * `allowFailures`. Ticks run only in the step `tick`, unless you set `manualTicks` to false.
+ * @template {Rooms} R
+ * @param {TestContext} t the argument of the test's function
+ * @param {R} rooms
+ * @param {Omit<TestOptions, "messages">} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
+ * @returns {Promise<TestGame<R>>}
+ */
+export declare function startGame<R extends Rooms>(t: TestContext, rooms: R, options?: Omit<TestOptions, "messages">): Promise<TestGame<R>>;
+/** The rooms that the test's next backend runs. */
+export declare class Release {
+    #private;
+    rooms: Rooms;
+    /** @type {unknown[]} */
+    failures: unknown[];
+    /** @param {Rooms} rooms @param {boolean} allowFailures */
+    constructor(rooms: Rooms, allowFailures: boolean);
+    throwIfFailed(): void;
+    /** The kit fails a test for each exception after which a room does not go on. @returns {Handlers} */
+    handlers(): Handlers;
+}
+/**
+ * A game with one backend, as returned by `startGame`. After each call and each step, all users' views are current.
+ * @template {Rooms} R
+ */
+export declare class TestGame<R extends Rooms> {
+    #private;
+    /** The kit below, for kinds with plain handlers. @type {TestApp} */
+    app: TestApp;
+    /** The exceptions of the typed rooms so far. */
+    failures: unknown[];
+    /** @param {TestApp} app @param {Release} release @param {number} timeout */
+    constructor(app: TestApp, release: Release, timeout: number);
+    /**
+     * Returns the game as a new page of a user has it.
+     * @param {User} user an ID such as "ann", or the claims of a token
+     * @param {{ version?: number }} [options]
+     * @returns {Game<R>}
+     */
+    as(user: User, { version }?: {
+        version?: number;
+    }): Game<R>;
+    /** Waits until all posts have arrived, including those that they cause. */
+    awaitPosts(): Promise<void>;
+    /** Kills the backend, starts another, and waits until the users are back. @param {Rooms} [rooms] a new release for the next backend */
+    crash(rooms?: Rooms): Promise<void>;
+    /** Runs a room's `alarm` now. The clock does not move. @param {keyof R & string} kind @param {string} [id] */
+    fireAlarm(kind: keyof R & string, id?: string): Promise<void>;
+    /** Runs a room's `tick`, with exactly `tickEvery` as the elapsed time. @param {keyof R & string} kind @param {string} [id] @param {number} [count] */
+    tick(kind: keyof R & string, id?: string, count?: number): Promise<void>;
+    /**
+     * Runs a function as one of a room's own, to read or change what no view shows. Its result must fit into JSON.
+     * @template {keyof R & string} Kind @template T
+     * @param {Kind} kind @param {string} id @param {(room: R[Kind] extends RoomClass<infer Instance> ? Instance : never) => T} action
+     * @returns {Promise<Awaited<T>>}
+     */
+    do<Kind extends keyof R & string, T>(kind: Kind, id: string, action: (room: R[Kind] extends RoomClass<infer Instance> ? Instance : never) => T): Promise<Awaited<T>>;
+}

@@ -1,0 +1,20 @@
+/**
+ * A room has said no, and nothing has changed.
+ * @template {string} [Code=string]
+ */
+export declare class Refusal<Code extends string = string> extends Error {
+    /** What the room has passed to `refuse`, or one of the package's own codes. */
+    code: Code;
+    /** @type {"Refusal"} */
+    name: "Refusal";
+    /** @param {Code} code @param {string} [detail] becomes the message */
+    constructor(code: Code, detail?: string);
+}
+/** A call has neither a result nor a refusal. */
+export declare class CallError extends Error {
+    /** After "failed", the call has changed nothing. After "unknown", it may have taken effect, which the room's state shows. */
+    outcome: "failed" | "unknown";
+    name: string;
+    /** @param {"failed" | "unknown"} outcome @param {string} message @param {Error} [cause] */
+    constructor(outcome: "failed" | "unknown", message: string, cause?: Error);
+}

@@ -1,0 +1,14 @@
+/** @param {any} value @returns {value is Record<string, any>} */
+export declare function isRecord(value: any): value is Record<string, any>;
+/**
+ * Throws a TypeError with the path of the first part that JSON cannot hold. A property or the whole value may be undefined.
+ * @template T
+ * @param {T} root
+ * @param {string} name begins the path
+ * @param {unknown} [checked] an earlier value that has passed. The parts that both have at the same place are skipped
+ * @param {(container: any) => void} [visit] gets each other array and object, after its content
+ * @returns {T}
+ */
+export declare function checkJSON<T>(root: T, name: string, checked?: unknown, visit?: (container: any) => void): T;
+/** Returns a copy that later changes do not reach, or throws like `checkJSON`. @param {unknown} value @param {string} name @returns {unknown} */
+export declare const copyJSON: (value: unknown, name: string) => unknown;

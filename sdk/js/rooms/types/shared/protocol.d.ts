@@ -1,0 +1,76 @@
+import type { Patch } from "./patch.js";
+export type Up = {
+    /**
+     * tells this connection's calls from the user's others
+     */
+    page: string;
+    /**
+     * counts the page's messages
+     */
+    n: number;
+    /**
+     * the page needs no reply up to this number any more
+     */
+    settled: number;
+    call?: string;
+    input?: unknown;
+};
+export type Outcome = {
+    value?: unknown;
+    refused?: string;
+    detail?: string;
+    failed?: true;
+};
+export type Reply = Outcome & {
+    n: number;
+};
+export type EventMessage = [name: string, data?: unknown];
+export type Down = {
+    /**
+     * the number of the sync that it answers
+     */
+    sync?: number;
+    /**
+     * of the room's kind, in the answer to a sync
+     */
+    version?: number;
+    /**
+     * replaces the page's view
+     */
+    view?: unknown;
+    /**
+     * change the page's view
+     */
+    patches?: Patch[];
+    events?: EventMessage[];
+    replies?: Reply[];
+};
+/** @import { Patch } from "./patch.js" */
+/**
+ * A page's message. With `call` it is a call, and without it a sync, which asks for the whole view and the stored replies.
+ * @typedef {object} Up
+ * @property {string} page tells this connection's calls from the user's others
+ * @property {number} n counts the page's messages
+ * @property {number} settled the page needs no reply up to this number any more
+ * @property {string} [call]
+ * @property {unknown} [input]
+ */
+/** How a function has ended. A result of undefined leaves it empty. @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true }} Outcome */
+/** @typedef {Outcome & { n: number }} Reply */
+/** @typedef {[name: string, data?: unknown]} EventMessage */
+/**
+ * A room's message. All that it says is committed.
+ * @typedef {object} Down
+ * @property {number} [sync] the number of the sync that it answers
+ * @property {number} [version] of the room's kind, in the answer to a sync
+ * @property {unknown} [view] replaces the page's view
+ * @property {Patch[]} [patches] change the page's view
+ * @property {EventMessage[]} [events]
+ * @property {Reply[]} [replies]
+ */
+/** The size limit of a page's message, in bytes. */
+export declare const MAX_CALL: number;
+/** The close code whose reason is the code of a refusal. */
+export declare const REFUSED = 4600;
+/** Returns a room's name. @param {string} kind @param {string} id */
+export declare function nameOf(kind: string, id: string): string;
