@@ -28,6 +28,8 @@ var jsMutants = []mutant{
 	{"JS: an alarm waits for the wall clock", "sdk/js/backend/alarm.js", "this.dueAt(this.current) - Date.now()", "this.current ? 0 : Infinity", "alarm", "wall clock"},
 	{"JS: a paused deletion spares the next name", "sdk/js/backend/store.js", "this.#seal.name === recordName(1)", "true", "delete", "spares its successor"},
 	{"JS: a backend probes before it registers", "sdk/js/backend/tunnel.js", "frame.code === TRY_LATER", "false", "leave", "no registration"},
+	{"JS: a typed room stores its replies", "sdk/js/rooms/server/calls.js", "replies.add(user, page, reply);", "", "slow/typed-crash", "every result"},
+	{"JS: a typed room's pages wait for the commit", "sdk/js/rooms/server/publisher.js", "this.#room.committed()", "Promise.resolve(true)", "slow/typed-crash", "every result"},
 }
 
 // checkJS runs the mutant's tests in a copy of the JavaScript SDK. They must pass without the mutation, and fail with it.

@@ -1,0 +1,23 @@
+// Two guests trade. A page does the same, and needs no option for that.
+import { connect, isRefusal } from "@trunkline/rooms/client";
+import WebSocket from "ws";
+import type { rooms } from "./rooms.ts";
+
+const options = { nodes: process.env.NODE_URL, WebSocket };
+const ann = await connect<typeof rooms>(options), bob = await connect<typeof rooms>(options);
+const hers = ann.bag(ann.user), his = bob.bag(bob.user);
+
+const id = await hers.offer({ to: bob.user, give: "sword", want: "shield" });
+await until(his, () => his.state?.incoming.length);
+await his.answer({ id, yes: true });
+await until(hers, () => !hers.state?.outgoing.length);
+console.log(`Ann has: ${hers.state?.items}. Bob has: ${his.state?.items}.`);
+
+console.log(`Bob is member ${(await bob.guild().joined).members.length} of the guild.`);
+await ann.guild().joined.catch((error) => console.log(`Ann cannot join: ${isRefusal(error) ? error.code : error}`));
+await Promise.all([ann.close(), bob.close()]);
+
+/** Waits for a post to change a bag. */
+async function until(bag: typeof hers, isDone: () => unknown) {
+  while (!isDone()) await new Promise<void>((resolve) => bag.subscribe(resolve));
+}

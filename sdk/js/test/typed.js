@@ -1,0 +1,83 @@
+// What the tests of typed rooms share.
+
+import { createHash } from "node:crypto";
+import { cpSync, mkdirSync, symlinkSync } from "node:fs";
+import { basename, join } from "node:path";
+import { readRoom } from "../backend/backend.js";
+import { isId } from "../backend/inspect.js";
+import { memoryBucket } from "../backend/kit-backend.js";
+import { inSDK } from "../generate.js";
+import { startGame } from "../rooms/server/testing.js";
+import { BINARY } from "./node.js";
+import { tempDir } from "./stores.js";
+
+process.env.TRUNKLINE = BINARY;
+
+export function idOf(secret, name) {
+  const app = createHash("sha256").update(secret).digest();
+  return isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
+}
+
+/** Is like `startGame`, with time for a busy machine. The game's method `stored` returns what the store has of a room. */
+export async function start(t, rooms, options) {
+  const store = options?.store ?? memoryBucket(), game = await startGame(t, rooms, { timeout: 60_000, ...options, store });
+  game.stored = async (name) => {
+    const content = (await readRoom(store, idOf(game.app.access.secret, name)))?.content;
+    return content && JSON.parse(String(content));
+  };
+  return game;
+}
+
+/** Resolves when a room's handle meets a condition. */
+export const when = (handle, condition) => new Promise((resolve) => {
+  const check = () => condition(handle) && resolve(stop());
+  const stop = handle.subscribe(check);
+  check();
+});
+
+/** A bucket in memory whose commits a test can hold back. */
+export function gatedBucket() {
+  const bucket = memoryBucket();
+  let gate;
+  return {
+    ...bucket,
+    async create(folder, ...rest) {
+      const held = folder.startsWith("room-") && gate;
+      if (!held) return bucket.create(folder, ...rest);
+      const created = held.afterWrite && await bucket.create(folder, ...rest);
+      held.onHeld();
+      await held.opened;
+      return held.afterWrite ? created : bucket.create(folder, ...rest);
+    },
+    /** Resolves when the next commit waits, before its write or after it. */
+    hold({ afterWrite = false } = {}) {
+      gate = { afterWrite };
+      gate.opened = new Promise((resolve) => gate.open = resolve);
+      return new Promise((resolve) => gate.onHeld = resolve);
+    },
+    open() {
+      gate.open();
+      gate = undefined;
+    },
+    /** Lets later commits pass, while the waiting one never ends. */
+    forget() {
+      gate = undefined;
+    },
+  };
+}
+
+/** Returns a function like Math.random, whose numbers follow from a seed. */
+export function seeded(seed) {
+  let count = 0;
+  return () => createHash("md5").update(`${seed} ${count++}`).digest().readUInt32BE() / 2 ** 32;
+}
+
+/** Returns a folder with a copy of the trading example, and links to its packages. */
+export function typedProject(t) {
+  const folder = tempDir(t);
+  cpSync(inSDK("../../examples/trade"), folder, { recursive: true, filter: (path) => basename(path) !== "node_modules" });
+  mkdirSync(join(folder, "node_modules/@trunkline"), { recursive: true });
+  symlinkSync(inSDK("rooms"), join(folder, "node_modules/@trunkline/rooms"));
+  for (const name of ["@types", "valibot", "ws", "zod"]) symlinkSync(inSDK("node_modules", name), join(folder, "node_modules", name));
+  return folder;
+}
