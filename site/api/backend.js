@@ -13,6 +13,7 @@ export { Player } from "../../sdk/js/backend/kit-player.js";
 export { Writer } from "../../sdk/js/backend/store.js";
 /** @typedef {import("../../sdk/js/backend/kit-app.js").Access} Access */
 /** @typedef {import("../../sdk/js/backend/kit-app.js").KitOptions} KitOptions */
+/** @typedef {import("../../sdk/js/backend/kit-player.js").PlayerEvents} PlayerEvents */
 /** @typedef {import("../../sdk/js/backend/kit-app.js").TestContext} TestContext */
 /** @typedef {import("../../sdk/js/backend/kit-app.js").TestOptions} TestOptions */
 /** @typedef {import("../../sdk/js/backend/kit-app.js").User} User */

@@ -1,4 +1,4 @@
-// Writes the reference pages of both JavaScript packages from their JSDoc. With --check, it fails instead if a page is out of date.
+// Writes the reference pages of the JavaScript packages from their JSDoc. With --check, it fails instead if a page is out of date.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -42,10 +42,13 @@ function isInternal(reflection) {
   return ["Frame", "Pipe"].includes(reflection.name);
 }
 
-/** Returns the reference page of a package. @param {string} name */
-async function render(name) {
+/** The file that lists the exports of each package. JSDoc cannot pass on a type without a copy. */
+const ENTRIES = { client: "client.js", backend: "backend.js", rooms: "rooms.ts" };
+
+/** Returns the reference page of a package. @param {string} name @param {string} entry */
+async function render(name, entry) {
   const out = join(root, ".build/api", name);
-  const app = await Application.bootstrapWithPlugins({ ...options, entryPoints: [join(import.meta.dirname, name + ".js")], out });
+  const app = await Application.bootstrapWithPlugins({ ...options, entryPoints: [join(import.meta.dirname, entry)], out });
   app.converter.on("resolveBegin", ({ project }) => {
     for (const internal of Object.values(project.reflections).filter(isInternal)) project.removeReflection(internal);
   });
@@ -56,9 +59,9 @@ async function render(name) {
   return `# JavaScript ${name} API\n\n${notice}\n\n${readFileSync(join(out, "README.md"), "utf8")}`;
 }
 
-for (const name of ["client", "backend"]) {
+for (const [name, entry] of Object.entries(ENTRIES)) {
   const page = `docs/reference/javascript-${name}.md`;
-  const text = await render(name);
+  const text = await render(name, entry);
   if (!process.argv.includes("--check")) {
     writeFileSync(join(root, page), text);
   } else if (text !== readFileSync(join(root, page), "utf8")) {

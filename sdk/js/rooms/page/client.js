@@ -13,6 +13,7 @@ export { CallError, Refusal };
 /** @template Rooms @typedef {import("../shared/types.js").Game<Rooms>} Game */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
+/** @template Shown @typedef {import("../shared/types.js").Snapshot<Shown>} Snapshot */
 /** @typedef {import("../shared/types.js").Status} Status */
 
 /**
@@ -23,6 +24,7 @@ export { CallError, Refusal };
 
 /** The app of `trunkline dev`, whose ID a starter's deployment uses too. */
 const DEFAULT_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736";
+const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
 
 /**
  * Completes the address of a game. The default node is the one that has served the page, or `trunkline dev` outside a browser. In a
@@ -37,13 +39,14 @@ export function locate({ nodes, app } = {}) {
 
 /**
  * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
+ * It waits for as long as no node can be reached, and rejects if a node refuses the login.
  * @template Rooms
  * @param {GameOptions} [options]
  * @returns {Promise<Game<Rooms>>}
  */
 export async function connect(options = {}) {
   const { version, nickname, remember = "document" in globalThis, token: given } = options, address = locate(options);
-  const first = typeof given === "function" ? await given(false) : given ?? await login({ ...address, nickname, remember });
+  const first = typeof given === "function" ? await given(false) : given ?? await logIn({ ...address, nickname, remember });
   const token = given ?? (remember ? undefined : first); // the client renews a remembered login
 
   /** @param {string} name @returns {import("./link.js").Dial} */
@@ -54,6 +57,20 @@ export async function connect(options = {}) {
     return session;
   };
   return gameOf({ user: userOf(first), version, dial });
+}
+
+/** Tries until a node answers, as a session does. @param {Parameters<typeof login>[0]} options */
+async function logIn(options) {
+  for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
+    try {
+      return await login(options);
+    } catch (error) {
+      const { status = 503 } = /** @type {{ status?: number }} */ (error);
+      if (error instanceof TypeError || status < 500 && status !== 429) throw error;
+      if (pause === FIRST_PAUSE_MS) console.warn(`Trunkline: cannot log in, trying again: ${error}`);
+    }
+    await new Promise((resolve) => setTimeout(resolve, pause));
+  }
 }
 
 /** @param {ReturnType<typeof connectSession>} session @param {Link} link */

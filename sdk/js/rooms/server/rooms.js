@@ -10,4 +10,5 @@ export { serve } from "./serve.js";
 
 /** @typedef {import("../shared/types.js").Definition} Definition */
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
+/** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
 /** @typedef {import("./handlers.js").Rooms} Rooms */

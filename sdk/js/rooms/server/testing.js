@@ -31,7 +31,7 @@ export async function startGame(t, rooms, options = {}) {
 }
 
 /** The rooms that the test's next backend runs. */
-export class Release {
+class Release {
   /** @type {unknown[]} */
   failures = [];
   #allowFailures;

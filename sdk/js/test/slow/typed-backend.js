@@ -52,6 +52,6 @@ const store = {
     return created;
   },
 };
-const backend = serve({ dice: Dice, ledger: Ledger }, { store, grace: 300, log: { info() {}, warn() {}, error() {} } });
+const backend = serve({ dice: Dice, ledger: Ledger }, { store, log: { info() {}, warn() {}, error() {} } });
 await backend.ready;
 process.send("ready");

@@ -15,7 +15,7 @@ import { tempDir } from "../stores.js";
 import { idOf, seeded } from "../typed.js";
 
 const FAULTS = ["before", "after", "move", "before", "after", "stop", "after", "move"];
-const USERS = ["ann", "bob", "joe"], ROOMS = ["1", "2"], CALLS_BETWEEN_FAULTS = 400;
+const USERS = ["ann", "bob", "joe"], ROOMS = ["1", "2"], CALLS_BETWEEN_FAULTS = 250;
 
 /** An app with two backends, each of which is replaced when it ends. */
 class Fleet {
@@ -30,7 +30,11 @@ class Fleet {
     this.folder = tempDir(t);
   }
 
-  async start() {
+  async fill() {
+    while (this.#backends.size < 2) await this.#start();
+  }
+
+  async #start() {
     const name = `backend-${++this.#started}`;
     const env = { NODE_URL: `http://${this.node.client}`, APP_SECRET: this.secret, STORE_DIR: this.folder, BACKEND_NAME: name };
     const child = fork(join(import.meta.dirname, "typed-backend.js"), { env, execArgv: [] });
@@ -41,12 +45,17 @@ class Fleet {
 
   async inflict(fault, room) {
     if (fault === "move") return this.#command("rooms", "move", room);
-    const { room: { backendName } } = await until(() => this.#command("rooms", "why", room, "--json").then(JSON.parse));
-    const child = this.#backends.get(backendName), ended = once(child, "exit");
-    if (fault === "stop") child.kill("SIGTERM");
-    else child.send(fault);
+    const children = [...this.#backends.values()], ended = Promise.race(children.map((child) => once(child, "exit")));
+    const tell = (moment) => children.forEach((child) => child.connected && child.send(moment, () => {}));
+    if (fault === "stop") (await until(() => this.#backendOf(room))).kill("SIGTERM");
+    else tell(fault);
     await ended;
-    await this.start();
+    tell("never");
+    await this.fill();
+  }
+
+  async #backendOf(room) {
+    return this.#backends.get(JSON.parse(await this.#command("rooms", "why", room, "--json")).room.backendName);
   }
 
   async stored(name) {
@@ -73,7 +82,7 @@ class Page {
 
   async #play(random) {
     for (let number = 0; !this.isStopped;) {
-      await Promise.all(Array.from({ length: 1 + Math.floor(random() * 10) }, () => this.#call(++number)));
+      await Promise.all(Array.from({ length: 1 + Math.floor(random() * 30) }, () => this.#call(++number)));
     }
   }
 
@@ -103,8 +112,7 @@ class Page {
 
 test("every result and every view of thousands of calls match the store, through kills, moves and a slow store", { timeout: 300_000 }, async (t) => {
   const seed = process.env.TRUNKLINE_SEED ?? "1", random = seeded(seed), fleet = new Fleet(t, await startNode());
-  await fleet.start();
-  await fleet.start();
+  await fleet.fill();
 
   const pages = [];
   for (const user of USERS) {

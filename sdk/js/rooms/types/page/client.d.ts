@@ -6,6 +6,7 @@ export { CallError, Refusal };
 export type Game<Rooms> = import("../shared/types.js").Game<Rooms>;
 export type Handle<R> = import("../shared/types.js").Handle<R>;
 export type View<R> = import("../shared/types.js").View<R>;
+export type Snapshot<Shown> = import("../shared/types.js").Snapshot<Shown>;
 export type Status = import("../shared/types.js").Status;
 export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & {
     version?: number;
@@ -19,6 +20,7 @@ export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | 
 export declare function locate({ nodes, app }?: Partial<App>): App;
 /**
  * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
+ * It waits for as long as no node can be reached, and rejects if a node refuses the login.
  * @template Rooms
  * @param {GameOptions} [options]
  * @returns {Promise<Game<Rooms>>}

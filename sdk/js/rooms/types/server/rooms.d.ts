@@ -4,7 +4,9 @@ export { Room, call, event, refuse } from "./room.js";
 export { serve } from "./serve.js";
 export type Definition = import("../shared/types.js").Definition;
 export type FailedPost = import("../shared/types.js").FailedPost;
+export type RoomEvent<Data> = import("./room.js").RoomEvent<Data>;
 export type Rooms = import("./handlers.js").Rooms;
 /** @typedef {import("../shared/types.js").Definition} Definition */
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
+/** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
 /** @typedef {import("./handlers.js").Rooms} Rooms */

@@ -13,7 +13,7 @@ import type { Rooms } from "./handlers.js";
  */
 export declare function startGame<R extends Rooms>(t: TestContext, rooms: R, options?: Omit<TestOptions, "messages">): Promise<TestGame<R>>;
 /** The rooms that the test's next backend runs. */
-export declare class Release {
+declare class Release {
     #private;
     rooms: Rooms;
     /** @type {unknown[]} */
@@ -61,3 +61,4 @@ export declare class TestGame<R extends Rooms> {
      */
     do<Kind extends keyof R & string, T>(kind: Kind, id: string, action: (room: R[Kind] extends RoomClass<infer Instance> ? Instance : never) => T): Promise<Awaited<T>>;
 }
+export {};
