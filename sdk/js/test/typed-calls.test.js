@@ -180,6 +180,25 @@ test("each user gets only her view and her events, and changes arrive as patches
   assert.equal(ann.vault().state, null);
 });
 
+test("a view that is the same for all users is computed once for each change, and one that asks for the user is never shared", async (t) => {
+  let runs = 0;
+  class Lobby extends Room {
+    state = { count: 0 };
+    view() {
+      runs++;
+      return this.state.count < 2 ? { count: this.state.count } : { user: this.user };
+    }
+    add = call(() => void this.state.count++);
+  }
+  const game = await start(t, { lobby: Lobby }), lobbies = ["ann", "bob", "joe"].map((user) => game.as(user).lobby());
+  await Promise.all(lobbies.map(({ joined }) => joined));
+  runs = 0;
+  await lobbies[0].add();
+  assert.deepEqual([runs, lobbies.map(({ state }) => state.count)], [1, [1, 1, 1]]);
+  await lobbies[0].add();
+  assert.deepEqual(lobbies.map(({ state }) => state), [{ user: "ann" }, { user: "bob" }, { user: "joe" }]);
+});
+
 test("code that outlives its function changes nothing, ends no process, and is reported", async (t) => {
   const game = await start(t, rooms, { allowFailures: true }), table = game.as("ann").table("1");
   await Promise.all([table.late(), table.add(10)]);

@@ -53,7 +53,7 @@ export async function connect(options = {}) {
   const dial = (name) => (link) => {
     const keep = 2 * WINDOW * MAX_CALL; // so that `send` never throws
     const session = connectSession({ ...options, ...address, remember, token, keep, room: name, version: String(version ?? "") });
-    forwardEvents(session, link);
+    forwardEvents(session, link, name);
     return session;
   };
   return gameOf({ user: userOf(first), version, dial });
@@ -73,14 +73,19 @@ async function logIn(options) {
   }
 }
 
-/** @param {ReturnType<typeof connectSession>} session @param {Link} link */
-function forwardEvents(session, link) {
+/** @param {ReturnType<typeof connectSession>} session @param {Link} link @param {string} name the room's */
+function forwardEvents(session, link, name) {
   const noteConnection = () => link.noteConnection(session.status === "connected", session.waiting);
   session.on("message", (message) => link.receive(String(message)));
   session.on("gap", () => link.sync());
   session.on("lost", () => queueMicrotask(() => link.sync())); // the session may be about to report its end
   session.on("waiting", noteConnection);
-  session.on("status", (_, why) => why?.final ? link.end(why.code, why.reason) : noteConnection());
+  session.on("status", (status, why) => {
+    if (why?.final) link.end(why.code, why.reason);
+    else noteConnection();
+    const isExpected = !why || why.code === 1000 || link.snapshot.error instanceof Refusal;
+    if (!isExpected) console.warn(`Room ${name}: ${status}. ${why.reason}`);
+  });
 }
 
 /**
@@ -90,4 +95,6 @@ function forwardEvents(session, link) {
  * @param {{ readonly codes?: Code }} [call]
  * @returns {error is Refusal<Code>}
  */
-export const isRefusal = (error, call) => error instanceof Refusal; // eslint-disable-line no-unused-vars
+export function isRefusal(error, call) { // eslint-disable-line no-unused-vars
+  return error instanceof Refusal;
+}

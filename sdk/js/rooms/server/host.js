@@ -44,7 +44,7 @@ export class Host {
     this.instance = kind.instantiate(id, this.#surroundings);
     this.record = new RoomRecord(kind, this.instance, room.saved);
     this.publisher = new Publisher(room, kind.version, {
-      viewOf: (moment, user, before) => this.#viewOf(moment, user, before),
+      viewerOf: (moment) => (user, before) => this.#viewOf(moment, user, before),
       report: (error) => this.report(error),
     });
   }
@@ -124,7 +124,8 @@ export class Host {
   #viewOf(moment, user, before) {
     const run = new Run(this.#surroundings, moment, { user }, "read");
     try {
-      return checkJSON(run.enter(() => this.instance.object.view?.()), "view", before) ?? null;
+      const view = run.enter(() => checkJSON(this.instance.object.view?.(), "view", before)) ?? null;
+      return { view, isPersonal: run.hasReadUser };
     } catch (error) {
       throw this.#describe("view", "read", error);
     } finally {

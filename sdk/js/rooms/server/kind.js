@@ -66,7 +66,9 @@ export class Instance {
 
     Object.defineProperty(object, "state", {
       get: () => runOf(object).state,
-      set: (state) => void (runOf(object).state = state),
+      set(state) {
+        runOf(object).state = state;
+      },
     });
     Object.freeze(object); // any other field would be neither saved nor undone
   }

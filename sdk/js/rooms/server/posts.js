@@ -1,13 +1,11 @@
 // The posts that reach a typed room, and the failures of its own.
 
 import { CloseError } from "@trunkline/backend";
-import { REFUSED } from "../shared/protocol.js";
+import { REFUSED, TRY_LATER } from "../shared/protocol.js";
 import { encodeUse } from "./run.js";
 /** @import { PostFailure } from "@trunkline/backend" */
 /** @import { FailedPost } from "../shared/types.js" */
 /** @import { Host } from "./host.js" */
-
-const TRY_LATER = 4100;
 
 /** Reads `["method", argument, ...]`, and returns undefined for anything else. @param {string} text */
 export function decodeUse(text) {

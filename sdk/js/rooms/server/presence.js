@@ -1,9 +1,8 @@
 import { CloseError } from "@trunkline/backend";
-import { REFUSED } from "../shared/protocol.js";
+import { REFUSED, TRY_LATER } from "../shared/protocol.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "./host.js" */
 
-const TRY_LATER = 4100;
 /** How long a page waits for the `create` of a missing room. A lobby's reply may reach the page before its post reaches the room. */
 const CREATE_WAIT_MS = 5000;
 

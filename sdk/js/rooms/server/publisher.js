@@ -1,7 +1,9 @@
-import { diff } from "../shared/patch.js";
+import { TRY_LATER } from "../shared/protocol.js";
+import { Views } from "./views.js";
 /** @import { Room, Session } from "@trunkline/backend" */
 /** @import { Down, Reply } from "../shared/protocol.js" */
 /** @import { Emitted, Moment } from "./run.js" */
+/** @import { Viewer } from "./views.js" */
 
 /**
  * What one step of the room owes its pages.
@@ -13,11 +15,7 @@ import { diff } from "../shared/patch.js";
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
  */
 /** What a page has. Its view is undefined until it has got one. @typedef {{ view?: unknown }} Seat */
-/** @typedef {{ viewOf(moment: Moment, user: string, before: unknown): unknown, report(error: unknown): void }} Source */
-
-const TRY_LATER = 4100;
-/** From this many patches on, the whole view may be smaller. */
-const MANY_PATCHES = 100;
+/** @typedef {{ viewerOf(moment: Moment): Viewer, report(error: unknown): void }} Source */
 
 /** Tells a room's pages of its changes, and only of committed ones. So a crash takes back nothing that a player has seen. */
 export class Publisher {
@@ -28,6 +26,8 @@ export class Publisher {
   #seats = new WeakMap();
   /** The committed changes that no page knows yet. @type {Change[]} */
   #due = [];
+  /** What the views show. @type {Moment | undefined} */
+  #shown;
 
   /** @param {Room} room @param {number} version @param {Source} source */
   constructor(room, version, source) {
@@ -49,10 +49,12 @@ export class Publisher {
   flush() {
     const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
     if (!moment) return;
-    const owed = collectReplies(changes), withEvents = changes.filter(({ events }) => events?.length), online = new Set(moment.online);
+    const answers = collectReplies(changes), withEvents = changes.filter(({ events }) => events?.length), online = new Set(moment.online);
+    const views = new Views(this.#source.viewerOf(moment)), isChanged = !isSame(moment, this.#shown);
+    this.#shown = moment;
 
     for (const session of this.#room.sessions) {
-      const message = owed.get(session) ?? {};
+      const message = answers.get(session) ?? {};
       if (message.sync !== undefined) {
         message.version = this.#version;
         this.#seats.set(session, {});
@@ -61,27 +63,29 @@ export class Publisher {
       if (!seat) continue; // its sync will bring all of this
 
       try {
-        if (online.has(session.user)) Object.assign(message, this.#updateView(seat, moment, session.user), eventsFor(session.user, withEvents));
+        if (online.has(session.user) && (isChanged || seat.view === undefined)) {
+          const { view, update } = views.next(session.user, seat.view);
+          seat.view = view;
+          Object.assign(message, update);
+        }
+        Object.assign(message, eventsFor(session.user, withEvents));
         if (Object.keys(message).length) session.send(JSON.stringify(message));
-      } catch (error) { // the page reconnects until the view works again, and then gets its replies
-        this.#seats.delete(session);
-        session.close(TRY_LATER, "The room cannot show its view");
-        this.#source.report(error);
+      } catch (error) {
+        this.#turnAway(session, error);
       }
     }
   }
 
-  /** @param {Seat} seat @param {Moment} moment @param {string} user @returns {Down} */
-  #updateView(seat, moment, user) {
-    const before = seat.view, view = this.#source.viewOf(moment, user, before);
-    seat.view = view;
-    if (before === undefined) return { view };
-
-    const patches = diff(before, view);
-    if (patches.length >= MANY_PATCHES && JSON.stringify(patches).length > JSON.stringify(view).length) return { view };
-    return patches.length ? { patches } : {};
+  /** The page reconnects until its view works again, and then gets its replies. @param {Session} session @param {unknown} error */
+  #turnAway(session, error) {
+    this.#seats.delete(session);
+    session.close(TRY_LATER, "The room cannot show its view; see the backend's log");
+    this.#source.report(error);
   }
 }
+
+/** @param {Moment} a @param {Moment | undefined} b */
+const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alarmAt === b.alarmAt;
 
 /** @param {Change[]} changes */
 function collectReplies(changes) {

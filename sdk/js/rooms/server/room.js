@@ -33,7 +33,7 @@ export class Room {
 
   /** The ID of the user who calls, joins, leaves or views. It is "" in all other functions. */
   get user() {
-    return runOf(this).caller.user ?? "";
+    return runOf(this).user;
   }
 
   /** The display name of the user who calls or joins. */
@@ -53,8 +53,8 @@ export class Room {
 
   /** The connections of those users, with their tokens' data. After a crash, they return one by one. @returns {Pick<Session, "user" | "name" | "info">[]} */
   get sessions() {
-    const { online, surroundings } = runOf(this);
-    return surroundings.sessions().filter(({ user }) => online.includes(user));
+    const run = runOf(this), online = new Set(run.online);
+    return run.surroundings.sessions().filter(({ user }) => online.has(user));
   }
 
   /** When `alarm` runs, in Unix milliseconds, or null for never. It runs even if nobody is in the room by then. @type {number | null} */
@@ -157,7 +157,9 @@ export class RoomEvent {
  * @template [Data=void]
  * @returns {RoomEvent<Data>}
  */
-export const event = () => new RoomEvent();
+export function event() {
+  return new RoomEvent();
+}
 
 /**
  * Return this from a function to undo its changes, and to tell its caller why.

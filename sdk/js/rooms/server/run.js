@@ -58,6 +58,7 @@ export function encodeUse(method, args) {
 /** One run of one function. It collects the function's changes, and applies none of them. */
 export class Run {
   hasEnded = false;
+  hasReadUser = false;
   isDeleting = false;
   /** @type {{ target: string, data: string }[]} */
   posts = [];
@@ -81,6 +82,11 @@ export class Run {
   /** Calls a function, whose room then has this run. @template T @param {() => T} action */
   enter(action) {
     return runs.run(this, action);
+  }
+
+  get user() {
+    this.hasReadUser = true;
+    return this.caller.user ?? "";
   }
 
   get state() {

@@ -31,6 +31,8 @@
 export const MAX_CALL = 256 << 10;
 /** The close code whose reason is the code of a refusal. */
 export const REFUSED = 4600;
+/** The close code after which a page or a post comes again. */
+export const TRY_LATER = 4100;
 
 /** Returns a room's name. @param {string} kind @param {string} id */
 export function nameOf(kind, id) {

@@ -80,6 +80,11 @@ class Page {
     this.done = this.#play(random);
   }
 
+  close() {
+    this.isStopped = true;
+    return this.handle.close();
+  }
+
   async #play(random) {
     for (let number = 0; !this.isStopped;) {
       await Promise.all(Array.from({ length: 1 + Math.floor(random() * 30) }, () => this.#call(++number)));
@@ -119,7 +124,7 @@ test("every result and every view of thousands of calls match the store, through
     const game = await connect({ nodes: `http://${fleet.node.client}`, app: fleet.app, token: issueToken(fleet.secret, { user }), WebSocket });
     pages.push(...ROOMS.map((room) => new Page(user, room, game.dice(room), seeded(`${seed} ${user} ${room}`))));
   }
-  t.after(() => Promise.all(pages.map((page) => (page.isStopped = true) && page.handle.close())));
+  t.after(() => Promise.all(pages.map((page) => page.close())));
   const counts = () => ROOMS.map((room) => pages.reduce((sum, page) => sum + (page.room === room ? page.outcomes.length : 0), 0));
   const play = (before = counts()) => until(() => counts().every((count, i) => count >= before[i] + CALLS_BETWEEN_FAULTS / ROOMS.length));
 

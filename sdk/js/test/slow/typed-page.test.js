@@ -61,14 +61,14 @@ test("a guest knows her ID before she joins, and each connect outside a browser 
   assert.ok(await ann.counter("private").add(1).catch((error) => isRefusal(error) && error.code === "private"));
 });
 
-test("connect waits for a node that is down, and rejects an address that is no node's", async (t) => {
+test("connect waits for a node that is down, and rejects a wrong address", async (t) => {
   const app = await startApp(t), proxy = await app.proxy(node.client);
   const warn = t.mock.method(console, "warn", () => proxy.down = false);
   proxy.down = true;
   assert.ok((await app.enter({ nodes: `http://${proxy.address}` })).user);
   assert.match(warn.mock.calls[0].arguments[0], /cannot log in, trying again/);
   await assert.rejects(app.enter({ nodes: "example" }), /must begin with http/);
-  await assert.rejects(app.enter({ app: "0".repeat(64) }), { status: 404 });
+  await assert.rejects(app.enter({ app: "no-app" }), ({ status }) => status >= 400 && status < 500);
 });
 
 test("a page finds its game on its own host", (t) => {

@@ -33,6 +33,6 @@ export declare function connect<Rooms>(options?: GameOptions): Promise<Game<Room
  * @param {{ readonly codes?: Code }} [call]
  * @returns {error is Refusal<Code>}
  */
-export declare const isRefusal: <Code extends string = string>(error: unknown, call?: {
+export declare function isRefusal<Code extends string = string>(error: unknown, call?: {
     readonly codes?: Code;
-}) => error is Refusal<Code>;
+}): error is Refusal<Code>;

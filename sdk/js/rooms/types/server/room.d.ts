@@ -96,7 +96,7 @@ export declare class RoomEvent<Data> {
  * @template [Data=void]
  * @returns {RoomEvent<Data>}
  */
-export declare const event: <Data = void>() => RoomEvent<Data>;
+export declare function event<Data = void>(): RoomEvent<Data>;
 /**
  * Return this from a function to undo its changes, and to tell its caller why.
  * @template {string} Code

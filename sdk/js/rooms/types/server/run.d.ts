@@ -41,6 +41,7 @@ export declare class Run {
     online: readonly string[];
     alarmAt: number | null;
     hasEnded: boolean;
+    hasReadUser: boolean;
     isDeleting: boolean;
     /** @type {{ target: string, data: string }[]} */
     posts: {
@@ -53,6 +54,7 @@ export declare class Run {
     constructor(surroundings: Surroundings, { state, online, alarmAt }: Moment, caller: Caller, access: "read" | "write");
     /** Calls a function, whose room then has this run. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
+    get user(): string;
     get state(): object;
     set state(state: object);
     /** @param {number | null} time */

@@ -72,5 +72,7 @@ export type Down = {
 export declare const MAX_CALL: number;
 /** The close code whose reason is the code of a refusal. */
 export declare const REFUSED = 4600;
+/** The close code after which a page or a post comes again. */
+export declare const TRY_LATER = 4100;
 /** Returns a room's name. @param {string} kind @param {string} id */
 export declare function nameOf(kind: string, id: string): string;

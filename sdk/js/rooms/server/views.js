@@ -1,0 +1,41 @@
+import { diff } from "../shared/patch.js";
+/** @import { Down } from "../shared/protocol.js" */
+
+/** Computes a user's view, given her last one. `isPersonal` is false if the function has not asked who she is. @typedef {(user: string, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer */
+
+/** From this many patches on, the whole view may be smaller. */
+const MANY_PATCHES = 100;
+
+/** The views of one moment. A view that is the same for everyone, such as a lobby's, is computed and compared only once. */
+export class Views {
+  #compute;
+  /** @type {unknown} */
+  #common;
+  /** What leads to the common view, by the view that a page has. @type {Map<unknown, Down>} */
+  #updates = new Map();
+
+  /** @param {Viewer} compute */
+  constructor(compute) {
+    this.#compute = compute;
+  }
+
+  /** Returns a user's view, and the message that brings her page there. @param {string} user @param {unknown} before undefined for none */
+  next(user, before) {
+    if (this.#common === undefined) {
+      const { view, isPersonal } = this.#compute(user, before);
+      if (isPersonal) return { view, update: updateOf(before, view) };
+      this.#common = view;
+    }
+    const update = this.#updates.get(before) ?? updateOf(before, this.#common);
+    this.#updates.set(before, update);
+    return { view: this.#common, update };
+  }
+}
+
+/** @param {unknown} before @param {unknown} view @returns {Down} */
+function updateOf(before, view) {
+  if (before === undefined) return { view };
+  const patches = diff(before, view);
+  if (patches.length >= MANY_PATCHES && JSON.stringify(patches).length > JSON.stringify(view).length) return { view };
+  return patches.length ? { patches } : {};
+}

@@ -1,0 +1,16 @@
+import type { Down } from "../shared/protocol.js";
+export type Viewer = (user: string, before: unknown) => {
+    view: unknown;
+    isPersonal: boolean;
+};
+/** The views of one moment. A view that is the same for everyone, such as a lobby's, is computed and compared only once. */
+export declare class Views {
+    #private;
+    /** @param {Viewer} compute */
+    constructor(compute: Viewer);
+    /** Returns a user's view, and the message that brings her page there. @param {string} user @param {unknown} before undefined for none */
+    next(user: string, before: unknown): {
+        view: unknown;
+        update: Down;
+    };
+}
