@@ -38,7 +38,7 @@ process.on("message", (moment) => killAt = moment);
 process.on("disconnect", () => process.exit());
 
 async function pause(moment, data) {
-  const dies = killAt === moment && data.includes('"log":') && data.includes('"value":');
+  const dies = killAt === moment && data.includes('"log":');
   await sleep(dies ? LAST_WORDS_MS : 10 * Math.random());
   if (dies) process.kill(process.pid, "SIGKILL");
 }
