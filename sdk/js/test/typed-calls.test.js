@@ -5,6 +5,9 @@ import { z } from "zod";
 import { Room, call, event, refuse } from "../rooms/server/rooms.js";
 import { gatedBucket, start, when } from "./typed.js";
 
+const cycle = {};
+cycle.self = cycle;
+
 class Table extends Room {
   state = { count: 0, hands: {}, notes: [] };
   said = event();
@@ -26,13 +29,17 @@ class Table extends Room {
     if (end === "refuse") return refuse("no", "not today");
     if (end === "throw") throw new Error("secret");
     if (end === "date") this.state.notes.push({ "made at": new Date() });
+    if (end === "cycle") this.state.notes.push(cycle);
     if (end === "result") return { ratio: NaN };
     if (end === "large result") return "x".repeat(40_000);
     if (end === "alarm") this.alarmAt = 30_000;
     if (end === "field") this.extra = 1;
     if (end === "posts") for (let i = 0; i < 40; i++) this.post(Table, "other").bump("x".repeat(30_000));
   });
-  late = call(() => void setImmediate(() => this.state.count++));
+  late = call(() => {
+    const { notes } = this.state;
+    setImmediate(() => notes.push(this.state.count++));
+  });
   bump() {
     this.state.count++;
   }
@@ -92,6 +99,7 @@ test("a function that does not succeed changes nothing", async (t) => {
   const logged = {
     "throw": /table\.changeAll has thrown, and has changed nothing: secret/,
     "date": /state\.notes\[0\]\["made at"\] is of the type Date, which JSON cannot hold/,
+    "cycle": /state\.notes\[0\]\.self.* contains itself/,
     "result": /result\.ratio is NaN/,
     "large result": /exceeds the limit of 32 KiB/,
     "alarm": /a duration/,
@@ -171,7 +179,7 @@ test("each user gets only her view and her events, and changes arrive as patches
   await table.deal({ to: "bob", card: "two" });
   await bob.next(/two/);
   assert.deepEqual(bob.received.map((text) => JSON.parse(text)), [
-    { sync: 1, version: 1, view: { count: 0, alarmAt: null }, replies: [] },
+    { sync: 1, version: 1, life: (await game.stored("table:1")).life, view: { count: 0, alarmAt: null }, replies: [] },
     { patches: [[["hand"], "two"]] },
   ]);
   assert.deepEqual([table.state.hand, events], ["ace", ["psst"]]);
@@ -203,8 +211,24 @@ test("code that outlives its function changes nothing, ends no process, and is r
   const game = await start(t, rooms, { allowFailures: true }), table = game.as("ann").table("1");
   await Promise.all([table.late(), table.add(10)]);
   await table.add(0);
-  assert.equal(table.state.count, 10);
+  assert.deepEqual((await game.stored("table:1")).state, { count: 10, hands: {}, notes: [] });
   assert.match(game.failures[0].message, /after its function has returned/);
+});
+
+test("an event that join sends reaches the user who joins", async (t) => {
+  class Door extends Room {
+    welcomed = event();
+    join() {
+      this.welcomed.send(this.user);
+    }
+  }
+  const game = await start(t, { door: Door });
+  for (let i = 0; i < 10; i++) {
+    const door = game.as(`user${i}`).door(), events = [];
+    door.on("welcomed", (user) => events.push(user));
+    await door.joined;
+    assert.deepEqual(events, [`user${i}`]);
+  }
 });
 
 test("a property that is undefined is gone at once, as it would be after a crash", async (t) => {
@@ -232,6 +256,7 @@ test("mistakes in a class are refused when the backend starts", async (t) => {
   await fails({ a: class A extends Room { alarmAt = 1; } }, /assign it in a function/);
   await fails({ a: class A extends Room { version = "2"; } }, /invalid A.version 2/);
   await fails({ a: class A extends Room { state = { owner: this.user }; } }, /may use only this.id/);
+  await assert.rejects(start(t, rooms, { releaseAfter: 3000 }), /releaseAfter must exceed the rejoinWait/);
   assert.throws(() => call((input) => input), /invalid call/);
 });
 

@@ -95,7 +95,7 @@ function openLink() {
   const receive = (message) => link.receive(JSON.stringify(message));
   link.open();
   link.noteConnection(true, undefined);
-  receive({ sync: 1, version: 1, view: { count: 0 } });
+  receive({ sync: 1, version: 1, life: "a", view: { count: 0 } });
   return { link, sent, receive };
 }
 
@@ -106,7 +106,7 @@ test("after a gap, a page ignores patches and replies until it has the whole vie
   receive({ patches: [[["gone", "deep"], 1]], replies: [{ n: 3, value: "early" }] });
   assert.deepEqual([link.snapshot.state, sent.at(-2).settled], [{ count: 0 }, 1]);
 
-  receive({ sync: 4, version: 1, view: { count: 2 }, replies: [{ n: 3, value: "b" }] });
+  receive({ sync: 4, version: 1, life: "a", view: { count: 2 }, replies: [{ n: 3, value: "b" }] });
   await assert.rejects(calls[0], { name: "CallError", outcome: "unknown" });
   assert.deepEqual([await calls[1], link.snapshot.state], ["b", { count: 2 }]);
   receive({ replies: [{ n: 5, value: "c" }] });
@@ -120,12 +120,22 @@ test("when a session ends, a call that was sent is unknown, and one that still w
   assert.deepEqual([sent.length, link.snapshot.status, link.snapshot.error.message], [65, "closed", "Kicked"]);
 });
 
+test("an idle page confirms a large reply at once, and a small one only with its next call", async () => {
+  const { link, sent, receive } = openLink();
+  for (const [n, value] of [[2, "small"], [3, "x".repeat(2000)]]) {
+    const called = link.call("a");
+    receive({ replies: [{ n, value }] });
+    await called;
+  }
+  assert.deepEqual(sent.map(({ n, settled }) => [n, settled]), [[1, 0], [2, 1], [3, 2], [undefined, 3]]);
+});
+
 test("a page that is ahead of its backend goes on when the backend has caught up", () => {
   const { link, receive } = openLink(), seen = [];
   link.on("", () => seen.push([link.snapshot.status, link.snapshot.state.count]));
   for (const [n, version] of [[2, 0], [3, 1]]) {
     link.sync();
-    receive({ sync: n, version, view: { count: n } });
+    receive({ sync: n, version, life: "a", view: { count: n } });
   }
   link.noteConnection(false, undefined);
   assert.deepEqual(seen, [["outdated", 0], ["connected", 3], ["reconnecting", 3]]);

@@ -2,9 +2,8 @@
 
 import { connect as connectSession, login, userOf } from "@trunkline/client";
 import { CallError, Refusal } from "../shared/errors.js";
-import { MAX_CALL } from "../shared/protocol.js";
+import { MAX_CALL, WINDOW } from "../shared/protocol.js";
 import { gameOf } from "./game.js";
-import { WINDOW } from "./link.js";
 /** @import { App, RoomOptions } from "@trunkline/client" */
 /** @import { Link } from "./link.js" */
 

@@ -1,9 +1,9 @@
 import { CallError, Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
 import { apply } from "../shared/patch.js";
-import { MAX_CALL, REFUSED } from "../shared/protocol.js";
+import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 /** @import { WaitReason } from "@trunkline/client" */
-/** @import { Down, Reply } from "../shared/protocol.js" */
+/** @import { Down, Reply, Up } from "../shared/protocol.js" */
 /** @import { Snapshot, Status } from "../shared/types.js" */
 
 /** A session in a room, which sends reliable messages. @typedef {{ send(text: string): unknown, close(): Promise<void> }} Connection */
@@ -11,11 +11,11 @@ import { MAX_CALL, REFUSED } from "../shared/protocol.js";
 /** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
 /** `n` is 0 until the call is sent. @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall */
 
-/** How many calls may be on their way. Later ones wait, so that the room need not keep more replies. */
-export const WINDOW = 64;
 const CLOSE_MS = 5000;
 /** A message's size without its call and input. */
-const ENVELOPE = 128;
+const ENVELOPE = 256;
+/** Smaller replies are confirmed only with the next call, because each message costs the room a commit. */
+const LARGE_MESSAGE = 1024;
 
 /** A page's side of the protocol, for one session in one room. */
 export class Link {
@@ -29,6 +29,8 @@ export class Link {
   /** In the order in which they were made. @type {OpenCall[]} */
   #calls = [];
   #lastNumber = 0;
+  /** It is undefined until the room has answered. @type {string | undefined} */
+  #life;
   /** The number of the sync whose answer the page waits for, or 0. Patches and replies mean nothing until then. */
   #awaitedSync = 0;
   #isConnected = false;
@@ -57,7 +59,6 @@ export class Link {
     if (this.#connection) return;
     this.#connection = this.#dial(this);
     this.sync();
-    this.#sendCalls();
   }
 
   /** @param {string} event @param {(data?: any) => void} listener */
@@ -85,24 +86,30 @@ export class Link {
 
   /** Asks for the whole view and the stored replies. Call it when messages may be missing. */
   sync() {
-    if (this.snapshot.status !== "closed") this.#awaitedSync = this.#send({});
+    this.#awaitedSync = this.#sendNumbered({});
   }
 
   /** @param {string} text a message of the room */
   receive(text) {
     if (this.snapshot.status === "closed") return;
     /** @type {Down} */
-    const { sync = 0, version, view, patches = [], events = [], replies = [] } = JSON.parse(text);
-    if (sync === this.#awaitedSync) {
+    const { sync = 0, version, life, deleted, view, patches = [], events = [], replies = [] } = JSON.parse(text);
+    const isValid = sync === this.#awaitedSync;
+    if (isValid && sync) {
       this.#awaitedSync = 0;
-      if (sync) {
-        this.#expected.version ??= version;
-        this.#isOutdated = version !== this.#expected.version;
-      }
-      this.#show(view, patches);
-      this.#settle(replies, sync);
+      this.#life = life;
+      this.#expected.version ??= version;
+      this.#isOutdated = version !== this.#expected.version;
     }
+    if (isValid) this.#show(view, patches);
     for (const [event, data] of this.#isOutdated ? [] : events) this.#emit(event, data);
+    if (!isValid) return;
+
+    this.#settle(replies, sync);
+    if (deleted) this.#endAsDeleted();
+    else if (this.#calls.length) this.#sendCalls();
+    else if (replies.length && text.length > LARGE_MESSAGE) this.#send({ settled: this.#lastNumber });
+    if (!this.#calls.length) this.#onIdle();
   }
 
   /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
@@ -156,29 +163,39 @@ export class Link {
       else if (n && n < sync) reject(new CallError("unknown", `the room has no reply to ${call}`));
       else return true;
     });
-    this.#sendCalls();
-    if (!this.#calls.length) this.#onIdle();
   }
 
-  /** Calls wait for the first view, which shows that the room exists, takes the user, and has the page's version. */
+  /** The calls without a reply have come after the deletion. */
+  #endAsDeleted() {
+    for (const { reject } of this.#calls.splice(0)) reject(new Refusal("deleted"));
+    this.end(REFUSED, "deleted");
+    void this.close();
+  }
+
+  /** Calls wait for the first view, which shows that the room exists, takes the user, and has the page's version. `create` needs no view. */
   #sendCalls() {
     if (this.#isOutdated) {
       for (const { reject } of this.#calls.filter(({ n }) => !n)) reject(new Refusal("outdated"));
       this.#calls = this.#calls.filter(({ n }) => n);
     }
-    if (!this.#connection) return;
+    if (!this.#life) return;
     for (const open of this.#calls.slice(0, WINDOW)) {
       if (this.snapshot.state === undefined && open.call !== "create") return;
-      open.n ||= this.#send({ call: open.call, input: open.input });
+      open.n ||= this.#sendNumbered({ call: open.call, input: open.input });
     }
   }
 
   /** Returns the message's number. @param {{ call?: string, input?: unknown }} content */
-  #send(content) {
+  #sendNumbered(content) {
     this.#lastNumber++;
-    const n = this.#lastNumber, settled = (this.#calls[0]?.n || n) - 1;
-    this.#connection?.send(JSON.stringify({ page: this.#page, n, settled, ...content }));
+    const n = this.#lastNumber;
+    this.#send({ n, settled: (this.#calls[0]?.n || n) - 1, ...content });
     return n;
+  }
+
+  /** @param {Omit<Up, "page">} message */
+  #send(message) {
+    if (this.snapshot.status !== "closed") this.#connection?.send(JSON.stringify({ page: this.#page, life: this.#life, ...message }));
   }
 
   /** @param {Partial<Snapshot>} changes */

@@ -26,7 +26,6 @@ export class Alarm {
       return;
     }
     if (record.phase === "deleted") {
-      host.publisher.flush();
       room.delete();
       return;
     }

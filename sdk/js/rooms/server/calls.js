@@ -13,8 +13,10 @@ const PAGE = /^[\w-]{1,40}$/;
 
 /** Answers a sync, or runs a call. The SDK passes each message once, and commits the reply with its effect. @param {Host} host @param {Session} session @param {Buffer} data */
 export async function receiveMessage(host, session, data) {
-  const { page, n, settled, call, input } = decode(data), { user } = session, { replies } = host.record;
+  const { record } = host, { replies } = record, { user } = session, { page, life = record.life, n, settled, call, input } = decode(data);
+  if (life !== record.life) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
   replies.confirm(user, page, settled);
+  if (n === undefined) return;
   if (call === undefined) return host.publish({ session, sync: n, replies: replies.of(user, page) });
 
   /** @type {Outcome} */
@@ -34,7 +36,7 @@ function decode(data) {
   try {
     if (data.length <= MAX_CALL) message = JSON.parse(String(data));
   } catch { /* the check below fails */ }
-  const { page, n, settled } = message ?? {};
+  const { page, n = 0, settled } = message ?? {};
   if (typeof page === "string" && PAGE.test(page) && Number.isSafeInteger(n) && Number.isSafeInteger(settled)) return message;
   throw new CloseError(REFUSED, "invalid-message");
 }

@@ -7,18 +7,23 @@ import { Host } from "./host.js";
 import { Kind } from "./kind.js";
 import { receiveFailure, receivePost } from "./posts.js";
 import { Presence } from "./presence.js";
-/** @import { Handlers, Room } from "@trunkline/backend" */
+/** @import { Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
 
 /** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
 /** The `room.data` of a typed room. @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded */
 
+/** The SDK's default. */
+const REJOIN_WAIT_MS = 10_000;
+
 /**
  * Returns the handlers of a game, for `serve` of @trunkline/backend. That needs the option `store`.
  * @param {Rooms} rooms
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter">} [options] those that `serve` gets
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export function handlersOf(rooms) {
+export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity } = {}) {
+  if (releaseAfter <= rejoinWait) throw new RangeError(`releaseAfter must exceed the rejoinWait of ${rejoinWait} ms, or users who leave during a crash stay online`);
   if (typeof rooms !== "object" || !rooms) throw new TypeError("missing rooms: pass an object with a class for each kind, such as { lobby: Lobby }");
   /** @type {Map<RoomClass, string>} */
   const names = new Map();
@@ -28,21 +33,20 @@ export function handlersOf(rooms) {
     names.set(Class, name);
   }
 
-  const kinds = Object.entries(rooms).map(([name, kind]) => [name, typeof kind === "function" ? handlersOfKind(new Kind(name, kind, names)) : kind]);
-  return { kinds: Object.fromEntries(kinds) };
+  const typed = [...names].map(([Class, name]) => [name, handlersOfKind(new Kind(name, Class, names), rejoinWait)]);
+  return { kinds: { ...rooms, ...Object.fromEntries(typed) } };
 }
 
-/** @param {Kind} kind @returns {Handlers<Loaded>} */
-function handlersOfKind(kind) {
+/** @param {Kind} kind @param {number} rejoinWait @returns {Handlers<Loaded>} */
+function handlersOfKind(kind, rejoinWait) {
   return {
     create() {
       throw new CloseError(REFUSED, `a typed room has a name; join "${kind.name}:ID"`);
     },
-    load: (room) => load(kind, room),
+    load: (room) => load(kind, room, rejoinWait),
     save: ({ data }) => data.host.record.encode(),
     join: ({ data }, session) => data.presence.join(session),
     leave: ({ data }, session) => data.presence.leave(session),
-    rejoined: ({ data }) => data.presence.dropAbsent(),
     async message({ data }, session, message) {
       await receiveMessage(data.host, session, message);
       if (kind.needsCreate) await data.presence.admitWaiting();
@@ -59,13 +63,13 @@ function handlersOfKind(kind) {
   };
 }
 
-/** @param {Kind} kind @param {Room<Loaded>} room */
-function load(kind, room) {
+/** @param {Kind} kind @param {Room<Loaded>} room @param {number} rejoinWait */
+function load(kind, room, rejoinWait) {
   const id = room.name.slice(kind.name.length + 1);
   if (room.name !== nameOf(kind.name, id)) throw new CloseError(REFUSED, "not-found"); // "lobby:" would be a second "lobby"
 
   const host = new Host(kind, room, id), { record, instance } = host;
-  room.data = { host, presence: new Presence(host), alarm: new Alarm(host) };
+  room.data = { host, presence: new Presence(host, rejoinWait), alarm: new Alarm(host) };
   if (!kind.tickEvery) return;
   room.every(kind.tickEvery, (elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed) }));
 }

@@ -23,6 +23,10 @@ import { Run } from "./run.js";
 /** The size limit of a call's result as JSON, in bytes. Results are saved, unlike the answers to other rooms. */
 const MAX_RESULT = 32 << 10;
 const MAX_DETAIL = 1000;
+/** Nobody would learn of a refusal that an `ask` throws in these functions, so it counts as an exception. */
+const WITHOUT_CALLER = ["leave", "alarm", "tick", "postFailed"];
+/** How long a deleted room waits for its pages to fetch their last replies and leave. Its alarm then removes it from the store. */
+const LAST_REPLIES_MS = 10_000;
 
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export class Host {
@@ -43,7 +47,7 @@ export class Host {
     };
     this.instance = kind.instantiate(id, this.#surroundings);
     this.record = new RoomRecord(kind, this.instance, room.saved);
-    this.publisher = new Publisher(room, kind.version, {
+    this.publisher = new Publisher(room, { version: kind.version, life: this.record.life }, {
       viewerOf: (moment) => (user, before) => this.#viewOf(moment, user, before),
       report: (error) => this.report(error),
     });
@@ -51,7 +55,8 @@ export class Host {
 
   /** @returns {Moment} */
   get #moment() {
-    return { state: this.record.state, online: this.record.online, alarmAt: this.room.alarm };
+    const { state, online, phase } = this.record;
+    return { state, online, alarmAt: this.room.alarm, isDeleted: phase === "deleted" };
   }
 
   /**
@@ -68,7 +73,7 @@ export class Host {
       if (access === "write") this.#apply(run, value);
       return { value };
     } catch (error) {
-      if (error instanceof Refusal) return outcomeOf(error);
+      if (error instanceof Refusal && !WITHOUT_CALLER.includes(name)) return outcomeOf(error);
       throw this.#describe(name, access, error);
     } finally {
       run.hasEnded = true;
@@ -108,15 +113,15 @@ export class Host {
     const movesAlarm = run.alarmAt !== before.alarmAt;
     if (movesAlarm && run.alarmAt !== null && !this.instance.object.alarm) throw new Error("alarmAt is set, but the class has no function alarm; add it");
     room.checkPosts(run.posts);
-    // The alarm of a deleted room removes it from the store.
-    if (run.isDeleting || movesAlarm) room.setAlarm(run.isDeleting ? Date.now() : run.alarmAt);
+    if (run.isDeleting) room.setAlarm(Date.now() + (run.online.length ? LAST_REPLIES_MS : 0));
+    else if (movesAlarm) room.setAlarm(run.alarmAt);
 
     for (const { target, data } of run.posts) room.post(target, data);
     record.state = state;
     record.online = run.online;
     if (run.isDeleting) record.phase = "deleted";
 
-    const showsChange = state !== before.state || run.online !== before.online || movesAlarm;
+    const showsChange = state !== before.state || run.online !== before.online || movesAlarm || run.isDeleting;
     if (showsChange || run.events.length || run.posts.length) this.publish({ events: run.events });
   }
 

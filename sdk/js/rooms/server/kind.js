@@ -5,7 +5,7 @@ import { adopt, runOf } from "./run.js";
 /** @import { Surroundings } from "./run.js" */
 
 /** The functions that only this package calls. */
-const HOOKS = ["migrate", "view", "join", "leave", "alarm", "tick", "postFailed"];
+const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick", "postFailed"];
 /** A page has these names beside a room's calls, and beside a game's kinds. */
 const TAKEN_BY_HANDLES = ["state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
 const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];

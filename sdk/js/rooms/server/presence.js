@@ -12,9 +12,10 @@ export class Presence {
   /** The sessions in a missing room, with the timers that end their wait. @type {Map<Session, NodeJS.Timeout>} */
   #waiting = new Map();
 
-  /** @param {Host} host */
-  constructor(host) {
+  /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
+  constructor(host, rejoinWait) {
     this.#host = host;
+    if (host.record.online.length) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
   }
 
   /** Throws a CloseError if the room refuses the user. @param {Session} session */
@@ -51,8 +52,7 @@ export class Presence {
     await this.#depart(session.user);
   }
 
-  /** Call it when the users of the room's last backend have had their time to return. */
-  dropAbsent() {
+  #dropAbsent() {
     const { record, room } = this.#host, present = new Set(room.sessions.map(({ user }) => user));
     for (const user of record.online) {
       if (!present.has(user)) void room.do(() => this.#depart(user));
@@ -65,6 +65,7 @@ export class Presence {
     if (!record.online.includes(user) || room.sessions.some((session) => session.user === user)) return;
     record.online = Object.freeze(record.online.filter((other) => other !== user));
     record.replies.noteDeparture(user);
+    if (record.phase === "deleted" && !record.online.length) return room.delete();
     try {
       await host.runIfPresent({ name: "leave", action: () => instance.object.leave?.(), caller: { user } });
     } finally {

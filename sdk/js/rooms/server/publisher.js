@@ -1,4 +1,4 @@
-import { TRY_LATER } from "../shared/protocol.js";
+import { WINDOW } from "../shared/protocol.js";
 import { Views } from "./views.js";
 /** @import { Room, Session } from "@trunkline/backend" */
 /** @import { Down, Reply } from "../shared/protocol.js" */
@@ -14,25 +14,34 @@ import { Views } from "./views.js";
  * @property {Reply[]} [replies]
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
  */
-/** What a page has. Its view is undefined until it has got one. @typedef {{ view?: unknown }} Seat */
+/**
+ * A page that has asked for its view.
+ * @typedef {object} Seat
+ * @property {unknown} [view] the one that the page has
+ * @property {Moment} [moment] what that view shows
+ * @property {Down} owed the answers that the page gets with its next view
+ */
 /** @typedef {{ viewerOf(moment: Moment): Viewer, report(error: unknown): void }} Source */
+
+/** The pause before a view that has thrown is tried again. */
+const RETRY_MS = 1000;
 
 /** Tells a room's pages of its changes, and only of committed ones. So a crash takes back nothing that a player has seen. */
 export class Publisher {
   #room;
-  #version;
+  #identity;
   #source;
-  /** The sessions that have asked for their view. @type {WeakMap<Session, Seat>} */
+  /** @type {WeakMap<Session, Seat>} */
   #seats = new WeakMap();
   /** The committed changes that no page knows yet. @type {Change[]} */
   #due = [];
-  /** What the views show. @type {Moment | undefined} */
-  #shown;
+  /** @type {NodeJS.Timeout | undefined} */
+  #retry;
 
-  /** @param {Room} room @param {number} version @param {Source} source */
-  constructor(room, version, source) {
+  /** @param {Room} room @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync @param {Source} source */
+  constructor(room, identity, source) {
     this.#room = room;
-    this.#version = version;
+    this.#identity = identity;
     this.#source = source;
   }
 
@@ -49,57 +58,59 @@ export class Publisher {
   flush() {
     const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
     if (!moment) return;
-    const answers = collectReplies(changes), withEvents = changes.filter(({ events }) => events?.length), online = new Set(moment.online);
-    const views = new Views(this.#source.viewerOf(moment)), isChanged = !isSame(moment, this.#shown);
-    this.#shown = moment;
+    for (const change of changes) this.#owe(change);
+    this.#show(moment, changes.filter(({ events }) => events?.length));
+  }
 
+  /** @param {Change} change */
+  #owe({ session, sync, replies = [] }) {
+    if (!session) return;
+    if (sync !== undefined) return void this.#seats.set(session, { owed: { sync, ...this.#identity, replies } });
+    const owed = this.#seats.get(session)?.owed; // a page without a seat gets its replies with its sync
+    if (!owed) return;
+    owed.replies ??= [];
+    owed.replies.push(...replies);
+  }
+
+  /** @param {Moment} moment @param {Change[]} withEvents */
+  #show(moment, withEvents) {
+    const views = new Views(this.#source.viewerOf(moment)), online = new Set(moment.online);
+    clearTimeout(this.#retry);
+    let hasFailed = false;
     for (const session of this.#room.sessions) {
-      const message = answers.get(session) ?? {};
-      if (message.sync !== undefined) {
-        message.version = this.#version;
-        this.#seats.set(session, {});
-      }
-      const seat = this.#seats.get(session);
-      if (!seat) continue; // its sync will bring all of this
-
+      const seat = this.#seats.get(session), events = eventsFor(session.user, withEvents);
       try {
-        if (online.has(session.user) && (isChanged || seat.view === undefined)) {
-          const { view, update } = views.next(session.user, seat.view);
-          seat.view = view;
-          Object.assign(message, update);
-        }
-        Object.assign(message, eventsFor(session.user, withEvents));
-        if (Object.keys(message).length) session.send(JSON.stringify(message));
-      } catch (error) {
-        this.#turnAway(session, error);
+        if (!seat) send(session, events);
+        else showSeat(session, seat, moment, events, online.has(session.user) ? views : undefined);
+      } catch (error) { // a close would make the user leave, which a fixed release could not undo
+        seat?.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
+        if (!hasFailed) this.#source.report(error);
+        hasFailed = true;
       }
     }
+    if (hasFailed) this.#retry = setTimeout(() => this.#room.signal.aborted || this.#show(moment, []), RETRY_MS).unref();
   }
+}
 
-  /** The page reconnects until its view works again, and then gets its replies. @param {Session} session @param {unknown} error */
-  #turnAway(session, error) {
-    this.#seats.delete(session);
-    session.close(TRY_LATER, "The room cannot show its view; see the backend's log");
-    this.#source.report(error);
-  }
+/**
+ * If it throws, the seat is unchanged.
+ * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} events
+ * @param {Views | undefined} views undefined for a user who has not joined
+ */
+function showSeat(session, seat, moment, events, views) {
+  const next = views && !isSame(moment, seat.moment) ? views.next(session.user, seat.view) : undefined;
+  send(session, { ...seat.owed, ...next?.update, ...events, ...moment.isDeleted && { deleted: true } });
+  seat.owed = {};
+  if (next) Object.assign(seat, { view: next.view, moment });
+}
+
+/** @param {Session} session @param {Down} message */
+function send(session, message) {
+  if (Object.keys(message).length) session.send(JSON.stringify(message));
 }
 
 /** @param {Moment} a @param {Moment | undefined} b */
 const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alarmAt === b.alarmAt;
-
-/** @param {Change[]} changes */
-function collectReplies(changes) {
-  /** @type {Map<Session, Down>} */
-  const owed = new Map();
-  for (const { session, sync, replies = [] } of changes) {
-    if (!session) continue;
-    const message = sync === undefined ? owed.get(session) ?? {} : { sync };
-    message.replies ??= [];
-    message.replies.push(...replies);
-    owed.set(session, message);
-  }
-  return owed;
-}
 
 /** @param {string} user @param {Change[]} changes @returns {Down} */
 function eventsFor(user, changes) {

@@ -1,8 +1,10 @@
 // A typed room's content in the store. Every later release must read it.
 
+import { randomBytes } from "node:crypto";
 import { copyJSON, isRecord } from "../shared/json.js";
 import { Replies } from "./replies.js";
 import { seal } from "./run.js";
+/** @import { Definition } from "../shared/types.js" */
 /** @import { Instance, Kind } from "./kind.js" */
 /** @import { SavedReplies } from "./replies.js" */
 
@@ -12,6 +14,7 @@ import { seal } from "./run.js";
  * @typedef {object} Saved
  * @property {number} typedRoom the number of this format
  * @property {number} version of the kind
+ * @property {string} life tells the room from the deleted ones of the same name
  * @property {Phase} phase
  * @property {object} [state] a missing room has none
  * @property {string[]} fields those of the class's first state. They tell a field that a later release adds from one that was deleted
@@ -33,23 +36,25 @@ export class RoomRecord {
     this.#version = kind.version;
     this.#fields = isRecord(first) ? Object.keys(first) : [];
 
+    const life = randomBytes(6).toString("base64url");
     /** @type {Saved} */
-    const blank = { typedRoom: FORMAT, version: kind.version, phase: "missing", fields: this.#fields, online: [], replies: [] };
+    const blank = { typedRoom: FORMAT, version: kind.version, life, phase: "missing", fields: this.#fields, online: [], replies: [] };
     const saved = content ? decode(content, blank) : blank;
     if (saved.typedRoom > FORMAT) throw new Error("a later version of @trunkline/rooms has saved the room; deploy that version");
 
+    this.life = saved.life;
     /** @type {Phase} */
     this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
-    this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object.migrate?.bind(object)), first, saved.fields) : first);
+    this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object), first, saved.fields) : first);
     /** @type {readonly string[]} */
     this.online = Object.freeze(saved.online);
     this.replies = new Replies(saved.replies);
   }
 
   encode() {
-    const { phase, online } = this, state = phase === "missing" ? undefined : this.state;
+    const { life, phase, online } = this, state = phase === "missing" ? undefined : this.state;
     /** @type {Saved} */
-    const saved = { typedRoom: FORMAT, version: this.#version, phase, state, fields: this.#fields, online, replies: this.replies.save(online) };
+    const saved = { typedRoom: FORMAT, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online) };
     return JSON.stringify(saved);
   }
 }
@@ -60,15 +65,15 @@ function decode(content, blank) {
   return isTyped ? JSON.parse(String(content)) : { ...blank, version: 0, phase: "present", state: content, fields: [] };
 }
 
-/** @param {Saved} saved @param {Kind} kind @param {((state: unknown, version: number) => unknown) | undefined} convert @returns {unknown} */
-function migrate({ state, version }, kind, convert) {
-  const versions = `the saved ${kind.name} has version ${version}, and its class has version ${kind.version}`;
-  if (version > kind.version) throw new Error(`${versions}; deploy the later release`);
+/** @param {Saved} saved @param {Kind} kind @param {Definition} object @returns {unknown} */
+function migrate({ state, version }, kind, object) {
   if (version === kind.version) return state;
-  if (!convert) throw new Error(`${versions}; add migrate(saved, version), which returns the new state`);
+  const versions = `the saved ${kind.name} has version ${version}, and its class has version ${kind.version}`;
+  const name = version < kind.version ? "migrate" : "migrateBack", convert = object[name];
+  if (!convert) throw new Error(`${versions}; ${name === "migrate" ? "" : "deploy the later release, or "}add ${name}(saved, version)`);
 
-  const migrated = convert(state, version);
-  if (migrated === undefined) throw new TypeError(`${versions}, but migrate has returned nothing; return the new state`);
+  const migrated = convert.call(object, state, version);
+  if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
   return migrated;
 }
 

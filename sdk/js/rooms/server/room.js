@@ -51,10 +51,9 @@ export class Room {
     return runOf(this).online;
   }
 
-  /** The connections of those users, with their tokens' data. After a crash, they return one by one. @returns {Pick<Session, "user" | "name" | "info">[]} */
+  /** The connections of those users, with their tokens' data. A view cannot use them. @returns {Pick<Session, "user" | "name" | "info">[]} */
   get sessions() {
-    const run = runOf(this), online = new Set(run.online);
-    return run.surroundings.sessions().filter(({ user }) => online.has(user));
+    return runOf(this).sessions;
   }
 
   /** When `alarm` runs, in Unix milliseconds, or null for never. It runs even if nobody is in the room by then. @type {number | null} */

@@ -1,11 +1,11 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { Immer } from "immer";
+import { createDraft, current } from "immer";
 import { checkJSON, copyJSON } from "../shared/json.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../shared/protocol.js" */
 /** @import { RoomClass } from "../shared/types.js" */
 
-/** A room between two functions. It never changes. @typedef {{ state: object, online: readonly string[], alarmAt: number | null }} Moment */
+/** A room between two functions. It never changes. @typedef {{ state: object, online: readonly string[], alarmAt: number | null, isDeleted: boolean }} Moment */
 /** @typedef {{ user?: string, name?: string, from?: string }} Caller */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
 
@@ -19,7 +19,6 @@ import { checkJSON, copyJSON } from "../shared/json.js";
  * @property {() => Run} runAfterEnd returns a run without effect, for code that has outlived its function
  */
 
-const immer = new Immer({ autoFreeze: false }); // `seal` freezes
 /** The run to which the running code belongs. A call's arrow function is bound to its room, so `this` cannot tell. @type {AsyncLocalStorage<Run>} */
 const runs = new AsyncLocalStorage();
 /** @type {WeakMap<object, Surroundings>} */
@@ -89,6 +88,13 @@ export class Run {
     return this.caller.user ?? "";
   }
 
+  /** The connections of the users who are online. No view may use them, because their changes reach no page. */
+  get sessions() {
+    this.#requireWrite("use this.sessions");
+    const online = new Set(this.online);
+    return this.surroundings.sessions().filter(({ user }) => online.has(user));
+  }
+
   get state() {
     return this.#mayWrite ? this.#openDraft().state : this.#before;
   }
@@ -135,16 +141,22 @@ export class Run {
 
   /** Returns the state after the function. It is the same object if nothing has changed. */
   finishState() {
-    return this.#draft ? seal(immer.finishDraft(this.#draft, undefined).state, this.#before) : this.#before;
+    if (!this.#draft) return this.#before;
+    try {
+      return seal(current(this.#draft).state, this.#before); // after `finishDraft`, a timer that uses a part of the draft would end the process
+    } catch (error) {
+      if (error instanceof RangeError) checkJSON(this.#draft.state, "state"); // it names the cycle that has overflowed the stack
+      throw error;
+    }
   }
 
   #openDraft() {
-    this.#draft ??= immer.createDraft({ state: this.#before });
+    this.#draft ??= createDraft({ state: this.#before });
     return this.#draft;
   }
 
   /** @param {string} action */
   #requireWrite(action) {
-    if (!this.#mayWrite) throw new Error(`cannot ${action} in a view or an asked method, which may only read`);
+    if (!this.#mayWrite) throw new Error(`cannot ${action} in a view or an asked method`);
   }
 }

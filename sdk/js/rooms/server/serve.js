@@ -16,7 +16,7 @@ const RELEASE_AFTER_MS = 30_000;
  * @returns {Backend}
  */
 export function serve(rooms, options = {}) {
-  const handlers = handlersOf(rooms), backend = serveHandlers(complete(options), handlers);
+  const completed = complete(options), backend = serveHandlers(completed, handlersOf(rooms, completed));
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
   return backend;
 }
@@ -27,7 +27,7 @@ function complete(options) {
   const secret = options.secret ?? variable("APP_SECRET") ?? (given ? undefined : DEV_SECRET);
   if (!secret) throw new TypeError("missing secret: set APP_SECRET to the secret of your app");
   return {
-    releaseAfter: RELEASE_AFTER_MS,
+    releaseAfter: Math.max(RELEASE_AFTER_MS, 2 * (options.rejoinWait ?? 0)),
     name: variable("BACKEND_NAME"),
     plain: [nodes].flat().every((node) => node.startsWith("localhost:")), // the tunnel port of a node on this machine needs no TLS
     ...options,

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError } from "@trunkline/backend";
 import { startApp } from "@trunkline/backend/testing";
 import { gameOf } from "../page/game.js";
-import { nameOf } from "../shared/protocol.js";
+import { TRY_LATER, nameOf } from "../shared/protocol.js";
 import { handlersOf } from "./handlers.js";
 /** @import { Handlers } from "@trunkline/backend" */
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
@@ -14,6 +14,7 @@ import { handlersOf } from "./handlers.js";
 
 /** It exceeds the time for which a page waits in a missing room. */
 const TIMEOUT_MS = 10_000;
+const RETRY_MS = 10;
 
 /**
  * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set
@@ -26,7 +27,7 @@ const TIMEOUT_MS = 10_000;
  */
 export async function startGame(t, rooms, options = {}) {
   const release = new Release(rooms, options.allowFailures ?? false), timeout = options.timeout ?? TIMEOUT_MS;
-  const app = await startApp(t, () => release.handlers(), { manualTicks: true, ...options, timeout });
+  const app = await startApp(t, () => release.handlers(options), { manualTicks: true, ...options, timeout });
   return new TestGame(app, release, timeout);
 }
 
@@ -46,9 +47,9 @@ class Release {
     if (this.failures.length && !this.#allowFailures) throw this.failures[0];
   }
 
-  /** The kit fails a test for each exception after which a room does not go on. @returns {Handlers} */
-  handlers() {
-    const { kinds } = handlersOf(this.rooms);
+  /** The kit fails a test for each exception after which a room does not go on. @param {TestOptions} options @returns {Handlers} */
+  handlers(options) {
+    const { kinds } = handlersOf(this.rooms, options);
     for (const [name, handlers] of Object.entries(kinds)) {
       if (typeof this.rooms[name] !== "function") continue;
       const { error: decide } = handlers;
@@ -134,7 +135,7 @@ export class TestGame {
       version,
       dial: (room) => (link) => {
         this.#links.add(link);
-        return new KitConnection(this.app.join(room, user), link);
+        return new KitConnection(this.#join(room, user), link);
       },
       call: (link, name, input) => this.#finish(`the call ${name}`, link.call(name, input)),
     });
@@ -177,6 +178,18 @@ export class TestGame {
     const { value, refused } = await this.#finish("the function", running);
     if (refused) throw new Error(`run a function in room ${nameOf(kind, id)}: ${refused}`);
     return /** @type {Awaited<T>} */ (value);
+  }
+
+  /** Like a page, it waits for a deleted room to make way. @param {string} room @param {User} user */
+  async #join(room, user) {
+    for (;;) {
+      try {
+        return await this.app.join(room, user);
+      } catch (error) {
+        if (!(error instanceof CloseError) || error.code !== TRY_LATER) throw error;
+      }
+      await sleep(RETRY_MS);
+    }
   }
 
   /** Waits for a step, and then for the views. @template T @param {string} what @param {Promise<T>} step */

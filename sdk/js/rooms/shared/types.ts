@@ -12,6 +12,8 @@ export interface Definition {
   version?: number;
   /** Returns today's state for one that an earlier version has saved. For version 0, `saved` is the Buffer that plain handlers have saved. */
   migrate?(saved: any, version: number): object;
+  /** Is like `migrate` for a state that a later version has saved. Without it, such a room does not load. */
+  migrateBack?(saved: any, version: number): object;
   /** Returns what `this.user` may see. It can only read. Without it, pages see nothing. */
   view?(): unknown;
   /** Runs when a user comes online, and may refuse her. It does not run again for a second tab, or after a crash. */

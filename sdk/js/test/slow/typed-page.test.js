@@ -21,7 +21,7 @@ import { App, BINARY, LONG_GRACE, startNode, until } from "../node.js";
 import { typedProject } from "../typed.js";
 
 const node = await startNode(LONG_GRACE);
-let viewIsBroken = false;
+let viewIsBroken = false, onClaim;
 
 class Counter extends Room {
   state = { count: 0, log: [] };
@@ -38,12 +38,18 @@ class Counter extends Room {
     this.state.log.push("-");
   }
   add = call(z.number(), (amount) => this.state.count += amount);
+  claim = call(() => {
+    onClaim();
+    this.delete();
+    return "claimed";
+  });
   ring = call(() => this.rang.send());
 }
 
 async function startApp(t, options) {
   const app = new App(t, node);
-  await app.serve(handlersOf({ counter: Counter }), { store: memoryBucket(), ...options }).ready;
+  app.backend = app.serve(handlersOf({ counter: Counter }, options), { store: memoryBucket(), ...options });
+  await app.backend.ready;
   app.enter = async (options) => {
     const game = await connect({ nodes: `http://${node.client}`, app: app.id, WebSocket, ...options });
     t.after(() => game.close());
@@ -92,14 +98,31 @@ test("a page whose session has expired gets the whole view again, and its waitin
   assert.deepEqual([await added, ann.status, ann.state.count], [111, "connected", 111]);
 });
 
-test("while a view throws, the page reconnects, and it then gets the result of its call", async (t) => {
+test("while a view throws, its user stays online, and her call resolves when the view works again", async (t) => {
   const app = await startApp(t), counter = (await app.as("ann")).counter("1");
   await counter.joined;
   viewIsBroken = true;
   const added = counter.add(1);
-  await until(() => counter.status === "reconnecting" && app.log.includes("a bug in the view"));
+  await until(() => app.log.includes("a bug in the view"));
   viewIsBroken = false;
-  assert.deepEqual([await added, counter.state.count], [1, 1]);
+  assert.deepEqual([await added, counter.state], [1, { count: 1, log: ["+ann"] }]);
+});
+
+test("a call that deletes its room runs once if the page misses the reply, and gives its result if the page is soon back", async (t) => {
+  for (const [rejoinWait, outcome] of [[60_000, "claimed"], [1, "unknown"]]) {
+    const app = await startApp(t, { rejoinWait }), proxy = await app.proxy(node.client);
+    const counter = (await app.as("ann", { nodes: `http://${proxy.address}` })).counter("1");
+    let runs = 0;
+    onClaim = () => {
+      runs++;
+      proxy.down = true;
+      proxy.cut();
+    };
+    const claimed = counter.claim().catch((error) => error.outcome);
+    await until(() => runs && counter.status === "reconnecting" && (rejoinWait > 1 || !app.backend.rooms.length));
+    proxy.down = false;
+    assert.deepEqual([await claimed, runs, counter.error.code], [outcome, 1, "deleted"]);
+  }
 });
 
 /** Renders a component without elements under StrictMode. React needs no more of a DOM than this. */

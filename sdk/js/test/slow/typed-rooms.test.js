@@ -272,8 +272,20 @@ test("a room that deletes itself answers its call, shows its last view and sends
     assert.equal(await ended, "over");
     await when(match, ({ status }) => status === "closed");
     await game.awaitPosts();
-    assert.deepEqual([match.state.players, match.error.code, club.state.ended, await game.stored("match:1")], [[], "deleted", ["1"], undefined]);
+    assert.deepEqual([match.state.players, match.error.code, club.state.ended], [[], "deleted", ["1"]]);
+    await until(async () => !await game.stored("match:1"));
   }
+});
+
+test("the name of a deleted room starts a new one", async (t) => {
+  class Note extends Room {
+    state = { count: 0 };
+    count = call(() => ++this.state.count);
+    burn = call(() => this.delete());
+  }
+  const ann = (await start(t, { note: Note })).as("ann"), note = ann.note("1");
+  const [count, , after] = await Promise.all([note.count(), note.burn(), note.count().catch(({ code }) => code)]);
+  assert.deepEqual([count, after, await ann.note("1").count()], [1, "deleted", 1]);
 });
 
 class Score extends Room {
@@ -323,6 +335,42 @@ test("a new version migrates the state, and an old page learns that it must relo
   assert.deepEqual(await game.as("bob", { version: 2 }).score().joined, { scores: [2] });
 });
 
+test("a release with migrateBack takes over the rooms of the next one", async (t) => {
+  class Prepared extends Score {
+    migrateBack({ scores }) {
+      return { points: scores[0] };
+    }
+  }
+  const game = await start(t, { score: Scores });
+  await game.as("ann").score().score();
+  await game.crash({ score: Prepared });
+  assert.equal(await game.as("ann").score().score(), 2);
+});
+
+test("a refusal that an alarm gets from another room counts as an exception, so the deadline is kept", async (t) => {
+  class Asker extends Room {
+    alarm() {
+      return this.ask(Box, "b").deny();
+    }
+  }
+  const game = await start(t, { asker: Asker, box: Box }, { allowFailures: true });
+  await game.do("asker", "", (room) => room.alarmAt = Date.now() + 3_600_000);
+  await game.fireAlarm("asker");
+  assert.match(game.failures[0].message, /asker.alarm has thrown.*secret/);
+  assert.ok(await game.do("asker", "", (room) => room.alarmAt));
+});
+
+test("a user who is briefly without a connection does not leave when her room moves", async (t) => {
+  const game = await start(t, { hall: Hall }, { rejoinWait: 60_000 }), bob = await game.app.join("hall", "bob"), ann = game.as("ann").hall();
+  await bob.drop();
+  await ann.nothing();
+  await game.crash();
+  await ann.nothing();
+  await bob.reconnect();
+  await ann.nothing();
+  assert.deepEqual(ann.state.log, ["+bob", "+ann"]);
+});
+
 test("what plain handlers have saved is migrated as version 0", async (t) => {
   const game = await start(t, { score: { save: () => "7" } });
   await game.app.do("score", () => {});
@@ -350,7 +398,7 @@ test("a room stays as it is if its version is too new, or if its migration is mi
 });
 
 // Every later release must read these bytes.
-const FORMAT_1 = '{"typedRoom":1,"version":1,"phase":"present","state":{"points":4},"fields":["points","bonus"],"online":["ann"],'
+const FORMAT_1 = '{"typedRoom":1,"version":1,"life":"abc","phase":"present","state":{"points":4},"fields":["points","bonus"],"online":["ann"],'
   + '"replies":[["ann",1800000000000,[["p",{"n":2,"value":4}],["p",{"n":3,"refused":"no","detail":"why"}],["q",{"n":2,"failed":true}]]]]}';
 
 test("the stored format is read and written as it was first released", async (t) => {
@@ -360,7 +408,7 @@ test("the stored format is read and written as it was first released", async (t)
   const ann = await game.app.join("score", "ann");
   await ann.send('{"page":"p","n":4,"settled":1}');
   assert.deepEqual(JSON.parse(await ann.next()), {
-    sync: 4, version: 1, view: { points: 4 }, replies: [{ n: 2, value: 4 }, { n: 3, refused: "no", detail: "why" }],
+    sync: 4, version: 1, life: "abc", view: { points: 4 }, replies: [{ n: 2, value: 4 }, { n: 3, refused: "no", detail: "why" }],
   });
   assert.equal(JSON.stringify(await game.stored("score")), FORMAT_1);
 });

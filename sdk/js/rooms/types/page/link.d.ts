@@ -15,15 +15,6 @@ export type OpenCall = {
     resolve(value: unknown): void;
     reject(error: Error): void;
 };
-/** @import { WaitReason } from "@trunkline/client" */
-/** @import { Down, Reply } from "../shared/protocol.js" */
-/** @import { Snapshot, Status } from "../shared/types.js" */
-/** A session in a room, which sends reliable messages. @typedef {{ send(text: string): unknown, close(): Promise<void> }} Connection */
-/** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
-/** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
-/** `n` is 0 until the call is sent. @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall */
-/** How many calls may be on their way. Later ones wait, so that the room need not keep more replies. */
-export declare const WINDOW = 64;
 /** A page's side of the protocol, for one session in one room. */
 export declare class Link {
     #private;

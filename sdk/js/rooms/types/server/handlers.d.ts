@@ -1,7 +1,7 @@
 import { Alarm } from "./alarm.js";
 import { Host } from "./host.js";
 import { Presence } from "./presence.js";
-import type { Handlers } from "@trunkline/backend";
+import type { Handlers, Options } from "@trunkline/backend";
 import type { RoomClass } from "../shared/types.js";
 export type Rooms = Record<string, RoomClass | Handlers>;
 export type Loaded = {
@@ -9,15 +9,12 @@ export type Loaded = {
     presence: Presence;
     alarm: Alarm;
 };
-/** @import { Handlers, Room } from "@trunkline/backend" */
-/** @import { RoomClass } from "../shared/types.js" */
-/** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
-/** The `room.data` of a typed room. @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded */
 /**
  * Returns the handlers of a game, for `serve` of @trunkline/backend. That needs the option `store`.
  * @param {Rooms} rooms
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter">} [options] those that `serve` gets
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export declare function handlersOf(rooms: Rooms): {
+export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter }?: Pick<Options, "rejoinWait" | "releaseAfter">): {
     kinds: Record<string, Handlers>;
 };

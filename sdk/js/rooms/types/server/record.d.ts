@@ -11,6 +11,10 @@ export type Saved = {
      * of the kind
      */
     version: number;
+    /**
+     * tells the room from the deleted ones of the same name
+     */
+    life: string;
     phase: Phase;
     /**
      * a missing room has none
@@ -26,6 +30,7 @@ export type Saved = {
 /** All that a typed room saves, except for its alarm and its posts, which the SDK keeps. */
 export declare class RoomRecord {
     #private;
+    life: string;
     /** @type {Phase} */
     phase: Phase;
     state: object;

@@ -19,7 +19,7 @@ export declare class Room {
     get from(): string;
     /** The IDs of the users who have joined and not left, in the order of their arrival. @returns {readonly string[]} */
     get online(): readonly string[];
-    /** The connections of those users, with their tokens' data. After a crash, they return one by one. @returns {Pick<Session, "user" | "name" | "info">[]} */
+    /** The connections of those users, with their tokens' data. A view cannot use them. @returns {Pick<Session, "user" | "name" | "info">[]} */
     get sessions(): Pick<Session, "user" | "name" | "info">[];
     /** When `alarm` runs, in Unix milliseconds, or null for never. It runs even if nobody is in the room by then. @type {number | null} */
     get alarmAt(): number | null;

@@ -5,6 +5,7 @@ export type Moment = {
     state: object;
     online: readonly string[];
     alarmAt: number | null;
+    isDeleted: boolean;
 };
 export type Caller = {
     user?: string;
@@ -55,6 +56,8 @@ export declare class Run {
     /** Calls a function, whose room then has this run. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get user(): string;
+    /** The connections of the users who are online. No view may use them, because their changes reach no page. */
+    get sessions(): Session<any>[];
     get state(): object;
     set state(state: object);
     /** @param {number | null} time */

@@ -21,8 +21,8 @@ declare class Release {
     /** @param {Rooms} rooms @param {boolean} allowFailures */
     constructor(rooms: Rooms, allowFailures: boolean);
     throwIfFailed(): void;
-    /** The kit fails a test for each exception after which a room does not go on. @returns {Handlers} */
-    handlers(): Handlers;
+    /** The kit fails a test for each exception after which a room does not go on. @param {TestOptions} options @returns {Handlers} */
+    handlers(options: TestOptions): Handlers;
 }
 /**
  * A game with one backend, as returned by `startGame`. After each call and each step, all users' views are current.

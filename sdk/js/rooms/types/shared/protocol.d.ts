@@ -7,11 +7,15 @@ export type Up = {
     /**
      * counts the page's messages
      */
-    n: number;
+    n?: number;
     /**
      * the page needs no reply up to this number any more
      */
     settled: number;
+    /**
+     * as the room has told it. A later room of the same name runs none of the page's calls again
+     */
+    life?: string;
     call?: string;
     input?: unknown;
 };
@@ -35,6 +39,14 @@ export type Down = {
      */
     version?: number;
     /**
+     * tells the room from others that have had its name, in the answer to a sync
+     */
+    life?: string;
+    /**
+     * the room has deleted itself, and runs no further call. The page should leave
+     */
+    deleted?: true;
+    /**
      * replaces the page's view
      */
     view?: unknown;
@@ -47,11 +59,13 @@ export type Down = {
 };
 /** @import { Patch } from "./patch.js" */
 /**
- * A page's message. With `call` it is a call, and without it a sync, which asks for the whole view and the stored replies.
+ * A page's message. With `call` it is a call. With only `n` it is a sync, which asks for the whole view and the stored replies. With
+ * neither, it only confirms replies.
  * @typedef {object} Up
  * @property {string} page tells this connection's calls from the user's others
- * @property {number} n counts the page's messages
+ * @property {number} [n] counts the page's messages
  * @property {number} settled the page needs no reply up to this number any more
+ * @property {string} [life] as the room has told it. A later room of the same name runs none of the page's calls again
  * @property {string} [call]
  * @property {unknown} [input]
  */
@@ -63,6 +77,8 @@ export type Down = {
  * @typedef {object} Down
  * @property {number} [sync] the number of the sync that it answers
  * @property {number} [version] of the room's kind, in the answer to a sync
+ * @property {string} [life] tells the room from others that have had its name, in the answer to a sync
+ * @property {true} [deleted] the room has deleted itself, and runs no further call. The page should leave
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
  * @property {EventMessage[]} [events]
@@ -70,6 +86,8 @@ export type Down = {
  */
 /** The size limit of a page's message, in bytes. */
 export declare const MAX_CALL: number;
+/** How many calls of a page may be on their way. Later ones wait, so that the room need not keep more replies. */
+export declare const WINDOW = 64;
 /** The close code whose reason is the code of a refusal. */
 export declare const REFUSED = 4600;
 /** The close code after which a page or a post comes again. */
