@@ -10,6 +10,9 @@ export function isRecord(value) {
   return prototype === null || Object.getPrototypeOf(prototype) === null; // a test runner may have an Object of its own
 }
 
+/** Returns a copy for a loop. V8 makes it in much less time than it takes to read a frozen array item by item. @param {unknown[]} array */
+export const thaw = (array) => Array.from(array);
+
 /** @param {unknown} value */
 const isPrimitive = (value) => value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
 
@@ -50,7 +53,8 @@ export function checkJSON(root, name, checked, visit) {
   function check(value, old) {
     if (path.length > MAX_DEPTH) fail("is nested too deeply, or contains itself");
     if (Array.isArray(value)) {
-      for (let i = 0; i < value.length; i++) checkPart(value[i], old?.[i], i);
+      const items = thaw(value), oldItems = Array.isArray(old) ? thaw(old) : [];
+      for (let i = 0; i < items.length; i++) if (items[i] !== oldItems[i] || items[i] === undefined) checkPart(items[i], oldItems[i], i);
     } else if (isRecord(value)) {
       if (Object.hasOwn(value, "__proto__")) fail('has the forbidden key "__proto__"');
       for (const key of Object.keys(value)) if (value[key] !== undefined) checkPart(value[key], old?.[key], key);

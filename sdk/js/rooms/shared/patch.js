@@ -1,6 +1,6 @@
 // The difference between two views. Immer's own patches describe the state, and would show a user what her view hides.
 
-import { isRecord } from "./json.js";
+import { isRecord, thaw } from "./json.js";
 
 /** @typedef {(string | number)[]} Path */
 /**
@@ -31,7 +31,7 @@ export function diff(before, after) {
 /** @param {unknown} a @param {unknown} b @param {Path} path @param {Patch[]} patches */
 function diffValues(a, b, path, patches) {
   if (a === b) return;
-  if (Array.isArray(a) && Array.isArray(b)) diffArrays(a, b, path, patches);
+  if (Array.isArray(a) && Array.isArray(b)) diffArrays(thaw(a), thaw(b), path, patches);
   else if (isRecord(a) && isRecord(b)) diffRecords(a, b, path, patches);
   else patches.push(b === undefined ? [path] : [path, b]);
 }

@@ -1,5 +1,7 @@
 /** @param {any} value @returns {value is Record<string, any>} */
 export declare function isRecord(value: any): value is Record<string, any>;
+/** Returns a copy for a loop. V8 makes it in much less time than it takes to read a frozen array item by item. @param {unknown[]} array */
+export declare const thaw: (array: unknown[]) => unknown[];
 /**
  * Throws a TypeError with the path of the first part that JSON cannot hold. A property or the whole value may be undefined.
  * @template T
