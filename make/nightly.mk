@@ -35,7 +35,9 @@ race-rest: build-race npm $(MINIO)
 race-faults:
 	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
 
-# The tests in fake time have their nodes inside the test program, so that needs the detector too.
+# The tests in fake time have their nodes inside the test program, so that needs the detector too. The other nodes would inherit
+# RACE_ENV, which costs the memory that some tests measure.
+race-node: RACE_ENV :=
 race-node: build-race
 	@$(LOGGED) $(WITH_RACE) $(RACE_TEST) -parallel 2 ./test/node
 
