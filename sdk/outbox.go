@@ -34,18 +34,23 @@ func (o *roomOutbox) replace(posts []store.Post) {
 	}
 }
 
-func (o *roomOutbox) add(epoch wire.Epoch, target string, data []byte) error {
+// checkSpace returns an error unless count further posts fit, whose data has this size in all.
+func (o *roomOutbox) checkSpace(count, size int) error {
 	switch {
 	case o.frozen:
 		return ErrGone
-	case len(o.posts) >= maxOutboxPosts || o.size+len(data) > maxOutboxBytes:
+	case len(o.posts)+count > maxOutboxPosts || o.size+size > maxOutboxBytes:
 		return ErrBacklog
 	}
+	return nil
+}
+
+// add appends a post for which there is space.
+func (o *roomOutbox) add(epoch wire.Epoch, target string, data []byte) {
 	o.lastCounter++
 	o.size += len(data)
 	post := wire.BatchedPost{Number: wire.PostNumber{Epoch: epoch, Counter: o.lastCounter}, Time: time.Now().UnixMilli(), Data: bytes.Clone(data)}
 	o.posts = append(o.posts, store.Post{BatchedPost: post, Target: target})
-	return nil
 }
 
 // remove drops some posts, which must be in order.

@@ -56,6 +56,45 @@ const (
 // Post fails without BackendConfig.Store, for an invalid name, and if the node is too old for posts. It returns [ErrTooBig] for more
 // than 32 KiB, [ErrBacklog], or [ErrGone] once the room's last commit on this backend has begun.
 func (r *Room) Post(target string, data []byte) error {
+	if err := r.checkPost(target, data); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.checkOutbox(1, len(data)); err != nil {
+		return err
+	}
+	r.outbox.add(r.epoch, target, data)
+	r.postSender.scheduleUpdate()
+	return nil
+}
+
+// OutgoingPost has the arguments of one call of [Room.Post], for [Room.CheckPosts].
+type OutgoingPost struct {
+	Target string
+	Data   []byte
+}
+
+// CheckPosts returns the error that [Room.Post] would return for one of these posts after the earlier ones, but posts nothing. After
+// the check, the same handler can make all of them, unless another goroutine posts in between.
+func (r *Room) CheckPosts(posts ...OutgoingPost) error {
+	if len(posts) == 0 {
+		return nil
+	}
+	size := 0
+	for _, post := range posts {
+		if err := r.checkPost(post.Target, post.Data); err != nil {
+			return err
+		}
+		size += len(post.Data)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.checkOutbox(len(posts), size)
+}
+
+// checkPost returns an error if the room could never make a post.
+func (r *Room) checkPost(target string, data []byte) error {
 	if _, err := wire.RoomOf(wire.AppID{}, target); err != nil {
 		return fmt.Errorf("sdk: invalid target of a post: %w", err)
 	}
@@ -65,16 +104,15 @@ func (r *Room) Post(target string, data []byte) error {
 	case len(data) > wire.MaxPost:
 		return fmt.Errorf("sdk: a post may have 32 KiB, got %d bytes: %w", len(data), ErrTooBig)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	return nil
+}
+
+// checkOutbox returns an error unless the room can now make count posts, whose data has this size in all. The caller holds r.mu.
+func (r *Room) checkOutbox(count, size int) error {
 	if !r.uplinkAtt.tun.SupportsPosts() {
 		return errNodeLacksPosts
 	}
-	if err := r.outbox.add(r.epoch, target, data); err != nil {
-		return err
-	}
-	r.postSender.scheduleUpdate()
-	return nil
+	return r.outbox.checkSpace(count, size)
 }
 
 // hurryPosts is a stepping.HurryPosts.

@@ -53,6 +53,7 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 	r.att = nil
 	r.trace.failed.Store(true) // the node must hear of no failure
 	r.commits = commit.NoStore{}
+	r.endConfirmations()
 	r.worker.room = x
 	r.stored.Rehearse(stored.Content)
 	r.deletion.wasStored = true

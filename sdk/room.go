@@ -21,8 +21,9 @@ type Room struct {
 	roomEnv
 
 	// Guarded by mu.
-	sessions roomSessions
-	outbox   roomOutbox
+	sessions      roomSessions
+	outbox        roomOutbox
+	confirmations confirmations
 
 	// These parts say what guards their fields.
 	worker   worker

@@ -163,6 +163,7 @@ func (r *Room) handleRelease(att *attachment) {
 	r.alarm.freeze()
 	r.postSender.endTries()
 	r.postSender.freeze()
+	r.deferConfirmations() // a deletion takes no checkpoint
 	r.commits.SaveWithRetries()
 	r.worker.sendAcks()
 	r.postSender.answerInquiries(true)
@@ -254,7 +255,9 @@ func (r *Room) evict() {
 func (r *Room) handleGone(initialized bool) {
 	r.alarm.freeze()
 	r.postSender.freeze()
+	r.deferConfirmations()
 	r.commits.Close(r.life.ending(initialized))
+	r.endConfirmations()
 	r.rejoins.stop()
 	if initialized {
 		r.callGone()

@@ -61,7 +61,11 @@ func (c committedRoom) Committed(state *store.State) {
 // roomContent implements commit.Content.
 type roomContent struct{ room *Room }
 
-func (c roomContent) DeferAcks()            { c.room.worker.sendAcks() }
+func (c roomContent) DeferAcks() {
+	c.room.worker.sendAcks()
+	c.room.deferConfirmations()
+}
+
 func (c roomContent) Save() ([]byte, error) { return c.room.callSave() }
 func (c roomContent) Name() string          { return c.room.name.get() }
 func (c roomContent) Alarm() store.Alarm    { return c.room.alarm.get() }

@@ -41,6 +41,11 @@ var scriptMutants = []mutant{
 	{"the handler error waits for the lease", "failures.js", " || await room.awaitLease() === \"gone\" || !lease.held", "", "", "errors/.*waits_for_the_lease"},
 	{"a player is expected until the join", "rejoins.js", "new Set(this.#missing)", "new Set()", "", "presence/.*second_crash"},
 
+	{"a confirmation waits for its commit", "confirmations.js", "commits.after((saved) => {", "((finish) => finish(true))((saved) => {", "", "confirmations/.*follows_the_write"},
+	{"a commit that omits a new room confirms nothing", "confirmations.js", "Boolean(stored.committed.content || room.deletion)", "true", "", "confirmations/a_new_room"},
+	{"a confirmation does not wait for saveEvery", "confirmations.js", "commits.hurry();", "", "", "confirmations/.*saveEvery"},
+	{"a check counts all of its posts", "post-sender.js", "checkSpace(posts.length,", "checkSpace(1,", "", "posting/a_check_counts"},
+
 	{"only committed posts are sent", "post-sender.js", "outbox = this.#room.stored?.committed.outbox;", "outbox = this.#room.stored?.outbox.snapshot(this.#room.name);", "", "posting/.*only_the_posts"},
 	{"a name and its ID share a queue", "post-sender.js", "this.#queueOf(roomOf(app, post.target))", "this.#queueOf(post.target)", "", "posting/a_name_and"},
 	{"a duplicate post reaches no handler", "post-receiver.js", "earlier !== undefined", "false", "", "posts/duplicates_reach"},

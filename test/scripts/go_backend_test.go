@@ -21,7 +21,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// call is a backend's question to its script: a call of the store, the start of a handler, or a line of the log.
+// call is a backend's question to its script: a call of the store, the start of a handler, the end of a wait for a commit, or a
+// line of the log.
 type call struct {
 	ID               int
 	Op, Folder, Name string
@@ -240,6 +241,10 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 			err = fetch(r, milliseconds(cmp.Or(number, 60_000)))
 		case "fill":
 			r.Data = r.Data.(string) + strconv.Itoa(fill(r, argument, words[2], words[3]))
+		case "check":
+			r.Data = r.Data.(string) + checkPosts(r, argument, words[2], words[3])
+		case "confirm":
+			go ask.reportCommit(argument, r.Committed())
 		case "release":
 			err = r.Release()
 		case "delete":
@@ -293,6 +298,31 @@ func fill(r *sdk.Room, target, count, size string) (accepted int) {
 		accepted++
 	}
 	return accepted
+}
+
+// checkPosts says whether the room could make some posts.
+func checkPosts(r *sdk.Room, target, count, size string) string {
+	n, _ := strconv.Atoi(count)
+	bytes, _ := strconv.Atoi(size)
+	err := r.CheckPosts(slices.Repeat([]sdk.OutgoingPost{{Target: target, Data: make([]byte, bytes)}}, n)...)
+	switch {
+	case err == nil:
+		return "[fits]"
+	case errors.Is(err, sdk.ErrBacklog):
+		return "[full]"
+	}
+	return "[error]"
+}
+
+// reportCommit tells the script the result of Room.Committed.
+func (ask asker) reportCommit(name string, result <-chan error) {
+	err := <-result
+	text := fmt.Sprint(err == nil)
+	if err != nil && !errors.Is(err, sdk.ErrNotCommitted) {
+		_, _ = ask.Write([]byte(err.Error()))
+		text = "error"
+	}
+	ask(call{Op: "confirmed", Name: name, Data: []byte(text)})
 }
 
 func (ask asker) startTicks(r *sdk.Room, interval time.Duration) {

@@ -125,6 +125,9 @@ func (s *scenario) answer(c call, crashed chan struct{}) reply {
 		s.t.Log(c.Name)
 		s.log.add("line", c.Name)
 		return reply{}
+	case c.Op == "confirmed":
+		s.events.add("commit "+c.Name, string(c.Data))
+		return reply{}
 	case c.Op != "handler":
 		return s.store.answer(c, crashed)
 	case c.Name == "save" && !s.watchesSave.Swap(false):
@@ -169,6 +172,9 @@ func (s *scenario) run(text string) {
 		if s.lastFrame < previous {
 			s.fail("the frame has overtaken the previous one")
 		}
+	case "confirmed":
+		name, want, _ := strings.Cut(rest, " ")
+		s.compare(s.events.next("commit "+name).text, want)
 	case "replayed":
 		s.expectReplayedHeaders(rest)
 	case "reported":

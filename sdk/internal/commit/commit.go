@@ -173,7 +173,8 @@ type Room interface {
 
 // Content supplies the parts of a checkpoint.
 type Content interface {
-	// DeferAcks passes the acknowledgements of the handled messages to After, so that the checkpoint confirms them.
+	// DeferAcks passes the acknowledgements of the handled messages to After, and the open calls of sdk.Room.Committed to Confirm, so
+	// that the checkpoint confirms them.
 	DeferAcks()
 	// Save returns the application's bytes. The room may go on changing them.
 	Save() ([]byte, error)

@@ -105,6 +105,7 @@ type commit struct {
 	change        uint64 // the last change that state includes
 	writes        bool   // false if the store needs no change
 	needsReminder bool   // nothing would load the room for a new alarm or for posts without a reminder
+	omitsRoom     bool   // the store is left without the room, although the application has not deleted it
 
 	waiters []waiter      // those that the commit confirms
 	done    chan struct{} // closed when the write has ended; nil unless writes is set
@@ -113,8 +114,9 @@ type commit struct {
 
 // waiter is an acknowledgement or a response that must not leave before a change is committed.
 type waiter struct {
-	change uint64
-	finish func(saved bool) // may run on the commit's goroutine
+	change    uint64
+	finish    func(saved bool) // may run on the commit's goroutine
+	needsRoom bool             // a commit that omits the room fails the waiter
 }
 
 // New returns the Committer of a room. Its first call must be Open or Close.
@@ -178,7 +180,14 @@ func (c *Committer) After(finish func(saved bool)) {
 		finish(true)
 		return
 	}
-	c.waiters = append(c.waiters, waiter{c.changes, finish})
+	c.waiters = append(c.waiters, waiter{change: c.changes, finish: finish})
+}
+
+// Confirm is like After for the application itself. It waits for a new checkpoint, which also has what other goroutines have changed.
+// finish gets false if the commit leaves a new room out of the store.
+func (c *Committer) Confirm(finish func(isStored bool)) {
+	c.Changed(Plain)
+	c.waiters = append(c.waiters, waiter{change: c.changes, finish: finish, needsRoom: true})
 }
 
 func (c *Committer) Hurry()                              { c.schedule.urgent = true }
@@ -334,7 +343,9 @@ func (c *Committer) succeed(last *commit) {
 	c.recordCommit(last)
 	c.skipDelay = c.skipDelay || !c.abandoned
 	c.room.Committed(&c.committed)
-	finishAll(c.takeWaiters(c.countWaiters(last.change)), true)
+	for _, w := range c.takeWaiters(c.countWaiters(last.change)) {
+		w.finish(!w.needsRoom || !last.omitsRoom)
+	}
 }
 
 // countWaiters returns how many of the oldest waiters a commit of the given change confirms.
@@ -521,7 +532,7 @@ func (c *Committer) delete(outbox store.Outbox, senders store.Senders) error {
 		}
 		c.committed = store.State{Outbox: outbox, Senders: senders, Kind: remains.Kind}
 	}
-	c.succeed(&commit{change: c.changes})
+	c.succeed(&commit{change: c.changes, omitsRoom: !c.room.Status().Deleting})
 	if !c.deleted {
 		c.deleted = true
 		c.room.Deleted()

@@ -140,6 +140,7 @@ func (st *storedRoom) nextCommit(afterFailure, unwanted bool) *commit {
 		c.writes = afterFailure || st.requiredAt > st.saved || !sameRoom(&c.state, &st.committed)
 	} else {
 		c.writes = st.keepsUnwanted || !unwanted
+		c.omitsRoom = !c.writes
 	}
 	return c
 }

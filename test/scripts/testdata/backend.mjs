@@ -31,6 +31,27 @@ function fill(room, target, count, size) {
   return count;
 }
 
+/** Says whether the room could make some posts. */
+function checkPosts(room, target, count, size) {
+  try {
+    room.checkPosts(Array.from({ length: count }, () => ({ target, data: Buffer.alloc(size) })));
+    return "[fits]";
+  } catch (error) {
+    return error.name === "QuotaExceededError" ? "[full]" : "[error]";
+  }
+}
+
+/** Tells the script the result of `room.committed`. @param {Ask} ask */
+async function reportCommit(ask, room, Name) {
+  let result = "error";
+  try {
+    result = String(await room.committed());
+  } catch (error) {
+    await ask({ Op: "log", Name: String(error) });
+  }
+  await ask({ Op: "confirmed", Name, Data: btoa(result) });
+}
+
 /** @param {Ask} ask @param {string[]} optional */
 function kindsOf(ask, optional) {
   const names = optional.find((word) => word.startsWith("kinds="))?.slice("kinds=".length).split(",") ?? [];
@@ -62,6 +83,8 @@ function handlersOf(ask, optional, prefix) {
       else if (verb === "post") room.post(argument, rest[0]);
       else if (verb === "fetch") await room.fetch("bag", "/", { timeout: Number(argument ?? 60_000) });
       else if (verb === "fill") room.data += fill(room, argument, ...rest.map(Number));
+      else if (verb === "check") room.data += checkPosts(room, argument, ...rest.map(Number));
+      else if (verb === "confirm") reportCommit(ask, room, argument).catch(() => {}); // the backend may have crashed
       else if (verb === "refuse") throw new CloseError(Number(argument), rest[0]);
       else if (verb) throw new Error(action);
     }
