@@ -1,0 +1,97 @@
+// The servers of rooms.js. The arguments are the kind of server and, except for Colyseus, the node's tunnel address, the app's secret
+// and the store's folder. Each server reports its port, and answers each later message with its processor time in microseconds.
+
+import { directoryBucket, serve } from "@trunkline/backend";
+import { z } from "zod";
+import { Room, call, handlersOf } from "../rooms/server/rooms.js";
+import { UNITS, VIEWERS, importPeer } from "./rooms-shared.js";
+/** @import { Handlers } from "@trunkline/backend" */
+
+const [kind, nodes, secret, folder] = process.argv.slice(2);
+const addition = z.object({ by: z.number() });
+
+/** Returns a state of 100 KB as JSON. All viewers can see the units with odd IDs. */
+function newWorld() {
+  const newUnit = (/** @type {number} */ id) => ({
+    id, owner: VIEWERS[(id >> 1) % VIEWERS.length], x: 100, y: 100, health: 100, isVisible: id % 2 === 1, orders: "hold the bridge",
+  });
+  return { units: Array.from({ length: UNITS }, (_, id) => newUnit(id)) };
+}
+
+class Counter extends Room {
+  state = { count: 0 };
+  view() { return this.state; }
+  add = call(addition, ({ by }) => this.state.count += by);
+}
+
+class World extends Room {
+  state = newWorld();
+  view() { return this.state; }
+  move = call(z.number(), (id) => void this.state.units[id].x++);
+}
+
+class FilteredWorld extends World {
+  view() {
+    const { user } = this;
+    return { units: this.state.units.filter((unit) => unit.isVisible || unit.owner === user) };
+  }
+}
+
+/** These handlers validate nothing, and keep no reply for a client that has missed it. @type {Record<string, Handlers>} */
+const plainKinds = {
+  counter: {
+    load: (room) => room.data = { count: 0 },
+    message(room, session, data) {
+      const { n, input } = JSON.parse(String(data)), value = room.data.count += input.by;
+      void room.committed().then((isStored) => isStored && session.send(JSON.stringify({ n, value })));
+    },
+    save: (room) => JSON.stringify(room.data),
+  },
+  world: {
+    load: (room) => room.data = newWorld(),
+    message(room, session, data) {
+      const { n, input: id } = JSON.parse(String(data)), x = ++room.data.units[id].x;
+      void room.committed().then((isStored) => {
+        if (!isStored) return;
+        room.broadcast(JSON.stringify({ id, x }), { except: session });
+        session.send(JSON.stringify({ n, id, x }));
+      });
+    },
+    save: (room) => JSON.stringify(room.data),
+  },
+};
+
+/** @param {Handlers} handlers */
+async function startBackend(handlers) {
+  await serve({ nodes, secret, plain: true, store: directoryBucket(folder), log: { ...console, info() {} } }, handlers).ready;
+  return 0;
+}
+
+async function startColyseus() {
+  const colyseus = await importPeer("@colyseus/core");
+  const { schema, t } = await importPeer("@colyseus/schema");
+  const { WebSocketTransport } = await importPeer("@colyseus/ws-transport");
+  const State = schema({ count: t.float64() }, "State");
+
+  class CounterRoom extends colyseus.Room {
+    state = new State({ count: 0 });
+    messages = { add: colyseus.validate(addition, (/** @type {unknown} */ _, /** @type {{ by: number }} */ { by }) => this.state.count += by) };
+  }
+  const transport = new WebSocketTransport();
+  await colyseus.defineServer({ transport, rooms: { counter: colyseus.defineRoom(CounterRoom) }, greet: false }).listen(0, "127.0.0.1");
+  return transport.server.address().port;
+}
+
+/** @type {Record<string, () => Promise<number>>} */
+const starters = {
+  typed: () => startBackend(handlersOf({ counter: Counter, world: World, filtered: FilteredWorld })),
+  plain: () => startBackend({ kinds: plainKinds }),
+  colyseus: startColyseus,
+};
+
+process.on("disconnect", () => process.exit());
+process.on("message", () => {
+  const { user, system } = process.cpuUsage();
+  process.send?.(user + system);
+});
+process.send?.(await starters[kind]());
