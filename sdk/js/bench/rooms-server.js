@@ -1,8 +1,10 @@
 // The servers of rooms.js. The arguments are the kind of server and, except for Colyseus, the node's tunnel address, the app's secret
-// and the store's folder. Each server reports its port, and answers each later message with its processor time in microseconds.
+// and the store's folder, or "" for a store in memory. Each server reports its port, and answers each later message with its processor time
+// in microseconds.
 
 import { directoryBucket, serve } from "@trunkline/backend";
 import { z } from "zod";
+import { memoryBucket } from "../backend/kit-backend.js";
 import { Room, call, handlersOf } from "../rooms/server/rooms.js";
 import { UNITS, VIEWERS, importPeer } from "./rooms-shared.js";
 /** @import { Handlers } from "@trunkline/backend" */
@@ -63,7 +65,8 @@ const plainKinds = {
 
 /** @param {Handlers} handlers */
 async function startBackend(handlers) {
-  await serve({ nodes, secret, plain: true, store: directoryBucket(folder), log: { ...console, info() {} } }, handlers).ready;
+  const store = folder ? directoryBucket(folder) : memoryBucket();
+  await serve({ nodes, secret, plain: true, store, log: { ...console, info() {} } }, handlers).ready;
   return 0;
 }
 

@@ -1,8 +1,9 @@
 // Compares typed rooms with plain handlers that wait for their commit, and with Colyseus, which saves nothing.
 //
-//   node rooms.js [--rounds 7] [--duration MS] [--binary TRUNKLINE]
+//   node rooms.js [--rounds 5] [--duration MS] [--binary TRUNKLINE]
 //
-// Each round runs every row once, and one more round before them warms up the JIT compiler. The store is a directory in TMPDIR.
+// Each round runs every row once, and one more round before them warms up the JIT compiler. The backends run with a directory in
+// TMPDIR as their store, and with a store in memory, which leaves only the work of the SDK and the package.
 
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
@@ -18,26 +19,30 @@ import { UNITS, VIEWERS } from "./rooms-shared.js";
 /** @typedef {Awaited<ReturnType<typeof startServer>>} Server */
 /** `rate` is in calls per second, and `micros` is the server's processor time for each. @typedef {{ rate: number, micros: number }} Speed */
 /** The bytes that one change sends to its caller, and at most to another viewer. @typedef {{ caller: number, other: number }} Sizes */
-/** @template Sample @typedef {{ name: string, measure: () => Promise<Sample>, samples: Sample[], baseline?: Row<Sample> }} Row */
+/** @template Sample @typedef {{ labels: string[], measure: () => Promise<Sample>, samples: Sample[], baseline?: Row<Sample> }} Row */
+
+const CLIENTS = { plain: joinPlain, typed: joinTyped, colyseus: joinColyseus };
+const AT_ONCE = [1, 64];
 
 const { values: options } = parseArgs({
-  options: { rounds: { type: "string", default: "7" }, duration: { type: "string", default: "1000" }, binary: { type: "string", default: BINARY } },
+  options: { rounds: { type: "string", default: "5" }, duration: { type: "string", default: "1000" }, binary: { type: "string", default: BINARY } },
 });
 const node = await startBinary(options.binary, LONG_GRACE);
 
-/** Each server has a process and an app of its own. @param {string} kind @param {typeof joinTyped} joinRoom */
-async function startServer(kind, joinRoom) {
-  const secret = `secret of the ${kind} server`, folder = mkdtempSync(join(tmpdir(), "trunkline-rooms-"));
+/** Each server has a process and an app of its own. @param {keyof typeof CLIENTS} kind @param {"directory" | "memory"} [store] */
+async function startServer(kind, store) {
+  const secret = `secret of the ${kind} server with ${store}`;
+  const folder = store === "directory" ? mkdtempSync(join(tmpdir(), "trunkline-rooms-")) : "";
   const child = fork(new URL("rooms-server.js", import.meta.url), [kind, node.tunnel, secret, folder]);
   child.on("exit", () => assert.fail(`the ${kind} server has ended`));
-  process.on("exit", () => {
+  process.prependListener("exit", () => { // before the node's end
     child.kill("SIGKILL");
-    rmSync(folder, { recursive: true, maxRetries: 3 });
+    if (folder) rmSync(folder, { recursive: true, maxRetries: 3 });
   });
 
   const [port] = await once(child, "message"), url = port ? `http://127.0.0.1:${port}` : `http://${node.client}`;
   return {
-    join: (/** @type {string} */ room, /** @type {string} */ user) => joinRoom({ url, secret }, room, user),
+    join: (/** @type {string} */ room, /** @type {string} */ user) => CLIENTS[kind]({ url, secret }, room, user),
     /** @returns {Promise<number>} */
     async cpuMicros() {
       child.send("cpu");
@@ -85,8 +90,8 @@ async function worldOf(server, kind) {
   };
 }
 
-/** @template Sample @param {string} name @param {() => Promise<Sample>} measure @param {Row<Sample>} [baseline] @returns {Row<Sample>} */
-const rowOf = (name, measure, baseline) => ({ name, measure, baseline, samples: [] });
+/** @template Sample @param {string[]} labels @param {() => Promise<Sample>} measure @param {Row<Sample>} [baseline] @returns {Row<Sample>} */
+const rowOf = (labels, measure, baseline) => ({ labels, measure, baseline, samples: [] });
 
 /** Returns the median and the range. @param {number[]} values */
 function summarize(values) {
@@ -94,36 +99,31 @@ function summarize(values) {
   return `${show(sorted[sorted.length >> 1])} (${show(sorted[0])}–${show(sorted[sorted.length - 1])})`;
 }
 
-/**
- * @template Sample @param {string} title @param {Row<Sample>[]} rows
- * @param {Record<string, (sample: Sample, baseline: Sample) => number>} columns each gets the baseline's sample of the same round
- */
-function printTable(title, rows, columns) {
-  const printLine = (/** @type {string[]} */ cells) => console.log(`| ${cells.join(" | ")} |`);
-  printLine([title, ...Object.keys(columns)]);
-  console.log("|---".repeat(Object.keys(columns).length + 1) + "|");
-  for (const { name, samples, baseline } of rows) {
-    const valuesOf = (/** @type {typeof columns[string]} */ column) => samples.map((sample, round) => column(sample, baseline?.samples[round] ?? sample));
-    printLine([name, ...Object.values(columns).map((column) => summarize(valuesOf(column)))]);
-  }
-  console.log();
+/** @param {string[]} head @param {string[][]} lines */
+function printTable(head, lines) {
+  const format = (/** @type {string[]} */ cells) => `| ${cells.join(" | ")} |`;
+  console.log([format(head), "|---".repeat(head.length) + "|", ...lines.map(format), ""].join("\n"));
 }
 
-const [plain, typed, colyseus] = await Promise.all([startServer("plain", joinPlain), startServer("typed", joinTyped), startServer("colyseus", joinColyseus)]);
-const [plainCounter, typedCounter, colyseusCounter] = await Promise.all([plain, typed, colyseus].map(counterOf));
-
 /** @type {Row<Speed>[]} */
-const callRows = [1, 64].flatMap((atOnce) => {
-  const baseline = rowOf(`plain handlers, ${atOnce}`, () => plainCounter(atOnce));
-  return [baseline, rowOf(`typed room, ${atOnce}`, () => typedCounter(atOnce), baseline), rowOf(`Colyseus, ${atOnce}`, () => colyseusCounter(atOnce), baseline)];
-});
-const plainWorld = rowOf("plain handlers", await worldOf(plain, "world"));
+const callRows = [];
 /** @type {Row<Speed & Sizes>[]} */
-const changeRows = [
-  plainWorld,
-  rowOf("typed room, whose view is its state", await worldOf(typed, "world"), plainWorld),
-  rowOf("typed room, whose view filters for each user", await worldOf(typed, "filtered"), plainWorld),
-];
+const changeRows = [];
+for (const store of /** @type {const} */ (["directory", "memory"])) {
+  const [plain, typed] = await Promise.all([startServer("plain", store), startServer("typed", store)]);
+  const [callPlain, callTyped] = await Promise.all([counterOf(plain), counterOf(typed)]);
+  for (const atOnce of AT_ONCE) {
+    const baseline = rowOf(["plain handlers", store, String(atOnce)], () => callPlain(atOnce));
+    callRows.push(baseline, rowOf(["typed room", store, String(atOnce)], () => callTyped(atOnce), baseline));
+  }
+  changeRows.push(
+    rowOf(["plain handlers", store], await worldOf(plain, "world")),
+    rowOf(["typed room", store], await worldOf(typed, "world")),
+    rowOf(["typed room with a filter", store], await worldOf(typed, "filtered")),
+  );
+}
+const callColyseus = await counterOf(await startServer("colyseus"));
+for (const atOnce of AT_ONCE) callRows.push(rowOf(["Colyseus", "none", String(atOnce)], () => callColyseus(atOnce)));
 
 for (let round = 0; round <= Number(options.rounds); round++) {
   console.error(round ? `round ${round} of ${options.rounds}` : "warming up");
@@ -135,15 +135,16 @@ for (let round = 0; round <= Number(options.rounds); round++) {
   }
 }
 
-printTable("server, and calls at once", callRows, {
-  "calls/s": ({ rate }) => rate,
-  "ratio to plain handlers": ({ rate }, baseline) => rate / baseline.rate,
-  "server's CPU µs per call": ({ micros }) => micros,
-});
-printTable("one field in 100 KB", changeRows, {
-  "bytes to the caller": ({ caller }) => caller,
-  "bytes to another viewer": ({ other }) => other,
-  "backend's CPU ms": ({ micros }) => micros / 1000,
-  "of which beyond plain handlers": ({ micros }, baseline) => (micros - baseline.micros) / 1000,
-});
+printTable(["server", "store", "at once", "calls/s", "ratio to plain handlers", "CPU µs per call"], callRows.map(({ labels, samples, baseline }) => [
+  ...labels,
+  summarize(samples.map(({ rate }) => rate)),
+  baseline ? summarize(samples.map(({ rate }, round) => rate / baseline.samples[round].rate)) : "",
+  summarize(samples.map(({ micros }) => micros)),
+]));
+printTable(["backend", "store", "bytes to the caller", "bytes to another viewer", "CPU ms per change"], changeRows.map(({ labels, samples }) => [
+  ...labels,
+  summarize(samples.map(({ caller }) => caller)),
+  summarize(samples.map(({ other }) => other)),
+  summarize(samples.map(({ micros }) => micros / 1000)),
+]));
 process.exit();
