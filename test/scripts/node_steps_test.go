@@ -15,6 +15,7 @@ var roomFrames = map[string]wire.Frame{
 	"move":     {Type: wire.RoomStore},
 	"pinned":   {Type: wire.Alarm, Size: uint32(wire.AlarmHold)},
 	"measure":  {Type: wire.Trace, Size: uint32(wire.TraceAskActivity)},
+	"check":    {Type: wire.Trace, Size: uint32(wire.TraceAskCheck), Code: wire.Code(wire.CheckRoom)},
 	"cancel":   {Type: wire.RoomRefuse, Code: wire.CodeTryLater},
 	"released": {Type: wire.RoomReleased},
 	"evict":    {Type: wire.NotOwner},
@@ -27,7 +28,7 @@ func (s *scenario) runNode(words []string) {
 	verb, name, n := words[0], words[1], s.tunnel
 	number, _ := strconv.ParseUint(words[2], 10, 64)
 	switch verb {
-	case "create", "move", "pinned", "measure":
+	case "create", "move", "pinned", "measure", "check":
 		f := roomFrames[verb]
 		f.Payload = []byte(options(words)["data"])
 		s.sendToRoom(f)
