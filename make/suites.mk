@@ -90,7 +90,7 @@ examples: build npm csharp ## test the programs in examples
 	@$(REAL_TIME) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/examples
 
 # The folder of Jupyter and Streamlit comes last in PATH, so that its Python and its tools replace none of the system's.
-real: build npm $(NOTEBOOKS) ## test with real proxies, clients and servers on both sides of a node (needs micromamba)
+real: build npm $(JS_TOOLS) $(NOTEBOOKS) ## test with real proxies, clients and servers on both sides of a node (needs micromamba)
 	@$(REAL_TIME) env PATH="$$PATH:$(NOTEBOOKS)" $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
 
 s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs micromamba)
