@@ -17,7 +17,7 @@ var commitMutants = []mutant{
 	{"a deletion waits for its files", "sdk/internal/commit/room_writer.go", "return w.cleaner.await(0)", "return nil", "test/scripts", "TestScripts/commits/a_deleted_room/go"},
 	{"the handler Error waits for the lease", "sdk/failures.go", "fl.b.lease.Wait(fl.life.ctx.Done())", "true", "test/scripts", "TestScripts/errors/.*waits_for_the_lease/go"},
 	{"a player is expected until the join", "sdk/rejoins.go", "slices.AppendSeq([]store.Player{}, maps.Keys(j.missing))", "slices.AppendSeq([]store.Player{}, maps.Keys(map[store.Player]bool{}))", "test/scripts", "TestScripts/presence/.*second_crash/go"},
-	{"a confirmation waits for its commit", "sdk/internal/commit/commits.go", "waiter{change: c.changes, finish: finish, needsRoom: true}", "waiter{finish: finish, needsRoom: true}", "test/scripts", "TestScripts/confirmations/.*no_later_handler/go"},
+	{"a confirmation waits for its commit", "sdk/internal/commit/commits.go", "c.waiters = append(c.waiters, waiter{change: c.changes, finish: finish, needsRoom: true})", "finish(true)", "test/scripts", "TestScripts/confirmations/.*follows_the_write/go"},
 	{"a commit that omits a new room confirms nothing", "sdk/internal/commit/stored.go", "c.omitsRoom = !c.writes", "", "test/scripts", "TestScripts/confirmations/a_new_room/go"},
 	{"a checkpoint confirms the handlers before it", "sdk/stored.go", "c.room.deferConfirmations()", "", "test/scripts", "TestScripts/confirmations/the_checkpoint/go"},
 	{"a confirmation does not wait for saveEvery", "sdk/confirmations.go", "r.stored.Hurry()", "", "test/scripts", "TestScripts/confirmations/.*saveEvery/go"},
