@@ -1,16 +1,40 @@
 // The servers of rooms.js. The arguments are the kind of server and, except for Colyseus, the node's tunnel address, the app's secret
-// and the store's folder, or "" for a store in memory. Each server reports its port, and answers each later message with its processor time
-// in microseconds.
+// and the store's folder, or "" for a store in memory. Each server reports its port, and answers each later message with its Usage.
 
 import { directoryBucket, serve } from "@trunkline/backend";
 import { z } from "zod";
 import { memoryBucket } from "../backend/kit-backend.js";
+import { Publisher } from "../rooms/server/publisher.js";
 import { Room, call, handlersOf } from "../rooms/server/rooms.js";
 import { UNITS, VIEWERS, importPeer } from "./rooms-shared.js";
 /** @import { Handlers } from "@trunkline/backend" */
 
+/** Processor time in microseconds: of the process, and of the worlds' own code, without the SDK's. @typedef {{ total: number, own: number }} Usage */
+
 const [kind, nodes, secret, folder] = process.argv.slice(2);
 const addition = z.object({ by: z.number() });
+
+let ownMicros = 0;
+
+function totalMicros() {
+  const { user, system } = process.cpuUsage();
+  return user + system;
+}
+
+/** Counts a function's time as a world's own. It may await only promises that need no I/O. @template T @param {() => T} work */
+function asOwn(work) {
+  const start = totalMicros(), end = () => ownMicros += totalMicros() - start, result = work();
+  if (result instanceof Promise) result.then(end, end);
+  else end();
+  return result;
+}
+
+/** @param {Handlers} handlers @returns {Handlers} */
+const metered = (handlers) => ({
+  ...handlers,
+  message: (room, session, data) => asOwn(() => handlers.message?.(room, session, data)),
+  save: (room) => asOwn(() => handlers.save?.(room)),
+});
 
 /** Returns a state of 100 KB as JSON. All viewers can see the units with odd IDs. */
 function newWorld() {
@@ -53,11 +77,10 @@ const plainKinds = {
     load: (room) => room.data = newWorld(),
     message(room, session, data) {
       const { n, input: id } = JSON.parse(String(data)), x = ++room.data.units[id].x;
-      void room.committed().then((isStored) => {
-        if (!isStored) return;
+      void room.committed().then((isStored) => isStored && asOwn(() => {
         room.broadcast(JSON.stringify({ id, x }), { except: session });
         session.send(JSON.stringify({ n, id, x }));
-      });
+      }));
     },
     save: (room) => JSON.stringify(room.data),
   },
@@ -68,6 +91,15 @@ async function startBackend(handlers) {
   const store = folder ? directoryBucket(folder) : memoryBucket();
   await serve({ nodes, secret, plain: true, store, log: { ...console, info() {} } }, handlers).ready;
   return 0;
+}
+
+function startTyped() {
+  const { flush } = Publisher.prototype; // it computes and sends the patches after the commit, outside of any handler
+  Publisher.prototype.flush = function () {
+    asOwn(() => flush.call(this));
+  };
+  const { counter, world, filtered } = handlersOf({ counter: Counter, world: World, filtered: FilteredWorld }).kinds;
+  return startBackend({ kinds: { counter, world: metered(world), filtered: metered(filtered) } });
 }
 
 async function startColyseus() {
@@ -87,14 +119,11 @@ async function startColyseus() {
 
 /** @type {Record<string, () => Promise<number>>} */
 const starters = {
-  typed: () => startBackend(handlersOf({ counter: Counter, world: World, filtered: FilteredWorld })),
-  plain: () => startBackend({ kinds: plainKinds }),
+  typed: startTyped,
+  plain: () => startBackend({ kinds: { counter: plainKinds.counter, world: metered(plainKinds.world) } }),
   colyseus: startColyseus,
 };
 
 process.on("disconnect", () => process.exit());
-process.on("message", () => {
-  const { user, system } = process.cpuUsage();
-  process.send?.(user + system);
-});
+process.on("message", () => process.send?.({ total: totalMicros(), own: ownMicros }));
 process.send?.(await starters[kind]());

@@ -15,9 +15,10 @@ import { parseArgs } from "node:util";
 import { BINARY, LONG_GRACE, startBinary, until } from "../test/node.js";
 import { joinColyseus, joinPlain, joinTyped } from "./rooms-clients.js";
 import { UNITS, VIEWERS } from "./rooms-shared.js";
+/** @import { Usage } from "./rooms-server.js" */
 
 /** @typedef {Awaited<ReturnType<typeof startServer>>} Server */
-/** `rate` is in calls per second, and `micros` is the server's processor time for each. @typedef {{ rate: number, micros: number }} Speed */
+/** `rate` is in calls per second, and the server's usage is that of one call. @typedef {{ rate: number } & Usage} Speed */
 /** The bytes that one change sends to its caller, and at most to another viewer. @typedef {{ caller: number, other: number }} Sizes */
 /** @template Sample @typedef {{ labels: string[], measure: () => Promise<Sample>, samples: Sample[], baseline?: Row<Sample> }} Row */
 
@@ -43,24 +44,24 @@ async function startServer(kind, store) {
   const [port] = await once(child, "message"), url = port ? `http://127.0.0.1:${port}` : `http://${node.client}`;
   return {
     join: (/** @type {string} */ room, /** @type {string} */ user) => CLIENTS[kind]({ url, secret }, room, user),
-    /** @returns {Promise<number>} */
-    async cpuMicros() {
-      child.send("cpu");
-      const [micros] = await once(child, "message");
-      return micros;
+    /** @returns {Promise<Usage>} */
+    async usage() {
+      child.send("usage");
+      const [usage] = await once(child, "message");
+      return usage;
     },
   };
 }
 
 /** Keeps some calls open for the duration. @param {Server} server @param {number} atOnce @param {() => Promise<void>} call */
 async function repeat(server, atOnce, call) {
-  const cpuBefore = await server.cpuMicros(), start = performance.now(), end = start + Number(options.duration);
+  const before = await server.usage(), start = performance.now(), end = start + Number(options.duration);
   let calls = 0;
   await Promise.all(Array.from({ length: atOnce }, async () => {
     for (; performance.now() < end; calls++) await call();
   }));
-  const rate = calls / (performance.now() - start) * 1000;
-  return { calls, rate, micros: (await server.cpuMicros() - cpuBefore) / calls };
+  const rate = calls / (performance.now() - start) * 1000, after = await server.usage();
+  return { calls, rate, total: (after.total - before.total) / calls, own: (after.own - before.own) / calls };
 }
 
 /** Returns a function that measures calls to a counter, and checks each result. @param {Server} server */
@@ -80,13 +81,13 @@ async function worldOf(server, kind) {
   let unit = 1;
   return async () => {
     const before = countBytes();
-    const { calls, rate, micros } = await repeat(server, 1, async () => {
+    const { calls, ...speed } = await repeat(server, 1, async () => {
       unit = (unit + 2) % UNITS;
       await caller.call("move", unit);
     });
     await until(() => viewers.every((viewer) => viewer.xOf?.(unit) === caller.xOf?.(unit)));
     const [toCaller, ...toOthers] = countBytes().map((bytes, i) => (bytes - before[i]) / calls);
-    return { rate, micros, caller: toCaller, other: Math.max(...toOthers) };
+    return { ...speed, caller: toCaller, other: Math.max(...toOthers) };
   };
 }
 
@@ -139,12 +140,13 @@ printTable(["server", "store", "at once", "calls/s", "ratio to plain handlers", 
   ...labels,
   summarize(samples.map(({ rate }) => rate)),
   baseline ? summarize(samples.map(({ rate }, round) => rate / baseline.samples[round].rate)) : "",
-  summarize(samples.map(({ micros }) => micros)),
+  summarize(samples.map(({ total }) => total)),
 ]));
-printTable(["backend", "store", "bytes to the caller", "bytes to another viewer", "CPU ms per change"], changeRows.map(({ labels, samples }) => [
+printTable(["backend", "store", "bytes to the caller", "bytes to another", "own CPU ms", "all CPU ms"], changeRows.map(({ labels, samples }) => [
   ...labels,
   summarize(samples.map(({ caller }) => caller)),
   summarize(samples.map(({ other }) => other)),
-  summarize(samples.map(({ micros }) => micros / 1000)),
+  summarize(samples.map(({ own }) => own / 1000)),
+  summarize(samples.map(({ total }) => total / 1000)),
 ]));
 process.exit();
