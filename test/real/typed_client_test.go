@@ -21,6 +21,7 @@ type typedClient struct {
 	t       *testing.T
 	session *sdk.Client
 	page    string
+	joined  eventlog.Log[bool] // gets an entry with the answer to the first sync
 	events  eventlog.Log[[]any]
 	ended   eventlog.Log[error] // the result of the session's Run
 
@@ -29,6 +30,8 @@ type typedClient struct {
 	awaitedSync int // 0 unless the answer to a sync is due
 	open        map[int]*eventlog.Log[typedOutcome]
 	version     int
+	life        string // empty until the first sync is answered
+	isDeleted   bool
 	view        any
 	recovered   int // the replies that have come in the answer to a sync
 }
@@ -43,6 +46,8 @@ type typedOutcome struct {
 
 type typedMessage struct {
 	Sync, Version int
+	Life          string
+	Deleted       bool
 	View          json.RawMessage
 	Patches       [][]any
 	Events        [][]any
@@ -70,6 +75,9 @@ func (c *typedClient) send(message map[string]any) int {
 	c.last++
 	oldestNeeded := slices.Min(append(slices.Collect(maps.Keys(c.open)), c.last))
 	maps.Copy(message, map[string]any{"page": c.page, "n": c.last, "settled": oldestNeeded - 1})
+	if c.life != "" {
+		message["life"] = c.life
+	}
 	data, _ := json.Marshal(message)
 	if err := c.session.Send(data); err != nil {
 		c.t.Errorf("send %s: %v", data, err)
@@ -83,7 +91,7 @@ func (c *typedClient) sync() {
 	c.awaitedSync = c.send(map[string]any{})
 }
 
-// start sends a call, and returns a function that waits for its outcome.
+// start sends a call of a client that has joined, and returns a function that waits for its outcome.
 func (c *typedClient) start(name string, input any) (wait func() typedOutcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,6 +124,11 @@ func (c *typedClient) show(message typedMessage) {
 	if message.Sync > 0 {
 		c.version = message.Version
 	}
+	if message.Sync > 0 && c.life == "" {
+		c.life = message.Life
+		c.joined.Add(true)
+	}
+	c.isDeleted = message.Deleted
 	if message.View != nil {
 		c.view = nil
 		_ = json.Unmarshal(message.View, &c.view) // receive has checked it

@@ -34,6 +34,7 @@ type typedApp struct {
 	ann     *typedClient
 }
 
+// Rule 49.1: A typed call that returns has been saved and has run once, and gives its result through a kill of its backend.
 func TestGoFollowsTheDocumentedProtocolOfTypedRooms(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)
@@ -44,6 +45,7 @@ func TestGoFollowsTheDocumentedProtocolOfTypedRooms(t *testing.T) {
 	a := &typedApp{App: harness.NewApp("typed"), t: t, node: harness.NewDev(t).Start(), dir: t.TempDir()}
 	a.startBackend()
 	a.ann = joinTyped(t, a.node, a.App, "ann", "bag:ann")
+	harness.WaitNext(t, "the first view", &a.ann.joined)
 
 	a.checkOutcomes()
 	a.callThroughKills()
@@ -199,6 +201,11 @@ func (a *typedApp) checkCloses() {
 	harness.Check(a.t, garbler.session.Send([]byte("hello")))
 	a.expect("an invalid message", closeOf(garbler), sdk.CloseError{Code: 4600, Reason: "invalid-message"})
 
+	stale := joinTyped(a.t, a.node, a.App, "ann", "bag:ann")
+	harness.Check(a.t, stale.session.Send([]byte(`{"page":"old","life":"earlier","n":2,"settled":0,"call":"add","input":"ghost"}`)))
+	a.expect("a call for an earlier room", closeOf(stale), sdk.CloseError{Code: 4600, Reason: "deleted"})
+
 	a.expect("the call that deletes", a.ann.call("burn", nil), typedOutcome{})
-	a.expect("a deletion", closeOf(a.ann), sdk.CloseError{Code: wire.CodeRoomNotFound, Reason: "Room deleted"})
+	a.expect("a client that stays", closeOf(a.ann), sdk.CloseError{Code: wire.CodeRoomNotFound, Reason: "Room deleted"})
+	a.expect("the field deleted", a.ann.isDeleted, true)
 }
