@@ -52,14 +52,14 @@ class Counter extends Room {
 
 class World extends Room {
   state = newWorld();
-  view() { return this.state; }
+  view() { return { user: this.user, units: this.state.units }; } // a view without the user would be computed only once
   move = call(z.number(), (id) => void this.state.units[id].x++);
 }
 
 class FilteredWorld extends World {
   view() {
     const { user } = this;
-    return { units: this.state.units.filter((unit) => unit.isVisible || unit.owner === user) };
+    return { user, units: this.state.units.filter((unit) => unit.isVisible || unit.owner === user) };
   }
 }
 

@@ -26,7 +26,7 @@ const CLIENTS = { plain: joinPlain, typed: joinTyped, colyseus: joinColyseus };
 const AT_ONCE = [1, 64];
 
 const { values: options } = parseArgs({
-  options: { rounds: { type: "string", default: "5" }, duration: { type: "string", default: "1000" }, binary: { type: "string", default: BINARY } },
+  options: { rounds: { type: "string", default: "5" }, duration: { type: "string", default: "800" }, binary: { type: "string", default: BINARY } },
 });
 const node = await startBinary(options.binary, LONG_GRACE);
 
