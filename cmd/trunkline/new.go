@@ -15,7 +15,7 @@ import (
 type newCommand struct {
 	Dir         string `arg:"" help:"New or empty folder for the project."`
 	Template    string `default:"four-in-a-row" help:"Game to start from: 'four-in-a-row', which takes turns, or 'shooter', which runs in real time."`
-	InstallWith string `placeholder:"npm|pnpm" help:"Package manager that installs both SDKs and this program from its registry. Without one, the project gets copies of them."`
+	InstallWith string `placeholder:"npm|pnpm" help:"Package manager that installs the JavaScript packages and this program from its registry. Without one, the project gets copies of them."`
 }
 
 func (c *newCommand) Run(w *cli) error {

@@ -15,7 +15,10 @@ func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
 	if code := runCLI(t, term, "new", dir); code != 0 || !strings.Contains(term.out.String(), "cd '"+dir+"'\n  npm install\n  npm run dev\n") {
 		t.Fatalf("exit status %d, output:\n%s%s", code, &term.out, &term.err)
 	}
-	for _, name := range []string{".gitignore", ".trunkline/trunkline", "vendor/client/types/react.d.ts", "vendor/backend/backend.js"} {
+	for _, name := range []string{
+		".gitignore", ".trunkline/trunkline", "vendor/client/types/react.d.ts", "vendor/backend/backend.js",
+		"vendor/rooms/server/rooms.js", "vendor/rooms/types/page/react.d.ts",
+	} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			t.Error(err)
 		}
@@ -32,8 +35,9 @@ func TestNewWithAPackageManagerDependsOnThisVersionAndCopiesNothing(t *testing.T
 		text := contentOf(t, filepath.Join(dir, "package.json"))
 		var manifest struct{ Dependencies, DevDependencies map[string]string }
 		err := json.Unmarshal([]byte(text), &manifest)
-		got := [3]string{manifest.Dependencies["@trunkline/client"], manifest.Dependencies["@trunkline/backend"], manifest.DevDependencies["@trunkline/cli"]}
-		if version := trunkline.Version(); err != nil || got != [3]string{version, version, version} || strings.Contains(text, "vendor") {
+		needs := manifest.Dependencies
+		got := [4]string{needs["@trunkline/client"], needs["@trunkline/backend"], needs["@trunkline/rooms"], manifest.DevDependencies["@trunkline/cli"]}
+		if version := trunkline.Version(); err != nil || got != [4]string{version, version, version, version} || strings.Contains(text, "vendor") {
 			t.Errorf("package.json (error: %v):\n%s", err, text)
 		}
 		for name, want := range map[string]bool{"vendor": false, ".trunkline": false, "pnpm-workspace.yaml": manager == "pnpm"} {
@@ -60,7 +64,7 @@ func TestNewWritesTheChosenTemplateWithTheSharedFiles(t *testing.T) {
 		if page := contentOf(t, filepath.Join(dir, "index.html")); !strings.Contains(page, title) {
 			t.Errorf("with %q, the page lacks the title %q:\n%s", flags, title, page)
 		}
-		for _, name := range []string{"dev.ts", ".gitignore", "server/settings.ts", "server/main.ts"} {
+		for _, name := range []string{"dev.ts", ".gitignore", "server/store.ts", "server/main.ts"} {
 			if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 				t.Error(err)
 			}

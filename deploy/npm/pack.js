@@ -1,4 +1,4 @@
-// Packs all npm packages of a release: one for the program of each platform, the launcher, create-trunkline and both SDKs.
+// Packs all npm packages of a release: one for the program of each platform, the launcher, create-trunkline, both SDKs and typed rooms.
 // deploy/package/release.sh runs it. The same files and the same version of Node give the same bytes.
 //
 //   node pack.js VERSION PROGRAMS OUT PLATFORM...
@@ -59,6 +59,9 @@ function stageSource(directory, fields) {
   const folder = join(staging, directory.replaceAll("/", "-"));
   cpSync(join(ROOT, directory), folder, { recursive: true });
   const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  for (const peer of Object.keys(manifest.peerDependencies ?? {})) {
+    if (peer.startsWith("@trunkline/")) manifest.peerDependencies[peer] = version;
+  }
   complete(folder, { ...manifest, ...fields }, directory);
 }
 
@@ -68,6 +71,7 @@ try {
   stageSource("deploy/npm/create", { dependencies: { "@trunkline/cli": version } });
   stageSource("sdk/js/client");
   stageSource("sdk/js/backend");
+  stageSource("sdk/js/rooms");
   mkdirSync(out, { recursive: true });
   const folders = readdirSync(staging).map((name) => join(staging, name));
   execFileSync("npm", ["pack", "--loglevel", "warn", "--pack-destination", out, ...folders], { stdio: "inherit" });

@@ -46,7 +46,7 @@ for platform in "$@"; do
 	esac
 done
 node deploy/npm/pack.js "$VERSION" "$build" dist/npm "$@"
-# Only the SDKs go beside the archives, because `npm install dist/trunkline-*.tgz` would fail on another platform's program.
-cp dist/npm/trunkline-{client,backend}-"$VERSION".tgz dist
+# Only the libraries go beside the archives, because `npm install dist/trunkline-*.tgz` would fail on another platform's program.
+cp dist/npm/trunkline-{client,backend,rooms}-"$VERSION".tgz dist
 (cd dist/npm && sha256sum -- *.tgz >SHA256SUMS)
 cd dist && sha256sum -- trunkline* >SHA256SUMS && cat SHA256SUMS npm/SHA256SUMS

@@ -23,6 +23,9 @@ var wholeBackends = []struct{ whole, stops *regexp.Regexp }{
 	},
 }
 
+// typedServe matches an import of the `serve` that handles both signals itself.
+var typedServe = regexp.MustCompile(`import \{[^}]*\bserve\b[^}]*\} from "@trunkline/rooms"`)
+
 var codeBlock = regexp.MustCompile("(?s)```.*?```")
 
 // Rule 28.15: Every whole backend in the docs and examples stops in order on a signal.
@@ -38,7 +41,7 @@ func TestEveryBackendForUsersHandlesSignals(t *testing.T) {
 					continue
 				}
 				backends++
-				if !language.stops.MatchString(code) {
+				if !language.stops.MatchString(code) && !typedServe.MatchString(code) {
 					t.Errorf("%s has a backend that does not stop in order on SIGINT and SIGTERM; see examples/chat", path)
 				}
 			}

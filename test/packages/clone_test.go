@@ -27,8 +27,12 @@ func TestChatRunsAsInstalledFromAFreshClone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newProject(t, env)
-			p.run(installPage(t, command))
-			p.checkTypes()
+			if name == "npm pack" {
+				p.installWithRooms(command)
+			} else {
+				p.run(installPage(t, command))
+			}
+			p.checkTypes("types.mts")
 			p.checkChat(built)
 			p.checkHook(name == "path")
 		})
@@ -44,8 +48,8 @@ func TestChatRunsAsInstalledFromAFreshClone(t *testing.T) {
 		p, deb := newProject(t, env), debianPackage(t)
 		p.run(fmt.Sprintf(`ln -s %q "$CLONE/dist"; dpkg-deb --extract %q root`, filepath.Dir(deb), deb))
 		p.run("root/usr/bin/trunkline bench echo -conns 2 -rounds 1 -duration 20ms -warmup 0s")
-		p.run(installPage(t, "dist/trunkline-"))
-		p.checkTypes()
+		p.installWithRooms("dist/trunkline-")
+		p.checkTypes("types.mts")
 		p.checkChat(filepath.Join(p.dir, "root/usr/bin/trunkline"))
 	})
 }
@@ -139,10 +143,24 @@ func (p project) goInstall() string {
 	return filepath.Join(p.dir, "trunkline")
 }
 
-// checkTypes compiles a strict program on both packages, as a project for Node and as one for a bundler.
-func (p project) checkTypes() {
-	const tsc = `"$tools/.bin/tsc" types.mts --noEmit --strict --skipLibCheck false --target es2022 --typeRoots "$tools/@types"`
-	p.run(`tools=$ROOT/sdk/js/node_modules; cp "$ROOT/test/packages/testdata/types.mts" .
+// installWithRooms runs a block of install.md that includes typed rooms. npm is offline, so their dependencies come from the repository.
+func (p project) installWithRooms(text string) {
+	p.run(`tools=$ROOT/sdk/js/node_modules
+		tar -czf immer.tgz -C "$tools" immer; tar -czf spec.tgz -C "$tools/@standard-schema" spec; npm install ./immer.tgz ./spec.tgz`)
+	p.run(installPage(p.t, text))
+	p.checkRooms()
+}
+
+// checkRooms loads the entries of typed rooms that need no React, and checks the types of all.
+func (p project) checkRooms() {
+	p.run(`for entry in rooms rooms/client rooms/testing; do node --input-type=module -e "import '@trunkline/$entry'"; done`)
+	p.checkTypes("rooms.mts")
+}
+
+// checkTypes compiles a strict program from testdata, as a project for Node and as one for a bundler.
+func (p project) checkTypes(program string) {
+	const tsc = `"$tools/.bin/tsc" "$program" --noEmit --strict --skipLibCheck false --target es2022 --typeRoots "$tools/@types"`
+	p.run(`tools=$ROOT/sdk/js/node_modules program=` + program + `; cp "$ROOT/test/packages/testdata/$program" .
 		` + tsc + ` --module nodenext --lib es2022
 		` + tsc + ` --module preserve --moduleResolution bundler --lib es2022,dom`)
 }

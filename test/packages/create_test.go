@@ -33,7 +33,8 @@ func TestReleaseNeedsOnlyNodeAndARegistry(t *testing.T) {
 		user := r.newUser(t)
 		user.write("package.json", "{}")
 		user.run(installPage(t, "--save-dev @trunkline/cli"))
-		user.checkTypes()
+		user.checkTypes("types.mts")
+		user.checkRooms()
 		checkKilledLauncherLeavesNoNode(user)
 	})
 }
@@ -105,7 +106,9 @@ func TestTarballsInstallBeforeTheyArePublished(t *testing.T) {
 
 	user.run(`npx trunkline new game; cd game; rm vendor/backend/backend.js; : >vendor/backend/obsolete.js; : >.trunkline/trunkline`)
 	game := user.in("game")
-	game.write("package.json", `{"dependencies": {"@trunkline/backend": "file:vendor/backend"}}`) // spares the test React and Vite
+	// This spares the test React and Vite.
+	game.write("package.json", `{"dependencies": {"@trunkline/backend": "file:vendor/backend", "@trunkline/client": "file:vendor/client"}}`)
 	game.run(`PATH=$PATH:$PWD/../node_modules/.bin` + "\n" + installPage(t, "rm -r vendor"))
 	game.run(`test ! -e vendor/backend/obsolete.js; .trunkline/trunkline version; node -e 'import("@trunkline/backend")'`)
+	game.run(`npm install ./vendor/rooms; node -e 'import("@trunkline/rooms")'`)
 }

@@ -88,8 +88,12 @@ func checkPublishingResumes(maintainer project) {
 	maintainer.run(publishCommand("some"))
 	out := maintainer.run(publishCommand("packed"))
 	published := regexp.MustCompile(`(?m)^\+ .*`).FindAllString(out, -1)
-	if len(published) != 9 || !slices.Equal(published[7:], []string{"+ @trunkline/cli@1.2.3", "+ create-trunkline@1.2.3"}) {
-		maintainer.t.Errorf("want five programs and both SDKs, then the launcher, then create-trunkline; got:\n%s", out)
+	last := []string{"+ @trunkline/rooms@1.2.3", "+ @trunkline/cli@1.2.3", "+ create-trunkline@1.2.3"}
+	if len(published) != 10 || !slices.Equal(published[7:], last) {
+		maintainer.t.Errorf("want five programs and both SDKs, and then %q; got:\n%s", last, out)
+	}
+	if peers := maintainer.run("npm view @trunkline/rooms peerDependencies --json"); strings.Count(peers, `"1.2.3"`) != 2 {
+		maintainer.t.Errorf("typed rooms have the peers %s, want both SDKs of their own version", peers)
 	}
 	maintainer.run("cd some; tar -xzf *.tgz; echo >>package/trunkline; tar -czf *.tgz package")
 	maintainer.fails(publishCommand("some"), "@trunkline/cli-darwin-x64@1.2.3 is published with other content")

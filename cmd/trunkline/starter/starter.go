@@ -1,4 +1,4 @@
-// Package starter writes the project of `trunkline new`: one of two games, which either has copies of both JavaScript packages and of
+// Package starter writes the project of `trunkline new`: one of two games, which either has copies of the JavaScript packages and of
 // the program, or depends on their npm packages. It starts no goroutines.
 package starter
 

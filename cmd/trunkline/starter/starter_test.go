@@ -40,6 +40,23 @@ func countLines(t *testing.T, files fs.FS) (lines int) {
 	return lines
 }
 
+func TestTemplatesHaveNoPlumbing(t *testing.T) {
+	plumbing := regexp.MustCompile(`[0-9a-f]{64}|\bplain:|\bbackend\.close\(`)
+	err := fs.WalkDir(embedded, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := embedded.ReadFile(name)
+		if found := plumbing.Find(text); found != nil {
+			t.Errorf("%s has %s; leave that to `serve` and `locate` of @trunkline/rooms", name, found)
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 // An excerpt begins with a comment that names its file, and may be indented less than the file.
 func TestTutorialQuotesTheTemplate(t *testing.T) {
 	tutorial, err := os.ReadFile("../../../docs/build/tutorial.md")

@@ -1,4 +1,4 @@
-// Uses both packages as a strict TypeScript project would. The expected errors prove that the types are not `any`.
+// Uses both SDKs as a strict TypeScript project would. The expected errors prove that the types are not `any`.
 
 import { type Handlers, type Options, type Room, type Session, CloseError, directoryBucket, issueToken, serve } from "@trunkline/backend";
 import { type App, type Events, type RoomOptions, type Status, type Why, RoomError, connect, createRoom, login } from "@trunkline/client";

@@ -1,6 +1,5 @@
-import { serve } from "@trunkline/backend";
+import { serve } from "@trunkline/rooms";
 import { handlers } from "./rooms.ts";
-import { settings } from "./settings.ts";
+import { store } from "./store.ts";
 
-const backend = serve({ ...settings, releaseAfter: 10_000 }, handlers);
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
+serve(handlers.kinds, { store });

@@ -6,7 +6,7 @@ fail() { echo "setup.sh: $*" >&2; exit 1; }
 [ $# = 2 ] || fail "name the host and your email address: sh deploy/setup.sh game.example.com you@example.com"
 [ "$(id -u)" = 0 ] || fail "this needs root; run it with sudo"
 host=$1 email=$2
-app=298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736 # as in web/settings.ts
+app=$(printf dev-secret | sha256sum | cut -c 1-64) # a page's default app is that of 'trunkline dev'. Here it gets a new secret
 config=/etc/trunkline/trunkline.yaml
 cd "$(dirname "$0")/.."
 umask 022

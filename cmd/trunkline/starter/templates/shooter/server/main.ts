@@ -1,7 +1,6 @@
-import { serve } from "@trunkline/backend";
+import { serve } from "@trunkline/rooms";
 import { handlers } from "./rooms.ts";
-import { settings } from "./settings.ts";
+import { store } from "./store.ts";
 
 // After a crash, a spare backend takes over when `grace` has passed, and the matches are rewound by up to `saveEvery`.
-const backend = serve({ ...settings, grace: 200, saveEvery: 1000, releaseAfter: 30_000 }, handlers);
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
+serve(handlers.kinds, { store, grace: 200, saveEvery: 1000 });

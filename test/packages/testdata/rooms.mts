@@ -1,0 +1,23 @@
+// Uses typed rooms as a strict TypeScript project would. The expected errors prove that the types are not `any`.
+
+import { Room, call, serve } from "@trunkline/rooms";
+import { connect } from "@trunkline/rooms/client";
+import { useRoom } from "@trunkline/rooms/react";
+import type { TestGame } from "@trunkline/rooms/testing";
+
+class Counter extends Room {
+  state = { count: 0 };
+  view() { return this.state; }
+  add = call(() => ++this.state.count);
+}
+const rooms = { counter: Counter };
+await serve(rooms).ready;
+
+const game = await connect<typeof rooms>();
+const count: number = await game.counter().add();
+// @ts-expect-error
+game.counter().subtract(count);
+// @ts-expect-error
+console.log(useRoom(game.counter).state?.total);
+// @ts-expect-error
+export const fire = (tested: TestGame<typeof rooms>) => tested.fireAlarm("lobby");
