@@ -28,8 +28,9 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project.run("npm", "install", "--prefer-offline", "--no-audit", "--no-fund")
 	project.run("npm", "test")
 	project.run("npm", "run", "build") // also the type check of the template
-	project.checkHandlers()
+	project.checkRooms()
 	project.checkCloneWithoutProgram()
+	project.replace("server/game.ts", "TURN_MS = 30_000", "TURN_MS = 600_000") // a slow machine must not lose on time
 	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev", "--", "--port", "0"), nil)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
 	ann, bob := browser.OpenStarter(t, url), browser.OpenStarter(t, url)
@@ -75,7 +76,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	second := ann.WaitUntil(`location.hash.slice(1)`)
 	bob.Click("nav a", "Join") // only changes his address, like an invitation
 	bob.WaitText("main .seat1", "(you)")
-	project.edit("server/game.ts", "TURN_MS = 30_000, OVERTIME_MS = 20_000, RESULT_MS = 5000", "TURN_MS = 4000, OVERTIME_MS = 1000, RESULT_MS = 0")
+	project.edit("server/game.ts", "TURN_MS = 600_000, RESULT_MS = 5000", "TURN_MS = 5000, RESULT_MS = 0")
 	bob.LeaveMatch()
 	bob.WaitText("nav .seat1", "(away)")
 	ann.Drop(0, 3)
@@ -124,7 +125,7 @@ func (p *starterProject) run(name string, args ...string) {
 	p.t.Logf("%s %q took %v", name, args, time.Since(start))
 }
 
-func (p *starterProject) checkHandlers() {
+func (p *starterProject) checkRooms() {
 	script, err := os.ReadFile("testdata/starter.test.js")
 	harness.Check(p.t, err)
 	harness.Check(p.t, os.WriteFile(filepath.Join(p.dir, "starter.test.js"), script, 0o600))
@@ -186,18 +187,24 @@ func (p *starterProject) backendPID() int {
 // edit changes a file of the backend, and waits for the restart.
 func (p *starterProject) edit(name, from, to string) {
 	p.t.Helper()
-	before, path := p.backendPID(), filepath.Join(p.dir, name)
+	before := p.backendPID()
+	p.replace(name, from, to)
+	harness.WaitFor(p.t, "the backend to restart", func() bool { return p.backendPID() != before })
+}
+
+func (p *starterProject) replace(name, from, to string) {
+	p.t.Helper()
+	path := filepath.Join(p.dir, name)
 	text, err := os.ReadFile(path)
 	if !strings.Contains(string(text), from) {
 		p.t.Fatalf("%s does not have %q; error: %v", name, from, err)
 	}
 	harness.Check(p.t, os.WriteFile(path, []byte(strings.Replace(string(text), from, to, 1)), 0o600))
-	harness.WaitFor(p.t, "the backend to restart", func() bool { return p.backendPID() != before })
 }
 
-// stores reports whether a record of the room has a game. A deleted room keeps only a tombstone.
-func (p *starterProject) stores(name string) bool {
-	room, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), name)
+// stores reports whether a record of the match has a game. A deleted room keeps only a tombstone.
+func (p *starterProject) stores(id string) bool {
+	room, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), "match:"+id)
 	harness.Check(p.t, err)
 	records, _ := filepath.Glob(filepath.Join(p.dir, ".trunkline", "rooms", "room-"+room.String(), "*"))
 	return slices.ContainsFunc(records, func(path string) bool {

@@ -1,40 +1,57 @@
-// The lobby gives out all seats, one message at a time. So no seat is given twice, and each user has one open match.
+// The lobby lists the open matches, and gives out their seats. Its functions run one at a time, so no seat is given twice.
 import { randomBytes } from "node:crypto";
-import { CloseError, type Handlers, type Room } from "@trunkline/backend";
-import { type Listing, type LobbyView, type Report, type User, VERSION } from "./game.ts";
-import { decode, encode, migrateLobby } from "./saved.ts";
+import { Room, call, refuse } from "@trunkline/rooms";
+import { z } from "zod";
+import { type Player, VERSION } from "./game.ts";
+import { Match } from "./match.ts";
 
-type Lobby = { matches: Listing[] };
+type Listing = { id: string; players: Player[] };
 
-const view = (room: Room<Lobby>, found?: string) => JSON.stringify({ ...room.data, version: VERSION, found } satisfies LobbyView);
+export class Lobby extends Room {
+  version = VERSION;
+  state = { matches: [] as Listing[] };
+  view() { return this.state; }
+  join() { if (this.id) return refuse("only-one-lobby"); }
 
-/** Seats a user in the given match, or else in a new one. */
-function seat(room: Room<Lobby>, { user, name }: User, match: Listing = { id: `match:${randomBytes(5).toString("hex")}`, players: [] }) {
-  if (match.players.length === 0) room.data.matches.push(match);
-  match.players.push({ user, name, online: true });
-  room.post(match.id, JSON.stringify(match.players));
-  room.broadcast(view(room));
-  return match;
+  /** Returns the ID of the user's match. A user without one joins a player who waits, or else opens a new match. */
+  find = call(() => {
+    const own = this.#ownMatch();
+    if (own) return own.id;
+    const free = this.state.matches.find(({ players: [first, second] }) => !second && first.online && this.online.includes(first.user));
+    return free ? this.#takeSeat(free) : this.#openMatch();
+  });
+
+  /** Takes the free seat of a particular match. */
+  sit = call(z.string(), (id) => {
+    const match = this.#listing(id);
+    if (match?.players.length !== 1 || this.#ownMatch()) return refuse("no-seat");
+    this.#takeSeat(match);
+  });
+
+  // The matches post to these two methods. Pages can reach only calls.
+  setOnline(id: string, user: string, online: boolean) {
+    const player = this.#listing(id)?.players.find((player) => player.user === user);
+    if (player) player.online = online;
+  }
+
+  unlist(id: string) {
+    this.state.matches = this.state.matches.filter((match) => match.id !== id);
+  }
+
+  #openMatch() {
+    const id = randomBytes(5).toString("hex");
+    this.state.matches.push({ id, players: [{ ...this.#caller(), online: true }] });
+    this.post(Match, id).create(this.#caller());
+    return id;
+  }
+
+  #takeSeat(match: Listing) {
+    match.players.push({ ...this.#caller(), online: true });
+    this.post(Match, match.id).start(this.#caller());
+    return match.id;
+  }
+
+  #caller() { return { user: this.user, name: this.userName }; }
+  #listing(id: string) { return this.state.matches.find((match) => match.id === id); }
+  #ownMatch() { return this.state.matches.find(({ players }) => players.some(({ user }) => user === this.user)); }
 }
-
-export const lobby: Handlers<Lobby> = {
-  load(room) {
-    if (room.name !== "lobby") throw new CloseError(4600, "There is only one lobby"); // "lobby:2" has this kind too
-    room.data = room.saved ? decode(room.saved, migrateLobby) : { matches: [] };
-  },
-  save: (room) => encode(room.data),
-  join: (room, session) => session.send(view(room)),
-  message(room, session, message) {
-    const wish = String(message); // "find", or the ID of a match
-    const own = room.data.matches.find(({ players }) => players.some(({ user }) => user === session.user));
-    const free = room.data.matches.find(({ id, players }) => players.length === 1 && (wish === "find" ? players[0].online : wish === id));
-    if (wish === "find") session.send(view(room, (own ?? seat(room, session, free)).id));
-    else if (free && !own) seat(room, session, free);
-  },
-  post(room, data, { from }) {
-    const { over, away }: Report = JSON.parse(String(data));
-    if (over) room.data.matches = room.data.matches.filter(({ id }) => id !== from);
-    for (const player of room.data.matches.find(({ id }) => id === from)?.players ?? []) player.online = !away.includes(player.user);
-    room.broadcast(view(room));
-  },
-};

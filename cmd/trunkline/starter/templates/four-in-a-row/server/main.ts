@@ -1,5 +1,5 @@
 import { serve } from "@trunkline/rooms";
-import { handlers } from "./rooms.ts";
+import { rooms } from "./rooms.ts";
 import { store } from "./store.ts";
 
-serve(handlers.kinds, { store });
+serve(rooms, { store });

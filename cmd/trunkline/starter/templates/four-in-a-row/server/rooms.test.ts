@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startApp } from "@trunkline/backend/testing";
-import { handlers } from "./rooms.ts";
+import { startGame } from "@trunkline/rooms/testing";
+import { rooms } from "./rooms.ts";
 
 test("two players meet, and their match goes on after a crash", async (t) => {
-  const app = await startApp(t, handlers, { messages: "json" });
-  async function findMatch(user: string) {
-    const lobby = await app.join("lobby", user);
-    await lobby.send("find");
-    return app.join((await lobby.next((view) => view.found)).found, user);
+  const game = await startGame(t, rooms), ann = game.as("ann"), bob = game.as("bob");
+  const id = await ann.lobby().find();
+  assert.equal(await bob.lobby().find(), id);
+  await game.awaitPosts();
+
+  for (const moves of [0, 2, 4]) {
+    await ann.match(id).drop({ column: 0, moves });
+    await bob.match(id).drop({ column: 1, moves: moves + 1 });
   }
-  const ann = await findMatch("ann"), bob = await findMatch("bob");
-  await ann.next((view) => view.players.length === 2);
-  for (const player of [ann, bob, ann, bob, ann, bob]) await player.send(player === ann ? "0" : "1");
-  await app.crash();
-  await ann.send("0");
-  assert.equal((await bob.next((view) => view.result)).result, "ann wins");
+  await game.crash();
+  await ann.match(id).drop({ column: 0, moves: 6 });
+  assert.equal(bob.match(id).state?.result, "ann wins");
 });

@@ -1,50 +1,52 @@
+import { useRoom } from "@trunkline/rooms/react";
 import { type ReactNode, useEffect, useState } from "react";
-import { type Player, type View, ROWS, cell } from "../server/game.ts";
-import { useView } from "./useView.ts";
+import { type Player, ROWS, cell, turnOf } from "../server/game.ts";
+import { game, ignoreRefusal } from "./connection.ts";
+import { Notice } from "./Notice.tsx";
 
-export const Players = ({ players, me }: { players: Player[]; me: string }) => players.map(({ user, name, online }, seat) =>
-  <span key={user} className={`player seat${seat} ${online ? "" : "away"} ${user === me ? "you" : ""}`}>
-    {name}{user === me && " (you)"}{online || " (away)"}
+export const Players = ({ players }: { players: readonly Player[] }) => players.map(({ user, name, online }, seat) =>
+  <span key={user} className={`player seat${seat} ${online ? "" : "away"} ${user === game.user ? "you" : ""}`}>
+    {name}{user === game.user && " (you)"}{online || " (away)"}
   </span>);
 
 const invitation = <small>To invite a friend, share this address.</small>;
 
-/** Counts on from the backend's time, because the player's clock may be wrong. */
-function Clock({ view }: { view: View }) {
-  const [now, setNow] = useState(view.now);
+/** Counts down from the backend's figure, because the player's clock may be wrong. */
+function Clock({ seat, timeLeft }: { seat: number; timeLeft: number }) {
+  const [seconds, setSeconds] = useState(Math.round(timeLeft / 1000));
   useEffect(() => {
-    const timer = setInterval(() => setNow((old) => old + 1000), 1000);
+    const timer = setInterval(() => setSeconds((old) => old - 1), 1000);
     return () => clearInterval(timer);
   }, []);
-  const overtime = view.now >= view.deadline, seconds = Math.round(((overtime ? view.overtimeEnds : view.deadline) - now) / 1000);
-  return <time className={`seat${view.turn}`}>{Math.max(0, seconds)}<small>{overtime ? "overtime" : "seconds"}</small></time>;
+  return <time className={`seat${seat}`}>{Math.max(0, seconds)}<small>seconds</small></time>;
 }
 
-export function Match({ id, unlisted, playAgain }: { id: string; unlisted?: boolean; playAgain: ReactNode }) {
-  const { room: { send, user, status, waiting }, view, notice } = useView<View>(id);
+export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
+  const { state, status, waiting, error, drop } = useRoom(game.match, id);
   useEffect(() => {
     scrollTo(0, 0);
-    if (history.state?.move) send(history.state.move); // the backend ignores a move that it already has
-  }, [send]);
-  if (!view?.players.length) return <h2>{view && unlisted ? "This match is over" : notice}</h2>;
+    if (history.state?.move) drop(history.state.move).catch(ignoreRefusal); // the match refuses a move that it already has
+  }, [drop]);
+  if (!state || status === "outdated") return <h2><Notice status={status} error={error} /></h2>;
 
-  const drop = (column: number) => {
-    const move = `${column} ${view.moves}`;
-    history.replaceState({ move }, ""); // survives a reload, unlike the client's queue
-    send(move);
+  const dropInto = (column: number) => {
+    const move = { column, moves: state.moves };
+    history.replaceState({ move }, ""); // survives a reload, unlike an open call
+    drop(move).catch(ignoreRefusal);
   };
-  const running = view.players.length === 2 && !view.result, myTurn = running && view.turn === view.seat && status !== "closed";
-  const state = view.result ?? (myTurn ? "Your turn" : running ? `${view.players[view.turn].name}'s turn` : "Waiting for an opponent");
+  const { players, seat, result, timeLeft } = state, turn = turnOf(state);
+  const running = players.length === 2 && !result, myTurn = running && turn === seat && status !== "closed";
+  const title = result ?? (myTurn ? "Your turn" : running ? `${players[turn].name}'s turn` : "Waiting for an opponent");
   return <>
     <header>
-      <h2>{waiting || status === "reconnecting" ? "Waiting for the server…" : state}</h2>
-      <Players players={view.players} me={user} />
-      {running ? <Clock key={view.now} view={view} /> : view.seat >= 0 && (view.result ? playAgain : invitation)}
+      <h2>{waiting || status === "reconnecting" ? "Waiting for the server…" : title}</h2>
+      <Players players={players} />
+      {running ? <Clock key={`${turn} ${timeLeft}`} seat={turn} timeLeft={timeLeft} /> : seat >= 0 && (result ? playAgain : invitation)}
     </header>
-    <div className="board">{view.columns.map((column, x) =>
-      <button key={x} aria-label={`Column ${x + 1}`} disabled={!myTurn || column.length === ROWS} onClick={() => drop(x)}>
+    <div className="board">{state.columns.map((column, x) =>
+      <button key={x} aria-label={`Column ${x + 1}`} disabled={!myTurn || column.length === ROWS} onClick={() => dropInto(x)}>
         {Array.from({ length: ROWS }, (_, y) => <i key={y} className={y < column.length ? `seat${column[y]}` : undefined}
-          data-mark={view.winningCells?.includes(cell(x, y)) ? "win" : view.lastCell === cell(x, y) ? "last" : undefined} />)}
+          data-mark={state.winningCells?.includes(cell(x, y)) ? "win" : state.lastCell === cell(x, y) ? "last" : undefined} />)}
       </button>)}
     </div>
   </>;
