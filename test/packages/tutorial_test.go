@@ -79,7 +79,7 @@ func renameField(game project) {
 	t := game.t
 	files := group(t, "Rename `columns` to `board` in (`.*`)\\. ", readPage(t, tutorial))
 	game.run(`sed -i 's/\bcolumns\b/board/g' ` + strings.NewReplacer("`", "", " and ", " ").Replace(files))
-	for _, file := range []string{"server/game.ts", "server/saved.ts"} {
+	for _, file := range []string{"server/game.ts", "server/match.ts", "server/lobby.ts"} {
 		_, diff, _ := strings.Cut(blockOf(t, tutorial, "--- "+file), "\n")
 		var before, after string
 		for line := range strings.Lines(diff) {
