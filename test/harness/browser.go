@@ -33,10 +33,10 @@ type devToolsMessage struct {
 type Params map[string]any
 
 // StartBrowser starts Chromium, which runs until the test ends. The browser accepts every confirmation dialog.
-func StartBrowser(t *testing.T) *Browser { return StartBrowserOn(t, nil) }
+func StartBrowser(t testing.TB) *Browser { return StartBrowserOn(t, nil) }
 
 // StartBrowserOn is like StartBrowser, on a host of a simulated network and with further flags.
-func StartBrowserOn(t *testing.T, host *faultnet.Host, flags ...string) *Browser {
+func StartBrowserOn(t testing.TB, host *faultnet.Host, flags ...string) *Browser {
 	t.Helper()
 	testenv.NeedTools(t, "chromium")
 	browserInput, commands, err := os.Pipe()
@@ -91,19 +91,19 @@ type Tab struct {
 	AllowHints          bool // whether console.debug, console.info and console.log pass, which development builds call
 	AllowWarnings       bool // whether console.warn passes too
 
-	t       *testing.T
+	t       testing.TB
 	browser *Browser
 	session string
 	profile string // the browser context of a private window
 }
 
 // OpenWindow loads url in a new window, and closes the window when the test ends. The test fails if the page logs an error.
-func (b *Browser) OpenWindow(t *testing.T, url string) *Tab {
+func (b *Browser) OpenWindow(t testing.TB, url string) *Tab {
 	return b.open(t, url, Params{"newWindow": true})
 }
 
 // OpenPrivateWindow is like OpenWindow, but the window shares no storage with any other.
-func (b *Browser) OpenPrivateWindow(t *testing.T, url string) *Tab {
+func (b *Browser) OpenPrivateWindow(t testing.TB, url string) *Tab {
 	var created struct{ BrowserContextID string }
 	(&Tab{t: t, browser: b}).Call("Target.createBrowserContext", Params{}, &created)
 	return b.openInProfile(t, url, created.BrowserContextID)
@@ -114,18 +114,18 @@ func (tab *Tab) OpenSibling(url string) *Tab {
 	return tab.browser.openInProfile(tab.t, url, tab.profile)
 }
 
-func (b *Browser) openInProfile(t *testing.T, url, profile string) *Tab {
+func (b *Browser) openInProfile(t testing.TB, url, profile string) *Tab {
 	tab := b.open(t, url, Params{"newWindow": true, "browserContextId": profile})
 	tab.profile = profile
 	return tab
 }
 
 // OpenTab is like OpenWindow, but uses the latest window, whose other tabs become hidden.
-func (b *Browser) OpenTab(t *testing.T, url string) *Tab {
+func (b *Browser) OpenTab(t testing.TB, url string) *Tab {
 	return b.open(t, url, Params{"newWindow": false})
 }
 
-func (b *Browser) open(t *testing.T, url string, target Params) *Tab {
+func (b *Browser) open(t testing.TB, url string, target Params) *Tab {
 	t.Helper()
 	tab := &Tab{t: t, browser: b}
 	var ids struct{ TargetID, SessionID string }

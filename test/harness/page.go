@@ -76,7 +76,7 @@ func OpenPageOn(t *testing.T, host *faultnet.Host, program string, args ...strin
 	return p
 }
 
-func chromiumCommand(t *testing.T, host *faultnet.Host, program string, args ...string) *exec.Cmd {
+func chromiumCommand(t testing.TB, host *faultnet.Host, program string, args ...string) *exec.Cmd {
 	profile, err := os.MkdirTemp(WorkDir, "") // avoid t.TempDir, because Chromium's helper processes may still be writing during cleanup
 	Check(t, err)
 	args = append(args, "--headless", "--no-first-run", "--disable-background-networking", "--disable-component-update",
