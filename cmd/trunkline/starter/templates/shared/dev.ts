@@ -31,7 +31,9 @@ const ports: Record<string, string[]> = JSON.parse(readFileSync(portsFile, "utf8
 rmSync(portsFile);
 Object.assign(process.env, { NODE_URL: url, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
 delete process.env.DATABASE_URL; // it may belong to the deployed game
-const proxy = { "/node/": { target: url, ws: true, rewrite: (path: string) => path.slice("/node".length) } }; // also for other devices
+const toNode = { target: url, ws: true, rewrite: (path: string) => path.slice("/node".length) }; // also for other devices
+// Vite cannot forward WebTransport. With `changeOrigin`, the node tells the page its own address for that.
+const proxy = { "/node/webtransport.json": { ...toNode, changeOrigin: true }, "/node/": toNode };
 const vite = await (await createServer({ clearScreen: false, server: { host, port: Number(port), proxy } })).listen();
 console.log(`Play at ${vite.resolvedUrls?.local[0]} in two windows. Trunkline's console is at http://${ports.admin[0]}`);
 for (const address of vite.resolvedUrls?.network ?? []) console.log(`Other devices open ${address}`);

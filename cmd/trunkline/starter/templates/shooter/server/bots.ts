@@ -7,7 +7,7 @@ const isInSight = (a: Point, b: Point) =>
 
 /** A bot approaches the nearest ship, circles it, and fires in bursts with a shaky hand. It has no memory, so there is nothing to save. */
 export function botInput(game: Game, ship: Ship): Input {
-  const enemies = [...game.ships.values()].filter((other) => other !== ship && other.health);
+  const enemies = game.ships.filter((other) => other !== ship && other.health);
   const target = enemies.sort((a, b) => distance(ship, a) - distance(ship, b))[0] ?? ship;
   const range = distance(ship, target), bearing = Math.atan2(target.y - ship.y, target.x - ship.x);
   const wave = (ticks: number) => Math.sin(game.tick / ticks + ship.seat * 2);

@@ -3,17 +3,15 @@ import { TICK_MS } from "./state.ts";
 /** What a player does in one tick. `number` counts from 1, and `seenTick` is the tick that her screen shows of the other ships. */
 export type Input = { number: number; x: number; y: number; aim: number; fire: boolean; seenTick: number };
 
-const INPUT_BYTES = 24, MAX_BURST = 12;
-
-/** A message repeats the last inputs, so a lost one costs nothing. */
-export const INPUTS_PER_MESSAGE = 3;
+/** A message repeats up to `MAX_BURST` inputs that the backend has not confirmed, so the next message makes up for a lost one. */
+export const MAX_BURST = 12, INPUT_BYTES = 24;
 
 export const encodeInputs = (inputs: Input[]) =>
   Int32Array.from(inputs.flatMap(({ number, x, y, aim, fire, seenTick }) => [number, x * 1e4, y * 1e4, aim * 1e4, +fire, seenTick]));
 
 /** The fields are integers, so no message can bring NaN or Infinity into the game. */
 function decodeInputs(message: Uint8Array): Input[] {
-  return Array.from({ length: Math.min(Math.floor(message.length / INPUT_BYTES), INPUTS_PER_MESSAGE) }, (_, i) => {
+  return Array.from({ length: Math.min(Math.floor(message.length / INPUT_BYTES), MAX_BURST) }, (_, i) => {
     const bytes = Uint8Array.from(message.subarray(i * INPUT_BYTES, (i + 1) * INPUT_BYTES));
     const [number, x, y, aim, fire, seenTick] = new Int32Array(bytes.buffer);
     return { number, x: x / 1e4, y: y / 1e4, aim: aim / 1e4, fire: fire !== 0, seenTick };
@@ -27,8 +25,9 @@ export class InputQueue {
   #credit = 0; // the recent ticks that had no input, which late inputs may use
 
   add(message: Uint8Array) {
-    for (const input of decodeInputs(message)) {
-      if (input.number <= this.#newest) continue;
+    // After a crash, the first message repeats inputs from the pause. Those would delay every later one.
+    for (const input of decodeInputs(message).slice(this.#newest ? 0 : -1)) {
+      if (input.number <= this.#newest) continue; // it is repeated, or was overtaken
       this.#newest = input.number;
       this.#waiting = [...this.#waiting, input].slice(-MAX_BURST);
     }

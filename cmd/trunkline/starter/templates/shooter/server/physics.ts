@@ -1,6 +1,6 @@
 // The backend and the page both move ships and bullets with these functions. Distances are in pixels, and times in ticks.
 import type { Input } from "./input.ts";
-import type { PlainShip } from "./state.ts";
+import type { Ship } from "./state.ts";
 
 export type Point = { x: number; y: number };
 export const SIZE = 1200, RADIUS = 20, BULLET_SPEED = 26, BULLET_TICKS = 22, SHIELD_TICKS = 60;
@@ -30,7 +30,7 @@ function pushOutOfWalls({ x, y }: Point) {
 }
 
 /** Moves a ship by one input, and returns whether it fires. No input, however large its numbers, exceeds the speed. */
-export function moveShip(ship: PlainShip, input: Input) {
+export function moveShip(ship: Ship, input: Input) {
   if (!ship.health) return false;
   const thrust = SPEED / Math.max(1, Math.hypot(input.x, input.y));
   const { x, y } = pushOutOfWalls({

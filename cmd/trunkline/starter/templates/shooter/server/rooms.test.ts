@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { Decoder } from "@colyseus/schema";
 import { type Player, type TestApp, startApp } from "@trunkline/backend/testing";
 import { encodeInputs } from "./input.ts";
 import { moveShip } from "./physics.ts";
 import { handlers } from "./rooms.ts";
-import { FULL, Game, SEATS } from "./state.ts";
+import { type Game, SEATS } from "./state.ts";
+import { decodeGame, isMotion } from "./updates.ts";
 
 const MATCH = "match:0000000001-eu";
 const input = (number: number, more = {}) => ({ number, x: 1, y: 0, aim: 0, fire: false, seenTick: 0, ...more });
@@ -16,14 +16,10 @@ async function quickMatch(app: TestApp, user: string, region: string) {
   return String(Buffer.from(await player.next()));
 }
 
-/** Returns the state that the player's page would have. */
-function seenBy({ received }: Player) {
-  const decoder = new Decoder(new Game());
-  for (const message of received.slice(received.findLastIndex((message) => message[0] === FULL))) decoder.decode(message.subarray(1));
-  return decoder.state.toJSON();
-}
+/** Returns the game that the player's page would have, even if every motion but the last was lost. */
+const seenBy = ({ received }: Player) => decodeGame(received.findLast((message) => !isMotion(message)), received.findLast(isMotion));
 
-/** Starts a node and the backend, and seats Ann. The match runs only in `app.tick`. */
+/** Starts a node and the backend, and gives Ann the first seat. The match runs only in `app.tick`. */
 async function startMatch(t: TestContext) {
   const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
   const ann = await app.join(MATCH, "ann");
@@ -33,15 +29,26 @@ async function startMatch(t: TestContext) {
 
 test("neither a flood of inputs nor bad bytes make a ship faster than the page predicts", async (t) => {
   const { app, ann, edit } = await startMatch(t);
-  await edit((game) => game.ships.get("ann")!.assign({ x: 300, y: 100 }));
+  await edit((game) => Object.assign(game.ships[0], { x: 300, y: 100 }));
   for (let tick = 0; tick < 10; tick++) {
     for (let i = 1; i <= 20; i++) ann.post(encodeInputs([input(tick * 20 + i, { x: 1000 })]));
     for (const bad of ["{", new Uint8Array(100).fill(255)]) ann.post(bad);
     await app.tick(MATCH);
   }
-  const { ann: ship } = seenBy(ann).ships, predicted = { ...ship, x: 300, vx: 0 };
+  const [ship] = seenBy(ann).ships, predicted = { ...ship, x: 300, vx: 0 };
   for (let tick = 0; tick < 11; tick++) moveShip(predicted, input(0)); // the first tick has paid for one input too
   assert.equal(Math.round(ship.x), Math.round(predicted.x));
+});
+
+test("each input moves the ship once, although messages are lost, repeated and reordered", async (t) => {
+  const { app, ann, edit } = await startMatch(t);
+  await edit((game) => Object.assign(game.ships[0], { x: 300, y: 100 }));
+  const inputs = [1, 2, 3, 4, 5, 6, 7, 8, 9].map((number) => input(number, { x: number / 8 - 0.25 }));
+  for (const count of [1, 3, 3, 2, 9, 8]) ann.post(encodeInputs(inputs.slice(0, count)), { unreliable: true });
+  await app.tick(MATCH, 20);
+  const [ship] = seenBy(ann).ships, predicted = { ...ship, x: 300, vx: 0 };
+  for (const input of inputs) moveShip(predicted, input);
+  assert.deepEqual([ship.lastInput, ship.x], [9, Math.fround(predicted.x)]);
 });
 
 test("a bullet hits a ship where the shooter has seen it", async (t) => {
@@ -49,20 +56,20 @@ test("a bullet hits a ship where the shooter has seen it", async (t) => {
   await app.join(MATCH, "bob");
   await edit((game) => {
     game.tick = 100; // the shields are down
-    game.ships.get("ann")!.assign({ x: 500, y: 40 });
-    game.ships.get("bob")!.assign({ x: 560, y: 40, health: 1 });
+    Object.assign(game.ships[0], { x: 500, y: 40 });
+    Object.assign(game.ships[1], { x: 560, y: 40, health: 1 });
   });
   await app.tick(MATCH);
-  await edit((game) => game.ships.get("bob")!.y = 1160);
+  await edit((game) => game.ships[1].y = 1160);
   await app.tick(MATCH, 2);
   ann.post(encodeInputs([input(1, { fire: true, seenTick: 100 })]));
   await app.tick(MATCH, 2);
-  assert.equal(seenBy(ann).ships.ann.kills, 1);
+  assert.equal(seenBy(ann).ships[0].kills, 1);
 });
 
 test("a match goes on after a crash, and its result counts once", async (t) => {
   const { app, ann, edit } = await startMatch(t);
-  await edit((game) => game.assign({ endTick: 5 }).ships.get("ann")!.kills = 3);
+  await edit((game) => Object.assign(game, { endTick: 5 }).ships[0].kills = 3);
   await app.crash();
   await app.tick(MATCH, 4);
   await (await app.join("leaderboard", "eve")).next((rows: Uint8Array) => String(Buffer.from(rows)) !== "[]");
@@ -80,7 +87,7 @@ test("players take the bots' seats, and a bot keeps the ship of one who leaves",
   await (await app.join(MATCH, "bob")).leave();
   for (let i = 2; i < SEATS; i++) await app.join(MATCH, `player${i}`);
   await app.tick(MATCH);
-  assert.deepEqual(Object.values(seenBy(ann).ships).filter(({ bot }) => bot).map(({ name }) => name), ["bob"]);
+  assert.deepEqual(seenBy(ann).ships.filter(({ bot }) => bot).map(({ name }) => name), ["bob"]);
   await app.join(MATCH, "bob");
   await assert.rejects(app.join(MATCH, "eve"), /full/);
 });
@@ -92,7 +99,7 @@ test("players leave no rooms behind: a deserted match is deleted, and there is o
   await app.crash();
   await app.fireAlarm(MATCH);
   await app.fireAlarm(MATCH);
-  assert.equal(await app.do(MATCH, (room) => room.data.game.ships.has("ann")), false); // the name leads to a new match
+  assert.equal(await app.do(MATCH, (room) => room.data.game.ships[0].id), "bot:0"); // the name leads to a new match
 });
 
 test("the quick match fills a match of the player's region, until its last quarter", async (t) => {

@@ -1,10 +1,10 @@
 import { useEffect, useRef, useState } from "react";
-import { HEALTH, type Snapshot, TICK_RATE, standings } from "../server/state.ts";
+import { type Game, HEALTH, TICK_RATE, shipOf, standings } from "../server/state.ts";
 import { Leaderboard } from "./Leaderboard.tsx";
 import { type View, play } from "./play.ts";
 import { COLORS } from "./shapes.ts";
 
-type Props = { game: Snapshot; user: string };
+type Props = { game: Game; user: string };
 
 const Scores = ({ game, user }: Props) => <table aria-label="Scores" className="scores">
   <tbody>{standings(game).ships.map(({ id, name, seat, kills, bot }) => <tr key={id} className={id === user ? "you" : bot ? "bot" : ""}>
@@ -27,13 +27,14 @@ function Invite() {
   return <button onClick={(event) => invite(event.currentTarget)}>{copied ? "Link copied" : "Invite a friend"}</button>;
 }
 
-function Hud({ game, user }: Props) {
+function Hud({ game, user, transport }: Props & { transport?: string }) {
   const seconds = Math.ceil((game.endTick - game.tick) / TICK_RATE);
   return <header>
     <Scores game={game} user={user} />
     <div>
       <time role="timer" className={seconds <= 10 ? "urgent" : ""}>{Math.floor(seconds / 60)}:{String(seconds % 60).padStart(2, "0")}</time>
-      <meter aria-label="Health" max={HEALTH} value={game.ships[user]?.health ?? 0} />
+      <meter aria-label="Health" max={HEALTH} value={shipOf(game, user)?.health ?? 0} />
+      <small aria-label="Transport">{transport}</small>
     </div>
     <Invite />
   </header>;
@@ -42,7 +43,7 @@ function Hud({ game, user }: Props) {
 function Result({ game, user, playAgain }: Props & { playAgain: () => void }) {
   const { winner } = standings(game);
   return <section className="screen result" aria-label="Result">
-    <h2>{winner === user ? "You win" : winner ? `${game.ships[winner].name} wins` : "A draw"}</h2>
+    <h2>{winner?.id === user ? "You win" : winner ? `${winner.name} wins` : "A draw"}</h2>
     <div className="card"><h3>Kills in this match</h3><Scores game={game} user={user} /></div>
     <Leaderboard />
     <nav><button className="primary" onClick={playAgain}>Play again</button><a href="#">Menu</a></nav>
@@ -51,9 +52,10 @@ function Result({ game, user, playAgain }: Props & { playAgain: () => void }) {
 
 export function Match({ match, nickname, playAgain }: { match: string; nickname: string; playAgain: () => void }) {
   const canvas = useRef<HTMLCanvasElement>(null);
-  const [{ game, user, notice, closed }, setView] = useState<View>({ user: "", notice: "Connecting…", closed: false });
-  useEffect(() => play(canvas.current!, match, nickname, setView), [match, nickname]);
-  const ship = game?.ships[user];
+  const [{ game, user, transport, notice, closed }, show] = useState<View>({ user: "", notice: "Connecting…", closed: false });
+  const [unreliable, setUnreliable] = useState(true); // asks for WebTransport, until a join is slow
+  useEffect(() => play(canvas.current!, { match, nickname, unreliable }, show, () => setUnreliable(false)), [match, nickname, unreliable]);
+  const ship = game && shipOf(game, user);
   return <main>
     <canvas ref={canvas} aria-label="The arena" />
     {game?.over ? <Result game={game} user={user} playAgain={playAgain} />
@@ -62,7 +64,7 @@ export function Match({ match, nickname, playAgain }: { match: string; nickname:
         <nav><button className="primary" onClick={playAgain}>Find another match</button><a href="#">Menu</a></nav>
       </section>
       : <>
-        {game && <Hud game={game} user={user} />}
+        {game && <Hud game={game} user={user} transport={transport} />}
         <p role="status">{notice || ship?.health === 0 && `Destroyed by ${ship.killer}`}</p>
       </>}
   </main>;

@@ -1,5 +1,5 @@
 import { type Point, SIZE, clamp } from "../server/physics.ts";
-import type { Snapshot } from "../server/state.ts";
+import { type Game, shipOf } from "../server/state.ts";
 import type { Controls } from "./controls.ts";
 import { COLORS, circle, drawArena, drawBullet, drawPointer, drawShip, drawStick } from "./shapes.ts";
 
@@ -13,7 +13,7 @@ export class Renderer {
   ownShip: Point = { x: 0, y: 0 };
   #pen: CanvasRenderingContext2D;
   #now = 0;
-  #previous?: Snapshot;
+  #previous?: Game;
   #hitAt = new Map<string, number>();
   #sparks: Spark[] = [];
 
@@ -21,7 +21,7 @@ export class Renderer {
     this.#pen = canvas.getContext("2d", { alpha: false })!;
   }
 
-  draw(game: Snapshot, user: string, sticks: Controls["sticks"], ms: number) {
+  draw(game: Game, user: string, sticks: Controls["sticks"], ms: number) {
     const pen = this.#pen, { width, height } = this.#clear();
     const since = (id: string) => this.#now - (this.#hitAt.get(id) ?? -Infinity);
     this.#now += ms;
@@ -29,11 +29,11 @@ export class Renderer {
     const pain = Math.max(0, 1 - since(user) / SHAKE_MS);
 
     pen.save();
-    const toScreen = this.#follow(game.ships[user] ?? { x: SIZE / 2, y: SIZE / 2 }, width, height, calm.matches ? 0 : pain * 12);
+    const toScreen = this.#follow(shipOf(game, user) ?? { x: SIZE / 2, y: SIZE / 2 }, width, height, calm.matches ? 0 : pain * 12);
     drawArena(pen);
-    for (const bullet of Object.values(game.bullets)) drawBullet(pen, bullet, COLORS[game.ships[bullet.owner]?.seat ?? 0]);
-    for (const [id, ship] of Object.entries(game.ships)) {
-      if (ship.health) drawShip(pen, ship, game.tick, { own: id === user, flashes: since(id) < FLASH_MS });
+    for (const bullet of game.bullets) drawBullet(pen, bullet, COLORS[bullet.seat]);
+    for (const ship of game.ships) {
+      if (ship.health) drawShip(pen, ship, game.tick, { own: ship.id === user, flashes: since(ship.id) < FLASH_MS });
     }
     for (const { x, y, angle, speed, color, born } of this.#sparks) {
       const left = 1 - (this.#now - born) / SPARK_MS, way = speed * (1.2 - left * left);
@@ -41,8 +41,8 @@ export class Renderer {
     }
     pen.restore();
 
-    for (const [id, ship] of Object.entries(game.ships)) {
-      if (id === user) this.ownShip = toScreen(ship);
+    for (const ship of game.ships) {
+      if (ship.id === user) this.ownShip = toScreen(ship);
       else if (ship.health) drawPointer(pen, toScreen(ship), width, height, COLORS[ship.seat]);
     }
     pen.fillStyle = `rgb(255 60 90 / ${pain * 0.18})`;
@@ -76,10 +76,10 @@ export class Renderer {
     return (point: Point) => ({ x: x + point.x * zoom, y: y + point.y * zoom });
   }
 
-  #noticeHits(game: Snapshot) {
+  #noticeHits(game: Game) {
     this.#sparks = this.#sparks.filter(({ born }) => this.#now - born < SPARK_MS);
-    for (const [id, { x, y, health, seat }] of Object.entries(game.ships)) {
-      if (health >= (this.#previous?.ships[id]?.health ?? 0)) continue;
+    for (const { id, x, y, health, seat } of game.ships) {
+      if (health >= (this.#previous?.ships[seat].health ?? 0)) continue;
       this.#hitAt.set(id, this.#now);
       for (let i = 0; i < (health ? 8 : 40); i++) {
         const speed = (0.3 + Math.random()) * (health ? 50 : 110), color = i % 4 ? COLORS[seat] : "#fff";

@@ -1,6 +1,6 @@
 // What everything looks like.
 import { type Point, RADIUS, SHIELD_TICKS, SIZE, WALLS, clamp } from "../server/physics.ts";
-import { HEALTH, type PlainShip } from "../server/state.ts";
+import { HEALTH, type Ship } from "../server/state.ts";
 import { STICK_RADIUS, type Stick } from "./controls.ts";
 
 type Pen = CanvasRenderingContext2D;
@@ -43,7 +43,7 @@ export function drawBullet(pen: Pen, { x, y, aim }: Point & { aim: number }, col
   }
 }
 
-export function drawShip(pen: Pen, ship: PlainShip, tick: number, { own, flashes }: { own: boolean; flashes: boolean }) {
+export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: { own: boolean; flashes: boolean }) {
   const color = COLORS[ship.seat];
   circle(pen, ship, RADIUS + 8, `${color}1c`, own ? "#fff8" : "");
   if (tick < ship.spawnTick + SHIELD_TICKS) circle(pen, ship, RADIUS + 13 + Math.sin(tick / 2) * 2, `${color}22`, color);
