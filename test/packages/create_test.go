@@ -57,7 +57,7 @@ func checkStarter(user project, create, manager, folder string) {
 	harness.WaitFor(t, "Ctrl-C to stop the node", func() bool { return !listens(console) })
 }
 
-// checkShooter takes over the packages of the first starter, so npm has only one more to install.
+// checkShooter takes over the packages of the first starter, so npm has none to download.
 func checkShooter(user project) {
 	user.fails("npm create trunkline --template shooter", "Put -- before --template")
 	user.fails("npm create trunkline arena -- --template chess", "four-in-a-row or shooter")
