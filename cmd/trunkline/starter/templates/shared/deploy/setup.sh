@@ -58,7 +58,7 @@ systemctl restart trunkline
 await trunkline health || fail "the node has not started; see journalctl -u trunkline"
 
 if ! grep -qs ^APP_SECRET= /etc/game.env; then
-  created=$(trunkline apps create game --id $app)
+  created=$(trunkline apps create game --id "$app")
   touch /etc/game.env
   chmod 600 /etc/game.env
   sed -n 's/^appSecret  */APP_SECRET=/p' >>/etc/game.env <<END
