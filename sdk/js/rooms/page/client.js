@@ -13,6 +13,7 @@ export { CallError, Refusal };
 /** @template Rooms @typedef {import("../shared/types.js").Game<Rooms>} Game */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
+/** @template Shown @typedef {import("../shared/types.js").Snapshot<Shown>} Snapshot */
 /** @typedef {import("../shared/types.js").Status} Status */
 
 /**
@@ -23,6 +24,7 @@ export { CallError, Refusal };
 
 /** The app of `trunkline dev`, whose ID a starter's deployment uses too. */
 const DEFAULT_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736";
+const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
 
 /**
  * Completes the address of a game. The default node is the one that has served the page, or `trunkline dev` outside a browser. In a
@@ -37,33 +39,53 @@ export function locate({ nodes, app } = {}) {
 
 /**
  * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
+ * It waits for as long as no node can be reached, and rejects if a node refuses the login.
  * @template Rooms
  * @param {GameOptions} [options]
  * @returns {Promise<Game<Rooms>>}
  */
 export async function connect(options = {}) {
   const { version, nickname, remember = "document" in globalThis, token: given } = options, address = locate(options);
-  const first = typeof given === "function" ? await given(false) : given ?? await login({ ...address, nickname, remember });
+  const first = typeof given === "function" ? await given(false) : given ?? await logIn({ ...address, nickname, remember });
   const token = given ?? (remember ? undefined : first); // the client renews a remembered login
 
   /** @param {string} name @returns {import("./link.js").Dial} */
   const dial = (name) => (link) => {
     const keep = 2 * WINDOW * MAX_CALL; // so that `send` never throws
     const session = connectSession({ ...options, ...address, remember, token, keep, room: name, version: String(version ?? "") });
-    forwardEvents(session, link);
+    forwardEvents(session, link, name);
     return session;
   };
   return gameOf({ user: userOf(first), version, dial });
 }
 
-/** @param {ReturnType<typeof connectSession>} session @param {Link} link */
-function forwardEvents(session, link) {
+/** Tries until a node answers, as a session does. @param {Parameters<typeof login>[0]} options */
+async function logIn(options) {
+  for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
+    try {
+      return await login(options);
+    } catch (error) {
+      const { status = 503 } = /** @type {{ status?: number }} */ (error);
+      if (error instanceof TypeError || status < 500 && status !== 429) throw error;
+      if (pause === FIRST_PAUSE_MS) console.warn(`Trunkline: cannot log in, trying again: ${error}`);
+    }
+    await new Promise((resolve) => setTimeout(resolve, pause));
+  }
+}
+
+/** @param {ReturnType<typeof connectSession>} session @param {Link} link @param {string} name the room's */
+function forwardEvents(session, link, name) {
   const noteConnection = () => link.noteConnection(session.status === "connected", session.waiting);
   session.on("message", (message) => link.receive(String(message)));
   session.on("gap", () => link.sync());
   session.on("lost", () => queueMicrotask(() => link.sync())); // the session may be about to report its end
   session.on("waiting", noteConnection);
-  session.on("status", (_, why) => why?.final ? link.end(why.code, why.reason) : noteConnection());
+  session.on("status", (status, why) => {
+    if (why?.final) link.end(why.code, why.reason);
+    else noteConnection();
+    const isExpected = !why || why.code === 1000 || link.snapshot.error instanceof Refusal;
+    if (!isExpected) console.warn(`Room ${name}: ${status}. ${why.reason}`);
+  });
 }
 
 /**
@@ -73,4 +95,6 @@ function forwardEvents(session, link) {
  * @param {{ readonly codes?: Code }} [call]
  * @returns {error is Refusal<Code>}
  */
-export const isRefusal = (error, call) => error instanceof Refusal; // eslint-disable-line no-unused-vars
+export function isRefusal(error, call) { // eslint-disable-line no-unused-vars
+  return error instanceof Refusal;
+}

@@ -38,7 +38,7 @@ process.on("message", (moment) => killAt = moment);
 process.on("disconnect", () => process.exit());
 
 async function pause(moment, data) {
-  const dies = killAt === moment && data.includes('"log":') && data.includes('"value":');
+  const dies = killAt === moment && data.includes('"log":');
   await sleep(dies ? LAST_WORDS_MS : 10 * Math.random());
   if (dies) process.kill(process.pid, "SIGKILL");
 }
@@ -52,6 +52,6 @@ const store = {
     return created;
   },
 };
-const backend = serve({ dice: Dice, ledger: Ledger }, { store, grace: 300, log: { info() {}, warn() {}, error() {} } });
+const backend = serve({ dice: Dice, ledger: Ledger }, { store, log: { info() {}, warn() {}, error() {} } });
 await backend.ready;
 process.send("ready");
