@@ -32,3 +32,6 @@ bench-realtime: build-bench test/postgres/node_modules/.package-lock.json ## mea
 
 bench-world: build-bench ## measure three distant regions beside direct connections (needs root): make bench-world WORLD="--sdk go --only ticks"
 	bin/trunkline-bench world $(WORLD)
+
+bench-shooter: build ## measure the shooter in Chromium over a WebSocket and over WebTransport, with packet loss (needs root)
+	@$(WITH_BINARY) go test -tags e2e ./test/browser -run '^$$' -bench Shooter -benchtime 1x

@@ -31,7 +31,9 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	game.run(again[0]) // before the match, whose two windows would slow the build
 
 	browser := host.startBrowser()
-	ann, bob := enterMatch(t, browser, "Ann"), enterMatch(t, browser, "Bob")
+	ann, bob := openShooter(t, browser, "/"), openShooter(t, browser, "/")
+	ann.EnterOver("Ann", "webtransport")
+	bob.EnterOver("Bob", "websocket")
 	for _, p := range []pilot{ann, bob} {
 		p.WaitUntil(`$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 2`)
 		p.watchSockets()
@@ -145,27 +147,24 @@ func changeShooter(game project) {
 }
 
 // pilot is a user of the shooter.
-type pilot struct{ *harness.Tab }
+type pilot struct{ harness.ShooterWindow }
 
 func openShooter(t *testing.T, browser *harness.Browser, path string) pilot {
 	tab := browser.OpenPrivateWindow(t, gameURL+path)
-	tab.AllowFailedRequests = true // Chromium's exception for Pebble does not cover WebTransport
-	return pilot{tab}
+	tab.AllowFailedRequests = true // a page that gives up on WebTransport logs an error
+	return pilot{harness.ShooterWindow{Tab: tab}}
 }
 
-func enterMatch(t *testing.T, browser *harness.Browser, name string) pilot {
-	p := openShooter(t, browser, "/")
-	p.Submit("input[name=nickname]", name)
-	p.WaitText("table[aria-label=Scores] .you", name)
-	p.Call("Input.dispatchKeyEvent", harness.Params{"type": "keyDown", "key": " ", "code": "Space"}, nil)
-	return p
-}
-
-// watchSockets returns once it has found the match's WebSocket, whose end it counts.
+// watchSockets returns once it has found the match's WebSocket or the streams of its WebTransport, whose ends it counts.
 func (p pilot) watchSockets() {
 	p.WaitUntil(`(() => {
-		const { send } = WebSocket.prototype, count = () => closedSockets++;
+		const { send } = WebSocket.prototype, { write } = WritableStreamDefaultWriter.prototype, count = () => closedSockets++;
 		Object.assign(globalThis, { sockets: new Set(), closedSockets: 0 });
+		WritableStreamDefaultWriter.prototype.write = function (data) {
+			if (!sockets.has(this)) this.closed.then(count, count);
+			sockets.add(this);
+			return write.call(this, data);
+		};
 		return WebSocket.prototype.send = function (data) {
 			sockets.add(this);
 			this.addEventListener("close", count);

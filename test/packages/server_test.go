@@ -116,8 +116,9 @@ func (s *server) get(url string) (response *http.Response, body string) {
 	return response, string(text)
 }
 
+// startBrowser trusts the authority. The developer mode lets WebTransport accept a root that is not a public one.
 func (s *server) startBrowser() *harness.Browser {
-	return harness.StartBrowserOn(s.t, s.outside, "--no-proxy-server", "--window-size=500,400",
+	return harness.StartBrowserOn(s.t, s.outside, "--no-proxy-server", "--window-size=500,400", "--webtransport-developer-mode",
 		"--host-resolver-rules=MAP "+serverName+" "+serverAddr, "--ignore-certificate-errors-spki-list="+s.issued.issuerHash)
 }
 
