@@ -5,7 +5,7 @@ import { settings } from "./settings.ts";
 
 export const options = {
   app: settings.app,
-  nodes: auto(settings.nodes), // the nearest node of the cluster
+  nodes: auto(settings.nodes as string), // the nearest node of the cluster
   remember: import.meta.env.DEV ? "tab" : true, // while you develop, each window is another player
   version: VERSION,
 } as const;
