@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -88,8 +89,9 @@ func (b *Browser) send(session, method string, params Params) (id int64, err err
 // Tab is one page of a Browser. Its methods fail the test on an error.
 type Tab struct {
 	AllowFailedRequests bool
-	AllowHints          bool // whether console.debug, console.info and console.log pass, which development builds call
-	AllowWarnings       bool // whether console.warn passes too
+	AllowHints          bool   // whether console.debug, console.info and console.log pass, which development builds call
+	AllowWarnings       bool   // whether console.warn passes too
+	ExpectedWarning     string // with AllowHints, a console.warn that begins with this text passes too
 
 	t       testing.TB
 	browser *Browser
@@ -179,10 +181,12 @@ func (tab *Tab) isError(m devToolsMessage) bool {
 	var event struct {
 		Entry struct{ Level, Source string }
 		Type  string
+		Args  []struct{ Value any }
 	}
 	if m.Method == "Runtime.consoleAPICalled" && tab.AllowHints && json.Unmarshal(m.Params, &event) == nil {
 		isHint := event.Type == "debug" || event.Type == "info" || event.Type == "log"
-		return !isHint && (event.Type != "warning" || !tab.AllowWarnings)
+		isExpected := tab.ExpectedWarning != "" && len(event.Args) > 0 && strings.HasPrefix(fmt.Sprint(event.Args[0].Value), tab.ExpectedWarning)
+		return !isHint && (event.Type != "warning" || !tab.AllowWarnings && !isExpected)
 	}
 	if m.Method == "Log.entryAdded" && json.Unmarshal(m.Params, &event) == nil {
 		return event.Entry.Level == "error" && (event.Entry.Source != "network" || !tab.AllowFailedRequests)

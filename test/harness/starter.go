@@ -12,6 +12,7 @@ type StarterWindow struct{ *Tab }
 func (b *Browser) OpenStarter(t *testing.T, url string) StarterWindow {
 	tab := b.OpenWindow(t, url)
 	tab.AllowFailedRequests, tab.AllowHints = true, true // the clients of Vite and Trunkline poll a stopped server
+	tab.ExpectedWarning = "Room "                        // typed rooms say why they cannot connect
 	return StarterWindow{tab}
 }
 
