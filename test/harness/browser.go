@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -33,10 +34,10 @@ type devToolsMessage struct {
 type Params map[string]any
 
 // StartBrowser starts Chromium, which runs until the test ends. The browser accepts every confirmation dialog.
-func StartBrowser(t *testing.T) *Browser { return StartBrowserOn(t, nil) }
+func StartBrowser(t testing.TB) *Browser { return StartBrowserOn(t, nil) }
 
 // StartBrowserOn is like StartBrowser, on a host of a simulated network and with further flags.
-func StartBrowserOn(t *testing.T, host *faultnet.Host, flags ...string) *Browser {
+func StartBrowserOn(t testing.TB, host *faultnet.Host, flags ...string) *Browser {
 	t.Helper()
 	testenv.NeedTools(t, "chromium")
 	browserInput, commands, err := os.Pipe()
@@ -88,22 +89,23 @@ func (b *Browser) send(session, method string, params Params) (id int64, err err
 // Tab is one page of a Browser. Its methods fail the test on an error.
 type Tab struct {
 	AllowFailedRequests bool
-	AllowHints          bool // whether console.debug, console.info and console.log pass, which development builds call
-	AllowWarnings       bool // whether console.warn passes too
+	AllowHints          bool   // whether console.debug, console.info and console.log pass, which development builds call
+	AllowWarnings       bool   // whether console.warn passes too
+	ExpectedWarning     string // with AllowHints, a console.warn that begins with this text passes too
 
-	t       *testing.T
+	t       testing.TB
 	browser *Browser
 	session string
 	profile string // the browser context of a private window
 }
 
 // OpenWindow loads url in a new window, and closes the window when the test ends. The test fails if the page logs an error.
-func (b *Browser) OpenWindow(t *testing.T, url string) *Tab {
+func (b *Browser) OpenWindow(t testing.TB, url string) *Tab {
 	return b.open(t, url, Params{"newWindow": true})
 }
 
 // OpenPrivateWindow is like OpenWindow, but the window shares no storage with any other.
-func (b *Browser) OpenPrivateWindow(t *testing.T, url string) *Tab {
+func (b *Browser) OpenPrivateWindow(t testing.TB, url string) *Tab {
 	var created struct{ BrowserContextID string }
 	(&Tab{t: t, browser: b}).Call("Target.createBrowserContext", Params{}, &created)
 	return b.openInProfile(t, url, created.BrowserContextID)
@@ -114,18 +116,18 @@ func (tab *Tab) OpenSibling(url string) *Tab {
 	return tab.browser.openInProfile(tab.t, url, tab.profile)
 }
 
-func (b *Browser) openInProfile(t *testing.T, url, profile string) *Tab {
+func (b *Browser) openInProfile(t testing.TB, url, profile string) *Tab {
 	tab := b.open(t, url, Params{"newWindow": true, "browserContextId": profile})
 	tab.profile = profile
 	return tab
 }
 
 // OpenTab is like OpenWindow, but uses the latest window, whose other tabs become hidden.
-func (b *Browser) OpenTab(t *testing.T, url string) *Tab {
+func (b *Browser) OpenTab(t testing.TB, url string) *Tab {
 	return b.open(t, url, Params{"newWindow": false})
 }
 
-func (b *Browser) open(t *testing.T, url string, target Params) *Tab {
+func (b *Browser) open(t testing.TB, url string, target Params) *Tab {
 	t.Helper()
 	tab := &Tab{t: t, browser: b}
 	var ids struct{ TargetID, SessionID string }
@@ -179,10 +181,12 @@ func (tab *Tab) isError(m devToolsMessage) bool {
 	var event struct {
 		Entry struct{ Level, Source string }
 		Type  string
+		Args  []struct{ Value any }
 	}
 	if m.Method == "Runtime.consoleAPICalled" && tab.AllowHints && json.Unmarshal(m.Params, &event) == nil {
 		isHint := event.Type == "debug" || event.Type == "info" || event.Type == "log"
-		return !isHint && (event.Type != "warning" || !tab.AllowWarnings)
+		isExpected := tab.ExpectedWarning != "" && len(event.Args) > 0 && strings.HasPrefix(fmt.Sprint(event.Args[0].Value), tab.ExpectedWarning)
+		return !isHint && (event.Type != "warning" || !tab.AllowWarnings && !isExpected)
 	}
 	if m.Method == "Log.entryAdded" && json.Unmarshal(m.Params, &event) == nil {
 		return event.Entry.Level == "error" && (event.Entry.Source != "network" || !tab.AllowFailedRequests)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestTemplatesStayShort(t *testing.T) {
-	for template, limit := range map[Template]int{FourInARow: 390, Shooter: 1200} {
+	for template, limit := range map[Template]int{FourInARow: 369, Shooter: 1200} {
 		if lines := countLines(t, folder(string(template))); lines == 0 || lines > limit {
 			t.Errorf("%s has %d lines, want at most %d", template, lines, limit)
 		}
@@ -38,6 +38,23 @@ func countLines(t *testing.T, files fs.FS) (lines int) {
 		t.Error(err)
 	}
 	return lines
+}
+
+func TestTemplatesHaveNoPlumbing(t *testing.T) {
+	plumbing := regexp.MustCompile(`[0-9a-f]{64}|\bplain:|\bbackend\.close\(`)
+	err := fs.WalkDir(embedded, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := embedded.ReadFile(name)
+		if found := plumbing.Find(text); found != nil {
+			t.Errorf("%s has %s; leave that to `serve` and `locate` of @trunkline/rooms", name, found)
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }
 
 // An excerpt begins with a comment that names its file, and may be indented less than the file.
