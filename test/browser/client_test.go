@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -21,6 +22,7 @@ func TestPageTalksToItsRoom(t *testing.T) { checkMessages(t, "websocket") }
 func TestPageTalksByWebTransport(t *testing.T) { checkMessages(t, "webtransport", "--tls", "off") }
 
 func checkMessages(t *testing.T, transport string, flags ...string) {
+	testenv.CountsMessages(t)
 	w := newFixture(t, 1, flags...)
 	w.startEchoBackend()
 	var got struct {
@@ -111,6 +113,7 @@ func checkRejection(t *testing.T, sessions int) {
 // The node stops reading from a client while its room has no backend. The client must not mistake this backpressure for a
 // dead node.
 func TestPageStaysConnectedWithoutABackend(t *testing.T) {
+	testenv.CountsMessages(t)
 	w := newFixture(t, 1)
 	stop := w.startEchoBackend()
 	w.Run(`
@@ -136,6 +139,7 @@ func TestPageStaysConnectedWithoutABackend(t *testing.T) {
 //
 // Proves rules 10.1 and 14.3.
 func TestPageOutlivesItsNodes(t *testing.T) {
+	testenv.CountsMessages(t)
 	w := newFixture(t, 3)
 	w.startEchoBackend()
 	w.Run(`

@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
@@ -54,6 +55,7 @@ func startPath(t *testing.T, nodeURL string, roundTrip time.Duration, open *atom
 //
 // A page and a Go client share the test, because each waits up to half a minute for the near node to prove itself.
 func TestClientsReturnToTheNearNodeUnnoticed(t *testing.T) {
+	testenv.CountsMessages(t)
 	w := newFixture(t, 2)
 	var presence eventlog.Log[string]
 	w.startBackend(sdk.Handlers{

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // tabPage joins the room that its path names, on the transport of the same name.
@@ -26,6 +27,7 @@ const tabPage = `<body><script type="module">
 
 // Rule 7.8: A closed browser tab leaves its room on both transports, after its last message.
 func TestClosedTabLeavesCleanly(t *testing.T) {
+	testenv.CountsMessages(t)
 	node, browser := harness.NewLocalDev(t).Start(), harness.StartBrowser(t)
 	var handled eventlog.Log[string]
 	harness.DevApp.StartBackend(t, sdk.Handlers{

@@ -9,10 +9,12 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // A message sent from a pagehide handler must reach the backend.
 func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
+	testenv.CountsMessages(t)
 	w, handled := newFixture(t, 1), make(chan string, 3)
 	w.startBackend(sdk.Handlers{
 		Message: func(_ *sdk.Room, _ *sdk.Session, data []byte) { handled <- string(data) },
@@ -101,6 +103,7 @@ func TestPageFallsBackToWebSocket(t *testing.T) {
 
 // Proves rule 10.5.
 func TestPageOutlivesItsNodeByWebTransport(t *testing.T) {
+	testenv.CountsMessages(t)
 	w := newFixture(t, 2)
 	w.startEchoBackend()
 	w.Run(`

@@ -8,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // joinTCP logs a new user in and joins room over TCP. It requires a token longer than 127 bytes, so that the handshake
@@ -84,6 +85,7 @@ func TestTCPBackendThatNeverSpeaksFirst(t *testing.T) {
 // Messages that directly follow the handshake are delivered in order.
 func TestTCPWritesRightAfterTheHandshake(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	n, a := startTarget(t, harness.NewDev), newApp()
 	a.startBackend(t, n, "store-1")
 	token, _ := a.Login(t, n.web, "")

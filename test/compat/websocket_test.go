@@ -8,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Clients of every WebSocket protocol revision can join the same room.
@@ -124,6 +125,7 @@ func TestWebSocketRevisionsThatCreate(t *testing.T) {
 // Messages that a client sends before the acknowledgement are delivered in order.
 func TestWritesBeforeTheAcknowledgementAreKept(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	n, a := startTarget(t, harness.NewDev), newApp()
 	a.startBackend(t, n, "store-1")
 	room, token, _ := a.newRoom(t, n)

@@ -188,6 +188,7 @@ func (f *drainFixture) measure(t *testing.T, name string, node *harness.Node, op
 }
 
 func (f *movesFixture) checkHandledOnce(t *testing.T, user string, sent int) {
+	testenv.CountsMessages(t)
 	var got []handledMessage
 	harness.WaitFor(t, "the last message", func() bool {
 		got = f.handled.Filter(func(m handledMessage) bool { return m.user == user })

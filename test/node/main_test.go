@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const legacy, native = harness.Legacy, harness.Native
@@ -97,6 +98,7 @@ func dialFrom(source, addr string) (net.Conn, error) {
 // checkSequence checks that numbers holds exactly the integers from first to last, in order.
 func checkSequence(t *testing.T, user string, numbers []int, first, last int) {
 	t.Helper()
+	testenv.CountsMessages(t)
 	for i, n := range numbers {
 		if n != first+i {
 			t.Fatalf("%s: the backend handled message %d, want %d", user, n, first+i)

@@ -241,6 +241,7 @@ func (g *game) storedFiles() map[string]string {
 // expectBackend checks that a room runs on a backend, has lost no message, and has never disconnected its player.
 func (g *game) expectBackend(p *counter, backend string) {
 	g.t.Helper()
+	testenv.CountsMessages(g.t)
 	p.count++
 	p.SendText(g.t, "count")
 	p.Expect(g.t, fmt.Sprint(backend, " ", p.count))

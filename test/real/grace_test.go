@@ -64,6 +64,7 @@ func (b graceBackend) start(t *testing.T, language, name string) (p *harness.Pro
 // Proves rule 20.2.
 func TestShortGraceMovesARoomAfterAKillButNotAfterAPause(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	testenv.NeedTools(t, "node")
 	node := harness.NewDev(t, "--grace=1h").Start()
 	for _, language := range []string{"go", "js"} {
