@@ -41,13 +41,13 @@ export function gatedBucket() {
   let gate;
   return {
     ...bucket,
-    async create(folder, ...rest) {
-      const held = folder.startsWith("room-") && gate;
-      if (!held) return bucket.create(folder, ...rest);
-      const created = held.afterWrite && await bucket.create(folder, ...rest);
+    async create(folder, name, data) {
+      const write = () => bucket.create(folder, name, data), held = data.includes('{"typedRoom":') && gate;
+      if (!held) return write();
+      const created = held.afterWrite && await write();
       held.onHeld();
       await held.opened;
-      return held.afterWrite ? created : bucket.create(folder, ...rest);
+      return held.afterWrite ? created : write();
     },
     /** Resolves when the next commit waits, before its write or after it. */
     hold({ afterWrite = false } = {}) {

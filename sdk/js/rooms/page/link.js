@@ -94,7 +94,7 @@ export class Link {
     if (this.snapshot.status === "closed") return;
     /** @type {Down} */
     const { sync = 0, version, life, deleted, view, patches = [], events = [], replies = [] } = JSON.parse(text);
-    const isValid = sync === this.#awaitedSync;
+    const isValid = sync === this.#awaitedSync; // either the awaited answer, or an ordinary message while none is awaited
     if (isValid && sync) {
       this.#awaitedSync = 0;
       this.#life = life;

@@ -18,7 +18,7 @@ export class Alarm {
     this.heldUntil = host.record.online.length ? Date.now() + RETURN_MS : 0;
   }
 
-  /** @param {number} retries the SDK's count of the runs that have crashed a backend. A new time would reset it */
+  /** @param {number} retries the runs that have crashed a backend. Such an alarm is not held, because the SDK would count anew and never drop it */
   async fire(retries) {
     const host = this.#host, { room, record, instance } = host;
     if (Date.now() < this.heldUntil && !retries) {

@@ -48,6 +48,7 @@ function handlersOfKind(kind, rejoinWait) {
     join: ({ data }, session) => data.presence.join(session),
     leave: ({ data }, session) => data.presence.leave(session),
     async message({ data }, session, message) {
+      data.presence.noteMessage(session);
       await receiveMessage(data.host, session, message);
       if (kind.needsCreate) await data.presence.admitWaiting();
     },

@@ -12,7 +12,7 @@ import { Run } from "./run.js";
 
 /**
  * @typedef {object} Step
- * @property {string} name the function's, for the log
+ * @property {string} name the function's. `create` and the functions in WITHOUT_CALLER have rules of their own
  * @property {() => unknown} action
  * @property {Caller} [caller]
  * @property {readonly string[]} [online] replaces the room's list if the function succeeds
@@ -55,8 +55,8 @@ export class Host {
 
   /** @returns {Moment} */
   get #moment() {
-    const { state, online, phase } = this.record;
-    return { state, online, alarmAt: this.room.alarm, isDeleted: phase === "deleted" };
+    const { state, online, phase } = this.record, isDeleted = phase === "deleted";
+    return { state, online, isDeleted, alarmAt: isDeleted ? null : this.room.alarm }; // the alarm of a deleted room is not the game's
   }
 
   /**

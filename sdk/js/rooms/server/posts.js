@@ -7,6 +7,9 @@ import { encodeUse } from "./run.js";
 /** @import { FailedPost } from "../shared/types.js" */
 /** @import { Host } from "./host.js" */
 
+/** How much of a lost post the log shows, so that an operator can make up for it. */
+const MAX_LOGGED = 500;
+
 /** Reads `["method", argument, ...]`, and returns undefined for anything else. @param {string} text */
 export function decodeUse(text) {
   try {
@@ -37,8 +40,9 @@ export async function receiveFailure(host, { target, data, reason, detail }) {
   /** @type {FailedPost} */
   const failed = { target, reason, detail, ...decodeUse(String(data)) ?? { method: "", args: [String(data)] } };
   const retry = encodeUse("postFailed", [failed]); // before the function can change it
+  if (host.record.phase === "deleted") return host.report(new Error(`a post has failed, and its sender is deleted: ${retry.slice(0, MAX_LOGGED)}`));
   try {
-    await host.runIfPresent({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed) });
+    await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed) });
   } catch (error) {
     host.report(error);
     host.room.post(host.room.name, retry); // if that throws too, the SDK reloads the room and tries again

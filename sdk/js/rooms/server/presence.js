@@ -9,7 +9,7 @@ const CREATE_WAIT_MS = 5000;
 /** Turns a room's sessions into users who join and leave. The list of those users is saved, so a crash neither repeats a join nor loses a leave. */
 export class Presence {
   #host;
-  /** The sessions in a missing room, with the timers that end their wait. @type {Map<Session, NodeJS.Timeout>} */
+  /** The sessions in a missing room, each with a token that stands for its newest wait. @type {Map<Session, object>} */
   #waiting = new Map();
 
   /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
@@ -31,11 +31,16 @@ export class Presence {
     if (refused) throw new CloseError(REFUSED, refused);
   }
 
+  /** Call it after a page's message. A page that is about to create the room must not run out of time. @param {Session} session */
+  noteMessage(session) {
+    if (this.#waiting.has(session)) this.#awaitCreate(session);
+  }
+
   /** Lets the waiting sessions join if the room has just been created. */
   async admitWaiting() {
     if (this.#host.record.phase === "missing") return;
     for (const session of this.#waiting.keys()) {
-      this.#stopWaiting(session);
+      this.#waiting.delete(session);
       try {
         await this.join(session);
       } catch (error) {
@@ -47,7 +52,7 @@ export class Presence {
   /** @param {Session} session */
   async leave(session) {
     const { record, room } = this.#host;
-    this.#stopWaiting(session);
+    this.#waiting.delete(session);
     if (record.phase === "missing" && !room.sessions.length) return room.delete(); // a made-up name leaves nothing in the store
     await this.#depart(session.user);
   }
@@ -73,16 +78,16 @@ export class Presence {
     }
   }
 
-  /** @param {Session} session */
+  /** The time counts from the commit, after which the page has its answer, and only for a page that is connected. @param {Session} session */
   #awaitCreate(session) {
-    const giveUp = () => this.#waiting.has(session) && session.close(REFUSED, "not-found");
-    this.#waiting.set(session, setTimeout(() => void this.#host.room.do(giveUp), CREATE_WAIT_MS).unref());
-  }
-
-  /** @param {Session} session */
-  #stopWaiting(session) {
-    clearTimeout(this.#waiting.get(session));
-    this.#waiting.delete(session);
+    const { room } = this.#host, wait = {};
+    const giveUp = () => {
+      if (this.#waiting.get(session) !== wait) return;
+      if (session.connected) session.close(REFUSED, "not-found");
+      else this.#awaitCreate(session);
+    };
+    this.#waiting.set(session, wait);
+    void room.committed().then(() => setTimeout(() => void room.do(giveUp), CREATE_WAIT_MS).unref());
   }
 
   /** The session may be the creator's, so it first gets its reply. @param {Session} session @param {unknown} error */

@@ -82,7 +82,8 @@ export class Publisher {
       try {
         if (!seat) send(session, events);
         else showSeat(session, seat, moment, events, online.has(session.user) ? views : undefined);
-      } catch (error) { // a close would make the user leave, which a fixed release could not undo
+      } catch (error) {
+        // The session stays, because a fixed release could not undo the user's `leave`. Its replies wait, as many as a page may have open.
         seat?.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
         if (!hasFailed) this.#source.report(error);
         hasFailed = true;

@@ -8,7 +8,12 @@ import { seal } from "./run.js";
 /** @import { Instance, Kind } from "./kind.js" */
 /** @import { SavedReplies } from "./replies.js" */
 
-/** A room is "missing" until its `create`, and "deleted" until its pages have their last replies. @typedef {"missing" | "present" | "deleted"} Phase */
+/**
+ * A room whose class has `create` is "missing" until that succeeds, and any other room begins as "present". `this.delete()` makes it
+ * "deleted". Only Host changes the phase. Presence removes a missing or deleted room from the store when its last page has left, and Alarm
+ * removes a deleted one whose pages stay away.
+ * @typedef {"missing" | "present" | "deleted"} Phase
+ */
 
 /**
  * @typedef {object} Saved

@@ -95,7 +95,7 @@ export class Room {
     return anyMethods((method, args) => runOf(this).ask(/** @type {RoomClass<any>} */ (kind), id, method, args));
   }
 
-  /** Removes the room and its state after this function. Its pages get their replies and its last view, and its posts still arrive. */
+  /** Removes the room and its state after this function. Its pages get their replies and its last view, and its posts still leave. */
   delete() {
     runOf(this).delete();
   }

@@ -139,11 +139,14 @@ export class Run {
     this.isDeleting = true;
   }
 
-  /** Returns the state after the function. It is the same object if nothing has changed. */
+  /**
+   * Returns the state after the function. It is the same object if nothing has changed. The draft stays usable, because a timer that has
+   * kept a part of it would otherwise throw, and end the process.
+   */
   finishState() {
     if (!this.#draft) return this.#before;
     try {
-      return seal(current(this.#draft).state, this.#before); // after `finishDraft`, a timer that uses a part of the draft would end the process
+      return seal(current(this.#draft).state, this.#before);
     } catch (error) {
       if (error instanceof RangeError) checkJSON(this.#draft.state, "state"); // it names the cycle that has overflowed the stack
       throw error;

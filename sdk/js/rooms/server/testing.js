@@ -47,7 +47,7 @@ class Release {
     if (this.failures.length && !this.#allowFailures) throw this.failures[0];
   }
 
-  /** The kit fails a test for each exception after which a room does not go on. @param {TestOptions} options @returns {Handlers} */
+  /** Records each exception. The answer "reload" makes the kit below fail the test. @param {TestOptions} options @returns {Handlers} */
   handlers(options) {
     const { kinds } = handlersOf(this.rooms, options);
     for (const [name, handlers] of Object.entries(kinds)) {
@@ -204,7 +204,7 @@ export class TestGame {
     }
   }
 
-  /** The refusal of a call without a name follows all earlier changes of the room. */
+  /** Each page makes a call that no room has. Its refusal arrives after all earlier changes of the room. */
   async #awaitViews() {
     const joined = [...this.#links].filter(({ snapshot }) => snapshot.status === "connected");
     await Promise.allSettled(joined.map((link) => link.call("", undefined)));

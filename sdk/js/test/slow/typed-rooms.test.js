@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { z } from "zod";
 import { Room, call, refuse } from "../../rooms/server/rooms.js";
 import { until } from "../node.js";
+import { delay } from "../stores.js";
 import { gatedBucket, start, when } from "../typed.js";
 
 class Hall extends Room {
@@ -275,6 +276,30 @@ test("a room that deletes itself answers its call, shows its last view and sends
     assert.deepEqual([match.state.players, match.error.code, club.state.ended], [[], "deleted", ["1"]]);
     await until(async () => !await game.stored("match:1"));
   }
+});
+
+test("a post that fails while its deleted sender waits for a page is reported", async (t) => {
+  class Giver extends Box {
+    quit = call(() => {
+      this.post(Box, "target").receive("bomb");
+      this.delete();
+    });
+  }
+  const game = await start(t, { giver: Giver, box: Box }, { allowFailures: true });
+  await game.app.join("giver", "bob"); // he never leaves
+  await game.as("ann").giver().quit();
+  await until(() => game.failures.length);
+  assert.match(game.failures[0].message, /its sender is deleted.*dangerous.*bomb/);
+});
+
+test("a page whose first commit is slow still creates its room", async (t) => {
+  const store = gatedBucket(), game = await start(t, { club: Club, match: Match }, { store, pauseAfter: 60_000 });
+  const held = store.hold(), created = game.as("ann").club("1").create("Chess");
+  await held;
+  await delay(5500); // longer than a page waits in a missing room
+  store.open();
+  await created;
+  assert.equal((await game.stored("club:1")).state.name, "Chess");
 });
 
 test("the name of a deleted room starts a new one", async (t) => {

@@ -7,6 +7,6 @@ export declare class Alarm {
     heldUntil: number;
     /** @param {Host} host */
     constructor(host: Host);
-    /** @param {number} retries the SDK's count of the runs that have crashed a backend. A new time would reset it */
+    /** @param {number} retries the runs that have crashed a backend. Such an alarm is not held, because the SDK would count anew and never drop it */
     fire(retries: number): Promise<void>;
 }

@@ -7,7 +7,7 @@ import type { Change } from "./publisher.js";
 import type { Caller } from "./run.js";
 export type Step = {
     /**
-     * the function's, for the log
+     * the function's. `create` and the functions in WITHOUT_CALLER have rules of their own
      */
     name: string;
     action: () => unknown;

@@ -1,8 +1,5 @@
 import type { PostFailure } from "@trunkline/backend";
 import type { Host } from "./host.js";
-/** @import { PostFailure } from "@trunkline/backend" */
-/** @import { FailedPost } from "../shared/types.js" */
-/** @import { Host } from "./host.js" */
 /** Reads `["method", argument, ...]`, and returns undefined for anything else. @param {string} text */
 export declare function decodeUse(text: string): {
     method: string;

@@ -64,7 +64,7 @@ export declare class Room {
      * @returns {Asks<R>}
      */
     ask<R>(kind: RoomClass<R>, id?: string): Asks<R>;
-    /** Removes the room and its state after this function. Its pages get their replies and its last view, and its posts still arrive. */
+    /** Removes the room and its state after this function. Its pages get their replies and its last view, and its posts still leave. */
     delete(): void;
 }
 /**

@@ -71,6 +71,9 @@ export declare class Run {
     /** @param {object} event @param {unknown} data @param {string | undefined} user */
     emit(event: object, data: unknown, user: string | undefined): void;
     delete(): void;
-    /** Returns the state after the function. It is the same object if nothing has changed. */
+    /**
+     * Returns the state after the function. It is the same object if nothing has changed. The draft stays usable, because a timer that has
+     * kept a part of it would otherwise throw, and end the process.
+     */
     finishState(): object;
 }

@@ -21,7 +21,7 @@ declare class Release {
     /** @param {Rooms} rooms @param {boolean} allowFailures */
     constructor(rooms: Rooms, allowFailures: boolean);
     throwIfFailed(): void;
-    /** The kit fails a test for each exception after which a room does not go on. @param {TestOptions} options @returns {Handlers} */
+    /** Records each exception. The answer "reload" makes the kit below fail the test. @param {TestOptions} options @returns {Handlers} */
     handlers(options: TestOptions): Handlers;
 }
 /**
