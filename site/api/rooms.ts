@@ -5,7 +5,7 @@
  * @module
  */
 
-export { Refusal, Room, call, event, handlersOf, refuse, serve } from "../../sdk/js/rooms/types/server/rooms.js";
+export { Refusal, Room, call, copy, event, handlersOf, refuse, serve } from "../../sdk/js/rooms/types/server/rooms.js";
 export { CallError, connect, isRefusal, locate } from "../../sdk/js/rooms/types/page/client.js";
 export { useRoom } from "../../sdk/js/rooms/types/page/react.js";
 export { TestGame, startGame } from "../../sdk/js/rooms/types/server/testing.js";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import * as v from "valibot";
 import { z } from "zod";
-import { Room, call, event, refuse } from "../rooms/server/rooms.js";
+import { Room, call, copy, event, refuse } from "../rooms/server/rooms.js";
 import { gatedBucket, start, when } from "./typed.js";
 
 const cycle = {};
@@ -27,6 +28,7 @@ class Table extends Room {
     this.post(Table, "other").bump();
     this.said.send("changed");
     if (end === "refuse") return refuse("no", "not today");
+    if (end === "no return") refuse("forgotten");
     if (end === "throw") throw new Error("secret");
     if (end === "date") this.state.notes.push({ "made at": new Date() });
     if (end === "cycle") this.state.notes.push(cycle);
@@ -98,6 +100,7 @@ test("a function that does not succeed changes nothing", async (t) => {
   await assert.rejects(table.changeAll("refuse"), { name: "Refusal", code: "no", message: "not today" });
   const logged = {
     "throw": /table\.changeAll has thrown, and has changed nothing: secret/,
+    "no return": /refuse\("forgotten"\) lacks a return/,
     "date": /state\.notes\[0\]\["made at"\] is of the type Date, which JSON cannot hold/,
     "cycle": /state\.notes\[0\]\.self.* contains itself/,
     "result": /result\.ratio is NaN/,
@@ -123,6 +126,31 @@ test("an exception fails the test with the room's own error", async (t) => {
   const hooks = [], game = await start({ after: (hook) => hooks.push(hook) }, rooms);
   t.after(() => assert.rejects(hooks[0], /secret/));
   await assert.rejects(game.as("ann").table("1").changeAll("throw"), /table\.changeAll has thrown.*secret/);
+});
+
+test("a view that throws ends the test's wait for it", async (t) => {
+  class Sorted extends Room {
+    state = { list: [2, 1] };
+    view() {
+      return this.state.list.sort();
+    }
+  }
+  const hooks = [], game = await start({ after: (hook) => hooks.push(hook) }, { sorted: Sorted });
+  t.after(() => assert.rejects(hooks[0]));
+  await assert.rejects(game.as("ann").sorted().joined, /sorted\.view, which may only read, has thrown/);
+});
+
+test("a copy of the state is plain data, and a view knows its user's name", async (t) => {
+  class Deck extends Room {
+    state = { cards: [{ rank: 1 }] };
+    view() {
+      return this.userName;
+    }
+    show = call(() => inspect(structuredClone(copy(this.state.cards))));
+  }
+  const game = await start(t, { deck: Deck }), decks = ["Ann", "Bob"].map((name) => game.as({ user: name.toLowerCase(), name }).deck());
+  assert.deepEqual(await Promise.all(decks.map(({ joined }) => joined)), ["Ann", "Bob"]);
+  assert.equal(await decks[0].show(), "[ { rank: 1 } ]");
 });
 
 test("input is checked by any Standard Schema, and on the page for JSON and size", async (t) => {

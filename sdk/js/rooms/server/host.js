@@ -48,7 +48,7 @@ export class Host {
     this.instance = kind.instantiate(id, this.#surroundings);
     this.record = new RoomRecord(kind, this.instance, room.saved);
     this.publisher = new Publisher(room, { version: kind.version, life: this.record.life }, {
-      viewerOf: (moment) => (user, before) => this.#viewOf(moment, user, before),
+      viewerOf: (moment) => ({ user, name }, before) => this.#viewOf(moment, { user, name }, before),
       report: (error) => this.report(error),
     });
   }
@@ -69,6 +69,7 @@ export class Host {
     try {
       const result = await run.enter(action);
       if (result instanceof Refusal) return outcomeOf(result);
+      if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw`);
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts, which end with the run
       if (access === "write") this.#apply(run, value);
       return { value };
@@ -125,12 +126,12 @@ export class Host {
     if (showsChange || run.events.length || run.posts.length) this.publish({ events: run.events });
   }
 
-  /** @param {Moment} moment @param {string} user @param {unknown} before the user's last view */
-  #viewOf(moment, user, before) {
-    const run = new Run(this.#surroundings, moment, { user }, "read");
+  /** @param {Moment} moment @param {Caller} viewer @param {unknown} before her last view */
+  #viewOf(moment, viewer, before) {
+    const run = new Run(this.#surroundings, moment, viewer, "read");
     try {
       const view = run.enter(() => checkJSON(this.instance.object.view?.(), "view", before)) ?? null;
-      return { view, isPersonal: run.hasReadUser };
+      return { view, isPersonal: run.hasReadCaller };
     } catch (error) {
       throw this.#describe("view", "read", error);
     } finally {

@@ -99,7 +99,7 @@ export class Publisher {
  * @param {Views | undefined} views undefined for a user who has not joined
  */
 function showSeat(session, seat, moment, events, views) {
-  const next = views && !isSame(moment, seat.moment) ? views.next(session.user, seat.view) : undefined;
+  const next = views && !isSame(moment, seat.moment) ? views.next(session, seat.view) : undefined;
   send(session, { ...seat.owed, ...next?.update, ...events, ...moment.isDeleted && { deleted: true } });
   seat.owed = {};
   if (next) Object.assign(seat, { view: next.view, moment });

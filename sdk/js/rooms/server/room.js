@@ -1,7 +1,8 @@
 // What a game's classes are made of.
 
 import { Refusal } from "../shared/errors.js";
-import { runOf } from "./run.js";
+import { copyJSON } from "../shared/json.js";
+import { noteRefusal, runOf } from "./run.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
@@ -33,10 +34,10 @@ export class Room {
 
   /** The ID of the user who calls, joins, leaves or views. It is "" in all other functions. */
   get user() {
-    return runOf(this).user;
+    return runOf(this).caller.user ?? "";
   }
 
-  /** The display name of the user who calls or joins. */
+  /** The display name of the user who calls, joins or views. */
   get userName() {
     return runOf(this).caller.name ?? "";
   }
@@ -161,12 +162,22 @@ export function event() {
 }
 
 /**
- * Return this from a function to undo its changes, and to tell its caller why.
+ * Return or throw this to undo the changes of a function, and to tell its caller why. A function that does neither with it fails.
  * @template {string} Code
  * @param {Code} code up to 100 characters of ASCII, such as "no-item"
  * @param {string} [detail] the message of a call's error
  */
 export function refuse(code, detail) {
   if (typeof code !== "string" || !CODE.test(code)) throw new TypeError('the code of a refusal must be 1 to 100 characters of ASCII, such as "no-item"');
+  noteRefusal(code);
   return new Refusal(code, detail);
+}
+
+/**
+ * Returns a plain copy of a part of the state. In a function, the state is a proxy, which `console.log` and `structuredClone` cannot read.
+ * @template T @param {T} value
+ * @returns {T}
+ */
+export function copy(value) {
+  return /** @type {T} */ (copyJSON(value, "value"));
 }

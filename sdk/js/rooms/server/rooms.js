@@ -5,7 +5,7 @@
 
 export { Refusal } from "../shared/errors.js";
 export { handlersOf } from "./handlers.js";
-export { Room, call, event, refuse } from "./room.js";
+export { Room, call, copy, event, refuse } from "./room.js";
 export { serve } from "./serve.js";
 
 /** @typedef {import("../shared/types.js").Definition} Definition */

@@ -34,6 +34,12 @@ export function runOf(member) {
   return run?.surroundings === surroundings && !run.hasEnded ? run : surroundings.runAfterEnd();
 }
 
+/** @param {string} code */
+export function noteRefusal(code) {
+  const run = runs.getStore();
+  if (run) run.refusedWith = code;
+}
+
 /** A property without a value would be gone after the next load, so it goes at once. @param {any} container */
 function settle(container) {
   if (!Array.isArray(container)) {
@@ -57,12 +63,15 @@ export function encodeUse(method, args) {
 /** One run of one function. It collects the function's changes, and applies none of them. */
 export class Run {
   hasEnded = false;
-  hasReadUser = false;
+  hasReadCaller = false;
   isDeleting = false;
+  /** The code of the last call of `refuse`. @type {string | undefined} */
+  refusedWith;
   /** @type {{ target: string, data: string }[]} */
   posts = [];
   /** @type {Emitted[]} */
   events = [];
+  #caller;
   #before;
   #mayWrite;
   /** The state has a wrapper, so that a function can also replace it. @type {{ state: object } | undefined} */
@@ -71,7 +80,7 @@ export class Run {
   /** @param {Surroundings} surroundings @param {Moment} moment @param {Caller} caller @param {"read" | "write"} access */
   constructor(surroundings, { state, online, alarmAt }, caller, access) {
     this.surroundings = surroundings;
-    this.caller = caller;
+    this.#caller = caller;
     this.online = online;
     this.alarmAt = alarmAt;
     this.#before = state;
@@ -83,9 +92,9 @@ export class Run {
     return runs.run(this, action);
   }
 
-  get user() {
-    this.hasReadUser = true;
-    return this.caller.user ?? "";
+  get caller() {
+    this.hasReadCaller = true;
+    return this.#caller;
   }
 
   /** The connections of the users who are online. No view may use them, because their changes reach no page. */

@@ -15,6 +15,8 @@ import { handlersOf } from "./handlers.js";
 /** It exceeds the time for which a page waits in a missing room. */
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 10;
+/** The close code for a failure of the backend. */
+const FAILED = 1011;
 
 /**
  * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set
@@ -35,6 +37,8 @@ export async function startGame(t, rooms, options = {}) {
 class Release {
   /** @type {unknown[]} */
   failures = [];
+  /** Runs for each exception that fails the test. @type {(error: unknown) => void} */
+  onFatal = () => {};
   #allowFailures;
 
   /** @param {Rooms} rooms @param {boolean} allowFailures */
@@ -55,7 +59,9 @@ class Release {
       const { error: decide } = handlers;
       handlers.error = (room, error, failure) => {
         this.failures.push(error);
-        return this.#allowFailures ? decide?.(room, error, failure) : "reload";
+        if (this.#allowFailures) return decide?.(room, error, failure);
+        this.onFatal(error);
+        return "reload";
       };
     }
     return { kinds };
@@ -121,6 +127,7 @@ export class TestGame {
     this.failures = release.failures;
     this.#release = release;
     this.#timeout = timeout;
+    release.onFatal = (error) => this.#links.forEach((link) => link.end(FAILED, String(error))); // no wait for a room may hang
   }
 
   /**

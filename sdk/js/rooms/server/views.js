@@ -1,7 +1,8 @@
 import { diff } from "../shared/patch.js";
 /** @import { Down } from "../shared/protocol.js" */
 
-/** Computes a user's view, given her last one. `isPersonal` is false if the function has not asked who she is. @typedef {(user: string, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer */
+/** @typedef {{ user: string, name: string }} User */
+/** Computes a user's view, given her last one. `isPersonal` is false if the function has not asked who she is. @typedef {(user: User, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer */
 
 /** From this many patches on, the whole view may be smaller. */
 const MANY_PATCHES = 100;
@@ -19,7 +20,7 @@ export class Views {
     this.#compute = compute;
   }
 
-  /** Returns a user's view, and the message that brings her page there. @param {string} user @param {unknown} before undefined for none */
+  /** Returns a user's view, and the message that brings her page there. @param {User} user @param {unknown} before undefined for none */
   next(user, before) {
     if (this.#common === undefined) {
       const { view, isPersonal } = this.#compute(user, before);

@@ -13,7 +13,7 @@ export declare class Room {
     readonly id: string;
     /** The ID of the user who calls, joins, leaves or views. It is "" in all other functions. */
     get user(): string;
-    /** The display name of the user who calls or joins. */
+    /** The display name of the user who calls, joins or views. */
     get userName(): string;
     /** The name of the room that has posted, such as "bag:ann". It is "" in all other functions. */
     get from(): string;
@@ -98,9 +98,15 @@ export declare class RoomEvent<Data> {
  */
 export declare function event<Data = void>(): RoomEvent<Data>;
 /**
- * Return this from a function to undo its changes, and to tell its caller why.
+ * Return or throw this to undo the changes of a function, and to tell its caller why. A function that does neither with it fails.
  * @template {string} Code
  * @param {Code} code up to 100 characters of ASCII, such as "no-item"
  * @param {string} [detail] the message of a call's error
  */
 export declare function refuse<Code extends string>(code: Code, detail?: string): Refusal<Code>;
+/**
+ * Returns a plain copy of a part of the state. In a function, the state is a proxy, which `console.log` and `structuredClone` cannot read.
+ * @template T @param {T} value
+ * @returns {T}
+ */
+export declare function copy<T>(value: T): T;

@@ -1,6 +1,6 @@
 export { Refusal } from "../shared/errors.js";
 export { handlersOf } from "./handlers.js";
-export { Room, call, event, refuse } from "./room.js";
+export { Room, call, copy, event, refuse } from "./room.js";
 export { serve } from "./serve.js";
 export type Definition = import("../shared/types.js").Definition;
 export type FailedPost = import("../shared/types.js").FailedPost;

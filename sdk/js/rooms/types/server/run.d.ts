@@ -30,6 +30,8 @@ export type Surroundings = {
 export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
 /** Returns the run in which the code uses a room's object or one of its events. @param {object} member */
 export declare function runOf(member: object): Run;
+/** @param {string} code */
+export declare function noteRefusal(code: string): void;
 /** Checks and freezes the new parts of a state. @param {unknown} state @param {object} [before] @returns {object} */
 export declare function seal(state: unknown, before?: object): object;
 /** Returns the data of a post or a question. @param {string} method @param {unknown[]} args */
@@ -38,12 +40,13 @@ export declare function encodeUse(method: string, args: unknown[]): string;
 export declare class Run {
     #private;
     surroundings: Surroundings;
-    caller: Caller;
     online: readonly string[];
     alarmAt: number | null;
     hasEnded: boolean;
-    hasReadUser: boolean;
+    hasReadCaller: boolean;
     isDeleting: boolean;
+    /** The code of the last call of `refuse`. @type {string | undefined} */
+    refusedWith: string | undefined;
     /** @type {{ target: string, data: string }[]} */
     posts: {
         target: string;
@@ -55,7 +58,7 @@ export declare class Run {
     constructor(surroundings: Surroundings, { state, online, alarmAt }: Moment, caller: Caller, access: "read" | "write");
     /** Calls a function, whose room then has this run. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
-    get user(): string;
+    get caller(): Caller;
     /** The connections of the users who are online. No view may use them, because their changes reach no page. */
     get sessions(): Session<any>[];
     get state(): object;

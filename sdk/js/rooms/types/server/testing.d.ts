@@ -18,6 +18,8 @@ declare class Release {
     rooms: Rooms;
     /** @type {unknown[]} */
     failures: unknown[];
+    /** Runs for each exception that fails the test. @type {(error: unknown) => void} */
+    onFatal: (error: unknown) => void;
     /** @param {Rooms} rooms @param {boolean} allowFailures */
     constructor(rooms: Rooms, allowFailures: boolean);
     throwIfFailed(): void;

@@ -1,5 +1,9 @@
 import type { Down } from "../shared/protocol.js";
-export type Viewer = (user: string, before: unknown) => {
+export type User = {
+    user: string;
+    name: string;
+};
+export type Viewer = (user: User, before: unknown) => {
     view: unknown;
     isPersonal: boolean;
 };
@@ -8,8 +12,8 @@ export declare class Views {
     #private;
     /** @param {Viewer} compute */
     constructor(compute: Viewer);
-    /** Returns a user's view, and the message that brings her page there. @param {string} user @param {unknown} before undefined for none */
-    next(user: string, before: unknown): {
+    /** Returns a user's view, and the message that brings her page there. @param {User} user @param {unknown} before undefined for none */
+    next(user: User, before: unknown): {
         view: unknown;
         update: Down;
     };
