@@ -174,13 +174,17 @@ func TestLockFilesNameNoRegistry(t *testing.T) {
 			return
 		}
 		var lock struct {
-			Packages map[string]struct{ Resolved, Integrity string }
+			Packages map[string]struct {
+				Resolved, Integrity string
+				Link                bool
+			}
 		}
 		if err := json.Unmarshal([]byte(readFile(t, file)), &lock); err != nil {
 			t.Fatal(err)
 		}
 		for name, p := range lock.Packages {
-			if strings.Contains(name, "node_modules/") && (p.Resolved != "" || p.Integrity == "") {
+			isOwnFolder := p.Link && filepath.IsLocal(p.Resolved)
+			if strings.Contains(name, "node_modules/") && !isOwnFolder && (p.Resolved != "" || p.Integrity == "") {
 				t.Errorf("%s: %s has the address %q and the checksum %q", file, name, p.Resolved, p.Integrity)
 			}
 		}
