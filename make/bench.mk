@@ -7,6 +7,9 @@ bench-js: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compa
 	node $(JS)/bench/echo.js 1 1
 	node $(JS)/bench/echo.js 100 8
 
+bench-rooms: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare typed rooms with plain handlers and Colyseus
+	node $(JS)/bench/rooms.js
+
 bench-docs: build-bench ## run further benchmarks of docs/reference/performance.md, beside bench-peers; needs an idle machine
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
 	-bin/trunkline-bench crowd --conns 10000

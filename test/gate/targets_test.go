@@ -20,7 +20,8 @@ func TestEveryTestBelongsToATarget(t *testing.T) {
 	inRelease := dryRun(t, steps...)
 	known := slices.Concat(steps, stepsOf(t, "test-nightly"), loggedSteps(inRelease))
 	for _, rule := range makeRule.FindAllStringSubmatch(readMakefile(t), -1) {
-		if goTest.MatchString(rule[2]) && !slices.Contains(known, rule[1]) {
+		isBenchmark := strings.Contains(rule[2], "-run '^$$' -bench ")
+		if goTest.MatchString(rule[2]) && !isBenchmark && !slices.Contains(known, rule[1]) {
 			t.Errorf("`make %s` runs tests, but is no part of test-release or test-nightly", rule[1])
 		}
 	}
