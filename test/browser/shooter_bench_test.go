@@ -20,7 +20,7 @@ import (
 
 const (
 	shooterOneWay = 40 * time.Millisecond
-	shooterPhase  = 45 * time.Second
+	shooterPhase  = 40 * time.Second
 	// shooterLate is the delay beyond shooterOneWay, in milliseconds, above which a message counts as late.
 	shooterLate = 50
 )

@@ -19,7 +19,7 @@ func (w ShooterWindow) Enter(name, isWanted string) {
 			return nil
 		}
 		err := fmt.Errorf("%s has joined over %s, want %s", name, w.WaitUntil(ShooterTransport), isWanted)
-		w.reload()
+		StarterWindow(w).Reload()
 		return err
 	})
 	w.Call("Input.dispatchKeyEvent", Params{"type": "keyDown", "key": " ", "code": "Space"}, nil)
@@ -40,5 +40,3 @@ func (w ShooterWindow) Prepare(script string) {
 	w.WaitUntil(`$("input[name=nickname]")`)
 	w.Call("Page.addScriptToEvaluateOnNewDocument", Params{"source": script, "runImmediately": true}, nil)
 }
-
-func (w ShooterWindow) reload() { StarterWindow(w).Reload() }
