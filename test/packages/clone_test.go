@@ -147,7 +147,9 @@ func (p project) goInstall() string {
 func (p project) installWithRooms(text string) {
 	p.run(`tools=$ROOT/sdk/js/node_modules
 		tar -czf immer.tgz -C "$tools" immer; tar -czf spec.tgz -C "$tools/@standard-schema" spec; npm install ./immer.tgz ./spec.tgz`)
-	p.run(installPage(p.t, text))
+	// Offline, npm takes React for a conflict between the two packages that have it as an optional peer.
+	// TestReleaseNeedsOnlyNodeAndARegistry resolves the peers.
+	p.run("export npm_config_legacy_peer_deps=true\n" + installPage(p.t, text))
 	p.checkRooms()
 }
 
