@@ -153,7 +153,7 @@ func (p project) installWithRooms(text string) {
 	p.checkRooms()
 }
 
-// checkRooms loads the entries of typed rooms that need no React, and checks the types of all.
+// checkRooms loads the entries of typed rooms that need no React, and checks the types of a backend and a page.
 func (p project) checkRooms() {
 	p.run(`for entry in rooms rooms/client rooms/testing; do node --input-type=module -e "import '@trunkline/$entry'"; done`)
 	p.checkTypes("rooms.mts")

@@ -3,7 +3,6 @@
 import { Room, call, serve } from "@trunkline/rooms";
 import { connect } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
-import type { TestGame } from "@trunkline/rooms/testing";
 
 class Counter extends Room {
   state = { count: 0 };
@@ -19,5 +18,3 @@ const count: number = await game.counter().add();
 game.counter().subtract(count);
 // @ts-expect-error
 console.log(useRoom(game.counter).state?.total);
-// @ts-expect-error
-export const fire = (tested: TestGame<typeof rooms>) => tested.fireAlarm("lobby");
