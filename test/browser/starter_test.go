@@ -55,6 +55,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	}
 
 	// Bob leaves and Ann moves after the backend has handled its last event.
+	testenv.CountsMessages(t)
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGSTOP))
 	bob.LeaveMatch()
 	ann.Drop(4, 0)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const tutorial = "build/tutorial.md"
@@ -37,6 +38,7 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	bob.Drop(1, 1)
 
 	// This move never leaves the browser, so only the page can keep it through the reload.
+	testenv.CountsMessages(t)
 	ann.WaitDiscs(2)
 	ann.WaitUntil(`WebSocket.prototype.send = () => {}`)
 	ann.Drop(2, 0)
