@@ -171,21 +171,20 @@ func TestCloseCodesRemain(t *testing.T) {
 }
 
 // listExports prints a line for each export of a package, and for each member of an exported class. It reads client.js in
-// place of an entry file that only `npm pack` creates. A fresh clone has no node_modules, so it skips the import of React,
-// replaces Immer, and resolves the name of each SDK from within that SDK.
+// place of an entry file that only `npm pack` creates. A fresh clone has no node_modules, so it skips the import of React and Immer,
+// and resolves the name of each SDK from within that SDK.
 const listExports = `
 import { existsSync, readFileSync } from "node:fs";
 import { register } from "node:module";
 import { pathToFileURL } from "node:url";
 
 function resolve(name, context, next) {
-  if (name === "immer") return next("data:text/javascript,export class Immer {}", context);
   const sdk = name.match(/^@trunkline\/(\w+)/)?.[1];
   return next(name, sdk ? { ...context, parentURL: new URL("../../" + sdk + "/package.json", context.parentURL).href } : context);
 }
 async function load(url, context, next) {
   const loaded = await next(url, context);
-  return loaded.source ? { ...loaded, source: String(loaded.source).replace(/^import [^;]* from "react";/m, "") } : loaded;
+  return loaded.source ? { ...loaded, source: String(loaded.source).replace(/^import [^;]* from "(react|immer)";/m, "") } : loaded;
 }
 register("data:text/javascript," + encodeURIComponent("export " + resolve + "export " + load));
 
