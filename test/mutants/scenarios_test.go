@@ -13,7 +13,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 	},
 	{
 		"a backend keeps its rooms on a new tunnel", "edge/owner/tunnel.go", "row.Backend == id && row.Epoch == kept", "false",
-		[]string{"F05", "F08", "F14", "F23_NodesDrain", "F23_NodesStop", "F31", "F11_NodeThatCannotSend", "F25"},
+		[]string{"F05", "F08", "F14", "F23_NodesDrain", "F23_NodesStop", "F31", "F11_NodeThatCannotSend", "F11_NodeThatCannotReceive", "F25"},
 	},
 	{
 		"a client resends what was not acknowledged", "sdk/client_queue.go", "q.out = nil\n", "q.out = nil\n\tq.dropOldest(len(q.pending))\n",
@@ -47,7 +47,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 	},
 	{
 		"a node notices that it has dropped out", "cluster/dropout.go", "return hears &&", "return false && hears &&",
-		[]string{"F38", "F11_NodeThatCannotReceive"},
+		[]string{"F38"},
 	},
 	{
 		"the voters replace a leader whose disk hangs", "cluster/consensus/watchdog.go", "w.handOverIfStalled()\n\t\t\tw.takeOverIfStalled()", "",
