@@ -57,7 +57,7 @@ test("calls run in order, and each resolves when the page's state shows its effe
 
 // A page learns nothing of a call before its commit: neither the reply, nor the view, nor an event.
 test("nothing reaches a page before its commit", async (t) => {
-  const store = gatedBucket(), game = await start(t, rooms, { store }), seen = [];
+  const store = gatedBucket(), game = await start(t, rooms, { store, pauseAfter: 60_000 }), seen = [];
   const ann = game.as("ann").table("1"), bob = game.as("bob").table("1");
   await Promise.all([ann.add(1), bob.joined]);
   bob.on("said", (text) => seen.push(text));
@@ -266,7 +266,9 @@ test("a property that is undefined is gone at once, as it would be after a crash
 });
 
 test("a closed handle first gets its replies, and the game then joins anew", async (t) => {
-  const ann = (await start(t, rooms)).as("ann"), table = ann.table("1"), added = table.add(1);
+  const ann = (await start(t, rooms)).as("ann"), table = ann.table("1");
+  await table.joined;
+  const added = table.add(1);
   assert.equal(ann.table("1"), table);
   await ann.close();
   assert.deepEqual([await added, table.status, table.error], [1, "closed", undefined]);

@@ -47,8 +47,9 @@ function handlersOfKind(kind, rejoinWait) {
     save: ({ data }) => data.host.record.encode(),
     join: ({ data }, session) => data.presence.join(session),
     leave: ({ data }, session) => data.presence.leave(session),
+    reconnect: ({ data }, session) => data.presence.noteActivity(session),
     async message({ data }, session, message) {
-      data.presence.noteMessage(session);
+      data.presence.noteActivity(session);
       await receiveMessage(data.host, session, message);
       if (kind.needsCreate) await data.presence.admitWaiting();
     },

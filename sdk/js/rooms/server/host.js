@@ -69,7 +69,7 @@ export class Host {
     try {
       const result = await run.enter(action);
       if (result instanceof Refusal) return outcomeOf(result);
-      if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw`);
+      if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts, which end with the run
       if (access === "write") this.#apply(run, value);
       return { value };

@@ -6,8 +6,8 @@ import { adopt, runOf } from "./run.js";
 
 /** The functions that only this package calls. */
 const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick", "postFailed"];
-/** A page has these names beside a room's calls, and beside a game's kinds. */
-const TAKEN_BY_HANDLES = ["state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
+/** These names stand beside a room's calls, and beside a game's kinds. */
+const TAKEN_BY_HANDLES = ["id", "state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
 const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];
 const DEFAULT_TICK_MS = 1000;
 

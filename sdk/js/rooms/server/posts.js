@@ -24,9 +24,12 @@ export function decodeUse(text) {
 export async function receivePost(host, data, from) {
   const use = decodeUse(String(data));
   if (!use) throw new CloseError(REFUSED, 'a post to a typed room must be ["method", argument, ...]');
-  if (host.record.phase === "deleted") throw new CloseError(TRY_LATER, "the room is being deleted"); // its successor gets the post
-
   const { method, args } = use, { object } = host.instance, isOwnFailure = method === "postFailed" && from === host.room.name;
+  if (host.record.phase === "deleted") {
+    if (isOwnFailure) return reportLost(host, String(data));
+    throw new CloseError(TRY_LATER, "the room is being deleted"); // its successor gets the post
+  }
+
   const action = () => isOwnFailure ? object.postFailed?.(args[0]) : host.instance.method(method)(...args);
   const { refused } = await host.runIfPresent({ name: method, action, caller: { from } }).catch((error) => {
     host.report(error);
@@ -40,11 +43,16 @@ export async function receiveFailure(host, { target, data, reason, detail }) {
   /** @type {FailedPost} */
   const failed = { target, reason, detail, ...decodeUse(String(data)) ?? { method: "", args: [String(data)] } };
   const retry = encodeUse("postFailed", [failed]); // before the function can change it
-  if (host.record.phase === "deleted") return host.report(new Error(`a post has failed, and its sender is deleted: ${retry.slice(0, MAX_LOGGED)}`));
+  if (host.record.phase === "deleted") return reportLost(host, retry);
   try {
     await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed) });
   } catch (error) {
     host.report(error);
     host.room.post(host.room.name, retry); // if that throws too, the SDK reloads the room and tries again
   }
+}
+
+/** @param {Host} host @param {string} failure */
+function reportLost(host, failure) {
+  host.report(new Error(`a post has failed, and its sender is deleted: ${failure.slice(0, MAX_LOGGED)}`));
 }

@@ -31,8 +31,8 @@ export class Presence {
     if (refused) throw new CloseError(REFUSED, refused);
   }
 
-  /** Call it after a page's message. A page that is about to create the room must not run out of time. @param {Session} session */
-  noteMessage(session) {
+  /** Call it when a page sends a message or reconnects. A page that is about to create the room must not run out of time. @param {Session} session */
+  noteActivity(session) {
     if (this.#waiting.has(session)) this.#awaitCreate(session);
   }
 

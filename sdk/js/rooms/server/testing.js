@@ -105,6 +105,7 @@ class KitConnection {
       link.end(code, message);
     });
     link.noteConnection(true, undefined);
+    for (const message of player.received) link.receive(String(message)); // events of `join` may have come first
     for (const text of this.#early.splice(0)) player.post(text);
   }
 }

@@ -310,6 +310,7 @@ test("the name of a deleted room starts a new one", async (t) => {
   }
   const ann = (await start(t, { note: Note })).as("ann"), note = ann.note("1");
   const [count, , after] = await Promise.all([note.count(), note.burn(), note.count().catch(({ code }) => code)]);
+  await note.close(); // her leave ends the deleted room
   assert.deepEqual([count, after, await ann.note("1").count()], [1, "deleted", 1]);
 });
 

@@ -7,8 +7,8 @@ export declare class Presence {
     constructor(host: Host, rejoinWait: number);
     /** Throws a CloseError if the room refuses the user. @param {Session} session */
     join(session: Session): Promise<void>;
-    /** Call it after a page's message. A page that is about to create the room must not run out of time. @param {Session} session */
-    noteMessage(session: Session): void;
+    /** Call it when a page sends a message or reconnects. A page that is about to create the room must not run out of time. @param {Session} session */
+    noteActivity(session: Session): void;
     /** Lets the waiting sessions join if the room has just been created. */
     admitWaiting(): Promise<void>;
     /** @param {Session} session */
