@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startApp } from "@trunkline/backend/testing";
-import { InputQueue, MAX_BURST, encodeInputs } from "./server/input.ts";
+import { InputQueue, MAX_BURST } from "./server/input.ts";
 import { BULLET_TICKS } from "./server/physics.ts";
 import { handlers } from "./server/rooms.ts";
 import { newGame, step, takeSeat } from "./server/rules.ts";
