@@ -70,7 +70,7 @@ export class Host {
       const result = await run.enter(action);
       if (result instanceof Refusal) return outcomeOf(result);
       if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
-      const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts, which end with the run
+      const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
       if (access === "write") this.#apply(run, value);
       return { value };
     } catch (error) {

@@ -10,7 +10,7 @@ export interface Definition {
   state?: object;
   /** Raise it when the state or the view changes its shape. It is 1 by default. */
   version?: number;
-  /** Returns today's state for one that an earlier version has saved. For version 0, `saved` is the Buffer that plain handlers have saved. */
+  /** Converts a state that an earlier version has saved. For version 0, `saved` is the Buffer that plain handlers have saved. */
   migrate?(saved: any, version: number): object;
   /** Is like `migrate` for a state that a later version has saved. Without it, such a room does not load. */
   migrateBack?(saved: any, version: number): object;
