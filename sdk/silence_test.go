@@ -54,6 +54,7 @@ func (w *watchedClient) expectConnected(t *testing.T) {
 	}
 }
 
+// Proves rule 10.4.
 func TestClientLeavesASilentNode(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after func(*watchedClient) // the node falls silent between them

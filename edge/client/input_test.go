@@ -151,6 +151,8 @@ func TestHeaderLinesOfLaterRequestsAreCounted(t *testing.T) {
 }
 
 // Rule web.14: The node's timeouts close with a code that allows a reconnect.
+//
+// Proves rule untrusted.1.
 func TestSlowHandshakesEnd(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newFixture(t)
@@ -165,10 +167,13 @@ func TestSlowHandshakesEnd(t *testing.T) {
 			"half a hello":   {w.TCP, "TRK1", "TRK1"},
 			"half a connect": {w.TCP, string(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte("b")})[:30]), "TRK1"},
 		} {
-			conn := w.DialRaw(c.addr)
+			conn, began := w.DialRaw(c.addr), time.Now()
 			_, _ = io.WriteString(conn, c.bytes)
 			if b, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(b), c.want) {
 				t.Errorf("%s: got %q, %v", name, b, err)
+			}
+			if took := time.Since(began); took > 10*time.Second {
+				t.Errorf("%s: the connection stayed open for %v", name, took)
 			}
 		}
 		w.dial("/connect/" + testApp.String()).expectClose(wire.CodeGoingAway) // the client sends nothing, so the handshake times out

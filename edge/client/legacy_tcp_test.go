@@ -99,6 +99,16 @@ func TestLegacyTCP(t *testing.T) {
 			t.Errorf("then %q", got)
 		}
 	})
+	t.Run("backend silent, with the default wait", func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) {
+			w := newFixture(t, func(cfg *Config, _ *Deps, _ *fakeRouter) { cfg.FirstWait = Default().FirstWait })
+			c, began := w.DialRaw(w.TCP), time.Now()
+			_, _ = c.Write(hello.Append(nil))
+			if got := read(t, c, 1); got != "\x00" || time.Since(began) > 5*time.Second {
+				t.Errorf("first chunk %q after %v", got, time.Since(began))
+			}
+		})
+	})
 	for name, b := range map[string][]byte{
 		"short token": (&hathora.TCPHandshake{Token: []byte("short"), App: []byte(testApp.String())}).Append(nil),
 		"bad token":   (&hathora.TCPHandshake{Token: []byte(strings.Repeat("x", 40)), App: []byte(testApp.String())}).Append(nil),

@@ -180,7 +180,8 @@ func TestPageOutlivesItsNodes(t *testing.T) {
 	}
 }
 
-// A paused node keeps its connections open, so the client must detect the failure with a timeout.
+// A paused node keeps its connections open, so the client must detect the failure with a timeout. Its length is tested in fake
+// time, in sdk/js/test/client.test.js.
 func TestPageLeavesASilentNode(t *testing.T) {
 	w := newFixture(t, 2)
 	w.startEchoBackend()
@@ -188,12 +189,8 @@ func TestPageLeavesASilentNode(t *testing.T) {
 		globalThis.client = await join(options);
 		client.room.send("one");
 		await client.waitFor((event, text) => text === "one");`, nil)
-	began := time.Now()
 	w.nodes[0].Signal(syscall.SIGSTOP)
 	w.Run(`
 		client.room.send("two");
 		await client.waitFor((event, text) => text === "two");`, nil)
-	if took := time.Since(began); took > 3*time.Second+harness.Slack {
-		t.Errorf("the failover took %v", took)
-	}
 }

@@ -4,7 +4,6 @@ package compat
 
 import (
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -66,11 +65,7 @@ func TestTCPBackendThatNeverSpeaksFirst(t *testing.T) {
 	backend := a.startBackend(t, n, "store-1")
 	room, _, _ := a.newRoom(t, n)
 	p := a.joinTCP(t, n, room)
-	asked := time.Now()
 	p.expect(t, "\x00")
-	if waited := time.Since(asked); waited > 5*time.Second {
-		t.Errorf("connect() would have hung for %v", waited)
-	}
 	p.checkEcho(t, "hello")
 	harness.Check(t, p.conn.(*legacyclient.TCP).Pong())
 	p.checkEcho(t, "after the pong")

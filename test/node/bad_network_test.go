@@ -13,6 +13,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -74,12 +75,14 @@ func TestABackendSeesTheLagFromTheJoinOn(t *testing.T) {
 // Proves rule developers.3.
 func TestLagSparesTheAdminPortAndTheHandshakeOfATunnel(t *testing.T) {
 	t.Parallel()
-	n, app := harness.NewDev(t).Start(), harness.NewApp("lag")
-	harness.Check(t, n.AdminAPI().SetDevNetwork(t.Context(), admin.DevNetwork{LagMillis: 5000}))
-	start := time.Now()
-	app.StartBackend(t, sdk.Handlers{}, "ws://"+n.Client)
-	n.Backends(app)
-	if took := time.Since(start); took >= 2500*time.Millisecond {
-		t.Errorf("attaching and listing a backend took %v", took)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		n, app := harness.NewDev(t).Start(), harness.NewApp("lag")
+		harness.Check(t, n.AdminAPI().SetDevNetwork(t.Context(), admin.DevNetwork{LagMillis: 5000}))
+		start := time.Now()
+		app.StartBackend(t, sdk.Handlers{}, "ws://"+n.Client)
+		n.Backends(app)
+		if took := time.Since(start); took >= 2500*time.Millisecond {
+			t.Errorf("attaching and listing a backend took %v", took)
+		}
+	})
 }
