@@ -18,6 +18,7 @@ const yjsExample = "../../examples/yjs"
 
 // Proves rule 17.7.
 func TestYjsEditorsConvergeAfterTheServerIsKilled(t *testing.T) {
+	testenv.CountsMessages(t)
 	node, serverIP := harness.NewLocalDev(t).Start(), harness.NewIP()
 	url, browser := buildYjsPage(t, node), harness.StartBrowser(t)
 	startServer := func() *harness.Process {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,6 +27,7 @@ func startAlarmCluster(t testing.TB) harness.Cluster {
 // whole cluster.
 func TestAlarms(t *testing.T) {
 	t.Parallel()
+	testenv.CountsMessages(t)
 	nodes := startAlarmCluster(t)
 	var cases errgroup.Group // they mostly wait, so they need no places of -parallel
 	for _, sdk := range backendSDKs {

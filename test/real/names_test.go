@@ -27,6 +27,7 @@ const ordersPerApp, stepsPerOrder = 18, 7
 // kind, or gives a kind what other handlers have written. Stored content is never lost. A caller by name gets in, at the latest after
 // `trunkline store claim`.
 func TestNoOrderOfCallersBorrowsANameOrAKind(t *testing.T) {
+	testenv.CountsMessages(t)
 	// This test keeps both cores busy, so it does not run beside those that count ticks.
 	node := harness.NewServe(t).Start()
 	var apps sync.WaitGroup // they often wait, so they need no places of -parallel
