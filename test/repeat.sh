@@ -25,15 +25,21 @@ if [ -z "$folders" ]; then
 	exit 1
 fi
 
-status=0
+status=0 found=
+first_level=$(cut -d / -f 1 <<<"${RUN:-}") # -test.list does not know subtests
 for folder in $folders; do
 	[ $# -gt 0 ] || grep -qE 'synctest|clustertest|memnet|bubble|^\s*go \w|\.(Go|Serve|AfterFunc)\(|httptest\.New\w*Server' "$folder"/*.go || continue
 	share=$(($(cksum <<<"${folder#"$PWD"}" | cut -d ' ' -f 1) % 7 + 1))
 	[ $# -gt 0 ] || [ "${TRUNKLINE_DAY:-$share}" = $share ] || continue
 	go test "$tags" -c -o "$binary" "$folder"
-	result=ok SECONDS=0
+	[ -n "$(cd "$folder" && "$binary" -test.list "${first_level:-Test}")" ] || continue
+	found=1 result=ok SECONDS=0
 	seq "$times" | xargs -P $((2 * $(nproc))) -I {} bash -c 'run "$@"' run "$folder" || result=FAIL status=1
 	printf '%s\t%s\t%d runs in %ds\n' $result "${folder#"$PWD"/}" "$times" $SECONDS
 	[ $result = ok ] || echo "To repeat only this package: make repeat PACKAGES=.${folder#"$PWD"} REPEAT=$times${RUN:+ RUN=$RUN}"
 done
+if [ -z "$found" ]; then
+	echo "No test of these packages matches RUN=${RUN:-}." >&2
+	exit 1
+fi
 exit $status
