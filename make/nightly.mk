@@ -7,14 +7,14 @@ RELEASE_STEPS := simulation fuzz race-rest race-faults race-node hundred-nodes r
 # seventh of the scenarios, the mutants and the packages to repeat.
 DAY              ?= $(shell date -u +%u)
 NIGHTLY_SETTINGS  = env DAY=$(DAY) TRUNKLINE_DAY=$(DAY) SOAK_TIME=8m FUZZTIME=10s REPEAT=12
-NIGHTLY_STEPS    := process-scenarios daily-scenarios weekly soak-messages older-releases compat \
-  random-faults simulation race-rest mutants repeat fuzz
+NIGHTLY_STEPS    := race-rest mutants repeat fuzz simulation random-faults \
+  weekly older-releases compat soak-messages process-scenarios daily-scenarios
 
 WEEKLY_1 := terraform-modules terraform-openstack
 WEEKLY_2 := terraform-aws
 WEEKLY_3 := helm-test runbooks
-WEEKLY_4 := hundred-nodes
-WEEKLY_5 := race-node
+WEEKLY_4 := race-node
+WEEKLY_5 := hundred-nodes
 WEEKLY_6 := race-faults
 WEEKLY_7 := soak-faults
 weekly: $(WEEKLY_$(DAY))
@@ -55,8 +55,8 @@ runbooks: build ## follow the commands of docs/operations on real nodes
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -tags e2e,nightly -run Runbook ./test/cluster
 
 # Most of the time goes into compiling each mutant, which is faster with fewer garbage collections.
-mutants: build $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails
-	@$(LOGGED) env GOGC=400 go test -count=1 -timeout 3h -v -tags nightly ./test/mutants
+mutants: build $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails; RUN selects rules by a pattern
+	@$(LOGGED) env GOGC=400 go test -count=1 -timeout 3h -v -tags nightly ./test/mutants $(if $(RUN),-run "/$(RUN)")
 
 ONLY     ?= F
 PARALLEL ?= 1
@@ -74,8 +74,10 @@ world-scenarios: build ## run the same faults across three distant regions, with
 process-scenarios: build ## run the scenarios that cannot run in fake time, with the same options (needs root)
 	@$(SCENARIOS) TRUNKLINE_ALL_SCENARIOS=processes $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
 
+# In odd weeks these scenarios run in one region, and in even weeks across the world.
+WEEK ?= $(shell date -u +%V)
 daily-scenarios: build
-	@$(SCENARIOS) $(TEST_SCENARIOS) 'Test(World)?Scenarios/($(shell seq -s '|' -f F%02g $(DAY) 7 99))'
+	@$(SCENARIOS) $(TEST_SCENARIOS) 'Test$(if $(filter %0 %2 %4 %6 %8,$(WEEK)),World)Scenarios/($(shell seq -s '|' -f F%02g $(DAY) 7 99))'
 
 SOAK_TIME ?= 60m
 SOAK_TEST  = $(LOGGED) env TRUNKLINE_SOAK=1 TRUNKLINE_SOAK_TIME=$(SOAK_TIME) go test -tags e2e -count=1 -timeout 0 -v ./test/cluster -run

@@ -87,7 +87,7 @@ func (m mutant) goTest(t *testing.T, args ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	test := exec.Command("go", append([]string{"test", "-overlay", m.writeOverlay(t, root)}, args...)...)
+	test := exec.Command("go", append([]string{"test", "-failfast", "-overlay", m.writeOverlay(t, root)}, args...)...)
 	test.Dir = root
 	out, _ := test.CombinedOutput()
 	return string(out)
