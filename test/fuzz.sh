@@ -10,8 +10,9 @@ fuzz() { # FOLDER TARGET
 	echo "=== fuzz $2 ($1, $time)"
 	out=$(cd "$1" && "$build/$1.test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$time" -test.fuzzminimizetime 10x \
 		-test.parallel 1 -test.fuzzcachedir "$build/$1" 2>&1) && return
+	if grep -q "context deadline exceeded" <<<"$out" && ! grep -q "Failing input written" <<<"$out"; then return; fi
 	echo "$out"
-	! grep -q "Failing input written" <<<"$out" && grep -q "context deadline exceeded" <<<"$out"
+	return 1
 }
 export -f fuzz
 
