@@ -116,7 +116,9 @@ var pauseFaults = map[string]randomFault{
 var diskFaults = map[string]randomFault{
 	"slow disk": func(r *rig, n *harness.Node, _ string) func() {
 		r.affectNode(n, atSilentNode)
-		return r.disturbSyncs(n, syncFault{delay: r.between(100*time.Millisecond, 2*time.Second)})
+		// Another fault may have cut the node off, so that it has nothing to write.
+		_, repair := r.injectSyncFault(n, syncFault{delay: r.between(100*time.Millisecond, 2*time.Second)})
+		return repair
 	},
 }
 
