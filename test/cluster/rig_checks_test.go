@@ -38,7 +38,7 @@ type checker struct {
 	epochs   map[string]map[uint64]*epochSummary
 	leases   map[uint64]*leaseSummary
 	victims  map[string]bool // nodes
-	faulty   map[string]bool // the backends that have a fault or no store in this run
+	faulty   map[string]bool // the backends that have had a fault, a faulty node or no store in this run
 	longest  map[group]time.Duration
 	timings  map[string][]time.Duration // one entry for each run
 	counts   map[string]int             // by Op
@@ -104,8 +104,11 @@ func (k *checker) record(e event) {
 	switch e.Op {
 	case "attached":
 		k.owners[e.Backend] = e.Node
-	case "detached", "killed":
+	case "detached":
 		delete(k.owners, e.Backend)
+	case "killed":
+		delete(k.owners, e.Backend)
+		k.faulty[e.Backend] = true
 	case "blocked":
 		k.lastBlocked = e.Backend
 	case "alarm survived":
@@ -152,6 +155,12 @@ func (k *checker) recordVictim(e event) {
 	if e.Backend != "" {
 		k.faulty[e.Backend] = true
 	}
+	for backend, node := range k.owners {
+		if node == e.Node {
+			k.faulty[backend] = true
+		}
+	}
+
 	for _, c := range k.clients {
 		switch {
 		case e.Node != "" && c.node == e.Node:
