@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -52,11 +53,16 @@ func TestFakeTimeRandomFaults(t *testing.T) {
 			}
 
 			for seed := first; (seed < first+count || time.Now().Before(until)) && !t.Failed(); seed++ {
-				t.Logf("TRUNKLINE_SEED=%d", seed) // the last one reproduces a failure
-				bubble.Test(t, func(t *testing.T) {
-					runScenario(newScenarioWith(t, fakeTime{}, seed, where.voters, where.others), overlappingFaults, where)
-				})
+				// As a subtest, a failure is reported without the output of the seeds that have passed.
+				t.Run(fmt.Sprint(seed), func(t *testing.T) { runSeed(t, seed, where) })
 			}
 		})
 	}
+}
+
+func runSeed(t *testing.T, seed uint64, where layout) {
+	t.Logf("TRUNKLINE_SEED=%d", seed)
+	bubble.Test(t, func(t *testing.T) {
+		runScenario(newScenarioWith(t, fakeTime{}, seed, where.voters, where.others), overlappingFaults, where)
+	})
 }
