@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -109,6 +110,7 @@ func TestPageOutlivesItsNodeByWebTransport(t *testing.T) {
 		globalThis.client = await join({ ...options, unreliable: true });
 		client.room.send("one");
 		await client.waitFor((event, text) => text === "one");`, nil)
+	began := time.Now()
 	w.nodes[0].Kill()
 	var moved struct{ Node, Transport string }
 	w.Run(`
@@ -117,5 +119,8 @@ func TestPageOutlivesItsNodeByWebTransport(t *testing.T) {
 		return (await client.waitFor((event) => event === "moved")).values[0];`, &moved)
 	if moved.Transport != "webtransport" || moved.Node != "http://"+w.nodes[1].Client {
 		t.Errorf("the page moved to %+v", moved)
+	}
+	if took := time.Since(began); took > 3*time.Second+harness.Slack {
+		t.Errorf("the failover took %v", took)
 	}
 }

@@ -82,9 +82,12 @@ func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	r := startRecorder(t, all[1])
 	client := r.join(t, all[1], "quic://"+all[0].Client, "quic://"+all[2].Client)
 	r.sendDuringFault(t, client, func() {
-		all[0].Kill()
+		killed := all[0].Kill()
 		if c := harness.WaitNext(t, "another connection", &client.Connects); c.Addr != "quic://"+all[2].Client || !c.Resumed {
 			t.Errorf("connected to %+v, want a resumed session at n3", c)
+		}
+		if took := time.Since(killed); took > 3*time.Second {
+			t.Errorf("reconnecting took %v, want at most 3s", took)
 		}
 	})
 }
