@@ -80,6 +80,33 @@ func TestEachCheckRejectsADoctoredHistory(t *testing.T) {
 	}
 }
 
+func TestClientMayBeSentAwayOnlyIfNoBackendCanLoadItsRoom(t *testing.T) {
+	lostStore := event{Op: "lost store", Backend: "b1"}
+	killed := event{Op: "killed", Backend: "b2"}
+	cutOff := event{Op: "victim", Node: "n3", N: int(atSilentNode)}
+	for name, tc := range map[string]struct {
+		faults   []event
+		accepted bool
+	}{
+		"each backend has a fault":  {[]event{lostStore, killed, cutOff}, true},
+		"one backend is healthy":    {[]event{lostStore, killed}, false},
+		"no store has failed":       {[]event{{Op: "killed", Backend: "b1"}, killed, cutOff}, false},
+		"the cluster has recovered": {[]event{lostStore, killed, cutOff, {Op: "recovered"}}, false},
+	} {
+		k := newChecker()
+		k.record(event{Op: "attached", Backend: "b3", Node: "n3"})
+		k.record(event{Op: "connected", User: "ann", Node: "n1"})
+		for _, fault := range tc.faults {
+			k.record(fault)
+		}
+
+		k.record(event{Op: "disconnected", User: "ann", Text: `1011: "the backend cannot use its store; try again"`})
+		if (len(k.problems) == 0) != tc.accepted {
+			t.Errorf("%s: problems = %q, want accepted = %v", name, k.problems, tc.accepted)
+		}
+	}
+}
+
 func TestLeakedResourcesAreRejected(t *testing.T) {
 	before := resources{goroutines: 260, files: 96, serving: 3}
 	for after, want := range map[resources]bool{{300, 110, 3}: true, {300, 110, 4}: false, {500, 110, 3}: false, {300, 200, 3}: false} {

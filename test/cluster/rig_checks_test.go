@@ -46,6 +46,7 @@ type checker struct {
 
 	lastBlocked string          // the backend that blockingMessage has stopped last
 	survivors   map[string]bool // the rooms whose crashing alarm has run to its end
+	storeFailed bool            // whether a backend has lost its store in this run
 }
 
 type clientSummary struct {
@@ -138,7 +139,9 @@ func (k *checker) record(e event) {
 		}
 		clear(k.victims)
 		clear(k.faulty)
+		k.storeFailed = false
 	case "lost store":
+		k.storeFailed = true
 		k.faulty[e.Backend] = true
 	case "split vote":
 		k.splitVote = true
@@ -178,7 +181,8 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 		c.node = e.Node
 	case "disconnected":
 		asked := (c.mayMove || k.mayAsk || k.splitVote) && strings.Contains(e.Text, "code 1001")
-		noneCanLoad := len(k.faulty) == len(backendNames) && strings.Contains(e.Text, `1011: "the backend cannot use its store`)
+		noneCanLoad := k.storeFailed && len(k.faulty) == len(backendNames) &&
+			strings.Contains(e.Text, `1011: "the backend cannot use its store`)
 		if !k.victims[c.node] && !asked && !noneCanLoad {
 			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
 		}
