@@ -4,18 +4,27 @@ package mutants
 
 import (
 	"hash/crc32"
+	"log"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
-// With TRUNKLINE_DAY, from 1 to 7, only a seventh of the mutants run.
+// With TRUNKLINE_DAY, from 1 to 7, only a seventh of the mutants run. With TRUNKLINE_RULE, only those run whose rule has that text.
 func TestMain(m *testing.M) {
 	if day, err := strconv.Atoi(os.Getenv("TRUNKLINE_DAY")); err == nil {
 		runsToday = func(m mutant) bool { return m.isDue(day) }
-		scriptMutants = slices.DeleteFunc(scriptMutants, func(m mutant) bool { return !runsToday(m) })
 	}
+	if text := os.Getenv("TRUNKLINE_RULE"); text != "" {
+		runsToday = func(m mutant) bool { return strings.Contains(m.rule, text) }
+	}
+	if !slices.ContainsFunc(slices.Concat(allMutants, modelMutants, simulatedRequestMutants, scriptMutants), runsToday) {
+		log.Fatal("no mutant is selected; check the text of its rule")
+	}
+
+	scriptMutants = slices.DeleteFunc(scriptMutants, func(m mutant) bool { return !runsToday(m) })
 	m.Run()
 }
 
