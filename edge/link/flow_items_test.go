@@ -50,6 +50,28 @@ func TestLinkWritesGoldenBytes(t *testing.T) {
 	}
 }
 
+// quitter closes its flow at the first batch, and then fails.
+type quitter struct {
+	*inbox
+	flow *Flow
+}
+
+func (q *quitter) Receive([]byte) error {
+	q.flow.Close()
+	return errors.New("closed")
+}
+
+func TestErrorOfAFlowThatIsAlreadyClosedIsNoFault(t *testing.T) {
+	l, link := unstartedLink(t, refuseAll, nil)
+	receiver := &quitter{inbox: newInbox("q")}
+	receiver.flow = link.openFlow(7, 3, receiver)
+
+	link.handleFrames(receiver.flow.id, dataFrame("hi"))
+	if ends, faults := len(receiver.ended), l.stats.Faults.Load(); ends != 0 || faults != 0 || link.flowCount() != 0 {
+		t.Errorf("%d ends, %d faults and %d flows, want none", ends, faults, link.flowCount())
+	}
+}
+
 func TestLinkParsesSplitInput(t *testing.T) {
 	b, err := hex.DecodeString(golden)
 	if err != nil {
