@@ -35,6 +35,7 @@ test("a response leaves after its commit, which waiting requests share, and a GE
   assert.equal((await ask("GET", "/", key("ignored"))).body, "0");
   const responses = [key("a"), key("a"), {}].map((options) => send("POST", "/", options));
   await until(() => commits.length);
+  await new Promise(setImmediate); // a response that did not wait would be written by now
   assert.deepEqual(responses.flatMap((response) => response.messages()), []);
   commits.pop()();
   assert.deepEqual(await Promise.all(responses.map((response) => response.ended().then(({ body }) => body))), ["1", "1", "2"]);
