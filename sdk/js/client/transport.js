@@ -53,7 +53,7 @@ export async function openWebSocket(node, app, Socket, signal) {
   const pipe = {
     transport: "websocket", onbytes() {}, onend() {}, close: () => ws.close(),
     waiting: () => ws.bufferedAmount ?? 0, // React Native does not count
-    write: (b) => ws.send(/** @type {Uint8Array<ArrayBuffer>} */ (b)),
+    write: (b) => ws.readyState > 1 || ws.send(/** @type {Uint8Array<ArrayBuffer>} */ (b)), // a browser logs each write to a closing socket
   };
   ws.onmessage = ({ data }) => pipe.onbytes(data.buffer ? data : new Uint8Array(data));
   await open(new Promise((resolve, reject) => {
@@ -121,7 +121,7 @@ async function tryWebTransport(node, app, signal, answer, hash) {
       stream.write(b).then(() => waiting -= b.length, () => {});
     },
     datagram(b) {
-      if (Number(datagrams.desiredSize) > -MAX_DATAGRAMS) datagrams.write(b).catch(() => {});
+      if (/** @type {number} */ (datagrams.desiredSize) > -MAX_DATAGRAMS) datagrams.write(b).catch(() => {});
     },
     close() {
       const timer = setTimeout(() => session.close(), OPEN_TIME); // a silent node never confirms the end of the stream
