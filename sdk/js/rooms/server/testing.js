@@ -75,12 +75,14 @@ class KitConnection {
   /** The messages that were sent before the join. @type {string[]} */
   #early = [];
   #joining;
+  #join;
+  #link;
 
-  /** @param {Promise<Player>} joining @param {Link} link */
-  constructor(joining, link) {
-    this.#joining = joining.then((player) => this.#attach(player, link), (error) => {
-      link.end(error instanceof CloseError ? error.code : 1006, error.message);
-    });
+  /** @param {() => Promise<Player>} join @param {Link} link */
+  constructor(join, link) {
+    this.#join = join;
+    this.#link = link;
+    this.#joining = this.#connect();
   }
 
   /** @param {string} text */
@@ -94,16 +96,27 @@ class KitConnection {
     await this.#player?.leave();
   }
 
-  /** @param {Player} player @param {Link} link */
-  #attach(player, link) {
+  #connect() {
+    return this.#join().then((player) => this.#attach(player), (error) => this.#onClose(error instanceof CloseError ? error.code : 1006, error.message));
+  }
+
+  /** Like a page, it comes back when the room says so, whether during the join or later. @param {number} code @param {string} reason */
+  #onClose(code, reason) {
+    this.#player = undefined;
+    if (code !== TRY_LATER || this.#link.isClosing) return this.#link.end(code, reason);
+    this.#link.noteConnection(false, undefined);
+    this.#link.sync();
+    this.#joining = sleep(RETRY_MS).then(() => this.#connect());
+  }
+
+  /** @param {Player} player */
+  #attach(player) {
+    const link = this.#link;
     this.#player = player;
     player.on("message", (message) => link.receive(String(message)));
     player.on("gap", () => link.sync());
     player.on("lost", () => link.sync());
-    player.on("close", ({ code, message }) => {
-      this.#player = undefined;
-      link.end(code, message);
-    });
+    player.on("close", ({ code, message }) => this.#onClose(code, message));
     link.noteConnection(true, undefined);
     for (const message of player.received) link.receive(String(message)); // events of `join` may have come first
     for (const text of this.#early.splice(0)) player.post(text);
@@ -143,7 +156,7 @@ export class TestGame {
       version,
       dial: (room) => (link) => {
         this.#links.add(link);
-        return new KitConnection(this.#join(room, user), link);
+        return new KitConnection(() => this.app.join(room, user), link);
       },
       call: (link, name, input) => this.#finish(`the call ${name}`, link.call(name, input)),
     });
@@ -186,18 +199,6 @@ export class TestGame {
     const { value, refused } = await this.#finish("the function", running);
     if (refused) throw new Error(`run a function in room ${nameOf(kind, id)}: ${refused}`);
     return /** @type {Awaited<T>} */ (value);
-  }
-
-  /** Like a page, it waits for a deleted room to make way. @param {string} room @param {User} user */
-  async #join(room, user) {
-    for (;;) {
-      try {
-        return await this.app.join(room, user);
-      } catch (error) {
-        if (!(error instanceof CloseError) || error.code !== TRY_LATER) throw error;
-      }
-      await sleep(RETRY_MS);
-    }
   }
 
   /** Waits for a step, and then for the views. @template T @param {string} what @param {Promise<T>} step */

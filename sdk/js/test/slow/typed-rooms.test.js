@@ -251,6 +251,21 @@ test("pages that come before the post that creates their room wait for it, and t
   await assert.rejects(stranger.end(), { code: "no-seat" });
 });
 
+test("a user of the kit comes back like a page if the room sends her away after her join", async (t) => {
+  let joins = 0;
+  class Shy extends Room {
+    view() { return "welcome"; }
+    create = call(() => {});
+    join() {
+      if (this.user === "bob" && ++joins === 1) throw new Error("not yet");
+    }
+  }
+  const game = await start(t, { shy: Shy }, { allowFailures: true }), bob = game.as("bob").shy("1");
+  await game.app.join("shy:1", "eve"); // Bob's session now waits for the room too
+  await game.as("ann").shy("1").create();
+  assert.deepEqual([await bob.joined, joins], ["welcome", 2]);
+});
+
 test("a made-up name is not found, and leaves no room in the store", async (t) => {
   const { game, ann } = await startClub(t), match = ann.match("made-up");
   await assert.rejects(match.end(), { code: "not-found" });
