@@ -22,6 +22,7 @@ const confirmInterval = 10 * time.Millisecond
 // The majority is one of the latest configuration. Raft changes one voter at a time, so that majority overlaps those of the
 // configurations before and after it. A leadership transfer is an election like any other.
 func (r *Replica) ConfirmLeadership(ctx context.Context, term uint64) error {
+	r.leaders.Record(term, r.cfg.Now())
 	round := r.answers.nextRound()
 	for {
 		confirmed := r.answers.confirm(r.Servers(), r.cfg.ID, term, round)

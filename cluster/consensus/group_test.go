@@ -26,10 +26,12 @@ func runWithFakeClock(t *testing.T, test func(t *testing.T)) {
 }
 
 func fastTiming() Timing {
-	return Timing{400 * time.Millisecond, 400 * time.Millisecond, 400 * time.Millisecond, 1600 * time.Millisecond, 0}
+	return Timing{400 * time.Millisecond, 400 * time.Millisecond, 400 * time.Millisecond, 1600 * time.Millisecond, 0, 0}
 }
 
-func stableTiming() Timing { return Timing{time.Second, time.Second, time.Second, 4 * time.Second, 0} }
+func stableTiming() Timing {
+	return Timing{time.Second, time.Second, time.Second, 4 * time.Second, 0, 0}
+}
 
 // group is a cluster of replicas, each on its own host in memory.
 type group struct {

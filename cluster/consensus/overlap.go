@@ -20,8 +20,8 @@ type overlapFilter struct {
 	currentTerm  func() uint64
 }
 
-// run passes requests from in to out until ctx ends.
-func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- raft.RPC) {
+// run passes requests from in to out until ctx ends. It first shows each one to note.
+func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- raft.RPC, note func(raft.RPC)) {
 	for {
 		var rpc raft.RPC
 		select {
@@ -29,6 +29,7 @@ func (f overlapFilter) run(ctx context.Context, in <-chan raft.RPC, out chan<- r
 		case <-ctx.Done():
 			return
 		}
+		note(rpc)
 		switch req := rpc.Command.(type) {
 		case *raft.AppendEntriesRequest:
 			f.adapt(req)

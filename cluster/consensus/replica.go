@@ -23,10 +23,9 @@ import (
 
 // Timing holds raft's timeouts. Raft requires LeaderLease <= Heartbeat <= Election.
 type Timing struct {
-	// Heartbeat is the silence after which a follower gives up its leader. Raft checks that at random intervals, so a follower needs
-	// up to three times as long.
+	// Heartbeat is the silence after which a voter gives up its leader. A non-voter needs up to three times as long.
 	Heartbeat time.Duration
-	// Election is the shortest time after which a candidate tries again. The first request for a vote takes four round trips, because it
+	// Election is the shortest time after which a candidate tries again. The first request for a vote takes four round trips if it
 	// needs a new connection.
 	Election time.Duration
 	// LeaderLease is the time without a majority after which a leader steps down.
@@ -35,6 +34,8 @@ type Timing struct {
 	Request time.Duration
 	// Transfer, if it exceeds Election, is the time in which a successor must catch up and receive the request to stand.
 	Transfer time.Duration
+	// Ping, unless it is 0, is the interval at which the voters test their idle connections to each other.
+	Ping time.Duration
 }
 
 // OneRegion returns the timing for voters a few milliseconds apart.
@@ -46,7 +47,9 @@ func OneRegion() Timing {
 // leader that has not reached them for that time steps down anyway.
 func MultiRegion() Timing {
 	const silence = 1500 * time.Millisecond
-	return Timing{Heartbeat: silence, Election: silence, LeaderLease: silence, Request: 10 * time.Second, Transfer: 2500 * time.Millisecond}
+	return Timing{
+		Heartbeat: silence, Election: silence, LeaderLease: silence, Request: 10 * time.Second, Transfer: 2500 * time.Millisecond, Ping: 5 * time.Second,
+	}
 }
 
 // Config configures a Replica.
@@ -104,6 +107,9 @@ type Replica struct {
 	appends        contactTracker // without heartbeats, which a follower answers even while its disk hangs
 	preVotes       contactTracker // when each voter last asked for a pre-vote
 	answers        answerTracker
+	leaders        LeaderContacts
+	candidacy      candidacy
+	reloading      sync.Mutex // serializes the changes of raft's configuration
 	counts         metrics.RaftEvents
 	activeRestores atomic.Int32
 
@@ -126,6 +132,7 @@ func New(cfg Config, table *placement.Table) (*Replica, error) {
 		cfg.Now = time.Now
 	}
 	r := &Replica{cfg: cfg, fsm: newFSM(table, cfg.SnapshotBytes), stopped: make(chan struct{})}
+	r.candidacy = candidacy{isStanding: r.isStanding, timeout: r.electionTimeout}
 	if err := r.openStores(); err != nil {
 		return nil, err
 	}
@@ -147,6 +154,21 @@ func (r *Replica) raftConfig() *raft.Config {
 	c.NoLegacyTelemetry = true
 	c.Logger = newRaftLogger(r.cfg.Log)
 	return c
+}
+
+// reload applies the changes to raft's configuration, one after another.
+func (r *Replica) reload(changes ...func(*raft.ReloadableConfig)) error {
+	r.reloading.Lock()
+	defer r.reloading.Unlock()
+	rf := r.raft.Load()
+	for _, change := range changes {
+		conf := rf.ReloadableConfig()
+		change(&conf)
+		if err := rf.ReloadConfig(conf); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // After a snapshot, the log retains up to SnapshotBytes of its newest entries, so that a follower can catch up from a short

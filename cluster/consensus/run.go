@@ -28,6 +28,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	var helpers sync.WaitGroup
 	helpers.Go(func() { r.snapshotLoop(ctx) })
 	helpers.Go(func() { r.proposeWhenIdle(ctx) })
+	helpers.Go(func() { r.keepVotersConnected(ctx) })
 	err := r.runWatchdog(ctx, &helpers)
 	cancel()
 	return errors.Join(err, r.shutdown(&helpers))
@@ -35,6 +36,7 @@ func (r *Replica) Run(ctx context.Context) error {
 
 func (r *Replica) start() (err error) {
 	conf := r.raftConfig()
+	r.leaders.Record(0, r.cfg.Now())
 	r.trans = newTransport(r, conf.Logger)
 	logs := &guardedLog{LogStore: r.logs, abort: r.abort, lastSnapshot: r.lastSnapshot}
 	defer func() {
@@ -78,6 +80,7 @@ func (r *Replica) observe(o *raft.Observation) bool {
 		r.leadership.Broadcast()
 	case raft.RequestPreVoteRequest:
 		r.preVotes.record(raft.ServerID(o.ID), r.cfg.Now())
+		r.candidacy.noteRival(o)
 	case raft.LeaderObservation:
 		if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.IsOnlyVoter() {
 			r.Fail(ErrStaleLog)
@@ -172,9 +175,8 @@ func (r *Replica) snapshotLoop(ctx context.Context) {
 func (r *Replica) takeSnapshot() {
 	began, rf := r.cfg.Now(), r.raft.Load()
 	if r.log != nil {
-		conf := rf.ReloadableConfig()
-		conf.TrailingLogs = r.log.trailingEntries(r.cfg.SnapshotBytes)
-		if err := rf.ReloadConfig(conf); err != nil {
+		trailing := r.log.trailingEntries(r.cfg.SnapshotBytes)
+		if err := r.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 			r.cfg.Log.Error("cannot set the number of trailing log entries", "err", err)
 		}
 	}

@@ -29,6 +29,9 @@ type transport struct {
 	filtered chan raft.RPC // the other replicas' requests that have passed the filter
 	isVoter  func(raft.ServerID) bool
 
+	candidacy   *candidacy
+	noteRequest func(raft.RPC)
+
 	handedOver *atomic.Uint64
 	roundTrips roundTripTracker
 
@@ -41,6 +44,7 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 	t := &transport{
 		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, isVoter: r.isVoter,
 		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver, filtered: make(chan raft.RPC),
+		candidacy: &r.candidacy, noteRequest: r.noteRequest,
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: r.cfg.Timing.Request, Logger: log,
@@ -54,7 +58,7 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.filtered }
 
 // filterRequests starts to pass the requests of other replicas through f to Consumer. They wait until then.
 func (t *transport) filterRequests(f overlapFilter) {
-	t.stream.receivers.Go(func() { f.run(t.stream.ctx, t.NetworkTransport.Consumer(), t.filtered) })
+	t.stream.receivers.Go(func() { f.run(t.stream.ctx, t.NetworkTransport.Consumer(), t.filtered, t.noteRequest) })
 }
 
 // AppendEntries sends a request to a follower. If replication fails, it waits for the follower's next successful heartbeat
@@ -181,9 +185,12 @@ func (r *Replica) WasHandedOver(term uint64) bool { return r.handedOver.Load() =
 
 // timeoutNow asks a voter to start an election immediately.
 func (t *transport) timeoutNow(to string) error {
+	return t.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &raft.TimeoutNowRequest{RPCHeader: t.header()}, &raft.TimeoutNowResponse{})
+}
+
+func (t *transport) header() raft.RPCHeader {
 	self := []byte(t.stream.cfg.ID)
-	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
-	return t.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &raft.TimeoutNowRequest{RPCHeader: head}, &raft.TimeoutNowResponse{})
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
 }
 
 var errWrongReplica = errors.New("connection is addressed to a different replica")

@@ -2,10 +2,13 @@ package consensus
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 )
@@ -30,6 +33,9 @@ const (
 	// electionSyncs exceeds the syncs that an election waits for: six on the candidate, and then six on a voter.
 	electionSyncs      = 14
 	maxElectionTimeout = 10 * time.Second
+	// standBackElections is the number of election timeouts for which a former leader stands back. The others may still hear it for one
+	// of them, give it up after another, and vote in the third.
+	standBackElections = 3
 )
 
 // proposeWhenIdle proposes empty entries on an idle leader, so that a hung disk shows on the leader and on its followers. It
@@ -62,6 +68,8 @@ func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) erro
 			w.fitElectionTimeout()
 			w.handOverIfStalled()
 			w.takeOverIfStalled()
+			w.giveUpSilentLeader()
+			w.standBackAfterLeading()
 		}
 	}
 }
@@ -74,6 +82,7 @@ type watchdog struct {
 	helpers      *sync.WaitGroup
 	warned       bool // the current slow write has been logged
 	lastCheck    time.Time
+	awakeSince   time.Time // the end of the last pause of the process
 	lastHandOver time.Time
 	lastIndex    uint64
 	waitingSince time.Time // since then, this follower has had a leader, an idle disk and no new entry
@@ -84,7 +93,7 @@ func (w *watchdog) detectPause() {
 	if time.Since(w.lastCheck) > pauseThreshold {
 		w.replica.disk.restart()
 		w.replica.progress.restart()
-		w.waitingSince = time.Now()
+		w.waitingSince, w.awakeSince = time.Now(), time.Now()
 	}
 	w.lastCheck = time.Now()
 }
@@ -113,16 +122,52 @@ func (w *watchdog) patience() time.Duration {
 
 // fitElectionTimeout gives an election the time to store its votes. On slow disks, every election would otherwise time out.
 func (w *watchdog) fitElectionTimeout() {
-	r, rf := w.replica, w.replica.raft.Load()
+	r := w.replica
 	want := max(r.cfg.Timing.Election, w.electionDelay())
 	if r.IsLeader() { // a leader uses this timeout only as the deadline of a transfer
 		want = max(want, r.cfg.Timing.Transfer)
 	}
-	if conf := rf.ReloadableConfig(); conf.ElectionTimeout != want {
-		conf.ElectionTimeout = want
-		if err := rf.ReloadConfig(conf); err != nil {
-			r.cfg.Log.Error("cannot set the election timeout", "err", err)
+	if err := r.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = want }); err != nil {
+		r.cfg.Log.Error("cannot set the election timeout", "err", err)
+	}
+}
+
+// giveUpSilentLeader has raft check its leader once that has been silent for the heartbeat timeout. Raft's own check comes at random,
+// up to twice that time later, and a voter refuses all votes until then. Raft checks at once whenever its timeout gets shorter.
+//
+// This causes no election that would not come anyway, because a leader steps down if a majority has not heard it for that time.
+func (w *watchdog) giveUpSilentLeader() {
+	r := w.replica
+	timeout, silence := r.cfg.Timing.Heartbeat, r.cfg.Now().Sub(r.leaders.Before(math.MaxUint64))
+	leader, known := r.Leader()
+	if !known || leader == r.cfg.ID || min(silence, time.Since(w.awakeSince)) <= timeout || !r.isVoter(raft.ServerID(r.cfg.ID)) {
+		return
+	}
+	extend := func(by time.Duration) func(*raft.ReloadableConfig) {
+		return func(c *raft.ReloadableConfig) {
+			c.HeartbeatTimeout += by
+			c.ElectionTimeout += by
 		}
+	}
+	if err := r.reload(extend(time.Millisecond), extend(-time.Millisecond)); err != nil {
+		r.cfg.Log.Error("cannot set the heartbeat timeout", "err", err)
+	}
+}
+
+// standBackAfterLeading lets the other voters go first after this replica has lost the leadership, if they can elect a leader alone.
+// Its log is the longest, so it would often win again, although its own lines may be the cause.
+func (w *watchdog) standBackAfterLeading() {
+	r := w.replica
+	leader, known := r.Leader()
+	if !known {
+		return
+	}
+	since, wait := r.cfg.Now().Add(-r.cfg.Timing.Request), time.Duration(0)
+	if isMajority(r.Servers(), func(id string) bool { return id != r.cfg.ID && r.LastAck(id).After(since) }) {
+		wait = standBackElections * r.cfg.Timing.Election
+	}
+	if leader != r.cfg.ID || r.IsLeader() { // LastAck knows nothing once the leadership has ended
+		r.candidacy.standBack(wait)
 	}
 }
 

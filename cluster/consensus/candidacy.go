@@ -1,0 +1,115 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// A candidacy times this replica's pre-votes, so that the voters, which give up a silent leader together, elect another in one round.
+// It only repeats and delays pre-votes. They change no state, so it cannot affect Raft's safety.
+type candidacy struct {
+	isStanding func(term uint64) bool // whether this replica still wants pre-votes for the term
+	timeout    func() time.Duration   // raft's current election timeout
+
+	mu       sync.Mutex
+	round    *raft.RequestPreVoteRequest // raft sends one request to all voters of a round
+	earliest time.Time                   // this replica asks for no pre-vote before then
+	rivals   map[string]rival            // by ID
+}
+
+// A rival is another voter that has asked for a pre-vote.
+type rival struct {
+	request raft.RequestPreVoteRequest
+	askedAt time.Time
+}
+
+// noteRival records another voter's request.
+func (c *candidacy) noteRival(request raft.RequestPreVoteRequest) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.rivals == nil {
+		c.rivals = map[string]rival{}
+	}
+	c.rivals[string(request.ID)] = rival{request, time.Now()}
+}
+
+// standBack lets the other voters try first.
+func (c *candidacy) standBack(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.earliest = time.Now().Add(d)
+}
+
+// askForPreVote calls ask until one voter has granted the request, or the round is over. Raft asks once in a round, but a voter
+// refuses for as long as it has not given up the leader itself, and a pooled connection may be broken.
+func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse, ask func() error) error {
+	if !chans.Sleep(ctx, c.joinRound(request)) {
+		return ctx.Err()
+	}
+	var err error
+	for pause := c.timeout() / 20; c.isInRound(request); pause = min(2*pause, c.timeout()/4) {
+		err = ask()
+		if err == nil && response.Granted && c.hasBetterRival(request) {
+			chans.Sleep(ctx, c.timeout()/2) // if both stood now, each would vote for itself
+		}
+		if err == nil && (response.Granted || response.Term > request.Term) {
+			return nil
+		}
+		if !chans.Sleep(ctx, pause) {
+			break
+		}
+	}
+	return err
+}
+
+// joinRound makes the request that of the current round, and returns how long it must wait.
+func (c *candidacy) joinRound(request *raft.RequestPreVoteRequest) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.round = request
+	return time.Until(c.earliest)
+}
+
+func (c *candidacy) isInRound(request *raft.RequestPreVoteRequest) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.round == request && c.isStanding(request.Term)
+}
+
+// hasBetterRival reports whether a voter has just asked that has a newer log than own, or the same log and a smaller ID.
+func (c *candidacy) hasBetterRival(own *raft.RequestPreVoteRequest) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, r := range c.rivals {
+		order := cmp.Or(
+			cmp.Compare(r.request.LastLogTerm, own.LastLogTerm), cmp.Compare(r.request.LastLogIndex, own.LastLogIndex), cmp.Compare(string(own.ID), id),
+		)
+		if order > 0 && time.Since(r.askedAt) < c.timeout() {
+			return true
+		}
+	}
+	return false
+}
+
+// RequestPreVote leaves the timing to the candidacy.
+func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return t.candidacy.askForPreVote(t.stream.ctx, args, resp, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+}
+
+func (r *Replica) isStanding(term uint64) bool {
+	rf := r.raft.Load()
+	return rf != nil && rf.State() == raft.Candidate && rf.CurrentTerm() < term
+}
+
+func (r *Replica) electionTimeout() time.Duration {
+	if rf := r.raft.Load(); rf != nil {
+		return rf.ReloadableConfig().ElectionTimeout
+	}
+	return r.cfg.Timing.Election
+}
