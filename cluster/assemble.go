@@ -25,7 +25,7 @@ func newNode(cfg Config) *Node {
 		dir: dataDir{root: cfg.DataDir}, holder: &leaseHolder{}, joined: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	n.holder.Clock = func() time.Time { return cfg.Now().Add(lease.Suspended()) }
-	n.state = &stateStore{dir: &n.dir}
+	n.state = &stateStore{dir: &n.dir, level: n.table.Level}
 	n.roster = &roster{self: cfg.NodeID, state: n.state, replica: n.replica.Load, gossip: n.gossip.Load}
 	n.stale = &staleGuard{state: n.state, roster: n.roster}
 	n.Loads = &Loads{
@@ -91,12 +91,13 @@ func (n *Node) openPort() error {
 	n.raftListener = n.port.Listener(nodeport.Raft)
 	n.roster.client = rpc.NewClient(n.port)
 	n.peers = peers.New(n.cfg.NodeID, n.table, n.roster.client, server)
-	n.Links.port, n.Links.nodes, n.relay.nodes = n.port, n.peers, n.peers
+	n.Links.port, n.Links.nodes, n.relay.nodes, n.leader.peers = n.port, n.peers, n.peers, n.peers
 	n.Rotation = &Rotation{keys: n.keys, table: n.table, nodes: n.peers, proposer: n.Proposer, invites: n.Invites, leaseID: n.holder.leaseID}
 	server.Add(
 		methodJoin.Handler(n.admitter.handleJoin),
 		methodPropose.Handler(n.leader.handlePropose),
 		methodRenew.Handler(n.leader.handleRenew),
+		methodSilence.Handler(n.leader.answerSilence),
 		methodRemove.Handler(n.leader.handleRemove),
 		methodReach.Answer(n.reachedNodes),
 		methodKeys.Handler(n.Rotation.handle),

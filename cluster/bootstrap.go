@@ -84,6 +84,26 @@ func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 	return bootstrapStatus{founder: cfg.NodeID}
 }
 
+// firstVotersWait limits how long a first node waits for the others to vote, since one of them may have failed.
+const firstVotersWait = 15 * time.Second
+
+// ErrFirstVoters means that a new cluster could not yet survive the loss of the node that has formed it.
+var ErrFirstVoters = errors.New("the first nodes cannot vote yet; this takes a few seconds")
+
+// CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three of them vote.
+func (n *Node) CheckFirstVoters() error {
+	lease, joinedAt := n.Lease(), n.joinedAt.Load()
+	isFirst := lease.Boot == 1 && int(lease.Number) <= n.cfg.BootstrapExpect
+	if !isFirst || joinedAt == nil || time.Since(*joinedAt) > firstVotersWait {
+		return nil
+	}
+	voters := slices.DeleteFunc(n.Peers(), func(p Peer) bool { return !p.Voter })
+	if len(voters) < 3 && min(n.cfg.BootstrapExpect, n.cfg.MaxVoters) >= 3 {
+		return ErrFirstVoters
+	}
+	return nil
+}
+
 // createCluster records in the state file that this node forms a new cluster. formTable then commits the first entry.
 func (n *Node) createCluster() error {
 	id := randomID()

@@ -194,3 +194,37 @@ func TestFirstNodeThatLosesItsDiskFormsTheClusterAgain(t *testing.T) {
 		expectOneCluster(t, c)
 	})
 }
+
+func TestFirstNodesAreReadyOnceTheyCanLoseAnyOne(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := newBootstrapCluster(t, 3)
+		for _, n := range c.All() {
+			n.Start()
+		}
+		for _, n := range c.All() {
+			n.WaitJoined()
+		}
+		c.WaitUntil("all nodes are ready", func() bool {
+			return !slices.ContainsFunc(c.All(), func(n *clustertest.Node) bool { return n.Get().CheckFirstVoters() != nil })
+		})
+		c.Node("n1").Kill()
+		if leader := c.Leader(); leader.Name == "n1" {
+			t.Error("the others have not elected a leader")
+		}
+	})
+}
+
+func TestFirstNodesGetReadyWithoutOneThatHasFailed(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := newBootstrapCluster(t, 3)
+		for _, n := range c.All() {
+			n.Start()
+		}
+		expectOneCluster(t, c)
+		c.Node("n3").Kill()
+		if c.Node("n1").Get().CheckFirstVoters() == nil {
+			t.Error("the founder is ready at once")
+		}
+		c.WaitUntil("the founder is ready", func() bool { return c.Node("n1").Get().CheckFirstVoters() == nil })
+	})
+}

@@ -28,7 +28,7 @@
 //
 // The leader grants a renewal once a majority of the voters has answered requests that it sent after the renewal arrived. A
 // deposed leader therefore cannot extend a lease, and no renewal waits for a disk. A new leader treats all leases as renewed at
-// its election.
+// its election, or at the voters' last contact with an earlier leader (overlap.go).
 //
 // # Maintenance
 //

@@ -34,6 +34,9 @@ type Dropout struct {
 	// PeerIsRenewed is true if a peer is known to have a leader and a fresh lease. If it is false, the node reaches no majority of
 	// the voters. It cannot know whether they are down or cut off.
 	PeerIsRenewed bool
+	// OthersMayServe is true if a peer is renewed, or a majority of the voters is silent. It is false if enough of them answer or
+	// refuse connections to show that no node has a leader.
+	OthersMayServe bool
 	// Reached lists this node and the peers that still answer. If any peer answers, it includes those that were not asked.
 	Reached []wire.LeaseID
 }
@@ -136,10 +139,12 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
 		// Far from the leader, renewals take so long that they can seem to be missing at each check.
 		keepsUp := s.keeper.stats.Renewals.Load() > grantsBefore && !s.keeper.tableStuck()
-		if behind++; keepsUp || !d.PeerIsRenewed {
+		successor, known := s.roster.leader()
+		hasNewLeader := known && leader != "" && successor != leader
+		if behind++; keepsUp || hasNewLeader || !d.PeerIsRenewed {
 			behind = 0
 		}
-		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed || !hasMajority)
+		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority)
 		// A table that only waits for entries often continues when Raft replaces its connection.
 		isStuck := d.PeerIsRenewed && s.keeper.tableStuck() && s.roster.replica().WaitsForDisk()
 		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
@@ -150,6 +155,14 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 			s.dropout.Store(nil)
 		}
 	}
+}
+
+// expectsHandOver reports whether the peers' leader is in another region. Its cutWatch then hands over to a voter that reaches this
+// node, before the renewals have been missing for three surveys.
+func (s *DropoutDetector) expectsHandOver() bool {
+	leader, _ := s.table.NodeInfo(s.peersLeader)
+	self, _ := s.table.NodeInfo(s.roster.self)
+	return leader.Region != self.Region
 }
 
 // sample splits the leases into those of this node, the voters and the next few non-voters, and the rest. In an election all nodes
@@ -181,7 +194,13 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 	if !askAll {
 		asked, rest = s.sample(asked, s.roster.roles())
 	}
-	peers := slices.DeleteFunc(s.ask(ctx, asked), func(st NodeStatus) bool { return st.Error != "" })
+	statuses, silent := s.ask(ctx, asked), []string{}
+	for _, st := range statuses {
+		if st.Error != "" && !st.isDown {
+			silent = append(silent, st.Node)
+		}
+	}
+	peers := slices.DeleteFunc(statuses, func(st NodeStatus) bool { return st.Error != "" })
 	s.peersLeader = ""
 	for _, st := range peers {
 		d.Reached, answered = append(d.Reached, st.Lease), append(answered, st.Node)
@@ -193,6 +212,7 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 	}
 	// A leader that has lost its majority is still heard for a moment by the nodes on its side.
 	d.PeerIsRenewed = !s.isMajority(leaderless) && hasRenewedPeer(s.roster.self, peers, t.heard, s.roster.state.times())
+	d.OthersMayServe = d.PeerIsRenewed || s.isMajority(silent)
 	if len(answered) > 1 {
 		for _, l := range rest {
 			d.Reached = append(d.Reached, l.ID)

@@ -300,3 +300,25 @@ func TestSilentConnectionForEntriesCausesNoDropout(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeWithoutAMajorityKnowsWhetherOthersMayServe(t *testing.T) {
+	for name, othersAreDown := range map[string]bool{"the others are silent": false, "the others refuse connections": true} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Bubble(t, func(t *testing.T) {
+				c := clustertest.Form(t, 3)
+				c.WaitVoters(3)
+				s, _ := watchDropouts(t, c.Node("n3"))
+				if othersAreDown {
+					c.Node("n1").Crash()
+					c.Node("n2").Crash()
+				} else {
+					c.Partition([]string{"n3"})
+				}
+				time.Sleep(4 * time.Second)
+				if d := s.Dropout(); d == nil || d.OthersMayServe == othersAreDown {
+					t.Errorf("dropout %+v", d)
+				}
+			})
+		})
+	}
+}

@@ -17,13 +17,16 @@ type LeaseGranter struct {
 	mu      sync.Mutex
 	leases  map[wire.LeaseID]leaseState // nil between terms
 	term    uint64
-	checked time.Time // the last call of AllowForPause, or the start of the term
+	began   time.Time     // the start of the term
+	overlap time.Duration // how long before began the inherited leases were renewed, at the latest
+	checked time.Time     // the last call of AllowForPause, or the start of the term
 }
 
 type leaseState struct {
 	renewedAt    time.Time
 	appliedIndex uint64 // the node's table index at its last renewal, or 0 if it has not renewed yet
 	overdue      bool   // the leader is ending the lease and rejects its renewals
+	inherited    bool   // renewedAt is the start of the term
 }
 
 // AnswerRenewal returns the response to a recorded renewal: the leader's table index, or an error. confirmed reports whether the
@@ -42,9 +45,19 @@ func AnswerRenewal(table *placement.Table, lease wire.LeaseID, confirmed bool) (
 func (g *LeaseGranter) StartTerm(term uint64, open []placement.Lease, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.leases, g.term, g.checked = map[wire.LeaseID]leaseState{}, term, now
+	g.leases, g.term, g.began, g.overlap, g.checked = map[wire.LeaseID]leaseState{}, term, now, 0, now
 	for _, lease := range open {
-		g.leases[lease.ID] = leaseState{renewedAt: now}
+		g.leases[lease.ID] = leaseState{renewedAt: now, inherited: true}
+	}
+}
+
+// CountFrom lets the leases that were not renewed in this term count from lastContact, after which no earlier leader has received a
+// renewal that it granted. They lose at most limit, so that each node has time to find this leader after a long outage too.
+func (g *LeaseGranter) CountFrom(term uint64, lastContact time.Time, limit time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if term == g.term {
+		g.overlap = min(max(g.began.Sub(lastContact), 0), limit)
 	}
 }
 
@@ -72,7 +85,7 @@ func (g *LeaseGranter) AllowForPause(now time.Time) time.Duration {
 		return 0
 	}
 	for id, state := range g.leases {
-		state.renewedAt = now
+		state.renewedAt, state.inherited = now, false
 		g.leases[id] = state
 	}
 	return pause
@@ -118,7 +131,11 @@ func (g *LeaseGranter) MarkOverdue(open []placement.Lease, now time.Time, limit 
 		if !known {
 			state.renewedAt = now
 		}
-		if state.overdue || now.Sub(state.renewedAt) >= limit {
+		age := now.Sub(state.renewedAt)
+		if state.inherited {
+			age += g.overlap
+		}
+		if state.overdue || age >= limit {
 			state.overdue = true
 			overdue = append(overdue, lease)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -30,6 +31,7 @@ type Leader struct {
 	log      *slog.Logger
 	state    *stateStore
 	roster   *roster
+	peers    *peers.Set
 	loads    *Loads
 	invites  *Invites
 	table    *placement.Table
@@ -90,8 +92,11 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	sweeper := &sweeper{Leader: l, term: term}
+	servers := l.replica().Servers() // before this term changes the voters
+	tasks.Go(func() { l.overlapElection(ctx, term, servers) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
 	tasks.Go(func() { l.renewals.run(ctx) })
+	tasks.Go(func() { cutWatch{l}.run(ctx) })
 	tasks.Go(func() { l.steering.run(ctx) })
 	tasks.Go(func() { l.finishProfileLoop(ctx, term) })
 	tasks.Go(func() {

@@ -30,7 +30,7 @@ type renewalWatch struct {
 // record notes the last granted renewal that a node's request reports.
 func (w *renewalWatch) record(node string, req renewRequest) {
 	age := time.Duration(req.AgeMillis) * time.Millisecond
-	if age >= TimesOf(req.Profile).Lease { // a node without a lease reports this age, even if it was never renewed
+	if age >= req.lease() { // a node without a lease reports this age, even if it was never renewed
 		return
 	}
 	w.mu.Lock()

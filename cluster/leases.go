@@ -24,23 +24,39 @@ type Times struct {
 	Lease       time.Duration // lease duration on the node, measured from when it sent the renewal
 	ExpireAfter time.Duration // lease duration on the leader, measured from when it received the renewal
 	Tick        time.Duration // time allowed until Raft's next request to the voters, whose answers confirm the leadership
+	Stall       time.Duration // time without changes of its table, while the leader's changes, after which a node gives up its lease
 
 	FailOver     time.Duration // time allowed for electing a new leader
 	RoundTrip    time.Duration // upper bound for the round trip of a renewal, including the wait for a tick
 	BackendRenew time.Duration // part of Lease that is reserved for renewing backend leases
 }
 
-// TimesOf returns the lease timing of a profile.
+// longLeaseTimes is the timing of the profile multi-region below placement.ShortLeasesLevel. Nodes of release 0.5.0 assume it, and
+// need it for their elections.
+var longLeaseTimes = Times{
+	Renew: time.Second, Lease: 12 * time.Second, ExpireAfter: 13500 * time.Millisecond, Tick: 250 * time.Millisecond,
+	FailOver: 6500 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second, Stall: 12 * time.Second,
+}
+
+// timesAt returns the lease timing of a profile at a feature level.
+func timesAt(profile uint8, level uint16) Times {
+	if profile == placement.MultiRegion && level < placement.ShortLeasesLevel {
+		return longLeaseTimes
+	}
+	return TimesOf(profile)
+}
+
+// TimesOf returns the lease timing of a profile at the highest feature level.
 func TimesOf(profile uint8) Times {
 	if profile == placement.MultiRegion {
 		return Times{
-			Renew: time.Second, Lease: 12 * time.Second, ExpireAfter: 13500 * time.Millisecond, Tick: 250 * time.Millisecond,
-			FailOver: 6500 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second,
+			Renew: 750 * time.Millisecond, Lease: 7800 * time.Millisecond, ExpireAfter: 9 * time.Second, Tick: 250 * time.Millisecond,
+			FailOver: 3600 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second, Stall: 12 * time.Second,
 		}
 	}
 	return Times{
 		Renew: 750 * time.Millisecond, Lease: 6 * time.Second, ExpireAfter: 7500 * time.Millisecond, Tick: 250 * time.Millisecond,
-		FailOver: 3 * time.Second, RoundTrip: 300 * time.Millisecond, BackendRenew: 600 * time.Millisecond,
+		FailOver: 3 * time.Second, RoundTrip: 300 * time.Millisecond, BackendRenew: 600 * time.Millisecond, Stall: 6 * time.Second,
 	}
 }
 
@@ -80,9 +96,13 @@ type renewRequest struct {
 	Applied uint64       `json:"applied"` // last log index that the node has applied
 	Server  string       `json:"server"`
 	Profile uint8        `json:"profile,omitempty"` // the profile whose lease the node asks for
+	Level   uint16       `json:"level,omitempty"`   // and its feature level; release 0.5.0 omits it
 	// AgeMillis is the age of the node's last granted renewal. It shows the leader whether its answers arrive. Release 0.4.0 omits it.
 	AgeMillis uint32 `json:"age_ms,omitempty"`
 }
+
+// lease returns how long the node will hold its lease if the request is granted.
+func (r renewRequest) lease() time.Duration { return timesAt(r.Profile, r.Level).Lease }
 
 // leaseKeeper renews this node's lease at the leader, and gives it up if the local table is stuck.
 type leaseKeeper struct {
@@ -108,7 +128,7 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	for {
 		tick := time.After(k.state.times().Renew) // the profile may change
 		k.stall.observe(k.table.Index(), k.holder)
-		if k.holder.leaseID() == id && k.stalledFor() >= k.state.times().Lease {
+		if k.holder.leaseID() == id && k.stalledFor() >= k.state.times().Stall {
 			g.TryGo(func() error {
 				k.log.Error("the table receives no changes, so this node gives up its lease; " +
 					"check its disk, and that the leader can connect to its node port")
@@ -174,9 +194,9 @@ func (k *leaseKeeper) stalledFor() time.Duration {
 	return time.Duration(k.stall.intervals.Load()) * k.state.times().Renew
 }
 
-// tableStuck reports whether the local table has stopped following the leader's for half a lease. The node gives up its lease
+// tableStuck reports whether the local table has stopped following the leader's for half of Times.Stall. The node gives up its lease
 // after the other half.
-func (k *leaseKeeper) tableStuck() bool { return k.stalledFor() >= k.state.times().Lease/2 }
+func (k *leaseKeeper) tableStuck() bool { return k.stalledFor() >= k.state.times().Stall/2 }
 
 // askLeader passes a renewal on to the peers if this node loses the leadership meanwhile. renewAfterElections would not repeat it
 // while the disk hangs, because Raft stores the new term before it names the new leader.
@@ -208,11 +228,15 @@ func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID, ask func(c
 	sent := k.holder.Now()
 	req := renewRequest{Lease: id, Applied: k.table.Index(), Server: k.state.get().Server, Profile: k.state.get().Cluster.Profile}
 	req.AgeMillis = uint32(k.sinceRenewal().Milliseconds())
+	req.Level = k.table.Level()
+	if k.holder.leaseID() == 0 { // the table is still catching up, and any leader grants the shorter lease
+		req.Level = placement.MaxLevel
+	}
 	index, err := ask(ctx, req)
 	switch {
 	case err == nil:
 		k.stats.Renewals.Add(1)
-		k.holder.extend(sent, TimesOf(req.Profile).Lease, index)
+		k.holder.extend(sent, req.lease(), index)
 	case errors.Is(err, ErrLeaseOver):
 		k.holder.resign()
 		return ErrLeaseOver

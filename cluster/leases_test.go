@@ -20,13 +20,16 @@ func TestTimesOfProfilesAreSafe(t *testing.T) {
 	}
 }
 
-// Raft needs up to three heartbeat timeouts to notice a dead leader. A new connection, the pre-vote, the vote and the first commit
-// then take seven round trips.
+// The voters give up a dead leader after the heartbeat timeout and one check, and those of release 0.5.0 after up to three timeouts.
+// A new connection, the pre-vote, the vote and the first commit then take seven round trips.
 func TestLeasesAllowForAnElectionAcrossTheWorld(t *testing.T) {
 	const roundTrip = 280 * time.Millisecond
-	election := 3*raftTiming(placement.MultiRegion).Heartbeat + 7*roundTrip
-	if allowed := TimesOf(placement.MultiRegion).FailOver; election > allowed {
-		t.Errorf("an election without a second round can take %v, but the leases allow for %v", election, allowed)
+	timeout := raftTiming(placement.MultiRegion).Heartbeat
+	for level, notice := range map[uint16]time.Duration{placement.ShortLeasesLevel: timeout + 100*time.Millisecond, placement.ShortLeasesLevel - 1: 3 * timeout} {
+		times := timesAt(placement.MultiRegion, level)
+		if election := notice + 7*roundTrip; election > times.FailOver || times.Validate() != nil {
+			t.Errorf("level %d: an election without a second round can take %v, but the times are %+v", level, election, times)
+		}
 	}
 }
 
@@ -37,7 +40,7 @@ func TestNodeWithoutALeaseDoesNotCountAsRenewedInThisTerm(t *testing.T) {
 	now = now.Add(time.Minute)
 	w.record("renewed", renewRequest{Profile: placement.MultiRegion, AgeMillis: uint32(times.Renew.Milliseconds())})
 	for _, profile := range []uint8{placement.OneRegion, placement.MultiRegion} { // a node may not know of a new profile yet
-		w.record("without a lease", renewRequest{Profile: profile, AgeMillis: uint32(TimesOf(profile).Lease.Milliseconds())})
+		w.record("without a lease", renewRequest{Profile: profile, Level: placement.MaxLevel, AgeMillis: uint32(TimesOf(profile).Lease.Milliseconds())})
 	}
 	if _, ok := w.renewedAt["renewed"]; !ok || len(w.renewedAt) != 1 {
 		t.Errorf("the watch has %v, want only the renewed node", w.renewedAt)

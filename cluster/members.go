@@ -78,7 +78,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	m.Revoked = info.Revoked
 	ago, tracked := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
 	if tracked {
-		m.LeaseLeft, m.Lag = max(0, n.state.times().ExpireAfter-ago), n.leader.granter.lag(lease.ID, n.table.Index())
+		m.LeaseLeft, m.Lag = max(0, n.leader.expireAfter()-ago), n.leader.granter.lag(lease.ID, n.table.Index())
 	}
 	overdue := tracked && ago > 3*n.state.times().Renew // missed renewals reveal a failure sooner than gossip does
 	switch {

@@ -17,6 +17,8 @@ import (
 // step after it has seen that state for the long limit in its own term. Every long lease counts from a request that was sent
 // before this wait began: the same leader read its table after the request arrived, an earlier leader was confirmed after it
 // arrived, and a later leader has the middle state. The table rejects a return from that state, which keeps the wait valid.
+//
+// placement.ShortLeasesLevel shortens the leases of multi-region in the same two steps, through the state ShorteningLeases.
 
 // Profile is a node's view of its cluster's profile.
 type Profile struct {
@@ -41,7 +43,7 @@ func (p Profile) NeedsRestart() bool {
 func (p Profile) Set(ctx context.Context, profile uint8) error {
 	err := outcomeError(p.proposer.commit(ctx, &placement.SetProfile{Profile: profile}))
 	if errors.Is(err, placement.ErrStale) {
-		err = errors.New("the change to one-region is not finished; retry in 15 seconds")
+		err = errors.New("the last change of the leases is not finished; retry in 15 seconds")
 	}
 	if err == nil {
 		err = p.keeper.catchUp(ctx)
@@ -76,34 +78,36 @@ func (*keepProfile) NeedsLevel() uint16 { return 0 }
 
 // raiseLevelCommands returns the entry that raises the feature level.
 func (l *Leader) raiseLevelCommands(level uint16) []placement.Command {
-	cmds := []placement.Command{&placement.RaiseLevel{Level: level}}
+	var cmds []placement.Command
 	if inForce := l.profile().Profile; level >= placement.ProfileLevel && inForce != l.table.Cluster().Profile {
-		cmds = append(cmds, &keepProfile{placement.SetProfile{Profile: inForce}})
+		// The profile comes before the higher levels, whose effect depends on it.
+		cmds = append(cmds, &placement.RaiseLevel{Level: placement.ProfileLevel}, &keepProfile{placement.SetProfile{Profile: inForce}})
 	}
-	return cmds
+	return append(cmds, &placement.RaiseLevel{Level: level})
 }
 
 // expireAfter returns a limit that outlasts every lease that a node may hold.
 func (l *Leader) expireAfter() time.Duration {
-	if l.profile().Profile == placement.LeavingMultiRegion {
-		return TimesOf(placement.MultiRegion).ExpireAfter
+	level := l.table.Level() // read first, because the entry that raises it also begins the change of the leases
+	if profile := l.profile(); !profile.HasLongerLeases() {
+		return timesAt(profile.Profile, level).ExpireAfter
 	}
-	return TimesOf(l.profile().Profile).ExpireAfter
+	return longLeaseTimes.ExpireAfter
 }
 
 // asksTooMuch reports whether a node renews an open lease for longer than the profile allows, because its table is behind.
 func (l *Leader) asksTooMuch(req renewRequest) bool {
 	_, open := l.table.Lease(req.Lease)
-	return open && TimesOf(req.Profile).Lease > TimesOf(l.profile().ChosenProfile()).Lease
+	return open && req.lease() > timesAt(l.profile().ChosenProfile(), l.table.Level()).Lease
 }
 
-// finishProfileLoop ends placement.LeavingMultiRegion once this term has seen it for as long as the longer leases last.
+// finishProfileLoop ends a state with longer leases once this term has seen it for as long as they last.
 func (l *Leader) finishProfileLoop(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
 		wait := checkInterval
-		leaving := l.table.Cluster().Profile == placement.LeavingMultiRegion
+		leaving := l.table.Cluster().HasLongerLeases()
 		if leaving {
-			wait = TimesOf(placement.MultiRegion).ExpireAfter
+			wait = longLeaseTimes.ExpireAfter
 		}
 		if !chans.Sleep(ctx, wait) || !leaving {
 			continue

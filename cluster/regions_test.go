@@ -166,7 +166,7 @@ func TestSevenNodesHaveFiveVoters(t *testing.T) {
 }
 
 // Rule 23.1: The cluster survives the loss of a region if it has live nodes in three or more regions. Each region has less than
-// half of the voters. The others elect a leader, within about 7 s with `--profile multi-region`.
+// half of the voters. The others elect a leader, within about 3 s with `--profile multi-region`.
 //
 // If the leader's region fails, the other regions elect a new leader without an operator.
 func TestLossOfARegion(t *testing.T) {

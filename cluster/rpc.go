@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
@@ -16,6 +17,7 @@ var (
 	methodRenew   = rpc.Method[renewRequest, uint64]{Name: "renew"}
 	methodStatus  = rpc.Method[struct{}, NodeStatus]{Name: "status"}
 	methodReach   = rpc.Method[struct{}, []string]{Name: "reach"}
+	methodSilence = rpc.Method[uint64, time.Duration]{Name: "silence"}
 	methodRemove  = rpc.Method[removeRequest, struct{}]{Name: "remove"}
 )
 

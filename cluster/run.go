@@ -96,6 +96,7 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	n.port.Reauthorize() // a node with a lease checks its peers' keys more strictly
 	n.log.Info("this node is a member of the cluster", "cluster", n.keys.Name(),
 		"lease", uint64(id), "number", lease.Number, "boot", lease.Boot, "server", n.state.get().Server)
+	n.joinedAt.Store(new(time.Now()))
 	close(n.joined)
 	return nil
 }

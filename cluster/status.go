@@ -30,7 +30,8 @@ type NodeStatus struct {
 	Version string       `json:"version"`
 	Level   uint16       `json:"level"` // highest supported feature level
 	// Error is set if the status request failed. In that case, only Node, Lease and Region are valid.
-	Error string `json:"error,omitempty"`
+	Error  string `json:"error,omitempty"`
+	isDown bool   // the request has failed because the node's machine refuses connections
 
 	Draining bool `json:"draining"`
 
@@ -107,6 +108,7 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	}
 	if err != nil {
 		st = NodeStatus{Lease: lease.ID, Region: lease.Region, LastContact: -1, LeaseLeft: -1, Error: describeCallError(err)}
+		st.isDown = errors.Is(err, syscall.ECONNREFUSED)
 	}
 	st.Node = lease.Node // use the authenticated name instead of trusting the response
 	return st

@@ -3,16 +3,36 @@ package placement
 // ProfileLevel is the feature level from which the cluster's profile can change.
 const ProfileLevel = 3
 
+// ShortLeasesLevel is the feature level from which all voters elect a leader quickly, so that MultiRegion has shorter leases.
+const ShortLeasesLevel = 6
+
 // ChosenProfile returns OneRegion or MultiRegion: the profile whose leases the leader grants.
 func (c ClusterInfo) ChosenProfile() uint8 {
-	if c.Profile == LeavingMultiRegion {
+	switch c.Profile {
+	case LeavingMultiRegion:
 		return OneRegion
+	case ShorteningLeases:
+		return MultiRegion
 	}
 	return c.Profile
 }
 
+// HasLongerLeases reports whether nodes may still hold longer leases than the leader grants.
+func (c ClusterInfo) HasLongerLeases() bool { return c.Profile != c.ChosenProfile() }
+
+// profileLevel returns the feature level that c.Profile needs, or 0.
+func (c ClusterInfo) profileLevel() uint16 {
+	switch c.Profile {
+	case LeavingMultiRegion:
+		return ProfileLevel
+	case ShorteningLeases:
+		return ShortLeasesLevel
+	}
+	return 0
+}
+
 // SetProfile changes the cluster's profile. A change from MultiRegion to OneRegion only reaches LeavingMultiRegion. The outcome is
-// Stale for a return to MultiRegion from there, so that the leader's wait for the longer leases needs no restart.
+// Stale for a change while nodes may hold longer leases, so that the leader's wait for those needs no restart.
 type SetProfile struct{ Profile uint8 }
 
 func (*SetProfile) Kind() Kind { return KindSetProfile }
@@ -27,7 +47,7 @@ func (s *SetProfile) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: Refused}
 	case s.Profile == c.cluster.ChosenProfile():
 		return Result{Outcome: Done}
-	case c.cluster.Profile == LeavingMultiRegion:
+	case c.cluster.HasLongerLeases():
 		return Result{Outcome: Stale}
 	case s.Profile == OneRegion:
 		c.cluster.Profile = LeavingMultiRegion
@@ -38,7 +58,8 @@ func (s *SetProfile) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// FinishProfile changes LeavingMultiRegion to OneRegion. The leader commits it when every longer lease has expired.
+// FinishProfile changes LeavingMultiRegion to OneRegion, and ShorteningLeases to MultiRegion. The leader commits it when every longer
+// lease has expired.
 type FinishProfile struct{}
 
 func (*FinishProfile) Kind() Kind { return KindFinishProfile }
@@ -48,10 +69,10 @@ func (*FinishProfile) NeedsLevel() uint16 { return ProfileLevel }
 func (*FinishProfile) layout(*codec) {}
 
 func (*FinishProfile) apply(c *tableState, _ uint64) Result {
-	if c.cluster.Profile != LeavingMultiRegion {
+	if !c.cluster.HasLongerLeases() {
 		return Result{Outcome: Stale}
 	}
-	c.cluster.Profile = OneRegion
+	c.cluster.Profile = c.cluster.ChosenProfile()
 	c.recordChange(Change{Kind: NodesChanged})
 	return Result{Outcome: Done}
 }

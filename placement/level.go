@@ -16,7 +16,7 @@ import (
 //	4: the stores of backends and apps, the version and store of a released room, canceled reminders, and the body limit and
 //	   compression of apps
 //	5: the homes of rooms, creates with one commit, and the address of a creator
-//	6: the time of a retry in a reminder
+//	6: the time of a retry in a reminder, and the shorter leases of MultiRegion
 const MaxLevel = 6
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
@@ -70,6 +70,10 @@ func (l *RaiseLevel) layout(c *codec) { c.u16(&l.Level) }
 func (l *RaiseLevel) apply(c *tableState, _ uint64) Result {
 	if l.Level <= c.level {
 		return Result{Outcome: Stale}
+	}
+	shortensLeases := c.level < ShortLeasesLevel && l.Level >= ShortLeasesLevel && c.cluster.Profile == MultiRegion
+	if shortensLeases && len(c.leases) > 0 {
+		c.cluster.Profile = ShorteningLeases
 	}
 	c.level = l.Level
 	return Result{Outcome: Done}

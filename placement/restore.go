@@ -178,7 +178,7 @@ func (s *restorer) readHead(in *codec) error {
 	var cluster ClusterInfo
 	var macKey [32]byte
 	in.head(&s.c.index, &cluster, &macKey)
-	if in.failed || s.c.index > maxIndex || cluster.Generation >= 1<<24 || cluster.Profile == LeavingMultiRegion && s.c.level < ProfileLevel {
+	if in.failed || s.c.index > maxIndex || cluster.Generation >= 1<<24 || s.c.level < cluster.profileLevel() {
 		return snapshotError("malformed header section: index %d, generation %d", s.c.index, cluster.Generation)
 	}
 	s.c.setIdentity(cluster, macKey)

@@ -109,7 +109,7 @@ func (t *Table) Snapshot() *Snapshot {
 
 func (c *codec) head(index *uint64, cluster *ClusterInfo, macKey *[32]byte) *codec {
 	c.u64(index).u32(&cluster.Generation).array(cluster.Incarnation[:]).array(macKey[:])
-	return c.text(&cluster.Name, MaxName).u8(&cluster.Profile, LeavingMultiRegion).text(&cluster.Region, MaxRegion)
+	return c.text(&cluster.Name, MaxName).u8(&cluster.Profile, ShorteningLeases).text(&cluster.Region, MaxRegion)
 }
 
 // WriteTo encodes the snapshot to w. Repeated calls write the same bytes.

@@ -75,10 +75,10 @@ type NodeInfo struct {
 }
 
 // ClusterInfo identifies a cluster. It is fixed after Form, except that Recover changes Generation and Incarnation,
-// and SetProfile changes Profile.
+// and SetProfile and RaiseLevel change Profile.
 type ClusterInfo struct {
 	Name        string // at most MaxName bytes
-	Profile     uint8  // OneRegion, MultiRegion or LeavingMultiRegion
+	Profile     uint8  // OneRegion, MultiRegion, LeavingMultiRegion or ShorteningLeases
 	Region      string // region of the node that formed the cluster, at most MaxRegion bytes
 	Generation  uint32 // upper 24 bits of every epoch, or 0 before Form
 	Incarnation [16]byte
@@ -90,6 +90,8 @@ const (
 	MultiRegion
 	// LeavingMultiRegion lies between the two: nodes get the leases of OneRegion, but may still hold those of MultiRegion.
 	LeavingMultiRegion
+	// ShorteningLeases is MultiRegion just after ShortLeasesLevel was reached: nodes may still hold the leases of the lower levels.
+	ShorteningLeases
 )
 
 // Key is the public key that verifies a node's tokens.

@@ -77,7 +77,7 @@ func (n *node) checkReady() error {
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return mesh.ErrNoLease
 	}
-	err := cmp.Or(p.departure.CheckReady(), p.router.Ready())
+	err := cmp.Or(p.departure.CheckReady(), p.router.Ready(), n.cluster.CheckFirstVoters())
 	if err == nil && n.cluster.Clock().Wrong {
 		return errWrongClock
 	}

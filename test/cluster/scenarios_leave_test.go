@@ -70,7 +70,24 @@ func (r *rig) waitDeserted(n *harness.Node) {
 	r.net.Heal()
 }
 
+// cutRegionFromLeader declares no node a victim, so no client may be disconnected.
+func cutRegionFromLeader(r *rig) {
+	defer r.keepLeases(r.nodes...)()
+	leader, follower := r.nodes.WaitLeader(), r.randomFollower()
+	r.affectAll()
+	r.net.Cut(follower.Host, leader.Host)
+	r.waitNewLeader(leader)
+	r.waitRenewals(4, r.nodes...)
+	r.keepFault(30 * time.Second)
+	r.waitAnswers()
+	r.net.Heal()
+}
+
 func cutFollowerFromLeader(r *rig) {
+	if r.layout.distant {
+		cutRegionFromLeader(r)
+		return
+	}
 	follower, leader := r.followerWithClients()
 	r.net.Cut(follower.Host, leader.Host)
 	r.waitDeserted(follower)

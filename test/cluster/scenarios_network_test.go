@@ -93,17 +93,24 @@ func cutAllLinks(r *rig) {
 	r.timed("rejoin", 30*time.Second, r.waitHealthy)
 }
 
-// cutOneWay drops the packets between an owner node and the leader in one direction.
+// cutOneWay drops the packets between an owner node and the leader in one direction. Across the world the lead would go to the third
+// node, so its line fails too.
 func cutOneWay(towardsLeader bool) func(*rig) {
 	return func(r *rig) {
 		leader, victim := r.nodes.WaitLeader(), r.randomFollower()
 		r.moveTunnel(r.busiestBackend(), victim)
 		r.affectAll()
 		r.affectNode(victim, atSilentNode)
-		if towardsLeader {
-			r.net.CutOneWay(victim.Host, leader.Host)
-		} else {
-			r.net.CutOneWay(leader.Host, victim.Host)
+		peers := harness.Cluster{leader}
+		if r.layout.distant {
+			peers = r.nodes.Running(victim)
+		}
+		for _, peer := range peers {
+			if towardsLeader {
+				r.net.CutOneWay(victim.Host, peer.Host)
+			} else {
+				r.net.CutOneWay(peer.Host, victim.Host)
+			}
 		}
 		r.waitGone(victim)
 		r.waitAnswers()

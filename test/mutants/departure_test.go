@@ -2,7 +2,7 @@ package mutants
 
 var diskMutants = []mutant{
 	{"a table is stuck only while the leader's advances", "cluster/leases.go", "h.index > s.leaders", "true", "cluster", "TableIsStuck"},
-	{"a stuck node gives up its lease", "cluster/leases.go", "k.stalledFor() >= k.state.times().Lease {", "false {", "cluster", "DiskNeverReturns"},
+	{"a stuck node gives up its lease", "cluster/leases.go", "k.stalledFor() >= k.state.times().Stall {", "false {", "cluster", "DiskNeverReturns"},
 	{"a stalled leader hands over", "cluster/consensus/watchdog.go", "w.handOverIfStalled()", "", "cluster/consensus", "HangingDiskGivesUp"},
 	{"a hand-over needs a majority of others", "cluster/consensus/watchdog.go", "if !isMajority(servers, canVote)", "if false", "cluster/consensus", "LeaderStays"},
 	{"a heartbeat proves no disk", "cluster/consensus/watchdog.go", "r.appends.lastAck(id)", "r.contacts.lastAck(id)", "cluster/consensus", "LeaderStays"},

@@ -7,7 +7,7 @@
 // # Real code
 //
 //   - placement: a table per node, its commands and reminders, Choose, snapshots and the detection of repeated requests
-//   - cluster: LeaseGranter, both timing profiles and Times.Validate
+//   - cluster: LeaseGranter, consensus.LeaderContacts, both timing profiles and Times.Validate
 //   - lease.Deadline, for nodes and backends, and lease.Permit, for an app that serves without a quorum
 //   - edge and tunnel: Config.Validate, the length and renewal interval of a backend's lease, and the timeouts for silence
 //   - edge/owner: the decision which rooms a returning backend keeps

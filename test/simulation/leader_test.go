@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -13,8 +14,9 @@ import (
 // This file stands for the goroutines of cluster.Leader. The real LeaseGranter makes their decisions.
 
 type leadership struct {
-	leads   bool
-	granter cluster.LeaseGranter
+	leads    bool
+	granter  cluster.LeaseGranter
+	contacts consensus.LeaderContacts
 }
 
 func (n *node) startTerm() {
@@ -23,6 +25,7 @@ func (n *node) startTerm() {
 	n.leads, n.term, n.leader = true, term, n
 	n.reach("a node is elected", term)
 	n.granter.StartTerm(term, n.table.Leases(), n.awakeClock())
+	n.overlapElection(term)
 	if n.w.hasAlarms {
 		n.startWaker()
 	}
@@ -32,6 +35,22 @@ func (n *node) startTerm() {
 			n.unbindRemovedNodes()
 		}
 		return n.term == term
+	})
+}
+
+// overlapElection asks one peer, which makes a majority, when it has last heard an earlier leader.
+func (n *node) overlapElection(term uint64) {
+	peer := n.w.nodes[(n.machine+1+n.w.intn(nodeCount-1))%nodeCount]
+	n.call(peer.process, func() {
+		silence := peer.awakeClock().Sub(peer.contacts.Before(term))
+		peer.call(n.process, func() {
+			now := n.awakeClock()
+			silence = min(silence, now.Sub(n.contacts.Before(term)))
+			if silence > n.w.times.FailOver/2 {
+				n.reach("the leases overlap an election")
+			}
+			n.granter.CountFrom(term, now.Add(-silence), n.w.times.FailOver)
+		})
 	})
 }
 
@@ -66,8 +85,13 @@ func (n *node) handleRenew(from *node, respond func(error)) {
 // nothing. An election may pass between the answer and the grant. In this model, an election raises the term of both other nodes.
 func (n *node) confirmLeadership(term uint64, done func(confirmed bool)) {
 	w := n.w
+	n.contacts.Record(term, n.awakeClock())
 	n.after(w.between(0, w.times.Tick)+w.latency, func() {
 		answered := w.term == term && w.hasQuorum(n)
+		if answered {
+			peer := pick(w, w.reachedPeers(n)...)
+			peer.contacts.Record(term, peer.awakeClock())
+		}
 		n.after(w.between(0, w.latency), func() { done(answered && n.leads && n.term == term) })
 	})
 }

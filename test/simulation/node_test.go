@@ -38,6 +38,7 @@ type node struct {
 func (w *world) startNode(machine int, table *placement.Table) *node {
 	n := &node{process: w.newProcess(machine), table: table}
 	n.permit.Node, n.permit.Waived = &n.deadline, func() bool { return table.ServesWithoutQuorum(app) }
+	n.contacts.Record(0, n.awakeClock())
 	w.nodes[machine] = n
 	n.after(0, n.join)
 	return n

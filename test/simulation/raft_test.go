@@ -29,9 +29,15 @@ type entry struct {
 }
 
 func (w *world) hasQuorum(n *node) bool {
-	return n.running() && slices.ContainsFunc(w.nodes[:], func(peer *node) bool {
-		return peer != n && peer.running() && !w.isCut(n.process, peer.process) && !w.isCut(peer.process, n.process)
-	})
+	return n.running() && slices.ContainsFunc(w.nodes[:], n.reaches)
+}
+
+func (w *world) reachedPeers(n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes[:]), func(peer *node) bool { return !n.reaches(peer) })
+}
+
+func (n *node) reaches(peer *node) bool {
+	return peer != n && peer.running() && !n.w.isCut(n.process, peer.process) && !n.w.isCut(peer.process, n.process)
 }
 
 // tickRaft stands for Raft's heartbeats and timeouts. Without further faults, a failover takes at most Times.FailOver.

@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+// cutWatch hands the leadership over if the line to another region is cut, and another voter still reaches that region. Its nodes
+// would otherwise lose their leases, and its players would have to play abroad. A single node that loses the leader needs no such
+// help, because its region has other nodes.
+type cutWatch struct{ leader *Leader }
+
+// run watches until the term's ctx ends.
+func (w cutWatch) run(ctx context.Context) {
+	l := w.leader
+	for chans.Sleep(ctx, leaseCheckInterval) {
+		heard, cutOff := w.survey()
+		if len(cutOff) == 0 {
+			continue
+		}
+		successor, region := w.findSuccessor(ctx, heard, cutOff)
+		if successor == "" {
+			continue
+		}
+		// A region that has just returned from a pause or a partition may have answered the successor first.
+		chans.Sleep(ctx, l.state.times().RoundTrip)
+		if _, cutOff := w.survey(); cutOff[region] == nil || ctx.Err() != nil {
+			continue
+		}
+		l.log.Warn("this leader does not reach a region that another voter reaches; transferring leadership", "region", region, "peer", nodeOf(successor))
+		if err := l.replica().TransferLeadership(ctx, successor); err != nil && ctx.Err() == nil {
+			l.log.Warn("leadership transfer failed", "err", err)
+		}
+		chans.Sleep(ctx, checkInterval) // a transfer blocks proposals
+	}
+}
+
+// survey returns the nodes that this leader hears, and the nodes of each region in which it hears none.
+func (w cutWatch) survey() (heard []string, cutOff map[string][]string) {
+	l, cutOff := w.leader, map[string][]string{}
+	serverOf := map[string]string{}
+	for _, s := range l.replica().Servers() {
+		serverOf[nodeOf(s.ID)] = s.ID
+	}
+	heardRegions := []string{l.cfg.Region}
+	for node, lease := range l.peers.Leases() {
+		switch {
+		case serverOf[node] == "" || l.roster.stoppedOnRequest(lease):
+		case w.hears(lease, serverOf[node]):
+			heard = append(heard, node)
+			heardRegions = append(heardRegions, lease.Region)
+		default:
+			cutOff[lease.Region] = append(cutOff[lease.Region], node)
+		}
+	}
+	for _, region := range heardRegions {
+		delete(cutOff, region)
+	}
+	return heard, cutOff
+}
+
+// hears reports whether a node has lately answered Raft or renewed its lease. Lost packets seldom silence all those connections.
+func (w cutWatch) hears(lease placement.Lease, server string) bool {
+	l := w.leader
+	r, now := l.replica(), l.cfg.Now()
+	limit := max(r.Timing().Heartbeat*2/3, l.state.times().Renew)
+	sinceRenewal, isTracked := l.granter.sinceRenewal(lease.ID, now)
+	return !isTracked || sinceRenewal < limit || now.Sub(r.LastAck(server)) < limit
+}
+
+// findSuccessor returns the first voter that reaches all heard nodes and a region that is cut off, or "" if none does.
+func (w cutWatch) findSuccessor(ctx context.Context, heard []string, cutOff map[string][]string) (successor, region string) {
+	l := w.leader
+	ctx, cancel := context.WithTimeout(ctx, 2*reachTimeout)
+	defer cancel()
+	var calls sync.WaitGroup
+	var first sync.Once
+	for _, voter := range slices.DeleteFunc(l.otherVoters(), w.cannotLead(heard)) {
+		calls.Go(func() {
+			node := nodeOf(voter.ID)
+			reached, _ := methodReach.Call(ctx, l.roster.client, l.roster.addrOf(node), node, struct{}{})
+			if regained, found := regainedRegion(reached, heard, cutOff); found {
+				first.Do(func() { successor, region = voter.ID, regained })
+				cancel()
+			}
+		})
+	}
+	calls.Wait()
+	return successor, region
+}
+
+func (w cutWatch) cannotLead(heard []string) func(consensus.Server) bool {
+	return func(s consensus.Server) bool {
+		return !slices.Contains(heard, nodeOf(s.ID)) || w.leader.roster.isPeerDraining(nodeOf(s.ID))
+	}
+}
+
+// regainedRegion returns a region of cutOff with a reached node, provided that all heard nodes are reached too.
+func regainedRegion(reached, heard []string, cutOff map[string][]string) (region string, found bool) {
+	isReached := func(node string) bool { return slices.Contains(reached, node) }
+	if slices.ContainsFunc(heard, func(node string) bool { return !isReached(node) }) {
+		return "", false
+	}
+	for region, nodes := range cutOff {
+		if slices.ContainsFunc(nodes, isReached) {
+			return region, true
+		}
+	}
+	return "", false
+}
