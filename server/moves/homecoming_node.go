@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -42,12 +43,21 @@ func (l *localRooms) listAway() []awayRoom {
 }
 
 func (l *localRooms) healthy(r appRegion) (healthy []backendTunnel) {
+	if hasLostItsNodes(l.cluster.Members(), r.region) { // its backends use a far node, so each message would travel there and back
+		return nil
+	}
 	for _, b := range l.cluster.Table().Backends(r.app) {
 		if b.Region == r.region && !b.Gone && !b.Draining && l.targets.load(b.ID) < wire.LoadDegraded {
 			healthy = append(healthy, backendTunnel{b.ID, b.Gen})
 		}
 	}
 	return healthy
+}
+
+// hasLostItsNodes reports whether a region has nodes, and none of them is live.
+func hasLostItsNodes(members []cluster.Member, region string) bool {
+	members = slices.DeleteFunc(members, func(m cluster.Member) bool { return m.Region != region || m.Role == "" })
+	return len(members) > 0 && !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Status == "live" })
 }
 
 func (l *localRooms) target(r awayRoom, among []wire.BackendID, arriving map[wire.BackendID]int) wire.BackendID {

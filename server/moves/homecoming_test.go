@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -239,4 +240,21 @@ func TestBusyRoomReturnsSoonAfterItsStreamHasEnded(t *testing.T) {
 			t.Error("the room is still away")
 		}
 	})
+}
+
+func TestHomeWithoutALiveNodeGetsNoRooms(t *testing.T) {
+	live, gone := cluster.Member{Region: "fra", Role: "voter", Status: "live"}, cluster.Member{Region: "fra", Role: "voter", Status: "gone"}
+	for name, test := range map[string]struct {
+		members []cluster.Member
+		lost    bool
+	}{
+		"its only node is down": {[]cluster.Member{gone, {Region: "iad", Role: "voter", Status: "live"}}, true},
+		"one of two is down":    {[]cluster.Member{gone, live}, false},
+		"it has only backends":  {[]cluster.Member{{Region: "iad", Role: "voter", Status: "gone"}}, false},
+		"its node has left":     {[]cluster.Member{{Region: "fra", Status: "left"}}, false},
+	} {
+		if got := hasLostItsNodes(test.members, "fra"); got != test.lost {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
 }
