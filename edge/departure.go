@@ -27,6 +27,14 @@ func (r *Router) TakesClientsOf(app wire.AppID, id wire.RoomID) bool {
 	return r.env.Gate.TakesClient(row.Node)
 }
 
+// Strands reports whether a room's clients get no answers here until this node is back in its cluster, because its lease has expired.
+// If peerIsRenewed is set, a backend that has lost its tunnel here has probably registered there, which this node cannot learn.
+func (r *Router) Strands(app wire.AppID, id wire.RoomID, peerIsRenewed bool) bool {
+	row := r.rooms.Row(room.Key{App: app, ID: id})
+	hasLeft := row.Placed() && row.Node == r.env.Node && r.owner.Tunnel(row.Backend) == nil
+	return !r.env.Permit(app).Held() || peerIsRenewed && hasLeft
+}
+
 // AskBackendsToLeave sends GoAway to the backends that keep their tunnel until another node has accepted them. If onlyProbing is
 // set, it skips those that could pause by registering at a node without a leader.
 func (r *Router) AskBackendsToLeave(onlyProbing bool) {

@@ -29,6 +29,7 @@ func (b *countingSession) Flush()                                {}
 func (*countingSession) Received(uint64)                         {}
 func (*countingSession) AckNow(uint64)                           {}
 func (*countingSession) IsMovable() bool                         { return false }
+func (*countingSession) RoomID() wire.RoomID                     { return 0 }
 func (*countingSession) AwaitAgent() bool                        { return false }
 func (*countingSession) PassClose([]byte) bool                   { return false }
 func (*countingSession) RoundTripChanged(uint32)                 {}

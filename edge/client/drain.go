@@ -33,6 +33,24 @@ func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	}
 }
 
+// SendAway ends the matching rooms' streams, and the connections of their clients that do not leave safely.
+func (s *Server) SendAway(matches func(wire.AppID, wire.RoomID) bool) {
+	for _, c := range s.wheel.all() {
+		switch {
+		case leavesSafely(c) || c.sentGoAway.Load() || !matches(c.app, c.session.RoomID()):
+		case c.transport.isNative():
+			c.sendGoAway()
+		default:
+			c.Close(wire.CodeGoingAway, "")
+		}
+	}
+	for _, stream := range s.requests.Streams() {
+		if matches(stream.Room()) {
+			stream.SendAway()
+		}
+	}
+}
+
 // Clients returns the number of joined clients with and without an SDK. An upload, a download or a stream counts as one without.
 func (s *Server) Clients() (withSDK, withoutSDK int) {
 	for _, c := range s.wheel.all() {

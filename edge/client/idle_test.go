@@ -27,6 +27,7 @@ func (idleSession) Flush()                                {}
 func (idleSession) Received(uint64)                       {}
 func (idleSession) AckNow(uint64)                         {}
 func (idleSession) IsMovable() bool                       { return false }
+func (idleSession) RoomID() wire.RoomID                   { return 0 }
 func (idleSession) AwaitAgent() bool                      { return false }
 func (idleSession) PassClose([]byte) bool                 { return false }
 func (idleSession) RoundTripChanged(uint32)               {}

@@ -98,6 +98,8 @@ type Session interface {
 	RoundTripChanged(micros uint32)
 	// AckNow is called when a native client waits for the acknowledgement of message seq.
 	AckNow(seq uint64)
+	// RoomID returns the ID of the session's room.
+	RoomID() wire.RoomID
 	// IsMovable reports whether the backend has the session, and would resume it at another node without loss (wire.Movable).
 	IsMovable() bool
 	// AwaitAgent reports whether the backend of a plain WebSocket client is an agent. It blocks like Down until that is known, or the

@@ -84,6 +84,9 @@ type Stream struct{ request *request }
 // SendAway ends the stream, so that its client connects to another node.
 func (s Stream) SendAway() { s.request.sendAway() }
 
+// Room returns the room that sends the stream.
+func (s Stream) Room() (wire.AppID, wire.RoomID) { return s.request.join.App, s.request.join.Room }
+
 // Streams returns the open streams.
 func (s *Server) Streams() (streams []Stream) {
 	for _, r := range s.requests.allLong() {

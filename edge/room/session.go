@@ -97,6 +97,9 @@ func (s *Session) Accepted(*Batch) {
 // EverAccepted reports whether a backend has accepted the session.
 func (s *Session) EverAccepted() bool { return s.everAccepted }
 
+// RoomID implements entrance.Session.
+func (s *Session) RoomID() wire.RoomID { return s.room.Key.ID }
+
 // Pause is called when the session loses its tunnel or path.
 func (s *Session) Pause() {
 	s.Mute()

@@ -31,6 +31,8 @@ var errDroppedOut = errors.New("the node misses its lease renewals, and other no
 // If a peer is known to be renewed, everyone is asked to leave. Otherwise the cluster may have no quorum, and no node may be
 // better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the next
 // node first.
+//
+// Other clients cannot try another node without ending their session. They stay for as long as this node can serve them, or no other can.
 type Departure struct {
 	detector detector
 	isLate   func() bool
@@ -107,6 +109,9 @@ func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients 
 			router.AskBackendsToLeave(!out.PeerIsRenewed)
 		}
 		clients.AskToLeave(func(app wire.AppID, room wire.RoomID) bool { return !router.TakesClientsOf(app, room) })
+		if out.OthersMayServe {
+			clients.SendAway(func(app wire.AppID, room wire.RoomID) bool { return router.Strands(app, room, out.PeerIsRenewed) })
+		}
 		if !chans.Wait(ctx, tick) {
 			return
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// Rule 23.5: Nodes stay ready during an election, since their leases last longer. Among distant voters, a split vote makes
-// about one election in 50 outlast the lease. The nodes are then unready, and messages wait, until their next renewal.
+// Rule 23.5: Nodes stay ready during an election, since their leases last longer. An election that needs a second round can
+// outlast the lease. The nodes are then unready, and messages wait, until their next renewal.
 //
 // An election finishes before the nodes' leases expire, so the nodes keep passing the load balancer's health check.
 func TestFakeTimeNodesStayReadyWhileALeaderIsElected(t *testing.T) {

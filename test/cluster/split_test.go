@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -51,4 +52,38 @@ func TestFakeTimeSessionsSurviveACutLink(t *testing.T) {
 		l.checkNoDisconnect(began)
 		l.verify()
 	})
+}
+
+// Rule distance.14: A client without an SDK is disconnected from a node that is cut off once that node cannot serve it, so that it can
+// go to another. It stays if the other nodes are known to be down.
+func TestFakeTimePlainClientsLeaveOnlyIfOthersMayServe(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault  func(w *scenario, victim *harness.Node)
+		leaves time.Duration // 0 if they stay
+	}{
+		"cut from the leader": {func(w *scenario, n *harness.Node) { w.net.Cut(n.Host, w.nodes.WaitLeader().Host) }, 3 * time.Second},
+		"cut from all":        {func(w *scenario, n *harness.Node) { w.net.Cut(n.Host, hostsOf(w.nodes, n)...) }, 7 * time.Second},
+		"the others are down": {func(w *scenario, n *harness.Node) {
+			for _, other := range w.nodes.Running(n) {
+				other.Kill()
+			}
+		}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			startInFakeTime(t, func(t *testing.T, w *scenario) {
+				leader := w.nodes.WaitLeader()
+				victim := w.nodes.Running(leader)[0]
+				l := w.startWorkload(workloadConfig{
+					backends: 1, players: 1, tunnels: []string{victim.Tunnel}, clientNodes: harness.Cluster{victim}, hosts: harness.Cluster{victim},
+				})
+				l.stopRequests()
+				test.fault(w, victim)
+				time.Sleep(cmp.Or(test.leaves, 20*time.Second)) // the clock is simulated
+				left := slices.ContainsFunc(l.history.All(), func(e event) bool { return e.Op == "disconnected" })
+				if left != (test.leaves > 0) {
+					t.Errorf("the client was disconnected: %v", left)
+				}
+			})
+		})
+	}
 }

@@ -90,6 +90,7 @@ func (s *Session) PassClose(payload []byte) bool {
 
 func (*Session) AckNow(uint64)                    {}
 func (*Session) IsMovable() bool                  { return false }
+func (*Session) RoomID() wire.RoomID              { return 0 }
 func (*Session) AwaitAgent() bool                 { return false }
 func (s *Session) RoundTripChanged(micros uint32) { s.RoundTrips.Add(micros) }
 
