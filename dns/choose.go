@@ -40,7 +40,7 @@ func ParseOverride(text string) (Override, error) {
 	if err != nil || p.Addr().Is4In6() {
 		return Override{}, fmt.Errorf("invalid network %.80q in region override: want CIDR=REGION, such as 10.0.0.0/8=eu", network)
 	}
-	return Override{p.Masked(), region, "--dns-region " + text}, nil
+	return Override{p.Masked(), strings.ToLower(region), "--dns-region " + text}, nil
 }
 
 // Nearest returns the region of the longest prefix that contains addr.

@@ -32,6 +32,12 @@ func parseOverrides(t *testing.T, texts ...string) (out Overrides) {
 	return out
 }
 
+func TestOverrideIgnoresTheCaseOfItsRegion(t *testing.T) {
+	if region, _, _, _ := parseOverrides(t, "10.0.0.0/8=SYD").Nearest(netip.MustParseAddr("10.0.0.1")); region != "syd" {
+		t.Errorf("got the region %q", region)
+	}
+}
+
 // Overrides have the highest priority, followed by measured round trips and then the location database. An answer's scope
 // covers only clients that get the same region.
 func TestNearestRegionIsChosen(t *testing.T) {

@@ -101,8 +101,9 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 	if c.env.Draining.Load() {
 		return 0, api.ErrBusy
 	}
-	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, c.env.Config.Region), Version: q.BackendVersion}
-	request.Home = cmp.Or(q.Home, c.lobbyHome(q))
+	region := placement.FoldRegion(q.Region)
+	request := placement.CreateRequest{App: q.App, Region: cmp.Or(region, c.env.Config.Region), Version: q.BackendVersion}
+	request.Home = cmp.Or(placement.FoldRegion(q.Home), c.lobbyHome(q.App, region))
 	failures.beginRound()
 	for {
 		request.RefusedBy = failures.refusedBy
@@ -131,16 +132,16 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 
 // lobbyHome returns the region of a lobby if it counts as a named home. Hathora's clients must send a region, so it does not if the
 // cluster lacks that region, or if the app's rooms follow their players.
-func (c *roomCreator) lobbyHome(q *api.CreateRequest) string {
-	if q.Region == "" {
+func (c *roomCreator) lobbyHome(id wire.AppID, region string) string {
+	if region == "" {
 		return ""
 	}
-	app, _ := c.env.Table.App(q.App)
-	isKnown := slices.ContainsFunc(c.env.Table.NodeInfos(), func(n placement.NodeInfo) bool { return n.Region == q.Region })
+	app, _ := c.env.Table.App(id)
+	isKnown := slices.ContainsFunc(c.env.Table.NodeInfos(), func(n placement.NodeInfo) bool { return n.Region == region })
 	if !isKnown || app.Settings.FollowPlayers {
 		return ""
 	}
-	return q.Region
+	return region
 }
 
 // completeCreate sends a new room to its backend. On failure it takes the room back, and removes its row.

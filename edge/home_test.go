@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,6 +121,7 @@ func TestLobbyHasANamedHomeInARegionOfTheCluster(t *testing.T) {
 		want          placement.HomeSource
 	}{
 		{"region-2", false, placement.HomeNamed},
+		{"REGION-2", false, placement.HomeNamed},
 		{"Seattle", false, placement.HomeOfPlayers},
 		{"region-2", true, placement.HomeOfPlayers},
 	} {
@@ -131,7 +133,7 @@ func TestLobbyHasANamedHomeInARegionOfTheCluster(t *testing.T) {
 			synctest.Wait()
 			rooms := w.placer.table.Rooms(room7.App, 0, 10)
 			lobby := rooms[len(rooms)-1]
-			if got := w.placer.table.Home(room7.App, lobby.Room); got != (placement.Home{Region: c.region, Source: c.want}) {
+			if got := w.placer.table.Home(room7.App, lobby.Room); got != (placement.Home{Region: strings.ToLower(c.region), Source: c.want}) {
 				t.Errorf("%+v: the home is %+v", c, got)
 			}
 		})

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -91,7 +92,7 @@ func (l *lobbyStore) listPublic(app wire.AppID, region string, limit int) []api.
 	kept := l.pruneLocked(app)
 	var out []api.Lobby
 	for i := len(kept) - 1; i >= 0 && len(out) < limit; i-- {
-		if lobby := kept[i]; lobby.Visibility == "public" && (region == "" || region == lobby.Region) {
+		if lobby := kept[i]; lobby.Visibility == "public" && (region == "" || strings.EqualFold(region, lobby.Region)) {
 			out = append(out, lobby)
 		}
 	}

@@ -44,6 +44,15 @@ func TestLobbiesAreBoundedOverAllApps(t *testing.T) {
 	}
 }
 
+func TestLobbiesOfARegionAreFoundInAnyLetterCase(t *testing.T) {
+	l := &lobbyStore{}
+	l.init(10, func(wire.AppID, wire.RoomID) bool { return true })
+	l.add(wire.AppIDOf("game"), 1, api.Lobby{Visibility: "public", Region: "London"})
+	if got := l.listPublic(wire.AppIDOf("game"), "LONDON", 10); len(got) != 1 || got[0].Region != "London" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestConfigsOfLobbiesAreBounded(t *testing.T) {
 	const most = 100
 	l := &lobbyStore{}

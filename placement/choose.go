@@ -207,7 +207,7 @@ func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
 	for _, slot := range e.live {
 		backend := c.backends.get(slot)
 		dst = append(dst, Candidate{
-			ID: backend.ID, BackendName: backend.BackendName, Region: backend.Region, Capacity: backend.Capacity,
+			ID: backend.ID, BackendName: backend.BackendName, Region: FoldRegion(backend.Region), Capacity: backend.Capacity,
 			Rows: c.rowCounts[slot], Draining: backend.Draining, Version: backend.Version, Store: backend.Store,
 		})
 	}

@@ -55,9 +55,9 @@ func (t *Table) Home(app wire.AppID, room wire.RoomID) Home {
 	case e == nil:
 		return Home{}
 	case hasRow:
-		return c.homeOf(e, row)
+		return c.homeOf(e, row).folded()
 	}
-	return e.homes[room].Home
+	return e.homes[room].folded()
 }
 
 // homeOf returns the home of a room with a row. Without a record, that is the region of its backend.
@@ -69,6 +69,11 @@ func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
 func (t *Table) Destination(app wire.AppID, room wire.RoomID, ask Ask) (region string, home Home) {
 	c, done := t.readLock()
 	defer done()
+	region, home = c.destination(app, room, ask)
+	return FoldRegion(region), home.folded()
+}
+
+func (c *tableState) destination(app wire.AppID, room wire.RoomID, ask Ask) (region string, home Home) {
 	asked := Home{Region: ask.AskerRegion}
 	if ask.NamedHome != "" {
 		asked = Home{Region: ask.NamedHome, Source: HomeNamed}
@@ -96,7 +101,7 @@ func (t *Table) Destination(app wire.AppID, room wire.RoomID, ask Ask) (region s
 		return asked.Region, asked
 	case last.Source == HomeOfOperator:
 		return last.Region, last.Home
-	case ask.Asker == NewPlayer && ask.AskerRegion == last.Region: // the room may have last run elsewhere only because of an outage
+	case ask.Asker == NewPlayer && ask.AskerRegion == FoldRegion(last.Region): // the room may have last run elsewhere only because of an outage
 		return last.Region, last.Home
 	}
 	return last.ranIn, last.Home

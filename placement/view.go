@@ -15,6 +15,7 @@ import (
 func (c *tableState) backend(slot uint32) Backend {
 	backend := *c.backends.get(slot)
 	backend.Rows = c.rowCounts[slot]
+	backend.Region = FoldRegion(backend.Region)
 	return backend
 }
 

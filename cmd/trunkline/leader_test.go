@@ -13,6 +13,7 @@ func TestLeaderRegionCanBePreferredAndCleared(t *testing.T) {
 	n := startNode(t, args...)
 	n.mustRun(t, "", "leader", "clear")
 	n.mustRun(t, "", "leader", "prefer", "eu")
+	n.mustRun(t, "", "leader", "prefer", "EU")
 	n.stop(t)
 	n = startNode(t, args...)
 	if out := n.mustRun(t, "", "status"); !strings.Contains(out, "eu (has the leader)") || strings.Contains(out, "best region") {

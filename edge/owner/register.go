@@ -177,7 +177,7 @@ func (r *registrar) requestFor(p Process, reg *tunnel.Registration) placement.Re
 	q := placement.RegisterRequest{
 		App: p.App, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Serial,
 		Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store,
-		Region: r.regions.choose(p, reg, previous.Region, r.env.Config.Region),
+		Region: placement.FoldRegion(r.regions.choose(p, reg, previous.Region, r.env.Config.Region)),
 		Secret: placement.SecretOf(string(reg.Secret)),
 	}
 	for _, kept := range reg.KeptRooms {

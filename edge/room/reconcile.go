@@ -170,7 +170,7 @@ func (r *Room) placeRequest() placement.PlaceRequest {
 		q.Asker = placement.ReturningPlayer
 	}
 	for _, n := range r.joining {
-		q.Home = cmp.Or(q.Home, n.home)
+		q.Home = cmp.Or(q.Home, placement.FoldRegion(n.home))
 		q.Asker = max(q.Asker, askerOf(n.caller))
 	}
 	return q

@@ -14,7 +14,7 @@ import (
 func (h *clusterHandler) preferLeaderRegion(r *http.Request, req admin.LeaderRegionRequest) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), MembershipTimeout)
 	defer cancel()
-	err := cluster.LeaderRegionOf(h.cluster).Prefer(ctx, req.Region)
+	err := cluster.LeaderRegionOf(h.cluster).Prefer(ctx, placement.FoldRegion(req.Region))
 	switch {
 	case errors.Is(err, cluster.ErrNoRegion):
 		return nil, admin.BadRequest.Errorf("%v", err)
