@@ -48,7 +48,7 @@ type commands struct {
 	Drill        drillCommand        `cmd:"" help:"Kill a backend or node of a local test cluster, and report what its clients saw." group:"Tools:"`
 	DrillBackend drillBackendCommand `cmd:"" hidden:"" help:"Run a backend for a drill."`
 
-	Store      storeCommand      `cmd:"" help:"Show or claim the saved rooms in a directory, PostgreSQL or an S3 bucket." group:"Tools:"`
+	Store      storeCommand      `cmd:"" help:"Show, claim or copy the saved rooms in a directory, PostgreSQL or an S3 bucket." group:"Tools:"`
 	Config     configCommand     `cmd:"" help:"Check a configuration." group:"Tools:"`
 	Completion completionCommand `cmd:"" help:"Print a shell completion script." group:"Tools:"`
 	Man        manCommand        `cmd:"" hidden:"" help:"Print the manual page."`

@@ -15,6 +15,7 @@ type storeCommand struct {
 	List  storeListCommand  `cmd:"" help:"List the saved rooms, with the start of their content."`
 	Show  storeShowCommand  `cmd:"" help:"Print a saved room's content, kind, alarm and epoch."`
 	Claim storeClaimCommand `cmd:"" help:"Give a room that was saved without a name its name, or delete it."`
+	Copy  storeCopyCommand  `cmd:"" help:"Back up, move or restore a store, between directories, PostgreSQL and S3."`
 }
 
 type storeListCommand struct {
@@ -28,7 +29,7 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 	if err := checkLimit(c.Limit); err != nil {
 		return err
 	}
-	bucket, err := c.open(ctx)
+	bucket, err := c.openToRead(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func (c *storeShowCommand) Run(ctx context.Context, w *cli) error {
 	if c.Raw && c.JSON {
 		return usageErrorf("--raw and --json are mutually exclusive; remove one")
 	}
-	room, err := c.read(ctx)
+	room, err := c.read(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -105,12 +106,12 @@ func (c *storeShowCommand) Run(ctx context.Context, w *cli) error {
 	return err
 }
 
-func (c *storeShowCommand) read(ctx context.Context) (store.Room, error) {
+func (c *storeShowCommand) read(ctx context.Context, w *cli) (store.Room, error) {
 	nameOrID, err := c.resolveRoom()
 	if err != nil {
 		return store.Room{}, err
 	}
-	bucket, err := c.open(ctx)
+	bucket, err := c.openToRead(ctx, w)
 	if err != nil {
 		return store.Room{}, err
 	}

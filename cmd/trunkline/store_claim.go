@@ -32,7 +32,7 @@ func (c *storeClaimCommand) Run(ctx context.Context, w *cli) error {
 			"whatever a stranger may have written by the room's ID. --discard deletes it. Look first with 'trunkline store show %v'", id)
 	}
 
-	bucket, err := c.open(ctx)
+	bucket, err := c.location().open(ctx)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/storecopy"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
@@ -29,20 +30,40 @@ type storeFlags struct {
 	Region string `help:"Region of the S3 bucket. Default: the region in its address, or else AWS_REGION." placeholder:"REGION"`
 }
 
-type listableBucket interface {
-	store.Bucket
-	store.FolderLister
+type listableBucket = storecopy.Bucket
+
+// storeLocation is a store as some flags name it.
+type storeLocation struct {
+	storeFlags
+	addressFlag, tableFlag string // for errors
+	connections            int    // the limit for a database
+}
+
+func (f *storeFlags) location() storeLocation {
+	return storeLocation{*f, "--store", "--table", postgresConnections}
+}
+
+// openToRead is for the commands that show rooms. It warns of a store that backends cannot use.
+func (f *storeFlags) openToRead(ctx context.Context, w *cli) (listableBucket, error) {
+	bucket, err := f.location().open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if reason := storecopy.WhyClosed(ctx, bucket); reason != "" {
+		w.warn(reason)
+	}
+	return bucket, nil
 }
 
 // open returns the bucket, which the caller passes to closeBucket. Its errors never repeat an address, which may hold a password.
-func (f *storeFlags) open(ctx context.Context) (listableBucket, error) {
+func (f storeLocation) open(ctx context.Context) (listableBucket, error) {
 	_, err := os.Stat(f.Store)
 	exists := err == nil
 	switch {
 	case !exists && postgresAddress.MatchString(f.Store):
 		return f.openPostgres(ctx)
 	case f.Table != "":
-		return nil, usageErrorf("--table applies only to PostgreSQL; set --store to a postgres:// URL")
+		return nil, usageErrorf("%s applies only to PostgreSQL; set %s to a postgres:// URL", f.tableFlag, f.addressFlag)
 	case strings.Contains(f.Store, "://") || !exists && looksLikeLogin.MatchString(f.Store):
 		return f.openS3()
 	}
@@ -55,13 +76,14 @@ func closeBucket(bucket listableBucket) {
 	}
 }
 
-func (f *storeFlags) openS3() (listableBucket, error) {
+func (f storeLocation) openS3() (listableBucket, error) {
 	address, err := url.Parse(f.Store)
 	switch {
 	case err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https":
-		return nil, usageErrorf("invalid --store: use a directory, a postgres:// URL, or a bucket's HTTP address such as https://BUCKET.s3.REGION.amazonaws.com")
+		return nil, usageErrorf("invalid %s: use a directory, a postgres:// URL, or a bucket's HTTP address such as https://BUCKET.s3.REGION.amazonaws.com",
+			f.addressFlag)
 	case address.User != nil || strings.ContainsAny(f.Store, "?#"):
-		return nil, usageErrorf("invalid --store: the address must have no user and no query; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		return nil, usageErrorf("invalid %s: the address must have no user and no query; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", f.addressFlag)
 	}
 	return store.S3{URL: f.Store, Prefix: f.Prefix, Region: f.Region}, nil
 }

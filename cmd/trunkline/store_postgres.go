@@ -32,7 +32,7 @@ var (
 	postgresAddress = regexp.MustCompile(`^postgres(ql)?://|(^|\s)(host|hostaddr|dbname|user|password|service)\s*=`)
 	postgresURL     = regexp.MustCompile(`postgres(ql)?://`)
 	// errMisplacedURL replaces an error that would repeat the URL with its password.
-	errMisplacedURL = usageErrorf("unexpected URL of a database; pass it as --store to a command of 'trunkline store'")
+	errMisplacedURL = usageErrorf("unexpected URL of a database; pass it as --store to a command of 'trunkline store', or as --to to 'store copy'")
 
 	// nodeSSLMode is a spelling of the JavaScript driver pg.
 	nodeSSLMode = regexp.MustCompile(`([?&]sslmode=)no-verify\b`)
@@ -43,27 +43,27 @@ var (
 )
 
 // openPostgres connects to the database. The caller closes the result's DB.
-func (f *storeFlags) openPostgres(ctx context.Context) (store.Postgres, error) {
+func (f storeLocation) openPostgres(ctx context.Context) (store.Postgres, error) {
 	config, err := parsePostgresAddress(f.Store)
 	if err != nil {
-		return store.Postgres{}, err
+		return store.Postgres{}, usageErrorf("invalid %s: %w", f.addressFlag, err)
 	}
 	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return !slices.Contains(postgresSettings, name) })
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // PgBouncer may not support prepared statements
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, postgresTimeout)
 	db := stdlib.OpenDB(*config)
-	db.SetMaxOpenConns(postgresConnections)
-	db.SetMaxIdleConns(postgresConnections)
+	db.SetMaxOpenConns(f.connections)
+	db.SetMaxIdleConns(f.connections)
 	if err := db.PingContext(ctx); err != nil {
 		db.Close()
-		return store.Postgres{}, fmt.Errorf("%w; check that PostgreSQL runs, and the address and the password in --store or PGPASSWORD", err)
+		return store.Postgres{}, fmt.Errorf("%w; check that PostgreSQL runs, and the address and the password in %s or PGPASSWORD", err, f.addressFlag)
 	}
 	return store.Postgres{DB: db, Prefix: f.Prefix, Table: f.Table}, nil
 }
 
 // parsePostgresAddress accepts what the drivers of both SDKs do. Its errors repeat no part of the address.
 func parsePostgresAddress(address string) (*pgx.ConnConfig, error) {
-	invalid := usageErrorf("invalid --store: use postgres://USER:PASSWORD@HOST:PORT/DATABASE, percent-encode any of %q in its parts, "+
+	invalid := fmt.Errorf("use postgres://USER:PASSWORD@HOST:PORT/DATABASE, percent-encode any of %q in its parts, "+
 		"and check its parameters and the files that they name", "@/?#%")
 	scheme, rest, _ := strings.Cut(address, "://")
 	if scheme == "postgres" || scheme == "postgresql" {

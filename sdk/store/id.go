@@ -16,6 +16,9 @@ import (
 // The file store/id holds the store's ID as 8 hexadecimal digits and a newline.
 const idFolder, idName = "store", "id"
 
+// closedPrefix begins the text that 'trunkline store copy' puts in place of the ID. The rest says what to do.
+const closedPrefix = "not for backends: "
+
 // Check verifies that a bucket can be read, written and listed, and returns its ID. The first check of a bucket creates a random ID.
 // If the bucket has a method Prepare(context.Context) error, as [Postgres] does, Check calls that first.
 func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
@@ -60,6 +63,9 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	}
 	if _, err := bucket.List(ctx, idFolder); err != nil {
 		return 0, addAccessHint(err)
+	}
+	if strings.HasPrefix(string(data), closedPrefix) {
+		return 0, fmt.Errorf("it is %.200s", strings.TrimSpace(string(data)))
 	}
 	id, err := strconv.ParseUint(strings.TrimSpace(string(data)), 16, 32)
 	if err != nil || id == 0 {

@@ -158,24 +158,32 @@ func findByName(ctx context.Context, bucket Bucket, name string) (wire.RoomID, e
 
 func readRoom(ctx context.Context, bucket Bucket, id wire.RoomID) (Room, error) {
 	folder := folderName(id)
-	room, nameFile, err := readNewest(ctx, bucket, folder)
+	room, nameFile, err := readBelowFreeze(ctx, bucket, folder)
 	if err == nil && room.Content != nil { // otherwise the file may belong to a deleted room
 		room.Name, err = readName(ctx, bucket, folder, nameFile)
 	}
 	room.ID = id
-	return room, err
+	return room.Room, err
+}
+
+// storedRoom is a room with the record from which it continues: its newest state, or else a seal that refers to none.
+type storedRoom struct {
+	Room
+	number uint64
+	record record
+	file   []byte
 }
 
 // readNewest reads a folder while its writers create and delete records. docs/internals/design/store.md explains the rules.
-func readNewest(ctx context.Context, bucket Bucket, folder string) (room Room, nameFile string, err error) {
+func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedRoom, nameFile string, err error) {
 	var listed uint64 // the newest record of the previous listing
 	var read uint64   // the record that room comes from, or 0
 	for range maxReadAttempts {
 		numbers, nameFile, err := listFolder(ctx, bucket, folder)
 		if err != nil {
-			return Room{}, "", err
+			return storedRoom{}, "", err
 		} else if len(numbers) == 0 {
-			return Room{}, "", ErrNoRoom
+			return storedRoom{}, "", ErrNoRoom
 		}
 		newest := slices.Max(numbers)
 		if newest == read {
@@ -191,23 +199,23 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room Room, n
 		switch {
 		case errors.Is(err, errRaced):
 		case err != nil:
-			return Room{}, "", err
+			return storedRoom{}, "", err
 		case read > 0 && later.Epoch == room.Epoch: // the writer has gone on, so the earlier record was not that of a fenced one
 			return room, nameFile, nil
 		default:
 			room, read = later, target
 		}
 	}
-	return Room{}, "", fmt.Errorf("a record is missing; try again if a backend has the room, or else restore the folder %s from a backup", folder)
+	return storedRoom{}, "", fmt.Errorf("a record is missing; try again if a backend has the room, or else restore the folder %s from a backup", folder)
 }
 
 // readRoomAt returns the room as of one record, or errRaced if a writer has deleted a part of it.
-func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64) (Room, error) {
-	r, err := readRecord(ctx, bucket, folder, number)
+func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64) (storedRoom, error) {
+	r, file, err := readRecordFile(ctx, bucket, folder, number)
 	if err != nil {
-		return Room{}, err
+		return storedRoom{}, err
 	}
-	room := Room{Epoch: r.epoch}
+	room := storedRoom{Room{Epoch: r.epoch}, number, r, file}
 	if r.kind == kindSeal && r.base == 0 {
 		room.Deleted = string(r.state.Content) == tombstoneContent
 		room.Name, room.Kind = r.state.Outbox.Name, r.state.Kind // a deleted room has them only with unsent posts
@@ -215,13 +223,15 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 		return room, nil
 	}
 	if r.kind == kindSeal {
-		r, err = readRecord(ctx, bucket, folder, r.base)
+		room.number = r.base
+		r, room.file, err = readRecordFile(ctx, bucket, folder, r.base)
 		if err != nil {
-			return Room{}, err
+			return storedRoom{}, err
 		} else if r.kind != kindState {
-			return Room{}, errRaced
+			return storedRoom{}, errRaced
 		}
 	}
+	room.record = r
 	room.Content, room.Alarm = r.state.Content, r.state.Alarm
 	room.Kind = r.state.Kind
 	room.UnsentPosts = len(r.state.Outbox.Posts)

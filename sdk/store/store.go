@@ -247,19 +247,25 @@ func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []ui
 }
 
 func readRecord(ctx context.Context, bucket Bucket, folder string, number uint64) (record, error) {
+	r, _, err := readRecordFile(ctx, bucket, folder, number)
+	return r, err
+}
+
+// readRecordFile also returns the record's bytes.
+func readRecordFile(ctx context.Context, bucket Bucket, folder string, number uint64) (record, []byte, error) {
 	data, err := bucket.Read(ctx, folder, recordName(number))
 	if errors.Is(err, fs.ErrNotExist) {
-		return record{}, fmt.Errorf("record %d is missing: %w", number, errRaced)
+		return record{}, nil, fmt.Errorf("record %d is missing: %w", number, errRaced)
 	} else if err != nil {
-		return record{}, err
+		return record{}, nil, err
 	}
 	r, err := decodeRecord(data)
 	if errors.Is(err, errNewer) {
-		return record{}, fmt.Errorf("a newer SDK has written record %d of the folder %s; upgrade this backend's SDK", number, folder)
+		return record{}, nil, fmt.Errorf("a newer SDK has written record %d of the folder %s; upgrade this backend's SDK", number, folder)
 	} else if err != nil {
-		return record{}, fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, folder)
+		return record{}, nil, fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, folder)
 	}
-	return r, nil
+	return r, data, nil
 }
 
 func recordNumber(name string) (number uint64, ok bool) {

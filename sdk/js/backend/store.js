@@ -129,6 +129,8 @@ export async function checkStore(bucket) {
   }
   if (overwrites) throw new Error(`${operation}: the bucket overwrites existing files; use a server that supports If-None-Match`);
   const text = String(data).trim(), id = /^[0-9a-f]{1,8}$/i.test(text) && parseInt(text, 16);
+  // `trunkline store copy` has closed the store, and the text says what to do.
+  if (text.startsWith("not for backends: ")) throw new Error(`${operation}: it is ${text.slice(0, 200)}`);
   if (!id) throw new Error(`${operation}: the file store/id is damaged; delete it, and start the backend again`);
   checked.add(bucket);
   return id;

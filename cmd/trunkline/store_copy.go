@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/storecopy"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+const (
+	maxParallelRooms = 256
+	progressInterval = 2 * time.Second
+)
+
+type storeCopyCommand struct {
+	storeFlags
+	To       string `help:"Directory, postgres:// URL or S3 address of the target, as for --store." placeholder:"DIR|URL" required:""`
+	ToPrefix string `help:"Prefix within the target, as for --prefix." placeholder:"PREFIX"`
+	ToTable  string `help:"Table of the target, as for --table." placeholder:"TABLE"`
+	ToRegion string `help:"Region of the target's S3 bucket, as for --region." placeholder:"REGION"`
+	Move     bool   `help:"Whether the target replaces the source, which no backend can use afterwards."`
+	Restore  bool   `help:"Whether the target becomes a new store for backends, while the source stays as it is."`
+	Parallel int    `help:"Number of rooms to copy at once, and of connections to a database, from 1 to 256." placeholder:"N" default:"16"`
+	outputFlags
+}
+
+func (*storeCopyCommand) Help() string {
+	return `Without --move or --restore, the target is a backup, on which no backend starts. The source may be in use.
+Repeat a command to resume it, or to bring a backup up to date.
+
+  trunkline store copy --store rooms --to /backup/rooms
+  trunkline store copy --store /backup/rooms --to restored --restore
+  trunkline store copy --store rooms --to "$DATABASE_URL" --to-prefix game --move`
+}
+
+func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
+	from, to, err := c.locations()
+	if err != nil {
+		return err
+	}
+	source, err := from.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer closeBucket(source)
+	target, err := to.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer closeBucket(target)
+
+	job := storecopy.Copy{Source: source, Target: target, Mode: c.mode(), Parallel: c.Parallel, OnProgress: progressPrinter(w.stderr)}
+	if dir, isDir := target.(store.Dir); isDir {
+		job.Target = targetDir{dir, c.To}
+	}
+	result, err := job.Run(ctx)
+	if _, ofSource := errors.AsType[storecopy.SourceError](err); ofSource {
+		return adviseOnLocation(ctx, source, err)
+	}
+	err = errors.Join(err, returnToOwner(target))
+	if c.Move {
+		err = errors.Join(err, returnToOwner(source))
+	}
+	return c.printResult(w, result, err, func(t io.Writer) { c.writeResult(t, result) })
+}
+
+func (c *storeCopyCommand) locations() (from, to storeLocation, err error) {
+	from = storeLocation{c.storeFlags, "--store", "--table", c.Parallel}
+	to = storeLocation{storeFlags{c.To, c.ToPrefix, c.ToTable, c.ToRegion}, "--to", "--to-table", c.Parallel}
+	switch {
+	case c.Move && c.Restore:
+		err = usageErrorf("--move and --restore are mutually exclusive; remove one")
+	case c.Parallel < 1 || c.Parallel > maxParallelRooms:
+		err = usageErrorf("invalid --parallel: must be from 1 to %d", maxParallelRooms)
+	case c.Store == "" || c.To == "": // an unset variable must not stand for the current directory
+		err = usageErrorf("--store and --to must not be empty; name a directory or a URL")
+	case from.storeFlags == to.storeFlags:
+		err = usageErrorf("--store and --to name the same store; choose another target, or another --to-prefix")
+	}
+	return from, to, err
+}
+
+func (c *storeCopyCommand) mode() storecopy.Mode {
+	switch {
+	case c.Move:
+		return storecopy.Move
+	case c.Restore:
+		return storecopy.Restore
+	}
+	return storecopy.Backup
+}
+
+func (c *storeCopyCommand) writeResult(t io.Writer, result storecopy.Result) {
+	if result.WasDone {
+		writeRow(t, "An earlier run has already copied all rooms, so this one has copied none.")
+	} else {
+		writeRow(t, fmt.Sprintf("Rooms verified: %d. Written: %d, with %d bytes.", result.Rooms, result.Written, result.Bytes))
+	}
+	switch {
+	case c.Move:
+		writeRow(t, "The store has moved, and no backend can use the source any more. Start the backends on the target.")
+	case c.Restore:
+		writeRow(t, "The target is restored. Stop the backends of the former store, and start them on the target.")
+	default:
+		writeRow(t, "The target is a backup, on which no backend starts. To switch to it, repeat the command with --move.")
+	}
+	if result.HasNewID {
+		writeRow(t, "The target has a new ID, so then run 'trunkline apps adopt-store BACKEND' with the name of one of them.")
+	}
+}
+
+// progressPrinter prints the first and the last room of each pass, and a line now and then in between.
+func progressPrinter(w io.Writer) func(storecopy.Progress) {
+	var printedAt time.Time
+	return func(p storecopy.Progress) {
+		if p.Done == 1 || p.Done == p.Total || time.Since(printedAt) >= progressInterval {
+			printedAt = time.Now()
+			_, _ = fmt.Fprintf(w, "%s: %d of %d rooms\n", p.Pass, p.Done, p.Total)
+		}
+	}
+}

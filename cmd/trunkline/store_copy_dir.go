@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// targetDir is the target of a copy, which creates it once the source has proved usable.
+type targetDir struct {
+	store.Dir
+	top string // the directory without the prefix
+}
+
+// Prepare creates no parent of top, so that a missing mount causes an error.
+func (d targetDir) Prepare(context.Context) error {
+	if err := os.Mkdir(d.top, 0o770); err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%w; make sure that its parent exists, and that this process may write there", err)
+	}
+	if err := os.MkdirAll(string(d.Dir), 0o770); err != nil {
+		return err
+	}
+	return errors.Join(osfile.SyncDir(filepath.Dir(filepath.Clean(d.top))), osfile.SyncDir(d.top))
+}
+
+// returnToOwner gives what root has written into a store to the owner of its directory, because a backend could not read it. It covers
+// the files of an interrupted run too.
+func returnToOwner(bucket store.Bucket) error {
+	dir, isDir := bucket.(store.Dir)
+	if !isDir || os.Geteuid() != 0 {
+		return nil
+	}
+	root, err := os.OpenRoot(string(dir))
+	if err != nil { // the copy has reported that
+		return nil
+	}
+	defer root.Close()
+	top, err := root.Stat(".")
+	if err != nil {
+		return err
+	}
+	user, group, _ := osfile.Owner(top)
+	if user == 0 {
+		return nil
+	}
+
+	// The folder store comes last, so no backend starts before it can read all rooms.
+	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
+		folder, _, _ := strings.Cut(path, "/")
+		isOfStore := folder == "store" || strings.HasPrefix(folder, "room-")
+		if err == nil && isOfStore {
+			err = chownFromRoot(root, path, user, group)
+		} else if err == nil && path != "." && entry.IsDir() {
+			return fs.SkipDir
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a backend has deleted it
+			return nil
+		}
+		return err
+	})
+}
+
+func chownFromRoot(root *os.Root, path string, user, group int) error {
+	info, err := root.Lstat(path)
+	if err != nil {
+		return err
+	}
+	if owner, _, _ := osfile.Owner(info); owner != 0 {
+		return nil
+	}
+	return root.Lchown(path, user, group)
+}

@@ -1,0 +1,82 @@
+package storecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A bucket's own limit of 10 seconds is too short for a large room on a slow line, and for the listing of a large store.
+const (
+	callTimeout    = 2 * time.Minute
+	listingTimeout = time.Hour
+)
+
+// bucketError is a failure of a bucket, as opposed to a fault of one room.
+type bucketError struct{ error }
+
+func (e bucketError) Unwrap() error { return e.error }
+
+func isBucketError(err error) bool {
+	_, is := errors.AsType[bucketError](err)
+	return is
+}
+
+// call limits a call's time, and turns each error except the expected answer into a bucketError.
+func (p *place) call(ctx context.Context, verb string, answer error, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err := ctx.Err() // a directory ignores ctx
+	if err == nil {
+		err = call(ctx)
+	}
+	if err == nil || errors.Is(err, answer) {
+		return err
+	}
+	return bucketError{fmt.Errorf("%s the %s: %w", verb, p.role, err)}
+}
+
+func (p *place) Create(ctx context.Context, folder, name string, data []byte) error {
+	return p.call(ctx, "write to", fs.ErrExist, func(ctx context.Context) error { return p.Bucket.Create(ctx, folder, name, data) })
+}
+
+func (p *place) Read(ctx context.Context, folder, name string) (data []byte, err error) {
+	err = p.call(ctx, "read", fs.ErrNotExist, func(ctx context.Context) error {
+		data, err = p.Bucket.Read(ctx, folder, name)
+		return err
+	})
+	return data, err
+}
+
+func (p *place) List(ctx context.Context, folder string) (names []string, err error) {
+	err = p.call(ctx, "list", nil, func(ctx context.Context) error {
+		names, err = p.Bucket.List(ctx, folder)
+		return err
+	})
+	return names, err
+}
+
+func (p *place) Delete(ctx context.Context, folder, name string) error {
+	return p.call(ctx, "delete from", nil, func(ctx context.Context) error { return p.Bucket.Delete(ctx, folder, name) })
+}
+
+// rooms returns the IDs of the rooms' folders in ascending order.
+func (p *place) rooms(ctx context.Context) ([]wire.RoomID, error) {
+	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
+	defer cancel()
+	return store.ListRooms(ctx, p.Bucket)
+}
+
+// roomsIfAny is rooms for a place that may be unused.
+func (p *place) roomsIfAny(ctx context.Context) ([]wire.RoomID, error) {
+	ids, err := p.rooms(ctx)
+	if errors.Is(err, store.ErrNoStore) {
+		return nil, nil
+	}
+	return ids, err
+}

@@ -1,0 +1,112 @@
+package storecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+const useEmptyTarget = "copy to an empty directory, table or prefix"
+
+// prepare sets a target up as a backend would, and loads it.
+func (p *place) prepare(ctx context.Context) error {
+	if database, ok := p.Bucket.(interface{ Prepare(context.Context) error }); ok {
+		if err := database.Prepare(ctx); err != nil {
+			return fmt.Errorf("prepare the target: %w", err)
+		}
+	}
+	return p.load(ctx)
+}
+
+// claim makes a target a closed copy of the source's store. It refuses one that has anything else.
+func (p *place) claim(ctx context.Context, source *place) (err error) {
+	origin := source.origin()
+	switch {
+	case p.id != 0 && p.id == origin:
+		err = errors.New("the target has the source's ID, so it is the same store, or one that backends can use in its place; " + useEmptyTarget)
+	case p.has(openingFile) && p.id == 0:
+		err = errors.New("the target is about to be opened by another --move or --restore; repeat that command")
+	case p.has(movedFile) && (p.id != 0 || p.origin() != origin || !source.isOpen()):
+		err = errors.New("the target is a store that has moved away, and the source is not the store that it has become; " + useEmptyTarget)
+	case p.has(movedFile):
+		err = p.reuse(ctx)
+	case p.id != 0 || !p.has(copyOfFile):
+		err = p.takeEmpty(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	found, err := p.mark(ctx, copyOfFile, formatID(origin))
+	if err != nil {
+		return err
+	} else if found != formatID(origin) {
+		return errors.New("the target is a copy of another store; " + useEmptyTarget)
+	}
+	if !p.isClosed() {
+		if err := p.close(ctx, closedCopy); err != nil {
+			return err
+		}
+	}
+	return p.checkCreate(ctx)
+}
+
+// reuse turns the source of an earlier move into a copy, so that a store can move back.
+func (p *place) reuse(ctx context.Context) error {
+	if _, err := p.mark(ctx, copyOfFile, formatID(p.origin())); err != nil {
+		return err
+	}
+	if err := p.close(ctx, closedCopy); err != nil {
+		return err
+	}
+	return p.unmark(ctx, movedFile)
+}
+
+// takeEmpty closes a target without rooms. A backend may have tried it out, and may even store a room at this moment.
+func (p *place) takeEmpty(ctx context.Context) error {
+	if err := p.requireNoRooms(ctx); err != nil {
+		return err
+	}
+	if err := p.unmark(ctx, copyMarks...); err != nil {
+		return err
+	}
+	former := p.id
+	if err := p.close(ctx, closedCopy); err != nil {
+		return err
+	}
+	err := p.requireNoRooms(ctx)
+	if err != nil && former != 0 {
+		return errors.Join(err, p.replaceID(ctx, formatID(former)))
+	}
+	return err
+}
+
+func (p *place) requireNoRooms(ctx context.Context) error {
+	ids, err := p.roomsIfAny(ctx)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		exists, err := store.Exists(ctx, p, id)
+		if err != nil {
+			return err
+		} else if exists {
+			return fmt.Errorf("the target has other rooms, such as %v; %s", id, useEmptyTarget)
+		}
+	}
+	return nil
+}
+
+// checkCreate finds a server that overwrites files, on which no backend would start.
+func (p *place) checkCreate(ctx context.Context) error {
+	err := p.Create(ctx, storeFolder, copyOfFile, []byte(p.marks[copyOfFile]+"\n\n")) // equal bytes could pass for a retry
+	if err == nil {
+		return errors.New("the target overwrites existing files; use a server that supports If-None-Match")
+	} else if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,72 @@
+package storecopy
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const maxClosingRounds = 32
+
+// handOver closes the source for good, and then copies what has changed since the first pass.
+func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
+	source := rooms.source
+	ticket, err := rooms.target.mark(ctx, ticketFile, rand.Text())
+	if err != nil {
+		return err
+	}
+	if err := source.unmark(ctx, copyMarks...); err != nil { // the copy that has opened the source may have left some
+		return err
+	}
+	if _, err := source.mark(ctx, movedFile, formatID(source.origin())+" "+ticket); err != nil {
+		return err
+	} else if source.movedWith() != ticket {
+		return errors.New("another command has just moved the source to another target")
+	}
+	ids, err := freezeAll(ctx, source, rooms.passes)
+	if err != nil {
+		return err
+	}
+	return rooms.update(ctx, CatchingUp, ids)
+}
+
+// freezeAll returns the rooms of a source in which no backend can commit any more.
+//
+// A running backend accepts a changed store/id while it finds one of its rooms intact, and may then store new rooms. So the last
+// round must change the file when all rooms are already frozen, which its listing proves.
+func freezeAll(ctx context.Context, source *place, passes passes) ([]wire.RoomID, error) {
+	var frozen []wire.RoomID
+	for range maxClosingRounds {
+		if err := source.close(ctx, closedSource); err != nil {
+			return nil, err
+		}
+		ids, err := source.rooms(ctx)
+		if err != nil {
+			return nil, err
+		}
+		left := without(ids, frozen)
+		if len(left) == 0 {
+			return ids, nil
+		}
+		err = passes.run(ctx, Closing, left, func(ctx context.Context, id wire.RoomID) (int, error) {
+			return 0, store.Freeze(ctx, source, id)
+		})
+		if err != nil {
+			return nil, err
+		}
+		frozen = ids
+	}
+	return nil, errors.New("a backend keeps storing new rooms in the source; stop that backend")
+}
+
+// without returns the IDs that are not in the sorted list others.
+func without(ids, others []wire.RoomID) []wire.RoomID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id wire.RoomID) bool {
+		_, found := slices.BinarySearch(others, id)
+		return found
+	})
+}

@@ -1,0 +1,198 @@
+package storecopy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// mirror gives a claimed target the rooms of a source. Each room there has one record, and so is not intact. No backend and no
+// cluster therefore mistakes the target for the store that they know.
+type mirror struct {
+	source, target *place
+	passes         passes
+
+	mu    sync.Mutex // guards the fields below
+	rooms map[wire.RoomID]copiedRoom
+	bytes int64
+}
+
+// copiedRoom is a room that this run has verified in the target.
+type copiedRoom struct {
+	version   version
+	isWritten bool
+}
+
+// version identifies a snapshot among those of a room, because its files never change.
+type version struct {
+	epoch     wire.Epoch
+	number    uint64
+	firstFile string
+}
+
+func versionOf(s store.Snapshot) version { return version{s.Epoch, s.Number, s.Files[0].Name} }
+
+func newMirror(source, target *place, passes passes) *mirror {
+	return &mirror{source: source, target: target, passes: passes, rooms: map[wire.RoomID]copiedRoom{}}
+}
+
+// update makes one pass over the source's rooms, whose IDs are sorted.
+func (m *mirror) update(ctx context.Context, name Pass, ids []wire.RoomID) error {
+	present, err := m.target.rooms(ctx)
+	if err != nil {
+		return err
+	}
+	for _, id := range without(present, ids) {
+		if err := m.dropRoom(ctx, id); err != nil {
+			return err
+		}
+	}
+	if err := m.passes.run(ctx, name, ids, m.copyRoom); err != nil {
+		return err
+	}
+
+	present, err = m.target.rooms(ctx)
+	if err != nil {
+		return err
+	}
+	if missing := without(slices.Collect(maps.Keys(m.rooms)), present); len(missing) > 0 {
+		return fmt.Errorf("the target does not list room %v, which was written to it; check its server, and repeat the command", missing[0])
+	}
+	return nil
+}
+
+// dropRoom handles a folder of the target for which the source has no room. It removes no content, so that a source that was
+// emptied by mistake does not take its backup with it.
+func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
+	found, err := store.ReadSnapshot(ctx, m.target, id)
+	if err != nil && !errors.Is(err, store.ErrNoRoom) {
+		return fmt.Errorf("look at a room that only the target has: %w", err)
+	} else if found.HasContent {
+		return fmt.Errorf("the target has other rooms, such as %v; remove its folder %s if the source has lost it on purpose, or %s",
+			id, found.Folder, useEmptyTarget)
+	}
+	folder := "room-" + id.String()
+	names, err := m.target.List(ctx, folder)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	delete(m.rooms, id)
+	m.mu.Unlock()
+	return m.deleteFiles(ctx, folder, names)
+}
+
+func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) (size int, err error) {
+	snapshot, err := store.ReadSnapshot(ctx, m.source, id)
+	if errors.Is(err, store.ErrNoRoom) {
+		return 0, m.dropRoom(ctx, id)
+	} else if err != nil {
+		return 0, err
+	}
+	for _, file := range snapshot.Files {
+		size += len(file.Data)
+	}
+
+	m.mu.Lock()
+	before, isKnown := m.rooms[id]
+	m.mu.Unlock()
+	if isKnown && before.version == versionOf(snapshot) {
+		return size, nil
+	}
+	isWritten, err := m.writeRoom(ctx, id, snapshot)
+	if err != nil {
+		return size, err
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rooms[id] = copiedRoom{versionOf(snapshot), isWritten || before.isWritten}
+	if isWritten {
+		m.bytes += int64(size)
+	}
+	return size, nil
+}
+
+// writeRoom adds the new files before it removes the old ones, so that an interruption leaves one version or the other.
+func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.Snapshot) (isWritten bool, err error) {
+	names, err := m.target.List(ctx, snapshot.Folder)
+	if err != nil {
+		return false, err
+	}
+	isEqual := false
+	if len(names) > 0 {
+		isEqual, err = m.compare(ctx, id, snapshot)
+	}
+	if err != nil {
+		return false, err
+	}
+	for _, file := range snapshot.Files {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == file.Name })
+		if isEqual {
+			continue
+		}
+		if err := m.writeFile(ctx, snapshot.Folder, file); err != nil {
+			return false, err
+		}
+	}
+	return !isEqual, m.deleteFiles(ctx, snapshot.Folder, names)
+}
+
+// compare reports whether the target has the snapshot, and fails if it has a later one. A damaged room counts as older.
+func (m *mirror) compare(ctx context.Context, id wire.RoomID, snapshot store.Snapshot) (isEqual bool, err error) {
+	found, err := store.ReadSnapshot(ctx, m.target, id)
+	if isBucketError(err) {
+		return false, err
+	}
+	if cmp.Or(cmp.Compare(found.Epoch, snapshot.Epoch), cmp.Compare(found.Number, snapshot.Number)) > 0 {
+		return false, fmt.Errorf("the target has a later commit of room %v than the source; check the direction, or %s", id, useEmptyTarget)
+	}
+	return slices.EqualFunc(found.Files, snapshot.Files, func(a, b store.File) bool { return a.Name == b.Name && bytes.Equal(a.Data, b.Data) }), nil
+}
+
+// writeFile reads the file back. It replaces one with other bytes once.
+func (m *mirror) writeFile(ctx context.Context, folder string, file store.File) error {
+	for range 2 {
+		if err := m.target.Create(ctx, folder, file.Name, file.Data); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		found, err := m.target.Read(ctx, folder, file.Name)
+		if isBucketError(err) || err == nil && bytes.Equal(found, file.Data) {
+			return err
+		}
+		if err := m.target.Delete(ctx, folder, file.Name); err != nil {
+			return err
+		}
+	}
+	return bucketError{fmt.Errorf("verify %s/%s: the target does not return what was written; check its disk or server", folder, file.Name)}
+}
+
+// deleteFiles goes in ascending order, so that in a store that has moved away, a writer's seal goes before the record that fences it.
+func (m *mirror) deleteFiles(ctx context.Context, folder string, names []string) error {
+	slices.Sort(names)
+	for _, name := range names {
+		if err := m.target.Delete(ctx, folder, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *mirror) result() Result {
+	result := Result{Rooms: len(m.rooms), Bytes: m.bytes}
+	for _, room := range m.rooms {
+		if room.isWritten {
+			result.Written++
+		}
+	}
+	return result
+}

@@ -1,0 +1,207 @@
+package storecopy
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	mathrand "math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// The folder store has the store's ID, and the marks, which say how far a copy has got.
+const (
+	storeFolder, idFile = "store", "id"
+
+	copyOfFile   = "copy-of"       // in a target: the ID of the original
+	completeFile = "copy-complete" // in a target that has had all rooms once
+	ticketFile   = "copy-ticket"   // in the target of a move: random text
+	openingFile  = "copy-opening"  // in a target whose rooms are final: the mode, the ID of the original, and its own ID
+	movedFile    = "moved"         // in the source of a move: its ID, and the target's ticket
+
+	// closedPrefix begins a store/id that is no ID, which keeps backends of every release from starting.
+	closedPrefix = "not for backends: "
+	closedCopy   = "this is a backup or an unfinished copy; finish it with 'trunkline store copy --move', or restore it with --restore"
+	closedSource = "'trunkline store copy --move' has moved this store; use the copy"
+
+	maxReplaceAttempts = 16
+)
+
+// copyMarks are in the order of their removal.
+var copyMarks = []string{ticketFile, completeFile, copyOfFile, openingFile}
+
+// place is one of the two buckets, with what its folder store says.
+type place struct {
+	Bucket
+	role string // "source" or "target", for errors
+
+	id    wire.StoreID      // 0 unless store/id has an ID
+	marks map[string]string // the trimmed content of the marks and of store/id, if they exist
+}
+
+func (p *place) load(ctx context.Context) error {
+	p.marks = map[string]string{}
+	for _, name := range slices.Concat([]string{idFile, movedFile}, copyMarks) {
+		data, err := p.Read(ctx, storeFolder, name)
+		if err == nil {
+			p.marks[name] = strings.TrimSpace(string(data))
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	p.id = parseID(p.marks[idFile])
+	return nil
+}
+
+func (p *place) has(name string) bool {
+	_, exists := p.marks[name]
+	return exists
+}
+
+// hasMoved works before load.
+func (p *place) hasMoved(ctx context.Context) bool {
+	_, err := p.Read(ctx, storeFolder, movedFile)
+	return err == nil
+}
+
+// isOpen reports whether the place is a store for backends. Such a store may have lost its ID to a clean-up.
+func (p *place) isOpen() bool {
+	return !p.has(movedFile) && (p.id != 0 || !p.has(idFile) && !p.has(copyOfFile))
+}
+
+func (p *place) isClosed() bool { return strings.HasPrefix(p.marks[idFile], closedPrefix) }
+
+// origin returns the ID under which backends have written the rooms, or 0 if they had none.
+func (p *place) origin() wire.StoreID {
+	switch {
+	case p.has(movedFile):
+		id, _, _ := strings.Cut(p.marks[movedFile], " ")
+		return parseID(id)
+	case p.isOpen():
+		return p.id
+	}
+	return parseID(p.marks[copyOfFile])
+}
+
+func (p *place) movedWith() (ticket string) {
+	_, ticket, _ = strings.Cut(p.marks[movedFile], " ")
+	return ticket
+}
+
+// mark creates a mark unless it exists, and returns its content. Of two runs at once, both thus get the same.
+func (p *place) mark(ctx context.Context, name, text string) (string, error) {
+	if p.has(name) {
+		return p.marks[name], nil
+	}
+	if err := p.Create(ctx, storeFolder, name, []byte(text+"\n")); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	data, err := p.Read(ctx, storeFolder, name)
+	if err != nil {
+		return "", fmt.Errorf("read store/%s again: %w", name, err)
+	}
+	p.marks[name] = strings.TrimSpace(string(data))
+	return p.marks[name], nil
+}
+
+func (p *place) unmark(ctx context.Context, names ...string) error {
+	for _, name := range names {
+		if !p.has(name) {
+			continue
+		}
+		if err := p.Delete(ctx, storeFolder, name); err != nil {
+			return err
+		}
+		delete(p.marks, name)
+	}
+	return nil
+}
+
+// close keeps backends from starting. The text is new each time, because a running backend remembers one that it has accepted.
+func (p *place) close(ctx context.Context, reason string) error {
+	return p.replaceID(ctx, fmt.Sprintf("%s%s (%s)", closedPrefix, reason, rand.Text()[:8]))
+}
+
+// replaceID needs several attempts if a backend writes the missing file.
+func (p *place) replaceID(ctx context.Context, text string) error {
+	for range maxReplaceAttempts {
+		if err := p.unmark(ctx, idFile); err != nil {
+			return err
+		}
+		found, err := p.mark(ctx, idFile, text)
+		if err != nil || found == text {
+			p.id = parseID(found)
+			return err
+		}
+	}
+	return fmt.Errorf("a backend keeps writing the file store/id of the %s; stop that backend", p.role)
+}
+
+// beginOpening declares the rooms final. No later run touches them, because backends may be writing them by then.
+func (p *place) beginOpening(ctx context.Context, mode Mode, origin, id wire.StoreID) error {
+	_, err := p.mark(ctx, openingFile, fmt.Sprint(mode, " ", formatID(origin), " ", formatID(id)))
+	return err
+}
+
+func (p *place) opensAfter(mode Mode, origin wire.StoreID) bool {
+	return strings.HasPrefix(p.marks[openingFile], fmt.Sprint(mode, " ", formatID(origin), " "))
+}
+
+// open lets backends in. If one starts at this very moment and writes an ID of its own, that ID stays.
+func (p *place) open(ctx context.Context) error {
+	if !p.has(openingFile) {
+		return nil
+	}
+	if p.id == 0 {
+		if err := p.unmark(ctx, idFile); err != nil {
+			return err
+		}
+	}
+	opening := p.marks[openingFile]
+	id, err := p.mark(ctx, idFile, opening[strings.LastIndex(opening, " ")+1:])
+	if err != nil {
+		return err
+	}
+	p.id = parseID(id)
+	if p.id == 0 {
+		return errors.New("another copy is writing to the target; let it end, and repeat the command")
+	}
+	return p.unmark(ctx, copyMarks...)
+}
+
+// WhyClosed returns why backends cannot use a store that a copy has closed, or "".
+func WhyClosed(ctx context.Context, bucket store.Bucket) string {
+	data, _ := bucket.Read(ctx, storeFolder, idFile)
+	for _, reason := range []string{closedCopy, closedSource} {
+		if strings.HasPrefix(string(data), closedPrefix+reason) {
+			return reason
+		}
+	}
+	return ""
+}
+
+// parseID returns 0 for any other text.
+func parseID(text string) wire.StoreID {
+	id, err := strconv.ParseUint(text, 16, 32)
+	if err != nil {
+		return 0
+	}
+	return wire.StoreID(id)
+}
+
+func formatID(id wire.StoreID) string { return fmt.Sprintf("%08x", uint32(id)) }
+
+func newID(except wire.StoreID) wire.StoreID {
+	for {
+		if id := wire.StoreID(1 + mathrand.Uint32N(math.MaxUint32)); id != except {
+			return id
+		}
+	}
+}

@@ -1,0 +1,159 @@
+// Package storecopy copies a store from one bucket to another, as 'trunkline store copy' does. It needs no node, and keeps all its
+// progress in the two buckets, so running it again resumes it. docs/internals/design/store-copy.md explains the rules.
+//
+// It keeps a few dozen bytes for each room in memory, besides the rooms that it is copying. [Copy.Run] owns the package's goroutines.
+package storecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Bucket is a bucket that can list its rooms.
+type Bucket interface {
+	store.Bucket
+	store.FolderLister
+}
+
+// Mode says which of the two stores backends can use afterwards.
+type Mode string
+
+const (
+	// Backup only reads the source, and leaves the target closed to backends.
+	Backup Mode = "backup"
+	// Move closes the source, and then opens the target with the source's ID.
+	Move Mode = "move"
+	// Restore only reads the source, and opens the target with a new ID.
+	Restore Mode = "restore"
+)
+
+// Copy describes a copy.
+type Copy struct {
+	Source, Target Bucket
+	Mode           Mode
+	// Parallel is the number of rooms that may be under way at once. It is at least 1.
+	Parallel int
+	// OnProgress is called after each room, by one goroutine at a time.
+	OnProgress func(Progress)
+}
+
+// Progress is the state of one pass over the rooms.
+type Progress struct {
+	Pass        Pass
+	Done, Total int
+}
+
+// Pass names a pass over the rooms.
+type Pass string
+
+// A move has all three passes, and the other modes only the first.
+const (
+	Copying    Pass = "copying"
+	Closing    Pass = "closing the source"
+	CatchingUp Pass = "copying the last changes"
+)
+
+// Result describes a finished copy.
+type Result struct {
+	// Rooms counts the rooms in the target, including the deleted ones. Written counts those that it has lacked or had in an older
+	// version, and Bytes is their size.
+	Rooms   int   `json:"rooms"`
+	Written int   `json:"written"`
+	Bytes   int64 `json:"bytes"`
+	// WasDone means that an earlier run has already copied all rooms, and may have let backends in. The counts are then 0.
+	WasDone bool `json:"wasDone,omitempty"`
+	// HasNewID means that the target is open under another ID than the source's, so a cluster must be told to adopt it.
+	HasNewID bool `json:"hasNewId,omitempty"`
+}
+
+// SourceError means that the source's rooms cannot be listed, usually because its location is wrong.
+type SourceError struct{ error }
+
+func (e SourceError) Unwrap() error { return e.error }
+
+// Run makes the copy. After an error, another Run continues it.
+func (c Copy) Run(ctx context.Context) (Result, error) {
+	source, target := &place{Bucket: c.Source, role: "source"}, &place{Bucket: c.Target, role: "target"}
+	ids, err := source.rooms(ctx)
+	if err != nil && !source.hasMoved(ctx) { // an interrupted move may leave an empty store without store/id
+		return Result{}, SourceError{err}
+	}
+	if err := source.load(ctx); err != nil {
+		return Result{}, err
+	}
+	if err := c.checkSource(source); err != nil {
+		return Result{}, err
+	}
+	if err := target.prepare(ctx); err != nil {
+		return Result{}, err
+	}
+	if c.isCopied(source, target) {
+		return finish(ctx, source, target, Result{WasDone: true})
+	}
+	if c.Mode == Move && source.has(movedFile) && source.movedWith() != target.marks[ticketFile] {
+		return Result{}, errors.New("the source has already moved; if that move is unfinished, repeat it with its own target, or use --restore if that is lost")
+	}
+	if err := target.claim(ctx, source); err != nil {
+		return Result{}, err
+	}
+	return c.fill(ctx, source, target, ids)
+}
+
+func (c Copy) checkSource(source *place) error {
+	switch {
+	case source.isOpen() || source.has(movedFile):
+		return nil
+	case !source.has(copyOfFile) && !source.isClosed():
+		return errors.New("the source's file store/id is damaged; restore it, or delete it and start a backend")
+	case !source.has(completeFile):
+		return errors.New("the source is an unfinished copy; repeat the command that has begun it")
+	case c.Mode == Move:
+		return errors.New("the source is a backup, whose original may still be in use; use --restore instead of --move")
+	}
+	return nil
+}
+
+// isCopied reports whether an earlier run of this copy has got so far that backends may be using the target.
+func (c Copy) isCopied(source, target *place) bool {
+	isOpening := target.opensAfter(c.Mode, source.origin())
+	if c.Mode != Move {
+		return isOpening
+	}
+	return source.has(movedFile) && (isOpening || target.id != 0 && target.id == source.origin() && !target.has(movedFile))
+}
+
+// fill copies the rooms into a claimed target. A move copies them once before it closes the source, so that a faulty target or a
+// damaged room stops no game.
+func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID) (Result, error) {
+	rooms := newMirror(source, target, passes{c.Parallel, c.OnProgress})
+	if err := rooms.update(ctx, Copying, ids); err != nil {
+		return Result{}, err
+	}
+	if _, err := target.mark(ctx, completeFile, "yes"); err != nil || c.Mode == Backup {
+		return rooms.result(), err
+	}
+
+	id := newID(source.origin())
+	if c.Mode == Move {
+		if err := c.handOver(ctx, rooms); err != nil {
+			return Result{}, fmt.Errorf("%w\nThe source may already be closed to backends, so repeat the command to finish the move", err)
+		}
+		if source.origin() != 0 {
+			id = source.origin()
+		}
+	}
+	if err := target.beginOpening(ctx, c.Mode, source.origin(), id); err != nil {
+		return Result{}, err
+	}
+	return finish(ctx, source, target, rooms.result())
+}
+
+func finish(ctx context.Context, source, target *place, result Result) (Result, error) {
+	err := target.open(ctx)
+	result.HasNewID = target.id != source.origin()
+	return result, err
+}

@@ -1,0 +1,133 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has what 'trunkline store copy' needs to know of the format. docs/internals/design/store-copy.md has its rules.
+
+// Snapshot has the files from which another store can continue a room, byte for byte.
+type Snapshot struct {
+	Folder string
+	// Files has the file with the room's name, if any, and then one record.
+	Files []File
+	// Epoch and Number are those of the record. A later commit has a higher epoch, or the same one and a higher number.
+	Epoch  wire.Epoch
+	Number uint64
+	// HasContent is false if the room is deleted or has no commit yet.
+	HasContent bool
+}
+
+// File is a file in a room's folder.
+type File struct {
+	Name string
+	Data []byte
+}
+
+// ReadSnapshot returns the last commit of a room, or [ErrNoRoom]. It only reads, so the room's backend may go on committing.
+func ReadSnapshot(ctx context.Context, bucket Bucket, id wire.RoomID) (Snapshot, error) {
+	snapshot, err := readSnapshot(ctx, bucket, folderName(id))
+	if err == nil && snapshot.HasContent && len(snapshot.Files) == 1 { // a deletion may just have removed the name
+		snapshot, err = readSnapshot(ctx, bucket, folderName(id))
+	}
+	if err != nil {
+		return Snapshot{}, fmt.Errorf("read stored room %v: %w", id, err)
+	}
+	return snapshot, nil
+}
+
+func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, error) {
+	room, nameFile, err := readBelowFreeze(ctx, bucket, folder)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	snapshot := Snapshot{Folder: folder, Epoch: room.record.epoch, Number: room.number, HasContent: room.Content != nil}
+	if snapshot.HasContent { // otherwise the file may belong to a deleted room
+		name, err := readName(ctx, bucket, folder, nameFile)
+		if err != nil {
+			return Snapshot{}, err
+		} else if name != "" {
+			snapshot.Files = []File{{nameFile, []byte(name)}}
+		}
+	}
+	snapshot.Files = append(snapshot.Files, File{recordName(room.number), room.file})
+	return snapshot, nil
+}
+
+// frozenEpoch is above the epoch of any backend.
+const frozenEpoch wire.Epoch = math.MaxUint64
+
+// Freeze fences a room's writer, and keeps all backends from opening the room again. It adds one small record and removes none of
+// the room's, so [ReadRoom] and [ReadSnapshot] still return the last commit. A frozen room is not intact, as [IntactEpoch] means it.
+func Freeze(ctx context.Context, bucket Bucket, id wire.RoomID) error {
+	err := errRaced
+	for attempt := 0; attempt < maxReadAttempts && errors.Is(err, errRaced); attempt++ {
+		err = tryFreeze(ctx, bucket, folderName(id))
+	}
+	if errors.Is(err, errRaced) {
+		return fmt.Errorf("freeze stored room %v: a backend keeps writing it; stop that backend", id)
+	} else if err != nil {
+		return fmt.Errorf("freeze stored room %v: %w", id, err)
+	}
+	return nil
+}
+
+// tryFreeze follows the rules of an opener, with a seal that refers to no state.
+func tryFreeze(ctx context.Context, bucket Bucket, folder string) error {
+	last, err := newestNumber(ctx, bucket, folder)
+	if err != nil {
+		return err
+	}
+	err = bucket.Create(ctx, folder, recordName(last+1), record{kind: kindSeal, epoch: frozenEpoch}.encode())
+	if errors.Is(err, fs.ErrExist) {
+		return errRaced
+	} else if err != nil {
+		return err
+	}
+	newest, err := newestNumber(ctx, bucket, folder)
+	if err != nil || newest == last+1 {
+		return err
+	}
+	// A writer has used and deleted the number meanwhile, so the seal fences nothing.
+	return errRaced
+}
+
+// isFreeze tells the record of Freeze from other seals, which all have content.
+func (r *record) isFreeze() bool {
+	return r.kind == kindSeal && r.epoch == frozenEpoch && len(r.state.Content) == 0
+}
+
+// newestNumber returns 0 for a folder without records.
+func newestNumber(ctx context.Context, bucket Bucket, folder string) (uint64, error) {
+	numbers, _, err := listFolder(ctx, bucket, folder)
+	return slices.Max(append(numbers, 0)), err
+}
+
+// readBelowFreeze is readNewest for tools, which see a frozen room as it was before.
+func readBelowFreeze(ctx context.Context, bucket Bucket, folder string) (storedRoom, string, error) {
+	for {
+		room, nameFile, err := readNewest(ctx, bucket, folder)
+		if err != nil || !room.record.isFreeze() {
+			return room, nameFile, err
+		}
+		bucket = hidingBucket{bucket, recordName(room.number)}
+	}
+}
+
+// hidingBucket leaves one name out of its listings.
+type hidingBucket struct {
+	Bucket
+	hidden string
+}
+
+func (b hidingBucket) List(ctx context.Context, folder string) ([]string, error) {
+	names, err := b.Bucket.List(ctx, folder)
+	return slices.DeleteFunc(names, func(name string) bool { return name == b.hidden }), err
+}
