@@ -105,6 +105,8 @@ func (c Copy) Run(ctx context.Context) (Result, error) {
 
 func (c Copy) checkSource(source *place) error {
 	switch {
+	case source.has(movedFile) && c.Mode == Backup: // a nightly backup must not go on succeeding with old rooms
+		return errors.New("the source has moved; back up the store that it has become, or finish the move with --move")
 	case source.isOpen() || source.has(movedFile):
 		return nil
 	case !source.has(copyOfFile) && !source.isClosed():

@@ -205,6 +205,7 @@ func TestRefusals(t *testing.T) {
 		{Backup, game, backupOf(with(game, 9)), "has other rooms, such as 9"},
 		{Move, game, backupOf(with(game, 2)), "later commit of room 2"},
 		{Move, backupOf(game), newMemory(), "use --restore"},
+		{Backup, left, backupOf(game), "the source has moved"},
 		{Move, left, newMemory(), "has already moved"},
 		{Move, left, backupOf(game), "has already moved"},
 		{Restore, backupOf(game), left, "has moved away"},
