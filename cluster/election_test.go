@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -113,6 +116,27 @@ func TestLeaseOverlapsTheElectionOnlyAfterTheLastRenewal(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Voters of release 0.5.0 do not know the call, and hold the longer leases.
+func TestLeaseCountsFromTheElectionAmongOlderVoters(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		unknown := rpc.Method[uint64, uint64]{Name: "silence"}.Handler(func(context.Context, nodeport.Peer, uint64) (uint64, error) {
+			return 0, rpc.ErrUnknownMethod
+		})
+		c := formAcrossTheWorld(t, func(_ string, cfg *cluster.Config) {
+			cfg.Level, cfg.Handlers = placement.ShortLeasesLevel-1, append(cfg.Handlers, unknown)
+		})
+		old, w := c.Node("n1").Get(), &world{Cluster: c, t: t}
+		c.Partition([]string{"n1"})
+		c.WaitUntil("a successor leads", func() bool { return w.terms() == 2 })
+		elected := time.Now()
+		expectLeases(t, 12*time.Second, c.Node("n2"), c.Node("n3"))
+		if checkFenced(t, c, c.Node("n2").Get(), old); time.Since(elected) < 13400*time.Millisecond {
+			t.Errorf("the lease has ended %v after the election", time.Since(elected))
+		}
+		c.Heal()
+	})
 }
 
 func TestNodeHasTimeToReturnAfterALongOutage(t *testing.T) {
