@@ -10,11 +10,14 @@ import (
 	"io/fs"
 	"regexp"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
 // Postgres is a [Bucket] in a table of PostgreSQL, which sdk/js/backend/postgres.js shares. The program brings the driver, such
 // as github.com/jackc/pgx/v5/stdlib.
+//
+// Calls that wait for a connection share one statement, so many rooms need only a small pool.
 //
 // If their context has no deadline, the methods wait for a connection in order, until no statement has succeeded for 10 seconds, and a
 // statement then has 10 seconds. They close a connection to a server that is read-only, such as a former primary, and try another one.
@@ -34,6 +37,11 @@ const (
 	maxPrefix         = 1024
 	// maxSerializationFailures limits the repeats of a statement under the isolation levels above READ COMMITTED.
 	maxSerializationFailures = 100
+	// silentAfter is how long a connection must have kept a statement waiting in vain to count as dead. It is below the time after
+	// which a backend gives up a check of its store.
+	silentAfter = 5 * time.Second
+	// discardTimeout ends the ping with which a driver may hand out an idle connection.
+	discardTimeout = 10 * time.Millisecond
 )
 
 // In the statements, {table} stands for the quoted name of the table.
@@ -44,18 +52,17 @@ const (
 		WHEN to_regclass('{table}') IS NULL THEN 'missing'
 		WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('{table}')) <> 'p' THEN 'unlogged'
 		ELSE 'ready' END`
-	createSQL  = `INSERT INTO {table} (prefix, folder, name, data) VALUES ($1, $2, $3, $4) ON CONFLICT (prefix, folder, name) DO NOTHING RETURNING name`
 	readSQL    = `SELECT data FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
 	listSQL    = `SELECT name FROM {table} WHERE prefix = $1 AND folder = $2`
 	foldersSQL = `SELECT DISTINCT folder FROM {table} WHERE prefix = $1`
-	deleteSQL  = `DELETE FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
 	// flushSQL changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
 	flushSQL = `DO $$ BEGIN
 		INSERT INTO {table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
 		DELETE FROM {table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
 		END $$`
-	// onPrimarySQL follows a SELECT. It adds no row and needs no privilege, but fails in a read-only transaction, and so on any standby.
-	// It is part of the statement, because behind PgBouncer a separate one could reach another server.
+	// onPrimarySQL follows a SELECT, because a backend that acted on a stale answer could rewind a room. It adds no row and needs no
+	// privilege, but fails in a read-only transaction, and so on any standby. Behind PgBouncer, a separate statement could reach
+	// another server.
 	onPrimarySQL = ` UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'`
 )
 
@@ -99,24 +106,36 @@ func (p Postgres) inspect(ctx context.Context) (state string, err error) {
 
 // Create implements [Bucket].
 func (p Postgres) Create(ctx context.Context, folder, name string, data []byte) error {
+	_, err := p.createAndPeek(ctx, folder, name, data, "")
+	return err
+}
+
+func (p Postgres) createAndPeek(ctx context.Context, folder, name string, data []byte, other string) ([]byte, error) {
 	if err := refuseHiddenLocation(ctx, p, p.Prefix, folder, name); err != nil {
-		return err
+		return nil, err
 	}
-	if data == nil { // drivers send nil as NULL
-		data = []byte{}
+	created, err := p.run(ctx, call{op: opCreate, folder: folder, name: name, data: data, other: other})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(created) == 0:
+		// The row may come from a Create that was canceled while it waited for a standby. The caller is about to rely on it.
+		_, err = p.query(ctx, flushSQL)
+		return nil, cmp.Or(err, fs.ErrExist)
+	case len(created[0]) == 0:
+		return nil, nil
 	}
-	created, err := p.query(ctx, createSQL, p.Prefix, folder, name, data)
-	if err != nil || len(created) > 0 {
-		return err
-	}
-	// The row may come from a Create that was canceled while it waited for a standby. The caller is about to rely on it.
-	_, err = p.query(ctx, flushSQL)
-	return cmp.Or(err, fs.ErrExist)
+	return created[0], nil
 }
 
 // Read implements [Bucket].
-func (p Postgres) Read(ctx context.Context, folder, name string) ([]byte, error) {
-	rows, err := p.query(ctx, reading(ctx, readSQL), p.Prefix, folder, name)
+func (p Postgres) Read(ctx context.Context, folder, name string) (_ []byte, err error) {
+	var rows [][]byte
+	if isInspection(ctx) {
+		rows, err = p.query(ctx, readSQL, p.Prefix, folder, name)
+	} else {
+		rows, err = p.run(ctx, call{op: opRead, folder: folder, name: name})
+	}
 	if len(rows) == 0 {
 		return nil, cmp.Or(err, fs.ErrNotExist)
 	}
@@ -125,24 +144,21 @@ func (p Postgres) Read(ctx context.Context, folder, name string) ([]byte, error)
 
 // List implements [Bucket].
 func (p Postgres) List(ctx context.Context, folder string) (names []string, err error) {
-	return p.queryNames(ctx, reading(ctx, listSQL), p.Prefix, folder)
+	if isInspection(ctx) {
+		return asNames(p.query(ctx, listSQL, p.Prefix, folder))
+	}
+	return asNames(p.run(ctx, call{op: opList, folder: folder}))
 }
 
 // Folders implements [FolderLister].
 func (p Postgres) Folders(ctx context.Context) ([]string, error) {
-	return p.queryNames(ctx, reading(ctx, foldersSQL), p.Prefix)
-}
-
-// reading keeps a SELECT off a standby, because a backend that acted on a stale answer could rewind a room.
-func reading(ctx context.Context, statement string) string {
 	if isInspection(ctx) {
-		return statement
+		return asNames(p.query(ctx, foldersSQL, p.Prefix))
 	}
-	return statement + onPrimarySQL
+	return asNames(p.query(ctx, foldersSQL+onPrimarySQL, p.Prefix))
 }
 
-func (p Postgres) queryNames(ctx context.Context, statement string, args ...any) (names []string, err error) {
-	rows, err := p.query(ctx, statement, args...)
+func asNames(rows [][]byte, err error) (names []string, _ error) {
 	for _, name := range rows {
 		names = append(names, string(name))
 	}
@@ -151,7 +167,7 @@ func (p Postgres) queryNames(ctx context.Context, statement string, args ...any)
 
 // Delete implements [Bucket].
 func (p Postgres) Delete(ctx context.Context, folder, name string) error {
-	_, err := p.query(ctx, deleteSQL, p.Prefix, folder, name)
+	_, err := p.run(ctx, call{op: opDelete, folder: folder, name: name})
 	return err
 }
 
@@ -174,30 +190,42 @@ func (p Postgres) validate() error {
 }
 
 // query runs a statement in a transaction of its own, and returns its only column. It returns no rows with an error.
-func (p Postgres) query(ctx context.Context, statement string, args ...any) (_ [][]byte, err error) {
+func (p Postgres) query(ctx context.Context, statement string, args ...any) (rows [][]byte, err error) {
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
+	err = p.inTurn(ctx, func() (err error) {
+		rows, err = p.queryNow(ctx, statement, args...)
+		return err
+	})
+	return rows, err
+}
+
+// inTurn calls use when the pool has a connection for it.
+func (p Postgres) inTurn(ctx context.Context, use func() error) (err error) {
 	size := p.DB.Stats().MaxOpenConnections
 	// In a queue that is longer than their deadlines, all statements would get their turn too late. The pool's random order serves some.
 	if _, hasDeadline := ctx.Deadline(); hasDeadline && size > 0 {
-		return p.queryNow(ctx, statement, args)
+		return use()
 	}
 	queue := queueOf(p.DB, cmp.Or(size, defaultStatements))
 	if err := queue.enter(ctx); err != nil {
-		return nil, fmt.Errorf("wait for a connection: %w", err)
+		return fmt.Errorf("wait for a connection: %w", err)
 	}
 	defer func() { queue.leave(err == nil) }()
-	return p.queryNow(ctx, statement, args)
+	return use()
 }
 
-func (p Postgres) queryNow(ctx context.Context, statement string, args []any) ([][]byte, error) {
+func (p Postgres) queryNow(ctx context.Context, statement string, args ...any) ([][]byte, error) {
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
+	start := time.Now()
 	maxDiscarded := p.DB.Stats().Idle + 1 // after a switchover, all of the pool's connections may be useless
 	for failures, discarded := 0, 0; ; {
 		rows, err := queryOnce(ctx, p.DB, p.expand(statement), args)
 		switch code := sqlState(err); {
+		case err != nil && ctx.Err() != nil && time.Since(start) >= silentAfter:
+			discardIdle(p.DB)
 		case code == "40001" && failures < maxSerializationFailures: // the transaction was rolled back
 			failures++
 			continue
@@ -211,6 +239,20 @@ func (p Postgres) queryNow(ctx context.Context, statement string, args []any) ([
 	}
 }
 
+// discardIdle closes a pool's idle connections. If their server has vanished, each would otherwise use up another statement's time.
+func discardIdle(db *sql.DB) {
+	for left := db.Stats().Idle; left > 0 && db.Stats().Idle > 0; left-- {
+		ctx, cancel := context.WithTimeout(context.Background(), discardTimeout)
+		if conn, err := db.Conn(ctx); err == nil {
+			discard(conn)
+		}
+		cancel()
+	}
+}
+
+// discard closes a connection instead of returning it to its pool.
+func discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
+
 // queryOnce discards its connection if the server is read-only. The pool would keep it, although a new one may reach the new primary.
 func queryOnce(ctx context.Context, db *sql.DB, statement string, args []any) ([][]byte, error) {
 	conn, err := db.Conn(ctx)
@@ -220,7 +262,7 @@ func queryOnce(ctx context.Context, db *sql.DB, statement string, args []any) ([
 	defer conn.Close()
 	column, err := queryColumn(ctx, conn, statement, args)
 	if code := sqlState(err); code == "25006" || code == "25001" { // from a write, and from onPrimarySQL
-		_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // this error makes database/sql close the connection
+		discard(conn)
 		return nil, fmt.Errorf("%w: %w", errReadOnly, err)
 	}
 	return column, err

@@ -2,7 +2,7 @@
 // the fencing token: after a backend has opened a room, every commit of an earlier backend fails.
 //
 // Most backends only set sdk.BackendConfig.Store to a [Dir], a [Postgres] or an [S3]. Tools look into a store with
-// [ListRooms] and [ReadRoom]. The package starts no goroutines.
+// [ListRooms] and [ReadRoom]. Only [Postgres] starts goroutines, which end soon after the calls that they serve.
 // docs/internals/design/store.md explains the rules and the format, which sdk/js/backend/store.js shares.
 package store
 
@@ -96,11 +96,12 @@ func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch
 }
 
 func (w *Writer) open(ctx context.Context) (State, error) {
-	numbers, _, err := listFolder(ctx, w.bucket, w.folder)
+	numbers, nameFile, err := listFolder(ctx, w.bucket, w.folder)
 	if err != nil {
 		return State{}, err
 	}
 	var last uint64
+	var loaded record
 	if len(numbers) > 0 {
 		last = slices.Max(numbers)
 		newest, err := readRecord(ctx, w.bucket, w.folder, last)
@@ -110,17 +111,18 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		if newest.epoch > w.epoch {
 			return State{}, &EpochError{newest.epoch}
 		}
-		w.current = last
+		w.current, loaded = last, newest
 		if newest.kind == kindSeal {
 			w.current, w.inherited = newest.base, newest.state.remains()
 		}
 	}
-	older, err := w.createSeal(ctx, last+1)
+	older, name, err := w.createSeal(ctx, last+1, nameFile)
 	if err != nil {
 		return State{}, err
 	}
-	loaded := record{state: w.inherited.with(nil)}
-	if w.current > 0 {
+	if w.current == 0 {
+		loaded = record{state: w.inherited.with(nil)}
+	} else if w.current != last { // the newest record cannot have been replaced, because no other has followed it
 		loaded, err = readRecord(ctx, w.bucket, w.folder, w.current)
 		if err != nil {
 			return State{}, err
@@ -137,29 +139,34 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 			return State{}, err
 		}
 	}
-	loaded.state.Name, err = readName(ctx, w.bucket, w.folder, w.nameFile)
+	if w.nameFile == nameFile && isRoomName(string(name)) {
+		loaded.state.Name = string(name)
+	} else {
+		loaded.state.Name, err = readName(ctx, w.bucket, w.folder, w.nameFile)
+	}
 	w.name = loaded.state.Name
 	return loaded.state, err
 }
 
 // createSeal writes a seal at number, which makes the previous writer's next commit fail. It returns the older record numbers
-// in ascending order.
-func (w *Writer) createSeal(ctx context.Context, number uint64) (older []uint64, err error) {
+// in ascending order, and the content of the file other if the bucket can peek at it.
+func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (older []uint64, peeked []byte, err error) {
 	// The random content distinguishes the seal from that of a paused opener with the same number and epoch.
 	sealed := w.inherited.with([]byte(rand.Text()))
 	w.seal = record{kind: kindSeal, epoch: w.epoch, base: w.current, state: sealed}.encode()
 	w.sealName, w.next = recordName(number), number+1
-	if err := w.bucket.Create(ctx, w.folder, w.sealName, w.seal); errors.Is(err, fs.ErrExist) {
-		return nil, errRaced
+	peeked, err = CreateAndPeek(ctx, w.bucket, w.folder, w.sealName, w.seal, other)
+	if errors.Is(err, fs.ErrExist) {
+		return nil, nil, errRaced
 	} else if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	again := fs.ErrExist
 	if _, checked := w.bucket.(Checked); !checked { // equal bytes could pass for a retry of the first Create
 		again = w.bucket.Create(ctx, w.folder, w.sealName, record{kind: kindSeal, epoch: w.epoch, base: w.current}.encode())
 	}
 	if again != nil && !errors.Is(again, fs.ErrExist) {
-		return nil, again
+		return nil, nil, again
 	}
 	numbers, nameFile, err := listFolder(ctx, w.bucket, w.folder)
 	if w.current > 0 { // otherwise the file may belong to a deleted room, and may disappear
@@ -167,14 +174,14 @@ func (w *Writer) createSeal(ctx context.Context, number uint64) (older []uint64,
 	}
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	// While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
 	case len(numbers) == 0 || slices.Max(numbers) != number:
-		return nil, errRaced
+		return nil, nil, errRaced
 	case again == nil:
-		return nil, errOverwrites
+		return nil, nil, errOverwrites
 	}
-	return numbers[:len(numbers)-1], nil
+	return numbers[:len(numbers)-1], peeked, nil
 }
 
 // OpensSinceCommit returns how often the room was opened since its last commit, including this writer's Open.
@@ -210,11 +217,11 @@ func (w *Writer) createPending(ctx context.Context) error {
 			return err
 		}
 	}
-	err := w.bucket.Create(ctx, w.folder, recordName(w.next), w.pending)
+	seal, err := CreateAndPeek(ctx, w.bucket, w.folder, recordName(w.next), w.pending, w.sealName)
 	if errors.Is(err, fs.ErrExist) {
 		err = w.expectFile(ctx, recordName(w.next), w.pending)
 	}
-	if err == nil { // the number may have been free only because a later writer has deleted the seal there
+	if err == nil && !bytes.Equal(seal, w.seal) { // the number may have been free only because a later writer has deleted the seal there
 		err = w.expectFile(ctx, w.sealName, w.seal)
 	}
 	if err == nil {

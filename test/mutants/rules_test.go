@@ -1,11 +1,12 @@
 package mutants
 
 var storeMutants = []mutant{
-	{"an opener seals the room", "sdk/store/store.go", "w.createSeal(ctx, last+1)", "w.createSeal(ctx, last+2)", "sdk/store", "100000"},
+	{"an opener seals the room", "sdk/store/store.go", "w.createSeal(ctx, last+1,", "w.createSeal(ctx, last+2,", "sdk/store", "100000"},
 	{"an opener stops at a higher epoch", "sdk/store/store.go", "newest.epoch > w.epoch", "false", "sdk/store", "100000"},
 	{"an opener's seal is the newest record", "sdk/store/store.go", "slices.Max(numbers) != number", "false", "sdk/store", "100000"},
 	{"a commit needs a free number", "sdk/store/store.go", "err = w.expectFile(ctx, recordName(w.next), w.pending)", "err = nil", "sdk/store", "100000"},
 	{"a commit needs the writer's seal", "sdk/store/store.go", "err = w.expectFile(ctx, w.sealName, w.seal)", "", "sdk/store", "100000"},
+	{"a peek notices a deletion after its snapshot", "sdk/store/postgres_calls.go", " AND f.xmax = '0'", "", "test/postgres", "OneStatement/fenced.*directly_in_Go"},
 	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "LostResponse"},
 	{"a deleter commits a tombstone", "sdk/store/delete.go", "files, w.createPending(ctx)", "files, nil", "sdk/store", "NeitherRevive"},
 	{"a later room has its own name file", "sdk/store/store.go", "if w.current > 0 { // otherwise", "if true { //", "sdk/store", "NeitherRevive"},

@@ -1,12 +1,13 @@
 // Runs one action on a bucket: "rules" runs the exported tests, "check" is the check at a backend's start, and "inspect" expects the
 // room "Lobby" with the content "hi". "read" lists a folder as a backend does, and "switchover" is the twin of switchOver in
-// switchover_test.go.
+// switchover_test.go. commits.mjs has more actions.
 
 import assert from "node:assert/strict";
 import pg from "pg";
 import { postgresBucket, readRoom } from "../../sdk/js/backend/backend.js";
 import { checkStore } from "../../sdk/js/backend/store.js";
 import { testBucket } from "../../sdk/js/backend/testing.js";
+import * as commitActions from "./commits.mjs";
 
 const [action, prefix, table] = process.argv.slice(2);
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 30_000, query_timeout: 30_000 });
@@ -41,6 +42,7 @@ try {
   else if (action === "inspect") assert.equal(String((await readRoom(newBucket(), "Lobby"))?.content), "hi");
   else if (action === "switchover") await switchOver(newBucket());
   else if (action === "read") await newBucket().list("room-1");
+  else if (action in commitActions) await commitActions[action](newBucket(), pool);
   else await checkStore(newBucket());
 } catch (error) {
   console.error(error.message);

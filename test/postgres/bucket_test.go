@@ -63,6 +63,10 @@ func TestStartCheck(t *testing.T) {
 	refuses("asynchronous commits", location{url: server.URL + "&options=-csynchronous_commit%3Doff"}, "SET synchronous_commit = on")
 	refuses("a table that it may not create", location{url: guest}, `let its owner run CREATE TABLE IF NOT EXISTS "trunkline_files" `+columns)
 	refuses("a wrong password", location{url: strings.Replace(server.URL, "@", "canary-secret@", 1)}, "check the address and the credentials")
+	execute(t, server.URL, "CREATE VIEW seen AS SELECT * FROM granted")
+	forBothSDKs(t, "accepts a view, which has no xmax", func(t *testing.T, run driver) {
+		harness.Check(t, run(t.Context(), "check", location{server.URL, t.Name(), "seen"}))
+	})
 	forBothSDKs(t, "accepts a table of another owner", func(t *testing.T, run driver) {
 		harness.Check(t, run(t.Context(), "check", location{url: guest, table: "granted"}))
 	})

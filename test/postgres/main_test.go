@@ -81,6 +81,9 @@ func runInJavaScript(ctx context.Context, action string, at location) error {
 }
 
 func runInGo(ctx context.Context, action string, at location) error {
+	if run := commitActions[action]; run != nil {
+		return run(ctx, at)
+	}
 	db, err := sql.Open("pgx", at.url)
 	if err != nil {
 		return err

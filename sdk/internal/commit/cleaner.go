@@ -26,6 +26,10 @@ type cleaner struct {
 
 type obsoleteFile struct{ folder, name string }
 
+func (c *cleaner) CreateAndPeek(ctx context.Context, folder, name string, data []byte, other string) ([]byte, error) {
+	return store.CreateAndPeek(ctx, c.Bucket, folder, name, data, other)
+}
+
 func (c *cleaner) Delete(_ context.Context, folder, name string) error {
 	if err := c.await(maxObsoleteFiles - 1); err != nil {
 		return err

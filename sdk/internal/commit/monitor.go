@@ -136,6 +136,18 @@ func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []wire.Held) error {
 	return errors.Join(errs...)
 }
 
+// CreateAndPeek implements store.Peeker. A peek counts as a read, because the rooms of such a store make no other reads.
+func (m *StoreMonitor) CreateAndPeek(ctx context.Context, folder, name string, data []byte, other string) ([]byte, error) {
+	start := time.Now()
+	peeked, err := watchValue(ctx, m.watch, callCreate, func(ctx context.Context) ([]byte, error) {
+		return store.CreateAndPeek(ctx, m.bucket, folder, name, data, other)
+	})
+	if peeked == nil {
+		return nil, err
+	}
+	return peeked, m.recordRoomCall(callRead, start, nil)
+}
+
 // Health returns the result of the checks so far.
 func (m *StoreMonitor) Health() Health { return m.health.get() }
 
@@ -149,11 +161,10 @@ func (m *StoreMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
 }
 
 // confirmNewRoom precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
-func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID, epoch wire.Epoch) error {
+func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID) error {
 	if err := m.confirmID(ctx, room); err != nil {
 		return bucketError{error: err}
 	}
-	m.identity.remember(room, epoch)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"sync"
@@ -46,12 +47,13 @@ func TestSlowDatabaseServesRoomsInOrder(t *testing.T) {
 			db := sql.OpenDB(database)
 			defer db.Close()
 			db.SetMaxOpenConns(limit)
-			m := NewStoreMonitor(store.Postgres{DB: db}, slog.New(slog.DiscardHandler))
 			expectCalls := func(want error, within time.Duration) {
 				t.Helper()
 				var wrong atomic.Int64
 				var running sync.WaitGroup
-				for range rooms {
+				for room := range rooms {
+					// The calls of one bucket would share their statements.
+					m := NewStoreMonitor(store.Postgres{DB: db, Prefix: fmt.Sprint(room)}, slog.New(slog.DiscardHandler))
 					running.Go(func() {
 						for range 3 {
 							start := time.Now()
@@ -72,4 +74,27 @@ func TestSlowDatabaseServesRoomsInOrder(t *testing.T) {
 			expectCalls(context.DeadlineExceeded, 2*storeTimeout)
 		})
 	}
+}
+
+func TestBusyRoomsShareASmallPool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		database := new(slowDatabase)
+		database.latency.Store(int64(roundTrip))
+		db := sql.OpenDB(database)
+		defer db.Close()
+		db.SetMaxOpenConns(10)
+		m := NewStoreMonitor(store.Postgres{DB: db}, slog.New(slog.DiscardHandler))
+		var running sync.WaitGroup
+		for room := range 500 {
+			running.Go(func() {
+				for range 5 {
+					start := time.Now()
+					if err := m.Delete(t.Context(), fmt.Sprint("room-", room), "1"); err != nil || time.Since(start) > 3*roundTrip {
+						t.Errorf("a call returned %v after %v", err, time.Since(start))
+					}
+				}
+			})
+		}
+		running.Wait()
+	})
 }

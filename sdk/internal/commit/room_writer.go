@@ -29,17 +29,19 @@ type roomWriter struct {
 	writer  *store.Writer  // nil until the first commit of a room that the store does not have
 	left    *store.Remains // of the last tombstone that writer has tried, or nil
 	fenced  error          // set once no write can succeed any more
+
+	triedFolder bool // createFolder has run, so the folder may not be as empty as open has found it
 }
 
 // open fences the earlier backends of a room that the store has. Any client can make up a room, so the store gets a folder only
 // at the first commit.
 func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
-	if err := w.bucket.confirmID(ctx, w.id); err != nil {
-		return state, err
-	}
-	exists, err := store.Exists(ctx, w.bucket, w.id)
+	bucket := &openingBucket{cleaner: &w.cleaner, confirm: func() error { return w.bucket.confirmID(ctx, w.id) }}
+	exists, err := store.Exists(ctx, bucket, w.id)
 	if exists {
-		w.writer, state, err = store.Open(ctx, store.Checked{Bucket: &w.cleaner}, w.id, w.epoch)
+		bucket.confirm = nil
+		bucket.repeatsListing = true
+		w.writer, state, err = store.Open(ctx, store.Checked{Bucket: bucket}, w.id, w.epoch)
 	}
 	if exists && err == nil {
 		w.bucket.identity.remember(w.id, w.epoch)
@@ -113,15 +115,17 @@ func (w *roomWriter) write(f func(context.Context) error) error {
 }
 
 func (w *roomWriter) createFolder(ctx context.Context) error {
-	writer, found, err := store.Open(ctx, store.Checked{Bucket: &w.cleaner}, w.id, w.epoch)
+	bucket := &openingBucket{cleaner: &w.cleaner, repeatsListing: !w.triedFolder}
+	bucket.confirm = func() error { return w.bucket.confirmNewRoom(ctx, w.id) }
+	w.triedFolder = true
+	writer, found, err := store.Open(ctx, store.Checked{Bucket: bucket}, w.id, w.epoch)
+	bucket.confirm = nil
 	if err != nil {
 		return err
 	} else if found.Content != nil || found.Outbox.LastCounter > 0 || !found.Senders.Equal(store.Senders{}) {
 		return errStoredMeanwhile
 	}
-	if err := w.bucket.confirmNewRoom(ctx, w.id, w.epoch); err != nil {
-		return err
-	}
+	w.bucket.identity.remember(w.id, w.epoch)
 	w.writer = writer
 	return nil
 }

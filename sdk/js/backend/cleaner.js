@@ -1,3 +1,4 @@
+import { allowPeeks, createAndPeek } from "./peek.js";
 /** @import { Bucket } from "./store.js" */
 
 /** How many of a room's files may wait for their deletion before its commits wait too. */
@@ -21,6 +22,7 @@ export class Cleaner {
     this.create = bucket.create.bind(bucket);
     this.read = bucket.read.bind(bucket);
     this.list = bucket.list.bind(bucket);
+    allowPeeks(this, (...args) => createAndPeek(bucket, ...args));
   }
 
   /** @param {string} folder @param {string} name */

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { HangError, StoreHealth } from "./health.js";
 import { StoreIdentity, intactEpoch } from "./identity.js";
+import { allowPeeks, createAndPeek } from "./peek.js";
 import { ID_FOLDER } from "./store.js";
 /** @import { Log } from "./backend.js" */
 /** @import { CallKind } from "./health.js" */
@@ -72,6 +73,7 @@ export class StoreMonitor {
     this.list = forRooms.list;
     this.delete = forRooms.delete;
     this.folders = forRooms.folders;
+    allowPeeks(this, (...args) => this.#createAndPeek(...args));
   }
 
   /** DEGRADED or FAILED, or 0 while the store works. */
@@ -124,14 +126,13 @@ export class StoreMonitor {
 
   /**
    * Precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
-   * @param {string} room @param {bigint} epoch
+   * @param {string} room
    */
-  async confirmNewRoom(room, epoch) {
+  async confirmNewRoom(room) {
     await this.confirmID(room).catch((error) => {
       this.#errors.set(Object(error), undefined);
       throw error;
     });
-    this.remember(room, epoch);
   }
 
   /**
@@ -151,6 +152,17 @@ export class StoreMonitor {
       answer.writeBigUInt64BE(await intactEpoch(this, id, !hasRow), at + 8);
     };
     return Promise.all(offsets.map(fill)).then(() => answer, () => undefined);
+  }
+
+  /**
+   * A peek counts as a read, because the rooms of such a store make no other reads.
+   * @param {string} folder @param {string} name @param {Buffer} data @param {string} other
+   */
+  async #createAndPeek(folder, name, data, other) {
+    const start = performance.now();
+    const creation = await this.#watchRoomCall("create", () => createAndPeek(this.#bucket, folder, name, data, other));
+    if (creation.peeked) this.#recordSuccess("read", start);
+    return creation;
   }
 
   /** @param {<T>(kind: CallKind, call: () => Promise<T>) => Promise<T>} watch runs each call @returns {CheckedBucket} */

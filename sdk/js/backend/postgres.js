@@ -2,8 +2,13 @@
 
 import { checkText, warnOnce, warnUnknownKeys } from "./checks.js";
 import { refuseHiddenLocation } from "./location.js";
+import { allowPeeks } from "./peek.js";
+import { Batches } from "./postgres-batches.js";
+import { CallRunner, ON_PRIMARY, asBuffer } from "./postgres-calls.js";
 import { Queue } from "./queue.js";
 import { SetupError } from "./store.js";
+/** @import { CreateAndPeek } from "./peek.js" */
+/** @import { Call } from "./postgres-calls.js" */
 /** @import { Bucket, ReadOnlyBucket } from "./store.js" */
 
 /**
@@ -22,11 +27,6 @@ const TABLE_PATTERN = /^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$/;
 /** The limit of the repeats of a statement under the isolation levels above READ COMMITTED. */
 const MAX_SERIALIZATION_FAILURES = 100;
 const PREPARE_TIMEOUT_MS = 10_000;
-/**
- * Follows a SELECT, because a backend that acted on a stale answer could rewind a room. It adds no row and needs no privilege, but fails
- * in a read-only transaction, and so on any standby. Behind PgBouncer, a separate statement could reach another server.
- */
-const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
 /** The codes with which a read-only server refuses a write, and ON_PRIMARY. */
 const READ_ONLY_CODES = ["25006", "25001"];
 
@@ -39,11 +39,9 @@ const statements = (table) => ({
     WHEN to_regclass('${table}') IS NULL THEN 'missing'
     WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('${table}')) <> 'p' THEN 'unlogged'
     ELSE 'ready' END AS state`,
-  create: `INSERT INTO ${table} (prefix, folder, name, data) VALUES ($1, $2, $3, $4) ON CONFLICT (prefix, folder, name) DO NOTHING RETURNING name`,
   read: `SELECT data FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
   list: `SELECT name FROM ${table} WHERE prefix = $1 AND folder = $2`,
   folders: `SELECT DISTINCT folder FROM ${table} WHERE prefix = $1`,
-  delete: `DELETE FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
   // This changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
   flush: `DO $$ BEGIN
     INSERT INTO ${table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
@@ -53,44 +51,49 @@ const statements = (table) => ({
 
 /**
  * Returns a bucket in a table of PostgreSQL. Its first call creates the table if that is missing, and refuses a database that could
- * lose or hide a commit.
+ * lose or hide a commit. Calls that wait for a connection share one statement, so many rooms need only a small pool.
  * @param {PostgresPool} pool @param {PostgresOptions} [options] @returns {Bucket}
  */
 export function postgresBucket(pool, options = {}) {
-  const { prefix, table } = checkArguments(pool, options), sql = statements(`"${table.replace(".", '"."')}"`);
+  const { prefix, table } = checkArguments(pool, options), quoted = `"${table.replace(".", '"."')}"`, sql = statements(quoted);
   guardPool(pool);
+  const runner = new CallRunner(quoted, (text, ...values) => queryNow(pool, text, [prefix, ...values]));
+  const batches = new Batches(runner, (use) => inTurn(pool, use));
   /** @type {Promise<void> | undefined} */
   let prepared;
-  /** @param {string} text @param {unknown[]} values */
-  async function run(text, ...values) {
-    prepared ??= withTimeout(prepare(pool, sql)).catch((error) => {
-      prepared = undefined;
-      throw error;
-    });
-    await prepared;
-    return query(pool, text, [prefix, ...values]);
-  }
-  return refuseHiddenLocation(prefix, {
-    location: `${table}/${prefix}`,
-    async create(folder, name, data) {
-      const created = await run(sql.create, folder, name, data);
-      if (created.length) return true;
-      // The row may come from a create that was canceled while it waited for a standby. The caller is about to rely on it.
-      await query(pool, sql.flush);
-      return false;
-    },
-    delete: async (folder, name) => void await run(sql.delete, folder, name),
-    ...readingMethods(sql, (text, ...values) => run(text + ON_PRIMARY, ...values)),
-    readOnly: readingMethods(sql, (text, ...values) => query(pool, text, [prefix, ...values])), // `run` would create the table
+  const whenPrepared = () => prepared ??= withTimeout(prepare(pool, sql)).catch((error) => {
+    prepared = undefined;
+    throw error;
   });
+  const run = (/** @type {Call} */ call) => whenPrepared().then(() => batches.run(call));
+  /** @type {CreateAndPeek} */
+  async function createAndPeek(folder, name, data, other) {
+    const [peeked] = await run({ op: "create", folder, name, data: data instanceof Uint8Array ? data : Buffer.from(data), other });
+    if (peeked) return { created: true, peeked: peeked.length ? peeked : undefined };
+    // The row may come from a create that was canceled while it waited for a standby. The caller is about to rely on it.
+    await query(pool, sql.flush);
+    return { created: false };
+  }
+  /** @type {Bucket} */
+  const bucket = {
+    location: `${table}/${prefix}`,
+    create: async (folder, name, data) => (await createAndPeek(folder, name, data, "")).created,
+    read: async (folder, name) => (await run({ op: "read", folder, name }))[0],
+    list: async (folder) => (await run({ op: "list", folder })).map(String),
+    delete: async (folder, name) => void await run({ op: "delete", folder, name }),
+    folders: () => whenPrepared().then(() => query(pool, sql.folders + ON_PRIMARY, [prefix])).then((rows) => rows.map((row) => row.folder)),
+    readOnly: readOnlyBucket(sql, (text, ...values) => query(pool, text, [prefix, ...values])), // `run` would create the table
+  };
+  allowPeeks(bucket, createAndPeek);
+  return refuseHiddenLocation(prefix, bucket);
 }
 
 /** @param {ReturnType<typeof statements>} sql @param {(text: string, ...values: unknown[]) => Promise<any[]>} run @returns {ReadOnlyBucket} */
-function readingMethods(sql, run) {
+function readOnlyBucket(sql, run) {
   return {
     async read(folder, name) {
       const [row] = await run(sql.read, folder, name);
-      return row && Buffer.from(row.data.buffer, row.data.byteOffset, row.data.byteLength); // some drivers return a Uint8Array
+      return row && asBuffer(row.data);
     },
     list: async (folder) => (await run(sql.list, folder)).map((row) => row.name),
     folders: async () => (await run(sql.folders)).map((row) => row.folder),
@@ -123,8 +126,8 @@ class StatementQueue {
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
 
-  /** @param {number} connections @param {number} timeoutMs */
-  constructor(connections, timeoutMs) {
+  /** @param {number} connections @param {number} timeoutMs 0 for no limit */
+  constructor(connections, timeoutMs = 0) {
     this.#free = connections;
     this.#timeoutMs = timeoutMs;
   }
@@ -147,7 +150,7 @@ class StatementQueue {
   #awaitTurn() {
     return new Promise((resolve, reject) => {
       this.#waiters.push({ since: performance.now(), resolve, reject });
-      if (!this.#timer) this.#expire();
+      if (this.#timeoutMs && !this.#timer) this.#expire();
     });
   }
 
@@ -173,16 +176,16 @@ function guardPool(pool) {
   // The pool drops an idle connection that breaks, and emits an error. Without a listener, that ends the process.
   if (!pool.listenerCount("error")) pool.on("error", () => {});
   const { max, connectionTimeoutMillis } = pool.options;
-  if (max && connectionTimeoutMillis && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
+  if (max && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
   if (pool.options.connectionTimeoutMillis && pool.options.query_timeout) return;
   warnOnce("trunkline: the pool of postgresBucket can wait forever for a server that has vanished; set its connectionTimeoutMillis and query_timeout");
 }
 
 /** Runs a statement, and returns its rows. @param {PostgresPool} pool @param {string} text @param {unknown[]} [values] */
-function query(pool, text, values = []) {
-  const statement = () => queryNow(pool, text, values);
-  return statementQueues.get(pool)?.run(statement) ?? statement();
-}
+const query = (pool, text, values = []) => inTurn(pool, () => queryNow(pool, text, values));
+
+/** Calls `use` when the pool has a connection for it. @template T @param {PostgresPool} pool @param {() => Promise<T>} use */
+const inTurn = (pool, use) => statementQueues.get(pool)?.run(use) ?? use();
 
 /** @param {PostgresPool} pool @param {string} text @param {unknown[]} values */
 async function queryNow(pool, text, values) {

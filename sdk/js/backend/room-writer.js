@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cleaner } from "./cleaner.js";
+import { OpeningBucket } from "./opening.js";
 import { FencedError, assumeChecked, folderName, isStored, openStore } from "./store.js";
 /** @import { StoreMonitor } from "./monitor.js" */
 /** @import { Remains, State, Writer } from "./store.js" */
@@ -20,6 +21,8 @@ export class RoomWriter {
   #epoch;
   /** It is undefined until the first commit of a room that the store does not have. @type {Writer | undefined} */
   #writer;
+  /** Whether `#createFolder` has run, so that the folder may not be as empty as `open` has found it. */
+  #triedFolder = false;
 
   /** @param {StoreMonitor} bucket @param {string} id @param {bigint} epoch */
   constructor(bucket, id, epoch) {
@@ -45,9 +48,11 @@ export class RoomWriter {
    * @returns {Promise<State>}
    */
   async open() {
-    await this.#bucket.confirmID(this.#id);
-    if (!await isStored(this.#bucket, this.#id)) return {};
-    const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
+    const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmID(this.#id));
+    if (!await isStored(bucket, this.#id)) return {};
+    bucket.confirm = undefined;
+    bucket.repeatsListing = true;
+    const { writer, state } = await openStore(bucket, this.#id, this.#epoch);
     this.#bucket.remember(this.#id, this.#epoch);
     this.#writer = writer;
     return state;
@@ -106,8 +111,12 @@ export class RoomWriter {
   }
 
   async #createFolder() {
-    const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
-    await this.#bucket.confirmNewRoom(this.#id, this.#epoch);
+    const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmNewRoom(this.#id));
+    bucket.repeatsListing = !this.#triedFolder;
+    this.#triedFolder = true;
+    const { writer, state } = await openStore(bucket, this.#id, this.#epoch);
+    bucket.confirm = undefined;
+    this.#bucket.remember(this.#id, this.#epoch);
     if (!state.content && !state.outbox && !state.senders) return writer;
     this.fenced = true; // the next load finds that state
     throw new Error("another backend has stored the room while this one loaded it");

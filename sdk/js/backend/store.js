@@ -4,6 +4,7 @@
 import { isUtf8 } from "node:buffer";
 import { randomBytes, randomInt } from "node:crypto";
 import { checkText } from "./checks.js";
+import { createAndPeek } from "./peek.js";
 import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
 /** @import { StoredOutbox, StoredSenders } from "./posts.js" */
 /** @import { Alarm } from "./record.js" */
@@ -93,9 +94,12 @@ export async function readRecord(bucket, folder, number) {
 /** @param {string[]} files */
 export const newestNameFile = (files) => files.filter(isNameFile).sort().at(-1);
 
-/** Returns the room's name, unless it has none or a deletion has removed it. @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files */
-export async function readName(bucket, folder, files) {
-  const file = newestNameFile(files), data = file && await bucket.read(folder, file);
+/**
+ * Returns the room's name, unless it has none or a deletion has removed it.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files @param {Buffer} [known] the newest name file, if it was read already
+ */
+export async function readName(bucket, folder, files, known) {
+  const file = newestNameFile(files), data = file && (known ?? await bucket.read(folder, file));
   if (!data) return undefined;
   if (!data.length || data.length > MAX_NAME || !isUtf8(data)) throw new Error(`open ${folder}: the file ${file} is damaged; write the room's name to it`);
   return String(data);
@@ -150,7 +154,8 @@ export async function openStore(bucket, room, epoch) {
   const folder = folderName(room);
   const read = (/** @type {number} */ number) => readRecord(bucket, folder, number);
   for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
-    const last = recordNumbers(await bucket.list(folder)).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0, state: {} };
+    const before = await bucket.list(folder), nameFile = newestNameFile(before);
+    const last = recordNumbers(before).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0, state: {} };
     if (!newest) continue;
     if (newest.epoch > epoch) throw new FencedError(folder, newest.epoch);
     // The seal takes the number that the previous writer needs for its next commit. Its random content distinguishes it from the
@@ -158,8 +163,8 @@ export async function openStore(bucket, room, epoch) {
     const current = newest.kind === SEAL ? newest.base : last;
     const remains = current ? {} : remainsOf(newest.state); // those of a deleted room pass from seal to seal
     const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16), ...remains }) };
-    const sealed = await bucket.create(folder, seal.name, seal.data);
-    if (!sealed) continue;
+    const { created, peeked } = await createAndPeek(bucket, folder, seal.name, seal.data, nameFile);
+    if (!created) continue;
     // Equal bytes could pass for a retry of the first write.
     const overwrites = !checked.has(bucket) && await bucket.create(folder, seal.name, encodeRecord(SEAL, epoch, current, {}));
     const files = await bucket.list(folder), older = recordNumbers(files);
@@ -168,11 +173,13 @@ export async function openStore(bucket, room, epoch) {
     if (highest !== last + 1) continue;
     if (overwrites) throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
     /** @type {{ kind: number, state: State } | undefined} */
-    const loaded = current ? await read(current) : { kind: STATE, state: remains };
+    let loaded = { kind: STATE, state: remains };
+    if (current) loaded = current === last ? newest : await read(current); // the newest record cannot have been replaced, because no other has followed it
     if (loaded?.kind !== STATE) continue;
     // The order matters: a writer's own seal must be gone before the seal that has taken its next number.
     for (const number of older) if (number !== current) await bucket.delete(folder, recordName(number));
-    const name = current ? await readName(bucket, folder, files) : undefined; // without a state, the file may belong to a deleted room
+    const knownName = newestNameFile(files) === nameFile ? peeked : undefined;
+    const name = current ? await readName(bucket, folder, files, knownName) : undefined; // without a state, the file may belong to a deleted room
     const state = name ? { ...loaded.state, name } : loaded.state;
     return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, name), state };
   }
@@ -294,9 +301,10 @@ export class Writer {
     const bucket = this.#bucket, folder = this.#folder, { next, current, previous } = this.#numbers;
     // Deleting first keeps the deletions in order, and leaves no third state after a crash.
     if (previous) await bucket.delete(folder, recordName(previous));
-    const stored = await bucket.create(folder, recordName(next), record) || (await bucket.read(folder, recordName(next)))?.equals(record);
+    const { created, peeked } = await createAndPeek(bucket, folder, recordName(next), record, this.#seal.name);
+    const stored = created || (await bucket.read(folder, recordName(next)))?.equals(record);
     // The number may have been free only because a later writer has deleted the seal there.
-    if (!stored || !(await bucket.read(folder, this.#seal.name))?.equals(this.#seal.data)) throw new FencedError(folder);
+    if (!stored || !(peeked ?? await bucket.read(folder, this.#seal.name))?.equals(this.#seal.data)) throw new FencedError(folder);
     this.#numbers = { next: next + 1, current: next, previous: current };
     this.#pending = undefined;
   }

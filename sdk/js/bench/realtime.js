@@ -7,6 +7,7 @@ import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { directoryBucket, postgresBucket, serve } from "../backend/backend.js";
+import { allowPeeks, createAndPeek } from "../backend/peek.js";
 /** @import { AddressInfo } from "node:net" */
 /** @import { Room } from "../backend/backend.js" */
 /** @import { Bucket } from "../backend/store.js" */
@@ -50,12 +51,15 @@ function metered(inner, delay = 0) {
     const wait = Math.max(delay, stalledUntil - performance.now());
     if (wait > 0) await sleep(Math.ceil(wait));
   }
-  return {
+  /** @type {Bucket} */
+  const bucket = {
     create: (folder, name, data) => begin("create", folder).then(() => inner.create(folder, name, data)),
     read: (folder, name) => begin("read", folder).then(() => inner.read(folder, name)),
     list: (folder) => begin("list", folder).then(() => inner.list(folder)),
     delete: (folder, name) => begin("delete", folder).then(() => inner.delete(folder, name)),
   };
+  allowPeeks(bucket, (folder, ...args) => begin("create", folder).then(() => createAndPeek(inner, folder, ...args)));
+  return bucket;
 }
 
 function openStore() {

@@ -1,4 +1,3 @@
-/** @import { Bucket } from "./store.js" */
 import type { Bucket } from "./store.js";
 /**
  * A room's bucket that deletes in the background, so that no acknowledgement waits for that. Fencing depends on the order of a room's

@@ -44,9 +44,9 @@ export declare class StoreMonitor implements Bucket {
     remember(room: string, epoch: bigint): void;
     /**
      * Precedes a room's first state. Below a mount that was lost during the load, that state would look like an intact room.
-     * @param {string} room @param {bigint} epoch
+     * @param {string} room
      */
-    confirmNewRoom(room: string, epoch: bigint): Promise<void>;
+    confirmNewRoom(room: string): Promise<void>;
     /**
      * Returns the answer to a node that asks which rooms the store has, or undefined if the store fails. An empty list gets no answer,
      * and requests a check even without rooms.

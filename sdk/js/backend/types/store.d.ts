@@ -118,8 +118,11 @@ export declare function readRecord(bucket: ReadOnlyBucket, folder: string, numbe
 } | undefined>;
 /** @param {string[]} files */
 export declare const newestNameFile: (files: string[]) => string | undefined;
-/** Returns the room's name, unless it has none or a deletion has removed it. @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files */
-export declare function readName(bucket: ReadOnlyBucket, folder: string, files: string[]): Promise<string | undefined>;
+/**
+ * Returns the room's name, unless it has none or a deletion has removed it.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files @param {Buffer} [known] the newest name file, if it was read already
+ */
+export declare function readName(bucket: ReadOnlyBucket, folder: string, files: string[], known?: Buffer): Promise<string | undefined>;
 /** The file store/id contains the store's ID as 8 hexadecimal digits and a newline. */
 export declare const ID_FOLDER = "store", ID_NAME = "id";
 /** @param {number} id */

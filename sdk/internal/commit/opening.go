@@ -1,0 +1,36 @@
+package commit
+
+import (
+	"context"
+	"sync"
+)
+
+// openingBucket is the store.Bucket with which a room is opened. It saves two calls in a row, each of which is a round trip to a
+// distant store. It is not safe for concurrent use.
+type openingBucket struct {
+	*cleaner
+	// confirm checks the store's ID beside each listing, unless it is nil.
+	confirm func() error
+	// repeatsListing makes the next List return the last listing, or at first an empty one. The first listing of store.Open may be
+	// of any age, because an opener can pause after it.
+	repeatsListing bool
+	listing        []string
+}
+
+func (b *openingBucket) List(ctx context.Context, folder string) (_ []string, err error) {
+	if b.repeatsListing {
+		b.repeatsListing = false
+		return b.listing, nil
+	}
+	var confirming sync.WaitGroup
+	var unconfirmed error
+	if b.confirm != nil {
+		confirming.Go(func() { unconfirmed = b.confirm() })
+	}
+	b.listing, err = b.cleaner.List(ctx, folder)
+	confirming.Wait()
+	if unconfirmed != nil {
+		return nil, unconfirmed
+	}
+	return b.listing, err
+}

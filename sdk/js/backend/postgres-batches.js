@@ -1,0 +1,87 @@
+// Lets the calls of many rooms share a statement. sdk/store/postgres_batch.go has the same rules.
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { MAX_BATCH_BYTES, isWrite } from "./postgres-calls.js";
+/** @import { Answer, Call, CallRunner } from "./postgres-calls.js" */
+
+/** @typedef {Call & { resolve(answer: Answer): void, reject(error: unknown): void }} Member a call that waits for its answer */
+
+const MAX_BATCH_CALLS = 100;
+/** The size above which a new file gets a statement of its own, so that small rooms do not wait for its upload. */
+const MAX_SHARED_FILE = 128 << 10;
+/** The number of parts in which a batch is repeated after the server has refused it. */
+const BATCH_PARTS = 10;
+
+/**
+ * A batch is the calls that share a statement. It takes further calls while it waits for its turn at the pool, so the number of
+ * statements does not grow with the number of rooms.
+ */
+export class Batches {
+  #runner;
+  #inTurn;
+  /** The batches that still take calls, by whether they write. @type {Map<boolean, Member[]>} */
+  #open = new Map();
+
+  /** @param {CallRunner} runner @param {<T>(use: () => Promise<T>) => Promise<T>} inTurn calls `use` when the pool has a connection for it */
+  constructor(runner, inTurn) {
+    this.#runner = runner;
+    this.#inTurn = inTurn;
+  }
+
+  /** Returns the values of a call. @param {Call} call */
+  async run(call) {
+    if (sizeOf(call) <= MAX_SHARED_FILE) {
+      /** @type {Answer} */
+      const shared = await new Promise((resolve, reject) => this.#join({ ...call, resolve, reject }));
+      if (!shared.tooLarge) return shared.values;
+    }
+    const [alone] = await this.#inTurn(() => this.#runner.execute([call]));
+    return alone.values;
+  }
+
+  /** @param {Member} member */
+  #join(member) {
+    const open = this.#open.get(isWrite(member));
+    if (open && accepts(open, member)) return void open.push(member);
+    const batch = [member];
+    this.#open.set(isWrite(member), batch);
+    nextTurn().then(() => this.#send(batch));
+  }
+
+  /** @param {Member[]} batch */
+  #close(batch) {
+    if (this.#open.get(isWrite(batch[0])) === batch) this.#open.delete(isWrite(batch[0]));
+  }
+
+  /** @param {Member[]} batch */
+  async #send(batch) {
+    try {
+      const answers = await this.#inTurn(() => {
+        this.#close(batch);
+        return this.#runner.execute(batch);
+      });
+      batch.forEach((member, i) => member.resolve(answers[i]));
+    } catch (error) {
+      this.#close(batch);
+      if (batch.length === 1 || !mayBeOneCallsFault(error)) return batch.forEach((member) => member.reject(error));
+      const size = Math.ceil(batch.length / BATCH_PARTS);
+      for (let i = 0; i < batch.length; i += size) this.#send(batch.slice(i, i + size));
+    }
+  }
+}
+
+/** @param {Call} call */
+const sizeOf = (call) => call.data?.length ?? 0;
+
+/** @param {Call[]} batch @param {Call} call */
+function accepts(batch, call) {
+  if (batch.length === MAX_BATCH_CALLS || batch.reduce((bytes, member) => bytes + sizeOf(member), sizeOf(call)) > MAX_BATCH_BYTES) return false;
+  return !isWrite(call) || !batch.some(({ folder, name }) => folder === call.folder && name === call.name);
+}
+
+/**
+ * Reports whether a working server has rolled a statement back. After the end of a connection, which has the codes 08 and 57P or one of
+ * Node's like EPIPE, the statement may have taken effect.
+ * @param {unknown} error
+ */
+const mayBeOneCallsFault = (error) => /^(?!08|57P|E)[0-9A-Z]{5}$/.test(Object(error).code);

@@ -1,0 +1,119 @@
+// Runs several calls of a bucket in one statement. sdk/store/postgres_calls.go has the same statements, and
+// docs/internals/design/store.md explains them.
+
+/**
+ * @typedef {object} Call
+ * @property {"create" | "delete" | "read" | "list"} op
+ * @property {string} folder
+ * @property {string} [name]
+ * @property {Uint8Array} [data] the content of a new file
+ * @property {string} [other] the file at which a create peeks
+ */
+
+/**
+ * @typedef {object} Answer
+ * @property {Buffer[]} values the names of a listing, the file of a read, or what a successful create has peeked at
+ * @property {boolean} [tooLarge] whether a read must be repeated in a statement of its own
+ */
+
+/** The limit for the files that the calls of one statement write or read. */
+export const MAX_BATCH_BYTES = 1 << 20;
+const MAX_INT = 2 ** 31 - 1;
+/** How long one call's locked row can hold up the other calls of its statement. */
+const SHARED_LOCK_TIMEOUT = "500ms";
+/** The codes for an unknown column, an unsupported feature and a missing privilege. */
+const XMAX_REFUSALS = ["42703", "0A000", "42501"];
+
+/**
+ * Follows a SELECT, because a backend that acted on a stale answer could rewind a room. It adds no row and needs no privilege, but fails
+ * in a read-only transaction, and so on any standby. Behind PgBouncer, a separate statement could reach another server.
+ */
+export const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
+
+/** The prefix is a column, so that the planner looks up whole keys and never scans a prefix. */
+const CALLS = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
+  AS c (number int, op text, folder text, name text, other text, start int, size int)`;
+
+/** Negates the number of a read whose file has more than $3 bytes. @param {string} table */
+const lookups = (table) => `WITH calls AS (${CALLS})
+  SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
+  FROM calls c JOIN ${table} f USING (prefix, folder, name) WHERE c.op = 'read'
+  UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
+  FROM calls c JOIN ${table} f USING (prefix, folder) WHERE c.op = 'list'${ON_PRIMARY}`;
+
+/**
+ * Has the content of all new files in $3, and may have a limit for its waits in $4. It returns a row for each new file.
+ * @param {string} table @param {string} peeked
+ */
+const writes = (table, peeked) => `WITH calls AS (${CALLS} WHERE CASE WHEN $4::text = '' THEN true ELSE set_config('lock_timeout', $4, true) <> '' END),
+  deleted AS (DELETE FROM ${table} f USING calls c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
+  INSERT INTO ${table} AS created (prefix, folder, name, data)
+  SELECT prefix, folder, name, substring($3::bytea FROM start + 1 FOR size) FROM calls WHERE op = 'create'
+  ON CONFLICT (prefix, folder, name) DO NOTHING
+  RETURNING (SELECT int4send(c.number) || coalesce(${peeked}, '') FROM calls c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`;
+
+/** Runs after its row's insert, but in the snapshot from the statement's start. Only xmax shows a deletion since then. @param {string} table */
+const peek = (table) => `(SELECT f.data FROM ${table} f WHERE (f.prefix, f.folder, f.name) = (created.prefix, created.folder, c.other) AND f.xmax = '0')`;
+
+/** @param {Call} call */
+export const isWrite = ({ op }) => op === "create" || op === "delete";
+
+/** Some drivers return a Uint8Array. @param {Uint8Array} bytes */
+export const asBuffer = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+
+/** Turns calls into a statement, and its rows into answers. A row has a call's number as an int32, and then one of its values. */
+export class CallRunner {
+  #table;
+  #query;
+  /** False if the table does not show the column xmax, like a view. */
+  #hasXmax = true;
+
+  /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
+  constructor(table, query) {
+    this.#table = table;
+    this.#query = query;
+  }
+
+  /** Either all calls write, each to another file, or none does. @param {Call[]} calls @returns {Promise<Answer[]>} */
+  async execute(calls) {
+    const rows = await (isWrite(calls[0]) ? this.#write(calls) : this.#lookUp(calls));
+    /** @type {Answer[]} */
+    const answers = calls.map(() => ({ values: [] }));
+    for (const row of rows) {
+      const bytes = asBuffer(row.answer), number = bytes.readInt32BE(), answer = answers[Math.abs(number) - 1];
+      answer.values.push(bytes.subarray(4));
+      answer.tooLarge = number < 0;
+    }
+    return answers;
+  }
+
+  /** @param {Call[]} calls */
+  #lookUp(calls) {
+    const maxFile = calls.length > 1 ? Math.floor(MAX_BATCH_BYTES / calls.length) : MAX_INT;
+    return this.#query(lookups(this.#table), encodeCalls(calls), maxFile);
+  }
+
+  /** @param {Call[]} calls */
+  async #write(calls) {
+    const table = this.#table, data = Buffer.concat(calls.flatMap((call) => call.data ?? []));
+    const values = [encodeCalls(calls), data, calls.length > 1 ? SHARED_LOCK_TIMEOUT : ""];
+    try {
+      if (this.#hasXmax) return await this.#query(writes(table, peek(table)), ...values);
+    } catch (error) {
+      if (!XMAX_REFUSALS.includes(Object(error).code)) throw error;
+    }
+    const rows = await this.#query(writes(table, "NULL::bytea"), ...values);
+    this.#hasXmax = false;
+    return rows;
+  }
+}
+
+/** Uses no arrays, which pg would send as text of twice the size. @param {Call[]} calls */
+function encodeCalls(calls) {
+  let end = 0;
+  return JSON.stringify(calls.map(({ op, folder, name, other, data }, i) => {
+    const start = end, size = data?.length ?? 0;
+    end += size;
+    return { number: i + 1, op, folder, name, other, start, size };
+  }));
+}

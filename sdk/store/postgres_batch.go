@@ -1,0 +1,183 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+)
+
+// sdk/js/backend/postgres-batches.js has the same rules.
+const (
+	maxBatchCalls = 100
+	maxBatchBytes = 1 << 20
+	// maxSharedFile is the size above which a new file gets a statement of its own, so that small rooms do not wait for its upload.
+	maxSharedFile = 128 << 10
+	// batchParts is the number of parts in which a batch is repeated after the server has refused it.
+	batchParts = 10
+)
+
+// A batch is the calls that share a statement. It takes further calls while it waits for its turn at the pool, so the number of
+// statements does not grow with the number of rooms. Its goroutine ends when all callers have an answer or have given up.
+type batch struct {
+	key    batchKey
+	cancel context.CancelFunc // ends the statement
+
+	// These are guarded by batchesMu.
+	members []member
+	bytes   int
+	waiting int // the members whose callers have not returned
+}
+
+type batchKey struct {
+	bucket Postgres
+	writes bool
+}
+
+type member struct {
+	call
+	ctx    context.Context
+	answer chan answer // has space for the answer
+}
+
+var (
+	batchesMu   sync.Mutex
+	openBatches = map[batchKey]*batch{} // those that still take calls
+)
+
+// run returns the values of a call.
+func (p Postgres) run(ctx context.Context, c call) ([][]byte, error) {
+	if err := p.validate(); err != nil {
+		return nil, err
+	}
+	if !utf8.ValidString(c.folder) || !utf8.ValidString(c.name) { // JSON would turn it into another name
+		return nil, errors.New("invalid name of a file or folder; use ASCII letters, digits and hyphens")
+	}
+	deadline, hasDeadline := ctx.Deadline()
+	outlastsBatch := hasDeadline && time.Until(deadline) > defaultDeadline
+	if len(c.data) <= maxSharedFile && !outlastsBatch {
+		if shared := p.runInBatch(ctx, c); !shared.tooLarge {
+			return shared.values, shared.err
+		}
+	}
+	var answers []answer
+	err := p.inTurn(ctx, func() (err error) {
+		answers, err = p.execute(ctx, []call{c})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return answers[0].values, nil
+}
+
+func (p Postgres) runInBatch(ctx context.Context, c call) answer {
+	c.data = bytes.Clone(c.data) // the batch may outlive this call
+	m := member{c, ctx, make(chan answer, 1)}
+	b := join(batchKey{p, c.writes()}, m)
+	defer b.leave()
+	select {
+	case a := <-m.answer:
+		return a
+	case <-ctx.Done():
+		return answer{err: ctx.Err()}
+	}
+}
+
+// join adds a member to the open batch, or starts another one.
+func join(key batchKey, m member) *batch {
+	batchesMu.Lock()
+	defer batchesMu.Unlock()
+	b := openBatches[key]
+	if b == nil || !b.accepts(m.call) {
+		ctx, cancel := context.WithCancel(context.WithoutCancel(m.ctx))
+		b = &batch{key: key, cancel: cancel}
+		openBatches[key] = b
+		go key.bucket.send(ctx, b.take)
+	}
+	b.members = append(b.members, m)
+	b.bytes += len(m.data)
+	b.waiting++
+	return b
+}
+
+func (b *batch) accepts(c call) bool {
+	if len(b.members) == maxBatchCalls || b.bytes+len(c.data) > maxBatchBytes {
+		return false
+	}
+	return !c.writes() || !slices.ContainsFunc(b.members, func(m member) bool { return m.folder == c.folder && m.name == c.name })
+}
+
+// take closes the batch, and returns its members.
+func (b *batch) take() []member {
+	batchesMu.Lock()
+	defer batchesMu.Unlock()
+	b.closeLocked()
+	return b.members
+}
+
+func (b *batch) leave() {
+	batchesMu.Lock()
+	defer batchesMu.Unlock()
+	b.waiting--
+	if b.waiting == 0 {
+		b.closeLocked()
+		b.cancel()
+	}
+}
+
+func (b *batch) closeLocked() {
+	if openBatches[b.key] == b {
+		delete(openBatches, b.key)
+	}
+}
+
+// send waits for a turn at the pool, and then runs and answers the members that take returns.
+func (p Postgres) send(ctx context.Context, take func() []member) {
+	var members []member
+	var answers []answer
+	hadTurn := false
+	err := p.inTurn(ctx, func() (err error) {
+		hadTurn = true
+		var calls []call
+		for _, m := range take() {
+			if m.ctx.Err() == nil {
+				members = append(members, m)
+				calls = append(calls, m.call)
+			}
+		}
+		if len(calls) == 0 {
+			return context.Canceled
+		}
+		answers, err = p.execute(ctx, calls)
+		return err
+	})
+	if !hadTurn {
+		members = take()
+	}
+	switch {
+	case err == nil:
+		for i, m := range members {
+			m.answer <- answers[i]
+		}
+	case len(members) > 1 && mayBeOneCallsFault(err):
+		for part := range slices.Chunk(members, (len(members)+batchParts-1)/batchParts) {
+			go p.send(ctx, func() []member { return part })
+		}
+	default:
+		for _, m := range members {
+			m.answer <- answer{err: err}
+		}
+	}
+}
+
+// mayBeOneCallsFault reports whether a working server has rolled a statement back. After the end of a connection, which has the codes
+// 08 and 57P, the statement may have taken effect.
+func mayBeOneCallsFault(err error) bool {
+	code := sqlState(err)
+	return code != "" && !strings.HasPrefix(code, "08") && !strings.HasPrefix(code, "57P") && !errors.Is(err, errReadOnly)
+}
