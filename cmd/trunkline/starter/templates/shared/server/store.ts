@@ -1,7 +1,12 @@
 // The backend saves its rooms in a folder, unless the variable DATABASE_URL names a PostgreSQL database.
+// DATABASE_POOL limits the connections to that database.
 import { postgresBucket } from "@trunkline/backend";
 import pg from "pg";
 
-const pool = { connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 5000, query_timeout: 10_000 };
+function openPool(connectionString: string) {
+  const max = Number(process.env.DATABASE_POOL || 10);
+  if (!Number.isInteger(max) || max < 1) throw new Error("invalid DATABASE_POOL: use a number of connections, such as 10");
+  return new pg.Pool({ connectionString, max, connectionTimeoutMillis: 5000, query_timeout: 10_000 });
+}
 
-export const store = pool.connectionString ? postgresBucket(new pg.Pool(pool), { prefix: "game" }) : undefined;
+export const store = process.env.DATABASE_URL ? postgresBucket(openPool(process.env.DATABASE_URL), { prefix: "game" }) : undefined;
