@@ -55,7 +55,7 @@ runbooks: build ## follow the commands of docs/operations on real nodes
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -tags e2e,nightly -run Runbook ./test/cluster
 
 # Most of the time goes into compiling each mutant, which is faster with fewer garbage collections.
-mutants: build $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails; RULE selects those whose rule has a text
+mutants: build npm $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails; RULE selects those whose rule has a text
 	@$(LOGGED) env GOGC=400 TRUNKLINE_RULE="$${RULE:-}" go test -count=1 -timeout 3h -v -tags nightly ./test/mutants
 
 ONLY     ?= F

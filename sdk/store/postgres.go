@@ -203,16 +203,16 @@ func (p Postgres) query(ctx context.Context, statement string, args ...any) (row
 
 // inTurn calls use when the pool has a connection for it.
 func (p Postgres) inTurn(ctx context.Context, use func() error) (err error) {
-	size := p.DB.Stats().MaxOpenConnections
 	// In a queue that is longer than their deadlines, all statements would get their turn too late. The pool's random order serves some.
-	if _, hasDeadline := ctx.Deadline(); hasDeadline && size > 0 {
+	if _, hasDeadline := ctx.Deadline(); hasDeadline && p.DB.Stats().MaxOpenConnections > 0 {
 		return use()
 	}
-	queue := queueOf(p.DB, cmp.Or(size, defaultStatements))
+	queue := queueOf(p.DB)
 	if err := queue.enter(ctx); err != nil {
 		return fmt.Errorf("wait for a connection: %w", err)
 	}
-	defer func() { queue.leave(err == nil) }()
+	enteredAt := time.Now()
+	defer func() { queue.leave(enteredAt, err == nil) }()
 	return use()
 }
 

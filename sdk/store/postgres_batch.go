@@ -143,6 +143,9 @@ func (p Postgres) send(ctx context.Context, take func() []member) {
 	hadTurn := false
 	err := p.inTurn(ctx, func() (err error) {
 		hadTurn = true
+		ctx, cancel := withDefaultDeadline(ctx)
+		defer cancel()
+		time.Sleep(queueOf(p.DB).gatherTime())
 		var calls []call
 		for _, m := range take() {
 			if m.ctx.Err() == nil {

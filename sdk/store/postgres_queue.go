@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"sync"
@@ -8,12 +9,15 @@ import (
 	"time"
 )
 
+const maxGatherTime = 3 * time.Millisecond
+
 // statementQueue gives statements their turns at a pool, in order. A *sql.DB with a limit serves its waiters in random order, so on
 // a slow database some rooms would starve. One without a limit would open a connection for each room that commits, until the server
 // refuses them. The pool's own limit is left alone, because the program may use it for other work.
 type statementQueue struct {
 	running     chan struct{}
 	succeededAt atomic.Pointer[time.Time]
+	lastTook    atomic.Int64 // the duration of the last statement that has succeeded
 }
 
 // queueKey includes the size, because a program may change its pool's limit.
@@ -24,7 +28,8 @@ type queueKey struct {
 
 var statementQueues sync.Map
 
-func queueOf(db *sql.DB, size int) *statementQueue {
+func queueOf(db *sql.DB) *statementQueue {
+	size := cmp.Or(db.Stats().MaxOpenConnections, defaultStatements)
 	queue, ok := statementQueues.Load(queueKey{db, size})
 	if !ok {
 		queue, _ = statementQueues.LoadOrStore(queueKey{db, size}, &statementQueue{running: make(chan struct{}, size)})
@@ -71,8 +76,15 @@ func (q *statementQueue) awaitStandstill(ctx context.Context) {
 	}
 }
 
-func (q *statementQueue) leave(succeeded bool) {
+// gatherTime is how long a batch waits for calls that other goroutines make at the same moment. They would otherwise need another
+// connection, which is slow to open if the database is far away. The wait is a hundredth of a statement, and none for a near database.
+func (q *statementQueue) gatherTime() time.Duration {
+	return min(time.Duration(q.lastTook.Load())/100, maxGatherTime).Truncate(time.Millisecond)
+}
+
+func (q *statementQueue) leave(enteredAt time.Time, succeeded bool) {
 	if succeeded {
+		q.lastTook.Store(int64(time.Since(enteredAt)))
 		q.succeededAt.Store(new(time.Now()))
 	}
 	<-q.running

@@ -110,3 +110,19 @@ func TestSlowDatabaseKeepsItsConnections(t *testing.T) {
 		}
 	})
 }
+
+func TestSimultaneousCallsToADistantDatabaseShareAConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &failingOver{latency: 280 * time.Millisecond}
+		bucket := Postgres{DB: sql.OpenDB(server)}
+		defer bucket.DB.Close()
+		testenv.Check(t, bucket.Delete(t.Context(), "room-1", "a"))
+		first := make(chan error)
+		go func() { first <- bucket.Delete(t.Context(), "room-1", "b") }()
+		time.Sleep(time.Millisecond)
+		testenv.Check(t, errors.Join(bucket.Delete(t.Context(), "room-2", "b"), <-first))
+		if connects := server.connects.Load(); connects != 1 {
+			t.Errorf("the pool has opened %d connections", connects)
+		}
+	})
+}
