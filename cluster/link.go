@@ -39,11 +39,21 @@ type Links struct {
 // Dial opens a link connection to the node with the given lease. The connection starts with the lease IDs of both ends.
 // If the direct path fails, a third node relays the connection. A relayed connection closes when the direct path works again.
 func (l *Links) Dial(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
+	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialAnyPath(ctx, peer) })
+}
+
+// DialBeside is like Dial, but tries only the path of main, a connection to the same node that Dial has returned.
+func (l *Links) DialBeside(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error) {
+	return l.open(to, func(peer placement.Lease) (net.Conn, error) { return l.dialPathOf(ctx, peer, main) })
+}
+
+// open dials the node with the given lease, and sends the link's header.
+func (l *Links) open(to wire.LeaseID, dial func(placement.Lease) (net.Conn, error)) (net.Conn, error) {
 	s, err := l.nodes.Lease(to)
 	if err != nil {
 		return nil, err
 	}
-	c, err := l.dialAnyPath(ctx, s)
+	c, err := dial(s)
 	if err != nil {
 		return nil, err
 	}

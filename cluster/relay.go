@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	maxRelayedPerPeer = 512 // connections that this node relays for one dialer; the links to one peer have up to 128
+	maxRelayedPerPeer = 512 // connections that this node relays for one dialer; as many as its links have in all
 	relayBuffer       = 32 << 10
 	// relayIdle ends a relayed connection that moves no bytes in one direction. A working link pings much more often.
 	relayIdle = 30 * time.Second

@@ -58,7 +58,7 @@ func (l *Links) Relay(to wire.LeaseID) (via string, since time.Time) {
 	defer l.paths.mu.Unlock()
 	for _, c := range l.paths.relayed {
 		if c.to == to {
-			return c.via, c.since
+			return c.via.Node, c.since
 		}
 	}
 	return "", time.Time{}
@@ -66,7 +66,7 @@ func (l *Links) Relay(to wire.LeaseID) (via string, since time.Time) {
 
 type dialResult struct {
 	conn net.Conn
-	via  string // empty for the direct path
+	via  Member // zero for the direct path
 	took time.Duration
 	err  error
 }
@@ -78,7 +78,7 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan dialResult)
-	go l.dialPath(ctx, to, Member{}, results)
+	go l.offerPath(ctx, to, Member{}, results)
 	next := time.NewTimer(max(l.directHeadStart(to), l.paths.pauseLeft(to.ID)))
 	defer next.Stop()
 	relays, directFailed := chooseRelays(l.members(), l.self, to.Node), false
@@ -92,7 +92,7 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 			if errs = append(errs, r.err); started == 1 && l.paths.pauseLeft(to.ID) > 0 {
 				return nil, r.err
 			}
-			directFailed = directFailed || r.via == ""
+			directFailed = directFailed || r.via.Node == ""
 		case <-next.C:
 			if len(relays) == 0 && !directFailed {
 				relays = chooseRelays(l.members(), l.self, to.Node)
@@ -101,7 +101,7 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 			return nil, errors.Join(append(errs, ctx.Err())...)
 		}
 		if len(relays) > 0 {
-			go l.dialPath(ctx, to, relays[0], results)
+			go l.offerPath(ctx, to, relays[0], results)
 			started++
 			wait := headStart
 			if relays = relays[1:]; len(relays) == 0 {
@@ -120,9 +120,23 @@ func (l *Links) directHeadStart(to placement.Lease) time.Duration {
 	return headStart + 3*peer.RTT
 }
 
-// dialPath dials through a relay, or directly if relay is the zero Member. It discards its result if ctx ends first.
-func (l *Links) dialPath(ctx context.Context, to placement.Lease, relay Member, results chan<- dialResult) {
-	r, began := dialResult{via: relay.Node}, time.Now()
+// dialPathOf dials the path that another connection to the node takes. A link has many lanes, and if each searched for a path of its
+// own, a slow peer would get several handshakes for every one that it has failed to answer in time.
+func (l *Links) dialPathOf(ctx context.Context, to placement.Lease, other net.Conn) (net.Conn, error) {
+	var relay Member
+	if relayed, ok := other.(*relayedConn); ok {
+		relay = relayed.via
+	}
+	r := l.dialPath(ctx, to, relay)
+	if r.err != nil {
+		return nil, r.err
+	}
+	return l.trackPath(r, to), nil
+}
+
+// dialPath dials through a relay, or directly if relay is the zero Member.
+func (l *Links) dialPath(ctx context.Context, to placement.Lease, relay Member) dialResult {
+	r, began := dialResult{via: relay}, time.Now()
 	if relay.Node == "" {
 		r.conn, r.err = l.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link)
 	} else {
@@ -132,6 +146,12 @@ func (l *Links) dialPath(ctx context.Context, to placement.Lease, relay Member, 
 		})
 	}
 	r.took = time.Since(began)
+	return r
+}
+
+// offerPath sends the result of dialPath to results, or discards it if ctx ends first.
+func (l *Links) offerPath(ctx context.Context, to placement.Lease, relay Member, results chan<- dialResult) {
+	r := l.dialPath(ctx, to, relay)
 	select {
 	case results <- r:
 	case <-ctx.Done():
@@ -169,7 +189,7 @@ type relayedConn struct {
 	net.Conn
 	paths       *linkPaths
 	to          wire.LeaseID
-	via         string
+	via         Member
 	since       time.Time
 	stopTesting context.CancelFunc
 }
@@ -197,7 +217,7 @@ func (c *relayedConn) isOldest() bool { return slices.Index(c.paths.relayedTo(c.
 
 // trackPath returns the connection of a successful dial. It registers a relayed connection and starts testing the direct path.
 func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
-	if r.via == "" {
+	if r.via.Node == "" {
 		return r.conn
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -206,7 +226,7 @@ func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
 	l.paths.relayed = append(l.paths.relayed, c)
 	l.paths.mu.Unlock()
 	if c.isOldest() {
-		l.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via)
+		l.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via.Node)
 	}
 	go l.closeWhenDirectWorks(ctx, c, to, r.took)
 	return c

@@ -57,6 +57,8 @@ type Deps struct {
 	Gate Gate
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
+	// DialLane connects to a peer on the path of a connection that DialLink has returned. If it is nil, DialLink is used.
+	DialLane func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
@@ -127,7 +129,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.rooms.OnHold = deps.OnHold
 	r.owner = owner.New(e, r.rooms)
 
-	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe})
+	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, DialBeside: deps.DialLane, Probe: deps.Probe})
 	r.owner.Remote = r.bridge
 	r.owner.OnAttached = deps.OnAttached
 	r.owner.OnProcess = deps.OnProcess

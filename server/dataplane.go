@@ -144,6 +144,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	tunnels := tunnel.Default()
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
+	deps.DialLane = n.cluster.Links.DialBeside
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
 	deps.OnProcess = n.processes.Receive
 	deps.Names = &n.names

@@ -3,6 +3,7 @@ package nodeport
 import (
 	"errors"
 	"net"
+	"net/netip"
 	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -12,6 +13,7 @@ import (
 type Conn struct {
 	net.Conn // the TLS connection
 	raw      net.Conn
+	source   netip.Prefix // of an accepted connection
 	port     *Port
 	peer     Peer
 	evicted  atomic.Bool // closed because too many connections were pending

@@ -5,7 +5,8 @@
 // connection's [Kind], which selects the handler. The package does not interpret anything after the hello.
 //
 // The port limits the size, duration and number of handshakes. If too many are pending, it closes the oldest handshake from
-// the busiest address, so a flood cannot lock out other nodes. Rejected connections are counted by [Reason].
+// the busiest address, so a flood cannot lock out other nodes. An address from which a member is connected has slots of its own.
+// Rejected connections are counted by [Reason].
 //
 // [Port.Run] owns the accept loop and one goroutine per accepted connection. It closes all connections before it returns.
 // [Port.Dial] starts one goroutine per connect attempt, and cancels them when it returns.

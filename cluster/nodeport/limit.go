@@ -1,6 +1,7 @@
 package nodeport
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -8,36 +9,54 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
-// pendingSet tracks connections from peers that are not known to be members. It holds at most maxPending connections in
-// total, and maxPendingPerAddr from one source address.
+// pendingSet tracks connections from peers that are not known to be members. It holds at most maxPendingPerAddr connections from
+// one source address, and maxPending from all strangers together. A stranger is an address from which no member is connected.
+// The lanes of a link follow its main lane, so however many peers dial theirs, they evict no handshake of another address.
 type pendingSet struct {
 	mu    sync.Mutex
 	conns []pendingConn // oldest first
 }
 
 type pendingConn struct {
-	conn   *Conn
-	source netip.Prefix // non-IP addresses share the zero prefix
+	conn     *Conn
+	stranger bool
 }
 
+// sourceOf returns the address against which a connection counts. Non-IP addresses share the zero prefix.
+func sourceOf(raw net.Conn) netip.Prefix { return ratelimit.Host(ratelimit.Addr(raw.RemoteAddr())) }
+
 // add inserts c into the set. If the set then exceeds a limit, add removes and returns the oldest connection of the busiest
-// source.
-func (s *pendingSet) add(c *Conn) (evicted *Conn) {
+// source under that limit.
+func (s *pendingSet) add(c *Conn, stranger bool) (evicted *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.conns = append(s.conns, pendingConn{c, ratelimit.Host(ratelimit.Addr(c.raw.RemoteAddr()))})
-	counts, busiest := map[netip.Prefix]int{}, 0
-	for _, p := range s.conns {
-		counts[p.source]++
-		busiest = max(busiest, counts[p.source])
+	s.conns = append(s.conns, pendingConn{c, stranger})
+	i := s.excess(maxPendingPerAddr, func(p pendingConn) bool { return p.conn.source == c.source })
+	if i < 0 {
+		i = s.excess(maxPending, func(p pendingConn) bool { return p.stranger })
 	}
-	if busiest <= maxPendingPerAddr && len(s.conns) <= maxPending {
+	if i < 0 {
 		return nil
 	}
-	i := slices.IndexFunc(s.conns, func(p pendingConn) bool { return counts[p.source] == busiest })
 	evicted = s.conns[i].conn
 	s.conns = slices.Delete(s.conns, i, i+1)
 	return evicted
+}
+
+// excess returns -1 unless more than limit connections match. It then returns the index of the oldest one from their busiest source.
+func (s *pendingSet) excess(limit int, matches func(pendingConn) bool) int {
+	counts, busiest, total := map[netip.Prefix]int{}, 0, 0
+	for _, p := range s.conns {
+		if matches(p) {
+			total++
+			counts[p.conn.source]++
+			busiest = max(busiest, counts[p.conn.source])
+		}
+	}
+	if total <= limit {
+		return -1
+	}
+	return slices.IndexFunc(s.conns, func(p pendingConn) bool { return matches(p) && counts[p.conn.source] == busiest })
 }
 
 func (s *pendingSet) remove(c *Conn) {

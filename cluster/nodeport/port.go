@@ -9,10 +9,12 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/netip"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 // ErrClosed is returned by Dial after Run has returned.
@@ -24,6 +26,7 @@ type Port struct {
 	tls               *tls.Config
 	log               *loglimit.Logger
 	handshakes, joins pendingSet
+	memberSources     ratelimit.Quota[netip.Prefix] // counts the inbound connections of members
 	stats             metrics.NodePort
 
 	mu        sync.Mutex
@@ -149,11 +152,17 @@ func (p *Port) trackMember(c *Conn) error {
 		return &rejection{TooMany, fmt.Errorf("connection limit reached: node %q already has %d connections", c.peer.NodeID, inbound)}
 	}
 	p.conns[c] = true
+	if c.peer.Inbound {
+		p.memberSources.Acquire(c.source, 0)
+	}
 	return nil
 }
 
 func (p *Port) untrack(c *Conn) {
 	p.mu.Lock()
+	if p.conns[c] && c.peer.Inbound {
+		p.memberSources.Release(c.source)
+	}
 	delete(p.conns, c)
 	p.mu.Unlock()
 	p.handshakes.remove(c)

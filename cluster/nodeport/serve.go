@@ -52,8 +52,8 @@ func (p *Port) acceptLoop(ctx context.Context, g *errgroup.Group) error {
 			backoff = 0
 			p.stats.Accepted.Add(1)
 			retransmitOften(raw)
-			c := &Conn{raw: raw, port: p}
-			p.evict(p.handshakes.add(c))
+			c := &Conn{raw: raw, source: sourceOf(raw), port: p}
+			p.evict(p.handshakes.add(c, p.memberSources.Used(c.source) == 0))
 			g.Go(func() error {
 				p.serve(ctx, c)
 				return nil
@@ -113,7 +113,7 @@ func (p *Port) handle(ctx context.Context, c *Conn, handler Handler) {
 		_ = c.Close()
 	}()
 	if c.peer.Kind == Join {
-		p.evict(p.joins.add(c))
+		p.evict(p.joins.add(c, true))
 		expiry := time.AfterFunc(joinLifetime, func() { p.reject(c, Expired, nil) })
 		defer expiry.Stop()
 	}

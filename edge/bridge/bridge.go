@@ -62,6 +62,8 @@ var errCut = errors.New("flow exceeded its queue limit")
 type Deps struct {
 	// Dial connects to a peer. If it is nil, the node has no peers.
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
+	// DialBeside connects to a peer on the path of a connection that Dial has returned. If it is nil, Dial is used.
+	DialBeside func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Probe asks a peer whether a tunnel is alive. It may be nil.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 }
@@ -112,9 +114,10 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 		return &gatedFlow{flowReceiver: in, permit: in.permit, later: &b.postponed}
 	}
 	b.Links = link.New(link.Default(), link.Deps{
-		Self: e.Node, Dial: dial, Accept: accept, OnNotice: b.receiveNotice, KnowsLanes: b.knowsLanes,
+		Self: e.Node, Dial: dial, DialBeside: deps.DialBeside, Accept: accept, OnNotice: b.receiveNotice, KnowsLanes: b.knowsLanes,
 		SharesRegion: b.sharesRegion, OnStale: e.Tunnel.Counters.CountStale, Memory: e.Memory, Log: e.Log,
 	})
+	b.Links.SetPeers(len(b.leases))
 	b.ahead = linksAhead{links: b.Links, table: e.Table, view: b}
 	return b
 }
@@ -212,6 +215,7 @@ func (b *Bridge) NodesChanged() {
 		}
 	}
 	b.leases = current
+	b.Links.SetPeers(len(current))
 	b.ahead.peersChanged()
 	b.peersChanged.Broadcast()
 }

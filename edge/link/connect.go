@@ -12,6 +12,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// errAbandoned means that an extra lane has stopped dialing, because it has ended or its main lane has lost its connection.
+var errAbandoned = errors.New("dial abandoned")
+
 // dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. A connection that
 // delivers no record counts as a failed dial.
 func (s *stream) dialLoop(ctx context.Context) {
@@ -38,7 +41,9 @@ func (s *stream) dialLoop(ctx context.Context) {
 				s.fail(err)
 				return
 			}
-			s.links.stats.DialFailed.Add(1)
+			if !errors.Is(err, errAbandoned) {
+				s.links.stats.DialFailed.Add(1)
+			}
 		}
 		select {
 		case <-time.After(backoff/2 + rand.N(backoff/2+1)):
@@ -46,43 +51,79 @@ func (s *stream) dialLoop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		backoff = min(2*backoff, s.links.cfg.MaxRedial)
-		s.awaitMainLane(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 	}
 }
 
-// awaitMainLane blocks an extra lane while the main lane is disconnected, so that only one stream keeps dialing a dead peer.
-func (s *stream) awaitMainLane(ctx context.Context) {
+// connect makes one attempt to connect the stream.
+func (s *stream) connect(ctx context.Context) error {
+	if s.lane == mainLane {
+		return s.dial(ctx, s.links.deps.Dial)
+	}
+	main := s.awaitMainLane(ctx)
+	if main == nil {
+		return errAbandoned
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-main.dropped: // its path may be dead
+		case <-s.done:
+		case <-ctx.Done():
+		}
+		cancel()
+	}()
+	err := s.dialBeside(ctx, main)
+	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrLost) {
+		return errAbandoned
+	}
+	return err
+}
+
+// awaitMainLane returns the main lane's connection once it has one, so that only one stream searches for a path to the peer. The result
+// is nil if the stream or ctx ends first.
+func (s *stream) awaitMainLane(ctx context.Context) *connection {
 	main := s.link.s
-	for changed := main.conn.changed.Next(); s != main && !main.conn.isUp.Load(); changed = main.conn.changed.Next() {
+	for {
+		changed := main.conn.changed.Next()
+		if c := main.currentConn(); c != nil {
+			return c
+		}
 		select {
 		case <-changed:
 		case <-s.done:
-			return
+			return nil
 		case <-ctx.Done():
-			return
+			return nil
 		}
 	}
 }
 
-// connect dials the peer once and performs the handshake. It times out after handshakeTimeout.
-func (s *stream) connect(ctx context.Context) error {
-	if s.lane != mainLane {
-		select {
-		case s.counts.laneDials <- struct{}{}:
-			defer func() { <-s.counts.laneDials }()
-		case <-s.done:
-			return s.endError()
-		}
+// dialBeside waits for an extra lane's turn, and connects it on the path of the main lane's connection.
+func (s *stream) dialBeside(ctx context.Context, main *connection) error {
+	entered := s.counts.laneDials.enter(ctx, s.links.dialLimit())
+	if !entered {
+		return ctx.Err()
 	}
+	defer s.counts.laneDials.leave()
+	deps := &s.links.deps
+	if deps.DialBeside == nil {
+		return s.dial(ctx, deps.Dial)
+	}
+	return s.dial(ctx, func(ctx context.Context, to wire.LeaseID) (net.Conn, error) { return deps.DialBeside(ctx, to, main.nc) })
+}
+
+// dial opens a connection to the peer and performs the handshake. It times out after handshakeTimeout.
+func (s *stream) dial(ctx context.Context, open func(context.Context, wire.LeaseID) (net.Conn, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := s.detach(ctx); err != nil { // read may still be using the previous connection
 		return err
 	}
-	nc, err := s.links.deps.Dial(ctx, s.peer)
+	nc, err := open(ctx, s.peer)
 	if err != nil {
 		return err
 	}
@@ -170,8 +211,8 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 }
 
 // findOrCreateStream returns the stream with the ID in h, and reports whether the stream is new. A new stream replaces the
-// link's previous stream. The result is nil if h tries to resume an unknown stream or add a lane to an unknown link, and
-// after shutdown.
+// link's previous stream. The result is nil if h tries to resume an unknown stream or add a lane to an unknown or full
+// link, and after shutdown.
 //
 // A new stream's reader starts immediately, because the first handshake may fail and a retry reuses the stream.
 func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
@@ -190,7 +231,7 @@ func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 	case h.fresh && !h.extra:
 		s = l.newStream(h.id, int(h.link), h.from)
 		s.link.knowsLanes = h.knowsLanes
-	case h.fresh && old == nil && main != nil && main.id.sharesLink(h.id):
+	case h.fresh && old == nil && main != nil && main.id.sharesLink(h.id) && l.hasRoomLocked(main):
 		s = main.link.newLane(h.id)
 	default:
 		l.mu.Unlock()

@@ -10,7 +10,8 @@
 //
 // [Links] has all links of a node (links.go). A link (flow.go) has one or more streams (stream.go), and passes their items to its flows
 // (items.go). Its lanes choose the stream for each strand (lanes.go, strand.go, stripe.go), and open and retire streams (pool.go).
-// memory.go counts their rings. A stream dials and accepts (connect.go), writes (send.go) and reads (receive.go) for these parts:
+// share.go bounds the lanes and dials of the whole node, and memory.go counts the rings. A stream dials and accepts (connect.go),
+// writes (send.go) and reads (receive.go) for these parts:
 //
 //	sender.go        sender        the outgoing bytes, in a ring (ring.go) until they are acknowledged
 //	acknowledger.go  acknowledger  the count of incoming bytes, and when to acknowledge them
@@ -18,7 +19,8 @@
 //	quiet.go         readDeadline  how long the peer may be silent
 //	stale.go         lag           whether an unreliable frame would arrive too late
 //
-// The package does not know whether a connection is direct or leads through a relay. [Deps].Dial chooses.
+// The package does not know whether a connection is direct or leads through a relay. [Deps].Dial chooses for a main lane,
+// and the other lanes follow it.
 //
 // # Lanes
 //

@@ -108,16 +108,22 @@ func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	st.idle = 0
 	st.bytes += n
 	st.writes++
-	becomesHeavy := st.bytes >= heavyBytes && st.weight < heavyWeight
-	if becomesHeavy {
-		st.setWeight(heavyWeight)
-		ls.balance() // the other strands leave before they have frames behind this one's
-	}
-	if becomesHeavy || st.writes == busyWrites {
-		ls.pool.busy = true
-		ls.demandChanged()
+	if weight := st.recentWeight(); weight > st.weight {
+		ls.raiseWeight(st, weight)
 	}
 	return st
+}
+
+// raiseWeight makes an active strand busy or heavy. Only a review lowers a weight.
+func (ls *lanes) raiseWeight(st *strand, weight int) {
+	if st.weight == quietWeight {
+		ls.pool.busy++
+	}
+	st.setWeight(weight)
+	if weight == heavyWeight {
+		ls.balance() // the other strands leave before they have frames behind this one's
+	}
+	ls.demandChanged()
 }
 
 // activate gives a strand the least used lane. It keeps its former lane if it would otherwise delay the new one.
@@ -128,7 +134,7 @@ func (ls *lanes) activate(st *strand) {
 			to = former
 		}
 	}
-	*st = strand{last: st.last, weight: 1}
+	*st = strand{last: st.last, weight: quietWeight}
 	st.moveTo(to)
 	ls.active = append(ls.active, st)
 	ls.demandChanged()
@@ -149,7 +155,7 @@ func (ls *lanes) leastUsed() *lane {
 // does not leave a disconnected lane, because the new one would have to wait for it.
 func (ls *lanes) balance() {
 	best := ls.leastUsed()
-	for _, weight := range [...]int{1, heavyWeight} {
+	for _, weight := range [...]int{quietWeight, busyWeight, heavyWeight} {
 		for _, st := range ls.active {
 			if st.weight == weight && best.load+weight < st.lane.load && st.lane.s.conn.isUp.Load() {
 				st.moveTo(best)
@@ -170,7 +176,7 @@ func (ls *lanes) setSpreading(on bool) {
 	for _, st := range ls.active {
 		st.moveTo(nil)
 	}
-	ls.pool.busy = false
+	ls.pool.busy = 0
 	ls.pool.stripes = 0
 	ls.active = nil
 	ls.spreading = on

@@ -28,6 +28,7 @@ type line struct {
 	oldEnd bool          // node 2 does not know lanes
 	region bool          // both nodes are in one region
 	perKiB time.Duration // how long a connection takes to carry 1 KiB
+	adapt  func(*Deps)   // if set, changes the dependencies of both nodes
 
 	nodes  [2]*Links
 	stops  [2]context.CancelFunc
@@ -55,7 +56,11 @@ func (w *line) run(f func()) {
 		var running sync.WaitGroup
 		for i := range w.nodes {
 			w.in[i] = newInbox(fmt.Sprint("node ", i+1))
-			w.nodes[i] = New(Default(), w.deps(i))
+			deps := w.deps(i)
+			if w.adapt != nil {
+				w.adapt(&deps)
+			}
+			w.nodes[i] = New(Default(), deps)
 			ctx, stop := context.WithCancel(t.Context())
 			w.stops[i] = stop
 			running.Go(func() { _ = w.nodes[i].Run(ctx) })
@@ -103,6 +108,11 @@ func (w *line) openFlow() {
 }
 
 func (w *line) dial(context.Context, wire.LeaseID) (net.Conn, error) {
+	return w.connect(w.nodes[1], 1), nil
+}
+
+// connect returns the dialer's end of a new connection.
+func (w *line) connect(to *Links, from wire.LeaseID) net.Conn {
 	near, nearInner := net.Pipe()
 	far, farInner := net.Pipe()
 	p := &wirePair{ends: [2]net.Conn{nearInner, farInner}}
@@ -111,8 +121,8 @@ func (w *line) dial(context.Context, wire.LeaseID) (net.Conn, error) {
 	w.mu.Unlock()
 	go w.carry(p, nearInner, farInner)
 	go w.carry(p, farInner, nearInner)
-	go func() { _ = w.nodes[1].Serve(context.Background(), far, 1) }()
-	return near, nil
+	go func() { _ = to.Serve(context.Background(), far, from) }()
+	return near
 }
 
 func (w *line) carry(p *wirePair, from, to net.Conn) {
@@ -265,9 +275,9 @@ func TestLanesCloseWhenRoomsAreIdle(t *testing.T) {
 	w := &line{t: t, oneWay: longWay}
 	w.run(func() {
 		w.openFlow()
-		w.tick(1, 100, 0, 15)
+		w.tick(1, 100, 0, 25)
 		w.checkStreams(maxLanes)
-		w.tick(1, 3, 15, 250)
+		w.tick(1, 3, 25, 250)
 		w.checkStreams(3 + spareLanes)
 		time.Sleep(25 * time.Second)
 		w.checkStreams(1)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/memory"
@@ -19,7 +20,6 @@ import (
 const (
 	ackBytes         = 256 << 10        // unacknowledged input for which the reader does not wait for Config.AckDelay
 	handshakeTimeout = 10 * time.Second // for one dial and its handshake
-	maxLaneDials     = 48               // concurrent dials of extra lanes to one peer, whose port allows 64 handshakes per address
 )
 
 // Config has the limits and timeouts of links.
@@ -61,6 +61,8 @@ type Deps struct {
 	// Dial connects to the link port of another node and verifies the node's identity. A layered connection, such as a
 	// *tls.Conn, should wrap a pipe.Conn.
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
+	// DialBeside, if set, replaces Dial for extra lanes. It takes the path of main, the connection of the link's main lane.
+	DialBeside func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Accept returns the Receiver for a peer's new flow, or nil to reject the flow. It runs on the link's reader and must
 	// not block.
 	Accept func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow *Flow) Receiver
@@ -85,6 +87,7 @@ type Links struct {
 	deps Deps
 
 	stats metrics.Links // safe for concurrent use
+	peers atomic.Int64  // as SetPeers has told
 
 	// startReader starts the goroutine that reads a stream. It is a field so that tests can read streams directly.
 	startReader func(s *stream) bool

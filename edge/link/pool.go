@@ -12,8 +12,6 @@ import (
 // This file opens and retires the extra lanes of a link. Only the dialer does that, and the other end tells it what it needs.
 
 const (
-	// maxLanes is the most lanes of one link, including the main one.
-	maxLanes = 64
 	// spareLanes stay open beside those of a busy link's strands, so that the next room or download finds an empty one.
 	spareLanes = 2
 	// surplusReviews is the number of reviews for which a link keeps lanes that it does not need.
@@ -24,27 +22,35 @@ const (
 
 // pool has what decides the number of a link's lanes. The lock of the lanes guards it.
 type pool struct {
-	busy      bool        // an active strand writes more than occasionally
+	busy      int         // the active strands that are busy or heavy
 	stripes   int         // the lanes that strands want beside their own
 	demand    int         // the lanes that the accepting end needs, as it has last announced
 	surplus   int         // consecutive reviews with more lanes than needed
 	nextCheck *time.Timer // nil while there is nothing to review
 }
 
+func (ls *lanes) limit() int { return ls.link.s.links.laneLimit() }
+
+// strandLanes returns the number of lanes for the active strands, without their stripes. Quiet strands share theirs.
+func (ls *lanes) strandLanes() int {
+	quiet := len(ls.active) - ls.pool.busy
+	return ls.pool.busy + (quiet+busyWeight-1)/busyWeight
+}
+
 // ownDemand returns the number of lanes that this end needs for its direction.
 func (ls *lanes) ownDemand() int {
-	n := len(ls.active) + ls.pool.stripes
-	if ls.pool.busy {
+	n := ls.strandLanes() + ls.pool.stripes
+	if ls.pool.busy > 0 {
 		n += spareLanes
 	}
-	return min(max(n, 1), maxLanes)
+	return min(max(n, 1), ls.limit())
 }
 
 func (ls *lanes) needed() int {
 	if !ls.spreading {
 		return 1
 	}
-	return max(ls.ownDemand(), ls.pool.demand)
+	return max(ls.ownDemand(), min(ls.pool.demand, ls.limit()))
 }
 
 // demandChanged opens the missing lanes in the background, or asks the dialer for them.
@@ -94,10 +100,16 @@ func (ls *lanes) review() {
 		return
 	}
 	ls.active = slices.DeleteFunc(ls.active, func(st *strand) bool { return !st.review() })
-	ls.pool.busy = slices.ContainsFunc(ls.active, func(st *strand) bool { return st.writes >= busyWrites || st.weight == heavyWeight })
+	ls.pool.busy = 0
+	for _, st := range ls.active {
+		if st.weight > quietWeight {
+			ls.pool.busy++
+		}
+	}
 	ls.reviewStripes()
 	if ls.link.s.outgoing {
 		ls.lowerRoundTrip(ls.link.s.fastestAck())
+		ls.list = slices.DeleteFunc(ls.list, func(l *lane) bool { return l.s.wasRefused() }) // demandChanged tries again
 		ls.retireSurplus()
 	}
 	ls.lanesChanged()
@@ -115,7 +127,7 @@ func (ls *lanes) retireSurplus() {
 		return
 	}
 	for _, l := range slices.Clone(ls.list[needed:]) {
-		if l.s.conn.isUp.Load() && l.load < heavyWeight {
+		if l.s.conn.isUp.Load() && (l.load < heavyWeight || len(ls.list) > ls.limit()) {
 			ls.retire(l.s)
 		}
 	}
@@ -152,7 +164,7 @@ func (ls *lanes) handleRetire(s *stream) {
 func (ls *lanes) handleDemand(n int) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	ls.pool.demand = min(n, maxLanes)
+	ls.pool.demand = n
 	ls.demandChanged()
 }
 

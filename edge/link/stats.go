@@ -12,7 +12,7 @@ import (
 type peerCounters struct {
 	bytesOut, bytesIn, framesOut, framesIn, breaks, resumed atomic.Uint64
 
-	laneDials chan struct{} // a semaphore for maxLaneDials
+	laneDials *dialQueue
 }
 
 // Peer describes the links to and from another node.
@@ -38,7 +38,7 @@ func (c *peerCounters) addTo(sum *metrics.LinkTotals) {
 func (l *Links) peerCountersLocked(peer wire.LeaseID) *peerCounters {
 	c := l.counts[peer]
 	if c == nil {
-		c = &peerCounters{laneDials: make(chan struct{}, maxLaneDials)}
+		c = &peerCounters{laneDials: newDialQueue()}
 		l.counts[peer] = c
 	}
 	return c

@@ -52,12 +52,20 @@ func strandOf(body []byte) uint32 {
 const (
 	// heavyBytes is the volume in one review interval from which a strand gets a lane to itself.
 	heavyBytes = 64 << 10
-	// heavyWeight makes a heavy strand count for more than all the others that a lane is likely to have.
-	heavyWeight = 1000
-	// busyWrites is the number of writes after which an active strand is more than an occasional heartbeat.
-	busyWrites = 4
+	// busyWrites is the count of recent writes from which a strand is busy, and needs a lane of its own. Each review halves the count,
+	// so that takes about four writes in every interval.
+	busyWrites = 8
 	// idleReviews is the number of reviews without a write after which a strand is no longer active.
 	idleReviews = 3
+)
+
+// The weights of strands.
+const (
+	quietWeight = 1
+	// busyWeight is also the number of quiet strands that need one lane together.
+	busyWeight = 16
+	// heavyWeight makes a heavy strand count for more than all the others that a lane is likely to have.
+	heavyWeight = 1000 * busyWeight
 )
 
 // strand is the sender's state of one strand. It is active while it has a lane. The lock of the link's lanes guards it.
@@ -66,7 +74,7 @@ type strand struct {
 	lane   *lane    // the lane for its next frames
 	weight int      // its share of lane.load
 	bytes  int      // since the last review
-	writes int      // since it became active
+	writes int      // since it became active; halved at each review
 	idle   int      // reviews since the last write
 
 	stripes stripes
@@ -96,12 +104,25 @@ func (st *strand) setWeight(weight int) {
 	st.weight = weight
 }
 
+// recentWeight returns the weight that the strand's recent writes give it.
+func (st *strand) recentWeight() int {
+	switch {
+	case st.bytes >= heavyBytes:
+		return heavyWeight
+	case st.writes >= busyWrites:
+		return busyWeight
+	}
+	return quietWeight
+}
+
 // review ends an interval, and reports whether the strand is still active. It stays heavy until its volume has arrived.
 func (st *strand) review() (active bool) {
-	if st.bytes < heavyBytes && st.lane.s.out.unacked.Load() < heavyBytes {
-		st.setWeight(1)
+	staysHeavy := st.weight == heavyWeight && st.lane.s.out.unacked.Load() >= heavyBytes
+	if !staysHeavy {
+		st.setWeight(st.recentWeight())
 	}
 	st.bytes = 0
+	st.writes /= 2
 	st.idle++
 	if st.idle > idleReviews && st.weight < heavyWeight {
 		st.moveTo(nil)

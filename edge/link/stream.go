@@ -258,6 +258,13 @@ func (s *stream) isStranded(since time.Time) bool {
 	return main.conn.current != nil && time.Since(main.conn.upSince) >= limit
 }
 
+// wasRefused reports whether an extra lane has ended without a connection. The peer refuses it if it counts more nodes than this one.
+func (s *stream) wasRefused() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lane != mainLane && s.err != nil && !s.conn.everConnected()
+}
+
 func (s *stream) key() streamKey { return streamKey{s.peer, s.number, s.lane} }
 
 // isSpare reports whether the stream says nothing about its peer: it was opened ahead and has yet to connect, it is retired, or it is an

@@ -93,7 +93,7 @@ func (sp *stripes) release(s *stream) {
 
 // reviewStripes shares out the lanes that no strand needs as its own. A strand gets no more than its players would have directly.
 func (ls *lanes) reviewStripes() {
-	free := maxLanes - spareLanes - len(ls.active)
+	free := ls.limit() - spareLanes - ls.strandLanes()
 	ls.pool.stripes = 0
 	for _, st := range ls.active {
 		sp := &st.stripes
@@ -105,16 +105,16 @@ func (ls *lanes) reviewStripes() {
 	}
 }
 
-// fillStripes gives empty lanes to the strands that want more.
+// fillStripes gives free lanes to the strands that want more. A few quiet strands on such a lane leave it at the next review.
 func (ls *lanes) fillStripes() {
 	for _, st := range ls.active {
 		for sp := &st.stripes; len(sp.lanes) < sp.wanted; {
-			empty := ls.leastUsed()
-			if empty.load > 0 {
+			free := ls.leastUsed()
+			if free.load >= busyWeight {
 				return
 			}
-			empty.load += heavyWeight
-			sp.lanes = append(sp.lanes, empty)
+			free.load += heavyWeight
+			sp.lanes = append(sp.lanes, free)
 		}
 	}
 }

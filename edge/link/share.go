@@ -1,0 +1,90 @@
+package link
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// This file bounds the lanes and dials of a whole node, by dividing them equally among its peers. All nodes compute the same share, so
+// what bounds the lanes that a node opens also bounds those that all its peers open to it.
+
+const (
+	// maxNodeLanes is the most lanes that a node opens, and the most that it accepts. Main lanes count, but are never refused.
+	maxNodeLanes = 512
+	// maxLanes is the most lanes of one link. Two links, Raft and calls then need fewer than 128 connections to one peer.
+	maxLanes = 56
+	// maxNodeDials is the most extra lanes that a node dials at once, and in one second.
+	maxNodeDials = 128
+	// maxPeerDials is the same for one peer, whose port allows 64 handshakes for each address.
+	maxPeerDials = 48
+)
+
+// SetPeers tells how many other nodes the cluster has. Links that then have more than their share retire some lanes.
+func (l *Links) SetPeers(n int) { l.peers.Store(int64(n)) }
+
+// shareOf returns one peer's part of a node's total, from 1 to limit.
+func (l *Links) shareOf(total, limit int) int {
+	peers := max(int(l.peers.Load()), 1)
+	return min(max(total/peers, 1), limit)
+}
+
+// laneLimit returns the most lanes of one link, including the main one.
+func (l *Links) laneLimit() int { return l.shareOf(maxNodeLanes/l.cfg.Links, maxLanes) }
+
+// dialLimit returns the most extra lanes to one peer that are dialed at once, and in one second.
+func (l *Links) dialLimit() int { return l.shareOf(maxNodeDials, maxPeerDials) }
+
+// hasRoomLocked reports whether the peer may add a lane to the link of an accepted main lane. Nodes of release 0.5.0 know no share, and
+// ask for more.
+func (l *Links) hasRoomLocked(main *stream) bool {
+	n := 0
+	for _, s := range l.accepted {
+		if s.link == main.link && !s.retired.Load() {
+			n++
+		}
+	}
+	return n < l.laneLimit()
+}
+
+// dialQueue lets the extra lanes to one peer dial in turn. It spaces the dials, so that their handshakes reach neither processor in a
+// burst. It is safe for concurrent use.
+type dialQueue struct {
+	head      turn          // held by the lane that dials next
+	lastStart time.Time     // guarded by head
+	running   atomic.Int64  // raised only by the holder of head
+	finished  chan struct{} // wakes the holder of head
+}
+
+func newDialQueue() *dialQueue {
+	return &dialQueue{head: make(turn, 1), finished: make(chan struct{}, 1)}
+}
+
+// enter waits until a dial may start, and returns false if ctx ends first. Otherwise, the caller must call leave after its dial.
+func (q *dialQueue) enter(ctx context.Context, limit int) bool {
+	select {
+	case q.head <- struct{}{}:
+		defer q.head.release()
+	case <-ctx.Done():
+		return false
+	}
+	for q.running.Load() >= int64(limit) {
+		if !chans.Wait(ctx, q.finished) {
+			return false
+		}
+	}
+	start := q.lastStart.Add(time.Second / time.Duration(limit))
+	if !chans.Sleep(ctx, time.Until(start)) {
+		return false
+	}
+	q.lastStart = time.Now()
+	q.running.Add(1)
+	return true
+}
+
+func (q *dialQueue) leave() {
+	q.running.Add(-1)
+	chans.Wake(q.finished)
+}
