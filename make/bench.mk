@@ -29,11 +29,14 @@ bench-peers: build-bench $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json
 	if [ -n "$$missing" ]; then $(APT_INSTALL) $$missing; fi
 	bin/trunkline-bench $(if $(filter file,$(origin BENCH)),peers $(PEERS),$(BENCH) --peers)
 
+INSTALL_POSTGRES = command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || $(APT_INSTALL) postgresql
+
 bench-realtime: build-bench test/postgres/node_modules/.package-lock.json ## measure an action game with each backend SDK and store (installs PostgreSQL): make bench-realtime REALTIME="--sdk go"
-	@command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || $(APT_INSTALL) postgresql
+	@$(INSTALL_POSTGRES)
 	bin/trunkline-bench realtime $(REALTIME)
 
-bench-world: build-bench ## measure three distant regions beside direct connections (needs root): make bench-world WORLD="--sdk go --only ticks"
+bench-world: build-bench test/postgres/node_modules/.package-lock.json ## measure three distant regions beside direct connections (needs root, installs PostgreSQL): make bench-world WORLD="--sdk go --only ticks"
+	@$(INSTALL_POSTGRES)
 	bin/trunkline-bench world $(WORLD)
 
 bench-shooter: build ## measure the shooter in Chromium over a WebSocket and over WebTransport, with packet loss (needs root)

@@ -62,7 +62,7 @@ func (r *clusterResult) add(name string, value float64) {
 }
 
 func (c *clusterCommand) Run(ctx context.Context, out io.Writer) error {
-	if err := enterNetworkNamespace(ctx); err != nil {
+	if err := enterNetworkNamespace(ctx, true); err != nil {
 		return err
 	}
 	var results []*clusterResult

@@ -15,8 +15,8 @@ import (
 const isolatedVariable = "BENCH_ISOLATED"
 
 // enterNetworkNamespace replaces this process with a copy in a new network namespace, and returns in that copy. The counters of
-// its loopback interface then have only the benchmark's traffic.
-func enterNetworkNamespace(ctx context.Context) error {
+// its loopback interface then have only the benchmark's traffic. With mapRoot, the copy is root in a user namespace, which has no other user.
+func enterNetworkNamespace(ctx context.Context, mapRoot bool) error {
 	if runtime.GOOS != "linux" {
 		return errors.New("this benchmark needs the network namespaces of Linux")
 	}
@@ -34,7 +34,11 @@ func enterNetworkNamespace(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("create a network namespace: %w; install util-linux", err)
 	}
-	args := append([]string{unshare, "--map-root-user", "--net", self}, os.Args[1:]...)
+	args := []string{unshare, "--net"}
+	if mapRoot {
+		args = append(args, "--map-root-user")
+	}
+	args = append(append(args, self), os.Args[1:]...)
 	return syscall.Exec(unshare, args, append(os.Environ(), isolatedVariable+"=1"))
 }
 

@@ -15,32 +15,34 @@ type worldFault func(w *world.World, backends map[*world.Region]world.Backend) (
 
 func faultTrials() []worldTrial {
 	type backends = map[*world.Region]world.Backend
-	pause := func(line string, fault worldFault) worldTrial {
-		return worldTrial{"pauses", func(s *stage, ctx context.Context) error { return s.measurePause(ctx, line, fault) }}
+	pause := func(row, line string, fault worldFault) worldTrial {
+		return worldTrial{row, func(s *stage, ctx context.Context) error { return s.measurePause(ctx, line, fault) }}
 	}
 	return []worldTrial{
 		{"restart", (*stage).measureRestart},
-		pause("the backend in syd is killed", func(w *world.World, b backends) *world.Region {
+		{"cut-line", (*stage).measureCutLine},
+		{"flapping", (*stage).measureFlapping},
+		pause("pauses", "the backend in syd is killed", func(w *world.World, b backends) *world.Region {
 			b[w.SYD].Kill()
 			return nil
 		}),
-		pause("the follower in syd is killed", func(w *world.World, _ backends) *world.Region {
+		pause("pauses", "the follower in syd is killed", func(w *world.World, _ backends) *world.Region {
 			w.SYD.Node.Kill()
 			return nil
 		}),
-		pause("the leader in fra is killed", func(w *world.World, _ backends) *world.Region {
+		pause("pauses", "the leader in fra is killed", func(w *world.World, _ backends) *world.Region {
 			w.FRA.Node.Kill()
 			return nil
 		}),
-		pause("fra and syd are cut from each other", func(w *world.World, _ backends) *world.Region {
+		pause("pauses", "fra and syd are cut from each other", func(w *world.World, _ backends) *world.Region {
 			w.Cut(w.FRA, w.SYD)
 			return nil
 		}),
-		pause("syd, a follower's region, is lost", func(w *world.World, _ backends) *world.Region {
+		pause("lost-region", "syd, a follower's region, is lost", func(w *world.World, _ backends) *world.Region {
 			w.Cut(w.SYD, w.FRA, w.IAD)
 			return w.SYD
 		}),
-		pause("fra, the leader's region, is lost", func(w *world.World, _ backends) *world.Region {
+		pause("lost-region", "fra, the leader's region, is lost", func(w *world.World, _ backends) *world.Region {
 			w.Cut(w.FRA, w.IAD, w.SYD)
 			return w.FRA
 		}),
@@ -53,15 +55,9 @@ func (s *stage) measurePause(ctx context.Context, line string, fault worldFault)
 	if err != nil {
 		return err
 	}
-	players := map[*world.Region][]*world.Player{}
-	for i, home := range s.Regions() {
-		for _, r := range slices.Concat(s.Regions()[i:], s.Regions()[:i]) { // the first player places the room
-			p, err := app.Join(ctx, r, "at-"+home.Name)
-			if err != nil {
-				return err
-			}
-			players[r] = append(players[r], p)
-		}
+	players, err := s.joinEachRoom(ctx, app, s.Regions()...)
+	if err != nil {
+		return err
 	}
 	chans.Sleep(ctx, world.SettleTime)
 	if err := s.CheckLeader(ctx, s.FRA); err != nil {
@@ -75,6 +71,21 @@ func (s *stage) measurePause(ctx context.Context, line string, fault worldFault)
 	}
 	s.report("longest wait of a player for an answer, s", line, throughNodes, longest.Seconds())
 	return nil
+}
+
+// joinEachRoom gives each of some regions a room with a player from each of them. It returns the players by their own region.
+func (s *stage) joinEachRoom(ctx context.Context, app *world.App, regions ...*world.Region) (map[*world.Region][]*world.Player, error) {
+	players := map[*world.Region][]*world.Player{}
+	for i, home := range regions {
+		for _, r := range slices.Concat(regions[i:], regions[:i]) { // the first player places the room
+			p, err := app.Join(ctx, r, "at-"+home.Name)
+			if err != nil {
+				return nil, err
+			}
+			players[r] = append(players[r], p)
+		}
+	}
+	return players, nil
 }
 
 // longestPing keeps all players asking for some time.

@@ -40,6 +40,8 @@ var sharedTrials = []worldTrial{
 	{"many-rooms", func(s *stage, ctx context.Context) error {
 		return s.measureLongLine(ctx, int(s.flags.ManyRooms), 0.005)
 	}},
+	{"far-store", (*stage).measureFarStore},
+	{"busy-store", (*stage).measureBusyStore},
 }
 
 func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
@@ -49,7 +51,11 @@ func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {
 	if c.Duration < time.Second {
 		return fmt.Errorf("--duration must be at least 1s, got %v", c.Duration)
 	}
-	if err := enterNetworkNamespace(ctx); err != nil { // the players run in this process
+	if c.StormInterval <= 0 || c.StormInterval > c.Watch && slices.Contains(c.Only, "storm") {
+		return fmt.Errorf("--storm-interval must be positive and at most --watch, got %v", c.StormInterval)
+	}
+	// The players run in this process. Root keeps the machine's users, because PostgreSQL must run as one of them.
+	if err := enterNetworkNamespace(ctx, os.Geteuid() != 0); err != nil {
 		return err
 	}
 	run := &worldRun{flags: c}
@@ -79,24 +85,28 @@ type worldRun struct {
 }
 
 // measure runs the selected trials with one SDK. Those with a fault mostly wait, so they run at once, each in a world of its own.
+// The storm needs the processors to itself.
 func (r *worldRun) measure(ctx context.Context, sdk string) {
 	if trials := r.selected(sharedTrials); len(trials) > 0 {
-		r.runWorlds(ctx, sdk, [][]worldTrial{trials})
+		r.runWorlds(ctx, sdk, nil, [][]worldTrial{trials})
 	}
-	r.runWorlds(ctx, sdk, slices.Collect(slices.Chunk(r.selected(faultTrials()), 1)))
+	r.runWorlds(ctx, sdk, nil, slices.Collect(slices.Chunk(r.selected(faultTrials()), 1)))
+	if trials := r.selected([]worldTrial{{"storm", (*stage).measureStorm}}); len(trials) > 0 {
+		r.runWorlds(ctx, sdk, r.flags.storm().MoreNodes(), [][]worldTrial{trials})
+	}
 }
 
 func (r *worldRun) selected(trials []worldTrial) []worldTrial {
 	return slices.DeleteFunc(slices.Clone(trials), func(t worldTrial) bool { return !slices.Contains(r.flags.Only, t.row) })
 }
 
-func (r *worldRun) runWorlds(ctx context.Context, sdk string, worlds [][]worldTrial) {
+func (r *worldRun) runWorlds(ctx context.Context, sdk string, moreNodes []string, worlds [][]worldTrial) {
 	stages := make([]stage, len(worlds))
 	var all sync.WaitGroup
 	for i, trials := range worlds {
 		s := &stages[i]
 		s.flags, s.sdk = r.flags, sdk
-		all.Go(func() { s.failure = s.run(ctx, trials) })
+		all.Go(func() { s.failure = s.run(ctx, moreNodes, trials) })
 	}
 	all.Wait()
 	for _, s := range stages {
@@ -123,8 +133,9 @@ type worldFigure struct {
 	value               float64
 }
 
-func (s *stage) run(ctx context.Context, trials []worldTrial) (err error) {
-	if s.World, err = world.Start(ctx, world.Config{Binary: binaryPath(s.flags.Binary), Script: s.flags.Script}); err != nil {
+func (s *stage) run(ctx context.Context, moreNodes []string, trials []worldTrial) (err error) {
+	s.World, err = world.Start(ctx, world.Config{Binary: binaryPath(s.flags.Binary), Script: s.flags.Script, MoreNodes: moreNodes})
+	if err != nil {
 		return fmt.Errorf("start a world: %w", err)
 	}
 	defer s.Close()

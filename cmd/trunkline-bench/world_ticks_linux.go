@@ -55,7 +55,7 @@ func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLos
 	}
 	defer backends[s.FRA].Kill() // ends the ticks
 	players := make([]*world.Player, rooms+min(rooms, usualRooms))
-	defer leave(players)
+	defer world.Leave(players)
 	err = inParallel(len(players), func(i int) (err error) {
 		if i < rooms {
 			players[i], err = app.Join(ctx, s.SYD, world.NewRoomName())
@@ -97,12 +97,4 @@ func (s *stage) tickDelays(ctx context.Context, rooms int, longLoss, lastMileLos
 		}
 	}
 	return delays, nil
-}
-
-func leave(players []*world.Player) {
-	for _, p := range players {
-		if p != nil {
-			p.Leave()
-		}
-	}
 }

@@ -25,23 +25,29 @@ const (
 // BackendCommand is the argument with which a World starts the current executable as a backend. That must then call [RunBackend].
 const BackendCommand = "world-backend"
 
-// App is one app that runs the game. Its backends share a folder as their store, which no distance separates from them.
+// NoStore is the App.Store of backends that save nothing.
+const NoStore = ""
+
+// App is one app that runs the game.
 type App struct {
 	ID string
+	// Store is the store of the backends that start next. At first it is a folder, which no distance separates from them. A caller may
+	// replace it with NoStore, or with the result of [World.Postgres].
+	Store string
 
-	world         *World
-	secret, store string
+	world  *World
+	secret string
 }
 
-// Backend is a backend process. It has the name of its region, and knows only that region's node.
+// Backend is a backend process. It is given the address of only one node.
 type Backend struct{ *process.Process }
 
 // NewApp creates an app without backends.
 func (w *World) NewApp(ctx context.Context) (*App, error) {
 	secret := rand.Text() + rand.Text()
 	a := &App{ID: wire.AppIDOf(secret).String(), world: w, secret: secret}
-	a.store = filepath.Join(w.dir, a.ID)
-	if err := os.Mkdir(a.store, 0o700); err != nil {
+	a.Store = filepath.Join(w.dir, a.ID)
+	if err := os.Mkdir(a.Store, 0o700); err != nil {
 		return nil, err
 	}
 	_, err := w.FRA.Node.Admin.CreateApp(ctx, admin.CreateAppRequest{Secret: secret})
@@ -57,15 +63,21 @@ func (w *World) NewApp(ctx context.Context) (*App, error) {
 	})
 }
 
-// StartBackend starts a backend, and waits until every node knows it.
+// StartBackend starts a backend with the name of its region, and waits until every region knows it.
 func (a *App) StartBackend(ctx context.Context, r *Region, sdk string) (Backend, error) {
+	return a.StartBackendAt(ctx, r.Node, r.Name, sdk)
+}
+
+// StartBackendAt is like StartBackend, with a choice of the node and the name.
+func (a *App) StartBackendAt(ctx context.Context, node *Node, name, sdk string) (Backend, error) {
 	config, err := json.Marshal(backendConfig{
-		Name: r.Name, Node: r.Node.host.Addr.String() + ":7147", Secret: a.secret, Store: a.store, CertFile: a.world.certFile,
+		Name: name, Node: node.host.Addr.String() + ":7147", App: a.ID, Secret: a.secret, Store: a.Store, PoolSize: PoolSize,
+		CertFile: a.world.certFile,
 	})
 	if err != nil {
 		return Backend{}, err
 	}
-	c := process.Command{Name: "backend in " + r.Name, Env: []string{configVariable + "=" + string(config)}, WaitReady: true}
+	c := process.Command{Name: "backend " + name, Env: []string{configVariable + "=" + string(config)}, WaitReady: true}
 	if sdk == JavaScript {
 		c.Path, c.Args = "node", []string{a.world.config.Script}
 		c.Env = append(c.Env, "NODE_EXTRA_CA_CERTS="+a.world.certFile)
@@ -76,20 +88,32 @@ func (a *App) StartBackend(ctx context.Context, r *Region, sdk string) (Backend,
 			return Backend{}, err
 		}
 	}
-	p, err := a.world.startOn(ctx, r.backends, c)
+	p, err := a.world.startOn(ctx, a.world.net.Host("backends-"+node.host.Region), c)
 	if err != nil {
 		return Backend{}, err
 	}
-	return Backend{p}, a.waitForNodes(ctx, c.Name, func(n *Node) error { return a.CheckAtHome(ctx, n, r) })
+	return Backend{p}, a.waitForNodes(ctx, c.Name, func(n *Node) error { return a.checkAt(ctx, n, name, node) })
 }
 
 // CheckAtHome returns an error unless a node lists the backend of a region with that region and its node.
 func (a *App) CheckAtHome(ctx context.Context, asked *Node, r *Region) error {
+	return a.checkAt(ctx, asked, r.Name, r.Node)
+}
+
+func (a *App) checkAt(ctx context.Context, asked *Node, name string, node *Node) error {
 	backends, err := asked.Admin.Backends(ctx, a.ID)
-	atHome := func(b admin.Backend) bool { return b.BackendName == r.Name && b.NodeID == r.Name && b.Region == r.Name }
-	if err == nil && !slices.ContainsFunc(backends, atHome) {
-		err = fmt.Errorf("the backend of %s is not at its node: %+v", r.Name, backends)
+	atHome := func(b admin.Backend) bool {
+		return b.BackendName == name && b.NodeID == node.Name && b.Region == node.host.Region
 	}
+	if err == nil && !slices.ContainsFunc(backends, atHome) {
+		err = fmt.Errorf("the backend %s is not at its node: %+v", name, backends)
+	}
+	return err
+}
+
+// Move asks a region's node to move a room to the backend with the given name, and waits until that has loaded it.
+func (a *App) Move(ctx context.Context, r *Region, room, to string) error {
+	_, err := r.Node.Admin.MoveRoom(ctx, a.ID, room, admin.MoveRequest{To: to})
 	return err
 }
 

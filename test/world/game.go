@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/process"
@@ -31,7 +32,21 @@ const (
 
 const configVariable = "WORLD_BACKEND"
 
-type backendConfig struct{ Name, Node, Secret, Store, CertFile string }
+type backendConfig struct {
+	Name, Node, App, Secret, Store, CertFile string
+	PoolSize                                 int
+}
+
+func (c backendConfig) openStore() (store.Bucket, error) {
+	switch {
+	case c.Store == NoStore:
+		return nil, nil
+	case strings.HasPrefix(c.Store, "postgres:"):
+		db, err := openPool(c.Store, c.PoolSize)
+		return store.Postgres{DB: db, Prefix: c.App}, err
+	}
+	return store.Dir(c.Store), nil
+}
 
 func tickMessage() []byte {
 	return fmt.Appendf(nil, "tick %-*d", tickSize-len("tick "), time.Now().UnixMicro())
@@ -55,12 +70,20 @@ func RunBackend(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	backend, err := sdk.NewBackend(sdk.BackendConfig{
+	bucket, err := c.openStore()
+	if err != nil {
+		return err
+	}
+	config := sdk.BackendConfig{
 		Addrs: []string{c.Node}, RootCAs: roots, Secret: sdk.Secret(c.Secret), BackendName: c.Name,
-		Store: store.Dir(c.Store), ReleaseAfter: releaseAfter,
 		Log:        slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OnAttached: func(addr string) { fmt.Println("attached", addr) },
-	}, gameHandlers(c.Name))
+	}
+	if bucket != nil {
+		config.Store = bucket
+		config.ReleaseAfter = releaseAfter
+	}
+	backend, err := sdk.NewBackend(config, gameHandlers(c.Name))
 	if err != nil {
 		return err
 	}

@@ -12,9 +12,10 @@ import (
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 )
 
-// Node is the node of a region, whose name it has as its ID.
+// Node is a node. The first one of a region has that region's name.
 type Node struct {
 	*process.Process
+	Name  string
 	Admin *admin.Client // bypasses the network
 
 	world *World
@@ -27,12 +28,13 @@ func (n *Node) URL() string { return "https://" + n.host.Addr.String() }
 
 func (n *Node) webSocketURL() string { return "wss://" + n.host.Addr.String() }
 
-func (n *Node) configure(clusterKey string) (err error) {
+// startFirst configures the node, and starts it for the first time.
+func (n *Node) startFirst(ctx context.Context, clusterKey string) (err error) {
 	w := n.world
-	name := n.host.Region
+	name := n.Name
 	socket := "unix:" + filepath.Join(w.dir, name+".sock")
 	n.args = []string{
-		"serve", "--node-id", name, "--region", name, "--profile", "multi-region", "--data-dir", filepath.Join(w.dir, name),
+		"serve", "--node-id", name, "--region", n.host.Region, "--profile", "multi-region", "--data-dir", filepath.Join(w.dir, name),
 		"--key-file", clusterKey, "--tls-cert", w.certFile, "--tls-key", w.keyFile, "--admin-addr", socket,
 		"--advertise-addr", n.host.Addr.String(), "--public-url", n.URL(),
 	}
@@ -40,7 +42,10 @@ func (n *Node) configure(clusterKey string) (err error) {
 		n.args = append(n.args, "--join", w.FRA.Node.host.Addr.String())
 	}
 	n.Admin, err = admin.NewClient(socket, "", nil)
-	return err
+	if err != nil {
+		return err
+	}
+	return n.Start(ctx)
 }
 
 // Start starts the node, and waits until it is ready.

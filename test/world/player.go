@@ -1,12 +1,14 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -19,15 +21,19 @@ var errLeft = errors.New("the player has left")
 
 // Player plays the game in one room, through a node or on a direct connection.
 type Player struct {
+	world    *World
 	send     func([]byte) error
+	flush    func(context.Context) error // waits for the acknowledgements; nil on a direct connection
+	gaps     atomic.Int64
 	running  context.Context // its cause says why the player has ended
 	end      context.CancelCauseFunc
 	received chan struct{} // signals a message
 
-	mu              sync.Mutex
-	place           Place
-	asked, answered int // numbers of pings
-	ticks           []Tick
+	mu       sync.Mutex
+	place    Place
+	waits    []Wait // one for each ping; their numbers begin with 1
+	answered int    // the number of the last ping with an answer
+	ticks    []Tick
 }
 
 // Place says where a player plays. Node and Room are empty on a direct connection.
@@ -41,7 +47,7 @@ type Place struct {
 type Tick struct{ Sent, Received time.Time }
 
 func (w *World) newPlayer() *Player {
-	p := &Player{received: make(chan struct{}, 1)}
+	p := &Player{world: w, received: make(chan struct{}, 1)}
 	p.running, p.end = context.WithCancelCause(w.running)
 	return p
 }
@@ -61,7 +67,11 @@ func (p *Player) receive(message []byte) {
 		sent, _ := strconv.ParseInt(fields[1], 10, 64)
 		p.ticks = append(p.ticks, Tick{time.UnixMicro(sent), time.Now()})
 	default:
-		p.answered, _ = strconv.Atoi(fields[0])
+		number, _ := strconv.Atoi(fields[0])
+		for ; p.answered < min(number, len(p.waits)); p.answered++ {
+			w := &p.waits[p.answered]
+			w.Took = time.Since(w.Asked)
+		}
 		p.place.Backend = fields[1]
 	}
 	chans.TrySend(p.received, struct{}{})
@@ -106,16 +116,26 @@ func (p *Player) Place() Place {
 // Leave ends the player's session.
 func (p *Player) Leave() { p.end(errLeft) }
 
+// ask sends the next ping, and returns its number.
+func (p *Player) ask() (number int, err error) {
+	p.mu.Lock()
+	p.waits = append(p.waits, Wait{Asked: time.Now()})
+	number = len(p.waits)
+	p.mu.Unlock()
+	return number, p.send([]byte(strconv.Itoa(number)))
+}
+
 // Ping returns the time until the room answers a message.
 func (p *Player) Ping(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
-	first := p.asked + 1
+	first := 0
 	for ctx.Err() == nil && time.Since(began) < timeout {
-		p.asked++
-		if err := p.send([]byte(strconv.Itoa(p.asked))); err != nil {
+		number, err := p.ask()
+		if err != nil {
 			return 0, err
 		}
-		err := p.waitUntil(ctx, pingInterval, func() bool { return p.answered >= first })
+		first = cmp.Or(first, number)
+		err = p.waitUntil(ctx, pingInterval, func() bool { return p.answered >= first })
 		if err == nil || p.running.Err() != nil {
 			return time.Since(began), err
 		}

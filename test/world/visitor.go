@@ -80,6 +80,7 @@ func (v *Visitor) Join(ctx context.Context, room string) (_ *Player, err error) 
 	config := v.Client
 	config.Room = room
 	config.OnMessage = p.receive
+	config.OnGap = func(sdk.Gap) { p.gaps.Add(1) }
 	config.OnConnected = func(c sdk.Connected) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -91,6 +92,7 @@ func (v *Visitor) Join(ctx context.Context, room string) (_ *Player, err error) 
 		return nil, err
 	}
 	p.send = client.Send
+	p.flush = client.Flush
 	v.world.goroutines.Go(func() { p.end(client.Run(p.running)) })
 	return p.waitForHello(ctx)
 }

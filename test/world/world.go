@@ -1,5 +1,6 @@
 // Package world runs a cluster across three regions, with a small game and its players. Its tests and `trunkline-bench world`
-// use it. Each region has three hosts of a faultnet.Network: one for a node, one for backends, and one for players.
+// use it. Each region has three hosts of a faultnet.Network: one for a node, one for backends, and one for players. A world can
+// also have more nodes, and a PostgreSQL in FRA.
 //
 // Nodes and backends are child processes, which see only their host's network. Players and the server for direct connections are
 // goroutines of the caller, whose sockets belong to their hosts. All of them end with [World.Close]. The package needs Linux and root.
@@ -11,8 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/process"
@@ -31,6 +35,8 @@ type Config struct {
 	Binary  string // the trunkline of all nodes
 	Script  string // testdata/backend.mjs, if an app has a JavaScript backend
 	Stretch int    // multiplies the round trips between regions; 0 means 1
+	// MoreNodes has the region of each node beyond the first three.
+	MoreNodes []string
 }
 
 // World is a cluster with the profile multi-region and TLS. Its first leader is the node in FRA.
@@ -45,6 +51,7 @@ type World struct {
 
 	certFile, keyFile string
 	roots             *x509.CertPool
+	postgresURL       string // empty until the server runs
 
 	running    context.Context // of the goroutines
 	stop       context.CancelFunc
@@ -55,15 +62,20 @@ type World struct {
 type Region struct {
 	Name string
 	Node *Node
+	// MoreNodes have a number behind the region's name. Backends and visitors use them only if a caller says so.
+	MoreNodes []*Node
 
 	backends, players *faultnet.Host
 }
 
-// Start builds a world, and waits until its three nodes are voters.
+// Start builds a world, and waits until its first three nodes are voters, and all others are ready.
 func Start(ctx context.Context, config Config) (*World, error) {
 	var hosts []string
 	for _, region := range []string{faultnet.FRA, faultnet.IAD, faultnet.SYD} {
 		hosts = append(hosts, "node-"+region+":"+region, "backends-"+region+":"+region, "players-"+region+":"+region)
+	}
+	for i, region := range config.MoreNodes {
+		hosts = append(hosts, "node-"+config.nameOf(i)+":"+region)
 	}
 	network, err := faultnet.Open(uint64(time.Now().UnixNano()), hosts...)
 	if err != nil {
@@ -81,11 +93,21 @@ func Start(ctx context.Context, config Config) (*World, error) {
 	return w, nil
 }
 
+// nameOf returns the name of one of MoreNodes.
+func (c Config) nameOf(i int) string { return fmt.Sprint(c.MoreNodes[i], i+2) }
+
 func (w *World) newRegion(name string) *Region {
-	return &Region{
-		Name: name, Node: &Node{world: w, host: w.net.Host("node-" + name)},
-		backends: w.net.Host("backends-" + name), players: w.net.Host("players-" + name),
+	r := &Region{Name: name, Node: w.newNode(name), backends: w.net.Host("backends-" + name), players: w.net.Host("players-" + name)}
+	for i, region := range w.config.MoreNodes {
+		if region == name {
+			r.MoreNodes = append(r.MoreNodes, w.newNode(w.config.nameOf(i)))
+		}
 	}
+	return r
+}
+
+func (w *World) newNode(name string) *Node {
+	return &Node{Name: name, world: w, host: w.net.Host("node-" + name)}
 }
 
 func (w *World) startCluster(ctx context.Context) (err error) {
@@ -102,14 +124,18 @@ func (w *World) startCluster(ctx context.Context) (err error) {
 		return err
 	}
 	for _, r := range w.Regions() {
-		if err := r.Node.configure(clusterKey); err != nil {
-			return err
-		}
-		if err := r.Node.Start(ctx); err != nil {
+		if err := r.Node.startFirst(ctx, clusterKey); err != nil {
 			return err
 		}
 	}
-	return WaitFor(ctx, "three voters", func() error { return w.FRA.Node.checkVoters(ctx) })
+	if err := WaitFor(ctx, "three voters", func() error { return w.FRA.Node.checkVoters(ctx) }); err != nil {
+		return err
+	}
+	var starts errgroup.Group
+	for _, n := range slices.Concat(w.FRA.MoreNodes, w.IAD.MoreNodes, w.SYD.MoreNodes) {
+		starts.Go(func() error { return n.startFirst(ctx, clusterKey) })
+	}
+	return starts.Wait()
 }
 
 // writeCertificate makes one certificate for all hosts.
@@ -176,8 +202,14 @@ func (w *World) Cut(r *Region, others ...*Region) {
 // Heal undoes all cuts and limits.
 func (w *World) Heal() { w.net.Heal() }
 
+func (r *Region) nodes() []*Node { return append([]*Node{r.Node}, r.MoreNodes...) }
+
 func (r *Region) hosts() []*faultnet.Host {
-	return []*faultnet.Host{r.Node.host, r.backends, r.players}
+	hosts := []*faultnet.Host{r.backends, r.players}
+	for _, n := range r.nodes() {
+		hosts = append(hosts, n.host)
+	}
+	return hosts
 }
 
 // CheckLeader returns an error unless the region's node leads.

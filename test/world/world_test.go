@@ -29,9 +29,15 @@ func TestMain(m *testing.M) {
 // startWorld calls t.Parallel.
 func startWorld(t *testing.T, stretch int) *World {
 	t.Parallel()
+	return newWorld(t, Config{Stretch: stretch})
+}
+
+func newWorld(t *testing.T, config Config) *World {
 	testenv.NeedTools(t, "node")
 	faultnet.New(t, 0, "probe") // skips the test if this machine cannot make a network
-	w, err := Start(t.Context(), Config{Binary: harness.Binary(t), Script: "testdata/backend.mjs", Stretch: stretch})
+	config.Binary = harness.Binary(t)
+	config.Script = "testdata/backend.mjs"
+	w, err := Start(t.Context(), config)
 	harness.Check(t, err)
 	t.Cleanup(func() {
 		w.Close()
