@@ -56,7 +56,7 @@ func TestLargeClusterOpensOnlyLinksToBackendsAhead(t *testing.T) {
 	})
 }
 
-func TestEachRoomGetsALaneOnALongLine(t *testing.T) {
+func TestEachBusyRoomGetsALaneOnALongLine(t *testing.T) {
 	const rooms, spares = 12, 2
 	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
 		c.mu.Lock()
@@ -66,16 +66,38 @@ func TestEachRoomGetsALaneOnALongLine(t *testing.T) {
 		awaitTimers()
 		for id := range wire.RoomID(rooms) {
 			ann := w[0].join(secret, id+1, "ann")
-			for range 5 {
+			for range 16 {
 				ann.send("hello")
 			}
-			if got, want := b.takeFrames(), fmt.Sprintf(`data %x ann 5 "hello"`, uint64(id+1)); !strings.HasSuffix(got, want) {
+			if got, want := b.takeFrames(), fmt.Sprintf(`data %x ann 16 "hello"`, uint64(id+1)); !strings.HasSuffix(got, want) {
 				t.Errorf("the backend has got %q, want %q at once", got, want)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 		if n := c.dials(0, 1); n != rooms+spares {
 			t.Errorf("%d connections for %d rooms, want %d more", n, rooms, spares)
+		}
+	})
+}
+
+// Proves rule distance.9.
+func TestLinksOfALargeClusterHaveFewerLanes(t *testing.T) {
+	const rooms, share = 40, 25
+	withCluster(t, 11, nil, func(c *testCluster, w []*testNode) {
+		c.mu.Lock()
+		c.handshake = 280 * time.Millisecond
+		c.mu.Unlock()
+		w[1].attachBackend(tunnel.Native, secret, "s1")
+		awaitTimers()
+		for id := range wire.RoomID(rooms) {
+			ann := w[0].join(secret, id+1, "ann")
+			for range 16 {
+				ann.send("hello")
+			}
+		}
+		time.Sleep(5 * time.Second)
+		if n := c.dials(0, 1); n != share {
+			t.Errorf("%d connections for %d rooms, want %d", n, rooms, share)
 		}
 	})
 }
