@@ -25,6 +25,7 @@ const (
 	randomRelays  = 2                      // further relays per dial, so that repeated dials try every node
 	relayPause    = 2 * time.Second        // time without relay attempts after all paths to a node have failed
 	directRetry   = 5 * time.Second        // interval at which a relayed connection tests the direct path
+	returnGap     = 100 * time.Millisecond // time between two connections that return to the direct path
 )
 
 // linkPaths tracks the relayed connections that this node has dialed, and its failed dials.
@@ -254,9 +255,22 @@ func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to pla
 		if err == nil {
 			l.log.Info("link returns to the direct path", "peer", to.Node)
 			_ = direct.Close()
-			for _, relayed := range l.paths.relayedTo(to.ID) {
-				_ = relayed.Close()
-			}
+			l.closeInTurn(l.paths.relayedTo(to.ID))
+			return
+		}
+	}
+}
+
+// closeInTurn closes relayed connections one after another. Lanes dial in turn too, and their rooms play on until then.
+func (l *Links) closeInTurn(conns []*relayedConn) {
+	for _, c := range conns {
+		c.stopTesting()
+	}
+	for _, c := range conns {
+		_ = c.Close()
+		select {
+		case <-time.After(returnGap):
+		case <-l.stopped:
 			return
 		}
 	}

@@ -44,7 +44,10 @@ func TestLaneTakesOnlyThePathOfItsMainLane(t *testing.T) {
 		c.mu.Lock()
 		clear(c.blocked)
 		c.mu.Unlock()
-		if !closedWithin(lane, 8*time.Second) {
+		if !closedWithin(relayed, 8*time.Second) || closedWithin(lane, 50*time.Millisecond) {
+			t.Error("the main lane must return to the direct path first, while the other lane still works")
+		}
+		if !closedWithin(lane, time.Second) {
 			t.Error("the relayed lane stayed open after the cut")
 		}
 	})
