@@ -70,7 +70,7 @@ func (s Storm) startPlayers(ctx context.Context, app *App) ([]*Player, error) {
 	syd := app.world.SYD
 	nodes := syd.nodes()
 	players := make([]*Player, s.Rooms*len(nodes))
-	var joins errgroup.Group
+	joins, ctx := errgroup.WithContext(ctx)
 	joins.SetLimit(32)
 	for i := range players {
 		joins.Go(func() error {
