@@ -12,38 +12,35 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// errAbandoned means that an extra lane has stopped dialing, because it has ended or its main lane has lost its connection.
+// errAbandoned is a failure that counts as no failed dial: an extra lane has stopped dialing, because it has ended or its main lane has
+// lost its connection, or a connection has ended without a record.
 var errAbandoned = errors.New("dial abandoned")
 
-// dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. A connection that
-// delivers no record counts as a failed dial.
+// dialLoop keeps an outgoing stream connected, and retries failed dials with exponential backoff. The backoff
+// also follows a connection that delivers no record.
 func (s *stream) dialLoop(ctx context.Context) {
 	backoff := s.links.cfg.Redial
-	for s.endError() == nil && !s.retired.Load() {
-		if c := s.currentConn(); c != nil {
-			select {
-			case <-c.dropped:
-			case <-s.done:
-				return
-			case <-ctx.Done():
-				return
-			}
-			if c.gotRecord.Load() {
-				backoff = s.links.cfg.Redial
-				continue
-			}
-		} else {
-			err := s.connect(ctx)
-			if err == nil {
-				continue
-			}
-			if errors.Is(err, ErrLost) || errors.Is(err, ErrWrongLease) {
-				s.fail(err)
-				return
-			}
-			if !errors.Is(err, errAbandoned) {
-				s.links.stats.DialFailed.Add(1)
-			}
+	for s.endError() == nil && !s.retired.Load() && ctx.Err() == nil {
+		var err error
+		c := s.currentConn()
+		if c == nil {
+			err = s.connect(ctx)
+		} else if nc := s.awaitLoss(ctx, c); nc != nil {
+			err = s.replaceConn(ctx, nc)
+		} else if !c.gotRecord.Load() {
+			err = errAbandoned
+		}
+		switch {
+		case err == nil && c != nil:
+			backoff = s.links.cfg.Redial
+			continue
+		case err == nil:
+			continue
+		case errors.Is(err, ErrLost) || errors.Is(err, ErrWrongLease):
+			s.fail(err)
+			return
+		case !errors.Is(err, errAbandoned):
+			s.links.stats.DialFailed.Add(1)
 		}
 		select {
 		case <-time.After(backoff/2 + rand.N(backoff/2+1)):
@@ -51,10 +48,17 @@ func (s *stream) dialLoop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		backoff = min(2*backoff, s.links.cfg.MaxRedial)
-		if ctx.Err() != nil {
-			return
-		}
 	}
+}
+
+// replaceConn continues the main lane on nc.
+func (s *stream) replaceConn(ctx context.Context, nc net.Conn) error {
+	s.link.dropSilentConnections()
+	err := s.dial(ctx, func(context.Context, wire.LeaseID) (net.Conn, error) { return nc, nil })
+	if err != nil {
+		nc.Close()
+	}
+	return err
 }
 
 // connect makes one attempt to connect the stream.

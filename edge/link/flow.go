@@ -134,6 +134,7 @@ type link struct {
 	lanes        lanes       // chooses the stream for what this end sends
 	memory       ringMemory  // counts the rings of all its streams
 	hasFlows     atomic.Bool // mirrors len(flows) > 0
+	heard        atomic.Bool // a lane has had input since the stallWatch last looked; only at the dialer
 
 	reserved atomic.Int64 // bytes that Flow.Send is about to queue
 	paused   []*Flow      // the flows that wait for Receiver.Writable, oldest first; guarded by the main lane's lock

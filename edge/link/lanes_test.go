@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/memory"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -37,6 +38,7 @@ type line struct {
 	stale  atomic.Int64
 	writes atomic.Int64
 	detour atomic.Int64 // nanoseconds beyond oneWay
+	isDown atomic.Bool  // new connections wait too
 
 	mu    sync.Mutex
 	wires []*wirePair
@@ -107,7 +109,12 @@ func (w *line) openFlow() {
 	synctest.Wait()
 }
 
-func (w *line) dial(context.Context, wire.LeaseID) (net.Conn, error) {
+func (w *line) dial(ctx context.Context, _ wire.LeaseID) (net.Conn, error) {
+	for w.isDown.Load() {
+		if !chans.Sleep(ctx, 6*w.oneWay+time.Millisecond) { // the handshakes
+			return nil, ctx.Err()
+		}
+	}
 	return w.connect(w.nodes[1], 1), nil
 }
 
@@ -172,6 +179,7 @@ func (w *line) breakAll() {
 }
 
 func (w *line) blockAll(blocked bool) {
+	w.isDown.Store(blocked)
 	for _, p := range w.allWires() {
 		p.blocked.Store(blocked)
 	}
@@ -581,7 +589,7 @@ func TestALinkWithoutFlowsIsQuiet(t *testing.T) {
 		if writes, dials := w.writes.Load(), len(w.allWires()); writes > 20 || dials != 1 {
 			w.t.Errorf("%d writes in four minutes, and %d dials", writes, dials)
 		}
-		w.blockAll(true)
+		w.allWires()[0].blocked.Store(true)
 		w.openFlow()
 		time.Sleep(Default().Silence + time.Second)
 		if len(w.allWires()) != 2 || !w.flow(0).Connected() {

@@ -126,7 +126,11 @@ func (s *stream) fill(c *connection, n int) ([]byte, error) {
 		s.flush(false)
 	}
 	c.deadline.extend(c.nc, min(time.Second, s.links.cfg.Heartbeat), s.silence)
-	return c.r.Fill(n)
+	b, err := c.r.Fill(n)
+	if err == nil && s.outgoing {
+		s.link.heard.Store(true)
+	}
+	return b, err
 }
 
 // handleAck frees acknowledged bytes and wakes paused flows.

@@ -13,7 +13,10 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-const departureLimit = 2 * time.Second
+const (
+	departureLimit = 2 * time.Second
+	relayLimit     = 3 * time.Second // for rooms across a cut line between regions, before limitInLayout
+)
 
 // scriptBackend is the backend that runs in JavaScript, in a scenario with both languages.
 const scriptBackend = "b2"
@@ -75,6 +78,7 @@ func cutRegionFromLeader(r *rig) {
 	defer r.keepLeases(r.nodes...)()
 	leader, follower := r.nodes.WaitLeader(), r.randomFollower()
 	r.affectAll()
+	r.limits[groupNames[inRoom]] = relayLimit
 	r.net.Cut(follower.Host, leader.Host)
 	r.waitNewLeader(leader)
 	r.waitRenewals(4, r.nodes...)

@@ -45,8 +45,8 @@ func (r *rig) spreadOut() {
 	r.nodes.AddFlags("--profile", "multi-region")
 }
 
-// limitInLayout converts a limit of I5, which is written for one region. The leases of the profile multi-region are twice as long, and
-// a client or backend needs four round trips to resume at another node.
+// limitInLayout converts a limit of I5, which is written for one region. The timeouts of the profile multi-region are up to twice as long,
+// and a client or backend needs four round trips to resume at another node.
 func (r *rig) limitInLayout(limit time.Duration) time.Duration {
 	if !r.layout.distant || limit == 0 {
 		return limit

@@ -13,7 +13,7 @@ import (
 )
 
 // Rule 21.5: Two nodes that cannot reach each other use one relay, never two. The traffic stays encrypted end to end. Sessions
-// pause for about 7 s and stay connected.
+// stay connected, and within a region pause for about 7 s.
 //
 // The link between two followers is cut. The leader must relay it, and the cluster status must report that. Sessions that use
 // the link must get replies during the cut, and the link must return to the direct path afterwards.

@@ -1,0 +1,116 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+)
+
+// stallCheck is the interval at which the dialer of a long line looks for a stall.
+const stallCheck = 200 * time.Millisecond
+
+// A stallWatch finds another path for a link to a distant node, whose line may be cut, long before Config.Silence has passed. The old
+// connections stay until a new one is open, so a busy peer or a lost packet costs only a dial. It belongs to the main lane's dialLoop.
+type stallWatch struct {
+	link  *link
+	since time.Time // the link has waited for an acknowledgement since then, without any input; zero otherwise
+}
+
+// awaitPath returns a new connection to the peer after the link has stalled. It returns nil once ctx ends.
+func (w *stallWatch) awaitPath(ctx context.Context) net.Conn {
+	for chans.Sleep(ctx, stallCheck) {
+		if !w.check() {
+			continue
+		}
+		if nc, err := w.dialWhileStalled(ctx); err == nil {
+			return nc
+		}
+		chans.Sleep(ctx, w.link.s.links.cfg.MaxRedial)
+	}
+	return nil
+}
+
+// check reports whether the peer has been silent for much longer than an acknowledgement takes.
+func (w *stallWatch) check() bool {
+	roundTrip, isWaiting := w.link.lanes.waitsOnALongLine()
+	wasHeard := w.link.heard.Swap(false)
+	switch {
+	case wasHeard || !isWaiting:
+		w.since = time.Time{}
+		return false
+	case w.since.IsZero():
+		w.since = time.Now()
+	}
+	return time.Since(w.since) >= w.link.s.links.cfg.AckDelay+2*roundTrip
+}
+
+func (w *stallWatch) dialWhileStalled(ctx context.Context) (net.Conn, error) {
+	main := w.link.s
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	go func() {
+		for chans.Sleep(ctx, stallCheck) && !w.link.heard.Load() {
+		}
+		cancel()
+	}()
+	return main.links.deps.Dial(ctx, main.peer)
+}
+
+// waitsOnALongLine returns the round trip, and reports whether that is long and any lane has unacknowledged bytes. It reports false while
+// such a lane reconnects, because the peer may not read the others until it has that lane's frames.
+func (ls *lanes) waitsOnALongLine() (roundTrip time.Duration, isWaiting bool) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	for _, l := range ls.list {
+		if l.s.out.unacked.Load() == 0 {
+			continue
+		}
+		if !l.s.conn.isUp.Load() {
+			return 0, false
+		}
+		isWaiting = true
+	}
+	return ls.roundTrip, isWaiting && ls.isLong()
+}
+
+// dropSilentConnections makes all lanes dial again on the main lane's next path, unless the old path has answered meanwhile.
+func (l *link) dropSilentConnections() {
+	if l.heard.Load() {
+		return
+	}
+	l.lanes.mu.Lock()
+	streams := make([]*stream, len(l.lanes.list))
+	for i, lane := range l.lanes.list {
+		streams[i] = lane.s
+	}
+	l.lanes.mu.Unlock()
+	for _, s := range streams { // the main lane goes first, so that no other dials beside its old connection
+		if c := s.currentConn(); c != nil {
+			s.dropConn(c, errors.New("another path to the peer has answered first"))
+		}
+	}
+}
+
+// awaitLoss returns when c is dropped, or the stream or ctx has ended. The main lane of a link to another region also returns with
+// a connection that is to replace c.
+func (s *stream) awaitLoss(ctx context.Context, c *connection) (replacement net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watch := func() {
+		select {
+		case <-c.dropped:
+		case <-s.done:
+		case <-ctx.Done():
+		}
+		cancel()
+	}
+	if s.lane != mainLane || s.link.sharesRegion {
+		watch()
+		return nil
+	}
+	go watch()
+	return (&stallWatch{link: s.link}).awaitPath(ctx)
+}
