@@ -27,6 +27,7 @@ type DropoutDetector struct {
 
 	dropout     atomic.Pointer[Dropout]
 	peersLeader string // the leader that a node heard at the last survey, if any; owned by Run
+	isHeardHere bool   // one of those nodes is in this node's region; owned by Run
 }
 
 // Dropout describes a node that misses its renewals, although no election is in sight.
@@ -157,24 +158,30 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 	}
 }
 
-// expectsHandOver reports whether the peers' leader is in another region. Its cutWatch then hands over to a voter that reaches this
-// node, before the renewals have been missing for three surveys.
+// expectsHandOver reports whether this node's whole region has lost the leader of another. That leader's cutWatch then hands over to a
+// voter that reaches this node, before the renewals have been missing for three surveys.
 func (s *DropoutDetector) expectsHandOver() bool {
-	leader, _ := s.table.NodeInfo(s.peersLeader)
+	return !s.isHeardHere && !s.sharesRegion(s.peersLeader)
+}
+
+func (s *DropoutDetector) sharesRegion(node string) bool {
+	peer, _ := s.table.NodeInfo(node)
 	self, _ := s.table.NodeInfo(s.roster.self)
-	return leader.Region != self.Region
+	return peer.Region == self.Region
 }
 
 // sample splits the leases into those of this node, the voters and the next few non-voters, and the rest. In an election all nodes
-// survey at once, and a connection between each pair of them would starve the voters.
+// survey at once, and a connection between each pair of them would starve the voters. One neighbour in the region is always asked.
 func (s *DropoutDetector) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
 	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.keeper.holder.leaseID() }))
+	leases = slices.Concat(leases[own:], leases[:own])
+	neighbour := slices.IndexFunc(leases, func(l placement.Lease) bool { return l.Node != s.roster.self && s.sharesRegion(l.Node) })
 	others := 0
-	for _, l := range slices.Concat(leases[own:], leases[:own]) {
+	for i, l := range leases {
 		switch {
 		case l.ID == s.keeper.holder.leaseID() || roles[l.Node] == "voter":
 			asked = append(asked, l)
-		case others < sampledNonVoters:
+		case others < sampledNonVoters || i == neighbour:
 			asked, others = append(asked, l), others+1
 		default:
 			rest = append(rest, l)
@@ -201,11 +208,12 @@ func (s *DropoutDetector) survey(ctx context.Context, askAll bool) (_ *Dropout, 
 		}
 	}
 	peers := slices.DeleteFunc(statuses, func(st NodeStatus) bool { return st.Error != "" })
-	s.peersLeader = ""
+	s.peersLeader, s.isHeardHere = "", false
 	for _, st := range peers {
 		d.Reached, answered = append(d.Reached, st.Lease), append(answered, st.Node)
 		if st.hearsLeader(t.heard) {
 			s.peersLeader = st.Leader
+			s.isHeardHere = s.isHeardHere || s.sharesRegion(st.Node)
 		} else {
 			leaderless = append(leaderless, st.Node)
 		}

@@ -214,6 +214,22 @@ func TestEveryRegionStaysThroughOneCutLine(t *testing.T) {
 	}
 }
 
+func TestNodeThatAloneLosesAFarLeaderDropsOutAtOnce(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		victim := w.Add("syd2", "syd")
+		victim.Start().WaitJoined()
+		s, _ := watchDropouts(t, victim)
+		time.Sleep(5 * time.Second)
+		w.cut(w.fra, victim)
+		time.Sleep(3 * time.Second)
+		if s.Dropout() == nil || w.terms() != 1 {
+			t.Errorf("dropout %+v, with %d leaders", s.Dropout(), w.terms())
+		}
+		w.Heal()
+	})
+}
+
 func TestRegionThatNoLeaderReachesDropsOutWithinItsLease(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := formWithFirewalls(t)

@@ -56,7 +56,7 @@ func (c *candidacy) askForPreVote(ctx context.Context, request *raft.RequestPreV
 	for pause := c.timeout() / 20; c.isInRound(request); pause = min(2*pause, c.timeout()/4) {
 		err = ask()
 		if err == nil && response.Granted && c.hasBetterRival(request) {
-			chans.Sleep(ctx, c.timeout()/2) // if both stood now, each would vote for itself
+			chans.Sleep(ctx, c.timeout()) // if both stood now, each would vote for itself
 		}
 		if err == nil && (response.Granted || response.Term > request.Term) {
 			return nil

@@ -69,7 +69,7 @@ func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) erro
 			w.handOverIfStalled()
 			w.takeOverIfStalled()
 			w.giveUpSilentLeader()
-			w.standBackAfterLeading()
+			w.planStandingBack()
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (w *watchdog) fitElectionTimeout() {
 }
 
 // giveUpSilentLeader has raft check its leader once that has been silent for the heartbeat timeout. Raft's own check comes at random,
-// up to twice that time later, and a voter refuses all votes until then. Raft checks at once whenever its timeout gets shorter.
+// up to twice that time later, and a voter refuses all votes until then.
 //
 // This causes no election that would not come anyway, because a leader steps down if a majority has not heard it for that time.
 func (w *watchdog) giveUpSilentLeader() {
@@ -149,24 +149,26 @@ func (w *watchdog) giveUpSilentLeader() {
 			c.ElectionTimeout += by
 		}
 	}
+	// Raft checks its leader at once whenever the timeout gets shorter.
 	if err := r.reload(extend(time.Millisecond), extend(-time.Millisecond)); err != nil {
 		r.cfg.Log.Error("cannot set the heartbeat timeout", "err", err)
 	}
 }
 
-// standBackAfterLeading lets the other voters go first after this replica has lost the leadership, if they can elect a leader alone.
-// Its log is the longest, so it would often win again, although its own lines may be the cause.
-func (w *watchdog) standBackAfterLeading() {
+// planStandingBack decides, while this replica leads, how long it will let the other voters go first if it loses the leadership. Its
+// log is the longest, so it would often win again, although its own lines may be the cause. It does not wait if they need its log.
+func (w *watchdog) planStandingBack() {
 	r := w.replica
-	leader, known := r.Leader()
-	if !known {
+	if leader, known := r.Leader(); known && leader != r.cfg.ID {
+		r.candidacy.standBack(0)
 		return
 	}
-	since, wait := r.cfg.Now().Add(-r.cfg.Timing.Request), time.Duration(0)
-	if isMajority(r.Servers(), func(id string) bool { return id != r.cfg.ID && r.LastAck(id).After(since) }) {
-		wait = standBackElections * r.cfg.Timing.Election
+	wait := standBackElections * r.cfg.Timing.Election
+	since := r.cfg.Now().Add(-wait)
+	if !isMajority(r.Servers(), func(id string) bool { return id != r.cfg.ID && r.LastAck(id).After(since) }) {
+		wait = 0
 	}
-	if leader != r.cfg.ID || r.IsLeader() { // LastAck knows nothing once the leadership has ended
+	if r.IsLeader() { // checked last, because LastAck knows nothing once the leadership has ended
 		r.candidacy.standBack(wait)
 	}
 }
