@@ -105,7 +105,10 @@ func TestIdleFarVoterGetsFewRequests(t *testing.T) {
 			runWithFakeClock(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Second) }) // lets the delayed writes arrive
 				var writes atomic.Int64
-				g := newGroup(t, 3, func(_ int, cfg *Config) { dialFar(cfg, roundTrip, &writes) })
+				g := newGroup(t, 3, func(_ int, cfg *Config) {
+					dialFar(cfg, roundTrip, &writes)
+					cfg.Timing.Ping = 0 // pings do not depend on the pipeline
+				})
 				time.Sleep(5 * time.Second)
 				writes.Store(0)
 				time.Sleep(time.Minute)
