@@ -19,6 +19,8 @@ const (
 	storeFolder, idFile = "store", "id"
 	// maxSampleRooms limits the rooms in which a backend looks for a sign of its store.
 	maxSampleRooms = 32
+	// closedPrefix begins the text that 'trunkline store copy' puts in place of the ID. The rest says what to do.
+	closedPrefix = "not for backends: "
 )
 
 var errStoreChanged = errors.New("the file store/id is missing or has changed, and the rooms are gone too; mount the store again, " +
@@ -45,7 +47,7 @@ func (s *storeIdentity) remember(room wire.RoomID, epoch wire.Epoch) {
 	s.opened = s.opened[:min(len(s.opened), maxSampleRooms)]
 }
 
-// confirm returns errStoreChanged if bucket is another store. wanted is the room that is about to be opened, if any.
+// confirm fails if bucket is another store, or a closed one. wanted is the room that is about to be opened, if any.
 func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted ...wire.Held) error {
 	data, err := bucket.Read(ctx, storeFolder, idFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -54,8 +56,13 @@ func (s *storeIdentity) confirm(ctx context.Context, bucket store.Bucket, wanted
 	if err != nil {
 		return err
 	}
-	found, _ := strconv.ParseUint(strings.TrimSpace(string(data)), 16, 32)
-	return s.acceptID(ctx, bucket, wire.StoreID(found), wanted)
+	text := strings.TrimSpace(string(data))
+	found, _ := strconv.ParseUint(text, 16, 32)
+	err = s.acceptID(ctx, bucket, wire.StoreID(found), wanted)
+	if errors.Is(err, errStoreChanged) && strings.HasPrefix(text, closedPrefix) {
+		return fmt.Errorf("the store is %.200s", text)
+	}
+	return err
 }
 
 // restoreID writes the missing ID again, unless the bucket is empty, like the directory below a lost mount.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -109,6 +110,18 @@ func TestBackendAcceptsANewIDInItsIntactStore(t *testing.T) {
 	f.commit(3, 2)
 	spare.commit(2, 3)
 	spare.commit(4, 3)
+}
+
+func TestRunningBackendSaysWhyItsStoreIsClosed(t *testing.T) {
+	const text = "not for backends: it has moved"
+	f := newIdentityFixture(t)
+	testenv.Check(t, os.WriteFile(filepath.Join(f.dir, "store", "id"), []byte(text+"\n"), 0o600))
+	_, openErr := f.open(2, 1)
+	for _, err := range []error{openErr, f.monitor.check(t.Context(), true)} {
+		if err == nil || !strings.HasSuffix(err.Error(), text) {
+			t.Errorf("got %v, want %q", err, text)
+		}
+	}
 }
 
 // Rule 39.5: A wrong store does not pass for the right one.

@@ -2,7 +2,7 @@
 
 import { readRoom } from "./inspect.js";
 import { SEAL } from "./record.js";
-import { ID_FOLDER, ID_NAME, folderName, formatID, readRecord, recordNumbers } from "./store.js";
+import { CLOSED_PREFIX, ID_FOLDER, ID_NAME, folderName, formatID, readRecord, recordNumbers } from "./store.js";
 /** @import { Log } from "./backend.js" */
 /** @import { Bucket } from "./store.js" */
 
@@ -60,7 +60,9 @@ export class StoreIdentity {
    */
   async #acceptID(bucket, found, wanted) {
     if (parseInt(found, 16) === this.#id || found === this.#laterID) return;
-    if (!await hasAnyRoom(bucket, this.#opened.length ? this.#opened : wanted)) throw new Error(CHANGED);
+    if (!await hasAnyRoom(bucket, this.#opened.length ? this.#opened : wanted)) {
+      throw new Error(found.startsWith(CLOSED_PREFIX) ? `the store is ${found.slice(0, 200)}` : CHANGED);
+    }
     if (found === this.#laterID) return; // another room has found that out meanwhile
     this.#laterID = found;
     this.#log.warn("trunkline: the file store/id has changed, but the store has its rooms, so this backend goes on; "

@@ -110,6 +110,9 @@ export const ID_FOLDER = "store", ID_NAME = "id";
 /** @param {number} id */
 export const formatID = (id) => Buffer.from(`${id.toString(16).padStart(8, "0")}\n`);
 
+/** Begins the text that `trunkline store copy` puts in place of the ID. The rest says what to do. */
+export const CLOSED_PREFIX = "not for backends: ";
+
 /** A bucket is unusable, and the message says what to do. */
 export class SetupError extends Error {}
 
@@ -133,8 +136,7 @@ export async function checkStore(bucket) {
   }
   if (overwrites) throw new Error(`${operation}: the bucket overwrites existing files; use a server that supports If-None-Match`);
   const text = String(data).trim(), id = /^[0-9a-f]{1,8}$/i.test(text) && parseInt(text, 16);
-  // `trunkline store copy` has closed the store, and the text says what to do.
-  if (text.startsWith("not for backends: ")) throw new Error(`${operation}: it is ${text.slice(0, 200)}`);
+  if (text.startsWith(CLOSED_PREFIX)) throw new Error(`${operation}: it is ${text.slice(0, 200)}`);
   if (!id) throw new Error(`${operation}: the file store/id is damaged; delete it, and start the backend again`);
   checked.add(bucket);
   return id;

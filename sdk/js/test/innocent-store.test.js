@@ -1,7 +1,7 @@
 // A store that is slow, asleep or cleaned up has not failed.
 
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
@@ -162,6 +162,12 @@ describe("the store's identity", () => {
     await backend.commit("3", 2n);
     await spare.commit("2", 3n);
     await spare.commit("4", 3n);
+  });
+
+  test("a running backend says why its store is closed", async (t) => {
+    const backend = await start(t);
+    writeFileSync(join(backend.dir, "store", "id"), "not for backends: it has moved\n");
+    await assert.rejects(backend.open("2", 1n), /the store is not for backends: it has moved$/);
   });
 
   test("commits below a lost mount do not make it the store", async (t) => {

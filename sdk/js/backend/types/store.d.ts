@@ -127,6 +127,8 @@ export declare function readName(bucket: ReadOnlyBucket, folder: string, files: 
 export declare const ID_FOLDER = "store", ID_NAME = "id";
 /** @param {number} id */
 export declare const formatID: (id: number) => Buffer;
+/** Begins the text that `trunkline store copy` puts in place of the ID. The rest says what to do. */
+export declare const CLOSED_PREFIX = "not for backends: ";
 /** A bucket is unusable, and the message says what to do. */
 export declare class SetupError extends Error {
 }
