@@ -18,18 +18,19 @@ const (
 	callsSQL = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
 		AS c (number int, op text, folder text, name text, other text, start int, size int)`
 	// lookupsSQL negates the number of a read whose file has more than $3 bytes.
-	lookupsSQL = `WITH calls AS (` + callsSQL + `)
+	lookupsSQL = `WITH "Calls" AS (` + callsSQL + `)
 		SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
-		FROM calls c JOIN {table} f USING (prefix, folder, name) WHERE c.op = 'read'
+		FROM "Calls" c JOIN {table} f USING (prefix, folder, name) WHERE c.op = 'read'
 		UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
-		FROM calls c JOIN {table} f USING (prefix, folder) WHERE c.op = 'list'` + onPrimarySQL
-	// writesSQL has the content of all new files in $3, and may have a limit for its waits in $4. It returns a row for each new file.
-	writesSQL = `WITH calls AS (` + callsSQL + ` WHERE CASE WHEN $4::text = '' THEN true ELSE set_config('lock_timeout', $4, true) <> '' END),
-		deleted AS (DELETE FROM {table} f USING calls c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
+		FROM "Calls" c JOIN {table} f USING (prefix, folder) WHERE c.op = 'list'` + onPrimarySQL
+	// writesSQL may have a limit for its waits in $3, and has the content of all new files in $4. It returns a row for each new file.
+	writesSQL = `WITH "Calls" AS (` + callsSQL + `
+			WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), current_setting('lock_timeout')), true) <> ''),
+		"Deleted" AS (DELETE FROM {table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
 		INSERT INTO {table} AS created (prefix, folder, name, data)
-		SELECT prefix, folder, name, substring($3::bytea FROM start + 1 FOR size) FROM calls WHERE op = 'create'
+		SELECT prefix, folder, name, substring($4::bytea FROM start + 1 FOR size) FROM "Calls" WHERE op = 'create'
 		ON CONFLICT (prefix, folder, name) DO NOTHING
-		RETURNING (SELECT int4send(c.number) || coalesce({peek}, '') FROM calls c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`
+		RETURNING (SELECT int4send(c.number) || coalesce({peek}, '') FROM "Calls" c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`
 	// peekSQL runs after its row's insert, but in the snapshot from the statement's start. Only xmax shows a deletion since then.
 	peekSQL = `(SELECT f.data FROM {table} f WHERE (f.prefix, f.folder, f.name) = (created.prefix, created.folder, c.other) AND f.xmax = '0')`
 )
@@ -110,12 +111,12 @@ func (p Postgres) write(ctx context.Context, calls []call) ([][]byte, error) {
 	}
 	list, data := encodeCalls(calls)
 	if _, known := withoutXmax.Load(p); !known {
-		rows, err := p.queryNow(ctx, writesWithPeekSQL, p.Prefix, list, data, lockTimeout)
+		rows, err := p.queryNow(ctx, writesWithPeekSQL, p.Prefix, list, lockTimeout, data)
 		if !slices.Contains(xmaxRefusals, sqlState(err)) {
 			return rows, err
 		}
 	}
-	rows, err := p.queryNow(ctx, writesWithoutPeekSQL, p.Prefix, list, data, lockTimeout)
+	rows, err := p.queryNow(ctx, writesWithoutPeekSQL, p.Prefix, list, lockTimeout, data)
 	if err == nil {
 		withoutXmax.Store(p, true)
 	}

@@ -1,6 +1,6 @@
 // Runs one action on a bucket: "rules" runs the exported tests, "check" is the check at a backend's start, and "inspect" expects the
 // room "Lobby" with the content "hi". "read" lists a folder as a backend does, and "switchover" is the twin of switchOver in
-// switchover_test.go. commits.mjs has more actions.
+// switchover_test.go. "positional" runs the exported tests through an adapter. commits.mjs has more actions.
 
 import assert from "node:assert/strict";
 import pg from "pg";
@@ -37,8 +37,17 @@ async function switchOver(bucket) {
   await bucket.delete("room-1", "b");
 }
 
+/** Numbers the parameters in the order of their appearance, like an adapter for a driver that knows only `?`. */
+const positional = {
+  query(text, values) {
+    let count = 0;
+    return pool.query(text.replace(/\$\d+/g, () => `$${++count}`), values);
+  },
+};
+
 try {
   if (action === "rules") await testBucket(newBucket(), newBucket());
+  else if (action === "positional") await testBucket(postgresBucket(positional, { prefix }), newBucket());
   else if (action === "inspect") assert.equal(String((await readRoom(newBucket(), "Lobby"))?.content), "hi");
   else if (action === "switchover") await switchOver(newBucket());
   else if (action === "read") await newBucket().list("room-1");

@@ -39,6 +39,14 @@ func TestBucketsKeepTheRules(t *testing.T) {
 	} {
 		forBothSDKs(t, name, func(t *testing.T, run driver) { harness.Check(t, run(t.Context(), "rules", at)) })
 	}
+	for _, table := range []string{"calls", "deleted"} {
+		forBothSDKs(t, "in the table "+table, func(t *testing.T, run driver) {
+			harness.Check(t, run(t.Context(), "rules", location{server.URL, "", table}))
+		})
+	}
+	t.Run("with positional parameters", func(t *testing.T) {
+		harness.Check(t, runInJavaScript(t.Context(), "positional", location{url: server.URL, prefix: "positional"}))
+	})
 }
 
 // Rule 25.5: A backend refuses a standby, an unlogged table and asynchronous commits. An existing row counts only once

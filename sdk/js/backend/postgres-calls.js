@@ -35,22 +35,23 @@ const CALLS = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::jso
   AS c (number int, op text, folder text, name text, other text, start int, size int)`;
 
 /** Negates the number of a read whose file has more than $3 bytes. @param {string} table */
-const lookups = (table) => `WITH calls AS (${CALLS})
+const lookups = (table) => `WITH "Calls" AS (${CALLS})
   SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
-  FROM calls c JOIN ${table} f USING (prefix, folder, name) WHERE c.op = 'read'
+  FROM "Calls" c JOIN ${table} f USING (prefix, folder, name) WHERE c.op = 'read'
   UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
-  FROM calls c JOIN ${table} f USING (prefix, folder) WHERE c.op = 'list'${ON_PRIMARY}`;
+  FROM "Calls" c JOIN ${table} f USING (prefix, folder) WHERE c.op = 'list'${ON_PRIMARY}`;
 
 /**
- * Has the content of all new files in $3, and may have a limit for its waits in $4. It returns a row for each new file.
+ * May have a limit for its waits in $3, and has the content of all new files in $4. It returns a row for each new file.
  * @param {string} table @param {string} peeked
  */
-const writes = (table, peeked) => `WITH calls AS (${CALLS} WHERE CASE WHEN $4::text = '' THEN true ELSE set_config('lock_timeout', $4, true) <> '' END),
-  deleted AS (DELETE FROM ${table} f USING calls c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
+const writes = (table, peeked) => `WITH "Calls" AS (${CALLS}
+    WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), current_setting('lock_timeout')), true) <> ''),
+  "Deleted" AS (DELETE FROM ${table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
   INSERT INTO ${table} AS created (prefix, folder, name, data)
-  SELECT prefix, folder, name, substring($3::bytea FROM start + 1 FOR size) FROM calls WHERE op = 'create'
+  SELECT prefix, folder, name, substring($4::bytea FROM start + 1 FOR size) FROM "Calls" WHERE op = 'create'
   ON CONFLICT (prefix, folder, name) DO NOTHING
-  RETURNING (SELECT int4send(c.number) || coalesce(${peeked}, '') FROM calls c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`;
+  RETURNING (SELECT int4send(c.number) || coalesce(${peeked}, '') FROM "Calls" c WHERE (c.folder, c.name) = (created.folder, created.name)) AS answer`;
 
 /** Runs after its row's insert, but in the snapshot from the statement's start. Only xmax shows a deletion since then. @param {string} table */
 const peek = (table) => `(SELECT f.data FROM ${table} f WHERE (f.prefix, f.folder, f.name) = (created.prefix, created.folder, c.other) AND f.xmax = '0')`;
@@ -96,7 +97,7 @@ export class CallRunner {
   /** @param {Call[]} calls */
   async #write(calls) {
     const table = this.#table, data = Buffer.concat(calls.flatMap((call) => call.data ?? []));
-    const values = [encodeCalls(calls), data, calls.length > 1 ? SHARED_LOCK_TIMEOUT : ""];
+    const values = [encodeCalls(calls), calls.length > 1 ? SHARED_LOCK_TIMEOUT : "", data];
     try {
       if (this.#hasXmax) return await this.#query(writes(table, peek(table)), ...values);
     } catch (error) {
