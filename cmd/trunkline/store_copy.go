@@ -55,7 +55,7 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 
 	job := storecopy.Copy{Source: source, Target: target, Mode: c.mode(), Parallel: c.Parallel, OnProgress: progressPrinter(w.stderr)}
 	if dir, isDir := target.(store.Dir); isDir {
-		job.Target = targetDir{dir, c.To}
+		job.Target = targetDir{dir, c.To, source}
 	}
 	result, err := job.Run(ctx)
 	if _, ofSource := errors.AsType[storecopy.SourceError](err); ofSource {
@@ -65,7 +65,7 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 	if c.Move {
 		err = errors.Join(err, returnToOwner(source))
 	}
-	return c.printResult(w, result, err, func(t io.Writer) { c.writeResult(t, result) })
+	return c.printResult(w, result, err, func(t io.Writer) { c.writeResult(t, result, to.describe(target)) })
 }
 
 func (c *storeCopyCommand) locations() (from, to storeLocation, err error) {
@@ -94,17 +94,18 @@ func (c *storeCopyCommand) mode() storecopy.Mode {
 	return storecopy.Backup
 }
 
-func (c *storeCopyCommand) writeResult(t io.Writer, result storecopy.Result) {
+func (c *storeCopyCommand) writeResult(t io.Writer, result storecopy.Result, target string) {
 	if result.WasDone {
-		writeRow(t, "An earlier run has already copied all rooms, so this one has copied none.")
+		writeRow(t, "An earlier run has already copied all rooms to "+target+", so this one has copied none.")
 	} else {
-		writeRow(t, fmt.Sprintf("Rooms verified: %d. Written: %d, with %d bytes.", result.Rooms, result.Written, result.Bytes))
+		writeRow(t, fmt.Sprintf("Rooms verified: %d. Written: %d, with %d bytes, to %s.", result.Rooms, result.Written, result.Bytes, target))
 	}
 	switch {
 	case c.Move:
 		writeRow(t, "The store has moved, and no backend can use the source any more. Start the backends on the target.")
 	case c.Restore:
 		writeRow(t, "The target is restored. Stop the backends of the former store, and start them on the target.")
+		writeRow(t, "Give your regular backup a new, empty target, because its present one belongs to the former store.")
 	default:
 		writeRow(t, "The target is a backup, on which no backend starts. To switch to it, repeat the command with --move.")
 	}

@@ -16,11 +16,15 @@ import (
 // targetDir is the target of a copy, which creates it once the source has proved usable.
 type targetDir struct {
 	store.Dir
-	top string // the directory without the prefix
+	top    string // the directory without the prefix
+	source store.Bucket
 }
 
 // Prepare creates no parent of top, so that a missing mount causes an error.
 func (d targetDir) Prepare(context.Context) error {
+	if source, isDir := d.source.(store.Dir); isDir && liesInside(string(d.Dir), string(source)) {
+		return errors.New("it lies inside the source, and would be lost with it; choose a directory outside of --store")
+	}
 	if err := os.Mkdir(d.top, 0o770); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%w; make sure that its parent exists, and that this process may write there", err)
 	}
@@ -28,6 +32,22 @@ func (d targetDir) Prepare(context.Context) error {
 		return err
 	}
 	return errors.Join(osfile.SyncDir(filepath.Dir(filepath.Clean(d.top))), osfile.SyncDir(d.top))
+}
+
+// liesInside reports whether dir is one of the parents in a path, which need not exist.
+func liesInside(path, dir string) bool {
+	outer, dirErr := os.Stat(dir)
+	path, pathErr := filepath.Abs(path)
+	if dirErr != nil || pathErr != nil {
+		return false
+	}
+	for path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		if parent, err := os.Stat(path); err == nil && os.SameFile(parent, outer) {
+			return true
+		}
+	}
+	return false
 }
 
 // returnToOwner gives what root has written into a store to the owner of its directory, because a backend could not read it. It covers

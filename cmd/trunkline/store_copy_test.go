@@ -30,7 +30,8 @@ func TestStoreCopyBacksUpRestoresAndMoves(t *testing.T) {
 	expectMatch(t, runStore(t, exitOK, dir, "copy", "--to", backup, "--json"), `"rooms": 1,\s+"written": 0,`)
 	expectMatch(t, runStore(t, exitOK, backup, "list"), `(?s)Lobby +saved.*warning: this is a backup`)
 
-	expectMatch(t, runStore(t, exitOK, backup, "copy", "--to", restored, "--to-prefix", "a/b", "--restore"), `(?s)is restored.*adopt-store`)
+	expectMatch(t, runStore(t, exitOK, backup, "copy", "--to", restored, "--to-prefix", "a/b", "--restore"),
+		`(?s)to ".*restored", prefix "a/b"\..*is restored.*new, empty target.*adopt-store`)
 	expectMatch(t, runStore(t, exitOK, restored, "show", "Lobby", "--raw", "--prefix", "a/b"), `^hi$`)
 	expectMatch(t, runStore(t, exitFailed, backup, "copy", "--to", restored, "--to-prefix", "a/b", "--restore"), `has other rooms`)
 
@@ -59,7 +60,10 @@ func TestStoreCopyRefusesBadInput(t *testing.T) {
 		{exitUsage, dir, "invalid --to: use a directory", []string{"--to", "mysql://ann:canary@127.0.0.1/game"}},
 		{exitUsage, dir, "invalid --to: the address must have no user", []string{"--to", "http://ann:canary@127.0.0.1/game"}},
 		{exitUsage, dir, "unexpected URL", []string{"--to", to, "postgres://ann:canary@127.0.0.1/game"}},
-		{exitFailed, dir, "has the source's ID", []string{"--to", dir + "/.", "--move"}},
+		{exitFailed, dir, "check that PostgreSQL runs", []string{"--to", "host='" + root + "' user=ann password=canary"}},
+		{exitFailed, dir, "inside the source", []string{"--to", filepath.Join(dir, "backup")}},
+		{exitFailed, dir, "inside the source", []string{"--to", dir, "--to-prefix", "a/b"}},
+		{exitFailed, dir, "has the source's ID.*swapped", []string{"--to", dir + "/.", "--move"}},
 		{exitFailed, dir, "its parent exists", []string{"--to", filepath.Join(to, "below")}},
 		{exitFailed, root, "neither rooms nor .* set --store", []string{"--to", to}},
 		{exitFailed, to, "set --store", []string{"--to", dir}},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,6 +69,24 @@ func (f storeLocation) open(ctx context.Context) (listableBucket, error) {
 		return f.openS3()
 	}
 	return store.Dir(filepath.Join(f.Store, f.Prefix)), nil
+}
+
+// describe names the bucket that open has returned, without credentials.
+func (f storeLocation) describe(bucket listableBucket) string {
+	name := fmt.Sprintf("%q", f.Store)
+	if _, isDatabase := bucket.(store.Postgres); isDatabase {
+		name = "the database"
+		if config, err := parsePostgresAddress(f.Store); err == nil {
+			name = fmt.Sprintf("the database %q on %s", cmp.Or(config.Database, config.User), config.Host)
+		}
+	}
+	if f.Table != "" {
+		name += fmt.Sprintf(", table %q", f.Table)
+	}
+	if f.Prefix != "" {
+		name += fmt.Sprintf(", prefix %q", f.Prefix)
+	}
+	return name
 }
 
 func closeBucket(bucket listableBucket) {

@@ -26,7 +26,8 @@ func (p *place) claim(ctx context.Context, source *place) (err error) {
 	origin := source.origin()
 	switch {
 	case p.id != 0 && p.id == origin:
-		err = errors.New("the target has the source's ID, so it is the same store, or one that backends can use in its place; " + useEmptyTarget)
+		err = errors.New("the target has the source's ID, so it is the same store, or one that backends can use in its place; " +
+			"are --store and --to swapped? If not, " + useEmptyTarget)
 	case p.has(openingFile) && p.id == 0:
 		err = errors.New("the target is about to be opened by another --move or --restore; repeat that command")
 	case p.has(movedFile) && (p.id != 0 || p.origin() != origin || !source.isOpen()):

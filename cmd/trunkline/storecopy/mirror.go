@@ -80,6 +80,11 @@ func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 		return fmt.Errorf("the target has other rooms, such as %v; remove its folder %s if the source has lost it on purpose, or %s",
 			id, found.Folder, useEmptyTarget)
 	}
+	if err == nil { // a backup is about to have fewer rooms than it has recorded
+		if err := m.target.Delete(ctx, storeFolder, countFile); err != nil {
+			return err
+		}
+	}
 	folder := "room-" + id.String()
 	names, err := m.target.List(ctx, folder)
 	if err != nil {

@@ -22,6 +22,7 @@ const (
 
 	copyOfFile   = "copy-of"       // in a target: the ID of the original
 	completeFile = "copy-complete" // in a target that has had all rooms once
+	countFile    = "copy-rooms"    // in a backup: the number of rooms that it has at least
 	ticketFile   = "copy-ticket"   // in the target of a move: random text
 	openingFile  = "copy-opening"  // in a target whose rooms are final: the mode, the ID of the original, and its own ID
 	movedFile    = "moved"         // in the source of a move: its ID, and the target's ticket
@@ -29,13 +30,13 @@ const (
 	// closedPrefix begins a store/id that is no ID, which keeps backends of every release from starting.
 	closedPrefix = "not for backends: "
 	closedCopy   = "this is a backup or an unfinished copy; finish it with 'trunkline store copy --move', or restore it with --restore"
-	closedSource = "'trunkline store copy --move' has moved this store; use the copy"
+	closedSource = "'trunkline store copy --move' has moved this store; use the copy, or repeat the move if it was interrupted"
 
 	maxReplaceAttempts = 16
 )
 
 // copyMarks are in the order of their removal.
-var copyMarks = []string{ticketFile, completeFile, copyOfFile, openingFile}
+var copyMarks = []string{ticketFile, countFile, completeFile, copyOfFile, openingFile}
 
 // place is one of the two buckets, with what its folder store says.
 type place struct {
@@ -122,6 +123,25 @@ func (p *place) unmark(ctx context.Context, names ...string) error {
 		delete(p.marks, name)
 	}
 	return nil
+}
+
+// recordCount lets a later restore notice that rooms have vanished from a backup.
+func (p *place) recordCount(ctx context.Context, rooms int) error {
+	if err := p.unmark(ctx, countFile); err != nil {
+		return err
+	}
+	_, err := p.mark(ctx, countFile, strconv.Itoa(rooms))
+	return err
+}
+
+// checkCount fails if the place is a backup that has had more rooms than were found in it.
+func (p *place) checkCount(found int) error {
+	recorded, _ := strconv.Atoi(p.marks[countFile])
+	if p.isOpen() || found >= recorded {
+		return nil
+	}
+	return fmt.Errorf("the source is a backup that has only %d of its %d rooms; bring the others back, or delete its file store/%s "+
+		"to go on without them, and repeat the command", found, recorded, countFile)
 }
 
 // close keeps backends from starting. The text is new each time, because a running backend remembers one that it has accepted.

@@ -135,8 +135,15 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 	if err := rooms.update(ctx, Copying, ids); err != nil {
 		return Result{}, err
 	}
-	if _, err := target.mark(ctx, completeFile, "yes"); err != nil || c.Mode == Backup {
-		return rooms.result(), err
+	copied := rooms.result()
+	if err := source.checkCount(copied.Rooms); err != nil {
+		return Result{}, err
+	}
+	if _, err := target.mark(ctx, completeFile, "yes"); err != nil {
+		return copied, err
+	}
+	if c.Mode == Backup {
+		return copied, target.recordCount(ctx, copied.Rooms)
 	}
 
 	id := newID(source.origin())

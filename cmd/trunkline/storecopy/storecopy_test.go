@@ -66,6 +66,51 @@ func TestRepeatedBackupWritesOnlyTheChanges(t *testing.T) {
 	}
 }
 
+func TestBackupThatHasLostARoomIsRestoredOnlyOnRequest(t *testing.T) {
+	backup, restored := newMemory(), newMemory()
+	mustRun(t, Backup, newGame(t), backup)
+	removeFolder(t, backup, "room-2")
+	for _, mode := range []Mode{Backup, Restore} {
+		_, err := run(t, mode, backup, restored)
+		expectError(t, err, "only 4 of its 5 rooms")
+	}
+	if admitsBackends(t, restored) {
+		t.Error("the incomplete store admits backends")
+	}
+	testenv.Check(t, backup.Delete(t.Context(), "store", "copy-rooms"))
+	if got := mustRun(t, Restore, backup, restored); got.Rooms != gameRooms-1 || !admitsBackends(t, restored) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestInterruptedBackupThatDropsARoomCanBeRestored(t *testing.T) {
+	source, earlier := newGame(t), newMemory()
+	mustRun(t, Backup, source, earlier)
+	removeFolder(t, source, "room-5")
+	for limit, err := 0, errCut; errors.Is(err, errCut); limit++ {
+		backup, calls := earlier.clone(), 0
+		_, err = run(t, Backup, source, hooked{backup, func(string, string) error {
+			calls++
+			if calls > limit {
+				return errCut
+			}
+			return nil
+		}})
+		mustRun(t, Restore, backup, newMemory())
+		if err == nil && backup.files()["store/copy-rooms"] != "4\n" || err != nil && !errors.Is(err, errCut) {
+			t.Errorf("the last run has recorded %q: %v", backup.files()["store/copy-rooms"], err)
+		}
+	}
+}
+
+func removeFolder(t *testing.T, m memory, folder string) {
+	names, err := m.List(t.Context(), folder)
+	testenv.Check(t, err)
+	for _, name := range names {
+		testenv.Check(t, m.Delete(t.Context(), folder, name))
+	}
+}
+
 // Rule copy.2: After a move, only the target admits backends, under the same ID. The source keeps its rooms for reading.
 func TestStoreMovesAndMovesBack(t *testing.T) {
 	first, second := newGame(t), newMemory()
