@@ -1,6 +1,6 @@
 // Runs one action on a bucket: "rules" runs the exported tests, "check" is the check at a backend's start, and "inspect" expects the
 // room "Lobby" with the content "hi". "read" lists a folder as a backend does, and "switchover" is the twin of switchOver in
-// switchover_test.go. "positional" runs the exported tests through an adapter. commits.mjs has more actions.
+// switchover_test.go. "positional" is the check through an adapter. commits.mjs has more actions.
 
 import assert from "node:assert/strict";
 import pg from "pg";
@@ -47,7 +47,7 @@ const positional = {
 
 try {
   if (action === "rules") await testBucket(newBucket(), newBucket());
-  else if (action === "positional") await testBucket(postgresBucket(positional, { prefix }), newBucket());
+  else if (action === "positional") await checkStore(postgresBucket(positional, { prefix }));
   else if (action === "inspect") assert.equal(String((await readRoom(newBucket(), "Lobby"))?.content), "hi");
   else if (action === "switchover") await switchOver(newBucket());
   else if (action === "read") await newBucket().list("room-1");

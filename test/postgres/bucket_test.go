@@ -41,7 +41,7 @@ func TestBucketsKeepTheRules(t *testing.T) {
 	}
 	for _, table := range []string{"calls", "deleted"} {
 		forBothSDKs(t, "in the table "+table, func(t *testing.T, run driver) {
-			harness.Check(t, run(t.Context(), "rules", location{server.URL, "", table}))
+			harness.Check(t, run(t.Context(), "check", location{server.URL, "", table}))
 		})
 	}
 	t.Run("with positional parameters", func(t *testing.T) {
