@@ -5,6 +5,7 @@ package transports
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -22,7 +23,7 @@ func checkNamedRegion(ctx context.Context, p *player) error {
 		return err
 	}
 	for _, room := range page.Rooms {
-		if room.Home.Region == p.user {
+		if room.Home.Region == strings.ToLower(p.user) {
 			return nil
 		}
 	}
