@@ -79,7 +79,7 @@ func (w *renewalWatch) mostVotersAreLate() bool {
 		voters++
 		at, wasRenewed := w.renewedAt[nodeOf(s.ID)]
 		isLiveFollower := s.ID != leader && r.AckedSince(s.ID, now.Add(-times.Lease))
-		if isLiveFollower && wasRenewed && now.Sub(at) >= times.Lease-times.FailOver {
+		if isLiveFollower && wasRenewed && now.Sub(at) >= times.HandOver {
 			late++
 		}
 	}

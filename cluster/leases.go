@@ -25,6 +25,7 @@ type Times struct {
 	ExpireAfter time.Duration // lease duration on the leader, measured from when it received the renewal
 	Tick        time.Duration // time allowed until Raft's next request to the voters, whose answers confirm the leadership
 	Stall       time.Duration // time without changes of its table, while the leader's changes, after which a node gives up its lease
+	HandOver    time.Duration // age of most voters' renewals at which the leader hands over; the rest of Lease must suffice for that
 
 	FailOver     time.Duration // time allowed for electing a new leader
 	RoundTrip    time.Duration // upper bound for the round trip of a renewal, including the wait for a tick
@@ -36,6 +37,7 @@ type Times struct {
 var longLeaseTimes = Times{
 	Renew: time.Second, Lease: 12 * time.Second, ExpireAfter: 13500 * time.Millisecond, Tick: 250 * time.Millisecond,
 	FailOver: 6500 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second, Stall: 12 * time.Second,
+	HandOver: 5500 * time.Millisecond,
 }
 
 // timesAt returns the lease timing of a profile at a feature level.
@@ -52,11 +54,13 @@ func TimesOf(profile uint8) Times {
 		return Times{
 			Renew: 750 * time.Millisecond, Lease: 7800 * time.Millisecond, ExpireAfter: 9 * time.Second, Tick: 250 * time.Millisecond,
 			FailOver: 3600 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second, Stall: 12 * time.Second,
+			HandOver: 3600 * time.Millisecond,
 		}
 	}
 	return Times{
 		Renew: 750 * time.Millisecond, Lease: 6 * time.Second, ExpireAfter: 7500 * time.Millisecond, Tick: 250 * time.Millisecond,
 		FailOver: 3 * time.Second, RoundTrip: 300 * time.Millisecond, BackendRenew: 600 * time.Millisecond, Stall: 6 * time.Second,
+		HandOver: 3 * time.Second,
 	}
 }
 
@@ -145,12 +149,12 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 }
 
 // renewAfterElections calls renew as soon as a new leader is known. A leader grants nothing before its first commit, so the call
-// is repeated with backoff, until a renewal is granted or the next regular one is due.
+// is repeated with backoff, until a renewal is granted or that commit is overdue.
 func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) error {
 	for changed := k.roster.leaderChanged(); chans.Wait(ctx, changed); {
 		changed = k.roster.leaderChanged()
 		elected := k.holder.Now()
-		for wait := retryInterval; wait < k.state.times().Renew; wait *= 2 {
+		for wait := retryInterval; k.holder.Now().Sub(elected) < 2*k.state.times().RoundTrip; wait = min(2*wait, 4*retryInterval) {
 			if _, known := k.roster.leader(); !known {
 				break
 			}
