@@ -75,6 +75,8 @@ type NodeStatus struct {
 
 	SyncMillis   float64 `json:"longestSyncMillis"`      // longest sync of the log since the node started; 0 for a node before 0.3.0
 	NeedsRestart bool    `json:"needsRestart,omitempty"` // Raft and gossip have the timeouts of an earlier profile
+
+	FailedOrders []FailedOrder `json:"failedOrders,omitempty"`
 }
 
 // Link is the state of a node's connection to a peer. A node opens a link only when there is traffic for the peer.

@@ -23,6 +23,7 @@ type Status struct {
 	Addresses map[string][]string `json:"addresses"`        // bound addresses by listener name
 
 	Certificates []Certificate `json:"certificates,omitempty"`
+	FailedOrders []FailedOrder `json:"failedOrders,omitempty"`
 	// ClockAheadMillis is how far the node's clock is ahead of its peers' median. It is 0 unless that is too far for tokens.
 	ClockAheadMillis int64 `json:"clockAheadMillis,omitempty"`
 
@@ -37,6 +38,14 @@ type Status struct {
 type Certificate struct {
 	Names   []string  `json:"names"`
 	Expires time.Time `json:"expires,omitzero"` // zero until the certificate is issued
+}
+
+// FailedOrder says why a node's last attempt to obtain or renew a certificate by ACME has failed. Only the node that has
+// made the attempt reports it, until the certificate is issued.
+type FailedOrder struct {
+	Name  string    `json:"name"`
+	At    time.Time `json:"at"`
+	Error string    `json:"error"`
 }
 
 // Settings holds an app's limits and options. Zero values select the node's defaults.

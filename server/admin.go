@@ -65,7 +65,7 @@ func (n *node) status() admin.Status {
 		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.mark.IsSet(),
 		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
-		Backends: len(table.AllBackends()),
+		Backends: len(table.AllBackends()), FailedOrders: n.failedOrders(),
 	}
 	if clock := n.cluster.Clock(); clock.Differs {
 		out.ClockAheadMillis = clock.Offset.Milliseconds()
@@ -83,9 +83,20 @@ func (n *node) status() admin.Status {
 	return out
 }
 
+func (n *node) failedOrders() (out []admin.FailedOrder) {
+	if n.certs.ACME == nil {
+		return nil
+	}
+	for _, order := range n.certs.ACME.FailedOrders() {
+		out = append(out, admin.FailedOrder(order))
+	}
+	return out
+}
+
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
 	extra := admin.NodeStatus{Draining: n.mark.IsSet(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
+	extra.FailedOrders = n.failedOrders()
 	if p := n.joined.Load(); p != nil {
 		extra.Sessions, extra.Tunnels, extra.Links = p.router.Sessions(), p.router.Tunnels(), adminapi.Links(n.cluster, p.router)
 	}

@@ -44,7 +44,7 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		out.Cluster = &cluster
 	}
 	return c.print(w, out, func(t io.Writer) {
-		writeStatusRows(t, st, ready.Checks, formatSessions(st, out.Cluster))
+		writeStatusRows(t, st, ready.Checks, out.Cluster)
 		if out.Cluster == nil {
 			writeRow(t, "cluster", out.ClusterError)
 		} else if out.Cluster.Cluster != "" { // empty until the node has joined
@@ -76,7 +76,7 @@ func formatSessions(st admin.Status, c *admin.ClusterStatus) string {
 	return fmt.Sprintf("%d (%d at this node)", all, st.Sessions)
 }
 
-func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, sessions string) {
+func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, cluster *admin.ClusterStatus) {
 	writeRow(t, "node", fmt.Sprintf("%s (region %s, lease %d)", st.NodeID, st.Region, st.LeaseID))
 	writeRow(t, "version", st.Version)
 	writeRow(t, "started", st.StartedAt.UTC().Format(time.RFC3339))
@@ -96,15 +96,9 @@ func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, session
 		writeRow(t, "backends", st.Backends)
 		writeRow(t, "rooms", st.Rooms)
 	}
-	writeRow(t, "sessions", sessions)
+	writeRow(t, "sessions", formatSessions(st, cluster))
 	writeRow(t, "tls", st.TLS)
-	for _, c := range st.Certificates {
-		until := "none yet, see the log"
-		if !c.Expires.IsZero() {
-			until = "until " + c.Expires.UTC().Format(time.RFC3339)
-		}
-		writeRow(t, "certificate", strings.Join(c.Names, " ")+": "+until)
-	}
+	writeCertificateRows(t, st, cluster)
 	for _, name := range slices.Sorted(maps.Keys(st.Addresses)) {
 		writeRow(t, name, strings.Join(st.Addresses[name], " "))
 	}

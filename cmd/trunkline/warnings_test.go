@@ -69,7 +69,7 @@ func TestStatusShowsAWrongClock(t *testing.T) {
 	t.Parallel()
 	for millis, want := range map[int64]string{-600_200: "10m0s behind", 20_000: "20s ahead"} {
 		var out strings.Builder
-		if writeStatusRows(&out, admin.Status{ClockAheadMillis: millis}, nil, "0"); !strings.Contains(out.String(), want) {
+		if writeStatusRows(&out, admin.Status{ClockAheadMillis: millis}, nil, nil); !strings.Contains(out.String(), want) {
 			t.Errorf("%d ms:\n%s", millis, out.String())
 		}
 	}

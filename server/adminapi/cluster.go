@@ -83,7 +83,7 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 		LastIndex: st.LastIndex, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, ContactMillis: st.LastContact,
 		LeaseHeld: st.LeaseLeft > 0, LeaseMillis: max(0, st.LeaseLeft), Level: st.Level,
 		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: emptyIfNil(extra.Links), SyncMillis: extra.SyncMillis,
-		NeedsRestart: extra.NeedsRestart,
+		NeedsRestart: extra.NeedsRestart, FailedOrders: extra.FailedOrders,
 	}
 }
 

@@ -57,7 +57,8 @@ type ACME struct {
 	state         atomic.Pointer[certmagicState]
 	loaded        chan struct{} // closed once the stored certificates are in use
 
-	stats metrics.ACME
+	stats    metrics.ACME
+	failures failedOrders
 }
 
 // certmagicState holds the certmagic objects that Run creates.
@@ -187,7 +188,7 @@ func (a *ACME) cacheOptions(every time.Duration) certmagic.CacheOptions {
 	}
 }
 
-// onEvent counts certificate orders and logs each successful order. Failed orders are already logged by certmagic.
+// onEvent counts certificate orders, logs the successful ones and remembers the others, which certmagic has logged.
 func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) error {
 	switch event {
 	case "cert_obtained":
@@ -195,6 +196,9 @@ func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) err
 		a.cfg.Log.Info("the ACME server has issued a certificate", "domain", data["identifier"], "renewal", data["renewal"])
 	case "cert_failed":
 		a.stats.Failed.Add(1)
+		domain, _ := data["identifier"].(string)
+		err, _ := data["error"].(error)
+		a.failures.add(domain, a.expiry(domain), err)
 	}
 	return nil
 }
@@ -213,6 +217,7 @@ func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, 
 		if ctx.Err() != nil {
 			return
 		}
+		a.failures.add(domain, a.expiry(domain), err)
 		a.cfg.Log.Warn("failed to obtain a certificate; retrying", "domain", domain, "err", err, "after", retryInterval)
 		if !chans.Sleep(ctx, retryInterval) {
 			return
@@ -241,14 +246,28 @@ func (a *ACME) leaf(domain string) *x509.Certificate {
 	return nil
 }
 
+// expiry returns the expiry of the domain's certificate, or the zero time if none has been issued yet.
+func (a *ACME) expiry(domain string) time.Time {
+	if leaf := a.leaf(domain); leaf != nil {
+		return leaf.NotAfter
+	}
+	return time.Time{}
+}
+
 // Certificates returns one entry per domain and host, including those that still await a certificate.
 func (a *ACME) Certificates() (out []Info) {
 	for _, domain := range a.names() {
-		c := Info{Names: []string{domain}}
-		if leaf := a.leaf(domain); leaf != nil {
-			c.Expires = leaf.NotAfter
+		out = append(out, Info{Names: []string{domain}, Expires: a.expiry(domain)})
+	}
+	return out
+}
+
+// FailedOrders returns the names whose last order by this node has failed, unless they have got a certificate since.
+func (a *ACME) FailedOrders() (out []FailedOrder) {
+	for _, domain := range a.names() {
+		if order, failed := a.failures.get(domain, a.expiry(domain)); failed {
+			out = append(out, order)
 		}
-		out = append(out, c)
 	}
 	return out
 }

@@ -72,6 +72,7 @@ func (h *hostOrders) start(ctx context.Context, host string, version uint64) hos
 
 // forget ends the renewal of a host's certificate, and frees its records. It reports whether it has succeeded.
 func (h *hostOrders) forget(ctx context.Context, host string) bool {
+	h.acme.failures.forget(host)
 	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
 	table, root := h.acme.cfg.Table, certmagic.StorageKeys.CertsSitePrefix(h.state.issuer.IssuerKey(), host)
 	isInFile := h.acme.hasRoute(host) && !h.acme.ordersHost(host) // other nodes may lack that file

@@ -14,6 +14,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -248,6 +249,10 @@ func TestHostsOfAppsGetCertificates(t *testing.T) {
 	}
 	setRoute(lateName)
 	harness.WaitFor(t, "the order to fail", func() bool { return strings.Contains(nodes[0].Log()+nodes[1].Log(), "will retry") })
+	for _, node := range nodes { // only one of them has ordered
+		want := regexp.MustCompile(regexp.QuoteMeta(lateName) + `: none yet; the last order failed \(.+\): HTTP 400 urn:ietf:params:acme:error:`)
+		harness.WaitFor(t, "the status to say why there is no certificate", func() bool { return want.MatchString(statusText(t, node)) })
+	}
 	setRoute("docs.test")
 	first := waitServed("docs.test", "")
 	waitServed("docs.test", first)
@@ -256,10 +261,19 @@ func TestHostsOfAppsGetCertificates(t *testing.T) {
 	a.lateResolves.Store(true)
 	setRoute(lateName)
 	waitServed(lateName, "")
+	if status := statusText(t, nodes[0]); strings.Contains(status, "failed") {
+		t.Errorf("the status still shows the failure:\n%s", status)
+	}
 	harness.Check(t, api.DeleteRoute(ctx, app.ID, lateName))
 	if _, err := a.fetchSerialForName(nodes[0].Client, lateName); err == nil {
 		t.Error("the certificate of a deleted route is served")
 	}
+}
+
+func statusText(t *testing.T, node *harness.Node) string {
+	out, err := node.CLI("status", "--admin", "http://"+node.Admin)
+	harness.Check(t, err)
+	return string(out)
 }
 
 // The nodes are the zone's name servers, so they can solve DNS challenges. The HTTP and TLS challenges are directed to a

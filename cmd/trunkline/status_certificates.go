@@ -1,0 +1,46 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// writeCertificateRows prints each certificate's expiry, and why its last order has failed. cluster may be nil.
+func writeCertificateRows(t io.Writer, st admin.Status, cluster *admin.ClusterStatus) {
+	// Only the node that orders a certificate learns of a failure, and that can be any node.
+	nodes := []admin.NodeStatus{{NodeID: st.NodeID, FailedOrders: st.FailedOrders}}
+	if cluster != nil {
+		nodes = append(nodes, cluster.Nodes...)
+	}
+
+	for _, c := range st.Certificates {
+		state := "none yet"
+		if !c.Expires.IsZero() {
+			state = "until " + c.Expires.UTC().Format(time.RFC3339)
+		}
+
+		if order, node := lastFailedOrder(nodes, c.Names); node != "" {
+			state += fmt.Sprintf("; the last order failed (%s, %s): %s", node, order.At.UTC().Format(time.RFC3339), order.Error)
+		} else if c.Expires.IsZero() {
+			state += "; no node reports a failed order"
+		}
+		writeRow(t, "certificate", strings.Join(c.Names, " ")+": "+state)
+	}
+}
+
+// lastFailedOrder returns the latest failure for any of the names, and the node that reports it. The node is "" if there is none.
+func lastFailedOrder(nodes []admin.NodeStatus, names []string) (last admin.FailedOrder, node string) {
+	for _, n := range nodes {
+		for _, order := range n.FailedOrders {
+			if slices.Contains(names, order.Name) && order.At.After(last.At) {
+				last, node = order, n.NodeID
+			}
+		}
+	}
+	return last, node
+}
