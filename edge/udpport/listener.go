@@ -59,17 +59,25 @@ func (l *listener) run(ctx context.Context) error {
 		_ = l.socket.SetReadDeadline(time.Now())
 		_ = l.socket.SetWriteDeadline(time.Now().Add(closeTimeout))
 	})
+
 	packets := newBatch(readBufferSize)
+	for i := range packets {
+		packets[i].OOB = make([]byte, controlSize)
+	}
+	var sources sourceCache
 	for {
 		n, err := l.batches.ReadBatch(packets, 0)
 		if err != nil {
 			return err
 		}
 		for i := range packets[:n] {
-			if from, ok := packets[i].Addr.(*net.UDPAddr); ok {
-				l.handlePacket(ctx, from, packets[i].Buffers[0][:packets[i].N])
+			p := &packets[i]
+			if client, ok := p.Addr.(*net.UDPAddr); ok {
+				from := &path{client, sources.sourceFor(p.OOB[:p.NN])}
+				l.handlePacket(ctx, from, p.Buffers[0][:p.N])
 			}
 		}
+
 		for _, f := range l.unflushed {
 			l.flush(f)
 		}
@@ -80,7 +88,7 @@ func (l *listener) run(ctx context.Context) error {
 }
 
 // handlePacket passes a packet to its connection. It does not retain b.
-func (l *listener) handlePacket(ctx context.Context, from *net.UDPAddr, b []byte) {
+func (l *listener) handlePacket(ctx context.Context, from *path, b []byte) {
 	defer panics.RecoverAndClose(io.NopCloser(nil), l.deps.OnPanic) // a panic drops the packet, and the listener stays open
 	if l.cfg.Plain {
 		l.handlePlain(ctx, from, b)

@@ -21,7 +21,7 @@ const (
 )
 
 // handleDTLS passes a packet to the connection with its ID, or else to the connection or handshake with its address.
-func (l *listener) handleDTLS(ctx context.Context, from *net.UDPAddr, b []byte) {
+func (l *listener) handleDTLS(ctx context.Context, from *path, b []byte) {
 	var s *Stream
 	l.mu.Lock()
 	if len(b) >= idOffset+idSize && protocol.ContentType(b[0]) == protocol.ContentTypeConnectionID {
@@ -55,14 +55,14 @@ type secureConn struct {
 
 	mu      sync.Mutex // locked after the stream's lock, and before the listener's
 	dtls    *dtls.DetachedConn
-	addr    *net.UDPAddr
+	addr    *path
 	repeats int // how often the library has repeated the handshake's last flight
 	ended   bool
 }
 
 // handlePacket drops unencrypted records, because anyone can forge them, and the library would buffer and answer those of a handshake.
 // A client that lacks the last flight also repeats its Finished, which is encrypted.
-func (c *secureConn) handlePacket(from *net.UDPAddr, packet []byte) {
+func (c *secureConn) handlePacket(from *path, packet []byte) {
 	defer panics.RecoverAndClose(c.stream, c.stream.onPanic)
 	for _, record := range splitRecords(packet) {
 		if !isEncrypted(record) {
@@ -83,7 +83,7 @@ func (c *secureConn) handlePacket(from *net.UDPAddr, packet []byte) {
 //
 // The library buffers up to 2 MB of encrypted handshake records, and a connection ID hides their type. But it answers each with its
 // last flight, so a limit on those repeats bounds the buffer.
-func (c *secureConn) handleRecord(from *net.UDPAddr, record []byte) (datagram []byte, ended bool) {
+func (c *secureConn) handleRecord(from *path, record []byte) (datagram []byte, ended bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.dtls.HandleDatagram(record, from)
@@ -106,7 +106,7 @@ func (c *secureConn) drainLocked() (datagram []byte) {
 				c.repeats++
 			}
 			for _, packet := range e.Datagrams {
-				c.l.out.add(e.Addr.(*net.UDPAddr), packet)
+				c.l.out.add(e.Addr.(*path), packet)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func (c *secureConn) queue(datagram []byte) {
 		return
 	}
 	// The library shows that the client has moved only by the address to which it sends data.
-	if to := e.Addr.(*net.UDPAddr); to != c.addr {
+	if to := e.Addr.(*path); to != c.addr {
 		c.l.move(c.stream, c.addr.AddrPort(), to.AddrPort())
 		c.addr = to
 	}
@@ -152,5 +152,5 @@ func (c *secureConn) LocalAddr() net.Addr { return c.l.socket.LocalAddr() }
 func (c *secureConn) RemoteAddr() net.Addr {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.addr
+	return c.addr.UDPAddr
 }

@@ -37,6 +37,7 @@ func newBatchConn(socket net.PacketConn) batchConn {
 		_, _ = udp.SetReadBuffer(kernelBufferSize), udp.SetWriteBuffer(kernelBufferSize) // best effort
 	}
 	if ok && runtime.GOOS == "linux" {
+		reportDestinations(udp)
 		return ipv4.NewPacketConn(udp)
 	}
 	return oneByOne{socket}
@@ -85,7 +86,7 @@ func newOutbox(conn batchConn) *outbox {
 }
 
 // add queues a copy of b as a packet of its own.
-func (o *outbox) add(to *net.UDPAddr, b []byte) {
+func (o *outbox) add(to *path, b []byte) {
 	o.mu.Lock()
 	for len(o.waiting) == batchSize {
 		o.mu.Unlock()
@@ -94,23 +95,24 @@ func (o *outbox) add(to *net.UDPAddr, b []byte) {
 	}
 	o.waiting = o.waiting[:len(o.waiting)+1]
 	p := &o.waiting[len(o.waiting)-1]
-	p.Addr, p.Buffers[0] = to, append(memory.TakeBuffer(len(b)), b...)
+	p.Addr, p.OOB = to.UDPAddr, to.source
+	p.Buffers[0] = append(memory.TakeBuffer(len(b)), b...)
 	o.mu.Unlock()
 }
 
 // addRecord is like add, but appends a DTLS record to the last packet for the same client if it fits. A client is identified by the
 // pointer to its address.
-func (o *outbox) addRecord(to *net.UDPAddr, record []byte) {
+func (o *outbox) addRecord(to *path, record []byte) {
 	if !o.extend(to, record) {
 		o.add(to, record)
 	}
 }
 
-func (o *outbox) extend(to *net.UDPAddr, record []byte) bool {
+func (o *outbox) extend(to *path, record []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for i := len(o.waiting) - 1; i >= 0; i-- {
-		if p := &o.waiting[i]; p.Addr == net.Addr(to) {
+		if p := &o.waiting[i]; p.Addr == net.Addr(to.UDPAddr) {
 			if len(p.Buffers[0])+len(record) > maxSharedPacket {
 				return false
 			}
