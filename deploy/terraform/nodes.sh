@@ -14,6 +14,7 @@ Run nodes.sh in your configuration directory:
   nodes.sh ssh NODE [COMMAND]   run a command or a shell on a machine; trunkline runs as root
 
 TF is the program (default: tofu, else terraform). WAIT is the limit of each wait in seconds (default: 600).
+init waits until the parent zone delegates your zone. DELEGATED=yes skips that, for example for a private zone.
 END
 	exit 2
 }
@@ -115,11 +116,45 @@ start() {
 		systemctl enable --quiet --now trunkline || ! journalctl -u trunkline -n 10 --no-pager" || fail "$1 does not start. $(remedy "$1")"
 }
 
+# delegated ZONE fails if a name server of the parent zone does not delegate ZONE. It asks those servers directly, because resolvers
+# remember that a name was missing. A server that does not answer tells nothing, and so counts as delegating.
+delegated() {
+	local parent=$1 servers='' server answer
+	while [ -z "$servers" ] && [[ $parent == *.* ]]; do
+		parent=${parent#*.}
+		answer=$(dig +noall +answer +time=2 +tries=1 "$parent." NS) || return 0
+		servers=$(awk -v name="$parent." 'tolower($1) == name && $4 == "NS" { print $5 }' <<<"$answer")
+	done
+
+	for server in $servers; do
+		answer=$(dig +norecurse +noall +answer +authority +time=2 +tries=1 "@$server" "$1." NS) || continue
+		# A server that lacks the delegation answers with its own zone's SOA record, or with the CNAME record of a wildcard.
+		if awk '$4 == "SOA" || $4 == "CNAME" { denied = 1 } END { exit !denied }' <<<"$answer"; then
+			echo "$server does not delegate $1 yet"
+			return 1
+		fi
+	done
+}
+
+# await_delegation keeps the nodes from ordering certificates too early, because Let's Encrypt allows only five failures in an hour.
+await_delegation() {
+	local zone
+	zone=$("$TF" output -raw delegation 2>/dev/null | awk '$4 == "NS" && !found++ { sub(/\.$/, "", $1); print $1 }') || true
+	[ -n "$zone" ] && [ -z "${DELEGATED:-}" ] || return 0
+	if ! command -v dig >/dev/null; then
+		say "dig is missing, so the delegation of $zone is not checked"
+		return
+	fi
+	await "the delegation of $zone" delegated "$zone" ||
+		fail "no node was started. Add the records that '$TF output -raw delegation' prints to the parent zone, and try again"
+}
+
 init() {
 	local name settings
 	grep -qs '^trunkline-key ' "$1" || fail "$1 is not a key file: create one with 'trunkline keygen NAME -o FILE'"
 	for name in $names; do await_setup "$name"; done
 	if find_member ''; then fail "the cluster exists already: 'nodes.sh apply' adds nodes to it"; fi
+	await_delegation
 	settings=$(jq -r '"join: \(map(.address))\nbootstrap-expect: \(length)"' <<<"$machines")
 	for name in $names; do start "$name" "$settings\nkey-file: $data/cluster.key\n" "$(base64 <"$1")"; done
 	for name in $names; do await_ready "$name"; done

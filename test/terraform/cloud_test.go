@@ -136,7 +136,7 @@ func (c *cloud) handleRequest(r *http.Request, body map[string]object) (int, obj
 		c.setDown(location, true)
 	}
 	named := func(name string) object { return object{"id": name, "name": name} }
-	offered := map[string][]object{"images": {named("Debian 12")}, "networks": {named("Ext-Net")}, "flavors": {named("b3-8"), named("b3-16")}}
+	offered := map[string][]object{"images": {named("Debian 13")}, "networks": {named("Ext-Net")}, "flavors": {named("b3-8"), named("b3-16")}}
 	switch {
 	case location == c.down:
 		return http.StatusServiceUnavailable, object{"message": location + " is down"}

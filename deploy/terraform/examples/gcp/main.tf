@@ -87,7 +87,7 @@ resource "google_compute_instance" "trunkline" {
 
   boot_disk {
     initialize_params {
-      image = "debian-cloud/debian-12"
+      image = "debian-cloud/debian-13"
       type  = "pd-balanced"
       size  = 30
     }

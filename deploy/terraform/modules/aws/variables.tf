@@ -36,7 +36,7 @@ variable "routing" {
 variable "image" {
   description = "Name of an image of Debian or Ubuntu with cloud-init. The newest match is used."
   type        = string
-  default     = "debian-12-amd64-*"
+  default     = "debian-13-amd64-*"
 }
 
 variable "image_owner" {

@@ -13,7 +13,7 @@ variable "nodes" {
 variable "image" {
   description = "Name of an image of Debian or Ubuntu with cloud-init."
   type        = string
-  default     = "debian-12"
+  default     = "debian-13"
 }
 
 variable "ssh_keys" {

@@ -13,7 +13,7 @@ variable "nodes" {
 variable "image" {
   description = "Name of an image of Debian or Ubuntu with cloud-init."
   type        = string
-  default     = "Debian 12"
+  default     = "Debian 13"
 }
 
 variable "network" {
