@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -99,9 +100,20 @@ func (p Postgres) inspect(ctx context.Context) (state string, err error) {
 	if errors.Is(err, errReadOnly) {
 		return "", err
 	} else if len(rows) == 0 {
-		return "", fmt.Errorf("query the database: %w; make sure that it runs, and check the address and the credentials", err)
+		return "", fmt.Errorf("query the database: %w; %s", err, adviceFor(err))
 	}
 	return string(rows[0]), nil
+}
+
+// adviceFor names the likely fix for a database that cannot be queried.
+func adviceFor(err error) string {
+	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
+		return "the database's certificate is not trusted, so download your provider's CA certificate, and add sslrootcert=FILE to the URL"
+	}
+	if _, otherName := errors.AsType[x509.HostnameError](err); otherName {
+		return "use a host name that the database's certificate has"
+	}
+	return "make sure that it runs, and check the address and the credentials"
 }
 
 // Create implements [Bucket].

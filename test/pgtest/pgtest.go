@@ -91,6 +91,15 @@ func (s *Server) Restart(ctx context.Context, settings ...string) error {
 	return err
 }
 
+// RestartWithTLS is like Restart, and offers TLS with a certificate and its key in PEM.
+func (s *Server) RestartWithTLS(ctx context.Context, cert, key []byte) error {
+	file, err := s.writeFile("server.pem", string(cert)+string(key))
+	if err != nil {
+		return err
+	}
+	return s.Restart(ctx, "ssl=on", "ssl_cert_file="+file, "ssl_key_file="+file)
+}
+
 // StartBouncer starts PgBouncer in transaction mode, and returns a URL like [Server.URL]. The error wraps [exec.ErrNotFound] if
 // PgBouncer is not installed. Behind a version before 1.21, pgx needs "&default_query_exec_mode=exec".
 func (s *Server) StartBouncer(ctx context.Context) (url string, err error) {

@@ -209,11 +209,25 @@ async function queryNow(pool, text, values) {
 /** A refused connection to a name with several addresses has a code, but no message. @param {any} error */
 const reason = (error) => error?.message || error?.code || error;
 
+/** Names the likely fix for a database that cannot be queried. @param {any} error */
+function adviceFor(error) {
+  const code = String(error?.code);
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return "use a host name that the database's certificate has";
+  if (code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID") return "check the database's certificate and this machine's clock";
+
+  // Unlike psql, the driver pg verifies the certificate with sslmode=require too.
+  if (/CERT|SIGNATURE/.test(code)) {
+    return "the database's certificate is not trusted, so download your provider's CA certificate, and add sslrootcert=FILE to the URL";
+  }
+  if (/does not support SSL/.test(error?.message)) return "turn on TLS at the database, or set sslmode=disable in the URL";
+  return "make sure that it runs, and check the address and the credentials";
+}
+
 /** @param {PostgresPool} pool @param {ReturnType<typeof statements>} sql */
 async function prepare(pool, sql) {
   const inspect = () => query(pool, sql.inspect + ON_PRIMARY).then(([row]) => row.state, (cause) => {
     if (cause instanceof SetupError) throw cause;
-    throw new SetupError(`query the database: ${reason(cause)}; make sure that it runs, and check the address and the credentials`, { cause });
+    throw new SetupError(`query the database: ${reason(cause)}; ${adviceFor(cause)}`, { cause });
   });
   let state = await inspect(), createError;
   if (state === "missing") {
