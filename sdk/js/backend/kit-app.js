@@ -8,7 +8,7 @@ import { Journal, quote } from "./kit-journal.js";
 import { HOST, awaitNoTunnel, sharedNode } from "./kit-node.js";
 import { DECODERS, Player, Roster } from "./kit-player.js";
 import { PostWatch } from "./kit-posts.js";
-import { checkDate, checkTimersForStart } from "./kit-timers.js";
+import { checkDate, checkTimersForStart, mockTimersUndo } from "./kit-timers.js";
 import { appOf } from "./secret.js";
 import { issueToken } from "./token.js";
 /** @import { Room } from "./api.js" */
@@ -74,9 +74,12 @@ function closeAfterTest(t, started) {
     t.onTestFailed(() => journal && console.error(journal.transcript()));
     return;
   }
+
+  const undoMockTimers = mockTimersUndo(t);
   t.after(async () => {
     let passed = false;
     try {
+      await undoMockTimers();
       await close();
       passed = t.passed === true;
     } finally {

@@ -83,6 +83,19 @@ export async function checkTimersForStart() {
   await checkTimers([...ESSENTIAL, "setInterval"]);
 }
 
+/**
+ * Returns a function that turns off those mock timers of node:test that were turned on after this call. They cannot clear the real
+ * timers of a backend, which would keep the process alive. Other runners end their processes themselves.
+ * @param {object} t the test's context
+ */
+export function mockTimersUndo(t) {
+  const before = [clearTimeout, clearInterval];
+  return async () => {
+    if (before[0] === clearTimeout && before[1] === clearInterval) return;
+    for (const { mock } of [/** @type {typeof import("node:test")} */ (t), await import("node:test")]) mock?.timers?.reset();
+  };
+}
+
 /** Throws if a node would refuse a new token because Date is faked. @param {number} lifetime the token's, in seconds */
 export function checkDate(lifetime) {
   const ahead = (Date.now() - realNow()) / 1000;

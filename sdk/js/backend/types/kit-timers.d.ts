@@ -20,5 +20,11 @@ export declare class FakeTimersError extends Error {
 export declare function checkTimers(names: string[]): Promise<void>;
 /** Throws unless a backend can start. It also needs setInterval then, for the heartbeats that renew its lease. */
 export declare function checkTimersForStart(): Promise<void>;
+/**
+ * Returns a function that turns off those mock timers of node:test that were turned on after this call. They cannot clear the real
+ * timers of a backend, which would keep the process alive. Other runners end their processes themselves.
+ * @param {object} t the test's context
+ */
+export declare function mockTimersUndo(t: object): () => Promise<void>;
 /** Throws if a node would refuse a new token because Date is faked. @param {number} lifetime the token's, in seconds */
 export declare function checkDate(lifetime: number): void;

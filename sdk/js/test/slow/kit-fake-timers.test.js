@@ -73,3 +73,19 @@ for (const [runner, { args, head }] of Object.entries(RUNNERS)) {
     assert.match(output, /pass 7|7 passed/);
   });
 }
+
+for (const mock of ["t.mock", "mock"]) {
+  test(`the process ends although a test leaves the timers of ${mock} on`, { timeout: 60_000 }, async (t) => {
+    const { status, output } = await new Project(t, { "timers.test.js": `
+      import { mock, test } from "node:test";
+      import { startApp } from "@trunkline/backend/testing";
+      ${SHARED}
+      test("installed between two steps", async (t) => {
+        const app = await startApp(t, { ...handlers, alarm() {} }, OPTIONS), ann = await play(app);
+        await app.do("table", (room) => room.setAlarm(Date.now() + 3_600_000));
+        ${mock}.timers.enable();
+        await assert.rejects(ann.send("point"), /fake timers have stopped setImmediate/);
+      });` }).run(["--test"]);
+    assert.equal(status, 0, output);
+  });
+}
