@@ -32,8 +32,14 @@ const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
  * @returns {App}
  */
 export function locate({ nodes, app } = {}) {
-  const origin = globalThis.location?.origin ?? "http://localhost:8080", given = nodes || "/";
-  return { nodes: typeof given === "string" && given.startsWith("/") ? origin + given : given, app: app || DEFAULT_APP };
+  return { nodes: Array.isArray(nodes) ? nodes : wholeURL(nodes?.trim() || "/"), app: app?.trim() || DEFAULT_APP };
+}
+
+/** A browser would take a host name without a scheme for a path, so that is refused. @param {string} node */
+function wholeURL(node) {
+  if (/^\/(?!\/)/.test(node)) return (globalThis.location?.origin ?? "http://localhost:8080") + node;
+  if (/^https?:\/\/./.test(node)) return node;
+  throw new TypeError(`the node "${node}" must begin with http:// or https://`);
 }
 
 /**

@@ -6,6 +6,8 @@ import { handlersOf } from "./handlers.js";
 
 /** What `trunkline dev` offers, and where its backends keep their rooms. */
 const DEV_NODE = "localhost:7147", DEV_SECRET = "dev-secret", DEV_STORE = ".trunkline/rooms";
+/** The tunnel port of a node on this machine, which needs no TLS. */
+const LOCAL_PORT = /^\s*(localhost|127(\.\d+){3}|\[::1\]):\d+\s*$/i;
 const RELEASE_AFTER_MS = 30_000;
 
 /**
@@ -23,13 +25,13 @@ export function serve(rooms, options = {}) {
 
 /** @param {Partial<Options>} options @returns {Options} */
 function complete(options) {
-  const given = options.nodes ?? variable("NODE_URL"), nodes = given ?? DEV_NODE;
+  const given = options.nodes ?? variable("NODE_URL")?.split(",").filter((node) => node.trim()), nodes = given ?? DEV_NODE;
   const secret = options.secret ?? variable("APP_SECRET") ?? (given ? undefined : DEV_SECRET);
   if (!secret) throw new TypeError("missing secret: set APP_SECRET to the secret of your app");
   return {
     releaseAfter: Math.max(RELEASE_AFTER_MS, 2 * (options.rejoinWait ?? 0)),
     name: variable("BACKEND_NAME"),
-    plain: [nodes].flat().every((node) => node.startsWith("localhost:")), // the tunnel port of a node on this machine needs no TLS
+    plain: [nodes].flat().every((node) => LOCAL_PORT.test(node)),
     ...options,
     nodes,
     secret,

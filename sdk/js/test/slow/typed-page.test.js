@@ -83,6 +83,10 @@ test("a page finds its game on its own host", (t) => {
   t.after(() => delete globalThis.location);
   assert.deepEqual([locate({ nodes: undefined }).nodes, locate({ nodes: "/node" }).nodes], ["https://game.example.com/", "https://game.example.com/node"]);
   assert.deepEqual(locate({ nodes: ["https://eu.example.com"], app: "id" }), { nodes: ["https://eu.example.com"], app: "id" });
+  assert.equal(locate({ nodes: " https://eu.example.com\r\n" }).nodes, "https://eu.example.com");
+  for (const nodes of ["edge.example.com", "//edge.example.com", "edge.example.com:443", "wss://edge.example.com"]) {
+    assert.throws(() => locate({ nodes }), /must begin with http:\/\/ or https:\/\//);
+  }
 });
 
 test("a page whose session has expired gets the whole view again, and its waiting call runs once", async (t) => {
@@ -170,6 +174,16 @@ test("under StrictMode, the hook joins once, renders each change, follows its ID
 test("a backend for a node of its own needs a secret and a store", () => {
   assert.throws(() => serve({}, { nodes: "https://game.example.com" }), /set APP_SECRET/);
   assert.throws(() => serve({}, { nodes: "https://game.example.com", secret: "secret" }), /set STORE_DIR/);
+});
+
+test("NODE_URL may list tunnel ports on loopback, which need no TLS", async (t) => {
+  const [, port] = node.tunnel.split(":"), signals = t.mock.method(process, "once", () => process);
+  process.env.NODE_URL = `${node.tunnel}, [::1]:${port},`;
+  t.after(() => delete process.env.NODE_URL);
+  const backend = serve({ counter: Counter }, { secret: "a secret for NODE_URL", store: memoryBucket() });
+  signals.mock.restore();
+  t.after(() => backend.close());
+  await backend.ready;
 });
 
 test("the trading example passes its test, and is played on a backend that SIGTERM stops", async (t) => {
