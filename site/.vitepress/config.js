@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { slug } from "github-slugger";
 import { defineConfig } from "vitepress";
+import { writeForModels } from "./llms.js";
 import { languageTabs, literalCode, repositoryLinks } from "./markdown.js";
 import { REPOSITORY, ROOT } from "./repository.js";
 import { readSidebar } from "./sidebar.js";
@@ -38,6 +39,7 @@ export default defineConfig({
   rewrites: { "README.md": "index.md" },
   ignoreDeadLinks: "localhostLinks",
   metaChunk: true,
+  buildEnd: ({ outDir }) => writeForModels(outDir),
   markdown: {
     anchor: { slugify: (heading) => slug(heading) },
     attrs: { disable: true }, // GitHub shows text in braces as it is
