@@ -9,6 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/declared"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Config holds the settings of a node. The flags, environment variables, YAML keys and the tables in docs/reference/configuration.md
@@ -77,6 +79,15 @@ type Config struct {
 	LoginRetention    Duration `help:"Time to keep a stored user identity after the user's last login, at least 1h." placeholder:"TIME" default:"365d" zero:"default" group:"Apps and tokens"`
 	NicknameRetention Duration `help:"Shorter time to keep the identity of a nickname login, at least 1h. With 0, --login-retention applies." placeholder:"TIME" default:"0" group:"Apps and tokens"`
 
+	DeclareApp           string `help:"Name of an app that the node creates at its start, unless the app exists or was deleted. Its secret comes from --declare-app-secret-file or the variable TRUNKLINE_DECLARE_APP_SECRET." placeholder:"NAME" group:"Apps and tokens"`
+	DeclareAppID         string `name:"declare-app-id" help:"ID of the declared app, or 'dev' for the ID that 'trunkline dev' uses. Default: the SHA-256 hash of the app secret." placeholder:"ID" group:"Apps and tokens"`
+	DeclareAppSecretFile string `help:"File (mode 0600) with the secret of the declared app, of at least 22 characters." placeholder:"FILE" group:"Apps and tokens"`
+
+	// DeclareAppSecret is the alternative to DeclareAppSecretFile. It has no flag, which other users would see in the process list.
+	DeclareAppSecret wire.Secret `kong:"-"`
+
+	declaredApp *declared.App // made by LoadFiles; nil without DeclareApp
+
 	IssuerHosts []string `help:"Hosts of identity providers that the node may contact over plain HTTP or at private IP addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
 	MaxMessage           Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence. Default: 1MiB, or 15MiB from a plain WebSocket to a server behind an agent." placeholder:"SIZE" zero:"invalid" group:"Limits"`
@@ -127,6 +138,9 @@ func (s *Config) LoadFiles() (err error) {
 		if _, err := ReadSecret("--admin-token-file", s.AdminTokenFile); err != nil {
 			return err
 		}
+	}
+	if s.declaredApp, err = s.loadDeclaredApp(); err != nil {
+		return err
 	}
 	if _, err := s.readOTLPHeader(); err != nil {
 		return err

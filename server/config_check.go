@@ -36,7 +36,7 @@ var hostNamePattern = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 // Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and BufferMemory to
 // its share of the memory, and puts NodeID, Region and ACMEDomain in lower case.
 func (s *Config) Check() error {
-	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkTimes(), s.checkIssuerHosts(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkAdminSocket(), s.checkOTLP())
+	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkTimes(), s.checkIssuerHosts(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkAdminSocket(), s.checkOTLP(), s.checkDeclaredApp())
 }
 
 // CheckServe calls Check, and also requires the certificate and data directory that [Serve] needs.

@@ -61,6 +61,8 @@ type node struct {
 	otlp     *otlp.Exporter // nil without --otlp-endpoint
 
 	joined atomic.Pointer[dataPlane] // nil until initAfterJoin has succeeded
+
+	awaitsApp atomic.Bool // set while the start has yet to create the app of --declare-app
 }
 
 // checkReady returns nil if the node accepts new clients and backends, and the reason otherwise.
@@ -69,7 +71,7 @@ func (n *node) checkReady() error {
 		return err
 	}
 	p := n.joined.Load()
-	if p == nil {
+	if p == nil || n.awaitsApp.Load() {
 		return adminapi.ErrStarting
 	}
 	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
@@ -102,6 +104,7 @@ func (n *node) start(ctx context.Context) error {
 	run.start(ctx, "webhooks", n.webhooks.Run)
 	n.webhooks.Refresh(ctx)
 	run.start(ctx, "replication", n.spread.Run) // stops after the components that write records
+	n.awaitsApp.Store(n.cfg.declaredApp != nil)
 	p, err := n.initAfterJoin()
 	if err != nil {
 		return err
@@ -112,6 +115,13 @@ func (n *node) start(ctx context.Context) error {
 	}
 	if err := n.hooks.Joined(ctx); err != nil {
 		return err
+	}
+	// The declared app exists before the node accepts anybody, so its first backend and client are not refused.
+	if app := n.cfg.declaredApp; app != nil {
+		if err := app.Ensure(ctx, n.cluster, n.api.CreateApp, n.log); err != nil {
+			return fmt.Errorf("create the app of --declare-app: %w", err)
+		}
+		n.awaitsApp.Store(false)
 	}
 	run.start(ctx, "logins", n.logins.Run)
 	run.start(ctx, "replication peers", func(ctx context.Context) error { return mesh.Replicate(ctx, n.cluster, n.spread, n.logins) })

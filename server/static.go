@@ -28,6 +28,7 @@ func (s *Config) checkStatic() error {
 		{"--key-file", []string{s.KeyFile}},
 		{"--tls-key", s.TLSKey},
 		{"--admin-token-file", []string{s.AdminTokenFile}},
+		{"--declare-app-secret-file", []string{s.DeclareAppSecretFile}},
 		{"--otlp-headers-file", []string{s.OTLPHeadersFile}},
 	} {
 		for _, path := range private.paths {

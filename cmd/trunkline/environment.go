@@ -8,9 +8,16 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const envPrefix = "TRUNKLINE_"
+
+// declaredSecretName is the name that the flag for server.DeclareAppSecretVariable would have.
+const declaredSecretName = "declare-app-secret"
 
 func envName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
@@ -25,6 +32,11 @@ func parseEnviron(list []string) map[string]string {
 		}
 	}
 	return out
+}
+
+// declaredSecret returns the secret of --declare-app from its variable, which is the only setting without a flag.
+func (w *cli) declaredSecret() wire.Secret {
+	return wire.Secret(usertext.Trim(w.env[server.DeclareAppSecretVariable]))
 }
 
 // assignVariables assigns environment variables to node settings and admin connection flags. Other flags get none, so that a
@@ -54,7 +66,7 @@ func (s *flagResolver) fullFlagHelp(value *kong.Value) string {
 
 // warnUnknownVariables prints a warning for each unknown TRUNKLINE_ variable and suggests the closest known name.
 func (s *flagResolver) warnUnknownVariables(out io.Writer) {
-	var flags []string
+	flags := []string{declaredSecretName}
 	for flag := range s.variables {
 		flags = append(flags, flag.Name)
 	}

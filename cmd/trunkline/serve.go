@@ -19,6 +19,7 @@ type serveCommand struct{ server.Config }
 
 func (c *serveCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	w.running = valuesOf(k) // before CheckServe changes them
+	c.DeclareAppSecret = w.declaredSecret()
 	if err := c.CheckServe(); err != nil {
 		return usageError{err}
 	}
@@ -47,6 +48,7 @@ func (*devCommand) Help() string {
 }
 
 func (c *devCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
+	c.DeclareAppSecret = w.declaredSecret()
 	if err := c.Check(); err != nil {
 		return usageError{err}
 	}
@@ -115,6 +117,7 @@ type configCheckCommand struct {
 }
 
 func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) error {
+	c.DeclareAppSecret = w.declaredSecret()
 	check := c.Check
 	if c.For == "serve" {
 		check = c.CheckServe

@@ -15,8 +15,8 @@ import (
 
 const (
 	maxNameLength = 128
-	// minSecretLength is the number of base64 characters needed to encode 128 bits.
-	minSecretLength = 22
+	// MinSecretLength is the number of base64 characters needed to encode 128 bits.
+	MinSecretLength = 22
 	// maxSecretLength is the length in bytes of the longest secret that a backend can register with.
 	maxSecretLength = 1024
 	// maxBodyLimit is the largest size that the command line accepts.
@@ -37,8 +37,8 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 	switch {
 	case len(secret) > maxSecretLength:
 		return fmt.Errorf("app secret must be at most %d bytes, got %d", maxSecretLength, len(secret))
-	case len(secret) < minSecretLength && !allowWeak:
-		return fmt.Errorf("app secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", minSecretLength)
+	case len(secret) < MinSecretLength && !allowWeak:
+		return fmt.Errorf("app secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", MinSecretLength)
 	case inUse && owner != app:
 		return fmt.Errorf("%w: secret is in use by app %s; choose another secret", ErrInUse, owner)
 	}

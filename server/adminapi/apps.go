@@ -3,6 +3,7 @@ package adminapi
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -133,7 +134,17 @@ func secretOrGenerated(given string) (secret, generated string) {
 	return cmp.Or(given, generated), generated
 }
 
+// CreateApp does what POST /v1/apps does. Call it after Join.
+func (a *API) CreateApp(ctx context.Context, req admin.CreateAppRequest) error {
+	_, err := a.apps.createApp(ctx, req)
+	return err
+}
+
 func (h *appHandler) create(r *http.Request, req admin.CreateAppRequest) (any, error) {
+	return h.createApp(r.Context(), req)
+}
+
+func (h *appHandler) createApp(ctx context.Context, req admin.CreateAppRequest) (any, error) {
 	req.Settings.PinnedLogin = compactJSON(req.Settings.PinnedLogin)
 	text, generated := secretOrGenerated(req.Secret)
 	id, err := parseHexID("app ID", cmp.Or(req.AppID, wire.AppIDOf(text).String()))
@@ -149,10 +160,10 @@ func (h *appHandler) create(r *http.Request, req admin.CreateAppRequest) (any, e
 	if _, ok := h.cluster.Table().App(id); ok && id != secret.Hash {
 		return nil, apiError(placement.ErrAppExists)
 	}
-	if err := deleteUnusedWebhooks(r.Context(), h.cluster); err != nil {
+	if err := deleteUnusedWebhooks(ctx, h.cluster); err != nil {
 		return nil, appChangeError(err)
 	}
-	err = h.cluster.PutApp(r.Context(), id, secret, settings)
+	err = h.cluster.PutApp(ctx, id, secret, settings)
 	app := h.describe(placement.App{ID: id, Listed: true, Secrets: []placement.Secret{secret}, Settings: settings})
 	return admin.Created{Result: admin.CreatedApp{App: app, Secret: generated}}, appChangeError(err)
 }
