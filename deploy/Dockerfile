@@ -26,7 +26,7 @@ ARG TARGETARCH
 RUN GOOS=linux GOARCH=$TARGETARCH make build BIN=/linux_$TARGETARCH
 
 # The base image has CA certificates, time zones and the user nonroot (65532). It has no shell.
-FROM gcr.io/distroless/static-debian12:nonroot AS base
+FROM gcr.io/distroless/static-debian13:nonroot AS base
 
 FROM base
 ARG TARGETARCH
