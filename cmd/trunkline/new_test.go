@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -69,6 +70,29 @@ func TestNewWritesTheChosenTemplateWithTheSharedFiles(t *testing.T) {
 				t.Error(err)
 			}
 		}
+	}
+}
+
+func TestNewGivesEachProjectItsOwnSecrets(t *testing.T) {
+	secrets := map[string]bool{}
+	for range 2 {
+		dir, term := t.TempDir(), newTestCLI("")
+		if runCLI(t, term, "new", "--install-with", "npm", dir) != exitOK {
+			t.Fatal(term.err.String())
+		}
+
+		file := contentOf(t, filepath.Join(dir, ".env"))
+		for _, match := range regexp.MustCompile(`(?m)^(?:APP_SECRET|POSTGRES_PASSWORD)=(\w{22,})$`).FindAllStringSubmatch(file, -1) {
+			secrets[match[1]] = true
+		}
+		for _, name := range []string{".gitignore", ".dockerignore"} {
+			if !strings.Contains(contentOf(t, filepath.Join(dir, name)), "\n*.env\n") {
+				t.Errorf("%s does not exclude .env", name)
+			}
+		}
+	}
+	if len(secrets) != 4 {
+		t.Errorf("two projects have %d different secrets, want 4", len(secrets))
 	}
 }
 

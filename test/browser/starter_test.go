@@ -27,10 +27,11 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project := newStarter(t)
 	project.run("npm", "install", "--prefer-offline", "--no-audit", "--no-fund")
 	project.run("npm", "test")
-	project.run("npm", "run", "build") // also the type check of the template
+	project.replace("server/game.ts", "TURN_MS = 30_000", "TURN_MS = 600_000") // a slow machine must not lose on time
+	project.run("npm", "run", "build")                                         // also the type check of the template
 	project.checkRooms()
 	project.checkCloneWithoutProgram()
-	project.replace("server/game.ts", "TURN_MS = 30_000", "TURN_MS = 600_000") // a slow machine must not lose on time
+	t.Run("compose", func(t *testing.T) { checkCompose(t, project.dir) })
 	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev", "--", "--port", "0"), nil)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
 	ann, bob := browser.OpenStarter(t, url), browser.OpenStarter(t, url)

@@ -3,6 +3,7 @@
 package starter
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -36,12 +37,15 @@ func Write(dir string, template Template, manager Manager) error {
 		err = addPackages(dir, manager)
 	}
 	if err == nil {
+		err = writeSecrets(dir)
+	}
+	if err == nil {
 		err = appendGitignore(dir, shared)
 	}
 	if err != nil {
 		sharedNames, _ := fs.Glob(withoutGitignore{shared}, "*")
 		ownNames, _ := fs.Glob(own, "*")
-		for _, name := range slices.Concat(sharedNames, ownNames, []string{"vendor", pnpmSettingsFile}) {
+		for _, name := range slices.Concat(sharedNames, ownNames, []string{"vendor", pnpmSettingsFile, secretsFile}) {
 			_ = os.RemoveAll(filepath.Join(dir, name))
 		}
 		return fmt.Errorf("create project: %w", err)
@@ -54,6 +58,15 @@ func addPackages(dir string, manager Manager) error {
 		return os.CopyFS(filepath.Join(dir, "vendor"), js.Packages)
 	}
 	return dependOnRegistry(dir, manager)
+}
+
+// secretsFile is where Compose looks for the variables of compose.yaml.
+const secretsFile = ".env"
+
+// writeSecrets gives the project random secrets, so that no known one can reach a public host.
+func writeSecrets(dir string) error {
+	const format = "# The secrets of compose.yaml. Keep them out of git.\nAPP_SECRET=%s\nPOSTGRES_PASSWORD=%s\n"
+	return os.WriteFile(filepath.Join(dir, secretsFile), fmt.Appendf(nil, format, rand.Text(), rand.Text()), 0o600)
 }
 
 func checkEmpty(dir string) error {
