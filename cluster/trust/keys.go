@@ -53,7 +53,12 @@ func LoadKeys(path string) (*Keys, error) {
 }
 
 func loadKeyring(path string) (*keyring, error) {
-	data, err := osfile.ReadPrivate(path, maxKeyFileSize)
+	read := osfile.ReadPrivate // it refuses a symbolic link, which a change of the keys would replace
+	if osfile.IsMountedSecret(path) {
+		read = osfile.ReadSecret
+	}
+
+	data, err := read(path, maxKeyFileSize)
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
@@ -235,7 +240,12 @@ func (k *Keys) writeFile(old, next *keyring) error {
 	if string(onDisk.encode()) == string(text) {
 		return nil
 	}
-	return osfile.WritePrivate(k.path, text)
+
+	err = osfile.WritePrivate(k.path, text)
+	if err != nil && osfile.IsMountedSecret(k.path) {
+		return fmt.Errorf("%w; copy this mounted secret to the data directory, and start the node with the copy as --key-file", err)
+	}
+	return err
 }
 
 // Format implements fmt.Formatter. It prints only the cluster's name, so that the secrets cannot leak into logs.

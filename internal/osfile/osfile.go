@@ -1,6 +1,7 @@
 // Package osfile reads, writes and locks private files, and hides the differences between operating systems.
 //
-// OpenPrivate and ReadPrivate reject symbolic links and files that other users can access. The package starts no goroutines.
+// OpenPrivate and ReadPrivate reject symbolic links and files that other users can access. ReadSecret also takes the secrets that a
+// container has mounted. The package starts no goroutines.
 //
 // Only the Unix version is tested. On Windows a file inherits the permissions of its directory.
 package osfile
@@ -46,10 +47,24 @@ func ReadPrivate(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return readAndClose(f, limit)
+}
+
+// ReadSecret is like ReadPrivate for a secret that an operator has provided. It follows symbolic links, and also takes a file for
+// which IsMountedSecret holds.
+func ReadSecret(path string, limit int64) ([]byte, error) {
+	f, err := openSecret(path)
+	if err != nil {
+		return nil, err
+	}
+	return readAndClose(f, limit)
+}
+
+func readAndClose(f *os.File, limit int64) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if int64(len(b)) > limit {
-		return nil, fmt.Errorf("%s is larger than %d bytes; check that it is the right file", path, limit)
+		return nil, fmt.Errorf("%s is larger than %d bytes; check that it is the right file", f.Name(), limit)
 	}
 	return b, err
 }

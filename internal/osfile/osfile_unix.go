@@ -40,15 +40,15 @@ func SyncDir(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// IsMountedSecret reports whether root owns the file, and lets only the primary group of this unprivileged process read it.
+// isSharedByRoot reports whether root owns the file, and lets only the primary group of this unprivileged process read it.
 // Kubernetes mounts secrets that way, and cannot give them another owner. The group may also be root's, because the
 // access list by which systemd passes a credential shows as that group's permission.
-func IsMountedSecret(info fs.FileInfo) bool {
+func isSharedByRoot(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
-	return ok && isMountedSecret(info.Mode(), int(stat.Uid), int(stat.Gid), os.Geteuid(), os.Getegid())
+	return ok && onlyGroupReads(info.Mode(), int(stat.Uid), int(stat.Gid), os.Geteuid(), os.Getegid())
 }
 
-func isMountedSecret(mode fs.FileMode, owner, group, processUser, processGroup int) bool {
+func onlyGroupReads(mode fs.FileMode, owner, group, processUser, processGroup int) bool {
 	return owner == 0 && processUser != 0 && (group == processGroup || group == 0) && mode.Perm()&0o237 == 0
 }
 

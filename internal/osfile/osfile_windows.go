@@ -33,8 +33,8 @@ func Unlock(*os.File) {}
 // SyncDir does nothing: Windows cannot sync a directory.
 func SyncDir(string) error { return nil }
 
-// IsMountedSecret always returns false, because Windows has no permission bits.
-func IsMountedSecret(fs.FileInfo) bool { return false }
+// isSharedByRoot always returns false, because Windows has no permission bits.
+func isSharedByRoot(fs.FileInfo) bool { return false }
 
 // Owner always returns false, because Windows has no numeric IDs of users.
 func Owner(fs.FileInfo) (user, group int, ok bool) { return 0, 0, false }

@@ -24,7 +24,7 @@ func TestOnlyRootCanShareASecretWithTheGroup(t *testing.T) {
 		{0o440, 0, 100, node, false},
 		{0o440, 0, node, 0, false},
 	} {
-		if got := isMountedSecret(c.mode, c.owner, c.group, c.user, node); got != c.want {
+		if got := onlyGroupReads(c.mode, c.owner, c.group, c.user, node); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

@@ -2,8 +2,6 @@ package usertext
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"strings"
 	"unicode/utf8"
 
@@ -24,30 +22,14 @@ type Secret struct {
 	Bytes string
 }
 
-// ReadSecret reads a file with a secret. It rejects files that are empty or accessible to other users. If only the decoding
-// fails, the result has Raw.
+// ReadSecret reads a file with a secret. It rejects files that are empty, or accessible to other users without being a container's
+// secret. If only the decoding fails, the result has Raw.
 func ReadSecret(path string) (Secret, error) {
-	f, err := os.Open(path)
+	data, err := osfile.ReadSecret(path, maxSecretFileBytes)
 	if err != nil {
 		return Secret{}, err
 	}
-	defer func() { _ = f.Close() }()
-	// Stat the open file and not the path, which could refer to a different file by now.
-	switch info, err := f.Stat(); {
-	case err != nil:
-		return Secret{}, err
-	case !info.Mode().IsRegular():
-		return Secret{}, fmt.Errorf("%s is not a regular file; check the path", path)
-	case !osfile.IsPrivate(info.Mode()) && !osfile.IsMountedSecret(info):
-		return Secret{}, fmt.Errorf("file is accessible to other users (mode %04o); run 'chmod 600 %s'", info.Mode().Perm(), path)
-	}
-	data, err := io.ReadAll(io.LimitReader(f, maxSecretFileBytes+1))
-	if err != nil {
-		return Secret{}, err
-	}
-	if len(data) > maxSecretFileBytes {
-		return Secret{}, fmt.Errorf("%s is larger than %d bytes; check the path", path, maxSecretFileBytes)
-	}
+
 	text, err := Clean(data)
 	s := Secret{Text: Trim(text), Raw: strings.TrimSpace(string(data)), Bytes: string(data)}
 	if !utf8.ValidString(text) && !strings.HasPrefix(s.Raw, bom) { // random bytes resemble line ends only by chance
