@@ -69,6 +69,9 @@ func checkOrphansInTheGroup(t *testing.T, lack string) {
 	tree, out := start(t, shell(`"$0" "$@"; :`, "slow to save"))
 	out.awaitReady()
 	tree.Stop(time.Minute)
+	if tree.isKilled.Load() {
+		t.Error("the stop has waited for processes that had ended")
+	}
 	if got := out.rest(); got != "saved\n" {
 		t.Errorf("a server behind a script wrote %q", got)
 	}
@@ -93,8 +96,9 @@ func TestProgramsRunWithoutASubreaper(t *testing.T) {
 	}
 }
 
+// The copy is PID 1 and collects no orphans, like the first process of a container without an init.
 func TestProgramsRunWithoutProc(t *testing.T) {
-	if !runsInCopy(t, &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}) {
+	if !runsInCopy(t, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}) {
 		return
 	}
 	if err := unix.Mount("none", "/proc", "tmpfs", 0, ""); err != nil {
@@ -104,6 +108,9 @@ func TestProgramsRunWithoutProc(t *testing.T) {
 	if CanMeasure() {
 		t.Error("memory seems measurable")
 	}
+
+	tree, _ := start(t, program("quitter")) // its daemon has left the group, so the supervisor must not wait for it
+	<-tree.Done()
 }
 
 func TestPID1ReapsOrphansAndLeavesTheStatusesOfSupervisors(t *testing.T) {

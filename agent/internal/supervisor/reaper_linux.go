@@ -60,8 +60,13 @@ func supervise() (err error) {
 	if err := gob.NewDecoder(os.Stdin).Decode(&p); err != nil {
 		return fmt.Errorf("read the command: %w", err)
 	}
-	r.adopts = hasProc() && unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil // it finds the adopted only in /proc
-	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0)                        // otherwise ps shows "exe"
+
+	// Without /proc, the supervisor cannot find the orphans that it has adopted. It must still collect them, because a container's
+	// first process may not, and a zombie stays a member of the program's group.
+	subreaperErr := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+	r.adopts = subreaperErr == nil && hasProc()
+
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	restoreOOMScore, scoreErr := raiseOOMScore()
 	started := startReport{IsSubreaper: r.adopts, HasOOMScore: scoreErr == nil}
 	if p.Path == "" { // a trial
@@ -141,13 +146,13 @@ func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	}
 }
 
-// reap collects the children that have exited, and reports whether any remain.
+// reap collects the children that have exited, and reports whether any remain that this process can find.
 func (r *reaper) reap() bool {
 	for {
 		var status unix.WaitStatus
 		pid, err := unix.Wait4(-1, &status, unix.WNOHANG|unix.WALL, nil)
 		if pid <= 0 {
-			return !errors.Is(err, unix.ECHILD)
+			return !errors.Is(err, unix.ECHILD) && (r.adopts || !r.hasExited)
 		}
 		if pid != r.program || r.hasExited {
 			continue
