@@ -56,7 +56,7 @@ func newPerRoom(cfg Config) (*perRoom, error) {
 	process := cfg.Process.withDefaults()
 	env := &matchEnv{
 		cfg: process, serverURL: cfg.ServerURL, hostname: u.Hostname(), hangWait: cfg.HangWait, log: cfg.Backend.Log,
-		template: programTemplate{command: process.Command, env: inheritedEnvironment(os.Environ(), secret)},
+		template: programTemplate{command: process.Command, env: inheritedEnvironment(os.Environ(), secret), stdinOpen: process.StdinOpen},
 		limits:   newRoomLimits(process), slots: semaphore.NewWeighted(int64(process.MaxRooms)),
 	}
 	return &perRoom{

@@ -61,6 +61,9 @@ type ProcessConfig struct {
 	// ReportOutput lets the last lines of a process that has failed through to the node, which shows them to all who may look at the
 	// room in its admin API. By default they stay in the agent's log, because they may hold game data.
 	ReportOutput bool
+	// StdinOpen gives each process a standard input that stays open and silent, for a server that reads commands from its console. By
+	// default, the input ends at once.
+	StdinOpen bool
 }
 
 // Supervise must be the first call in the main function, or in TestMain, of a program that uses a [ProcessConfig]. On Linux, the agent

@@ -36,8 +36,9 @@ func inheritedEnvironment(environ []string, secret string) []string {
 
 // programTemplate is what the processes of all rooms have in common.
 type programTemplate struct {
-	command []string
-	env     []string
+	command   []string
+	env       []string
+	stdinOpen bool
 }
 
 // fill returns the program for one start.
@@ -52,6 +53,7 @@ func (t programTemplate) fill(room *sdk.Room, port string, files processFiles) (
 		p.Args = append(p.Args, placeholders.Replace(arg))
 	}
 	p.TempDir = files.dir
+	p.StdinOpen = t.stdinOpen
 	p.Env = slices.Concat(t.env, []string{
 		"PORT=" + port,
 		"TRUNKLINE_ROOM=" + strings.ReplaceAll(room.Name(), "\x00", "\uFFFD"),

@@ -150,7 +150,8 @@ func (r *processRun) stop(wasReady bool) error {
 		r.tree.Stop(0)
 		return cause
 	case !wasReady && r.tree.Err() == nil:
-		return endedBy(wire.ProcessExited, errors.New("it exited with status 0 before it listened; it must stay in the foreground"))
+		return endedBy(wire.ProcessExited, errors.New("it exited with status 0 before it listened; it must stay in the foreground, "+
+			"and needs --stdin-open if it reads its console"))
 	}
 	return r.tree.Err()
 }

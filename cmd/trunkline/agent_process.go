@@ -26,6 +26,7 @@ type processFlags struct {
 	StopTimeout        server.Duration `group:"One process for each room" help:"Time between SIGTERM and SIGKILL for a process." placeholder:"TIME" default:"10s" zero:"invalid"`
 	RoomMemory         server.Size     `group:"One process for each room" help:"Measured memory of a process and its descendants above which they are killed. Linux only. Default: no limit." placeholder:"SIZE" zero:"invalid"`
 	ReportOutput       bool            `group:"One process for each room" help:"Last lines of a failed process in 'rooms why' and the console. They may hold game data, so by default only the agent's log has them."`
+	StdinOpen          bool            `group:"One process for each room" help:"Whether a process's standard input stays open, for a server that reads commands from its console. By default, the input ends at once."`
 }
 
 // configureProcesses sets cfg.Process if there is a command, and otherwise rejects what would need one.
@@ -53,7 +54,7 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 	cfg.Process = &agent.ProcessConfig{
 		Command: c.Command, MaxRooms: c.MaxRooms, MaxRoomsPerUser: c.MaxRoomsPerUser, MaxRoomsPerAddress: c.MaxRoomsPerAddress,
 		StartTimeout: c.StartTimeout.Duration(), Idle: c.Idle.Duration(), StopTimeout: c.StopTimeout.Duration(),
-		ReadyPath: c.ReadyPath, ReportOutput: c.ReportOutput, RoomMemory: int64(c.RoomMemory),
+		ReadyPath: c.ReadyPath, ReportOutput: c.ReportOutput, RoomMemory: int64(c.RoomMemory), StdinOpen: c.StdinOpen,
 	}
 	if slices.Contains(given, "starts-per-minute") {
 		cfg.Process.StartsPerMinute = c.StartsPerMinute

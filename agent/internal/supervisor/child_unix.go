@@ -16,6 +16,11 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	cmd.Path = p.Path
 	cmd.Args = p.Args
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if p.StdinOpen {
+		if _, err := cmd.StdinPipe(); err != nil { // cmd keeps the pipe open until Wait
+			return nil, err
+		}
+	}
 	return &child{cmd}, cmd.Start()
 }
 

@@ -13,6 +13,11 @@ func takeOver() {}
 func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	cmd.Path = p.Path
 	cmd.Args = p.Args
+	if p.StdinOpen {
+		if _, err := cmd.StdinPipe(); err != nil { // cmd keeps the pipe open until Wait
+			return nil, err
+		}
+	}
 	return &child{cmd}, cmd.Start()
 }
 

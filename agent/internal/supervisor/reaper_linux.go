@@ -72,7 +72,12 @@ func supervise() (err error) {
 	if p.Path == "" { // a trial
 		return reports.Encode(started)
 	}
-	r.program, err = startProgram(p)
+	input, err := openInput(p.StdinOpen)
+	if err != nil {
+		return fmt.Errorf("open the standard input of %s: %w", p.Path, err)
+	}
+	r.program, err = startProgram(p, input)
+	_ = unix.Close(input)
 	if err != nil {
 		return fmt.Errorf("run %s: %w", p.Path, err)
 	}
@@ -93,14 +98,20 @@ func supervise() (err error) {
 	return nil
 }
 
-func startProgram(p Program) (pid int, err error) {
-	null, err := os.Open(os.DevNull)
-	if err != nil {
-		return 0, err
+// openInput returns the descriptor of the program's standard input. The other end of a pipe stays open until the supervisor exits.
+func openInput(staysOpen bool) (fd int, err error) {
+	if !staysOpen {
+		return unix.Open(os.DevNull, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	}
-	defer null.Close()
+
+	var ends [2]int
+	err = unix.Pipe2(ends[:], unix.O_CLOEXEC)
+	return ends[0], err
+}
+
+func startProgram(p Program, input int) (pid int, err error) {
 	return syscall.ForkExec(p.Path, p.Args, &syscall.ProcAttr{
-		Env: p.Env, Files: []uintptr{null.Fd(), os.Stdout.Fd(), os.Stderr.Fd()},
+		Env: p.Env, Files: []uintptr{uintptr(input), os.Stdout.Fd(), os.Stderr.Fd()},
 		Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL},
 	})
 }

@@ -39,6 +39,8 @@ type Program struct {
 	Path string   // the executable file
 	Args []string // including the program's name
 	Env  []string // the whole environment
+	// StdinOpen makes a read of the standard input wait forever. Otherwise that input is empty.
+	StdinOpen bool
 	// TempDir is removed on Linux if the caller dies. Otherwise the caller removes it.
 	TempDir string
 	// MemoryLimit, unless it is 0, is the result of Tree.Memory above which the tree is killed. It requires CanMeasure.
@@ -53,7 +55,7 @@ type Tree struct {
 	isKilled atomic.Bool // by Stop
 }
 
-// Start runs p, and copies its standard output and error to output. Its standard input is empty. It requires IsReady.
+// Start runs p, and copies its standard output and error to output. It requires IsReady.
 func Start(p Program, output io.Writer) (*Tree, error) {
 	awaitOOMKill := watchOOMKills()
 	c, err := startChild(p, &exec.Cmd{Env: p.Env, Stdout: output, Stderr: output, WaitDelay: outputWait})

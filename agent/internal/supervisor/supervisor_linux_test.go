@@ -120,6 +120,20 @@ func start(t *testing.T, p Program) (*Tree, output) {
 	return tree, out
 }
 
+func TestStandardInputEndsAtOnceUnlessItStaysOpen(t *testing.T) {
+	const timedOut = "124\n" // the status of timeout(1)
+	for staysOpen, want := range map[bool]string{false: "0\n", true: timedOut} {
+		limit := map[bool]string{false: "30", true: "0.2"}[staysOpen]
+		p := shell("timeout " + limit + " cat; echo $?")
+		p.StdinOpen = staysOpen
+		_, out := start(t, p)
+
+		if got, err := out.reader.ReadString('\n'); got != want {
+			t.Errorf("StdinOpen %v: the reader has ended with %q, %v", staysOpen, got, err)
+		}
+	}
+}
+
 // Rule processes.7: On Linux, no descendant outlives its room or the agent.
 func TestDaemonEndsWithItsProgram(t *testing.T) {
 	tree, out := start(t, program("quitter"))
