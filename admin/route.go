@@ -28,6 +28,8 @@ type RouteRequest struct {
 	DefaultRoom string   `json:"defaultRoom,omitempty"` // takes the requests that match no rule
 	Login       string   `json:"login"`                 // default: LoginToken
 	Exclusive   bool     `json:"exclusive,omitempty"`   // closes /room/ and /agent/ to the app's clients
+	// FrameAncestors are the origins, such as https://app.example.com, whose pages may show the rooms of a wildcard in a frame.
+	FrameAncestors []string `json:"frameAncestors,omitempty"`
 }
 
 // HostRoute describes a host name of an app.

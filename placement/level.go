@@ -16,7 +16,7 @@ import (
 //	4: the stores of backends and apps, the version and store of a released room, canceled reminders, and the body limit and
 //	   compression of apps
 //	5: the homes of rooms, creates with one commit, and the address of a creator
-//	6: the time of a retry in a reminder, and the shorter leases of MultiRegion
+//	6: the time of a retry in a reminder, the shorter leases of MultiRegion, and the origins that may frame a route's rooms
 const MaxLevel = 6
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.

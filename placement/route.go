@@ -13,6 +13,9 @@ const RoutesLevel = 3
 // WildcardsLevel is the feature level that adds routes for hosts such as *.notes.example.com.
 const WildcardsLevel = 5
 
+// FramesLevel is the feature level at which every node serves a route whose rules name the origins that may frame its rooms.
+const FramesLevel = 6
+
 // RoomTokensLevel is the feature level at which every node restricts a token to its room even if a node has signed it.
 const RoomTokensLevel = 5
 

@@ -42,15 +42,25 @@ type RouteFlags struct {
 	DefaultRoom string   `help:"Room for the requests that match no rule, such as those for the app's page. If omitted, they get status 404." placeholder:"NAME"`
 	Login       string   `help:"Who checks logins. With 'token', the node requires a Trunkline token. With 'server', it passes every request to the app's server." enum:"token,server" default:"token" placeholder:"MODE"`
 	Exclusive   bool     `help:"Whether to close /room/ and /agent/ to the app's clients. Its own servers can still call rooms there."`
+
+	FrameAncestors []string `help:"Origins whose pages may show a room's own host in a frame, such as https://app.example.com. Default: only the room's own pages." placeholder:"ORIGIN" sep:"none"`
 }
 
 // Rules returns the items of --room.
 func (f *RouteFlags) Rules() []string { return hostroute.SplitRules(f.Room) }
 
+// Origins returns the items of --frame-ancestors.
+func (f *RouteFlags) Origins() []string { return hostroute.SplitOrigins(f.FrameAncestors) }
+
 // devRoute returns nil if the flags ask for no route.
 func (f *RouteFlags) devRoute() (*dev.Route, error) {
-	spec := hostroute.Spec{Rules: f.Rules(), DefaultRoom: f.DefaultRoom, ServerLogin: f.Login == admin.LoginServer, Exclusive: f.Exclusive}
+	spec := hostroute.Spec{
+		Rules: f.Rules(), DefaultRoom: f.DefaultRoom, ServerLogin: f.Login == admin.LoginServer, Exclusive: f.Exclusive,
+		FrameAncestors: f.Origins(),
+	}
 	switch {
+	case len(spec.FrameAncestors) > 0 && !slices.Contains(spec.Rules, hostroute.HostRule):
+		return nil, errors.New("--frame-ancestors requires --room host; at any other route, the headers of your server decide who may frame it")
 	case len(spec.Rules) > 0 || spec.DefaultRoom != "":
 		return dev.NewRoute(spec)
 	case spec.ServerLogin:

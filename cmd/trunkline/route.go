@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -31,7 +32,7 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
 	}
 	route, err := client.SetRoute(ctx, app, admin.RouteRequest{
-		Host: c.Host, Rules: c.Rules(), DefaultRoom: c.DefaultRoom, Login: c.Login, Exclusive: c.Exclusive,
+		Host: c.Host, Rules: c.Rules(), DefaultRoom: c.DefaultRoom, Login: c.Login, Exclusive: c.Exclusive, FrameAncestors: c.Origins(),
 	})
 	if err != nil {
 		return err
@@ -48,6 +49,9 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		writeRow(t, "default room", orDash(route.DefaultRoom))
 		writeRow(t, "login", route.Login)
 		writeRow(t, "exclusive", yesNo(route.Exclusive))
+		if len(route.FrameAncestors) > 0 {
+			writeRow(t, "frame ancestors", strings.Join(route.FrameAncestors, " "))
+		}
 		writeRow(t, "certificate", route.Certificate)
 		if needsRoomTokens {
 			writeRow(t, "The app's clients now need a token for one room, except at its other routes. Guests cannot create its rooms.")
@@ -100,9 +104,11 @@ func (c *routeListCommand) Run(ctx context.Context, w *cli, client *admin.Client
 		warnOfOpenRooms(w, r)
 	}
 	return c.printResult(w, list, err, func(t io.Writer) {
-		writeRow(t, "HOST", "APP", "ROOM", "DEFAULT ROOM", "LOGIN", "CERTIFICATE", "EXCLUSIVE")
+		hasFrames := slices.ContainsFunc(list.Routes, func(r admin.HostRoute) bool { return len(r.FrameAncestors) > 0 })
+		writeRowAndMore(t, hasFrames, "HOST", "APP", "ROOM", "DEFAULT ROOM", "LOGIN", "CERTIFICATE", "EXCLUSIVE", "FRAME ANCESTORS")
 		for _, r := range list.Routes {
-			writeRow(t, r.Host, names(r.App), orDash(strings.Join(r.Rules, " ")), orDash(r.DefaultRoom), r.Login, r.Certificate, yesNo(r.Exclusive))
+			writeRowAndMore(t, hasFrames, r.Host, names(r.App), orDash(strings.Join(r.Rules, " ")), orDash(r.DefaultRoom), r.Login,
+				r.Certificate, yesNo(r.Exclusive), orDash(strings.Join(r.FrameAncestors, " ")))
 		}
 	})
 }

@@ -99,6 +99,7 @@ type Call struct {
 	hasQuery    bool   // the query may be empty nevertheless
 
 	tokenInHeader bool // Authorization is for the node
+	inNamedFrame  bool // a page of one of the route's frame ancestors opens the room in a frame
 }
 
 // Parse finds the room and the token of a request.

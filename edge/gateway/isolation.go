@@ -50,11 +50,14 @@ func withoutClearingCookies(types string) string {
 }
 
 // isolate adds the node's headers to a final response of a room's host.
-func isolate(header http.Header, status uint16, byCookie bool) {
+func (c *Call) isolate(header http.Header, status uint16) {
 	// A header of a 304 replaces the stored one, so adding it alone would erase the server's.
 	mayAdd := func(name string) bool { return status != http.StatusNotModified || header[name] != nil }
 	if mayAdd("Content-Security-Policy") {
-		header.Add("Content-Security-Policy", framingPolicy(header)) // browsers enforce each policy by itself
+		header.Add("Content-Security-Policy", framingPolicy(header, c.Route.FrameAncestors)) // browsers enforce each policy by itself
+	}
+	if location := header.Get("Location"); c.inNamedFrame && location != "" && status/100 == 3 {
+		header.Set("Referrer-Policy", redirectPolicy(c.staysOnSite(location)))
 	}
 	if mayAdd("Cache-Control") {
 		header.Set("Cache-Control", privately(list(header, "Cache-Control")))
@@ -62,19 +65,10 @@ func isolate(header http.Header, status uint16, byCookie bool) {
 	if mayAdd("Vary") {
 		addShared(header, "Vary", byAuthorization)
 	}
-	if byCookie { // another room's page could get the response from the browser's cache, without asking the node
+	if c.TokenInCookie { // another room's page could get the response from the browser's cache, without asking the node
 		header.Del(allowOrigin)
 		header.Set("Cross-Origin-Resource-Policy", "same-origin")
 	}
-}
-
-// framingPolicy repeats a server's X-Frame-Options: DENY, because browsers ignore that header beside any frame-ancestors.
-func framingPolicy(header http.Header) string {
-	denies := strings.Contains(strings.ToLower(list(header, "X-Frame-Options")), "deny")
-	if denies && !strings.Contains(strings.ToLower(list(header, "Content-Security-Policy")), "frame-ancestors") {
-		return "frame-ancestors 'none'"
-	}
-	return "frame-ancestors 'self'"
 }
 
 // fieldNames matches the argument with which private and no-cache apply only to some headers.

@@ -47,23 +47,42 @@ func (c *Call) takeLogin() *Problem {
 		}
 	}
 	c.takeURLToken(isNodeToken)
+
+	mayBeFramed := len(c.Route.FrameAncestors) > 0
+	c.inNamedFrame = page.opensFrame() && page.comesFrom(c.Route.FrameAncestors)
+	isForeign := page.isForeign() && !c.inNamedFrame
 	switch {
-	case c.TokenInURL && page.followsLink():
-		c.Link = &Link{token: c.Token, location: localReference(string(c.AppendTarget(nil))), isSecure: page.keepsSecureCookies()}
+	case c.TokenInURL && (page.followsLink() || c.inNamedFrame):
+		c.Link = &Link{
+			token: c.Token, location: localReference(string(c.AppendTarget(nil))), isSecure: page.keepsSecureCookies(),
+			isPartitioned: mayBeFramed || hasTwoLogins(header), inFrame: c.inNamedFrame,
+		}
 		return nil
+	case mayBeFramed && page.opensFrame() && isForeign:
+		return foreignFrame
 	case c.TokenInURL && page.Method == http.MethodGet && page.navigates(): // a frame or a prefetched page would keep the token in its URL
 		return linkNeedsTab
 	case c.Token != "":
 		return nil
-	case page.isForeign(): // whether or not it has a cookie, so that the page cannot learn who is logged in
+	case isForeign: // whether or not it has a cookie, so that the page cannot learn who is logged in
 		return foreignPage
 	}
+
 	c.Token = loginOf(header["Cookie"])
-	if c.Token == "" {
+	switch {
+	case c.Token == "" && mayBeFramed && page.opensFrame():
+		return noLoginInFrame
+	case c.Token == "":
 		return noLogin
 	}
 	c.TokenInCookie = true
 	return nil
+}
+
+// hasTwoLogins reports whether a browser has both cookies of a link. It keeps them after the route has lost its frame ancestors, and
+// the next link must replace both.
+func hasTwoLogins(header http.Header) bool {
+	return strings.Count(list(header, "Cookie"), loginCookie+"=") > 1
 }
 
 // isNodeToken reports whether text is a JWT for an app, valid or not.
@@ -123,6 +142,9 @@ type Link struct {
 	token    string
 	location string // the request's target without the token
 	isSecure bool   // the browser accepts a Secure cookie
+
+	isPartitioned bool // the browser also gets a cookie for frames on another site
+	inFrame       bool // see Call.inNamedFrame
 }
 
 // Exchange returns the response to a link whose token is valid for exactly its room, for the given time.
@@ -133,13 +155,27 @@ func (l *Link) Exchange(lifetime time.Duration) *Problem {
 	case len(l.token) > maxCookieToken:
 		return tooLargeForCookie
 	}
-	cookie := http.Cookie{
+
+	header := http.Header{"Location": {l.location}, "Set-Cookie": l.cookies(lifetime), "Referrer-Policy": {redirectPolicy(l.inFrame)}}
+	return &Problem{Status: http.StatusSeeOther, Code: "logged_in", Message: "You are logged in.", Header: header}
+}
+
+// cookies returns the values of Set-Cookie. In a frame on another site, a browser takes only the partitioned cookie, and sends it only
+// under that site. Elsewhere it takes both, so they never differ. The ordinary cookie comes last, because it then replaces the other in
+// a browser that knows no partitions.
+func (l *Link) cookies(lifetime time.Duration) []string {
+	ordinary := http.Cookie{
 		Name: loginCookie, Value: l.token, Path: "/", MaxAge: max(1, int(lifetime/time.Second)), Secure: true, HttpOnly: true,
 		SameSite: http.SameSiteLaxMode, // with Strict, the browser would withhold it after a click on another site
 	}
-	return &Problem{Status: http.StatusSeeOther, Code: "logged_in", Message: "You are logged in.", Header: http.Header{
-		"Location": {l.location}, "Set-Cookie": {cookie.String()}, "Referrer-Policy": {"no-referrer"},
-	}}
+	if !l.isPartitioned {
+		return []string{ordinary.String()}
+	}
+
+	partitioned := ordinary
+	partitioned.SameSite = http.SameSiteNoneMode
+	partitioned.Partitioned = true
+	return []string{partitioned.String(), ordinary.String()}
 }
 
 // localReference returns a Location that leads to a target on the same host. It names neither scheme nor port, which a proxy may

@@ -78,7 +78,7 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 		location[0] = c.withToken(location[0], head.Status)
 	}
 	if c.isRoomHost() {
-		isolate(dst, head.Status, c.TokenInCookie)
+		c.isolate(dst, head.Status)
 	}
 	if c.ServerLogin() || c.TokenInCookie {
 		return

@@ -39,8 +39,7 @@ func ParseHost(text string) (string, error) {
 	case strings.Contains(u.Host, "_"):
 		return "", invalid("no certificate can cover a name with an underscore; use a name with a hyphen instead")
 	}
-	host, err := idna.New(idna.MapForLookup(), idna.BidiRule(), idna.CheckHyphens(false), idna.Transitional(false)).ToASCII(u.Hostname())
-	host = strings.TrimSuffix(host, ".")
+	host, err := toASCII(u.Hostname())
 	labels := strings.Split(host, ".")
 	for _, label := range labels {
 		if err != nil || label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
@@ -56,6 +55,12 @@ func ParseHost(text string) (string, error) {
 		return "", invalid(fmt.Sprintf("a name has at most %d bytes", MaxHost))
 	}
 	return host, nil
+}
+
+// toASCII encodes a name as browsers do, and drops a trailing dot.
+func toASCII(name string) (string, error) {
+	name, err := idna.New(idna.MapForLookup(), idna.BidiRule(), idna.CheckHyphens(false), idna.Transitional(false)).ToASCII(name)
+	return strings.TrimSuffix(name, "."), err
 }
 
 // HostOf returns the name in a Host header, in the form of ParseHost. It does not allocate for a lowercase name.

@@ -27,6 +27,9 @@ type Route struct {
 	Exclusive   bool // the app's clients cannot use /room/ and /agent/
 	HostPerRoom bool // each room has a host of its own, so RoomOfHost takes the place of Room
 
+	// FrameAncestors are the origins, such as https://app.example.com, whose pages may show a room's own host in a frame.
+	FrameAncestors []string
+
 	Host         string // such as *.notes.example.com with HostPerRoom; empty for any other route of 'trunkline dev'
 	SharedDomain string // the longest parent domain of Host that contains another app's host, or ""
 
@@ -38,12 +41,13 @@ type Route struct {
 // New parses a stored route, whose rules have the forms path:/parties/*/{room}, query:NAME and header:NAME, or are only
 // [HostRule]. If defaultRoom is not empty, it takes the requests that match no rule.
 func New(app wire.AppID, stored []string, defaultRoom string, serverLogin bool) (*Route, error) {
-	rules, exclusive := CutExclusive(stored)
+	spec := SpecOfRules(stored)
+	rules, exclusive := spec.Rules, spec.Exclusive
 	if slices.Contains(rules, HostRule) {
 		if len(rules) > 1 || defaultRoom != "" {
 			return nil, errors.New("the rule host finds a room for every request; remove the other rules and the default room")
 		}
-		return &Route{App: app, ServerLogin: serverLogin, Exclusive: exclusive, HostPerRoom: true}, nil
+		return &Route{App: app, ServerLogin: serverLogin, Exclusive: exclusive, HostPerRoom: true, FrameAncestors: spec.FrameAncestors}, nil
 	}
 	if len(rules) == 0 && defaultRoom == "" {
 		return nil, errors.New("a route needs a rule for the room, such as path:/{room}, query:room or header:X-Room, or a default room")

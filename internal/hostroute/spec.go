@@ -13,15 +13,20 @@ import (
 // exclusiveMark follows the stored rules of an exclusive route. Nodes below feature level 4 ignore such a route.
 const exclusiveMark = "exclusive"
 
+// frameMark begins a stored rule that holds one of a route's frame ancestors. Nodes below feature level 6 ignore such a route.
+const frameMark = "frame:"
+
 // Spec is a route as an operator states it.
 type Spec struct {
-	Rules       []string
-	DefaultRoom string
-	ServerLogin bool
-	Exclusive   bool
+	Rules          []string
+	DefaultRoom    string
+	ServerLogin    bool
+	Exclusive      bool
+	FrameAncestors []string
 }
 
-// ForHost checks that the rules suit the result of [ParseRouteHost]. It gives [HostRule] to a wildcard without rules.
+// ForHost checks that the rules suit the result of [ParseRouteHost]. It gives [HostRule] to a wildcard without rules, and
+// spells the frame ancestors as browsers do.
 func (s Spec) ForHost(host string) (Spec, error) {
 	_, isWildcard := CutWildcard(host)
 	if isWildcard && len(s.Rules) == 0 {
@@ -32,25 +37,43 @@ func (s Spec) ForHost(host string) (Spec, error) {
 		return s, fmt.Errorf("the first label of %s names the room, so its only rule is host; omit the rules", host)
 	case !isWildcard && hasHostRule:
 		return s, fmt.Errorf("the rule host needs a wildcard; use the host '*.%s'", host)
+	case !isWildcard && len(s.FrameAncestors) > 0:
+		return s, fmt.Errorf("the node restricts frames only at the hosts of rooms, so the headers of your server decide who may frame %s; "+
+			"omit the frame ancestors", host)
 	}
-	return s, nil
+
+	var err error
+	s.FrameAncestors, err = parseFrameAncestors(s.FrameAncestors, host)
+	return s, err
 }
 
 // StoredRules returns the rules as the table stores them, and as [New] takes them.
 func (s Spec) StoredRules() []string {
-	if s.Exclusive {
-		return append(slices.Clone(s.Rules), exclusiveMark)
+	stored := slices.Clone(s.Rules)
+	for _, origin := range s.FrameAncestors {
+		stored = append(stored, frameMark+origin)
 	}
-	return s.Rules
+	if s.Exclusive {
+		stored = append(stored, exclusiveMark)
+	}
+	return stored
 }
 
-// CutExclusive reverses [Spec.StoredRules].
-func CutExclusive(stored []string) (rules []string, exclusive bool) {
-	last := len(stored) - 1
-	if last >= 0 && stored[last] == exclusiveMark {
-		return stored[:last], true
+// SpecOfRules reverses [Spec.StoredRules]. The result has neither a default room nor a login, which the table stores by themselves.
+func SpecOfRules(stored []string) (s Spec) {
+	if last := len(stored) - 1; last >= 0 && stored[last] == exclusiveMark {
+		s.Exclusive = true
+		stored = stored[:last]
 	}
-	return stored, false
+
+	for _, text := range stored {
+		if origin, isOrigin := strings.CutPrefix(text, frameMark); isOrigin {
+			s.FrameAncestors = append(s.FrameAncestors, origin)
+		} else {
+			s.Rules = append(s.Rules, text)
+		}
+	}
+	return s
 }
 
 // joinedRules matches the start of a second rule after punctuation that separates nothing.

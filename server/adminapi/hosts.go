@@ -3,6 +3,7 @@ package adminapi
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 
@@ -29,9 +30,10 @@ func (h *hostHandler) describe(r placement.Route) admin.HostRoute {
 	out := admin.HostRoute{App: r.App.String(), Certificate: h.certificate(r.Host)}
 	out.Advice = wildcardAdvice(r.Host, out.Certificate, h.own.Zone)
 	out.Warning = roomHostsOf(h.cluster.Table().Routes().All, r.App, h.dev.roomHostsOf(r.App, h.devApp)).warningFor(r)
-	rules, exclusive := hostroute.CutExclusive(r.Rules)
+	spec := hostroute.SpecOfRules(r.Rules)
 	out.RouteRequest = admin.RouteRequest{
-		Host: r.Host, Rules: append([]string{}, rules...), DefaultRoom: r.DefaultRoom, Login: admin.LoginToken, Exclusive: exclusive,
+		Host: r.Host, Rules: append([]string{}, spec.Rules...), DefaultRoom: r.DefaultRoom, Login: admin.LoginToken, Exclusive: spec.Exclusive,
+		FrameAncestors: spec.FrameAncestors,
 	}
 	if r.ServerLogin {
 		out.Login = admin.LoginServer
@@ -81,11 +83,14 @@ func (h *hostHandler) list(r *http.Request) (any, error) {
 
 func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequest) (placement.Route, error) {
 	host, hostErr := hostroute.ParseRouteHost(req.Host)
-	spec := hostroute.Spec{Rules: req.Rules, DefaultRoom: req.DefaultRoom, ServerLogin: req.Login == admin.LoginServer, Exclusive: req.Exclusive}
+	spec := hostroute.Spec{
+		Rules: req.Rules, DefaultRoom: req.DefaultRoom, ServerLogin: req.Login == admin.LoginServer, Exclusive: req.Exclusive,
+		FrameAncestors: req.FrameAncestors,
+	}
 	spec, specErr := spec.ForHost(host)
 	route := placement.Route{Host: host, App: app, Rules: spec.StoredRules(), DefaultRoom: spec.DefaultRoom, ServerLogin: spec.ServerLogin}
 	parsed, rulesErr := spec.Parse(app)
-	switch err := cmp.Or(hostErr, specErr, rulesErr, h.own.Check(host)); {
+	switch err := cmp.Or(hostErr, specErr, rulesErr, h.own.Check(host), h.checkFrameAncestors(spec.FrameAncestors)); {
 	case err != nil:
 		return route, admin.BadRequest.Errorf("%v", err)
 	case host == hostroute.HostOf(r.Host):
@@ -98,6 +103,19 @@ func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequ
 		return route, admin.Refused.Errorf("the different rules of an app's routes may have %d KiB together; remove some", wire.MaxRoomRules>>10)
 	}
 	return route, nil
+}
+
+// checkFrameAncestors refuses an origin that is the host of a room at any route.
+func (h *hostHandler) checkFrameAncestors(origins []string) error {
+	for _, r := range h.cluster.Table().Routes().All {
+		_, isWildcard := hostroute.CutWildcard(r.Host)
+		for _, origin := range origins {
+			if isWildcard && hostroute.TakesOrigin(r.Host, origin) {
+				return fmt.Errorf("invalid origin %s: that is the host of a room at the route %s, and no room may frame another", origin, r.Host)
+			}
+		}
+	}
+	return nil
 }
 
 // otherRoutes returns the valid routes that a route's app has on other hosts.
@@ -126,6 +144,9 @@ func (h *hostHandler) set(r *http.Request, app wire.AppID, req admin.RouteReques
 	}
 	if _, isWildcard := hostroute.CutWildcard(route.Host); isWildcard && h.cluster.Table().Level() < placement.WildcardsLevel {
 		return nil, admin.NotYet.Errorf("wildcard routes need feature level %d; %s", placement.WildcardsLevel, placement.LevelAdvice)
+	}
+	if len(req.FrameAncestors) > 0 && h.cluster.Table().Level() < placement.FramesLevel {
+		return nil, admin.NotYet.Errorf("frame ancestors need feature level %d; %s", placement.FramesLevel, placement.LevelAdvice)
 	}
 	switch err := h.cluster.PutRoute(r.Context(), route); {
 	case errors.Is(err, placement.ErrNoApp):

@@ -55,7 +55,7 @@ func (h roomHosts) warningFor(route placement.Route) string {
 	if route.ServerLogin {
 		who = "any visitor"
 	}
-	if rules, _ := hostroute.CutExclusive(route.Rules); len(rules) > 0 {
+	if len(hostroute.SpecOfRules(route.Rules).Rules) > 0 {
 		return fmt.Sprintf("%s lets %s into the rooms of %s; to keep them private, delete that route, move it to another app, "+
 			"or give one host only a default room, as in --default-room _site", route.Host, who, h.wildcards[0])
 	}

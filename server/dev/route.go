@@ -18,14 +18,24 @@ type Route struct {
 	rules []string
 }
 
+// roomHosts is the host of a route with the rule host.
+const roomHosts = "*.localhost"
+
 // NewRoute parses the flags of a route.
-func NewRoute(spec hostroute.Spec) (*Route, error) {
+func NewRoute(spec hostroute.Spec) (_ *Route, err error) {
+	if slices.Contains(spec.Rules, hostroute.HostRule) {
+		spec, err = spec.ForHost(roomHosts)
+	}
+	if err != nil {
+		return nil, err
+	}
+
 	route, err := spec.Parse(wire.AppIDOf(Secret))
 	if err != nil {
 		return nil, err
 	}
 	if route.HostPerRoom {
-		route.Host = "*.localhost"
+		route.Host = roomHosts
 	}
 	return &Route{route, spec.Rules}, nil
 }

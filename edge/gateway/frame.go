@@ -1,0 +1,59 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// This file decides which pages may show a room's host in a frame. Two checks are needed. The browser compares all pages around the
+// frame with the response's policy, but only after the request has had its effect. So the node also checks which page has asked.
+
+// These are the refusals of a frame at a route that names origins.
+var (
+	foreignFrame = Forbidden("This page may not show the room in a frame. Its origin must be in the route's --frame-ancestors, " +
+		`and the browser must send that origin, so give the frame the attribute referrerpolicy="origin".`)
+	noLoginInFrame = Unauthorized("You are not logged in to this room, or your login has ended. Reload the whole page. " +
+		"If that does not help, allow cookies for this site, or open the room in a tab of its own.")
+)
+
+// opensFrame reports whether the response will be the page of a frame.
+func (v visit) opensFrame() bool {
+	destination := v.Header.Get("Sec-Fetch-Dest")
+	isFrame := destination == "iframe" || destination == "frame"
+	return v.Method == http.MethodGet && v.navigates() && isFrame && v.Header["Sec-Purpose"] == nil
+}
+
+// comesFrom reports whether a page of one of the origins has begun a navigation. A page can hide its Referer, but cannot forge it.
+func (v visit) comesFrom(origins []string) bool {
+	referer := v.Header.Get("Referer")
+	return slices.ContainsFunc(origins, func(origin string) bool { return strings.HasPrefix(referer, origin+"/") })
+}
+
+// redirectPolicy returns the Referrer-Policy of a redirect. A frame's next request must still name the page around it, but a room must
+// not lend that name to a request for another room.
+func redirectPolicy(keepsParent bool) string {
+	if keepsParent {
+		return "origin"
+	}
+	return "no-referrer"
+}
+
+// framingPolicy returns the node's policy for a response. It repeats a server's X-Frame-Options, because browsers ignore that header
+// beside any frame-ancestors.
+func framingPolicy(header http.Header, origins []string) string {
+	const ownPages = "frame-ancestors 'self'"
+
+	options := strings.ToLower(list(header, "X-Frame-Options"))
+	if strings.Contains(strings.ToLower(list(header, "Content-Security-Policy")), "frame-ancestors") {
+		options = "" // the server's own policy already replaces them
+	}
+
+	switch {
+	case strings.Contains(options, "deny"):
+		return "frame-ancestors 'none'"
+	case strings.Contains(options, "sameorigin"), len(origins) == 0:
+		return ownPages
+	}
+	return ownPages + " " + strings.Join(origins, " ")
+}
