@@ -251,6 +251,13 @@ func (a *Agent) warnOfFailure(ctx context.Context, server *upstream, text string
 	a.warn(text, err)
 }
 
+// warnOfStatus logs a mismatch of protocols that has caused a response of the server.
+func (a *Agent) warnOfStatus(ctx context.Context, server *upstream, status int) {
+	if mismatch := server.mismatch.explainStatus(ctx, status); mismatch != nil {
+		a.warnings.Log(slog.LevelWarn, "mismatch", mismatch.Error())
+	}
+}
+
 // warn logs at a limited rate, because a server failure affects all sessions at once.
 func (a *Agent) warn(text string, err error) {
 	a.warnings.Log(slog.LevelWarn, "server", text, "err", err)

@@ -48,6 +48,9 @@ func (r *relay) dial() (*serverConn, error) {
 	if r.upgrade.passesRefusal() && isDropped(err) && r.server.health.isRunning(r.ctx) {
 		err = errServerDropped
 	}
+	if status, ok := errors.AsType[websocket.StatusError](err); ok {
+		r.agent.warnOfStatus(r.ctx, r.server, int(status))
+	}
 	explained := r.upgrade.explainDial(err)
 	if isRefused := errors.Is(explained, errRefusedUpgrade); err != nil && !isRefused {
 		r.agent.warnOfFailure(r.ctx, r.server, "cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)

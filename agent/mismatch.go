@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 )
@@ -24,6 +25,8 @@ const (
 var (
 	errOnlyHTTP2 = errors.New("the server speaks only HTTP/2, as gRPC servers do, but the agent needs HTTP/1.1; " +
 		"enable that in the server, and use gRPC-Web or Connect instead of gRPC")
+	errOffersOnlyHTTP2 = errors.New("the server offers only HTTP/2 over TLS, but the agent needs HTTP/1.1; " +
+		"enable that in the server, as with the option allowHTTP1 of Node.js")
 	errNeedsTLS = errors.New("the server expects TLS; use https or wss in the agent's URL, or turn TLS off in the server")
 	errLacksTLS = errors.New("the server does not use TLS; use http or ws in the agent's URL")
 )
@@ -33,9 +36,27 @@ var (
 type mismatchSearch struct {
 	server *upstream // constant
 
+	afterFailure, afterRefusal searchResult
+}
+
+// searchResult keeps the result of a search for mismatchTTL. It is safe for concurrent use.
+type searchResult struct {
 	mu      sync.Mutex // guards the fields below, and is held during a search
 	found   error      // the last result
 	foundAt time.Time
+}
+
+func (r *searchResult) get(ctx context.Context, search func(context.Context) error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if time.Since(r.foundAt) >= mismatchTTL {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other clients share the result
+		defer cancel()
+		r.found = search(ctx)
+		r.foundAt = time.Now()
+	}
+	return r.found
 }
 
 // explain returns the mismatch that has caused the failure of a request or an upgrade, or nil.
@@ -46,15 +67,23 @@ func (m *mismatchSearch) explain(ctx context.Context, failure error) error {
 	if isUnreached(failure) || isTimeout(failure) || hasStatus(failure) || errors.Is(failure, errServerHung) {
 		return nil
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if time.Since(m.foundAt) >= mismatchTTL {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other clients share the result
-		defer cancel()
-		m.found = m.search(ctx)
-		m.foundAt = time.Now()
+	return m.afterFailure.get(ctx, m.search)
+}
+
+// explainStatus returns the mismatch that has caused a response, or nil. Node.js answers 403 to a client of HTTP/1.1 if it offers only
+// HTTP/2. Most such responses are the server's own decision, so the search sends no request.
+func (m *mismatchSearch) explainStatus(ctx context.Context, status int) error {
+	if status != http.StatusForbidden {
+		return nil
 	}
-	return m.found
+	return m.afterRefusal.get(ctx, func(ctx context.Context) error {
+		home, err := roomURL(m.server.url, "")
+		addr := m.server.health.addr
+		if err == nil && home.Scheme == "wss" && refusesHTTP1(ctx, addr) && speaksHTTP2(ctx, addr, true) {
+			return errOffersOnlyHTTP2
+		}
+		return nil
+	})
 }
 
 // search tries other protocols only if HTTP/1.1 fails at probePath too. Many servers drop a single request to reject it.
@@ -74,6 +103,16 @@ func (m *mismatchSearch) search(ctx context.Context) error {
 		return errNeedsTLS
 	}
 	return nil
+}
+
+// refusesHTTP1 reports whether a server ends a TLS handshake that offers only HTTP/1.1.
+func refusesHTTP1(ctx context.Context, addr string) bool {
+	conn, err := (&tls.Dialer{Config: &tls.Config{NextProtos: []string{"http/1.1"}}}).DialContext(ctx, "tcp", addr)
+	if err == nil {
+		_ = conn.Close()
+		return false
+	}
+	return strings.Contains(err.Error(), "no application protocol") // package tls exports no type for a peer's alert
 }
 
 func speaksHTTP2(ctx context.Context, addr string, isSecure bool) bool {

@@ -57,6 +57,9 @@ func awaitReadyPath(ctx context.Context, server *upstream, path, room string) er
 			return nil
 		case err == nil:
 			last = fmt.Errorf("was last answered with status %d", status)
+			if mismatch := server.mismatch.explainStatus(ctx, status); mismatch != nil {
+				last = fmt.Errorf("%w (%w)", last, mismatch)
+			}
 		case isLate:
 			timeout *= 2
 		default:

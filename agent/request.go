@@ -193,6 +193,7 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		x.setCounted(x.counted && err == nil && !isEndless(req, response))
 		if err == nil {
 			x.server.health.responded()
+			x.agent.warnOfStatus(ctx, x.server, response.StatusCode)
 			x.upgrades = response.Header["Upgrade"]
 			x.answered = true
 			x.roomTTL = x.roomTTLAfter(req, response.StatusCode)
