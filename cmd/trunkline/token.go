@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/hostroute"
 )
 
 type tokenCommand struct {
@@ -28,8 +27,6 @@ func (c *tokenCommand) room() (string, error) {
 		return "", nil
 	case *c.Room == "": // a script's unset variable must not open all rooms
 		return "", usageErrorf("--room is empty; name a room, or omit the flag for a token that opens all rooms")
-	case c.Link && !hostroute.IsLabel(*c.Room):
-		return "", usageErrorf("invalid --room %.80q: %v", *c.Room, hostroute.ErrRoomLabel)
 	}
 	return *c.Room, nil
 }

@@ -73,9 +73,45 @@ func TestDevGivesEachRoomAHostUnderLocalhost(t *testing.T) {
 	}
 	a.mustRun(t, "", "apps", "create", "shop")
 	a.mustFail(t, "apps route set", "token", "--app", "shop", "--room", "plan", "--link")
-	for _, args := range [][]string{{"token", "--link"}, {"token", "--link", "--room", "Plan"}, {"token", "--room", ""}} {
+	for _, args := range [][]string{{"token", "--link"}, {"token", "--room", ""}} {
 		if status := runCLI(t, newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL()), args...); status != 2 {
 			t.Errorf("%q: status %d", args, status)
+		}
+	}
+}
+
+func TestRoomOfAnyNameHasALinkAndKeepsItsName(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--room", "host")
+	b, err := sdk.NewBackend(sdk.BackendConfig{Addrs: a.ports.Tunnel[:1], Secret: server.DevSecret, Plain: true}, sdk.Handlers{
+		Request: func(r *sdk.Room, w http.ResponseWriter, _ *http.Request, _ sdk.Caller) {
+			_, _ = io.WriteString(w, r.Name())
+		},
+	})
+	testenv.Check(t, err)
+	testenv.Go(t, b.Run)
+
+	for i, name := range []string{"ann.smith@example.com", "Plan", "my plan", "Zoë/日本", "-a", "xn--a", strings.Repeat("a", wire.MaxRoomName)} {
+		link, err := url.Parse(strings.TrimSpace(a.mustRun(t, "", "token", "--room="+name, "--link")))
+		testenv.Check(t, err)
+		id, err := wire.RoomOf(wire.AppIDOf(server.DevSecret), name)
+		if err != nil || link.Hostname() != id.String()+".localhost" {
+			t.Fatalf("%q has the host %s (%v)", name, link.Host, err)
+		}
+
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+a.ports.Client[0]+"/room/"+id.String()+"/", nil)
+		testenv.Check(t, err)
+		if i%2 == 0 { // the others arrive first at the shared host
+			req.Host = link.Host
+		}
+		req.Header.Set("Authorization", "Bearer "+link.Query().Get("token"))
+		resp, err := http.DefaultClient.Do(req)
+		testenv.Check(t, err)
+		told, _ := io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+
+		if string(told) != name {
+			t.Errorf("the room %q is told %q", name, told)
 		}
 	}
 }

@@ -262,11 +262,19 @@ func (a *Admitter) lacksRoom(claims *Claims) bool {
 	return !claims.isForOneRoom() && a.routesFor(claims).NeedsRoomTokens
 }
 
-// FindRoom returns the app's room with the given name or ID.
+// FindRoom returns the app's room with the given name or ID. If the app's rooms have hosts of their own, an ID takes its name from the
+// token, because many names cannot be part of a host.
 func (a *Admission) FindRoom(text string) (Room, *Refusal) {
 	room, err := ParseRoom(a.App, text)
 	if err != nil {
 		return Room{}, &Refusal{Code: wire.CodeBadRoomID, Reason: err.Error()}
+	}
+
+	if room.name == "" && a.isForOneRoom() && a.admitter.routesFor(&a.Claims).NeedsRoomTokens {
+		named, err := ParseRoom(a.App, a.Claims.Room)
+		if err == nil && named.id == room.id {
+			return named, nil
+		}
 	}
 	return room, nil
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/net/publicsuffix"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // HostRule is the only rule of a route that gives each room a host: the first label of the host is the room's name.
@@ -20,7 +22,7 @@ const (
 
 // ErrRoomLabel is the error for a room whose name cannot be part of a host.
 var ErrRoomLabel = errors.New("a room with a host of its own needs a name of 1 to 63 lower-case letters, digits and hyphens, " +
-	"without a hyphen at either end")
+	"without a hyphen at either end; for any other name, use the room's ID, as 'trunkline token --link' does")
 
 // CutWildcard returns the domain of a host such as *.notes.example.com. It returns any other host unchanged.
 func CutWildcard(host string) (domain string, isWildcard bool) {
@@ -62,6 +64,14 @@ func Takes(host, name string) bool {
 func IsLabel(name string) bool {
 	isOther := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' }
 	return name != "" && len(name) <= maxLabel && name[0] != '-' && name[len(name)-1] != '-' && !strings.ContainsFunc(name, isOther)
+}
+
+// LabelsOf returns the first labels of the hosts at which a browser finds a room, with the more readable one first.
+func LabelsOf(room wire.RoomID, name string) []string {
+	if IsLabel(name) && !strings.HasPrefix(name, "xn--") { // browsers refuse most labels with that prefix
+		return []string{name, room.String()}
+	}
+	return []string{room.String()}
 }
 
 // NeedsRoomTokens reports whether the route refuses tokens for all rooms, which any visitor can get as a guest.

@@ -32,13 +32,25 @@ func roomHostsOf(routes []placement.Route, app wire.AppID, devWildcard string) r
 func (h roomHosts) exist() bool { return len(h.wildcards) > 0 }
 
 // hostOf returns the first host at which a token logs a browser in to a room, or "".
-func (h roomHosts) hostOf(room string) string {
-	if !hostroute.IsLabel(room) {
+func (h roomHosts) hostOf(app wire.AppID, name string) string {
+	room, err := wire.RoomOf(app, name)
+	if err != nil {
 		return ""
 	}
+
+	for _, label := range hostroute.LabelsOf(room, name) {
+		if host := h.hostWith(label); host != "" {
+			return host
+		}
+	}
+	return ""
+}
+
+// hostWith returns the first host of a room that begins with label, or "".
+func (h roomHosts) hostWith(label string) string {
 	for _, wildcard := range h.wildcards {
 		domain, _ := hostroute.CutWildcard(wildcard)
-		host := room + "." + domain
+		host := label + "." + domain
 		if !slices.ContainsFunc(h.routes, func(r placement.Route) bool { return r.Host == host }) {
 			return host
 		}
@@ -59,7 +71,7 @@ func (h roomHosts) warningFor(route placement.Route) string {
 		return fmt.Sprintf("%s lets %s into the rooms of %s; to keep them private, delete that route, move it to another app, "+
 			"or give one host only a default room, as in --default-room _site", route.Host, who, h.wildcards[0])
 	}
-	if host := h.hostOf(route.DefaultRoom); host != "" {
+	if host := h.hostWith(route.DefaultRoom); host != "" && hostroute.IsLabel(route.DefaultRoom) {
 		return fmt.Sprintf("%s lets %s into the room of %s; to keep it private, choose a default room that cannot be part of a host, "+
 			"as in --default-room _site", route.Host, who, host)
 	}

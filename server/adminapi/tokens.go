@@ -44,7 +44,7 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 	out := admin.Token{Token: token, AppID: app.String(), User: id.ID, Expires: claims.Expires}
 	hosts := roomHostsOf(h.cluster.Table().Routes().All, app, h.dev.roomHostsOf(app, h.devApp))
 	out.NeedsRoom = req.Room == "" && hosts.exist()
-	if host := hosts.hostOf(req.Room); host != "" {
+	if host := hosts.hostOf(app, req.Room); host != "" {
 		out.Link = loginLink(h.clientURL(r), host, token)
 	}
 	return admin.Created{Result: out}, nil
