@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/server"
 )
 
@@ -28,7 +29,8 @@ type routeSetCommand struct {
 }
 
 func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	if len(c.Rules()) == 0 && c.DefaultRoom == "" && !strings.Contains(c.Host, "*") {
+	host, hostErr := hostroute.ParseRouteHost(c.Host) // the node reports that error
+	if _, isWildcard := hostroute.CutWildcard(host); hostErr == nil && !isWildcard && len(c.Rules()) == 0 && c.DefaultRoom == "" {
 		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
 	}
 	route, err := client.SetRoute(ctx, app, admin.RouteRequest{

@@ -116,6 +116,28 @@ func TestRoomOfAnyNameHasALinkAndKeepsItsName(t *testing.T) {
 	}
 }
 
+func TestRouteSetReadsHostsAndOriginsAsTyped(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	set := []string{"apps", "route", "set", "dev"}
+
+	a.mustRun(t, "", append(set, "{room}.notes.example.test", "--frame-ancestors", "App.example.test/, http://localhost:5173")...)
+	listed := strings.Join(strings.Fields(a.mustRun(t, "", "apps", "route", "list")), " ")
+	if !strings.Contains(listed, "FRAME ANCESTORS *.notes.example.test dev host -") ||
+		!strings.HasSuffix(listed, "https://app.example.test http://localhost:5173") {
+		t.Errorf("the list is %s", listed)
+	}
+
+	a.mustFail(t, "use '*.notes.example.test'", append(set, ".notes.example.test")...)
+	a.mustFail(t, "whole first label", append(set, "notes-{room}.example.test")...)
+	a.mustFail(t, "no room may frame another", append(set, "*.chat.example.test", "--frame-ancestors", "plan.notes.example.test")...)
+
+	a.mustRun(t, "", append(set, "*.notes.example.test")...)
+	if listed := a.mustRun(t, "", "apps", "route", "list"); strings.Contains(listed, "FRAME") {
+		t.Errorf("without origins, the list is %s", listed)
+	}
+}
+
 func TestGuestGetsNoRoomOfAnAppWithRoomHosts(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev", "--room", "host")

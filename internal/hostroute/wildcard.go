@@ -29,11 +29,16 @@ func CutWildcard(host string) (domain string, isWildcard bool) {
 	return strings.CutPrefix(host, wildcardPrefix)
 }
 
-// ParseRouteHost is like [ParseHost], but also accepts a wildcard such as *.notes.example.com.
+// ParseRouteHost is like [ParseHost], but also accepts a wildcard such as *.notes.example.com or {room}.notes.example.com.
 func ParseRouteHost(text string) (string, error) {
-	scheme, rest, isWildcard := strings.Cut(strings.TrimSpace(text), wildcardPrefix)
+	address := strings.Replace(strings.TrimSpace(text), roomSegment+".", wildcardPrefix, 1)
+	if domain, err := ParseHost(strings.TrimPrefix(address, ".")); err == nil && strings.HasPrefix(address, ".") {
+		return "", fmt.Errorf("invalid host %.100q: it begins with a dot; use '*.%s' for a host for each room, or %[2]s for that one host", text, domain)
+	}
+
+	scheme, rest, isWildcard := strings.Cut(address, wildcardPrefix)
 	if !isWildcard || scheme != "" && !strings.HasSuffix(scheme, "://") {
-		return ParseHost(text)
+		return ParseHost(address)
 	}
 	const room = "room."
 	host, err := ParseHost(scheme + room + rest)
