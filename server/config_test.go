@@ -164,7 +164,13 @@ func TestDurationAndSize(t *testing.T) {
 			t.Errorf("%s prints as %s", text, s)
 		}
 	}
-	for _, text := range []string{"", "x", "-1", "1MB", "1.5MiB", "99999999999", "2000000000GiB"} {
+	for text, want := range map[string]Size{"512Mi": 512 << 20, "1.5GiB": 3 << 29, " 2 gib ": 2 << 30, "4294967296": 4 << 30, "0.0001Ki": 1} {
+		var s Size
+		if err := s.UnmarshalText([]byte(text)); err != nil || s != want {
+			t.Errorf("%q: %v, %v", text, s, err)
+		}
+	}
+	for _, text := range []string{"", "x", "-1", "1MB", "512m", "1.5", "1,5GiB", "1e3", "9999999999999", "2000000000GiB"} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q was accepted as %v", text, s)

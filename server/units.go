@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -46,43 +47,53 @@ func (s *Duration) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Size is a byte count flag, such as 65536, 64KiB or 1MiB.
+// Size is a byte count flag, such as 65536, 64KiB, 512Mi or 1.5GiB.
 type Size int
 
-// units lists longer suffixes first, so that KiB matches before B.
+// units lists the units in which a Size prints, from the largest to the smallest.
 var units = []struct {
 	suffix string
 	factor int
-}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"B", 1}, {"", 1}}
+}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
 
 // String formats s in the largest unit that gives a whole number.
 func (s Size) String() string {
-	for _, u := range []int{2, 1, 0} {
-		if f := units[u].factor; int(s) >= f && int(s)%f == 0 {
-			return strconv.Itoa(int(s)/f) + units[u].suffix
+	for _, u := range units {
+		if f := u.factor; int(s) >= f && int(s)%f == 0 {
+			return strconv.Itoa(int(s)/f) + u.suffix
 		}
 	}
 	return strconv.Itoa(int(s)) + "B"
 }
 
-// UnmarshalText implements [encoding.TextUnmarshaler].
+// maxSize is the largest accepted Size.
+const maxSize = 1 << 40
+
+// sizeText matches a number, the prefix of its unit, and the i that makes that prefix a power of 1024.
+var sizeText = regexp.MustCompile(`(?i)^(\d+(?:\.\d+)?) *(?:([KMG])(i?))?B?$`)
+
+// UnmarshalText implements [encoding.TextUnmarshaler]. It refuses MB and M, which are powers of 1000 in some programs and of 1024 in others.
 func (s *Size) UnmarshalText(text []byte) error {
-	value := string(text)
-	for _, u := range units {
-		digits, ok := strings.CutSuffix(value, u.suffix)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseUint(digits, 10, 31)
-		if err != nil {
-			return fmt.Errorf("invalid size %q: use a value such as 65536, 64KiB or 1MiB", value)
-		}
-		if n > uint64(1<<40/u.factor) {
-			return fmt.Errorf("invalid size %q: must be at most 1024GiB", value)
-		}
-		*s = Size(int(n) * u.factor)
-		return nil
+	parts := sizeText.FindStringSubmatch(strings.TrimSpace(string(text)))
+	if parts == nil {
+		return fmt.Errorf("invalid size %q: use a number with the unit KiB, MiB or GiB, as in 512MiB or 1.5GiB", text)
 	}
+	number, prefix, isBinary := parts[1], strings.ToUpper(parts[2]), parts[3] != ""
+
+	size, _ := strconv.ParseFloat(number, 64) // infinite if it is too large
+	if prefix != "" {
+		size = math.Ldexp(size, 10*(1+strings.Index("KMG", prefix)))
+	}
+
+	switch {
+	case prefix != "" && !isBinary:
+		return fmt.Errorf("invalid size %q: that unit can mean a power of 1000 or of 1024; use %s%siB", text, number, prefix)
+	case prefix == "" && strings.Contains(number, "."):
+		return fmt.Errorf("invalid size %q: a fraction needs a unit, as in %sGiB", text, number)
+	case size > min(maxSize, math.MaxInt):
+		return fmt.Errorf("invalid size %q: must be at most 1024GiB", text)
+	}
+	*s = Size(math.Ceil(size)) // a tiny size must not become 0, which often means no limit
 	return nil
 }
 
