@@ -95,7 +95,7 @@ func (p *prelude) readHead() []byte {
 			problem = gateway.LongURL
 		case seen >= http1.MaxHead:
 			reason = "head_too_big"
-			problem = gateway.LargeHead
+			problem = gateway.ProblemOfLargeHead(b[:http1.MaxHead])
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			reason = "slow"
 			problem.Status = http.StatusRequestTimeout

@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/base64"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -20,7 +21,32 @@ const maxHost = 253 + len(".:65535")
 var (
 	LongURL   = &Problem{Status: http.StatusRequestURITooLong, Code: "bad_request", Message: "The URL exceeds the limit of 16 KiB."}
 	LargeHead = &Problem{Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The headers exceed the limit of 16 KiB or 100 lines."}
+
+	// largeCookies is LargeHead for a person. Any page can set cookies for its parent domain, and so for the hosts of other rooms.
+	largeCookies = &Problem{
+		Status: LargeHead.Status, Code: LargeHead.Code, asText: true,
+		Message: "Your browser has sent more cookies than this site accepts. Delete the cookies of this site and of its parent domain " +
+			"in the browser's settings, and open the page again.",
+	}
 )
+
+// These match the lines of a head in HTTP/1.1 with which a browser asks for a page, and sends cookies.
+var (
+	acceptsPageLine = regexp.MustCompile(`(?im)^Accept:.*text/html`)
+	cookieLine      = regexp.MustCompile(`(?im)^Cookie:.*`)
+)
+
+// ProblemOfLargeHead returns the response to the first http1.MaxHead bytes of a head that is longer.
+func ProblemOfLargeHead(start []byte) *Problem {
+	return problemOfLargeHead(acceptsPageLine.Match(start), len(cookieLine.Find(start)))
+}
+
+func problemOfLargeHead(acceptsPage bool, cookieBytes int) *Problem {
+	if acceptsPage && cookieBytes > http1.MaxHead/2 {
+		return largeCookies
+	}
+	return LargeHead
+}
 
 // CheckSize rejects a head that would exceed the limits of package http1, in whichever version it has arrived.
 func CheckSize(r *http.Request) *Problem {
@@ -40,7 +66,7 @@ func CheckSize(r *http.Request) *Problem {
 		size += len(name) + len(", ")
 	}
 	if size > http1.MaxHead || lines > http1.MaxHeaders {
-		return LargeHead
+		return problemOfLargeHead(strings.Contains(r.Header.Get("Accept"), "text/html"), len(list(r.Header, "Cookie")))
 	}
 	return nil
 }
