@@ -136,18 +136,10 @@ func (h *hostHandler) set(r *http.Request, app wire.AppID, req admin.RouteReques
 	if err != nil {
 		return nil, err
 	}
-	if h.cluster.Table().Level() < placement.RoutesLevel {
-		return nil, admin.NotYet.Errorf("routes need feature level %d; %s", placement.RoutesLevel, placement.LevelAdvice)
+	if err := checkRouteLevel(route, h.cluster.Table().Level()); err != nil {
+		return nil, err
 	}
-	if req.Exclusive && h.cluster.Table().Level() < placement.EntrancesLevel {
-		return nil, admin.NotYet.Errorf("exclusive routes need feature level %d; %s", placement.EntrancesLevel, placement.LevelAdvice)
-	}
-	if _, isWildcard := hostroute.CutWildcard(route.Host); isWildcard && h.cluster.Table().Level() < placement.WildcardsLevel {
-		return nil, admin.NotYet.Errorf("wildcard routes need feature level %d; %s", placement.WildcardsLevel, placement.LevelAdvice)
-	}
-	if len(req.FrameAncestors) > 0 && h.cluster.Table().Level() < placement.FramesLevel {
-		return nil, admin.NotYet.Errorf("frame ancestors need feature level %d; %s", placement.FramesLevel, placement.LevelAdvice)
-	}
+
 	switch err := h.cluster.PutRoute(r.Context(), route); {
 	case errors.Is(err, placement.ErrNoApp):
 		return nil, admin.NotFound.Errorf("app %.12s does not exist or is unlisted; create it with 'trunkline apps create'", app)
@@ -160,6 +152,24 @@ func (h *hostHandler) set(r *http.Request, app wire.AppID, req admin.RouteReques
 	}
 	h.log.Info("an operator set a route", "app", app.String(), "host", route.Host)
 	return h.describe(route), nil
+}
+
+// checkRouteLevel refuses a route that a node of an earlier release would ignore, while the cluster may have such a node.
+func checkRouteLevel(route placement.Route, level uint16) error {
+	spec := hostroute.SpecOfRules(route.Rules)
+	_, isWildcard := hostroute.CutWildcard(route.Host)
+
+	switch {
+	case level < placement.RoutesLevel:
+		return admin.NotYet.Errorf("routes need feature level %d; %s", placement.RoutesLevel, placement.LevelAdvice)
+	case spec.Exclusive && level < placement.EntrancesLevel:
+		return admin.NotYet.Errorf("exclusive routes need feature level %d; %s", placement.EntrancesLevel, placement.LevelAdvice)
+	case isWildcard && level < placement.WildcardsLevel:
+		return admin.NotYet.Errorf("wildcard routes need feature level %d; %s", placement.WildcardsLevel, placement.LevelAdvice)
+	case len(spec.FrameAncestors) > 0 && level < placement.FramesLevel:
+		return admin.NotYet.Errorf("frame ancestors need feature level %d; %s", placement.FramesLevel, placement.LevelAdvice)
+	}
+	return nil
 }
 
 func (h *hostHandler) conflict(route placement.Route) error {
