@@ -27,6 +27,7 @@ func atFramedHost(t *testing.T, method, target, headers string) (Call, *Problem)
 	return Sites{}.Parse(site, r, Peer{Secure: true})
 }
 
+// Proves rule processes.10.
 func TestOnlyANamedOriginOpensARoomInAFrame(t *testing.T) {
 	frame := fetchHeaders("cross-site", "navigate", "iframe")
 	for headers, want := range map[string]*Problem{

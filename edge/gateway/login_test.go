@@ -111,7 +111,8 @@ func TestLinkNeedsABrowserThatKeepsTheCookie(t *testing.T) {
 	}
 }
 
-// Rule processes.10: The login at a room's host works only for that room's own pages and for links to it, and never reaches its server.
+// Rule processes.10: The login at a room's host works only for that room's own pages, for links to it and in the frames that its route
+// allows, and never reaches its server.
 func TestOnlyTheRoomsOwnPagesAndLinksUseItsCookie(t *testing.T) {
 	const upgrade = "Upgrade: websocket\n"
 	for _, c := range []struct {
