@@ -124,7 +124,12 @@ func TestWildcardGivesEachRoomAHost(t *testing.T) {
 	if got := n.hosts.Find("chat.example.com").ConfineCookie("s=1; Domain=example.com"); got != "s=1" {
 		t.Errorf("another app can send %q to the rooms' hosts", got)
 	}
-	for room, want := range map[string]string{"plan": "https://plan.notes.example.com:8443/?token=", "Plan": "", "": ""} {
+	app, err := wire.ParseAppID(notes.ID)
+	harness.Check(t, err)
+	capital, err := wire.RoomOf(app, "Plan")
+	harness.Check(t, err)
+	const rest = ".notes.example.com:8443/?token="
+	for room, want := range map[string]string{"plan": "https://plan" + rest, "Plan": "https://" + capital.String() + rest, "": ""} {
 		token, err := c.MintToken(ctx, notes.ID, admin.TokenRequest{Room: room})
 		if err != nil || strings.TrimSuffix(token.Link, token.Token) != want {
 			t.Errorf("room %q: got the link %q, %v", room, token.Link, err)
