@@ -73,10 +73,68 @@ func TestDevGivesEachRoomAHostUnderLocalhost(t *testing.T) {
 	}
 	a.mustRun(t, "", "apps", "create", "shop")
 	a.mustFail(t, "apps route set", "token", "--app", "shop", "--room", "plan", "--link")
-	for _, args := range [][]string{{"token", "--link"}, {"token", "--link", "--room", "Plan"}, {"token", "--room", ""}} {
+	for _, args := range [][]string{{"token", "--link"}, {"token", "--room", ""}} {
 		if status := runCLI(t, newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL()), args...); status != 2 {
 			t.Errorf("%q: status %d", args, status)
 		}
+	}
+}
+
+func TestRoomOfAnyNameHasALinkAndKeepsItsName(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--room", "host")
+	b, err := sdk.NewBackend(sdk.BackendConfig{Addrs: a.ports.Tunnel[:1], Secret: server.DevSecret, Plain: true}, sdk.Handlers{
+		Request: func(r *sdk.Room, w http.ResponseWriter, _ *http.Request, _ sdk.Caller) {
+			_, _ = io.WriteString(w, r.Name())
+		},
+	})
+	testenv.Check(t, err)
+	testenv.Go(t, b.Run)
+
+	for i, name := range []string{"ann.smith@example.com", "Plan", "my plan", "Zoë/日本", "-a", "xn--a", strings.Repeat("a", wire.MaxRoomName)} {
+		link, err := url.Parse(strings.TrimSpace(a.mustRun(t, "", "token", "--room="+name, "--link")))
+		testenv.Check(t, err)
+		id, err := wire.RoomOf(wire.AppIDOf(server.DevSecret), name)
+		if err != nil || link.Hostname() != id.String()+".localhost" {
+			t.Fatalf("%q has the host %s (%v)", name, link.Host, err)
+		}
+
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+a.ports.Client[0]+"/room/"+id.String()+"/", nil)
+		testenv.Check(t, err)
+		if i%2 == 0 { // the others arrive first at the shared host
+			req.Host = link.Host
+		}
+		req.Header.Set("Authorization", "Bearer "+link.Query().Get("token"))
+		resp, err := http.DefaultClient.Do(req)
+		testenv.Check(t, err)
+		told, _ := io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+
+		if string(told) != name {
+			t.Errorf("the room %q is told %q", name, told)
+		}
+	}
+}
+
+func TestRouteSetReadsHostsAndOriginsAsTyped(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	set := []string{"apps", "route", "set", "dev"}
+
+	a.mustRun(t, "", append(set, "{room}.notes.example.test", "--frame-ancestors", "App.example.test/, http://localhost:5173")...)
+	listed := strings.Join(strings.Fields(a.mustRun(t, "", "apps", "route", "list")), " ")
+	if !strings.Contains(listed, "FRAME ANCESTORS *.notes.example.test dev host -") ||
+		!strings.HasSuffix(listed, "https://app.example.test http://localhost:5173") {
+		t.Errorf("the list is %s", listed)
+	}
+
+	a.mustFail(t, "use '*.notes.example.test'", append(set, ".notes.example.test")...)
+	a.mustFail(t, "whole first label", append(set, "notes-{room}.example.test")...)
+	a.mustFail(t, "no room may frame another", append(set, "*.chat.example.test", "--frame-ancestors", "plan.notes.example.test")...)
+
+	a.mustRun(t, "", append(set, "*.notes.example.test")...)
+	if listed := a.mustRun(t, "", "apps", "route", "list"); strings.Contains(listed, "FRAME") {
+		t.Errorf("without origins, the list is %s", listed)
 	}
 }
 

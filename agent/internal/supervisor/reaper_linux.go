@@ -60,14 +60,24 @@ func supervise() (err error) {
 	if err := gob.NewDecoder(os.Stdin).Decode(&p); err != nil {
 		return fmt.Errorf("read the command: %w", err)
 	}
-	r.adopts = hasProc() && unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil // it finds the adopted only in /proc
-	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0)                        // otherwise ps shows "exe"
+
+	// Without /proc, the supervisor cannot find the orphans that it has adopted. It must still collect them, because a container's
+	// first process may not, and a zombie stays a member of the program's group.
+	subreaperErr := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+	r.adopts = subreaperErr == nil && hasProc()
+
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // otherwise ps shows "exe"
 	restoreOOMScore, scoreErr := raiseOOMScore()
 	started := startReport{IsSubreaper: r.adopts, HasOOMScore: scoreErr == nil}
 	if p.Path == "" { // a trial
 		return reports.Encode(started)
 	}
-	r.program, err = startProgram(p)
+	input, err := openInput(p.StdinOpen)
+	if err != nil {
+		return fmt.Errorf("open the standard input of %s: %w", p.Path, err)
+	}
+	r.program, err = startProgram(p, input)
+	_ = unix.Close(input)
 	if err != nil {
 		return fmt.Errorf("run %s: %w", p.Path, err)
 	}
@@ -88,14 +98,20 @@ func supervise() (err error) {
 	return nil
 }
 
-func startProgram(p Program) (pid int, err error) {
-	null, err := os.Open(os.DevNull)
-	if err != nil {
-		return 0, err
+// openInput returns the descriptor of the program's standard input. The other end of a pipe stays open until the supervisor exits.
+func openInput(staysOpen bool) (fd int, err error) {
+	if !staysOpen {
+		return unix.Open(os.DevNull, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	}
-	defer null.Close()
+
+	var ends [2]int
+	err = unix.Pipe2(ends[:], unix.O_CLOEXEC)
+	return ends[0], err
+}
+
+func startProgram(p Program, input int) (pid int, err error) {
 	return syscall.ForkExec(p.Path, p.Args, &syscall.ProcAttr{
-		Env: p.Env, Files: []uintptr{null.Fd(), os.Stdout.Fd(), os.Stderr.Fd()},
+		Env: p.Env, Files: []uintptr{uintptr(input), os.Stdout.Fd(), os.Stderr.Fd()},
 		Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL},
 	})
 }
@@ -141,13 +157,13 @@ func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	}
 }
 
-// reap collects the children that have exited, and reports whether any remain.
+// reap collects the children that have exited, and reports whether any remain that this process can find.
 func (r *reaper) reap() bool {
 	for {
 		var status unix.WaitStatus
 		pid, err := unix.Wait4(-1, &status, unix.WNOHANG|unix.WALL, nil)
 		if pid <= 0 {
-			return !errors.Is(err, unix.ECHILD)
+			return !errors.Is(err, unix.ECHILD) && (r.adopts || !r.hasExited)
 		}
 		if pid != r.program || r.hasExited {
 			continue
