@@ -39,9 +39,19 @@ func (s *Config) checkStatic() error {
 	return nil
 }
 
-func (s *Config) staticWarnings() []string {
-	if s.Static == "" || static.Check(s.Static) != nil || static.HasIndex(s.Static) {
+// staticWarnings has the faults of a site that do not stop the node. A bad line in _headers is one, because a build can bring it while
+// the node runs, and the node's next start must not fail for it.
+func (s *Config) staticWarnings() (warnings []string) {
+	if s.Static == "" || static.Check(s.Static) != nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("--static %s has no index.html, so / answers with status 404; name the built page's folder, such as dist/web", s.Static)}
+
+	if !static.HasIndex(s.Static) {
+		warnings = append(warnings,
+			fmt.Sprintf("--static %s has no index.html, so / answers with status 404; name the built page's folder, such as dist/web", s.Static))
+	}
+	for _, err := range static.CheckHeaders(s.Static) {
+		warnings = append(warnings, fmt.Sprintf("ignoring an error in %v", err))
+	}
+	return warnings
 }

@@ -56,6 +56,69 @@ func TestSiteGetsAllPathsButTheNodesOwn(t *testing.T) {
 	}
 }
 
+func TestPageHasThePathsThatTheNodeDoesNotNeed(t *testing.T) {
+	const page, java = "text/html,application/xhtml+xml,*/*;q=0.8", "text/html, image/gif, image/jpeg, */*; q=0.2"
+	app := "/" + strings.Repeat("a", 64)
+	cfg := loopbackConfig()
+	cfg.Static, cfg.PublicURL = t.TempDir(), "http://example.test/edge"
+	for _, name := range []string{"/index.html", "/room/wall.png", "/users/ann.png"} {
+		testenv.Check(t, os.MkdirAll(filepath.Dir(cfg.Static+name), 0o755))
+		testenv.Check(t, os.WriteFile(cfg.Static+name, []byte("the site"), 0o644))
+	}
+	n, _ := startNodeWith(t, cfg)
+
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	expect := func(wantSite bool, accept, authorization string, paths ...string) {
+		t.Helper()
+		for _, path := range paths {
+			for _, prefix := range []string{"", "/edge"} {
+				r, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+n.sockets.addr("client")+prefix+path, nil)
+				testenv.Check(t, err)
+				r.Header = http.Header{"Accept": {accept}, "Authorization": {authorization}}
+				response, err := client.Do(r)
+				testenv.Check(t, err)
+
+				body, _ := io.ReadAll(response.Body)
+				_ = response.Body.Close()
+				if isSite := strings.HasPrefix(strings.ToLower(string(body)), "the site"); isSite != wantSite {
+					t.Errorf("%s for %q with %q: got %d %.80q", prefix+path, accept, authorization, response.StatusCode, body)
+				}
+			}
+		}
+	}
+
+	shared := []string{
+		"/room/ABCD", "/room/", "/room/ABCD/score?x=1", "/users/ann%40example.com", "/registerApp", "/tunnel/v1", app, "/connect" + app,
+		app + "/users/7",
+	}
+	expect(true, page, "", shared...)
+	expect(true, page, "Basic YTpi", shared...)
+	expect(false, "*/*", "", shared...)
+	expect(false, java, "", shared...)
+	expect(true, page, "", "/room", "/users", "/users/ann/games", "/agent/x", "/ws", "/metrics")
+	expect(true, "image/*", "", "/room/wall.png", "/users/ann.png")
+	expect(false, "image/*", "", "/room/floor.png", "/users/bob.png")
+	expect(false, page, "Bearer x", "/room/ABCD", "/room/wall.png", "/users/ann", app+"/users/7")
+	expect(false, page, "", "/room/ABCD?token=x", "/livez", "/readyz", "/trunkline.js", "/discovery/v2/ping", "/lobby/v2"+app+"/list/public")
+
+	testenv.Check(t, os.Remove(cfg.Static+"/index.html"))
+	expect(false, page, "", shared...)
+}
+
+func TestBadHeadersAreNamedAndDoNotStopTheNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	testenv.Check(t, os.Mkdir("web", 0o755))
+	testenv.Check(t, os.WriteFile("web/_headers", []byte("/*\n  X-Frame-Options DENY\n"), 0o644))
+
+	cfg := devConfig(t, "--static web")
+	testenv.Check(t, cfg.LoadFiles())
+	for _, warnings := range [][]string{cfg.Warnings(nil), cfg.Config.Warnings(nil)} {
+		if !strings.Contains(strings.Join(warnings, "\n"), "_headers: line 2: expected a header") {
+			t.Errorf("the warnings are %q", warnings)
+		}
+	}
+}
+
 func TestWrongStaticFolderIsExplained(t *testing.T) {
 	t.Chdir(t.TempDir())
 	testenv.Check(t, os.Mkdir("web", 0o755))

@@ -8,27 +8,45 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// sharedPatterns are the routes that a site's page may use too. Without credentials, all but the first can only fail.
+var sharedPatterns = []string{"GET /users/{id}", "GET /{app}/users/{id}", "GET /connect/{app}", "GET /{segment}"}
+
 // SitePath returns the unescaped path of a GET or HEAD request without PathPrefix, for a site that shares the API's host. It returns false
-// if the path is the node's own. A pattern counts only with an app's ID in place of {app}, so /play/users/7 belongs to the site.
-func (a *API) SitePath(r *http.Request) (path string, ok bool) {
+// if the node needs the request. At a shared path, the node answers whatever the site leaves. The caller keeps the requests for rooms that
+// have a token.
+func (a *API) SitePath(r *http.Request) (path string, isShared, ok bool) {
 	if prefix := a.PathPrefix(); prefix != "" && r.URL.EscapedPath() == prefix {
-		return "", true // the site's own folder, without a slash
+		return "", false, true // the site's own folder, without a slash
 	}
 	r = a.withoutPrefix(r)
 	path = r.URL.Path
 	_, pattern := a.mux.Handler(r)
+
+	switch {
+	case strings.HasPrefix(r.URL.EscapedPath(), "/room/"):
+		return path, true, true
+	case path == wire.TunnelPath, path == "/registerApp": // their errors help with a proxy that drops an upgrade, or a wrong method
+		return path, true, true
+	case !isRouteFor(pattern, path):
+		return path, false, true
+	}
+
+	credential := requestCredential(r)
+	hasCredential := credential != "" && !strings.HasPrefix(credential, "Basic ") // a browser sends a proxy's password with every request
+	isShared = slices.Contains(sharedPatterns, pattern) && !hasCredential
+	return path, isShared, isShared
+}
+
+// isRouteFor reports whether the pattern that ServeMux has found applies to a path. It does only with an app's ID in place of {app}, so
+// /play/users/7 belongs to the site.
+func isRouteFor(pattern, path string) bool {
 	wildcard := slices.IndexFunc(strings.Split(pattern, "/"), func(s string) bool { return s == "{app}" || s == "{segment}" })
 	segments := strings.Split(path, "/")
-	switch {
-	case path == wire.TunnelPath, path == "/registerApp": // their errors help with a proxy that drops an upgrade, or a wrong method
-		return path, false
-	case pattern == "":
-		return path, true
-	case wildcard < 0 || wildcard >= len(segments):
-		return path, false
+	if wildcard < 0 || wildcard >= len(segments) {
+		return pattern != ""
 	}
 	_, err := wire.ParseAppID(segments[wildcard])
-	return path, err != nil
+	return err == nil
 }
 
 // CountSiteResponse counts a response of the site among those of the API.

@@ -6,14 +6,30 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // Files is a site that the node serves itself, on the shared host.
 type Files interface {
 	http.Handler
-	// Serves reports whether a request is for the site. It must not block.
+	// Serves reports whether a request is for the site. It may look for a file.
 	Serves(*http.Request) bool
+}
+
+// isForFiles reports whether Deps.Files takes a request. It may take one for a room only on the shared host and without a token, where
+// the request could only be refused.
+func (s *Server) isForFiles(r *http.Request, site gateway.Site, forRoom bool) bool {
+	if s.deps.Files == nil || site.Route != nil {
+		return false
+	}
+	if forRoom {
+		parsed, p := s.deps.Sites.Parse(site, r, gateway.Peer{})
+		if p != nil || parsed.Token != "" || parsed.TokenInURL {
+			return false
+		}
+	}
+	return s.deps.Files.Serves(r)
 }
 
 // download is the writer of a response from Deps.Files. It has no time limit while the client keeps reading. Its handler's goroutine

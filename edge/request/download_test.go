@@ -39,7 +39,10 @@ func TestFilesAreServedOnlyOnTheSharedHostAndBesideRooms(t *testing.T) {
 	w := newFixture(t, newFiles().option, withRoutes)
 	w.SendRaw("GET /x HTTP/1.1\r\nHost: x\r\n\r\n").Expect(200, "a file")
 	w.SendRaw("GET /x HTTP/1.1\r\nHost: own\r\n\r\n").Expect(404, "")
-	w.SendRaw("GET /room/abc HTTP/1.1\r\nHost: x\r\n\r\n").Expect(401, "")
+	w.SendRaw("GET /room/abc HTTP/1.1\r\nHost: x\r\n\r\n").Expect(200, "a file")
+	w.SendRaw("GET /room/abc?token= HTTP/1.1\r\nHost: x\r\n\r\n").Expect(401, "")
+	w.SendRaw("GET /room/abc HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer wrong\r\n\r\n").Expect(401, "")
+	w.SendRaw("DELETE /room/abc HTTP/1.1\r\nHost: x\r\n\r\n").Expect(401, "")
 	w.SendRaw("POST /x HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\nAPI").Expect(200, "API")
 }
 

@@ -207,10 +207,10 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	path, query := gateway.Target(r)
 	site, forRoom := s.deps.Sites.Find(r.Host, path, query)
 	switch {
+	case s.isForFiles(r, site, forRoom):
+		serveFile(c, w, r)
 	case forRoom:
 		serveRoom(c, w, r, site)
-	case s.deps.Files != nil && s.deps.Files.Serves(r):
-		serveFile(c, w, r)
 	default:
 		s.serveAPI(c, w, r)
 	}

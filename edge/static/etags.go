@@ -12,7 +12,9 @@ import (
 
 const (
 	// maxHashed is the size of the largest file whose first request waits for a hash of its content.
-	maxHashed = 32 << 20
+	maxHashed = 1 << 30
+	// maxRehashed is the size of the largest file that each request may hash for itself.
+	maxRehashed = 32 << 20
 	maxETags  = 16384
 	// clockStep is the coarsest resolution of a file's times. Within it, a file can change again and keep its stamp.
 	clockStep = 2 * time.Second
@@ -29,13 +31,13 @@ func (s stamp) isSettled() bool {
 	return s.changed != 0 && time.Since(time.Unix(0, s.changed)) > clockStep
 }
 
-// etags has the ETags of the files that were served. They depend only on the content, so all nodes agree, and a new build invalidates
-// only what it has changed. The zero value is ready, and safe for concurrent use.
+// etags has the ETags of the files that were served. Up to maxHashed, they depend only on the content, so all nodes agree, and a new
+// build invalidates only what it has changed. The zero value is ready, and safe for concurrent use.
 type etags struct {
 	hashing singleflight.Group
 
 	mu    sync.Mutex
-	known map[stamp]string // only settled stamps, and at most maxETags; guarded by mu
+	known map[stamp]string // no stamp that has yet to settle, and at most maxETags; guarded by mu
 }
 
 func (e *etags) of(f *file) (string, error) {
@@ -46,7 +48,7 @@ func (e *etags) of(f *file) (string, error) {
 	switch {
 	case s.size > maxHashed:
 		return format(sha256.Sum256(fmt.Append(nil, s))), nil
-	case !s.isSettled():
+	case s.size <= maxRehashed && !s.isSettled():
 		return hash(f)
 	}
 	etag, err, _ := e.hashing.Do(fmt.Sprint(s), func() (any, error) { return e.lookUpOrHash(f, s) })
@@ -60,10 +62,13 @@ func (e *etags) lookUpOrHash(f *file, s stamp) (string, error) {
 	if ok {
 		return etag, nil
 	}
+
+	mayKeep := s.isSettled() || s.changed == 0 // without the time of the last change, a stamp never settles
 	etag, err := hash(f)
-	if err != nil {
-		return "", err
+	if err != nil || !mayKeep {
+		return etag, err
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.known == nil || len(e.known) == maxETags { // most belong to earlier builds

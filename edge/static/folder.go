@@ -6,24 +6,33 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 const (
 	indexFile = "index.html"
 	// wellKnown is the one hidden folder that is meant for the public (RFC 8615).
 	wellKnown = "/.well-known/"
+	// maxLinks is more links than os.Root follows for one name.
+	maxLinks = 64
 )
 
-// errForbidden marks a file that the node may not read, or a link that leads outside the folder.
+// errForbidden marks a file that the node may not read, or a link that leads outside the folder or to a hidden file.
 var errForbidden = errors.New("forbidden")
 
 // shortName matches the aliases that Windows gives to long names, also to hidden ones.
 var shortName = regexp.MustCompile(`~\d`)
+
+// volumeFolder matches the folder in which Kubernetes keeps the files of a ConfigMap. Their public names are links into it.
+var volumeFolder = regexp.MustCompile(`(^|/)\.\.\d{4}_[\d_.]+/`)
 
 // nameOf returns the file for a URL's unescaped path, or false if no public file can have that path.
 func nameOf(target string) (name string, ok bool) {
@@ -32,9 +41,14 @@ func nameOf(target string) (name string, ok bool) {
 	}
 	name, isAbsolute := strings.CutPrefix(target, "/")
 	_, err := filepath.Localize(name) // refuses empty and dot segments, zero bytes, and the devices and streams of Windows
-	isHidden := strings.Contains("/"+strings.TrimPrefix(target, wellKnown), "/.")
 	isAlias := strings.Contains(name, `\`) || runtime.GOOS == "windows" && shortName.MatchString(name)
-	return name, isAbsolute && err == nil && !isHidden && !isAlias
+	return name, isAbsolute && err == nil && !isHidden(name) && !isAlias
+}
+
+// isHidden reports whether a name within the folder is kept from the public.
+func isHidden(name string) bool {
+	hasDot := strings.Contains("/"+strings.TrimPrefix("/"+name, wellKnown), "/.")
+	return hasDot || strings.EqualFold(strings.TrimRight(name, ". "), rulesName) // Windows and macOS accept these spellings
 }
 
 // Check returns an error unless dir is a folder that the node can open.
@@ -97,6 +111,48 @@ func (d folder) has(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
+// spell returns a name as the folder spells it. macOS stores "é" as two code points, where a page has one, and Linux tells them apart.
+func (d folder) spell(name string) string {
+	if norm.NFC.IsNormalString(name) && norm.NFD.IsNormalString(name) {
+		return name
+	}
+
+	spelled := ""
+	for segment := range strings.SplitSeq(name, "/") {
+		forms := []string{segment, norm.NFC.String(segment), norm.NFD.String(segment)}
+		found := slices.IndexFunc(forms, func(form string) bool {
+			_, err := d.root.Lstat(path.Join(spelled, form))
+			return err == nil
+		})
+		if found < 0 {
+			return name
+		}
+		spelled = path.Join(spelled, forms[found])
+	}
+	return spelled
+}
+
+// leadsToHidden follows the links in a name that os.Root has opened, and reports whether they end at a hidden file.
+func (d folder) leadsToHidden(name string) bool {
+	resolved, pending := "", strings.Split(name, "/")
+	for links := 0; len(pending) > 0; {
+		next := path.Join(resolved, pending[0])
+		pending = pending[1:]
+
+		target, err := d.root.Readlink(next)
+		switch {
+		case err != nil: // next is no link
+			resolved = next
+		case links == maxLinks:
+			return true
+		default:
+			links++
+			pending = append(strings.Split(filepath.ToSlash(target), "/"), pending...)
+		}
+	}
+	return isHidden(volumeFolder.ReplaceAllString(resolved, "$1"))
+}
+
 // file is an open, regular file.
 type file struct {
 	*os.File
@@ -107,8 +163,21 @@ type file struct {
 // content returns a reader with its own position.
 func (f *file) content() *io.SectionReader { return io.NewSectionReader(f, 0, f.info.Size()) }
 
-// open returns fs.ErrNotExist for anything but a regular file. Any error besides that and errForbidden may pass.
+// open is like openAny for a file that the public may read.
 func (d folder) open(name string) (*file, error) {
+	opened, err := d.openAny(name)
+	if err != nil {
+		return nil, err
+	}
+	if d.leadsToHidden(name) {
+		_ = opened.Close()
+		return nil, fmt.Errorf("%w: %s leads to a hidden file", errForbidden, name)
+	}
+	return opened, nil
+}
+
+// openAny returns fs.ErrNotExist for anything but a regular file. Any error besides that and errForbidden may pass.
+func (d folder) openAny(name string) (*file, error) {
 	opened, err := d.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO would wait for its writer
 	if err != nil {
 		return nil, classify(err)

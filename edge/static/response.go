@@ -1,6 +1,11 @@
 package static
 
-import "net/http"
+import (
+	"maps"
+	"net/http"
+	"strings"
+	"time"
+)
 
 // response is the writer of one request. Every answer of a Site calls WriteHeader exactly once.
 type response struct {
@@ -9,14 +14,29 @@ type response struct {
 	encoding string // of the file that is sent, or empty
 }
 
+// serveContent sends the bytes of a file, or the range or the status that the request's conditions ask for.
+func (w *response) serveContent(r *http.Request, f *file, encoding string) {
+	w.encoding = encoding
+	if encoding != "" && strings.Contains(r.Header.Get("Range"), ",") { // a multipart body cannot have the encoding of its parts
+		r = r.Clone(r.Context())
+		r.Header.Del("Range")
+	}
+
+	// There is no Last-Modified, because builds may fix their files' times, and a rollback brings earlier ones.
+	http.ServeContent(w, r, "", time.Time{}, f.content())
+}
+
 // WriteHeader adds Content-Encoding only now, because http.ServeContent would otherwise omit the length.
 func (w *response) WriteHeader(status int) {
-	if status == http.StatusOK && w.encoding != "" {
-		w.Header().Set("Content-Encoding", w.encoding)
+	header := w.Header()
+	if (status == http.StatusOK || status == http.StatusPartialContent) && w.encoding != "" {
+		header.Set("Content-Encoding", w.encoding)
 	}
 	if status >= http.StatusBadRequest {
-		w.Header().Set("Cache-Control", "no-store") // a missing file may come with the next build
+		maps.DeleteFunc(header, func(name string, _ []string) bool { return setsLifetime(name) })
+		header.Set("Cache-Control", "no-store") // a missing file may come with the next build
 	}
+
 	w.count(status)
 	w.ResponseWriter.WriteHeader(status)
 }

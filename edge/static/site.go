@@ -1,13 +1,20 @@
 // Package static serves the files of a built web site from a folder (--static).
 //
-// It opens the folder anew for each request, so a new build needs no restart, and it keeps nothing in memory but ETags. No name leads
-// outside the folder, to a hidden file, or to anything but a regular file. It never reads cookies or tokens, and sets no CORS headers.
+// It opens the folder anew for each request, so a new build needs no restart, and it keeps nothing in memory but ETags and the rules of
+// _headers. No name leads outside the folder, to a hidden file, or to anything but a regular file. It never reads cookies or tokens, and
+// sets CORS headers only where the site asks for them.
 //
-//	site.go      Site      answers a request
-//	folder.go    folder    one request's view of the folder, and the names that it may open
-//	headers.go             a file's type and lifetime in caches, and the encodings and fallback that a client accepts
-//	etags.go     etags     the ETag of each file's content
-//	response.go  response  counts a response, and names its encoding
+//	site.go         Site       chooses the file for a request, and sends it
+//	folder.go       folder     one request's view of the folder, and the names that it may open
+//	types.go                   a file's media type
+//	accept.go                  the encodings and the fallback that a client accepts
+//	unity.go                   the compressed files of Unity's builds
+//	decoders.go     decoders   decompresses a file for a browser that cannot
+//	rules.go        rules      the headers that the site sets for a path
+//	rules_parse.go             the format of _headers
+//	rules_file.go   rulesFile  the rules of the current build
+//	etags.go        etags      the ETag of each file's content
+//	response.go     response   counts a response, and completes its headers
 //
 // The package starts no goroutines. Its caller limits the time and the number of downloads.
 package static
@@ -20,7 +27,6 @@ import (
 	"net/url"
 	"path"
 	"strings"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 )
@@ -29,8 +35,8 @@ import (
 type Config struct {
 	Dir string
 	// Match returns the unescaped path of a request within the site, or false if the request is for something else. The path is empty
-	// for a proxy's prefix without a slash.
-	Match func(*http.Request) (path string, ok bool)
+	// for a proxy's prefix without a slash. At a shared path, the site answers only if it has something for the request.
+	Match func(*http.Request) (path string, isShared, ok bool)
 	// Count is called with the status of each response.
 	Count func(status int)
 	Log   *slog.Logger
@@ -40,28 +46,51 @@ type Config struct {
 type Site struct {
 	cfg      Config // never changes
 	etags    etags
+	rules    rulesFile
+	decoders decoders
 	warnings *loglimit.Logger
 }
 
 // New returns a Site. The folder need not exist yet.
 func New(cfg Config) *Site {
-	return &Site{cfg: cfg, warnings: loglimit.New(cfg.Log, loglimit.Interval)}
+	return &Site{cfg: cfg, rules: rulesFile{log: cfg.Log}, decoders: newDecoders(), warnings: loglimit.New(cfg.Log, loglimit.Interval)}
 }
 
-// Serves reports whether r is a request for the site, whether or not its file exists.
+// Serves reports whether r is a request for the site. Except at a shared path, its file need not exist.
 func (s *Site) Serves(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return false
 	}
-	_, ok := s.cfg.Match(r)
-	return ok
+	target, isShared, ok := s.cfg.Match(r)
+	return ok && (!isShared || s.hasAnswer(r, target))
+}
+
+// hasAnswer reports whether the site has a page for a browser's navigation, or else a file with an extension. So the programs that call
+// the node at a shared path keep getting its answers.
+func (s *Site) hasAnswer(r *http.Request, target string) bool {
+	name, ok := nameOf(target)
+	if !ok || !asksForPage(r) && path.Ext(target) == "" {
+		return false
+	}
+
+	dir, err := openFolder(s.cfg.Dir)
+	if err != nil {
+		return false
+	}
+	defer dir.close()
+
+	name = dir.spell(name)
+	if dir.has(name) {
+		return true
+	}
+	return asksForPage(r) && (dir.has(path.Join(name, indexFile)) || isNavigation(r, target) && dir.has(indexFile))
 }
 
 // ServeHTTP answers a request that Serves has accepted.
 func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	w := &response{ResponseWriter: plain, count: s.cfg.Count}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	target, _ := s.cfg.Match(r)
+	target, _, _ := s.cfg.Match(r)
 	dir, err := openFolder(s.cfg.Dir)
 	if err != nil {
 		s.warnings.Warn("cannot open --static, so the site answers with status 503", "err", err)
@@ -75,7 +104,8 @@ func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, fs.ErrNotExist):
 		writeNotFound(w)
 	case errors.Is(err, errForbidden):
-		s.warnings.Warn("not serving a file of --static; let the node's user read it, and keep links relative and inside the folder", "err", err)
+		s.warnings.Warn("not serving a file of --static; let the node's user read it, and keep links relative, inside the folder "+
+			"and away from hidden files", "err", err)
 		writeNotFound(w)
 	default:
 		s.warnings.Warn("cannot read a file of --static", "err", err)
@@ -89,11 +119,21 @@ func (s *Site) serve(w *response, r *http.Request, dir folder, target string) er
 		redirectToFolder(w, r)
 		return nil
 	}
+
+	rules, err := s.rules.of(dir)
+	if err != nil {
+		return err
+	}
+	forPath, forFile := rules.match(r.Host, target)
+	forPath.applyTo(w.Header())
+
 	name, ok := nameOf(target)
 	if !ok {
 		return fs.ErrNotExist
 	}
-	err := s.serveFile(w, r, dir, name)
+	name = dir.spell(name)
+
+	err = s.serveFile(w, r, dir, name, forFile)
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
@@ -102,34 +142,73 @@ func (s *Site) serve(w *response, r *http.Request, dir folder, target string) er
 		return nil
 	case isNavigation(r, target):
 		w.Header().Add("Vary", "Accept")
-		return s.serveFile(w, r, dir, indexFile)
+		return s.serveFile(w, r, dir, indexFile, forFile.forFallback())
 	}
 	return err
 }
 
-func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string) error {
+// serveFile sends a file, or its compressed copy. It has set no header if it fails.
+func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, custom overrides) error {
 	original, err := dir.open(name)
 	if err != nil {
 		return err
 	}
 	defer original.Close()
-	sent, encoding := dir.openEncoded(original, acceptedEncodings(r))
+
+	mediaType, stored := describe(r, dir, original, custom)
+	sent, encoding := original, stored
+	if stored == "" {
+		sent, encoding = dir.openEncoded(original, acceptedEncodings(r))
+	}
 	if sent != original {
 		defer sent.Close()
 	}
+
 	etag, err := s.etags.of(sent)
 	if err != nil {
 		return err
 	}
+
 	header := w.Header()
-	header.Set("Content-Type", contentType(name))
-	header.Set("Cache-Control", cacheControl(name, sent.info.ModTime()))
+	header.Set("Content-Type", mediaType)
+	header.Set("Cache-Control", "no-cache")
 	header.Set("ETag", etag)
 	header.Add("Vary", "Accept-Encoding")
-	w.encoding = encoding
-	// There is no Last-Modified, because builds may fix their files' times, and a rollback brings earlier ones.
-	http.ServeContent(w, r, "", time.Time{}, sent.content())
+	custom.applyTo(header)
+	header.Del("Content-Encoding") // the response adds it
+
+	if canDecode(stored) && !accepts(r.Header.Get("Accept-Encoding"), stored) {
+		header.Add("Vary", "User-Agent")
+		if isBrowser(r) { // any other program that asks for NAME.br expects the bytes of that file
+			s.serveDecoded(w, r, sent, stored)
+			return nil
+		}
+	}
+	w.serveContent(r, sent, encoding)
 	return nil
+}
+
+// describe returns a file's media type, and the encoding that a client must undo to get that type.
+func describe(r *http.Request, dir folder, f *file, custom overrides) (mediaType, encoding string) {
+	mediaType, encoding = describeUnity(r, dir, f)
+	if _, isOverridden := custom["Content-Encoding"]; isOverridden {
+		encoding = http.Header(custom).Get("Content-Encoding")
+	}
+	if mediaType == "" || encoding == "" {
+		return contentType(withoutSuffix(f.name, encoding)), encoding
+	}
+	return mediaType, encoding
+}
+
+// serveDecoded ends the connection if the file turns out to be damaged, so that the browser keeps no part of it.
+func (s *Site) serveDecoded(w *response, r *http.Request, f *file, encoding string) {
+	err := s.decoders.serve(w, r, f, encoding)
+	if errors.Is(err, errDamaged) {
+		s.warnings.Warn("cannot decompress a file of --static; build or upload it again", "file", f.name, "err", err)
+	}
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
 }
 
 // redirectToFolder adds a slash, on which the page's relative links depend. The location is relative too, so it keeps a proxy's prefix.

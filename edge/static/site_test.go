@@ -36,7 +36,7 @@ type fixture struct {
 func newFixture(t testing.TB, names ...string) *fixture {
 	f := &fixture{t: t, dir: filepath.Join(t.TempDir(), "site")}
 	f.site = New(Config{
-		Dir: f.dir, Match: func(r *http.Request) (string, bool) { return r.URL.Path, true },
+		Dir: f.dir, Match: func(r *http.Request) (string, bool, bool) { return r.URL.Path, false, true },
 		Count: func(status int) { f.statuses = append(f.statuses, status) }, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
 	})
 	for _, name := range names {
@@ -79,6 +79,17 @@ func (f *fixture) expect(target string, status int, body string, headers ...stri
 		f.t.Errorf("%s: a cache may keep the error: %v", target, w.Header())
 	}
 	return w.Header()
+}
+
+// expectHeaders checks lines such as "Name: value". The line "Name: " expects no such header, and | separates repeated ones.
+func (f *fixture) expectHeaders(header http.Header, lines ...string) {
+	f.t.Helper()
+	for _, line := range lines {
+		name, want, _ := strings.Cut(line, ": ")
+		if got := strings.Join(header.Values(name), "|"); got != want {
+			f.t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
 }
 
 func TestFilesHaveTheirTypes(t *testing.T) {
@@ -146,6 +157,52 @@ func TestNothingHiddenOrOutsideIsServed(t *testing.T) {
 	}
 }
 
+func (f *fixture) link(links map[string]string) {
+	for link, target := range links {
+		testenv.Check(f.t, os.Symlink(target, f.path(link)))
+	}
+}
+
+// Proves rule web.21.
+func TestLinkServesNoHiddenFile(t *testing.T) {
+	f := newFixture(t, ".env", ".git/config", ".git/a/x", "a/x.txt", ".well-known/x", "_headers")
+	f.link(map[string]string{
+		"env.txt": ".env", "a/twice.txt": "../env.txt", "git": ".git", "deep": ".git/a", "back.txt": "deep/../config",
+		"a/x.txt.gz": "../.env", "rules.txt": "_headers", "self": ".", "known": ".well-known",
+	})
+
+	for _, target := range []string{"/env.txt", "/a/twice.txt", "/git/config", "/back.txt", "/rules.txt", "/self/_headers"} {
+		f.expect(target, 404, "")
+	}
+	f.expect("/a/x.txt", 200, "a/x.txt", "Accept-Encoding: gzip")
+	f.expect("/self/known/x", 200, ".well-known/x")
+}
+
+func TestVolumeOfKubernetesIsServed(t *testing.T) {
+	const version = "..2026_01_02_03_04_05.123456789"
+	f := newFixture(t, version+"/index.html", version+"/.env")
+	f.write(version+"/_headers", "/*\n  X-Own: yes\n")
+	f.link(map[string]string{"..data": version, "index.html": "..data/index.html", "_headers": "..data/_headers", "env.txt": "..data/.env"})
+
+	f.expectHeaders(f.expect("/", 200, version+"/index.html"), "X-Own: yes")
+	f.expect("/env.txt", 404, "")
+	f.expect("/..data/index.html", 404, "")
+}
+
+func TestNameIsFoundInEitherUnicodeForm(t *testing.T) {
+	const composed, decomposed = "caf\u00e9", "cafe\u0301"
+	mixed := composed + "/" + decomposed + ".png"
+	f := newFixture(t, mixed, "a/"+decomposed+"/index.html")
+	f.write("_headers", "/"+decomposed+"/*\n  X-Own: yes\n")
+
+	for _, form := range []string{"caf%C3%A9", "cafe%CC%81"} {
+		f.expectHeaders(f.expect("/"+form+"/"+form+".png", 200, mixed), "X-Own: yes")
+		f.expect("/a/"+form, 302, "")
+		f.expect("/a/"+form+"/", 200, "a/"+decomposed+"/index.html")
+		f.expect("/"+form+"/missing.png", 404, "")
+	}
+}
+
 func FuzzNameOf(f *testing.F) {
 	for _, seed := range []string{"/", "/a/b.js", "/.well-known/x", "/.well-known/../.env", "//a", `/a\..\b`} {
 		f.Add(seed)
@@ -161,31 +218,12 @@ func FuzzNameOf(f *testing.F) {
 	})
 }
 
-func TestOnlyHashedNamesAreCachedForLong(t *testing.T) {
-	for want, names := range map[string]string{
-		"public, max-age=31536000, immutable": `assets/index-DiwrgTda.js assets/index-B-x_kQ2a.css assets/ship-C4x9kQ2a.png
-			static/js/main.3f9a1c2b.chunk.js 0-9f86d081884c7d65.wasm`,
-		"no-cache": `index.html page.3f9a1c2b.html sw.js assets/game-renderer.js assets/font-SemiBold.woff2 assets/hero-Run2Left.png
-			assets/map-1024x768.png photo-20240101.jpg talk-face2face.mp4 jquery-Carousel.js`,
+func TestNoNameIsCachedWithoutARule(t *testing.T) {
+	for _, name := range []string{
+		"index.html", "assets/index-DiwrgTda.js", "assets/js/game-mainMenu.js", "assets/main/native/6e/6e056173-d285-473c-b206-40a7fff5386e.png",
 	} {
-		for name := range strings.FieldsSeq(names) {
-			if got := newFixture(t, name).expect("/"+name, 200, name).Get("Cache-Control"); got != want {
-				t.Errorf("%s has %q, want %q", name, got, want)
-			}
-		}
-	}
-}
-
-// scp and cp write in place, also a file that has not changed and that the live page loads.
-func TestHalfWrittenFileIsNotCachedForLong(t *testing.T) {
-	const name = "assets/vendor-DiwrgTda.js"
-	for _, written := range []string{name, name + ".gz"} {
-		f := newFixture(t, name)
-		testenv.Check(t, os.WriteFile(f.path(written), []byte("half"), 0o644))
-		paused := time.Now().Add(-30 * time.Second)
-		testenv.Check(t, os.Chtimes(f.path(written), paused, paused))
-		if got := f.expect("/"+name, 200, "half", "Accept-Encoding: gzip").Get("Cache-Control"); got != "no-cache" {
-			t.Errorf("%s has %q while it is written, want no-cache", written, got)
+		if got := newFixture(t, name).expect("/"+name, 200, name).Get("Cache-Control"); got != "no-cache" {
+			t.Errorf("%s has %q, want no-cache", name, got)
 		}
 	}
 }
@@ -243,6 +281,18 @@ func TestLargeFileGetsAnotherETagWithItsContent(t *testing.T) {
 	f.rewrite("big.bin", "BIG.BIN")
 	grow()
 	f.expect("/big.bin", 206, "BIG", "Range: bytes=0-2", "If-None-Match: "+etag)
+}
+
+func TestEqualLargeFilesHaveOneETag(t *testing.T) {
+	etagOf := func(start string) string {
+		f := newFixture(t)
+		f.write("game.pck", start)
+		testenv.Check(t, os.Truncate(f.path("game.pck"), maxRehashed+1))
+		return f.expect("/game.pck", 206, start, "Range: bytes=0-2").Get("ETag")
+	}
+	if first, equal, other := etagOf("one"), etagOf("one"), etagOf("two"); first != equal || first == other {
+		t.Errorf("equal files have the ETags %s and %s, and another has %s", first, equal, other)
+	}
 }
 
 func TestRangesAndHead(t *testing.T) {

@@ -1,0 +1,73 @@
+package static
+
+import (
+	"bytes"
+	"io/fs"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// unityFolder is where Unity puts the files of a build.
+	unityFolder = "Build"
+	// fallbackSuffix ends the names of a build with "Decompression Fallback", whose loader can decompress them too, though slowly.
+	fallbackSuffix = ".unityweb"
+	// maxMarkerEnd is how far into such a file its marker can reach. In gzip, the marker follows the file's name.
+	maxMarkerEnd = 512
+)
+
+var (
+	// unityName matches the compressed files of a build. With "Name Files As Hashes", some versions leave only the last extension.
+	unityName = regexp.MustCompile(`(\.(data|wasm|mem|symbols\.json|(framework|worker|asm)\.js)|^[0-9a-f]{32}\.(js|json))\.(br|gz)$`)
+	// unityScript matches the scripts that show a folder to have a build.
+	unityScript = regexp.MustCompile(`\.(loader\.js|framework\.js(\.br|\.gz)?)$`)
+)
+
+// describeUnity returns the encoding of a compressed file of a Unity build, and the media type of its content. Both are empty for any
+// other file, which its page may decompress itself.
+func describeUnity(r *http.Request, dir folder, f *file) (mediaType, encoding string) {
+	if inner, hasFallback := strings.CutSuffix(f.name, fallbackSuffix); hasFallback {
+		for _, e := range acceptedEncodings(r) {
+			if hasUnityMarker(f, e) {
+				return contentType(inner), e.name
+			}
+		}
+		return "", ""
+	}
+
+	if !unityName.MatchString(path.Base(f.name)) || !hasUnityBuild(dir, path.Dir(f.name)) {
+		return "", ""
+	}
+	switch inner := strings.TrimSuffix(f.name, path.Ext(f.name)); {
+	case strings.HasSuffix(f.name, ".br"):
+		return contentType(inner), "br"
+	case strings.HasSuffix(inner, ".data"): // Unity's manual asks for this type, because of Safari (WebKit's bug 247421)
+		return types[".gz"], "gzip"
+	default:
+		return contentType(inner), "gzip"
+	}
+}
+
+// hasUnityBuild tells Unity's game.wasm.gz from that of other engines, whose pages often fetch and decompress it themselves.
+func hasUnityBuild(dir folder, subfolder string) bool {
+	if path.Base(subfolder) == unityFolder {
+		return true
+	}
+	entries, _ := fs.ReadDir(dir.root.FS(), subfolder) // a folder that cannot be listed shows no script
+	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool { return unityScript.MatchString(entry.Name()) })
+}
+
+// hasUnityMarker looks for the comment by which Unity's loader sees that a file is still compressed.
+func hasUnityMarker(f *file, e encoding) bool {
+	start := make([]byte, maxMarkerEnd)
+	n, _ := f.ReadAt(start, 0) // most errors only say that the file is shorter
+
+	marker := "UnityWeb Compressed Content (gzip)"
+	if e.name == "br" {
+		marker = "UnityWeb Compressed Content (brotli)"
+	}
+	return bytes.Contains(start[:n], []byte(marker))
+}
