@@ -15,7 +15,7 @@ const (
 	maxHashed = 1 << 30
 	// maxRehashed is the size of the largest file that each request may hash for itself.
 	maxRehashed = 32 << 20
-	maxETags  = 16384
+	maxETags    = 16384
 	// clockStep is the coarsest resolution of a file's times. Within it, a file can change again and keep its stamp.
 	clockStep = 2 * time.Second
 )

@@ -28,7 +28,9 @@ var unityBuild = map[string]string{
 // writeEngineSite returns a folder with the pages of testdata/engines, and the files that they load.
 func writeEngineSite(t *testing.T) string {
 	dir := t.TempDir()
-	write := func(name string, content []byte) { harness.Check(t, os.WriteFile(filepath.Join(dir, name), content, 0o644)) }
+	write := func(name string, content []byte) {
+		harness.Check(t, os.WriteFile(filepath.Join(dir, name), content, 0o644))
+	}
 	harness.Check(t, os.CopyFS(dir, os.DirFS("testdata/engines")))
 	harness.Check(t, os.Rename(filepath.Join(dir, "threads.html"), filepath.Join(dir, "index.html")))
 	write("thread.js", []byte(`onmessage = ({ data }) => postMessage(Atomics.store(new Int32Array(data.buffer), 0, 7));`))
