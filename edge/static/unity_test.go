@@ -96,7 +96,8 @@ func TestRuleSetsOrRemovesAnEncoding(t *testing.T) {
 
 	f.expectHeaders(f.expect("/Build/a.wasm.br", 200, "Build/a.wasm.br", acceptsAll), "Content-Encoding: br", "Content-Type: application/wasm")
 	f.expectHeaders(f.expect("/Build/a.wasm.gz", 200, "Build/a.wasm.gz", acceptsAll), "Content-Encoding: ", "Content-Type: application/gzip")
-	f.expectHeaders(f.expect("/a.json.gz", 200, "a.json.gz", acceptsAll), "Content-Encoding: gzip", "Content-Type: application/json", "Content-Length: 9")
+	f.expectHeaders(f.expect("/a.json.gz", 200, "a.json.gz", acceptsAll), "Content-Encoding: gzip", "Content-Type: application/json",
+		"Content-Length: 9")
 	f.expectHeaders(f.expect("/gone.gz", 404, "", acceptsAll), "Content-Encoding: ")
 }
 
