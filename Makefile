@@ -44,7 +44,7 @@ help-all: help ## also list the other targets, by subject
 	  echo; sed -n "1s|^#|$$file:|p" $$file; $(LIST_TARGETS) $$file | expand -t 18; \
 	done
 
-# Releases and images use this target too, and set GOOS, GOARCH and BIN.
+# The image uses this target too, and sets GOOS, GOARCH and BIN.
 BIN ?= bin
 build: ## build bin/trunkline
 	go build -ldflags "$(STAMPS)" -o $(BIN)/ ./cmd/trunkline

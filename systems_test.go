@@ -9,13 +9,13 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// TestOtherSystemsCompile type-checks the SDK, the CLI and their tests for the operating systems that CI does not run.
+// TestOtherSystemsCompile type-checks the SDK, the commands and their tests for the operating systems that CI does not run.
 // Type-checking is ten times faster than building.
 func TestOtherSystemsCompile(t *testing.T) {
 	const types = packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedImports | packages.NeedDeps |
 		packages.NeedTypes | packages.NeedTypesSizes | packages.NeedModule
 	for _, system := range []string{"windows", "darwin"} {
-		all, err := packages.Load(&packages.Config{Env: append(os.Environ(), "GOOS="+system), Tests: true, Mode: types}, "./sdk/...", "./cmd/...")
+		all, err := packages.Load(&packages.Config{Env: append(os.Environ(), "GOOS="+system), Tests: true, Mode: types}, "./sdk/...", "./cmd/...", "./deploy/...")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,8 +1,8 @@
 # Releases, and the tests of their packages and deployments.
 
 PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64
-release: build $(NFPM) ## build archives, Linux and npm packages, and checksums in dist
-	deploy/package/release.sh "$$(cat VERSION)" $(NFPM) $(PLATFORMS)
+release: build ## build archives, Linux and npm packages, and checksums in dist
+	go run ./deploy/package release $(PLATFORMS)
 
 host-release:
 	$(MAKE) release PLATFORMS=$(HOST)

@@ -3,7 +3,6 @@
 GOFUMPT     := $(TOOLS)/gofumpt-v0.12.0
 STATICCHECK := $(TOOLS)/staticcheck-v0.8.2
 GOVULNCHECK := $(TOOLS)/govulncheck-v1.11.0
-NFPM        := $(TOOLS)/nfpm-v2.48.0
 TOFU        := $(or $(shell command -v tofu),$(TOOLS)/opentofu-1.11.5/bin/tofu)
 PROVIDERS   := $(TOOLS)/providers
 HOST        := linux_$(shell go env GOHOSTARCH)
@@ -22,7 +21,7 @@ OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 JS_TOOLS    := $(JS)/node_modules/.package-lock.json
 SITE_TOOLS  := site/node_modules/.package-lock.json
 
-tools: $(GOFUMPT) $(STATICCHECK) $(GOVULNCHECK) $(NFPM) ## install the pinned tools in .tools
+tools: $(GOFUMPT) $(STATICCHECK) $(GOVULNCHECK) ## install the pinned tools in .tools
 
 $(GOFUMPT):
 	GOBIN=$(TOOLS) go install mvdan.cc/gofumpt@v0.12.0
@@ -35,10 +34,6 @@ $(STATICCHECK):
 $(GOVULNCHECK):
 	GOBIN=$(TOOLS) go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
 	mv $(TOOLS)/govulncheck $@
-
-$(NFPM):
-	GOBIN=$(TOOLS) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
-	mv $(TOOLS)/nfpm $@
 
 $(TOOLS)/opentofu-%/bin/tofu:
 	@command -v micromamba >/dev/null || { echo "tofu is missing: see https://opentofu.org/docs/intro/install/"; exit 1; }
@@ -71,7 +66,7 @@ $(PROVIDERS)/registry.opentofu.org/hashicorp/%:
 	rm -r $(TOOLS)/$(*D)-$(*F)
 
 # The Debian package of an earlier commit.
-$(TOOLS)/trunkline-%.deb: | $(NFPM)
+$(TOOLS)/trunkline-%.deb:
 	mkdir -p $(BUILD)/$*
 	$(GIT) archive $* | tar -x -C $(BUILD)/$*
 	$(MAKE) -C $(BUILD)/$* release PLATFORMS=$(HOST) TOOLS=$(TOOLS) STAMPS='-s -w -X main.revision=$*'

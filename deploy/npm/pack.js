@@ -1,5 +1,5 @@
 // Packs all npm packages of a release: one for the program of each platform, the launcher, create-trunkline, both SDKs and typed rooms.
-// deploy/package/release.sh runs it. The same files and the same version of Node give the same bytes.
+// The command deploy/package runs it. The same files and the same version of Node give the same bytes.
 //
 //   node pack.js VERSION PROGRAMS OUT PLATFORM...
 //
