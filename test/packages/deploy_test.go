@@ -5,7 +5,6 @@ package packages
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -21,7 +20,8 @@ const (
 func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	t.Parallel()
 	deb, host := debianPackage(t), bootServer(t)
-	game := newShooter(t, "CLONE="+filepath.Dir(filepath.Dir(deb)), "PATH="+host.remoteTools()+":"+os.Getenv("PATH"))
+	game := newShooter(t, "CLONE="+t.TempDir(), "PATH="+host.remoteTools()+":"+os.Getenv("PATH"))
+	game.run(fmt.Sprintf(`mkdir "$CLONE/dist"; ln -s %q "$CLONE/dist/trunkline.deb"`, deb))
 	deployFirst(game, host)
 	host.checkExposure()
 	game.checkImage()
@@ -69,20 +69,31 @@ func newShooter(t *testing.T, env ...string) project {
 	return game
 }
 
-// deployFirst runs the page's commands, except the one that `make packages` has run.
-func deployFirst(game project, host *server) {
-	t := game.t
+// fiveCommands returns the commands of the page. They have no operator and no wildcard, because PowerShell must run them too.
+func fiveCommands(t *testing.T) []string {
 	commands := strings.Split(strings.TrimSpace(blockOf(t, deployPage, "setup.sh")), "\n")
-	if len(commands) > 5 || strings.ContainsAny(strings.Join(commands, ""), "&;|") || commands[0] != `make -C "$CLONE" release PLATFORMS=linux_amd64` {
-		t.Fatalf("want at most five simple commands, of which the first builds the package: %q", commands)
+	if len(commands) != 5 || strings.ContainsAny(strings.Join(commands, ""), "&;|*") {
+		t.Fatalf("want five simple commands: %q", commands)
 	}
+	return commands
+}
+
+// deployFirst runs the page's commands, except the first, which TestPackageFromAWindowsCloneNeedsOnlyGo runs.
+func deployFirst(game project, host *server) {
+	t, commands := game.t, fiveCommands(game.t)
 	build, upload, setup, release := commands[1], commands[2], commands[3], commands[4]
 	game.run(build)
+	game.run(`sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' deploy/setup.sh deploy/release.sh`) // as an editor on Windows may save them
 	game.run(upload)
 	host.offerNode("18.20.4")
 	game.fails(setup, "the game needs Node 20")
 	host.offerNode("20.19.2")
+	names := host.startNameServer()
+	game.fails(setup, "has no A or AAAA record yet")
+	host.run("! systemctl is-active trunkline && ! grep ^acme-domain /etc/trunkline/trunkline.yaml") // so nothing was ordered
+	names.set(serverName + ". A " + serverAddr)
 	game.run(setup)
+	names.set() // a server that has its certificate needs no check
 	host.run("echo MATCH_SECONDS=3600 >>/etc/game.env")
 	settings := host.run("cat /etc/game.env /etc/trunkline/trunkline.yaml")
 	game.run(setup)

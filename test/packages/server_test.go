@@ -79,9 +79,17 @@ func (s *server) install(from, to string) {
 }
 
 // offerNode makes apt believe that it has installed this version of Node, because the server has no mirror.
+// Packages of this machine may depend on nodejs:any, which needs the field Multi-Arch.
 func (s *server) offerNode(version string) {
 	s.run(`sed -i '/^Package: nodejs$/,/^$/d' /var/lib/dpkg/status; touch /var/lib/dpkg/info/nodejs.list
-		printf 'Package: nodejs\nStatus: install ok installed\nArchitecture: all\nVersion: ` + version + `\nMaintainer: none\nDescription: none\n\n' >>/var/lib/dpkg/status`)
+		printf 'Package: nodejs\nStatus: install ok installed\nArchitecture: %s\nMulti-Arch: allowed\nVersion: ` + version + `\nMaintainer: none\nDescription: none\n\n' \
+			"$(dpkg --print-architecture)" >>/var/lib/dpkg/status`)
+}
+
+// startNameServer gives the server a resolver that has no records yet.
+func (s *server) startNameServer() *nameServer {
+	s.run("rm -f /etc/resolv.conf; echo nameserver " + gateway + " >/etc/resolv.conf")
+	return startNameServer(s.t, s.outside, gateway)
 }
 
 // remoteTools returns a folder with stand-ins for ssh and scp, which reach only this server.

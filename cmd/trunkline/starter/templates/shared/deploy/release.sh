@@ -2,6 +2,7 @@
 # Moves the build in dist to /opt/game, and makes it the game. Players stay connected, and a build that fails is removed again.
 #   sh deploy/release.sh [--back] [--force | flags of 'trunkline rollout']
 # --back returns to the previous release instead, and --force stops the old backend without trying the new one.
+[ -z "$(tr -cd '\r' <"$0")" ] || exec sh -c "$(sed '1,/CRLF/d' "$0" | tr -d '\r')" "$0" "$@" # in case an editor has saved CRLF
 set -eu
 fail() { echo "release.sh: $*" >&2; exit 1; }
 [ "$(id -u)" = 0 ] || fail "this needs root; run it with sudo"

@@ -1,8 +1,19 @@
 #!/bin/sh
 # Prepares a Debian or Ubuntu server for the game: a node with HTTPS, the app with its secret, and the backend's service.
 # It needs root, and Trunkline's package beside the folder deploy. Running it again keeps the secret and the rooms.
+#   sh deploy/setup.sh HOST EMAIL [--skip-name-check]
+[ -z "$(tr -cd '\r' <"$0")" ] || exec sh -c "$(sed '1,/CRLF/d' "$0" | tr -d '\r')" "$0" "$@" # in case an editor has saved CRLF
 set -eu
 fail() { echo "setup.sh: $*" >&2; exit 1; }
+check_name=yes
+for argument; do
+  shift
+  case $argument in
+  --skip-name-check) check_name='' ;;
+  -*) fail "unknown flag $argument; the only flag is --skip-name-check" ;;
+  *) set -- "$@" "$argument" ;;
+  esac
+done
 [ $# = 2 ] || fail "name the host and your email address: sh deploy/setup.sh game.example.com you@example.com"
 [ "$(id -u)" = 0 ] || fail "this needs root; run it with sudo"
 host=$1 email=$2
@@ -20,13 +31,30 @@ await() {
   return 1
 }
 
-set -- ./trunkline_*_"$(dpkg --print-architecture)".deb
-[ -e "$1" ] || fail "found no $1 in $PWD; build the package for this architecture, and copy it here"
+has_certificate() { trunkline status --json 2>/dev/null | grep -q '"expires"'; }
+
+# Of several packages, the one that was copied last counts.
+arch=$(dpkg --print-architecture) package=''
+for file in ./trunkline.deb ./trunkline_*_"$arch".deb; do
+  if [ -e "$file" ] && [ -z "$(find "${package:-$file}" -newer "$file")" ]; then package=$file; fi
+done
+[ "$package" ] || fail "found no trunkline.deb in $PWD; build the package for $arch, and copy it here"
+if [ "$package" = ./trunkline.deb ] && [ "$(dpkg-deb --field "$package" Architecture)" != "$arch" ]; then
+  fail "trunkline.deb is for another processor; build the package for $arch, and copy it here"
+fi
+
 apt-get update -q
 node=$(apt-cache show --no-all-versions nodejs | sed -n 's/^Version: //p')
 dpkg --compare-versions "$node" ge 20 || fail "the game needs Node 20, and apt has $node; use a newer system, or add an apt source of Node"
 export DEBIAN_FRONTEND=noninteractive
-apt-get install -qy --no-install-recommends -o DPkg::Lock::Timeout=300 -o DPkg::Options::=--force-confold nodejs "$@"
+apt-get install -qy --no-install-recommends -o DPkg::Lock::Timeout=300 -o DPkg::Options::=--force-confold nodejs "$package"
+
+# A name that has its certificate has passed the check of Let's Encrypt itself.
+if grep -qxF "acme-domain: \"$host\"" $config && has_certificate; then check_name=''; fi
+if [ "$check_name" ] && ! node deploy/check-name.mjs "$host"; then
+  fail "this run has ordered no certificate. Correct the DNS record or open port 80, and run it again." \
+    "If $host does lead here from the internet, add --skip-name-check"
+fi
 
 mkdir -p /opt/game/releases
 if [ ! -e /opt/game/page ]; then
@@ -66,6 +94,8 @@ $created
 END
 fi
 
-has_certificate() { trunkline status --json | grep -q '"expires"'; }
-await has_certificate || fail "no certificate yet; check that $host leads here and port 443 is open, and see journalctl -u trunkline"
+if ! await has_certificate; then
+  trunkline status | grep '^certificate' >&2 || true
+  fail "no certificate yet; check that the ports 80 and 443 are open. The node tries again by itself, and 'trunkline status' shows the result"
+fi
 echo "https://$host is ready for deploy/release.sh."
