@@ -3,7 +3,7 @@
 # Everything is installed and compiled first. The heavy steps then run one after the other, and the checks take the processor time
 # that they leave. Real-time suites run only beside each other, the longest first. The crowded ones start so many processes
 # that they run alone. The gate comes last, because it reads all logs.
-HEAVY_STEPS     := race plain volume packages faults fake-time released
+HEAVY_STEPS     := race plain volume packages faults fake-time released quick-start
 REAL_TIME_STEPS := browser cluster node real deployments js-node transports compat-clustered world examples postgres s3 runtimes
 CROWDED_STEPS   := cluster real
 ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' \
@@ -74,6 +74,10 @@ fake-time: ## run the fault scenarios with their time limits, and random faults,
 
 js-node: build $(JS_TOOLS) ## run the JavaScript tests that wait for a real node (needs root)
 	@$(LOGGED) unshare --net sh -c 'ip link set lo up && npm run --silent --prefix $(JS) test:node'
+
+# The quick start uses the default ports, so it gets a network namespace.
+quick-start: build $(JS_TOOLS) ## follow the README's quick start (needs root)
+	@$(LOGGED) unshare --net sh -c 'ip link set lo up && node --test test/quick-start.test.js'
 
 # The players of test/world run in the test's process, so that gets a network namespace without a route outward.
 world: build ## test places and round trips across three distant regions (needs root)

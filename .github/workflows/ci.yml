@@ -11,10 +11,11 @@ jobs:
       fail-fast: false
       matrix:
         steps: [test, lint vulncheck site-check, race plain, fake-time faults volume, packages deployments, cluster world,
-          node js-node compat-clustered, browser transports, real released examples postgres s3 runtimes]
+          node js-node quick-start compat-clustered, browser transports, real released examples postgres s3 runtimes]
     runs-on: ubuntu-24.04
-    # Tests make network namespaces and mounts, and wait for processes that only an init collects.
-    container: {image: "golang:1.26-bookworm", options: --privileged --init}
+    # Tests make network namespaces and mounts, and wait for processes that only an init collects. Chromium and the disks of simulated
+    # nodes need more than Docker's 64 MB in /dev/shm.
+    container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
@@ -28,16 +29,17 @@ jobs:
       - if: ${{ !cancelled() }}
         run: tar -czf logs-${{ strategy.job-index }}.tgz .build/logs # an artifact cannot hold every file name
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: {name: "logs-${{ strategy.job-index }}", path: logs-*.tgz, overwrite: true, retention-days: 7}
   gate:
     needs: test
     runs-on: ubuntu-24.04
+    timeout-minutes: 15
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with: {go-version: "1.26"}
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {pattern: logs-*, merge-multiple: true}
       - run: for logs in logs-*.tgz; do tar -xzf "$logs"; done
       - run: make gate

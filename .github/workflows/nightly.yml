@@ -12,8 +12,9 @@ jobs:
         steps: [process-scenarios, daily-scenarios, weekly, random-faults simulation fuzz, soak-messages older-releases, race-rest compat,
           mutants, repeat]
     runs-on: ubuntu-24.04
-    # Tests make network namespaces and mounts, and wait for processes that only an init collects.
-    container: {image: "golang:1.26-bookworm", options: --privileged --init}
+    # Tests make network namespaces and mounts, and wait for processes that only an init collects. Chromium and the disks of simulated
+    # nodes need more than Docker's 64 MB in /dev/shm.
+    container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6

@@ -6,9 +6,11 @@ permissions: {contents: read}
 jobs:
   node:
     strategy:
+      fail-fast: false
       matrix:
         node: [22, 24]
     runs-on: ubuntu-24.04
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6

@@ -5,17 +5,28 @@ on:
   push: {tags: ["v*"]}
 permissions: {contents: read}
 jobs:
+  # The tests take hours, so a wrong tag fails before them.
+  version:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v6
+      - name: The tag is the version
+        run: |
+          test "$GITHUB_REF_NAME" = "v$(cat VERSION)" || { echo "::error::The tag is $GITHUB_REF_NAME, but VERSION has $(cat VERSION)."; exit 1; }
   test:
+    needs: version
     uses: ./.github/workflows/ci.yml
   # These are the steps that `make test-release` adds. test/gate compares the list with make/nightly.mk.
   long:
+    needs: version
     strategy:
       fail-fast: false
       matrix:
         steps: [simulation fuzz, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat, repeat, scenarios,
           world-scenarios, mutants, terraform-test, helm-test, random-faults, soak-faults, soak-messages, soak]
     runs-on: ubuntu-24.04
-    container: {image: "golang:1.26-bookworm", options: --privileged --init}
+    container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v6
@@ -25,37 +36,39 @@ jobs:
         run: apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq nftables
       - run: .ci/run steps STEPS='${{ matrix.steps }}'
   node:
+    needs: version
     uses: ./.github/workflows/node.yml
   publish:
     needs: [test, long, node]
     runs-on: ubuntu-24.04
+    timeout-minutes: 60
     permissions: {contents: write, packages: write}
     env:
       GH_TOKEN: ${{ github.token }}
-      REGISTRY: ghcr.io/${{ github.repository_owner }}
     steps:
       - uses: actions/checkout@v6
-      - name: The tag is the version
-        run: test "$GITHUB_REF_NAME" = "v$(cat VERSION)"
       - uses: actions/setup-go@v6
         with: {go-version: "~1.26.12", check-latest: true} # the runner's own Go may lack security fixes
       - uses: actions/setup-node@v6
         with: {node-version: 24}
       - run: make vulncheck RELEASE=1 VULNDB=latest
       - run: make release
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: npm, path: dist/npm, overwrite: true, if-no-files-found: error}
+      # A new package on ghcr.io is private until the owner changes that, as CONTRIBUTING.md says.
       - name: Container image and Helm chart
         run: |
           version=$(cat VERSION)
+          registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,} # an image's name has no capitals
           echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           docker buildx create --use
           docker buildx build --push --file deploy/Dockerfile --platform linux/amd64,linux/arm64 \
             --build-context build=.build/release \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
-            --tag "$REGISTRY/trunkline:$version" --tag "$REGISTRY/trunkline:latest" .
+            --tag "$registry/trunkline:$version" --tag "$registry/trunkline:latest" .
+          echo "$GH_TOKEN" | helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           helm package deploy/helm/trunkline --destination .build
-          helm push ".build/trunkline-$version.tgz" "oci://$REGISTRY/charts"
+          helm push ".build/trunkline-$version.tgz" "oci://$registry/charts"
       - name: Archives, packages and checksums
         run: |
           gh release view "$GITHUB_REF_NAME" >/dev/null || gh release create "$GITHUB_REF_NAME" --draft --verify-tag \
@@ -66,6 +79,7 @@ jobs:
   site:
     needs: publish
     runs-on: ubuntu-24.04
+    timeout-minutes: 20
     permissions: {contents: read, pages: write, id-token: write}
     environment:
       name: github-pages
@@ -76,15 +90,17 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with: {node-version: 20}
-      - uses: actions/configure-pages@v5
+      - run: npm install --global npm@11 # as in CI
+      - uses: actions/configure-pages@v6
         id: pages
       - run: make site-build
         env:
+          SITE_ORIGIN: ${{ steps.pages.outputs.origin }}
           SITE_BASE: ${{ steps.pages.outputs.base_path }}/
           SITE_REF: ${{ github.ref_name }}
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with: {name: "${{ env.ARTIFACT }}", path: .build/site}
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
         id: deploy
         with: {artifact_name: "${{ env.ARTIFACT }}"}
   # npm never replaces a version, so this job comes last, and every attempt gets the same tarballs.
@@ -92,12 +108,13 @@ jobs:
   npm:
     needs: publish
     runs-on: ubuntu-24.04
+    timeout-minutes: 20
     permissions: {contents: read, id-token: write} # for trusted publishing and provenance
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with: {node-version: 24} # trusted publishing needs npm 11.5.1
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {name: npm, path: dist/npm}
       - run: node deploy/npm/publish.js dist/npm
         env:

@@ -9,18 +9,20 @@ runs:
   steps:
     - uses: actions/setup-node@v6
       with: {node-version: 20}
+    - run: npm install --global npm@11 # Node 20 comes with npm 10, and the lock files and the tests are made with 11
+      shell: bash
     - run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2 zstd # for micromamba and the cache
       shell: bash
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none, generate-run-shell: false}
     # A cache is never replaced, so the week in the key renews what the compiler has made of our own code.
     - run: |
         echo "GOCACHE=/go/cache" >>"$GITHUB_ENV"
         echo "CACHE_PREFIX=$(go env GOVERSION)-${{ hashFiles('make/tools.mk') }}" >>"$GITHUB_ENV"
-        echo "CACHE_VERSION=${{ hashFiles('go.sum', '**/package-lock.json') }}-$(date +%G-%V)" >>"$GITHUB_ENV"
+        echo "CACHE_VERSION=${{ hashFiles('**/go.sum', '**/package-lock.json') }}-$(date +%G-%V)" >>"$GITHUB_ENV"
       shell: bash
     - if: inputs.cache != ''
-      uses: actions/cache@v4
+      uses: actions/cache@v5
       with:
         path: |
           /go/cache
@@ -30,7 +32,7 @@ runs:
         key: ${{ env.CACHE_PREFIX }}-${{ inputs.cache }}-${{ env.CACHE_VERSION }}
         restore-keys: ${{ env.CACHE_PREFIX }}-${{ inputs.cache }}-
     - if: inputs.cache == ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v5
       with:
         path: |
           /go/cache
