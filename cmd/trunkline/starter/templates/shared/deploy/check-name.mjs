@@ -26,7 +26,10 @@ function newResolver(server) {
 const records = (query) => query.catch((error) => ["ENOTFOUND", "ENODATA"].includes(error.code) ? [] : Promise.reject(error));
 
 /** @template T @param {Promise<T>[]} promises @returns {Promise<T[]>} */
-const successes = async (promises) => (await Promise.allSettled(promises)).flatMap((each) => each.status === "fulfilled" ? [each.value] : []);
+async function successes(promises) {
+  const results = await Promise.allSettled(promises);
+  return results.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
+}
 
 /** Returns the addresses of the name servers of the zone that has a name. @param {string} name @returns {Promise<string[]>} */
 async function findNameServers(name) {

@@ -96,6 +96,7 @@ fi
 
 if ! await has_certificate; then
   trunkline status | grep '^certificate' >&2 || true
-  fail "no certificate yet; check that the ports 80 and 443 are open. The node tries again by itself, and 'trunkline status' shows the result"
+  fail "no certificate yet; check that the ports 80 and 443 are open." \
+    "The node tries again by itself, and 'trunkline status' shows the result"
 fi
 echo "https://$host is ready for deploy/release.sh."
