@@ -131,6 +131,8 @@ func TestRouteSetReadsHostsAndOriginsAsTyped(t *testing.T) {
 	a.mustFail(t, "use '*.notes.example.test'", append(set, ".notes.example.test")...)
 	a.mustFail(t, "whole first label", append(set, "notes-{room}.example.test")...)
 	a.mustFail(t, "no room may frame another", append(set, "*.chat.example.test", "--frame-ancestors", "plan.notes.example.test")...)
+	a.mustRun(t, "", append(set, "*.notes.example.test", "--frame-ancestors", "plan.chat.example.test")...)
+	a.mustFail(t, "no room may frame another", append(set, "*.chat.example.test")...)
 
 	a.mustRun(t, "", append(set, "*.notes.example.test")...)
 	if listed := a.mustRun(t, "", "apps", "route", "list"); strings.Contains(listed, "FRAME") {

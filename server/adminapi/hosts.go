@@ -90,7 +90,7 @@ func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequ
 	spec, specErr := spec.ForHost(host)
 	route := placement.Route{Host: host, App: app, Rules: spec.StoredRules(), DefaultRoom: spec.DefaultRoom, ServerLogin: spec.ServerLogin}
 	parsed, rulesErr := spec.Parse(app)
-	switch err := cmp.Or(hostErr, specErr, rulesErr, h.own.Check(host), h.checkFrameAncestors(spec.FrameAncestors)); {
+	switch err := cmp.Or(hostErr, specErr, rulesErr, h.own.Check(host), h.checkFrameAncestors(route)); {
 	case err != nil:
 		return route, admin.BadRequest.Errorf("%v", err)
 	case host == hostroute.HostOf(r.Host):
@@ -105,14 +105,26 @@ func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequ
 	return route, nil
 }
 
-// checkFrameAncestors refuses an origin that is the host of a room at any route.
-func (h *hostHandler) checkFrameAncestors(origins []string) error {
-	for _, r := range h.cluster.Table().Routes().All {
-		_, isWildcard := hostroute.CutWildcard(r.Host)
-		for _, origin := range origins {
-			if isWildcard && hostroute.TakesOrigin(r.Host, origin) {
-				return fmt.Errorf("invalid origin %s: that is the host of a room at the route %s, and no room may frame another", origin, r.Host)
-			}
+// checkFrameAncestors refuses a route that would let a room's host frame the rooms of another route, whichever of the two is set first.
+func (h *hostHandler) checkFrameAncestors(route placement.Route) error {
+	for _, other := range h.cluster.Table().Routes().All {
+		if other.Host == route.Host {
+			continue // route replaces it
+		}
+		if err := cmp.Or(checkNoRoomFrames(other, route), checkNoRoomFrames(route, other)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNoRoomFrames fails if the host of a room at one route is among the frame ancestors of another.
+func checkNoRoomFrames(rooms, framed placement.Route) error {
+	_, isWildcard := hostroute.CutWildcard(rooms.Host)
+	for _, origin := range hostroute.SpecOfRules(framed.Rules).FrameAncestors {
+		if isWildcard && hostroute.TakesOrigin(rooms.Host, origin) {
+			return fmt.Errorf("the origin %s of the route %s would be the host of a room at the route %s, and no room may frame another",
+				origin, framed.Host, rooms.Host)
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ func (h roomHosts) warningFor(route placement.Route) string {
 			"or give one host only a default room, as in --default-room _site", route.Host, who, h.wildcards[0])
 	}
 	if host := h.hostWith(route.DefaultRoom); host != "" && hostroute.IsLabel(route.DefaultRoom) {
-		return fmt.Sprintf("%s lets %s into the room of %s; to keep it private, choose a default room that cannot be part of a host, "+
+		return fmt.Sprintf("%s lets %s into the room of %s; to keep it private, choose a default room that no user has, "+
 			"as in --default-room _site", route.Host, who, host)
 	}
 	return ""

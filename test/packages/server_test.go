@@ -79,7 +79,7 @@ func (s *server) install(from, to string) {
 }
 
 // offerNode makes apt believe that it has installed this version of Node, because the server has no mirror.
-// Packages of this machine may depend on nodejs:any, which needs the field Multi-Arch.
+// Packages of the host may depend on nodejs:any, which needs the field Multi-Arch.
 func (s *server) offerNode(version string) {
 	s.run(`sed -i '/^Package: nodejs$/,/^$/d' /var/lib/dpkg/status; touch /var/lib/dpkg/info/nodejs.list
 		printf 'Package: nodejs\nStatus: install ok installed\nArchitecture: %s\nMulti-Arch: allowed\nVersion: ` + version + `\nMaintainer: none\nDescription: none\n\n' \
