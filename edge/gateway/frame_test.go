@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bufio"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -50,6 +51,22 @@ func TestOnlyANamedOriginOpensARoomInAFrame(t *testing.T) {
 		}
 		if pageProblem != want || page.TokenInCookie != (want == nil) {
 			t.Errorf("%q: a page got %v", headers, pageProblem)
+		}
+	}
+}
+
+// A browser would keep the stored page's policy, which names the origins of that time.
+func TestFrameNeverGetsItsPageConfirmedFromTheCache(t *testing.T) {
+	for destination, isConditional := range map[string]bool{"iframe": false, "document": true} {
+		call, problem := atFramedHost(t, "GET", "/", fetchHeaders("same-site", "navigate", destination)+fromParent+"\n"+loggedIn+
+			"\nIf-None-Match: \"1\"\nIf-Modified-Since: Mon, 01 Jan 2024 00:00:00 GMT")
+		if problem != nil {
+			t.Fatal(problem)
+		}
+
+		forwarded := strings.ToLower(fmt.Sprintf("%s", call.AppendHeaders(nil)))
+		if strings.Contains(forwarded, "if-none-match") != isConditional || strings.Contains(forwarded, "if-modified-since") != isConditional {
+			t.Errorf("for a %s, the server gets %q", destination, forwarded)
 		}
 	}
 }

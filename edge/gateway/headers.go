@@ -106,6 +106,8 @@ func (c *Call) isWithheld(folded []byte) bool {
 		return c.tokenInHeader
 	case "cookie":
 		return c.Route == nil
+	case "if-none-match", "if-modified-since": // a 304 cannot carry the route's current frame ancestors; see isolate
+		return c.inNamedFrame
 	}
 	return bytes.HasPrefix(folded, []byte("trunkline-")) || isOfConnection(folded)
 }

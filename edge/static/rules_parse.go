@@ -86,6 +86,10 @@ func (p *rulesParser) startRule(line string) error {
 		return err
 	}
 
+	if strings.HasPrefix(line, "//") {
+		return errors.New("a path cannot begin with //, and a comment begins with #")
+	}
+
 	host, target, err := splitAddress(line)
 	if err != nil {
 		return err

@@ -141,6 +141,7 @@ func TestBadLineIsNamedAndSkipped(t *testing.T) {
 		{`\assets\*`, "expected a path", true},
 		{"*.wasm", "expected a path", true},
 		{"play", "expected a path", true},
+		{"// a year", "a path cannot begin with //", true},
 		{"/a?x=1", "a path cannot have ?", true},
 		{"/* # all", "a path cannot have ?", true},
 		{"/%ff", "the path has an escape", true},

@@ -128,7 +128,7 @@ async function findProblems(host) {
 }
 
 const [name = ""] = process.argv.slice(2);
-const host = domainToASCII(name);
+const host = /[/?#]/.test(name) ? "" : domainToASCII(name);
 const problems = host ? await findProblems(host) : [`"${name}" is no host name; write it like game.example.com.`];
 for (const problem of problems) console.error(problem);
 process.exit(problems.length > 0 ? 1 : 0);
