@@ -95,6 +95,7 @@ func TestConfigCheckJudgesADeclaredAppAndNeverPrintsItsSecret(t *testing.T) {
 		{"--declare-app game", " ", "requires the app's secret"},
 		{"--declare-app game", server.DevSecret, "shorter than 22 bytes"},
 		{"--declare-app game", strings.Repeat(declaredSecret, 40), "at most 1024 bytes"},
+		{"--declare-app game", "APP_SECRET=" + declaredSecret, "only the part after the ="},
 		{"--declare-app game", declaredSecret + "\xff", "not UTF-8"},
 		{"--declare-app " + strings.Repeat("n", 129), declaredSecret, "at most 128 bytes"},
 		{"--declare-app game --declare-app-id " + declaredSecret, declaredSecret, "64 hexadecimal digits"},

@@ -177,6 +177,8 @@ func (r *rule) parseHeader(line string) error {
 		r.removed = append(r.removed, name)
 	case value == "":
 		return fmt.Errorf("%s has no value; write '! %[1]s' to remove the header", name)
+	case strings.Contains(value, " # "): // other hosts send it as part of the value, which browsers then ignore
+		return fmt.Errorf("the value of %s has a comment, which needs a line of its own", name)
 	case !httpguts.ValidHeaderFieldValue(value):
 		return fmt.Errorf("the value of %s has a control character", name)
 	default:

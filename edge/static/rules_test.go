@@ -130,6 +130,7 @@ func TestBadLineIsNamedAndSkipped(t *testing.T) {
 		{"  X Frame: DENY", "expected a header", false},
 		{"  : DENY", "expected a header", false},
 		{"  ! X-A: b", "expected a header", false},
+		{"  X-A: b # why", "the value of X-A has a comment", false},
 		{"  X-A:", "X-A has no value", false},
 		{"  X-A: a\x01b", "the value of X-A has a control character", false},
 		{"  X-A: caf\xe9", "the encoding is neither", false},

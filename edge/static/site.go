@@ -61,8 +61,18 @@ func (s *Site) Serves(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return false
 	}
-	target, isShared, ok := s.cfg.Match(r)
+	target, isShared, ok := s.match(r)
 	return ok && (!isShared || s.hasAnswer(r, target))
+}
+
+// match is Config.Match, but merges repeated slashes as other web servers do. Pages often join a base that ends with a slash to a name
+// that begins with one.
+func (s *Site) match(r *http.Request) (target string, isShared, ok bool) {
+	target, isShared, ok = s.cfg.Match(r)
+	for strings.Contains(target, "//") {
+		target = strings.ReplaceAll(target, "//", "/")
+	}
+	return target, isShared, ok
 }
 
 // hasAnswer reports whether the site has a page for a browser's navigation, or else a file with an extension. So the programs that call
@@ -90,7 +100,7 @@ func (s *Site) hasAnswer(r *http.Request, target string) bool {
 func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	w := &response{ResponseWriter: plain, count: s.cfg.Count}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	target, _, _ := s.cfg.Match(r)
+	target, _, _ := s.match(r)
 	dir, err := openFolder(s.cfg.Dir)
 	if err != nil {
 		s.warnings.Warn("cannot open --static, so the site answers with status 503", "err", err)

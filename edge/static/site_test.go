@@ -145,12 +145,13 @@ func TestNothingHiddenOrOutsideIsServed(t *testing.T) {
 	testenv.Check(t, syscall.Mkfifo(f.path("fifo.txt"), 0o644))
 	for _, target := range []string{
 		"/.env", "/%2eenv", "/.git/config", "/.git/", "/a/.env", "/a%2f.env", "/.well-known/.env", "/a/.well-known/x", "/.well-known/../.env",
-		"/../secret.txt", "/%2e%2e/secret.txt", "/a/..%2f..%2fsecret.txt", "/..%5csecret.txt", "/a%5cx.txt", "/a//x.txt", "/a/x.txt%00",
+		"/../secret.txt", "/%2e%2e/secret.txt", "/a/..%2f..%2fsecret.txt", "/..%5csecret.txt", "/a%5cx.txt", "//.env", "/a//..//.env", "/a/x.txt%00",
 		"/up.txt", "/absolute.txt", "/out/secret.txt", "/out/", "/loop", "/fifo.txt", "/" + strings.Repeat("x", 300) + ".txt",
 	} {
 		f.expect(target, 404, "", navigation)
 	}
 	f.expect("/inside.txt", 200, "a/x.txt")
+	f.expect("/a///x.txt", 200, "a/x.txt")
 	f.expect("/a/x.txt", 200, "a/x.txt", "Accept-Encoding: gzip")
 	if log := f.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "up.txt") {
 		t.Errorf("want one warning, of the first link:\n%s", log)

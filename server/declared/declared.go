@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"unicode/utf8"
 
@@ -29,6 +30,9 @@ type Cluster interface {
 
 // CreateFunc does the work of `trunkline apps create`.
 type CreateFunc func(context.Context, admin.CreateAppRequest) error
+
+// assignment matches a line that was copied whole from a file such as .env.
+var assignment = regexp.MustCompile(`^(export +)?[A-Z_]*SECRET=`)
 
 // App is a valid declaration. It never changes.
 type App struct {
@@ -51,6 +55,8 @@ func New(name, id string, secret wire.Secret) (*App, error) {
 	switch {
 	case len(secret) < apps.MinSecretLength:
 		return nil, fmt.Errorf("app secret is shorter than %d bytes; make one with 'openssl rand -hex 32'", apps.MinSecretLength)
+	case assignment.MatchString(string(secret)):
+		return nil, errors.New("app secret begins with the name of a variable; give only the part after the =")
 	case !utf8.ValidString(string(secret)):
 		return nil, errors.New("app secret is not UTF-8 text; make one with 'openssl rand -hex 32'")
 	}

@@ -13,6 +13,8 @@ if [ -d "$folder/live/assets" ]; then
 fi
 cp -rL "$page/." "$new"
 chmod -R a+rX "$new"
+find "$new" -type f -regex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\)' -exec gzip --keep --force --no-name {} +
+find "$new" -name '*.br' -exec touch {} + # the node ignores a copy that is older than its file
 
 ln -sfn "$(basename "$new")" "$folder/next"
 mv -T "$folder/next" "$folder/live"
